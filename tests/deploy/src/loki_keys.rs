@@ -7,42 +7,42 @@ use skald_config::{Condition, Severity};
 pub const PAGE: &str = "docs/loki-keys.md";
 
 const HEAD: &str = "\
-# Keys of Loki's
+# Loki's keys
 
 <!-- Written by `cargo run -p skald-deploy-tests` from the tables in crates/net/config/src/keys. -->
 
-What becomes of the keys in a configuration file of Loki's. Those that mean the same here are in
-[Configuration](configuration.md); a key that is in neither page is refused by name.
+This page lists the keys of Loki's configuration that Skald renames, rejects or ignores. Keys with the same name and
+meaning are in [Configuration](configuration.md). A key that is on neither page is an error.
 
 ## Keys that are read under another name
 
-| Loki's key | read as |
+| Loki's key | Read as |
 |---|---|
 ";
 
 /// The tables of keys that have no effect: title, introduction and classes of keys.
 const EFFECTLESS: [(&str, &str, &[Severity]); 4] = [
     (
-        "Keys that are refused",
-        "Without them data would go elsewhere, others could come in, or processes would part. Values that ask for nothing, \
+        "Keys that are rejected",
+        "Ignoring these keys would misdirect data, grant access or split the cluster. Values that enable nothing, \
          such as `false`, are accepted.",
         &[Severity::Dangerous(Condition::Always)],
     ),
     (
-        "Keys that are refused where they matter",
-        "Those of stores while nothing else says which store to use; those of addresses while the process needs \
-         others and has neither `memberlist.join_members` nor a ring store; that of gossip's TLS while \
-         `memberlist.keys_file` is not set.",
+        "Keys that are rejected in some configurations",
+        "Storage keys are rejected if no other setting selects a store. Addresses are rejected if the process needs \
+         other processes, but has neither `memberlist.join_members` nor a ring store. TLS for gossip is rejected \
+         unless `memberlist.keys_file` is set.",
         &[
             Severity::Dangerous(Condition::NoStore),
             Severity::Dangerous(Condition::Incomplete),
             Severity::Dangerous(Condition::ClearGossip),
         ],
     ),
-    ("Keys that another setting replaces", "Each is a warning.", &[Severity::Replaced]),
+    ("Keys that are replaced or unsupported", "These keys are ignored with a warning.", &[Severity::Replaced]),
     (
-        "Keys that need no effect",
-        "One line at the start counts those of a file, and `-verify-config` lists them.",
+        "Keys that Skald does not need",
+        "These keys are ignored. One log line at startup counts them, and `-verify-config` lists them.",
         &[Severity::Harmless],
     ),
 ];
@@ -55,7 +55,7 @@ pub fn page() -> String {
     }
     for (title, remark, classes) in EFFECTLESS {
         out.push_str(&format!(
-            "\n## {title}\n\n{remark} Each covers the keys below it.\n\n| Loki's key | what to know |\n|---|---|\n"
+            "\n## {title}\n\n{remark} A row includes its nested keys.\n\n| Loki's key | Note |\n|---|---|\n"
         ));
         for (path, _, text) in skald_config::foreign_keys().filter(|(_, weight, _)| classes.contains(weight)) {
             row(&mut out, path, text);

@@ -1,17 +1,14 @@
 //! Generates `docs/configuration.md` from the source code of the settings and flags. Run `cargo run -p
 //! skald-deploy-tests` to update it.
 
+mod comment;
 mod source;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt::Write,
-};
+use std::{collections::BTreeMap, fmt::Write};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use serde_json::Value;
 use skald_config::Config;
-use skald_limits::Period;
 
 use self::source::{Block, Field};
 
@@ -21,161 +18,113 @@ pub const PAGE: &str = "docs/configuration.md";
 const HEAD: &str = "\
 # Configuration
 
-<!-- Written by `cargo run -p skald-deploy-tests` from the comments in crates/net/config/src/blocks. -->
+<!-- Written by `cargo run -p skald-deploy-tests` from the comments in crates/net/config/src/blocks and crates/core/limits. -->
 
-One YAML file with Loki's names (`-config.file`), or no file at all: then everything runs in one process, below `./data`.
-`skald -verify-config` says what is wrong in a file, `/config` shows what a running process uses. Sizes are `64MB` or
-`1GB` (powers of 1024), times `30s`, `5m`, `24h` or `7d`. Keys of Loki's that are not here are in
-[Keys of Loki's](loki-keys.md).
+Skald reads one YAML file (`-config.file`), whose keys have Loki's names. Without a file, all roles run in one process,
+with one tenant and with data in `./data`. `skald -verify-config` reports the errors in a file, and `/config` shows the
+settings of a running process. [Loki's keys](loki-keys.md) covers the keys that are not listed here.
+
+Dots in a key stand for nested blocks. Write sizes as `64MB` or `1GB` (powers of 1024), and durations as `30s`, `5m`,
+`24h` or `7d`.
+
+| Term | Meaning |
+|---|---|
+| tenant | a team or customer whose lines and limits are separate from all others |
+| stream | the lines of a tenant that have the same labels |
+| structured metadata | names and values that are stored with a single line, and create no stream |
+| ring | the list of a cluster's processes, which determines the ingesters of each stream |
+| flush | an ingester's upload of the lines in its memory to the object store |
+| fold | the compactor's merge of flushed objects, which removes the duplicates of replication |
 
 ";
 
-/// One row of a table.
-struct Row {
-    path: String,
-    default: String,
-    description: String,
-}
+const TABLE_HEAD: &str = "\n| Key | Default | Description |\n|---|---|---|\n";
 
 /// Generates the page.
 ///
 /// # Errors
-/// If a setting has no comment, or its comment states a different default than the code.
+/// If a setting has no description, or its comment states a different default than the code.
 pub fn page() -> Result<String> {
     let blocks = source::blocks()?;
     let defaults = serde_json::to_value(Config::default()).context("a configuration as a tree")?;
     let config = blocks.get("Config").context("no struct Config")?;
-    let mut out = format!("{HEAD}## Flags\n\n```text\n{}```\n", skald_config::HELP);
-    out.push_str("\n## Settings of the whole process\n");
-    let (inner, own): (Vec<_>, Vec<_>) = config.fields.iter().partition(|field| blocks.contains_key(&field.kind));
-    let own = Block { fields: own.into_iter().cloned().collect(), ..Block::default() };
-    let mut element_types = BTreeMap::new();
-    write_table(&mut out, &rows(&blocks, &own, "", &defaults, &mut element_types)?)?;
-    for field in inner {
-        let block = blocks.get(&field.kind).context("a block")?;
-        write!(out, "\n## `{}`\n\n{}\n", field.name, field.doc)?;
-        write_table(&mut out, &rows(&blocks, block, &field.name, &defaults[&field.name], &mut element_types)?)?;
+    let mut page = Page { blocks: &blocks, text: HEAD.to_owned(), appendices: Vec::new() };
+    write!(page.text, "## Flags\n\n```text\n{}```\n", skald_config::HELP)?;
+
+    write!(page.text, "\n## Settings of the whole process\n{TABLE_HEAD}")?;
+    for field in config.fields.iter().filter(|field| !blocks.contains_key(&field.kind)) {
+        page.write_rows(field, "", "", Some(&defaults))?;
     }
-    // Document the element types of lists and maps, which may contain further such types.
-    let mut shown = BTreeSet::new();
-    while let Some((kind, path)) = element_types.pop_first() {
-        if !shown.insert(kind.clone()) {
-            continue;
+    for field in config.fields.iter().filter(|field| blocks.contains_key(&field.kind)) {
+        write!(page.text, "\n## `{}`\n\n{}\n{TABLE_HEAD}", field.name, field.doc)?;
+        page.write_rows(field, "", "", Some(&defaults))?;
+    }
+
+    // Writing an appendix may add further ones.
+    let mut written = 0;
+    while let Some(Appendix { block, path }) = page.appendices.get(written).cloned() {
+        write!(page.text, "\n## In `{path}`\n\n{}\n{TABLE_HEAD}", block.doc)?;
+        for field in &block.fields {
+            page.write_rows(field, &format!("{path}."), "", None)?;
         }
-        let block = blocks.get(&kind).context("a block")?;
-        write!(out, "\n## In `{path}`\n\n{}\n", block.doc)?;
-        write_table(&mut out, &rows(&blocks, block, "", &Value::Null, &mut element_types)?)?;
+        written += 1;
     }
-    Ok(out)
+    Ok(page.text)
 }
 
-fn write_table(out: &mut String, rows: &[Row]) -> Result<()> {
-    out.push_str("\n| key | default | |\n|---|---|---|\n");
-    for Row { path, default, description } in rows {
-        writeln!(out, "| `{path}` | {default} | {} |", description.replace('|', "\\|"))?;
-    }
-    Ok(())
+/// The page while it is written.
+struct Page<'a> {
+    blocks: &'a BTreeMap<String, Block>,
+    text: String,
+    appendices: Vec<Appendix<'a>>,
 }
 
-/// Returns the rows of a block and its nested blocks. Element structs of lists and maps are added to `larger`, each
-/// with the path of a setting that uses it.
-fn rows(
-    blocks: &BTreeMap<String, Block>,
-    block: &Block,
-    prefix: &str,
-    defaults: &Value,
-    element_types: &mut BTreeMap<String, String>,
-) -> Result<Vec<Row>> {
-    let mut out = Vec::new();
-    for field in &block.fields {
-        let path = if prefix.is_empty() { field.name.clone() } else { format!("{prefix}.{}", field.name) };
-        let value = &defaults[&field.name];
-        if let Some(inner) = blocks.get(&field.kind) {
-            let (prefix, defaults) = if field.flattened { (prefix, defaults) } else { (path.as_str(), value) };
-            out.extend(rows(blocks, inner, prefix, defaults, element_types)?);
-            continue;
+/// A separate table for the keys of an optional block, or of the entries of a list or map.
+#[derive(Clone)]
+struct Appendix<'a> {
+    block: &'a Block,
+    /// Path of the first setting that uses the block.
+    path: String,
+}
+
+impl<'a> Page<'a> {
+    /// Writes the row of a setting, or the rows of a nested block.
+    ///
+    /// `table` is the path of the table, and `prefix` the path from there to the field's block. Each is empty or ends
+    /// with a dot. `defaults` are those of the field's block.
+    fn write_rows(&mut self, field: &Field, table: &str, prefix: &str, defaults: Option<&Value>) -> Result<()> {
+        let key = format!("{prefix}{}", field.name);
+        let value = defaults.and_then(|defaults| defaults.get(&field.name));
+        if let Some(block) = self.blocks.get(&field.kind) {
+            for inner in &block.fields {
+                if field.flattened {
+                    self.write_rows(inner, table, prefix, defaults)?;
+                } else {
+                    self.write_rows(inner, table, &format!("{key}."), value)?;
+                }
+            }
+            return Ok(());
         }
+
+        let path = format!("{table}{key}");
+        let (default, description) = comment::split(&field.doc, value).with_context(|| path.clone())?;
+        write!(self.text, "| `{key}` | {default} | {}", description.replace('|', "\\|"))?;
         // The inner type of an `Option` or a list, or the value type of a map.
         let inner_type = field.kind.trim_end_matches('>').rsplit(['<', ' ']).next().unwrap_or_default();
-        if blocks.get(inner_type).is_some_and(|block| !block.fields.is_empty()) {
-            element_types.entry(inner_type.to_owned()).or_insert_with(|| path.clone());
+        if let Some(block) = self.blocks.get(inner_type) {
+            let anchor = self.appendix_path(block, path).replace('.', "");
+            write!(self.text, " See [the keys](#in-{anchor}).")?;
         }
-        let default = if defaults.is_null() { String::new() } else { default_text(value) };
-        let description = meaning(field, &default).with_context(|| path.clone())?;
-        out.push(Row { path, default, description });
+        self.text.push_str(" |\n");
+        Ok(())
     }
-    Ok(out)
-}
 
-/// Returns a field's comment without the default, which has its own column.
-///
-/// # Errors
-/// If the comment is missing or states a different default.
-fn meaning(field: &Field, default: &str) -> Result<String> {
-    ensure!(!field.doc.is_empty(), "a setting without a comment");
-    let Some(rest) = field.doc.strip_prefix("Default ") else { return Ok(field.doc.clone()) };
-    let Some((documented, rest)) = rest.strip_prefix('`').and_then(|rest| rest.split_once('`')) else {
-        let plain = rest.strip_prefix("empty").or_else(|| rest.strip_prefix("none"));
-        return Ok(plain.and_then(sentence).unwrap_or_else(|| field.doc.clone()));
-    };
-    // A default derived from other settings is empty in the code.
-    let actual = default.trim_matches('`');
-    let unset = ["", "empty", "none"].contains(&actual);
-    let times = (actual.parse::<Period>(), documented.parse::<Period>());
-    let same = actual == documented
-        || actual == format!("{documented}.0")
-        || documented == "0" && actual == "0B"
-        || matches!(times, (Ok(actual), Ok(documented)) if actual == documented);
-    ensure!(unset || same, "the comment says `{documented}`, the code {default}");
-    Ok(sentence(rest).filter(|_| !unset).unwrap_or_else(|| field.doc.clone()))
-}
-
-/// Turns the text after a default into a sentence. Returns `None` if the text continues to describe the default.
-fn sentence(rest: &str) -> Option<String> {
-    if rest.is_empty() || rest == "." {
-        return Some(String::new());
-    }
-    let rest = rest.strip_prefix(". ").or_else(|| rest.strip_prefix(": "))?;
-    let mut letters = rest.chars();
-    let first = letters.next()?;
-    Some(first.to_uppercase().chain(letters).collect())
-}
-
-/// Formats a default as it would appear in the configuration file.
-fn default_text(value: &Value) -> String {
-    match value {
-        Value::Null => "none".to_owned(),
-        Value::Object(map) if map.is_empty() => "none".to_owned(),
-        Value::Array(list) if list.is_empty() => "none".to_owned(),
-        Value::Array(list) => {
-            let texts: Vec<_> = list.iter().map(|item| item.as_str().unwrap_or_default()).collect();
-            format!("`{}`", texts.join(", "))
+    /// Returns the path in the heading of the appendix for `block`, which is added under `path` if it is new.
+    fn appendix_path(&mut self, block: &'a Block, path: String) -> String {
+        if let Some(appendix) = self.appendices.iter().find(|appendix| appendix.block == block) {
+            return appendix.path.clone();
         }
-        Value::String(text) if text.is_empty() => "empty".to_owned(),
-        Value::String(text) => format!("`{text}`"),
-        other => format!("`{other}`"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Field, meaning};
-
-    #[test]
-    fn defaults_are_stated_once_and_correctly() {
-        let field = |doc: &str| Field { doc: doc.to_owned(), ..Field::default() };
-        for (doc, default, expect) in [
-            ("Default `5m`. Longer: fewer.", "`5m`", "Longer: fewer."),
-            ("Default `true`: a push waits.", "`true`", "A push waits."),
-            ("Default `4` MiB a second.", "`4.0`", "Default `4` MiB a second."),
-            ("Default `wal` below it.", "empty", "Default `wal` below it."),
-            ("Default empty: found.", "empty", "Found."),
-            ("Default none.", "none", ""),
-            ("Labels, best first.", "`a, b`", "Labels, best first."),
-        ] {
-            assert_eq!(meaning(&field(doc), default).unwrap(), expect, "{doc}");
-        }
-        assert!(meaning(&field("Default `5m`."), "`1m`").is_err());
-        assert!(meaning(&field(""), "`1m`").is_err());
+        self.appendices.push(Appendix { block, path: path.clone() });
+        path
     }
 }

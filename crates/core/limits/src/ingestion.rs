@@ -7,39 +7,43 @@ use skald_model::{SERVICE_NAME_LABEL, is_label_name};
 
 use crate::{Period, Relabeling};
 
-/// A rule of `ingestion_rules`.
+/// Each rule drops or changes some of the pushed lines.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct IngestionRule {
-    /// Required, and unique in the list. The `rule` label of the metrics: letters, digits, `_`, `-` and `.`.
+    /// Required. This name identifies the rule in metrics. It must be unique in the list, and consist of letters,
+    /// digits, `_`, `-` and `.`.
     pub name: String,
-    /// Required: `drop`, `sample`, `throttle`, `replace`, `rename` or `relabel`.
+    /// Required. The rule takes this [action](ingestion.md#rules): `drop`, `sample`, `throttle`, `replace`, `rename` or
+    /// `relabel`.
     pub action: RuleAction,
-    /// Default none: all lines. A LogQL selector with optional filters, such as `{app="api"} |= "/healthz"`.
+    /// Default none. The rule applies to the lines that match this LogQL selector and its filters, such as
+    /// `{app="api"} |= "/healthz"`. If unset, it applies to all lines, which `drop` does not allow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub selector: Option<String>,
-    /// For `sample`: the fraction of lines to keep, from `0` to `1`.
+    /// `sample` keeps this fraction of the lines, from `0` to `1`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ratio: Option<f64>,
-    /// For `throttle`: the number of lines to keep of each stream and second, at most `100000`.
+    /// `throttle` keeps this many lines of each stream per second, at most `100000`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lines_per_second: Option<u32>,
-    /// For `replace`: the text to replace, as a regular expression. With `fields`, the default is the whole value.
+    /// `replace` replaces every match of this regular expression. With `fields`, omit it to replace whole values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regex: Option<String>,
-    /// Default `<redacted>`. For `replace`: the new text, in which `$1` and `${name}` are groups of `regex`.
+    /// Default `<redacted>`. `replace` inserts this text, in which `$1` and `${name}` stand for groups of `regex`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replacement: Option<String>,
-    /// Default none: lines and all values. For `replace`: only the values of these labels and structured metadata.
+    /// Default none. `replace` changes only the values of the labels and structured metadata with these names. If
+    /// unset, it searches lines and all values.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<String>,
-    /// For `rename`: the old name of a label or of structured metadata.
+    /// `rename` renames the label or structured metadata with this name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// For `rename`: the new name.
+    /// `rename` gives the label or structured metadata this new name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// For `relabel`: Prometheus' relabelling steps, applied to the labels of a stream.
+    /// `relabel` applies these Prometheus relabelling steps to the labels of a stream.
     #[serde(default, skip_serializing_if = "Relabeling::is_empty")]
     pub relabel_configs: Relabeling,
 }
@@ -67,13 +71,14 @@ pub enum RuleAction {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DemoteLabels {
-    /// Default none. Labels that are always demoted.
+    /// Default none. These labels are always [demoted](ingestion.md#demoted-labels): they are stored with each line, so
+    /// that their values create no streams.
     pub names: Vec<String>,
-    /// Default `false`. On: labels beyond `max_label_names_per_series` or `max_label_value_length` are demoted, and
-    /// their stream is accepted.
+    /// Default `false`. If true, labels beyond `max_label_names_per_series` or `max_label_value_length` are demoted,
+    /// and their stream is accepted.
     pub over_limit: bool,
-    /// Default `0`: off. A label with more distinct values in an hour is demoted. So is the label with the most values
-    /// when the streams approach `max_global_streams_per_user`.
+    /// Default `0`. A label with more distinct values than this in an hour is demoted. So is the label with the most
+    /// values when the streams approach `max_global_streams_per_user`. `0` disables both.
     pub max_values: u32,
 }
 
@@ -100,13 +105,13 @@ impl DemoteLabels {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CatchUp {
-    /// Default `true`: backlog has its own rate limit, and waits instead of getting 429. Off: old and fresh lines share
-    /// the same limits.
+    /// Default `true`. If true, the old lines that an agent sends after an outage ([backlog](ingestion.md#catch-up))
+    /// have their own rate limit, and wait instead of getting 429. If false, old and fresh lines share the same limits.
     pub enabled: bool,
-    /// Default `1m`, never `0s`. The lines of a stream in a push are backlog if all of them are older than this.
+    /// Default `1m`. The lines of a stream in a push are backlog if all of them are older than this. It cannot be `0s`.
     pub min_age: Period,
-    /// Default `1`, never `0`. The highest rate of backlog, as a multiple of `ingestion_rate_mb`. Fresh lines keep the
-    /// whole `ingestion_rate_mb`.
+    /// Default `1`. Backlog may arrive at this multiple of `ingestion_rate_mb`, while fresh lines keep their whole
+    /// rate. It cannot be `0`.
     pub rate_factor: f64,
 }
 

@@ -1,8 +1,6 @@
 //! All limits of a tenant, with Loki's names and defaults.
 //!
-//! `0`, an empty list and an empty text mean "no limit" wherever the doc does not say otherwise. In
-//! the configuration file this is the `limits_config` block; the overrides file holds the same keys
-//! per tenant.
+//! In the configuration file this is the `limits_config` block. The overrides file holds the same keys per tenant.
 
 use std::collections::BTreeMap;
 
@@ -27,8 +25,8 @@ pub enum IngestionRateStrategy {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ShardStreams {
-    /// Default `true`: a stream above 1536KB per second, or half of `per_stream_rate_limit` if that is less, is split
-    /// into several with a `__stream_shard__` label. Off: streams are never split.
+    /// Default `true`. If true, a fast stream is split into shards with the label `__stream_shard__`, which spreads it
+    /// over more ingesters. This begins at 1536KB per second, or at half of `per_stream_rate_limit` if that is less.
     pub enabled: bool,
 }
 
@@ -38,15 +36,15 @@ impl Default for ShardStreams {
     }
 }
 
-/// A rule of `retention_stream`: a separate retention period for some streams.
+/// Each rule gives some streams a retention period of their own.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct StreamRetention {
-    /// Stream selector, such as `{namespace="dev"}`.
+    /// Required. The rule applies to the streams that match this selector, such as `{namespace="dev"}`.
     pub selector: String,
-    /// If several rules match a stream, the highest priority wins, then the shortest period.
+    /// Default `0`. If several rules match a stream, the highest priority wins, then the shortest period.
     pub priority: i64,
-    /// Retention period; at least `24h`.
+    /// Required. The lines of these streams are kept for this long, at least `24h`.
     pub period: Period,
 }
 
@@ -83,41 +81,50 @@ pub enum ChunkEncoding {
 #[serde(default)]
 pub struct Limits {
     // --- ingestion volume
-    /// Default `global`. `local` multiplies the effective rate by the number of distributors.
+    /// Default `global`. With `global`, the distributors divide `ingestion_rate_mb` among themselves. With `local`,
+    /// each of them allows the whole rate.
     pub ingestion_rate_strategy: IngestionRateStrategy,
-    /// Default `4` MiB of lines per second, never `0`: use `block_ingestion_until` to block a tenant. Pushes over the
-    /// limit get 429, and agents retry them.
+    /// Default `4`. A tenant may push this many MiB of lines per second. Pushes over the limit get 429, and agents
+    /// retry them. It cannot be `0`: use `block_ingestion_until` to block a tenant.
     pub ingestion_rate_mb: f64,
-    /// Default `6` MiB, never `0`. The largest push that can succeed at once; at least the largest batch of an agent.
+    /// Default `6`. A tenant may push this many MiB at once. A larger push gets 413, so set it above your agents'
+    /// largest batch. It cannot be `0`.
     pub ingestion_burst_size_mb: f64,
-    /// Default `3MB` per second. Lower: one stream can take less of the tenant's rate.
+    /// Default `3MB`. One stream, or each shard of a split stream, may receive this much per second. Pushes over the
+    /// limit get 429. `0` means no limit.
     pub per_stream_rate_limit: ByteSize,
-    /// Default `15MB`. The largest batch of one stream that can succeed at once.
+    /// Default `15MB`. One stream, or each shard of a split stream, may receive this much at once. `0` disables both
+    /// this limit and `per_stream_rate_limit`.
     pub per_stream_rate_limit_burst: ByteSize,
-    /// Default `256KB`. Longer lines are rejected, or truncated when `max_line_size_truncate` is set.
+    /// Default `256KB`. Lines longer than this are rejected, unless `max_line_size_truncate` is true. `0` means no
+    /// limit.
     pub max_line_size: ByteSize,
-    /// Default `false`. On: long lines are truncated to `max_line_size` instead of rejected.
+    /// Default `false`. If true, long lines are truncated to `max_line_size` instead of rejected.
     pub max_line_size_truncate: bool,
     /// Handling of old lines after an outage.
     pub catch_up: CatchUp,
-    /// Default none. Rules that drop or change lines before the limits apply, in this order.
+    /// Default none. These [rules](ingestion.md#rules) drop or change pushed lines. They run in order, before the
+    /// limits apply.
     pub ingestion_rules: Vec<IngestionRule>,
 
     // --- streams
-    /// Default `5000` active streams in the whole cluster. More memory per ingester when raised.
+    /// Default `5000`. A tenant may have this many active streams in the whole cluster, and pushes to further ones get
+    /// 429. More streams take more memory in the ingesters. `0` means no limit.
     pub max_global_streams_per_user: u64,
     /// Splitting of hot streams.
     pub shard_streams: ShardStreams,
-    /// Default `12` ingesters hold one tenant's rows; never fewer than the replication factor, all of them when `0`.
-    /// Lower: a misbehaving tenant affects fewer ingesters, and queries contact fewer.
+    /// Default `12`. A tenant's streams are spread over this many ingesters, but never fewer than the replication
+    /// factor. With fewer, a misbehaving tenant affects less of the cluster, and queries contact fewer ingesters. `0`
+    /// means all of them.
     pub ingestion_tenant_shard_size: u32,
 
     // --- labels
-    /// Default `15`. Streams with more label names are rejected; `service_name` is not counted.
+    /// Default `15`. Streams with more labels than this are rejected. `service_name` is not counted. `0` means no
+    /// limit.
     pub max_label_names_per_series: u32,
-    /// Default `1024` bytes.
+    /// Default `1024`. A stream is rejected if the name of a label has more bytes than this. `0` means no limit.
     pub max_label_name_length: u32,
-    /// Default `2048` bytes.
+    /// Default `2048`. A stream is rejected if the value of a label has more bytes than this. `0` means no limit.
     pub max_label_value_length: u32,
     /// Default none. Streams that lack one of these labels are rejected.
     pub enforced_labels: Vec<String>,
@@ -125,90 +132,104 @@ pub struct Limits {
     pub demote_labels: DemoteLabels,
 
     // --- time
-    /// Default `true`. Off: lines of any age are accepted.
+    /// Default `true`. If true, lines older than `reject_old_samples_max_age` are rejected. If false, lines of any age
+    /// are accepted.
     pub reject_old_samples: bool,
-    /// Default `7d`. Older lines are rejected while `reject_old_samples` is on.
+    /// Default `7d`. Lines older than this are rejected if `reject_old_samples` is true. `0s` means no limit.
     pub reject_old_samples_max_age: Period,
-    /// Default `10m`. Lines further in the future are rejected; `0s` rejects all future lines.
+    /// Default `10m`. Lines whose timestamp is further in the future than this are rejected. `0s` rejects all future
+    /// lines.
     pub creation_grace_period: Period,
-    /// Default `false`. On: a line with the same timestamp as the previous line of its stream is moved 1 ns later.
+    /// Default `false`. If true, a line with the same timestamp as the previous line of its stream in a push is stored
+    /// 1 ns later, which keeps their order.
     pub increment_duplicate_timestamp: bool,
 
     // --- structured metadata and derived labels
-    /// Default `64KB` of names and values per entry.
+    /// Default `64KB`. A line is rejected if the names and values of its structured metadata are together larger than
+    /// this. `0` means no limit.
     pub max_structured_metadata_size: ByteSize,
-    /// Default `128` pairs per entry.
+    /// Default `128`. A line is rejected if it has more pairs of structured metadata than this. `0` means no limit.
     pub max_structured_metadata_entries_count: u32,
-    /// Labels that may name the service, best first; empty switches `service_name` off.
+    /// A stream without the label `service_name` gets it from the first of these labels that it has, or else as
+    /// `unknown_service`. With an empty list, the label is not added.
     pub discover_service_name: Vec<String>,
-    /// Default `true`. Off: no `detected_level` is derived.
+    /// Default `true`. If true, each line gets the structured metadata `detected_level`, such as `info` or `error`.
     pub discover_log_levels: bool,
-    /// Names of labels, metadata and fields that may hold the level, best first.
+    /// `detected_level` is looked for in the labels, structured metadata and fields with these names, in order of
+    /// preference.
     pub log_level_fields: Vec<String>,
     /// Default none. Which attributes of OpenTelemetry's logs become index labels, and which are dropped.
     #[serde(with = "crate::otlp::setting")]
     pub otlp_config: OtlpConfig,
 
     // --- blocking a tenant
-    /// Default none. Until this time (RFC 3339) every push is rejected, and agents drop its lines.
+    /// Default empty. Until this time (RFC 3339), every push is rejected, and agents drop its lines. If empty, the
+    /// tenant is not blocked.
     pub block_ingestion_until: String,
 
     // --- storage
-    /// Default `zstd`; `lz4`, `snappy` or `none`. The compression that compactors use for lines. Stored data keeps its
-    /// encoding until it is merged again, and stays readable.
+    /// Default `zstd`. Compactors compress lines with this codec: `zstd`, `lz4`, `snappy` or `none`. Stored data keeps
+    /// its codec until it is merged again, and stays readable.
     pub chunk_encoding: ChunkEncoding,
 
     // --- retention; takes effect only while compactor.retention_enabled is true
-    /// Default `0s`: for ever. Older lines are hidden from queries at once and removed by the compactor.
+    /// Default `0s`. Lines older than this are hidden from queries, and later removed from the bucket. This needs
+    /// `compactor.retention_enabled`. `0s` keeps lines forever.
     pub retention_period: Period,
-    /// Default none. Streams with periods of their own.
+    /// Default none. These rules give some streams a period other than `retention_period`.
     pub retention_stream: Vec<StreamRetention>,
-    /// Default `filter-and-delete`. `filter-only` hides the rows of delete requests but keeps them; `disabled` rejects
-    /// delete requests.
+    /// Default `filter-and-delete`. A delete request hides its lines and later removes them (`filter-and-delete`), only
+    /// hides them (`filter-only`), or is rejected (`disabled`).
     pub deletion_mode: DeletionMode,
 
     // --- size of queries
-    /// Default `5000` lines. A log query that asks for more gets 400.
+    /// Default `5000`. A log query that asks for more lines than this gets 400. `0` means no limit.
     pub max_entries_limit_per_query: u32,
-    /// Default `500` series in the result of a metric query.
+    /// Default `500`. The result of a metric query may have at most this many series. `0` means no limit.
     pub max_query_series: u32,
-    /// Default `721h` between start and end.
+    /// Default `721h`. A query gets 400 if its start and end are further apart than this. `0s` means no limit.
     pub max_query_length: Period,
-    /// Default `0s`. The maximum age that a query can reach; older start times are silently clamped, as in Loki.
+    /// Default `0s`. Queries reach at most this far into the past. An earlier start is moved forward without an error,
+    /// as in Loki. `0s` means no limit.
     pub max_query_lookback: Period,
-    /// Default `0s`. The longest `[range]` in a metric query.
+    /// Default `0s`. A metric query gets 400 if a range in it, such as `[5m]`, is longer than this. `0s` means no
+    /// limit.
     pub max_query_range: Period,
-    /// Default `1m`, never `0s`. Queries that take longer get 504.
+    /// Default `1m`. Queries that take longer than this get 504. It cannot be `0s`.
     pub query_timeout: Period,
-    /// Default `0B`. The most bytes a query may read: estimated before it runs, counted while it does.
+    /// Default `0B`. A query fails if it would read more than this. The amount is estimated before the query runs, and
+    /// counted while it does. `0` means no limit.
     pub max_query_bytes_read: ByteSize,
-    /// Default `512MB`. The most memory that one part of a query may use in a querier; `0B`: no bound.
+    /// Default `512MB`. A query fails if one of its parts needs more memory than this in a querier. With `0`, only
+    /// `common.memory_limit` applies.
     pub max_query_memory: ByteSize,
-    /// Default none. Labels that every selector must match on.
+    /// Default none. A query gets 400 unless each of its selectors names all of these labels.
     pub required_labels: Vec<String>,
 
     // --- query execution
-    /// Default `1h`. Smaller: more parallel parts and better reuse of the results cache; `0s` switches splitting off.
+    /// Default `1h`. Queries are split by time into parts of this length. Shorter parts allow more parallel work and
+    /// more reuse of cached results. `0s` disables splitting.
     pub split_queries_by_interval: Period,
-    /// Default `32` parts of one query at work at once, never `0`.
+    /// Default `32`. At most this many parts of one query run at once. It cannot be `0`.
     pub max_query_parallelism: u32,
-    /// Default `600MB`. A part of a query that would read more is divided among queriers into parts of this size:
-    /// metric queries by streams (`0B`: never), log queries by time. Smaller: faster responses while queriers are idle,
-    /// but more total work.
+    /// Default `600MB`. A part of a query that would read more than this is divided among queriers: by streams for
+    /// metric queries, and by time for log queries. A smaller size gives faster responses while queriers are idle, but
+    /// more work in total. With `0`, metric queries are not divided, and log queries use a built-in size.
     pub tsdb_max_bytes_per_shard: ByteSize,
-    /// Default `10` live tails at once.
+    /// Default `10`. A tenant may have this many live tails open on each querier. `0` means no limit.
     pub max_concurrent_tail_requests: u32,
 
     // --- rules
-    /// Default `0` rules in one group. The rules API rejects larger groups.
+    /// Default `0`. The rules API rejects a group with more rules than this. `0` means no limit.
     pub ruler_max_rules_per_rule_group: u32,
-    /// Default `0` groups. The rules API rejects further ones.
+    /// Default `0`. The rules API rejects a new group if the tenant already has this many. `0` means no limit.
     pub ruler_max_rule_groups_per_tenant: u32,
     /// Default `0s`. Rules query this far before each evaluation time, to include lines that arrive late.
     pub ruler_evaluation_delay_duration: Period,
-    /// Default none: the settings of the `ruler` block. The tenant's own Alertmanagers, as a whole.
+    /// Default none. If set, this block replaces all Alertmanager settings of the `ruler` block for the tenant.
     pub ruler_alertmanager_config: Option<AlertmanagerConfig>,
-    /// Default none. Receivers by name, in place of those of `ruler.remote_write.clients` with the same name.
+    /// Default none. These receivers get the tenant's recorded samples in addition to `ruler.remote_write.clients`, and
+    /// replace those with the same name.
     pub ruler_remote_write_config: BTreeMap<String, RemoteWriteTarget>,
 }
 

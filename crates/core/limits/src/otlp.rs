@@ -34,11 +34,13 @@ const INDEX_LABELS: [&str; 18] = [
 pub struct OtlpConfig {
     /// Attributes of the resources that produced the logs.
     pub resource_attributes: ResourceAttributes,
-    /// Default none. Attributes of scopes; they cannot be index labels.
+    /// Default none. These rules drop or keep the attributes of OpenTelemetry scopes, which cannot become labels.
     pub scope_attributes: Vec<AttributeRule>,
-    /// Default none. Attributes of single records. As index labels they make a stream for each value.
+    /// Default none. These rules apply to the attributes of single OpenTelemetry records. An attribute that becomes a
+    /// label creates a stream for each of its values.
     pub log_attributes: Vec<AttributeRule>,
-    /// Default `false`. On: `severity_text` is an index label, too, and each level a stream of its own.
+    /// Default `false`. If true, the `severity_text` of OpenTelemetry records becomes a label, so that each level has
+    /// its own stream.
     pub severity_text_as_label: bool,
 }
 
@@ -46,10 +48,11 @@ pub struct OtlpConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ResourceAttributes {
-    /// Default `false`: `service.name`, `k8s.pod.name` and sixteen more are index labels. On: only `attributes_config`
-    /// applies.
+    /// Default `false`. If false, 18 common attributes of OpenTelemetry resources become labels, such as `service.name`
+    /// and `k8s.pod.name`. If true, only `attributes_config` selects labels.
     pub ignore_defaults: bool,
-    /// Default none. Applied after the defaults.
+    /// Default none. These rules apply to the attributes of OpenTelemetry resources that have not become labels by
+    /// default.
     pub attributes_config: Vec<AttributeRule>,
 }
 
@@ -66,16 +69,19 @@ pub enum AttributeAction {
     Drop,
 }
 
-/// An action and the attributes it applies to.
+/// Each rule selects OpenTelemetry attributes for an action. The first rule that matches decides, and attributes
+/// without a rule become structured metadata.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AttributeRule {
-    /// Default `structured_metadata`.
+    /// Default `structured_metadata`. The attributes become stream labels (`index_label`), are stored with each line
+    /// (`structured_metadata`), or are discarded (`drop`).
     pub action: AttributeAction,
-    /// Names as OpenTelemetry writes them, with dots. Either this or `regex` is set.
+    /// The rule applies to the attributes with these names, written with dots as in OpenTelemetry. Set either this or
+    /// `regex`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub attributes: Vec<String>,
-    /// Matches whole names.
+    /// The rule applies to the attributes whose whole name matches this regular expression.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub regex: Option<WholeRegex>,
 }

@@ -6,17 +6,18 @@ use serde::{Deserialize, Serialize, de::IgnoredAny};
 
 use crate::{Period, Relabeling, Secret};
 
-/// Alertmanagers that receive alerts, and the settings for reaching them.
+/// This block names the Alertmanagers that receive alerts, and says how to reach them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AlertmanagerConfig {
-    /// Default empty: alerts are only shown by the API. URLs such as `http://alertmanager:9093`, separated by commas;
-    /// each receives every alert. A host such as `_http-web._tcp.alertmanager.monitoring` expands to the targets of its
-    /// SRV records.
+    /// Default empty. Every alert is sent to each of these comma-separated URLs, such as `http://alertmanager:9093`. A
+    /// host such as `_http-web._tcp.alertmanager.monitoring` expands to the targets of its SRV records. If empty,
+    /// alerts are only shown by the API.
     pub alertmanager_url: String,
-    /// Default none. TLS settings and credentials.
+    /// Default none. Connections to the Alertmanagers use these TLS settings and credentials.
     pub alertmanager_client: Option<AlertmanagerClientConfig>,
-    /// Default none. Prometheus relabelling of alerts, applied after `external_labels`. Dropped alerts are not sent.
+    /// Default none. These [relabelling steps](rules.md#relabelling) change or drop alerts before they are sent, after
+    /// `external_labels` are added.
     pub alert_relabel_configs: Relabeling,
 }
 
@@ -30,74 +31,76 @@ impl AlertmanagerConfig {
     }
 }
 
-/// TLS and credentials towards Alertmanagers.
+/// This block holds the TLS settings and credentials for Alertmanagers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AlertmanagerClientConfig {
-    /// Default empty. A PEM file with the client certificate.
+    /// Default empty. This PEM file holds the client certificate, for servers that request one.
     pub tls_cert_path: PathBuf,
-    /// Default empty. The key of that certificate.
+    /// Default empty. This PEM file holds the private key of `tls_cert_path`.
     pub tls_key_path: PathBuf,
-    /// Default empty: the system's certificate authorities. A PEM file with those to trust instead.
+    /// Default empty. Servers are verified against the CA certificates in this PEM file. If empty, the system's are
+    /// used.
     pub tls_ca_path: PathBuf,
-    /// Default empty. The expected certificate name; it must be the host of `alertmanager_url`.
+    /// Default empty. If set, this must be the host of `alertmanager_url`, because certificates are always checked
+    /// against that host.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub tls_server_name: String,
-    /// Default `false`. On: certificates are not verified.
+    /// Default `false`. If true, the server's certificate is not verified. Use this only for tests.
     pub tls_insecure_skip_verify: bool,
-    /// Default empty.
+    /// Default empty. If set, the ruler logs in as this user, with HTTP basic authentication.
     pub basic_auth_username: String,
-    /// Default empty.
+    /// Default empty. The ruler logs in with this password.
     pub basic_auth_password: Secret,
-    /// Default empty: `Bearer`. The authorization scheme.
+    /// Default empty. This word precedes the token in the `Authorization` header. If empty, it is `Bearer`.
     #[serde(rename = "type")]
     pub scheme: String,
-    /// Default empty. A token, in place of a user name.
+    /// Default empty. This token is sent in the `Authorization` header, unless `basic_auth_username` is set.
     pub credentials: Secret,
-    /// Default empty. A file with the token, read for every request.
+    /// Default empty. The token is read from this file for every request, instead of from `credentials`.
     pub credentials_file: PathBuf,
-    /// Accepted from Loki's files but ignored: the TLS library's defaults apply.
+    /// This Loki key is accepted but ignored: the TLS library's defaults apply.
     #[serde(skip_serializing)]
     pub tls_cipher_suites: IgnoredAny,
-    /// As `tls_cipher_suites`.
+    /// This Loki key is accepted but ignored: TLS 1.2 is the minimum.
     #[serde(skip_serializing)]
     pub tls_min_version: IgnoredAny,
 }
 
-/// A receiver of Prometheus remote write.
+/// Each entry is a server that receives recorded samples by Prometheus' remote write.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RemoteWriteTarget {
-    /// No default. Such as `http://prometheus:9090/api/v1/write`.
+    /// Required. Samples are sent to this URL, such as `http://prometheus:9090/api/v1/write`.
     pub url: String,
-    /// Default `30s`. Timeout for the receiver's response.
+    /// Default `30s`. The ruler waits this long for the receiver's response.
     pub remote_timeout: Period,
-    /// Default none. Further headers of every request.
+    /// Default none. These HTTP headers are added to every request.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, Secret>,
-    /// Default none.
+    /// Default none. The ruler logs in with this user name and password.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub basic_auth: Option<BasicAuth>,
-    /// Default none. A token, in place of a user name.
+    /// Default none. The ruler logs in with this token, unless `basic_auth` is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub authorization: Option<Authorization>,
-    /// TLS towards the receiver.
+    /// Default none. HTTPS connections to the receiver use these certificates.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_config: Option<TlsConfig>,
-    /// Default none. Prometheus relabelling of recorded series. If several series get the same labels, the first is
-    /// sent.
+    /// Default none. These [relabelling steps](rules.md#relabelling) change or drop series before they are sent. If
+    /// several series get the same labels, the first is sent.
     #[serde(skip_serializing_if = "Relabeling::is_empty")]
     pub write_relabel_configs: Relabeling,
-    /// Default none. Handling of samples that the receiver rejects.
+    /// Default none. This block decides whether samples are retried after a 429 response.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub queue_config: Option<QueueConfig>,
-    /// Accepted from Loki's files, without effect: there is no metadata to send.
+    /// This Loki key is accepted but ignored, because there is no metadata to send.
     #[serde(skip_serializing)]
     pub metadata_config: IgnoredAny,
-    /// Also ignored: the key in `clients` is the name.
+    /// This Loki key is accepted but ignored, because the receiver's key in the map is its name.
     #[serde(skip_serializing)]
     pub name: IgnoredAny,
-    /// Also ignored: there are no exemplars.
+    /// This Loki key is accepted but ignored, because there are no exemplars.
     #[serde(skip_serializing)]
     pub send_exemplars: IgnoredAny,
 }
@@ -120,12 +123,12 @@ impl Default for RemoteWriteTarget {
     }
 }
 
-/// Queue settings of a receiver. Prometheus' other queue settings are accepted but ignored, because each evaluation is
-/// sent as one request.
+/// Only one of Prometheus' queue settings applies. The others are accepted but ignored, because each evaluation is sent
+/// as one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct QueueConfig {
-    /// Default `true`. Samples are retried after a 429 response; off: they are dropped.
+    /// Default `true`. If true, samples are sent again after a 429 response. If false, they are dropped.
     pub retry_on_http_429: bool,
 }
 
@@ -135,42 +138,43 @@ impl Default for QueueConfig {
     }
 }
 
-/// A user name and a password.
+/// This block holds the credentials for HTTP basic authentication.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct BasicAuth {
-    /// The name.
+    /// Default empty. The ruler logs in as this user.
     pub username: String,
-    /// The password.
+    /// Default empty. The ruler logs in with this password.
     pub password: Secret,
-    /// Default empty. A file with the password, read for every request.
+    /// Default empty. The password is read from this file for every request, instead of from `password`.
     pub password_file: PathBuf,
 }
 
-/// An `Authorization` header.
+/// This block sets the `Authorization` header.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Authorization {
-    /// Default empty: `Bearer`.
+    /// Default empty. This word precedes the token in the header. If empty, it is `Bearer`.
     #[serde(rename = "type")]
     pub scheme: String,
-    /// The token.
+    /// Default empty. This token is sent with every request.
     pub credentials: Secret,
-    /// Default empty. A file with the token, read for every request.
+    /// Default empty. The token is read from this file for every request, instead of from `credentials`.
     pub credentials_file: PathBuf,
 }
 
-/// TLS settings in Prometheus' format.
+/// This block configures a TLS client with Prometheus' keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TlsConfig {
-    /// Default empty: the system's certificate authorities. A PEM file with those to trust instead.
+    /// Default empty. Servers are verified against the CA certificates in this PEM file. If empty, the system's are
+    /// used.
     pub ca_file: PathBuf,
-    /// Default empty. A PEM file with the client certificate.
+    /// Default empty. This PEM file holds the client certificate, for servers that request one.
     pub cert_file: PathBuf,
-    /// Default empty. The key of that certificate.
+    /// Default empty. This PEM file holds the private key of `cert_file`.
     pub key_file: PathBuf,
-    /// Default `false`. On: certificates are not verified.
+    /// Default `false`. If true, the server's certificate is not verified. Use this only for tests.
     pub insecure_skip_verify: bool,
 }
 

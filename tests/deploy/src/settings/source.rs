@@ -33,6 +33,8 @@ pub(super) fn blocks() -> Result<BTreeMap<String, Block>> {
     for folder in FOLDERS {
         visit(&crate::root().join(folder), &mut blocks)?;
     }
+    // A struct without public fields, such as a regular expression, is one value.
+    blocks.retain(|_, block| !block.fields.is_empty());
     Ok(blocks)
 }
 
@@ -50,26 +52,33 @@ fn visit(folder: &Path, blocks: &mut BTreeMap<String, Block>) -> Result<()> {
 
 fn read(source: &str, blocks: &mut BTreeMap<String, Block>) {
     let mut doc = String::new();
-    let (mut flattened, mut renamed) = (false, None);
+    let mut attributes = String::new();
     let mut open: Option<(String, Block)> = None;
     for line in source.lines().map(str::trim) {
         if let Some(text) = line.strip_prefix("///") {
             doc = format!("{doc} {}", text.trim()).trim().to_owned();
         } else if line.starts_with("#[") {
-            flattened |= line.contains("serde(flatten)");
-            renamed = line.strip_prefix("#[serde(rename = \"").and_then(|rest| rest.split('"').next()).or(renamed);
+            attributes.push_str(line);
         } else {
             let doc = std::mem::take(&mut doc);
-            let (flattened, renamed) = (std::mem::take(&mut flattened), renamed.take());
+            let attributes = std::mem::take(&mut attributes);
             if let Some(name) = line.strip_prefix("pub struct ").and_then(|rest| rest.strip_suffix(" {")) {
-                open = Some((name.to_owned(), Block { doc, fields: Vec::new() }));
+                // A struct that is parsed from a string is one value in the file, not a block of keys.
+                if !attributes.contains("try_from = \"String\"") {
+                    open = Some((name.to_owned(), Block { doc, fields: Vec::new() }));
+                }
             } else if line == "}" {
                 blocks.extend(open.take());
             } else if let (Some((_, block)), Some(field)) = (&mut open, line.strip_prefix("pub "))
                 && let Some((name, kind)) = field.trim_end_matches(',').split_once(": ")
             {
-                let (name, kind) = (renamed.unwrap_or(name).to_owned(), kind.to_owned());
-                block.fields.push(Field { name, kind, doc, flattened });
+                let renamed = attributes.split_once("serde(rename = \"").and_then(|(_, rest)| rest.split('"').next());
+                block.fields.push(Field {
+                    name: renamed.unwrap_or(name).to_owned(),
+                    kind: kind.to_owned(),
+                    doc,
+                    flattened: attributes.contains("serde(flatten)"),
+                });
             }
         }
     }
@@ -78,6 +87,13 @@ fn read(source: &str, blocks: &mut BTreeMap<String, Block>) {
 #[cfg(test)]
 mod tests {
     use super::{BTreeMap, Block, Field, read};
+
+    #[test]
+    fn structs_parsed_from_strings_are_not_blocks() {
+        let mut blocks = BTreeMap::new();
+        read("#[serde(try_from = \"String\")]\npub struct A {\n    pub name: String,\n}\n", &mut blocks);
+        assert_eq!(blocks, BTreeMap::new());
+    }
 
     #[test]
     fn structs_are_read_with_their_comments() {

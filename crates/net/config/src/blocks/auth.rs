@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AuthConfig {
-    /// Default empty. File of users with their hashed passwords or tokens, tenants, rights and selectors. Changes take
-    /// effect within seconds. An invalid file leaves the previous users in place.
+    /// Default empty. This file lists the users with their hashed passwords or tokens, tenants, rights and selectors.
+    /// Changes take effect within seconds. An invalid file leaves the previous users in place.
     pub users_file: PathBuf,
     /// Tokens of an identity provider.
     pub jwt: JwtConfig,
@@ -19,23 +19,26 @@ pub struct AuthConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct JwtConfig {
-    /// Default empty. Required value of the `iss` claim. If empty, JWTs are not accepted.
+    /// Default empty. A JSON Web Token (JWT) is accepted only if its `iss` claim has this value. If empty, JWTs are not
+    /// accepted.
     pub issuer: String,
-    /// Default empty. A value that the `aud` claim must contain. Required if `issuer` is set.
+    /// Default empty. A token's `aud` claim must contain this value. It is required if `issuer` is set.
     pub audience: String,
-    /// Default empty. File with the provider's public keys as a JSON Web Key Set. Reloaded when it changes.
+    /// Default empty. This file holds the identity provider's public keys as a JSON Web Key Set. It is reloaded when it
+    /// changes.
     pub jwks_file: PathBuf,
-    /// Default empty. The provider's `jwks_uri`, as an alternative to `jwks_file`. It is fetched every five minutes,
-    /// and when a token names an unknown key.
+    /// Default empty. The provider's public keys are fetched from this URL (its `jwks_uri`) every five minutes, and
+    /// when a token names an unknown key. Set either this or `jwks_file`.
     pub jwks_url: String,
-    /// Default `sub`. Claim with the user's name. In claim names, dots select nested fields.
+    /// Default `sub`. This claim holds the user's name. In claim names, dots select nested fields.
     pub name_claim: String,
-    /// Default `tenants`. Claim with the user's tenants, as a list or a space-separated string.
+    /// Default `tenants`. This claim holds the user's tenants, as a list or a space-separated string.
     pub tenants_claim: String,
-    /// Default `rights`. Claim with the user's rights. Each may have a prefix, as in `skald:query`. Other values are
-    /// ignored.
+    /// Default `rights`. This claim holds the user's rights. Each may have a prefix, as in `skald:query`. Other values
+    /// are ignored.
     pub rights_claim: String,
-    /// Default `selectors`. Claim with an object that maps tenants to selectors. Without it, the user sees all streams.
+    /// Default `selectors`. This claim maps tenants to selectors, which restrict the streams that the user sees. A
+    /// token without it sees all streams of its tenants.
     pub selectors_claim: String,
 }
 

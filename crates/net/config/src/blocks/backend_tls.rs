@@ -8,15 +8,16 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct BackendTlsConfig {
-    /// Default `false`. Connects with TLS.
+    /// Default `false`. If true, connections to these servers use TLS.
     pub tls_enabled: bool,
-    /// Default empty. PEM file with the trusted CA certificates. If empty, the system's are used.
+    /// Default empty. Servers are verified against the CA certificates in this PEM file. If empty, the system's are
+    /// used.
     pub tls_ca_path: PathBuf,
-    /// Default empty. PEM file with the client certificate, for servers that request one.
+    /// Default empty. This PEM file holds the client certificate, for servers that request one.
     pub tls_cert_path: PathBuf,
-    /// Default empty. PEM file with the private key of `tls_cert_path`.
+    /// Default empty. This PEM file holds the private key of `tls_cert_path`.
     pub tls_key_path: PathBuf,
-    /// Default empty. Name that the servers' certificates must have. If empty, the dialled host is checked.
+    /// Default empty. The servers' certificates must have this name. If empty, the dialled host is checked.
     pub tls_server_name: String,
 }
 

@@ -12,7 +12,8 @@ use crate::Secret;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CacheConfig {
-    /// Default `64MB`. Size of the memory tier, for all kinds of entries together. `0` disables it.
+    /// Default `64MB`. The process caches this much data in memory, but at most a quarter of its memory limit. `0`
+    /// disables this cache.
     pub memory_size: ByteSize,
     /// The disk tier, which survives restarts.
     pub disk: DiskCacheConfig,
@@ -47,9 +48,10 @@ impl CacheConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DiskCacheConfig {
-    /// Default empty. Directory of the disk tier. Each process needs its own. If empty, there is no disk tier.
+    /// Default empty. Data is cached in this directory, where it survives restarts. Each process needs its own. If
+    /// empty, nothing is cached on disk.
     pub directory: String,
-    /// Default `10GB`. Size of the disk tier. A larger one saves requests to Redis and the bucket.
+    /// Default `10GB`. The cache on disk may grow to this size. A larger one saves requests to Redis and the bucket.
     pub size: ByteSize,
 }
 
@@ -63,20 +65,21 @@ impl Default for DiskCacheConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RedisConfig {
-    /// Default none. `host:port` of one server, of some nodes of a cluster, of a cluster's configuration endpoint, or
-    /// of the Sentinels if `master_name` is set. If unset, there is no Redis tier.
+    /// Default none. Redis is reached at these addresses (`host:port`): one server, some nodes of a cluster, a
+    /// cluster's configuration endpoint, or the Sentinels if `master_name` is set. If unset, Redis is not used.
     pub endpoint: Vec<String>,
-    /// Default empty. Name of the master in Sentinel.
+    /// Default empty. If set, the Sentinels in `endpoint` are asked for the master of this name.
     pub master_name: String,
-    /// Default empty. User name for the Redis servers.
+    /// Default empty. Skald logs in to Redis as this user. If empty, it is Redis' default user.
     pub username: String,
-    /// Default empty. Password for the Redis servers.
+    /// Default empty. Skald logs in to the Redis servers with this password.
     pub password: Secret,
-    /// Default empty. Password for the Sentinels. They are never sent the servers' password.
+    /// Default empty. Skald logs in to the Sentinels with this password. They are never sent the servers' password.
     pub sentinel_password: Secret,
-    /// Default `false`. Connects with TLS, also to the Sentinels and to the master that they name.
+    /// Default `false`. If true, connections use TLS, also to the Sentinels and to the master that they name.
     pub tls_enabled: bool,
-    /// Default empty. File with the trusted CA certificates. If empty, the system's are used.
+    /// Default empty. Servers are verified against the CA certificates in this PEM file. If empty, the system's are
+    /// used.
     pub tls_ca_path: PathBuf,
 }
 
@@ -84,16 +87,15 @@ pub struct RedisConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MemcachedConfig {
-    /// Default none. The servers: `host:port`, `dns+name:port` for all addresses of a name, or `dnssrv+name` and
-    /// `dnssrvnoa+name` for its SRV records. If this and `host` are unset, the block is not used. See
-    /// [Caches](caches.md).
+    /// Default none. Entries are spread over these servers: `host:port`, `dns+name:port` for all addresses of a name,
+    /// or `dnssrv+name` and `dnssrvnoa+name` for its SRV records. If this and `host` are unset, the block is not used.
     pub addresses: Vec<String>,
-    /// Default empty. Alternative to `addresses`: the servers are the SRV records of `_<service>._tcp.<host>`.
+    /// Default empty. If `addresses` is unset, the servers are found in the SRV records of `_<service>._tcp.<host>`.
     pub host: String,
-    /// Default `memcached`. Name of the SRV service of `host`.
+    /// Default `memcached`. The SRV records of `host` are looked up for this service name.
     pub service: String,
-    /// Default `0`. The servers' item size limit (`-I`). Larger values are not sent. With `0`, values of up to 2MB are
-    /// sent, except for sizes that a server has rejected.
+    /// Default `0`. Values larger than this are not sent, so set it to the servers' own limit (`-I`). With `0`, values
+    /// of up to 2MB are sent, except for sizes that a server has rejected.
     pub max_item_size: ByteSize,
     /// TLS for the connections.
     #[serde(flatten)]

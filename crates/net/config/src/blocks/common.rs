@@ -11,24 +11,25 @@ use super::KvStoreConfig;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CommonConfig {
-    /// Default `data`. Base directory for all data without a configured path: the write-ahead log in `wal`, and the
+    /// Default `data`. This directory holds all data without a configured path: the write-ahead log in `wal`, and the
     /// filesystem object store in `objects`.
     pub path_prefix: PathBuf,
-    /// Default `3`. Number of ingesters that store each line: 1, 3 or 5. With 3, one ingester may be lost, and with 5,
-    /// two. The default is `1` if there is no configuration file, or neither `memberlist.join_members` nor a ring store
-    /// is set.
+    /// Default `3`. Each line is written to this many ingesters: 1, 3 or 5. With 3, one ingester may be lost, and with
+    /// 5, two. The default is `1` if there is no configuration file, or neither `memberlist.join_members` nor a ring
+    /// store is set.
     pub replication_factor: u32,
-    /// Default `0`. Memory that the process may use, at least `128MB`. `0` uses the limit of the container or machine.
-    /// When memory runs short, pushes wait and the largest query is cancelled.
+    /// Default `0`. The process may use this much [memory](memory.md), at least `128MB`. `0` uses the limit of the
+    /// container or machine. When memory runs short, pushes wait and the largest query is cancelled.
     pub memory_limit: ByteSize,
-    /// Default empty. Address advertised to other processes for gRPC and gossip. If empty, it is detected from the
-    /// network interfaces.
+    /// Default empty. Other processes reach this one at this address, for gRPC and gossip. If empty, it is detected
+    /// from the network interfaces.
     pub instance_addr: String,
-    /// Default none. Interfaces to take the advertised address from. The first one with an address is used. If unset,
-    /// the interface with the route to `memberlist.join_members` is used, or the one with the default route.
+    /// Default none. If `instance_addr` is empty, it is taken from the first of these network interfaces that has an
+    /// address. If none is listed, the interface with the route to `memberlist.join_members` is used, or the one with
+    /// the default route.
     pub instance_interface_names: Vec<String>,
-    /// Default `false`. Advertises an IPv6 address if the interface has one, and listens on IPv6 too. Machines with
-    /// only IPv6 addresses do not need this setting.
+    /// Default `false`. If true, the process advertises an IPv6 address if its interface has one, and listens on IPv6
+    /// too. Machines with only IPv6 addresses do not need this setting.
     pub instance_enable_ipv6: bool,
     /// The single ring that all components share.
     pub ring: RingConfig,
@@ -52,13 +53,14 @@ impl Default for CommonConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RingConfig {
-    /// Default empty. Name of this instance in the ring. It must be unique and stable across restarts. If empty, the
-    /// host name is used.
+    /// Default empty. The process has this name in the ring. It must be unique and stable across restarts. If empty,
+    /// the host name is used.
     pub instance_id: String,
-    /// Default `1m`. Time without a heartbeat after which a member counts as failed. Twelve heartbeats are sent per
+    /// Default `1m`. A member counts as failed after this long without a heartbeat. Twelve heartbeats are sent per
     /// timeout. A shorter timeout detects failures sooner but causes more gossip.
     pub heartbeat_timeout: Period,
-    /// Default `false`. Places the replicas of a stream in different availability zones.
+    /// Default `false`. If true, the replicas of a stream go to different zones. Every ingester then needs
+    /// `ingester.lifecycler.availability_zone`.
     pub zone_awareness_enabled: bool,
     /// The ring in Consul or etcd instead of gossip, see [The ring](ring.md).
     pub kvstore: KvStoreConfig,

@@ -7,12 +7,12 @@ use skald_limits::ByteSize;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DistributorConfig {
-    /// Default `100MB`. Size limit of a push body, both before and after decompression. At most `128MB`. Larger bodies
-    /// are rejected with 413.
+    /// Default `100MB`. A push gets 413 if its body is larger than this, before or after decompression. The highest
+    /// value is `128MB`.
     pub max_recv_msg_size: ByteSize,
     /// Default `_index, service.name, service.environment, host.name, data_stream.dataset, data_stream.namespace,
     /// kubernetes.namespace, kubernetes.namespace_name, kubernetes.container.name, kubernetes.container_name,
-    /// winlog.channel`. Fields of Elasticsearch documents that become labels, with `_` for each dot. `_index` is the
+    /// winlog.channel`. These fields of Elasticsearch documents become labels, with `_` for each dot. `_index` is the
     /// name of the index or data stream without a trailing date, and becomes the label `index`.
     pub elasticsearch_labels: Vec<String>,
 }

@@ -7,9 +7,9 @@ use skald_limits::Period;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FrontendConfig {
-    /// Default `0s`. Queries that take longer are logged as slow. `0s` logs none.
+    /// Default `0s`. Queries that take longer than this are logged as slow. `0s` logs none.
     pub log_queries_longer_than: Period,
-    /// Default empty. URL to which frontends forward live tails: `http://host:port` or `https://host:port` of one
+    /// Default empty. Frontends forward live tails to this URL: `http://host:port` or `https://host:port` of one
     /// querier, or of a name for all of them. A path in it, such as the queriers' `server.http_path_prefix`, is
     /// prepended to the request's path. If empty, a frontend without a querier in its process rejects live tails.
     pub tail_proxy_url: String,
@@ -19,10 +19,10 @@ pub struct FrontendConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct QueryRangeConfig {
-    /// Default `false`. Aligns start and end to multiples of the step, so that refreshing dashboards hit the cache more
-    /// often and their graphs do not flicker.
+    /// Default `false`. If true, start and end are aligned to multiples of the step, so that refreshing dashboards hit
+    /// the cache more often and their graphs do not flicker.
     pub align_queries_with_step: bool,
-    /// Default `false`. Stores the results of metric queries in `cache`. A cached result is used only while no data has
-    /// been added to its windows. The default is `true` without a configuration file.
+    /// Default `false`. If true, the results of metric queries are kept in `cache`. A cached result is used only while
+    /// the lines in its time range are unchanged. Without a configuration file, the default is `true`.
     pub cache_results: bool,
 }

@@ -13,13 +13,13 @@ pub struct IngesterConfig {
     pub lifecycler: LifecyclerConfig,
     /// Durability of rows until they are flushed.
     pub wal: WalConfig,
-    /// Default `64MB`. Size of rows at which the memtable is flushed. A larger one means fewer objects, but more memory
-    /// and a longer replay.
+    /// Default `64MB`. The lines in memory are flushed when they reach this size, from `64KB` to `128MB`. A larger size
+    /// means fewer objects, but more memory and a slower restart.
     pub memtable_size: ByteSize,
-    /// Default `5m`. Maximum time from a row's arrival until its upload to the object store starts.
+    /// Default `5m`. The flush of a line starts at most this long after its arrival. It cannot be `0s`.
     pub memtable_age: Period,
-    /// Default `false`. If off, an ingester that has been silent for ten heartbeat timeouts is removed from the ring
-    /// only if no line can go missing as a result, which is never the case with replication factor 1. If on, it is
+    /// Default `false`. If false, an ingester that has been silent for ten heartbeat timeouts is removed from the ring
+    /// only if no line can go missing as a result, which is never the case with replication factor 1. If true, it is
     /// removed even if it alone has some lines, so that pushes and queries continue without it.
     pub autoforget_unhealthy: bool,
 }
@@ -40,9 +40,10 @@ impl Default for IngesterConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LifecyclerConfig {
-    /// Default `true`. If off, a stopping ingester keeps its place in the ring, so that a restart moves no streams.
+    /// Default `true`. If true, a stopping ingester flushes its lines and leaves the ring. If false, it keeps its
+    /// place, so that a restart moves no streams.
     pub unregister_on_shutdown: bool,
-    /// Default empty. Availability zone of this process, for `common.ring.zone_awareness_enabled`.
+    /// Default empty. The ingester runs in this zone. It is required if `common.ring.zone_awareness_enabled` is true.
     pub availability_zone: String,
 }
 
@@ -56,14 +57,14 @@ impl Default for LifecyclerConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct WalConfig {
-    /// Default `wal` below `common.path_prefix`. Directory of the write-ahead log. The ingester's place in the ring is
-    /// saved there too.
+    /// Default empty. This directory holds the write-ahead log and the ingester's place in the ring. If empty, it is
+    /// `wal` below `common.path_prefix`.
     pub dir: PathBuf,
-    /// Default `true`. Acknowledges a push only after fdatasync. If off, a power failure may lose the last seconds of
-    /// acknowledged lines.
+    /// Default `true`. If true, a push is acknowledged only once it is on the disk (fdatasync). If false, a power
+    /// failure may lose the last seconds of acknowledged lines.
     pub fsync: bool,
-    /// Default `0.9`. Used share of the file system above which pushes are rejected, so that flushes can still finish.
-    /// It does not apply while 2 GB are free.
+    /// Default `0.9`. Pushes are rejected when more than this share of the file system is used and less than 2 GB are
+    /// free, so that flushes can still finish.
     pub disk_full_threshold: f64,
 }
 

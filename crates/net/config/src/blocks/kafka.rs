@@ -13,18 +13,20 @@ pub use self::topic::{KafkaFormat, KafkaSource, KafkaTopic, TopicName};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct KafkaConfig {
-    /// Default none. Addresses (`host:port`) of one or more brokers, from which the others are discovered.
+    /// Default none. The consumer connects to these brokers (`host:port`), and discovers the others from them.
     pub brokers: Vec<String>,
-    /// Default none. Topics to consume, each a name or a block with format, tenant and labels. If set, `-target=all`
-    /// includes the role `kafka`.
+    /// Default none. These topics are consumed. If any is listed, `-target=all` includes the role `kafka`.
     pub topics: Vec<KafkaTopic>,
-    /// Default `skald`. The consumer group. Its members share the partitions and the committed offsets.
+    /// Default `skald`. The process joins this consumer group. Its members share the partitions and the committed
+    /// offsets.
     pub group_id: String,
-    /// Default `range`. Strategy for assigning partitions to members: `range`, `roundrobin` or `cooperative-sticky`.
+    /// Default `range`. This strategy assigns partitions to the group's members: `range`, `roundrobin` or
+    /// `cooperative-sticky`.
     pub assignor: KafkaAssignor,
     /// TLS and SASL.
     pub authentication: KafkaAuthentication,
-    /// Default none. Further properties of librdkafka, each as `name=value`, such as `session.timeout.ms=10000`.
+    /// Default none. These properties are passed to the client library, librdkafka. Write each as `name=value`, such as
+    /// `session.timeout.ms=10000`. `/config` masks their values.
     pub properties: Vec<KafkaProperty>,
 }
 
@@ -59,8 +61,8 @@ pub enum KafkaAssignor {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct KafkaAuthentication {
-    /// Default `none`. `ssl` is TLS, with a client certificate if `tls_config` has one. `sasl` is a login with user and
-    /// password.
+    /// Default `none`. Connections to brokers use plain text (`none`), TLS with the certificates of `tls_config`
+    /// (`ssl`), or the login of `sasl_config` (`sasl`).
     #[serde(rename = "type")]
     pub kind: KafkaAuthenticationType,
     /// Certificates, for `ssl` and for `sasl` with `use_tls`.
@@ -97,13 +99,14 @@ pub enum KafkaAuthenticationType {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct KafkaSaslConfig {
-    /// Default `PLAIN`. The mechanism: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`.
+    /// Default `PLAIN`. The login uses this mechanism: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`.
     pub mechanism: SaslMechanism,
-    /// Default empty. The user's name.
+    /// Default empty. Skald logs in to the brokers as this user.
     pub user: String,
-    /// Default empty. The user's password.
+    /// Default empty. Skald logs in to the brokers with this password.
     pub password: Secret,
-    /// Default `false`. Enables TLS. Without it, `PLAIN` sends the password unencrypted.
+    /// Default `false`. If true, connections with a SASL login use TLS. Without it, `PLAIN` sends the password
+    /// unencrypted.
     pub use_tls: bool,
 }
 

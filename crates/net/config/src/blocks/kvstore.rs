@@ -12,8 +12,8 @@ pub struct KvStoreConfig {
     /// Default empty. `consul` or `etcd` keeps the ring in that store, unless `memberlist.join_members` is set. `multi`
     /// uses both stores of `multi` during a change-over. Empty, `memberlist` and `inmemory` use no store.
     pub store: String,
-    /// Default `collectors/`. Prefix of the keys in the store. Skald uses only keys that continue with `skald/`, so a
-    /// Loki may have the same prefix. Each Skald cluster needs its own.
+    /// Default `collectors/`. All keys in the store begin with this prefix. Skald uses only keys that continue with
+    /// `skald/`, so a Loki may have the same prefix. Each Skald cluster needs its own.
     pub prefix: String,
     /// The connection to Consul.
     pub consul: ConsulConfig,
@@ -77,10 +77,10 @@ impl RingStore {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ConsulConfig {
-    /// Default `localhost:8500`. `host:port` of an agent's HTTP interface. With `https://` in front, TLS is used with
-    /// the system's CA certificates.
+    /// Default `localhost:8500`. Consul's HTTP interface is reached at this `host:port`. With `https://` in front, TLS
+    /// is used with the system's CA certificates.
     pub host: String,
-    /// Default empty. ACL token. It needs `write` on the key prefix.
+    /// Default empty. This ACL token is sent to Consul. It needs `write` on the key prefix.
     pub acl_token: Secret,
 }
 
@@ -94,12 +94,13 @@ impl Default for ConsulConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct EtcdConfig {
-    /// Default none. `host:port` or URL of each member's client port. If one fails, the next is used. An `https://` URL
-    /// implies `tls_enabled`.
+    /// Default none. This list has the `host:port` or URL of each etcd member's client port. If one fails, the next is
+    /// used. An `https://` URL implies `tls_enabled`.
     pub endpoints: Vec<String>,
-    /// Default empty. User name, if etcd requires a login. The user needs `readwrite` on the key prefix.
+    /// Default empty. Skald logs in to etcd as this user, which needs `readwrite` on the key prefix. If empty, it does
+    /// not log in.
     pub username: String,
-    /// Default empty. Password of `username`.
+    /// Default empty. Skald logs in to etcd with this password.
     pub password: Secret,
     /// TLS for the connections.
     #[serde(flatten)]
@@ -117,8 +118,10 @@ impl EtcdConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MultiStoreConfig {
-    /// Default empty. One store of a change-over: `memberlist`, `consul` or `etcd`. See [The ring](ring.md).
+    /// Default empty. This is one of the two stores that hold the ring during a [change-over](ring.md#changing-over):
+    /// `memberlist`, `consul` or `etcd`.
     pub primary: String,
-    /// Default empty. The other store. Both are read and written, so their order does not matter.
+    /// Default empty. This is the other store of a change-over. Both are read and written, so their order does not
+    /// matter.
     pub secondary: String,
 }

@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct QuerierConfig {
-    /// Default `4`. Number of query parts that one querier runs concurrently. Use about two per core.
+    /// Default `4`. A querier runs this many parts of queries at once. Use about two per core. It cannot be `0`.
     pub max_concurrent: u32,
-    /// Default `false`. Allows a query to name several tenants, as in `a|b`. Its streams then get the label
-    /// `__tenant_id__`. This setting is read by query frontends.
+    /// Default `false`. If true, a query may name several tenants, as in `X-Scope-OrgID: a|b`. Its streams then get the
+    /// label `__tenant_id__`. This setting is read by query frontends.
     pub multi_tenant_queries_enabled: bool,
 }
 

@@ -13,47 +13,54 @@ use super::{
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Config {
-    /// Default `all`. Roles of this process, as a list or separated by commas. `read`, `write` and `backend` are groups
-    /// of roles.
+    /// Default `all`. The process runs these roles, given as a list or separated by commas. `read`, `write` and
+    /// `backend` are groups of roles, and `skald -list-targets` prints all names.
     pub target: Vec<Target>,
-    /// Default `true`. Enables multi-tenancy. If off, every request belongs to the tenant `fake`, regardless of its
-    /// headers.
+    /// Default `true`. If true, each request names its tenant in the header `X-Scope-OrgID`. If false, every request
+    /// belongs to the tenant `fake`. Logins are configured separately, in `auth`.
     pub auth_enabled: bool,
-    /// Users and their rights. Without a users file or a JWT issuer, no login is required.
+    /// This block defines [users and their rights](users.md). Without a users file or a JWT issuer, no login is
+    /// required.
     pub auth: AuthConfig,
-    /// Ports, TLS and logging.
+    /// This block configures the ports, their TLS and the process's own log. On the gRPC port, `grpc_tls_config` takes
+    /// precedence over `cluster_tls`.
     pub server: ServerConfig,
-    /// Settings shared by several components.
+    /// Several roles share these settings.
     pub common: CommonConfig,
-    /// Gossip between the processes of a cluster.
+    /// The processes of a cluster find each other and exchange [the ring](ring.md) by gossip. A single process needs
+    /// none of these settings.
     pub memberlist: MemberlistConfig,
-    /// TLS between the processes of a cluster, see [Security](security.md).
+    /// This block enables [TLS between the processes](security.md) of a cluster.
     pub cluster_tls: ClusterTlsConfig,
-    /// Handling of pushes.
+    /// Distributors accept pushes, check them and pass them to the ingesters.
     pub distributor: DistributorConfig,
-    /// Listeners for syslog, see [Syslog](syslog.md).
+    /// Distributors can also receive [syslog messages](syslog.md).
     pub syslog: SyslogConfig,
-    /// Topics that the `kafka` role consumes, see [Kafka](kafka.md).
+    /// The role `kafka` stores the records of [Kafka topics](kafka.md) as lines.
     pub kafka: KafkaConfig,
-    /// The write-ahead log, the memtable and its flushes.
+    /// An ingester writes new lines to a write-ahead log on its disk, and keeps them in memory (the memtable) until it
+    /// flushes them to the object store.
     pub ingester: IngesterConfig,
-    /// Query execution.
+    /// Queriers read lines and execute the parts of queries.
     pub querier: QuerierConfig,
-    /// The query API.
+    /// Query frontends serve the query API, and split each query into parts for the queriers.
     pub frontend: FrontendConfig,
-    /// Step alignment and the results cache.
+    /// Query frontends apply these settings to metric queries over a range of time.
     pub query_range: QueryRangeConfig,
-    /// The object store.
+    /// All processes of a cluster share one [object store](object-stores.md). Only the block of the selected backend is
+    /// used.
     pub storage_config: StorageConfig,
-    /// Folding of flushed objects into segments.
+    /// The compactor folds flushed objects, and removes [expired and deleted lines](retention-and-deletes.md).
     pub compactor: CompactorConfig,
-    /// Alerting and recording rules.
+    /// Rulers evaluate [alerting and recording rules](rules.md).
     pub ruler: RulerConfig,
-    /// Caches for stored data and query results.
+    /// Stored data and query results are [cached](caches.md) in memory, and optionally on disk, in Redis and in
+    /// Memcached. `results_memcached` names separate servers for query results, which otherwise go to `memcached` too.
     pub cache: CacheConfig,
-    /// Default limits, for tenants without overrides.
+    /// These limits apply to each tenant separately, unless `runtime_config.file` overrides them. Without a
+    /// configuration file, the limits on rates, bursts and streams are higher than shown here.
     pub limits_config: Limits,
-    /// The file with per-tenant overrides of the limits.
+    /// The limits of single tenants can be changed while the processes run.
     pub runtime_config: RuntimeConfig,
 }
 

@@ -9,23 +9,22 @@ use skald_limits::{AlertmanagerConfig, Period, RemoteWriteTarget};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RulerConfig {
-    /// Default `1m`. Evaluation interval of rule groups that do not set their own.
+    /// Default `1m`. Rule groups without an interval of their own are evaluated at this one.
     pub evaluation_interval: Period,
     /// Storage of the rules.
     pub storage: RulerStorageConfig,
-    /// Default `true`. Enables the rules API. If off, rules cannot be read or changed over HTTP, and Grafana shows
-    /// none.
+    /// Default `true`. If false, rules cannot be read or changed over HTTP.
     pub enable_api: bool,
-    /// Default none. Tenants whose rules are evaluated. The rules of other tenants are only listed. If unset, all
-    /// tenants are enabled.
+    /// Default none. Only the rules of these tenants are evaluated. The rules of other tenants are only listed. If
+    /// unset, all tenants are enabled.
     pub enabled_tenants: Vec<String>,
-    /// Default none. Tenants whose rules are not evaluated, even if they are in `enabled_tenants`.
+    /// Default none. The rules of these tenants are not evaluated, even if the tenants are in `enabled_tenants`.
     pub disabled_tenants: Vec<String>,
-    /// Default empty. URL of Grafana, for links in alerts.
+    /// Default empty. Each alert links to its query in the Grafana at this URL.
     pub external_url: String,
-    /// Default empty. The Grafana data source that the links in alerts open.
+    /// Default empty. The links in alerts open the Grafana data source with this UID.
     pub datasource_uid: String,
-    /// Default none. Labels added to every alert that is sent.
+    /// Default none. These labels are added to every alert that is sent.
     pub external_labels: BTreeMap<String, String>,
     /// Default Alertmanagers, for tenants without their own.
     #[serde(flatten)]
@@ -74,8 +73,8 @@ pub struct RulerStorageConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LocalRulesConfig {
-    /// Default empty. Directory of rules, with one subdirectory per tenant and one file per namespace. If set, the
-    /// rules API is read-only. If empty, that API stores rules in the object store of `storage_config`.
+    /// Default empty. Rules are read from this directory, with one subdirectory per tenant and one file per namespace.
+    /// If set, the rules API is read-only. If empty, that API stores rules in the object store of `storage_config`.
     pub directory: PathBuf,
 }
 
@@ -91,8 +90,8 @@ pub struct RulerEvaluationConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RulerFrontendConfig {
-    /// Default empty. `host:port` of the frontends' HTTP port, or a URL. `server.http_path_prefix` is appended if it
-    /// has no path. If empty, the frontend in this process is used.
+    /// Default empty. Rulers send their queries to this `host:port` or URL of the frontends' HTTP port.
+    /// `server.http_path_prefix` is appended if it has no path. If empty, the frontend in this process is used.
     pub address: String,
 }
 
@@ -100,10 +99,11 @@ pub struct RulerFrontendConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RemoteWriteConfig {
-    /// Default `false`. Sends recorded samples to `clients`. If off, recording rules are still evaluated, but their
-    /// samples are dropped.
+    /// Default `false`. If true, the samples of recording rules are sent to `clients`. If false, recording rules are
+    /// still evaluated, but their samples are dropped.
     pub enabled: bool,
-    /// Default none. Receivers by name. Each one gets all samples. A tenant can override them by name.
+    /// Default none. Each receiver in this map, under a name of your choice, gets all recorded samples. A tenant can
+    /// override receivers by name.
     pub clients: BTreeMap<String, RemoteWriteTarget>,
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RuntimeConfig {
-    /// Default empty. Path of the overrides file. Changes take effect within ten seconds. If empty, all tenants have
-    /// the default limits.
+    /// Default empty. This YAML file overrides keys of `limits_config` for single tenants, below `overrides.<tenant>`.
+    /// Changes take effect within ten seconds. If empty, all tenants have the default limits.
     pub file: PathBuf,
 }

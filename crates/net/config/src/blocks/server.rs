@@ -64,42 +64,44 @@ pub enum LogFormat {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ServerConfig {
-    /// Default empty. Listen address of the HTTP port, and of other ports without their own. If empty, they listen on
-    /// all interfaces, including IPv6 if the cluster uses it.
+    /// Default empty. The HTTP port listens on this address, as do other ports without their own. If empty, they listen
+    /// on all interfaces, including IPv6 if the cluster uses it.
     pub http_listen_address: String,
-    /// Default `3100`. Port for pushes, queries and status pages. `0` picks a free port.
+    /// Default `3100`. This port serves pushes, queries and status pages. `0` picks a free port.
     pub http_listen_port: u16,
-    /// Default empty. Listen address of the gRPC port. If empty, the HTTP port's address is used. An address that this
-    /// machine lacks, or that other members could not reach, is ignored with a warning.
+    /// Default empty. The gRPC port listens on this address. If empty, the HTTP port's address is used. An address that
+    /// this machine lacks, or that other members could not reach, is ignored with a warning.
     pub grpc_listen_address: String,
-    /// Default `9095`. Port for calls between services, which also accepts OTLP logs. `0` picks a free port.
+    /// Default `9095`. This port serves calls between processes, and also accepts OpenTelemetry (OTLP) logs. `0` picks
+    /// a free port.
     pub grpc_listen_port: u16,
     /// TLS of the HTTP port.
     pub http_tls_config: PortTlsConfig,
     /// TLS of the gRPC port. Takes precedence over `cluster_tls` for that port.
     pub grpc_tls_config: PortTlsConfig,
-    /// Default empty. Minimum TLS version: `VersionTLS12` or `VersionTLS13`. Empty means TLS 1.2. Older versions are
-    /// never accepted.
+    /// Default empty. Clients need at least this version of TLS: `VersionTLS12` or `VersionTLS13`. Empty means TLS 1.2.
     pub tls_min_version: String,
-    /// Default `none`. For moving a running cluster to TLS in three rollouts: `accept`, `send`, then `none`. With
-    /// `accept`, ports and gossip accept both clear text and encrypted traffic, and this process still sends clear
+    /// Default `none`. This setting moves a running cluster to TLS in three rollouts: `accept`, `send`, then `none`.
+    /// With `accept`, ports and gossip accept both clear text and encrypted traffic, and this process still sends clear
     /// text. With `send`, they accept both, and it sends encrypted traffic.
     pub tls_transition: TlsTransition,
-    /// Default `0`. Separate port for `/metrics`, the status pages and the operator endpoints, which the HTTP port then
-    /// no longer serves. It has the same TLS settings and users. `/ready` is served on both ports. `0` disables it.
+    /// Default `0`. This port serves `/metrics`, the status pages and the operator endpoints instead of the HTTP port,
+    /// with the same TLS settings and users. Both serve `/ready`. With `0`, there is no such port.
     pub admin_listen_port: u16,
-    /// Default empty. IP address of the admin port, such as `127.0.0.1`. If empty, the HTTP port's address is used.
+    /// Default empty. The admin port listens on this IP address, such as `127.0.0.1`. If empty, the HTTP port's address
+    /// is used.
     pub admin_listen_address: String,
-    /// Default `0`. Port on which a distributor serves only OTLP logs over gRPC, usually `4317`. It has the address,
+    /// Default `0`. On this port, usually `4317`, a distributor accepts only OTLP logs over gRPC. It has the address,
     /// TLS settings and users of the HTTP port. `0` disables it.
     pub otlp_listen_port: u16,
-    /// Default empty. Prefix of every HTTP route, such as `/logs`.
+    /// Default empty. Every HTTP route is served below this path, such as `/logs`.
     pub http_path_prefix: String,
-    /// Default `30s`. Time that requests in flight get to finish at shutdown.
+    /// Default `30s`. At shutdown, running requests get this long to finish.
     pub graceful_shutdown_timeout: Period,
-    /// Default `info`. Log level. It can be changed at run time through `/log_level`.
+    /// Default `info`. The process logs messages of this level and above: `trace`, `debug`, `info`, `warn` or `error`.
+    /// `/log_level` changes it at run time.
     pub log_level: LogLevel,
-    /// Default `logfmt`. Log format: `logfmt` or `json`.
+    /// Default `logfmt`. The process writes its own log as `logfmt` or as `json`.
     pub log_format: LogFormat,
 }
 

@@ -35,8 +35,8 @@ pub enum Backend {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StorageConfig {
-    /// Default `auto`. Kind of object store: `filesystem`, `s3`, `gcs`, `azure` or `inmemory`. `auto` selects the block
-    /// below that names a bucket, or else `filesystem`.
+    /// Default `auto`. Data is kept in this kind of store: `filesystem`, `s3`, `gcs`, `azure` or, for tests,
+    /// `inmemory`. `auto` selects the block below that names a bucket, or else `filesystem`.
     pub backend: Backend,
     /// A directory.
     pub filesystem: FilesystemConfig,
@@ -52,6 +52,7 @@ pub struct StorageConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FilesystemConfig {
-    /// Default `objects` below `common.path_prefix`. Directory of the object store.
+    /// Default empty. Objects are stored as files in this directory. If empty, it is `objects` below
+    /// `common.path_prefix`.
     pub directory: PathBuf,
 }

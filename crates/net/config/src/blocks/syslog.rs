@@ -15,34 +15,35 @@ use skald_limits::{ByteSize, Period};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SyslogConfig {
-    /// Default none. Ports on which every distributor receives syslog messages.
+    /// Default none. Every distributor receives syslog messages on the ports in this list.
     pub listeners: Vec<SyslogListener>,
 }
 
-/// One port for syslog messages.
+/// Each entry opens one port for syslog messages.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SyslogListener {
-    /// Required. IP address and port, such as `0.0.0.0:1514` or `[::]:1514`.
+    /// Required. The listener opens this IP address and port, such as `0.0.0.0:1514` or `[::]:1514`.
     pub listen_address: String,
-    /// Default `tcp`. Either `tcp` or `udp`.
+    /// Default `tcp`. The listener receives messages over `tcp` or over `udp`.
     pub listen_protocol: SyslogProtocol,
-    /// Tenant of all messages. Required if `auth_enabled` is true. Otherwise it is `fake`.
+    /// Default empty. All messages belong to this tenant. It is required if `auth_enabled` is true, and is `fake`
+    /// otherwise.
     pub tenant: String,
-    /// Default `{job: syslog}`. Labels of all messages. A value for `hostname`, `app_name` or `facility` replaces the
-    /// one in the message. An empty value turns that label into structured metadata.
+    /// Default `{job: syslog}`. All messages get these labels. A value for `hostname`, `app_name` or `facility`
+    /// replaces the one in the message. An empty value turns that label into structured metadata.
     pub labels: BTreeMap<String, String>,
-    /// Default `UTC`. Time zone of timestamps that name none, such as `Europe/Berlin`.
+    /// Default `UTC`. Timestamps without a time zone are read in this one, such as `Europe/Berlin`.
     pub timezone: String,
-    /// Default `true`. Stores a message under its own timestamp if that is plausible. If off, the time of receipt is
-    /// always used.
+    /// Default `true`. If true, a message keeps its own timestamp where that is plausible. If false, it always gets the
+    /// time of receipt.
     pub use_incoming_timestamp: bool,
-    /// Default `false`. Moves the syslog header from the line to the structured metadata `syslog_header`, so that
-    /// parsers such as `json` can read the line.
+    /// Default `false`. If true, the syslog header moves from the line to the structured metadata `syslog_header`, so
+    /// that parsers such as `json` can read the line.
     pub strip_header: bool,
-    /// Default `64KB`. Longer messages are truncated. At most `1MB`.
+    /// Default `64KB`. Longer messages are truncated to this size, which must be between `480B` and `1MB`.
     pub max_message_length: ByteSize,
-    /// Default `1000`. Limit on open TCP connections. Further ones wait until one is closed.
+    /// Default `1000`. At most this many TCP connections are open at once, and further ones wait. It cannot be `0`.
     pub max_connections: u32,
     /// Default `1h`. A TCP connection that sends nothing for this long is closed. `0s` means no timeout.
     pub idle_timeout: Period,
@@ -109,10 +110,10 @@ impl fmt::Display for SyslogProtocol {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SyslogTlsConfig {
-    /// Default empty. PEM file with the listener's certificate chain. If set, the listener accepts only TLS.
+    /// Default empty. This PEM file holds the listener's certificate chain. If set, the listener accepts only TLS.
     pub cert_file: PathBuf,
-    /// Default empty. PEM file with the private key of `cert_file`.
+    /// Default empty. This PEM file holds the private key of `cert_file`.
     pub key_file: PathBuf,
-    /// Default empty. PEM file with CA certificates. If set, every client needs a certificate signed by one of them.
+    /// Default empty. If set, every client needs a certificate signed by one of the CAs in this PEM file.
     pub ca_file: PathBuf,
 }

@@ -9,18 +9,18 @@ use skald_limits::Secret;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClusterTlsConfig {
-    /// Default `false`. Uses TLS for calls to other processes. The gRPC port then accepts only clients with a
+    /// Default `false`. If true, calls to other processes use TLS. The gRPC port then accepts only clients with a
     /// certificate signed by `ca_file`, unless `server.grpc_tls_config` sets its own certificate and rules.
     pub enabled: bool,
-    /// Default empty. PEM file with this process's certificate chain, used both as server and as client. Like all
-    /// certificate and key files, it is reloaded when it changes.
+    /// Default empty. This PEM file holds the certificate chain that the process presents, both as server and as
+    /// client. Like the other files of this block, it is reloaded when it changes.
     pub cert_file: PathBuf,
-    /// Default empty. PEM file with the private key of `cert_file`.
+    /// Default empty. This PEM file holds the private key of `cert_file`.
     pub key_file: PathBuf,
-    /// Default empty. PEM file with the CA certificates that sign the processes' certificates. It may contain old and
-    /// new CAs together. If empty, the system's are used.
+    /// Default empty. This PEM file holds the CA certificates that sign the processes' certificates. It may contain old
+    /// and new CAs together. If empty, the system's are used.
     pub ca_file: PathBuf,
-    /// Default empty. Name that the certificates of all processes must have. If empty, the dialled address is checked,
+    /// Default empty. The certificates of all processes must have this name. If empty, the dialled address is checked,
     /// which is an IP address for ring members.
     pub server_name: String,
 }
@@ -29,21 +29,22 @@ pub struct ClusterTlsConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PortTlsConfig {
-    /// Default empty. PEM file with the port's certificate chain. If set, the port accepts only TLS.
+    /// Default empty. This PEM file holds the port's certificate chain. If set, the port accepts only TLS.
     pub cert_file: PathBuf,
-    /// Default empty. PEM file with the private key of `cert_file`.
+    /// Default empty. This PEM file holds the private key of `cert_file`.
     pub key_file: PathBuf,
-    /// Default empty. Policy for client certificates. Empty means `NoClientCert`. `RequireAndVerifyClientCert` accepts
-    /// only clients with a certificate signed by `client_ca_file`. `VerifyClientCertIfGiven` also accepts clients
-    /// without a certificate. `RequestClientCert` and `RequireAnyClientCert` verify nothing.
+    /// Default empty. This policy decides whether clients need a certificate. Empty means `NoClientCert`.
+    /// `RequireAndVerifyClientCert` accepts only clients with a certificate signed by `client_ca_file`.
+    /// `VerifyClientCertIfGiven` also accepts clients without a certificate. `RequestClientCert` and
+    /// `RequireAnyClientCert` verify nothing.
     pub client_auth_type: ClientAuthType,
-    /// Default empty. PEM file with the CA certificates that sign client certificates.
+    /// Default empty. Client certificates are verified against the CA certificates in this PEM file.
     pub client_ca_file: PathBuf,
-    /// Default empty. Inline alternative to `cert_file`.
+    /// Default empty. The certificate chain can be given here as PEM text, instead of in `cert_file`.
     pub cert: String,
-    /// Default empty. Inline alternative to `key_file`.
+    /// Default empty. The private key can be given here as PEM text, instead of in `key_file`.
     pub key: Secret,
-    /// Default empty. Inline alternative to `client_ca_file`.
+    /// Default empty. The CA certificates can be given here as PEM text, instead of in `client_ca_file`.
     pub client_ca: String,
 }
 

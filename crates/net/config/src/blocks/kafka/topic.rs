@@ -9,34 +9,38 @@ use yaml_serde::Value;
 /// Maximum length of a topic's name in Kafka.
 const NAME_BYTES_MAX: usize = 249;
 
-/// One entry of `kafka.topics`. A plain name stands for a block with only `name`.
+/// Each entry selects topics, and says how their records become lines. A plain name stands for a block with only
+/// `name`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(remote = "Self", deny_unknown_fields)]
 pub struct KafkaTopic {
-    /// Required. The topic, or a regular expression of topics if it begins with `^`.
+    /// Required. The topic of this name is consumed. A name that begins with `^` is a regular expression, and selects
+    /// all matching topics.
     pub name: TopicName,
-    /// Default `line`. Format of the records' values: `line`, `json`, `loki` or `otlp`.
+    /// Default `line`. Each record holds a line of text (`line`), a JSON object (`json`), a Loki push (`loki`) or an
+    /// OpenTelemetry export (`otlp`).
     #[serde(default)]
     pub format: KafkaFormat,
-    /// Default empty. Tenant of the records for which `tenant_from` finds none.
+    /// Default empty. Records belong to this tenant, unless `tenant_from` finds another.
     #[serde(default)]
     pub tenant: String,
-    /// Default none. Source of each record's tenant: `topic`, `topic:GROUP`, `partition`, `key`, `header:NAME` or
-    /// `field:PATH`.
+    /// Default none. The tenant is read from this part of each record: `topic`, `topic:GROUP`, `partition`, `key`,
+    /// `header:NAME` or `field:PATH`.
     #[serde(default)]
     pub tenant_from: Option<KafkaSource>,
-    /// Default none. Labels with fixed values.
+    /// Default none. All lines get these labels.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,
-    /// Default none. Labels with values from each record, with the sources of `tenant_from`. They override `labels`.
+    /// Default none. These labels take their values from a part of each record, named as in `tenant_from`. They
+    /// override `labels`.
     #[serde(default)]
     pub labels_from: BTreeMap<String, KafkaSource>,
-    /// Default `[@timestamp, timestamp, time, ts]`. Fields of JSON records that may hold the time, in order of
-    /// preference.
+    /// Default `@timestamp, timestamp, time, ts`. A JSON record gets its timestamp from the first of these fields that
+    /// holds a time.
     #[serde(default = "timestamp_fields")]
     pub timestamp_fields: Vec<String>,
-    /// Default `true`. Adds the structured metadata `kafka_record`, with topic, partition and offset, to each line. If
-    /// off, equal records are kept apart by adding less than a millisecond to their timestamps.
+    /// Default `true`. If true, each line gets the structured metadata `kafka_record`, with topic, partition and
+    /// offset. If false, equal records are kept apart by adding less than a millisecond to their timestamps.
     #[serde(default = "enabled")]
     pub record_metadata: bool,
 }

@@ -9,34 +9,39 @@ use crate::Secret;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AzureConfig {
-    /// Default `AzureGlobal`. The Azure cloud. Others are `AzureChinaCloud`, `AzureGermanCloud` and
+    /// Default `AzureGlobal`. The account is in this cloud: `AzureGlobal`, `AzureChinaCloud`, `AzureGermanCloud` or
     /// `AzureUSGovernment`.
     pub environment: AzureEnvironment,
-    /// No default. The storage account.
+    /// Default empty. The container belongs to this storage account. The backend `azure` requires either this or
+    /// `connection_string`.
     pub account_name: String,
-    /// Default empty. Key of the storage account. Without it and without a `use_` setting, credentials come from the
-    /// environment or the machine's identity.
+    /// Default empty. Requests are signed with this key of the storage account. Without it and without a `use_`
+    /// setting, credentials come from the environment or the machine's identity.
     pub account_key: Secret,
-    /// Default empty. Connection string from the portal or an emulator. Overrides the account name, key and suffix.
+    /// Default empty. This connection string, from Azure's portal or an emulator, overrides the account's name, key and
+    /// endpoint suffix.
     pub connection_string: Secret,
-    /// Default `loki`. The container, which must exist.
+    /// Default empty. All data is stored in this container, which must exist. If empty, it is `loki`.
     pub container_name: String,
-    /// Default empty. The part of the host name after the account, such as `blob.core.windows.net`. If empty, it
-    /// follows from `environment`.
+    /// Default empty. The store's host name is the account's name followed by this suffix, such as
+    /// `blob.core.windows.net`. If empty, it follows from `environment`.
     pub endpoint_suffix: String,
-    /// Default `false`. Authenticates with the managed identity of the machine or pod.
+    /// Default `false`. If true, Skald logs in with the managed identity of the machine or pod.
     pub use_managed_identity: bool,
-    /// Default empty. Client ID of the managed identity. If empty, the only identity or the machine's own is used.
+    /// Default empty. This client ID selects one of several managed identities. If empty, the only identity or the
+    /// machine's own is used.
     pub user_assigned_id: String,
-    /// Default `false`. Authenticates with a workload identity, using the token file in `AZURE_FEDERATED_TOKEN_FILE`.
+    /// Default `false`. If true, Skald logs in with a workload identity, using the token file in
+    /// `AZURE_FEDERATED_TOKEN_FILE`.
     pub use_federated_token: bool,
-    /// Default `false`. Authenticates as a service principal, using the three settings below.
+    /// Default `false`. If true, Skald logs in as a service principal, which requires `client_id`, `client_secret` and
+    /// `tenant_id`.
     pub use_service_principal: bool,
-    /// No default. Application ID of the service principal.
+    /// Default empty. The service principal has this application ID.
     pub client_id: String,
-    /// No default. Secret of the service principal.
+    /// Default empty. The service principal logs in with this secret.
     pub client_secret: Secret,
-    /// No default. Directory ID of the service principal.
+    /// Default empty. The service principal belongs to the Azure directory with this ID.
     pub tenant_id: String,
 }
 

@@ -8,13 +8,14 @@ use crate::Secret;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct GcsConfig {
-    /// No default. The bucket, which must exist.
+    /// Default empty. All data is stored in this bucket, which must exist. The backend `gcs` requires it.
     pub bucket_name: String,
-    /// Default empty. Content of a service account's key file, or the path of a credentials file. If empty, the file in
-    /// `GOOGLE_APPLICATION_CREDENTIALS` is used, or else the account of the machine or pod.
+    /// Default empty. Skald logs in with these credentials: the content of a service account's key file, or the path of
+    /// a credentials file. If empty, the file in `GOOGLE_APPLICATION_CREDENTIALS` is used, or else the account of the
+    /// machine or pod.
     pub service_account: Secret,
-    /// Default empty. URL of the service. No credentials are sent to an `http://` URL. If empty, Google's is used, or
-    /// the emulator in `STORAGE_EMULATOR_HOST`.
+    /// Default empty. The store is reached at this URL. No credentials are sent to an `http://` URL. If empty, Google's
+    /// is used, or the emulator in `STORAGE_EMULATOR_HOST`.
     pub endpoint: String,
 }
 

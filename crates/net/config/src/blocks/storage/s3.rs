@@ -13,32 +13,36 @@ pub use security::{S3EncryptionConfig, S3EncryptionType, S3HttpConfig};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct S3Config {
-    /// Default empty. `host:port` or URL of the service. If empty, Amazon's endpoint for the region is used.
+    /// Default empty. The store is reached at this `host:port` or URL. If empty, Amazon's endpoint for the region is
+    /// used.
     pub endpoint: String,
-    /// Default empty. The bucket's region. If empty, `us-east-1` is used.
+    /// Default empty. The bucket is in this region. If empty, `us-east-1` is used.
     pub region: String,
-    /// No default. The bucket, which must exist. All data is stored in this one bucket.
+    /// Default none. All data is stored in this bucket, which must exist. The backend `s3` requires it. Of several
+    /// names, only the first is used.
     pub bucketnames: Vec<String>,
-    /// Default empty. Access key ID. If empty, it comes from the environment or the instance.
+    /// Default empty. Requests are signed with the access key of this ID. If empty, credentials come from the
+    /// environment or the instance's role.
     pub access_key_id: String,
-    /// Default empty. Secret access key. If empty, it comes from the environment or the instance.
+    /// Default empty. This is the secret of `access_key_id`. Set both or neither.
     pub secret_access_key: Secret,
-    /// Default empty. Session token for temporary keys. A token from the environment is sent only with keys from the
-    /// environment.
+    /// Default empty. This token is sent with temporary access keys. A token from the environment is sent only with
+    /// keys from the environment.
     pub session_token: Secret,
-    /// Default `false`. Uses plain HTTP if `endpoint` has no scheme.
+    /// Default `false`. If true, an `endpoint` without a scheme is reached over plain HTTP instead of HTTPS.
     pub insecure: bool,
-    /// Default `false`. Uses URLs of the form `endpoint/bucket/key` instead of `bucket.endpoint/key`, as MinIO
-    /// requires. This form is always used if the endpoint is an IP address or a name without a dot.
+    /// Default `false`. If true, URLs have the form `endpoint/bucket/key`, as MinIO requires, instead of
+    /// `bucket.endpoint/key`. The first form is always used if the endpoint is an IP address or a name without a dot.
     pub s3forcepathstyle: bool,
-    /// Default `auto`. URL style: `auto`, `path` (the same as `s3forcepathstyle`) or `virtual-hosted`.
+    /// Default `auto`. `path` has the same effect as `s3forcepathstyle: true`. `auto` and `virtual-hosted` leave the
+    /// form of URLs to that setting.
     pub bucket_lookup_type: S3BucketLookup,
-    /// Default empty. Storage class of new objects, such as `STANDARD_IA`. Archive classes are not allowed, because
-    /// their objects cannot be read immediately. If empty, the bucket's default is used.
+    /// Default empty. New objects get this storage class, such as `STANDARD_IA`. Archive classes are not allowed,
+    /// because their objects cannot be read immediately. If empty, the bucket's default is used.
     pub storage_class: String,
     /// Server-side encryption.
     pub sse: S3EncryptionConfig,
-    /// Default `false`. The same as `sse.type: SSE-S3`.
+    /// Default `false`. If true, the store encrypts new objects as with `sse.type: SSE-S3`.
     pub sse_encryption: bool,
     /// TLS certificates.
     pub http_config: S3HttpConfig,

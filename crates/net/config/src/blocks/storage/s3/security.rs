@@ -8,13 +8,14 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct S3HttpConfig {
-    /// Default empty. PEM file with the only CA certificates to trust for the store. If empty, the system's are used.
+    /// Default empty. Servers are verified against the CA certificates in this PEM file. If empty, the system's are
+    /// used.
     pub ca_file: PathBuf,
-    /// Default empty. PEM file with the client certificate of this process.
+    /// Default empty. This PEM file holds the client certificate, for servers that request one.
     pub cert_file: PathBuf,
-    /// Default empty. PEM file with the key of `cert_file`.
+    /// Default empty. This PEM file holds the private key of `cert_file`.
     pub key_file: PathBuf,
-    /// Default `false`. Skips verification of the store's certificate. For tests only.
+    /// Default `false`. If true, the server's certificate is not verified. Use this only for tests.
     pub insecure_skip_verify: bool,
 }
 
@@ -44,12 +45,13 @@ pub enum S3EncryptionType {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct S3EncryptionConfig {
-    /// Default empty. `SSE-S3` or `SSE-KMS`. If empty, the bucket's default applies.
+    /// Default empty. The store encrypts new objects with its own keys (`SSE-S3`) or with a key of a key management
+    /// service (`SSE-KMS`). If empty, the bucket's default applies.
     #[serde(rename = "type")]
     pub kind: S3EncryptionType,
-    /// No default. The key for `SSE-KMS`.
+    /// Default empty. `SSE-KMS` encrypts with the key of this ID, and requires it.
     pub kms_key_id: String,
-    /// Default empty. The KMS encryption context, as a JSON object of strings.
+    /// Default empty. `SSE-KMS` uses this encryption context, a JSON object of strings.
     pub kms_encryption_context: String,
 }
 
