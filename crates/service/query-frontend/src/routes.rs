@@ -34,7 +34,7 @@ use crate::{
 };
 
 /// State shared by the routes.
-pub(crate) struct Shared {
+pub(crate) struct RouteState {
     pub(crate) engine: Arc<Engine>,
     pub(crate) limits: LimitsHandle,
     pub(crate) memory: Memory,
@@ -43,10 +43,10 @@ pub(crate) struct Shared {
     pub(crate) running: Arc<Running>,
 }
 
-type App = State<Arc<Shared>>;
+type App = State<Arc<RouteState>>;
 
 /// All routes of the frontend.
-pub(crate) fn router(shared: Arc<Shared>) -> Router {
+pub(crate) fn router(shared: Arc<RouteState>) -> Router {
     Router::new()
         .route("/loki/api/v1/query", read(Endpoint::Query))
         .route("/loki/api/v1/query_range", read(Endpoint::QueryRange))
@@ -70,7 +70,7 @@ pub(crate) fn router(shared: Arc<Shared>) -> Router {
         .with_state(shared)
 }
 
-fn read(endpoint: Endpoint) -> MethodRouter<Arc<Shared>> {
+fn read(endpoint: Endpoint) -> MethodRouter<Arc<RouteState>> {
     let handler = move |State(shared): App, Tenants(tenants): Tenants, request: HttpRequest<Body>| {
         let endpoint = endpoint.clone();
         async move { serve(shared, Scope::new(tenants), endpoint, request).await }
@@ -78,7 +78,7 @@ fn read(endpoint: Endpoint) -> MethodRouter<Arc<Shared>> {
     get(handler.clone()).post(handler)
 }
 
-fn read_named(endpoint: fn(String) -> Endpoint) -> MethodRouter<Arc<Shared>> {
+fn read_named(endpoint: fn(String) -> Endpoint) -> MethodRouter<Arc<RouteState>> {
     let handler = move |State(shared): App,
                         Tenants(tenants): Tenants,
                         Path(name): Path<String>,
@@ -88,7 +88,7 @@ fn read_named(endpoint: fn(String) -> Endpoint) -> MethodRouter<Arc<Shared>> {
     get(handler).post(handler)
 }
 
-async fn serve(shared: Arc<Shared>, scope: Scope, endpoint: Endpoint, request: HttpRequest<Body>) -> Response {
+async fn serve(shared: Arc<RouteState>, scope: Scope, endpoint: Endpoint, request: HttpRequest<Body>) -> Response {
     // Counts the request as cancelled if this future is dropped before it has a result.
     let mut cancel_guard = CancelGuard { shared: shared.clone(), armed: true };
     let result = serve_inner(&shared, scope, endpoint, request).await;
@@ -100,7 +100,7 @@ async fn serve(shared: Arc<Shared>, scope: Scope, endpoint: Endpoint, request: H
 }
 
 async fn serve_inner(
-    shared: &Shared,
+    shared: &RouteState,
     scope: Scope,
     endpoint: Endpoint,
     request: HttpRequest<Body>,
@@ -183,7 +183,7 @@ fn log(
 
 /// Guard that counts a request whose future is dropped, which is how a client's disconnect shows.
 struct CancelGuard {
-    shared: Arc<Shared>,
+    shared: Arc<RouteState>,
     armed: bool,
 }
 

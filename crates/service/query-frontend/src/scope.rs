@@ -23,10 +23,10 @@ const REWRITTEN_MAX: usize = 16;
 
 /// The tenants of a request, in order. Never empty.
 #[derive(Clone)]
-pub(crate) struct Scope(Arc<[Source]>);
+pub(crate) struct Scope(Arc<[TenantScope]>);
 
 /// One tenant of a request.
-pub(crate) struct Source {
+pub(crate) struct TenantScope {
     pub(crate) tenant: TenantId,
     pub(crate) bound: Bound,
     /// Bytes that the request has read from this tenant so far.
@@ -45,7 +45,7 @@ pub(crate) struct Rewritten {
 
 impl Scope {
     pub(crate) fn new(tenants: Vec<(TenantId, Bound)>) -> Self {
-        let sources = tenants.into_iter().map(|(tenant, bound)| Source {
+        let sources = tenants.into_iter().map(|(tenant, bound)| TenantScope {
             tenant,
             bound,
             bytes_read: 0.into(),
@@ -54,7 +54,7 @@ impl Scope {
         Self(sources.collect())
     }
 
-    pub(crate) fn sources(&self) -> &[Source] {
+    pub(crate) fn sources(&self) -> &[TenantScope] {
         &self.0
     }
 
@@ -95,7 +95,7 @@ impl Scope {
     /// Rewrites `query` for the tenant at index `source`. Returns `None` if its matchers exclude that tenant. CPU-bound
     /// unless the result is cached.
     pub(crate) fn rewrite(&self, source: usize, query: &str) -> Result<Option<Arc<Rewritten>>, QueryError> {
-        let Source { tenant, bound, rewritten, .. } = &self.0[source];
+        let TenantScope { tenant, bound, rewritten, .. } = &self.0[source];
         if let Some(cached) = rewritten.lock().get(query) {
             return Ok(cached.clone());
         }

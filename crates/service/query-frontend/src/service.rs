@@ -13,7 +13,7 @@ use skald_server::Workers;
 use crate::{
     engine::Engine,
     metrics::Metrics,
-    routes::{self, Shared},
+    routes::{self, RouteState},
     running,
     tail::{self, TailProxy},
     tasks::{Schedulers, Tasks},
@@ -50,7 +50,7 @@ pub struct QueryFrontendParts<'a> {
 /// A running query frontend. It has no background work, since each query is one future. Shutdown consists of draining
 /// the server's requests and ending the live tails.
 pub struct QueryFrontend {
-    shared: Arc<Shared>,
+    shared: Arc<RouteState>,
     tails: Arc<TailProxy>,
 }
 
@@ -65,7 +65,7 @@ impl QueryFrontend {
             align_with_step: parts.align_queries_with_step,
             metrics,
         };
-        let shared = Shared {
+        let shared = RouteState {
             engine: Arc::new(engine),
             limits: parts.limits,
             memory: parts.memory,

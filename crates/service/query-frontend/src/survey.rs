@@ -25,10 +25,10 @@ const COLLECTED_BYTES: u64 = 128 << 20;
 const COLLECTED_BYTES_MIN: u64 = 8 << 20;
 
 /// A time range with its [`SurveyTask::bytes_max`].
-pub(crate) type Part = (LogSplit, u64);
+pub(crate) type SurveySplit = (LogSplit, u64);
 
 /// Splits `range` for a survey of fields or examples, newest part first.
-pub(crate) fn parts(range: &RangeRequest) -> Vec<Part> {
+pub(crate) fn parts(range: &RangeRequest) -> Vec<SurveySplit> {
     let length_ns = range.end_ns.saturating_sub(range.start_ns);
     let days_ns = (length_ns / split::DAY_NS / DAYS + 1) * split::DAY_NS;
     let short = [1, 2, 4].map(|windows| windows * PART_NS_MIN).into_iter().find(|part_ns| part_ns * PARTS >= length_ns);
@@ -43,7 +43,7 @@ impl Engine {
         &self,
         request: &RequestContext,
         query: &str,
-        parts: &[Part],
+        parts: &[SurveySplit],
         kind: SurveyKind,
     ) -> Result<Option<Vec<pb::SurveyOutcome>>, QueryError> {
         let mut tasks = Vec::with_capacity(parts.len());

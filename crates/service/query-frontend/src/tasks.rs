@@ -16,7 +16,7 @@ use crate::{
     metrics::Metrics,
     output::TaskOutput,
     round_robin::RoundRobin,
-    scope::{self, Rewritten, Source},
+    scope::{self, Rewritten, TenantScope},
     stats::Stats,
     task_kind::TaskKind,
 };
@@ -115,7 +115,7 @@ impl Tasks {
     async fn send<T: TaskKind>(
         &self,
         request: &RequestContext,
-        source: &Source,
+        source: &TenantScope,
         task: T,
     ) -> Result<Done<T>, QueryError> {
         let _slot = request.slots.acquire().await.map_err(|error| QueryError::internal(error.to_string()))?;

@@ -24,7 +24,7 @@ const BYTES_MAX: u64 = 32 << 20;
 const SLICES: i64 = 60;
 
 /// Sampled lines with a common weight.
-pub(super) struct Part {
+pub(super) struct WeightedLines {
     pub(super) entries: Vec<LogEntries>,
     /// Number of lines that each entry represents, including itself.
     pub(super) weight: f64,
@@ -32,7 +32,7 @@ pub(super) struct Part {
 
 /// A sample of a query's lines.
 pub(super) struct Sample {
-    pub(super) parts: Vec<Part>,
+    pub(super) parts: Vec<WeightedLines>,
     /// Time between two points of the result.
     pub(super) step_ns: i64,
 }
@@ -56,7 +56,7 @@ impl Engine {
             let (entries, cost) = self.log(request, &all, expr).await?;
             stats.merge(&cost);
             if count(&entries) < lines_max {
-                return Ok((Sample { parts: vec![Part { entries, weight: 1.0 }], step_ns }, stats));
+                return Ok((Sample { parts: vec![WeightedLines { entries, weight: 1.0 }], step_ns }, stats));
             }
             drop(entries);
             request.release_since(before, 0)?;
@@ -128,14 +128,14 @@ impl Engine {
         expr: &LogExpr,
         LogSplit { from_ns, to_ns }: LogSplit,
         (limit, all): (f64, f64),
-    ) -> Result<(Part, Stats), QueryError> {
+    ) -> Result<(WeightedLines, Stats), QueryError> {
         let (direction, limit) = (Direction::Backward, (limit as u64).max(1));
         let slice =
             RangeRequest { start_ns: from_ns, end_ns: to_ns, limit, interval_ns: 0, direction, ..range.clone() };
         let (entries, stats) = self.log(request, &slice, expr).await?;
         let taken = count(&entries);
         let weight = if taken < limit { 1.0 } else { (all / taken as f64).max(1.0) };
-        Ok((Part { entries, weight }, stats))
+        Ok((WeightedLines { entries, weight }, stats))
     }
 }
 
