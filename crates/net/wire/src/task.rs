@@ -6,6 +6,8 @@
 mod decode;
 mod encode;
 
+use std::num::NonZeroU64;
+
 use skald_model::{Direction, StreamRange, Timestamp};
 
 pub use decode::decode;
@@ -59,8 +61,8 @@ pub struct LogTask {
     pub limit: u64,
     /// Order of the entries.
     pub direction: Direction,
-    /// Read limit in bytes of lines; 0 means no limit. A larger task is not run and returns its size instead.
-    pub bytes_max: u64,
+    /// Read limit in bytes of lines. A larger task is not run and returns its size instead.
+    pub bytes_max: Option<NonZeroU64>,
 }
 
 /// Task that evaluates a metric query at the steps `start`, `start + step_ns` and so on, up to `end`.
@@ -74,8 +76,8 @@ pub struct MetricTask {
     pub end: Timestamp,
     /// Time between steps; 0 evaluates `start` only.
     pub step_ns: i64,
-    /// Read limit in bytes; 0 means no limit. A larger task returns shards, unless its streams cannot be divided.
-    pub bytes_max: u64,
+    /// Read limit in bytes. A larger task returns shards, unless its streams cannot be divided.
+    pub bytes_max: Option<NonZeroU64>,
     /// Whether series get stream labels only, without structured metadata.
     pub without_metadata: bool,
     /// Whether the frontend can split the task by time. If so, a task that is too large need not return any shards.
@@ -87,8 +89,9 @@ pub struct MetricTask {
 impl MetricTask {
     /// Creates a task with no read limit and no options. Times are nanoseconds since the epoch.
     pub fn new(query: String, start_ns: i64, end_ns: i64, step_ns: i64) -> Self {
-        let (start, end) = (Timestamp(start_ns), Timestamp(end_ns));
-        Self { query, start, end, step_ns, bytes_max: 0, without_metadata: false, divisible: false, largest: 0 }
+        let start = Timestamp(start_ns);
+        let end = Timestamp(end_ns);
+        Self { query, start, end, step_ns, bytes_max: None, without_metadata: false, divisible: false, largest: 0 }
     }
 }
 
@@ -99,6 +102,15 @@ pub struct LeafTask {
     pub metric: MetricTask,
     /// Shard of the streams to read.
     pub streams: StreamRange,
+}
+
+/// Outcome of a log or metric task that is too large for one querier.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TooLarge {
+    /// The task would read about this many bytes of lines, and should be split by time.
+    Bytes(u64),
+    /// Shards that cover all streams of a metric task. There is only one if its streams cannot be divided.
+    Shards(Vec<StreamRange>),
 }
 
 /// Task that lists the matching streams or their labels.
@@ -210,12 +222,22 @@ mod tests {
     #[test]
     fn log_and_metric_tasks_match_their_messages() {
         for (direction, backward) in [(Direction::Forward, false), (Direction::Backward, true)] {
-            let task =
-                LogTask { query: "q".into(), range: TimeRange::from_ns(1, 1), limit: 3, direction, bytes_max: 4 };
+            let task = LogTask {
+                query: "q".into(),
+                range: TimeRange::from_ns(1, 1),
+                limit: 3,
+                direction,
+                bytes_max: NonZeroU64::new(4),
+            };
             let message = pb::LogTask { query: "q".into(), from_ns: 1, to_ns: 1, limit: 3, backward, bytes_max: 4 };
             check(Task::Log(task), Message::Log(message));
         }
-        let metric = MetricTask { bytes_max: 4, divisible: true, largest: 5, ..MetricTask::new("q".into(), 1, 2, 3) };
+        let metric = MetricTask {
+            bytes_max: NonZeroU64::new(4),
+            divisible: true,
+            largest: 5,
+            ..MetricTask::new("q".into(), 1, 2, 3)
+        };
         let message = pb::MetricTask {
             query: "q".into(),
             start_ns: 1,
@@ -261,6 +283,23 @@ mod tests {
             let message =
                 pb::SurveyTask { query: "q".into(), from_ns: 1, to_ns: 2, bytes_max: 3, question: Some(question) };
             check(Task::Survey(SurveyTask { query: "q".into(), range, bytes_max: 3, kind }), Message::Survey(message));
+        }
+    }
+
+    #[test]
+    fn absent_read_limits_are_sent_as_zero() {
+        check(Task::Metric(MetricTask::new(String::new(), 0, 0, 0)), Message::Metric(pb::MetricTask::default()));
+    }
+
+    #[test]
+    fn sizes_of_large_tasks_match_their_messages() {
+        let shard = StreamRange { from: Labels::from_pairs([("app", "a")]), to: None };
+        for (size, message) in [
+            (TooLarge::Bytes(7), pb::ShardsOutcome { streams: Vec::new(), bytes: 7 }),
+            (TooLarge::Shards(vec![shard.clone()]), pb::ShardsOutcome { streams: vec![(&shard).into()], bytes: 0 }),
+        ] {
+            assert_eq!(pb::ShardsOutcome::from(size.clone()), message);
+            assert_eq!(TooLarge::try_from(message), Ok(size));
         }
     }
 

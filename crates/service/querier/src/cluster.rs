@@ -48,7 +48,8 @@ impl Cluster {
     /// Returns the index gateways in the order in which to try them. Any gateway can serve any request, so the current
     /// time picks the first healthy one. Leaving and unhealthy gateways come last.
     pub(crate) fn gateways(&self) -> Vec<Arc<dyn GatewayApi>> {
-        let (rings, now_ns) = (self.rings.borrow().clone(), self.clock.now_ns());
+        let rings = self.rings.borrow().clone();
+        let now_ns = self.clock.now_ns();
         let view = RingView::new(&rings, INDEX_GATEWAY_RING, self.now_ms(), &self.ring);
         let healthy = view.owners(now_ns as u32, view.members().len());
         let others = view.members().iter().filter(|m| !m.takes_writes()).map(|m| &m.instance);

@@ -1,27 +1,37 @@
 //! CPU-bound work of a task, run on the query workers.
 
+use std::sync::Arc;
+
+use futures::FutureExt;
 use skald_logql::QueryError;
 use skald_model::Rows;
 use skald_server::{TimeSlice, Workers};
 
 use crate::error::Failure;
 
-/// Runs CPU-bound work on the query workers once one is free. Dropping the future cancels the work.
-pub(crate) async fn on_thread<T: Send + 'static>(
-    workers: &Workers,
-    work: impl FnOnce(&TimeSlice) -> Result<T, Failure> + Send + 'static,
-) -> Result<T, Failure> {
-    workers.run(work).await.map_err(|error| Failure::internal(error.to_string()))?
+/// Shared state that can run jobs on the query workers. This is the only place where the querier calls them.
+pub(crate) trait Compute: Send + Sync + 'static {
+    fn workers(&self) -> &Workers;
+
+    /// Runs CPU-bound `work` once a worker is free, and lends it this state. Dropping the future cancels the work.
+    fn compute<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self, &TimeSlice) -> Result<T, Failure> + Send + 'static,
+    ) -> impl Future<Output = Result<T, Failure>> + Send {
+        let state = self.clone();
+        let job = self.workers().run(move |time_slice| work(&state, time_slice));
+        job.map(|result| result.map_err(|error| Failure::internal(error.to_string()))?)
+    }
 }
 
 /// Rows evaluated between two cancellation checks. With expensive stages they take some hundred milliseconds.
 pub(crate) const ROWS_AT_ONCE: usize = 8192;
 
-/// Passes `rows` to `push` in batches, and checks for cancellation between them.
+/// Passes `rows` to `push` in chunks, and checks for cancellation between them.
 ///
 /// # Errors
 /// If `push` fails or the task is cancelled.
-pub(crate) fn in_pieces(
+pub(crate) fn in_chunks(
     rows: &Rows,
     time_slice: &TimeSlice,
     mut push: impl FnMut(&Rows) -> Result<(), QueryError>,

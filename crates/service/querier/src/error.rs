@@ -4,7 +4,7 @@ use skald_blob::BlobError;
 use skald_logql::{ParseError, QueryError, StatusClass};
 use skald_segment::SegmentError;
 use skald_server::Cancelled;
-use skald_wire::{RpcError, pb};
+use skald_wire::{RpcError, pb, task::TooLarge};
 
 /// Failure of a task or of one attempt at it.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
@@ -36,7 +36,7 @@ pub(crate) enum Failure {
     Deleted(Vec<pb::Deletion>),
     /// The task is too large for one querier. Contains its size or shards.
     #[error("too large for one task")]
-    TooLarge(pb::ShardsOutcome),
+    TooLarge(TooLarge),
     /// The caller has cancelled the task.
     #[error("cancelled")]
     Cancelled,
@@ -56,6 +56,20 @@ impl Failure {
     /// 500: server error.
     pub(crate) fn internal(message: impl Into<String>) -> Self {
         Self::Final { status: 500, message: message.into() }
+    }
+
+    /// The response of the ingester `id` broke off or is malformed.
+    pub(crate) fn ingester_lost(id: &str, reason: impl ToString) -> Self {
+        Self::IngesterLost { id: id.to_owned(), reason: reason.to_string() }
+    }
+
+    /// Returns whether a task that ends this way needs the attention of an operator.
+    pub(crate) fn is_server_error(&self) -> bool {
+        match self {
+            Self::Final { status, .. } => *status >= 500,
+            Self::Stale(_) | Self::IngesterLost { .. } | Self::Hidden | Self::Deleted(_) => true,
+            Self::TooLarge(_) | Self::Cancelled => false,
+        }
     }
 
     /// Converts the failure to the error of a task's outcome.

@@ -1,30 +1,43 @@
-//! Execution of tasks, one module per kind.
+//! Evaluation of tasks, one module per kind. Each compiles its query, consumes a snapshot and encodes the result.
 
-mod fields;
-mod freshness;
 mod log;
 mod metric;
-mod range;
-mod scan;
-mod shards;
 mod streams;
 mod survey;
 
-pub(crate) use freshness::freshness;
+use std::sync::Arc;
+
+use skald_server::TimeSlice;
+
 pub(crate) use log::log;
 pub(crate) use metric::{leaf, metric};
 pub(crate) use streams::streams;
 pub(crate) use survey::survey;
 
-use skald_logql::{LogExpr, Matcher};
+use crate::{cpu::Compute, error::Failure, snapshot::Attempt};
 
-/// Formats matchers as a selector for a request.
-fn selector(matchers: &[Matcher]) -> String {
-    let matchers: Vec<String> = matchers.iter().map(Matcher::to_string).collect();
-    format!("{{{}}}", matchers.join(","))
-}
-
-/// Returns whether every row of the selected streams matches the query.
-fn takes_every_row(expr: &LogExpr) -> bool {
-    expr.stages.is_empty()
+/// Runs the three phases of a task, each on its kind of thread. The modules below never change threads themselves.
+///
+/// - `compile` runs on a query worker. It returns `None` if there is nothing to read, which gives an empty outcome.
+/// - `read` runs on the runtime and must only wait. Snapshots call their consumers on query workers.
+/// - `finish` runs on a query worker.
+async fn run_phases<Task, Query, Read, State, Outcome>(
+    attempt: &Arc<Attempt>,
+    task: Task,
+    compile: impl FnOnce(&Attempt, Task) -> Result<Option<Query>, Failure> + Send + 'static,
+    read: fn(Arc<Attempt>, Query) -> Read,
+    finish: fn(&Attempt, State, &TimeSlice) -> Result<Outcome, Failure>,
+) -> Result<Outcome, Failure>
+where
+    Task: Send + 'static,
+    Query: Send + 'static,
+    Read: Future<Output = Result<State, Failure>>,
+    State: Send + 'static,
+    Outcome: Default + Send + 'static,
+{
+    let Some(query) = attempt.compute(move |attempt, _| compile(attempt, task)).await? else {
+        return Ok(Outcome::default());
+    };
+    let state = read(attempt.clone(), query).await?;
+    attempt.compute(move |attempt, time_slice| finish(attempt, state, time_slice)).await
 }

@@ -7,7 +7,8 @@ use std::{
 
 use parking_lot::Mutex;
 use skald_limits::Limits;
-use skald_memory::Memory;
+use skald_logql::Budget;
+use skald_memory::{Memory, Part};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::Retention;
 use skald_server::Workers;
@@ -17,13 +18,14 @@ use skald_wire::{
 };
 
 use crate::{
-    attempt::{Attempt, budget},
     cluster::Cluster,
-    counters::Counters,
+    cost::TaskCost,
+    cpu::Compute,
     error::Failure,
     exec,
     fetch::Fetcher,
-    metrics::Metrics,
+    prometheus::PrometheusMetrics,
+    snapshot::{self, Attempt, Storage},
 };
 
 /// Maximum number of attempts at a task. Retries cover objects that were folded away and ingesters that failed during a
@@ -46,56 +48,64 @@ pub(crate) struct Executor {
     pub(crate) retentions: Mutex<HashMap<TenantId, (Arc<Limits>, Retention)>>,
     /// The memory budget of the process.
     pub(crate) memory: Memory,
-    pub(crate) metrics: Metrics,
+    pub(crate) metrics: PrometheusMetrics,
+}
+
+impl Compute for Executor {
+    fn workers(&self) -> &Workers {
+        &self.workers
+    }
 }
 
 impl Executor {
     /// Decodes and runs the task of a request. Failures are part of the outcome. Dropping the future cancels the task.
     pub(crate) async fn execute(&self, request: pb::ExecuteRequest) -> pb::TaskOutcome {
-        match task::decode(request) {
-            Ok((tenant, task)) => self.run(&tenant, &task).await,
-            Err(error) => {
-                let outcome = Outcome::Error(Failure::from(error).into_task_error());
-                pb::TaskOutcome { outcome: Some(outcome), stats: Some(Counters::default().to_stats()) }
-            }
-        }
-    }
-
-    /// Runs a typed task and records its metrics.
-    pub(crate) async fn run(&self, tenant: &TenantId, task: &Task) -> pb::TaskOutcome {
-        let counters = Arc::new(Counters::default());
-        self.metrics.inflight.inc();
-        let _inflight = Inflight(&self.metrics);
-        let outcome = self.run_with_retries(tenant, task, &counters).await;
-        let stats = counters.to_stats();
-        self.metrics.observe(&stats);
-        let outcome = outcome.unwrap_or_else(|failure| {
-            if let Failure::TooLarge(shards) = failure {
-                return Outcome::Shards(shards);
-            }
-            let error = failure.into_task_error();
-            if error.status >= 500 {
-                tracing::warn!(%tenant, error = %error.message, "task failed");
-            }
-            Outcome::Error(error)
-        });
+        let (result, stats) = match task::decode(request) {
+            Ok((tenant, task)) => self.run(&tenant, |attempt| run_once(attempt, &task)).await,
+            Err(error) => (Err(error.into()), TaskCost::default().to_stats()),
+        };
+        let outcome = match result {
+            Ok(outcome) => outcome,
+            Err(Failure::TooLarge(size)) => Outcome::Shards(size.into()),
+            Err(failure) => Outcome::Error(failure.into_task_error()),
+        };
         pb::TaskOutcome { outcome: Some(outcome), stats: Some(stats) }
     }
 
-    /// Attempts a task until it succeeds, fails permanently or runs out of attempts.
-    async fn run_with_retries(
+    /// Runs a task and records its metrics. `task` makes one attempt. Returns its result and the cost of all attempts.
+    pub(crate) async fn run<T, F: Future<Output = Result<T, Failure>>>(
         &self,
         tenant: &TenantId,
-        task: &Task,
-        counters: &Arc<Counters>,
-    ) -> Result<Outcome, Failure> {
+        task: impl Fn(Arc<Attempt>) -> F,
+    ) -> (Result<T, Failure>, pb::TaskStats) {
+        let cost = Arc::new(TaskCost::default());
+        self.metrics.inflight.inc();
+        let _inflight = Inflight(&self.metrics);
+        let result = self.run_with_retries(tenant, task, &cost).await;
+        let stats = cost.to_stats();
+        self.metrics.observe(&stats);
+        if let Err(error) = &result
+            && error.is_server_error()
+        {
+            tracing::warn!(%tenant, %error, "task failed");
+        }
+        (result, stats)
+    }
+
+    /// Attempts a task until it succeeds, fails permanently or runs out of attempts.
+    async fn run_with_retries<T, F: Future<Output = Result<T, Failure>>>(
+        &self,
+        tenant: &TenantId,
+        task: impl Fn(Arc<Attempt>) -> F,
+        cost: &Arc<TaskCost>,
+    ) -> Result<T, Failure> {
         let mut excluded: HashSet<String> = HashSet::new();
         let mut unlimited = false;
         let mut attempt = 1;
         loop {
-            let current = self.attempt(tenant, counters, &excluded, unlimited)?;
+            let current = self.attempt(tenant, cost, &excluded, unlimited)?;
             let result = tokio::select! {
-                result = run_once(&current, task) => result,
+                result = task(current.clone()) => result,
                 failure = current.out_of_memory() => Err(failure),
             };
             let failure = match result {
@@ -123,26 +133,26 @@ impl Executor {
     fn attempt(
         &self,
         tenant: &TenantId,
-        counters: &Arc<Counters>,
+        cost: &Arc<TaskCost>,
         excluded: &HashSet<String>,
         unlimited: bool,
-    ) -> Result<Attempt, Failure> {
+    ) -> Result<Arc<Attempt>, Failure> {
         let limits = self.cluster.limits.for_tenant(tenant);
-        let retention = self.retention(tenant, &limits)?;
-        Ok(Attempt {
+        let storage = Storage {
             cluster: self.cluster.clone(),
             fetcher: self.fetcher.clone(),
-            workers: self.workers.clone(),
-            budget: budget(&limits, &self.memory),
-            limits,
-            tenant: tenant.clone(),
-            counters: counters.clone(),
-            excluded: Arc::new(excluded.clone()),
-            retention,
-            now: Timestamp(self.cluster.clock.now_ns()),
+            retention: self.retention(tenant, &limits)?,
             deletions: self.deletions.lock().get(tenant).cloned().unwrap_or_default(),
+            excluded: excluded.clone(),
             unlimited,
-        })
+        };
+        let memory_max = match limits.max_query_memory.bytes() {
+            0 => u64::MAX,
+            max => max,
+        };
+        let budget = Budget::within(self.memory.share(Part::Queries), memory_max);
+        let now = Timestamp(self.cluster.clock.now_ns());
+        Ok(Attempt::new(tenant.clone(), limits, cost.clone(), budget, now, self.workers.clone(), storage))
     }
 
     /// Returns the tenant's retention rules for `limits`.
@@ -173,18 +183,18 @@ impl Executor {
     }
 }
 
-async fn run_once(attempt: &Attempt, task: &Task) -> Result<Outcome, Failure> {
+async fn run_once(attempt: Arc<Attempt>, task: &Task) -> Result<Outcome, Failure> {
     match task {
-        Task::Log(task) => exec::log(attempt, task).await.map(Outcome::Log),
-        Task::Metric(task) => exec::metric(attempt, task).await.map(Outcome::Metric),
-        Task::Leaf(task) => exec::leaf(attempt, task).await.map(Outcome::Metric),
-        Task::Survey(task) => exec::survey(attempt, task).await.map(Outcome::Survey),
-        Task::Streams(task) => exec::streams(attempt, task).await.map(Outcome::Streams),
-        Task::Freshness(task) => exec::freshness(attempt, task).await.map(Outcome::Freshness),
+        Task::Log(task) => exec::log(&attempt, task).await.map(Outcome::Log),
+        Task::Metric(task) => exec::metric(&attempt, task).await.map(Outcome::Metric),
+        Task::Leaf(task) => exec::leaf(&attempt, task).await.map(Outcome::Metric),
+        Task::Survey(task) => exec::survey(&attempt, task).await.map(Outcome::Survey),
+        Task::Streams(task) => exec::streams(&attempt, task).await.map(Outcome::Streams),
+        Task::Freshness(task) => snapshot::freshness(&attempt, task).await.map(Outcome::Freshness),
     }
 }
 
-struct Inflight<'a>(&'a Metrics);
+struct Inflight<'a>(&'a PrometheusMetrics);
 
 impl Drop for Inflight<'_> {
     fn drop(&mut self) {

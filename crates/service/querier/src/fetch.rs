@@ -14,8 +14,8 @@ use tokio::sync::Mutex;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
-    counters::{Counters, add},
-    cpu::on_thread,
+    cost::{TaskCost, add},
+    cpu::Compute,
     error::Failure,
 };
 
@@ -59,6 +59,12 @@ impl quick_cache::Weighter<String, Arc<SectionIndex>> for ByMemory {
     }
 }
 
+impl Compute for Fetcher {
+    fn workers(&self) -> &Workers {
+        &self.workers
+    }
+}
+
 impl Fetcher {
     /// Creates a fetcher for a process that may use `memory` bytes.
     pub(crate) fn new(store: Arc<dyn BlobStore>, cache: Arc<dyn Cache>, memory: u64, workers: Workers) -> Self {
@@ -78,46 +84,48 @@ impl Fetcher {
     /// Returns the index of a section. Concurrent callers share one fetch and decode. `around` is the range to fetch on
     /// a miss: the section's index region and adjacent ones that are also needed.
     pub(crate) async fn index(
-        &self,
-        counters: &Arc<Counters>,
+        self: &Arc<Self>,
+        cost: &Arc<TaskCost>,
         tenant: &TenantId,
         object: &str,
         entry: &SectionEntry,
         around: Range<u64>,
     ) -> Result<Arc<SectionIndex>, Failure> {
-        let key = cache_key("index", tenant.as_str(), object, &part(&entry.index));
+        let key = cache_key("index", tenant.as_str(), object, &range_text(&entry.index));
         let mut was_cached = true;
         let decode = async {
             was_cached = false;
-            let bytes = self.index_bytes(counters, &key, object, entry.index.clone(), around).await?;
+            let bytes = self.index_bytes(cost, &key, object, entry.index.clone(), around).await?;
             let entry = entry.clone();
-            on_thread(&self.workers, move |_| Ok(Arc::new(SectionIndex::decode(&entry, &bytes)?))).await
+            self.compute(move |_, _| Ok(Arc::new(SectionIndex::decode(&entry, &bytes)?))).await
         };
         let index = self.decoded.get_or_insert_async(key.as_str(), decode).await?;
         if was_cached {
-            counters.index_cache.requested(1);
-            counters.found(&counters.index_cache, "memory", entry.index.end - entry.index.start);
+            cost.index_cache.requested(1);
+            cost.found(&cost.index_cache, "memory", entry.index.end - entry.index.start);
         }
         Ok(index)
     }
 
     async fn index_bytes(
         &self,
-        counters: &Arc<Counters>,
+        cost: &Arc<TaskCost>,
         key: &str,
         object: &str,
         region: Range<u64>,
         around: Range<u64>,
     ) -> Result<Bytes, Failure> {
-        let (store, neighbours) = (self.store.clone(), self.neighbours.clone());
-        let (object, counters_of_fetch) = (object.to_owned(), counters.clone());
+        let store = self.store.clone();
+        let neighbours = self.neighbours.clone();
+        let object = object.to_owned();
+        let cost_of_fetch = cost.clone();
         let read = self.indexes.get_or_fetch(key, async move {
             let within = (region.start - around.start) as usize..(region.end - around.start) as usize;
-            let joined_key = format!("{object}/{}", part(&around));
+            let joined_key = format!("{object}/{}", range_text(&around));
             let fetch = async move {
                 let bytes = store.get_range(&object, around).await?;
-                add(&counters_of_fetch.bucket_bytes, bytes.len() as u64);
-                add(&counters_of_fetch.bucket_requests, 1);
+                add(&cost_of_fetch.bucket_bytes, bytes.len() as u64);
+                add(&cost_of_fetch.bucket_requests, 1);
                 Ok(bytes)
             };
             let (bytes, _) = neighbours.get_or_fetch(&joined_key, fetch).await?;
@@ -125,10 +133,10 @@ impl Fetcher {
             Ok(if within.len() == bytes.len() { bytes } else { Bytes::copy_from_slice(&bytes[within]) })
         });
         let (bytes, tier) = read.await?;
-        counters.index_cache.requested(1);
+        cost.index_cache.requested(1);
         match tier {
-            Some(tier) => counters.found(&counters.index_cache, tier, bytes.len() as u64),
-            None => counters.index_cache.stored(bytes.len() as u64),
+            Some(tier) => cost.found(&cost.index_cache, tier, bytes.len() as u64),
+            None => cost.index_cache.stored(bytes.len() as u64),
         }
         Ok(bytes)
     }
@@ -136,25 +144,25 @@ impl Fetcher {
     /// Returns `ranges` of pages in the requested order. Cache misses close to each other are fetched together.
     pub(crate) async fn pages(
         &self,
-        counters: &Counters,
+        cost: &TaskCost,
         tenant: &TenantId,
         object: &str,
         ranges: &[Range<u64>],
     ) -> Result<Vec<Bytes>, Failure> {
         let keys: Vec<String> =
-            ranges.iter().map(|range| cache_key("page", tenant.as_str(), object, &part(range))).collect();
-        counters.page_cache.requested(keys.len() as u64);
+            ranges.iter().map(|range| cache_key("page", tenant.as_str(), object, &range_text(range))).collect();
+        cost.page_cache.requested(keys.len() as u64);
         let cached = self.cache.get_many(&keys).await;
         for hit in cached.iter().flatten() {
-            counters.found(&counters.page_cache, hit.tier, hit.value.len() as u64);
+            cost.found(&cost.page_cache, hit.tier, hit.value.len() as u64);
         }
         let mut found: Vec<Option<Bytes>> = cached.into_iter().map(|hit| Some(hit?.value)).collect();
         let missing: Vec<usize> = (0..ranges.len()).filter(|&i| found[i].is_none()).collect();
         let needed: Vec<Range<u64>> = missing.iter().map(|&i| ranges[i].clone()).collect();
         let requests = join_ranges(&needed, RANGE_JOIN_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
-        let fetched = self.read(counters, object, &requests).await?;
+        let fetched = self.read(cost, object, &requests).await?;
         for (i, bytes) in missing.into_iter().zip(slice_joined(&needed, &requests, &fetched)) {
-            counters.page_cache.stored(bytes.len() as u64);
+            cost.page_cache.stored(bytes.len() as u64);
             // Copy, because a cached slice would keep the whole buffer alive.
             let owned = if needed.len() == 1 { bytes } else { Bytes::copy_from_slice(&bytes) };
             self.cache.put(&keys[i], owned.clone()).await;
@@ -171,7 +179,7 @@ impl Fetcher {
     /// the first fetch.
     pub(crate) async fn filters(
         &self,
-        counters: &Counters,
+        cost: &TaskCost,
         tenant: &TenantId,
         object: &str,
         area: &Range<u64>,
@@ -181,46 +189,49 @@ impl Fetcher {
         let lock = xxh3_64_with_seed(object.as_bytes(), area.start) as usize % FILTER_LOCKS;
         let _guard = self.filter_locks[lock].lock().await;
         let needed = blocks.of(ranges);
-        let key = |range: &Range<u64>| cache_key("filter", tenant.as_str(), object, &part(range));
-        let keys: Vec<String> = needed.iter().map(key).collect();
-        counters.page_cache.requested(keys.len() as u64);
+        let keys: Vec<String> = needed.iter().map(|block| filter_key(tenant, object, block)).collect();
+        cost.page_cache.requested(keys.len() as u64);
         let mut found = BTreeMap::new();
         let mut missing = Vec::new();
         for (block, hit) in needed.into_iter().zip(self.cache.get_many(&keys).await) {
             match hit {
                 Some(hit) => {
-                    counters.found(&counters.page_cache, hit.tier, hit.value.len() as u64);
+                    cost.found(&cost.page_cache, hit.tier, hit.value.len() as u64);
                     found.insert(block.start, hit.value);
                 }
                 None => missing.push(block),
             }
         }
         let requests = join_ranges(&missing, FILTER_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
-        for (request, bytes) in requests.iter().zip(self.read(counters, object, &requests).await?) {
+        for (request, bytes) in requests.iter().zip(self.read(cost, object, &requests).await?) {
             for block in blocks.of(std::slice::from_ref(request)) {
                 let within = (block.start - request.start) as usize..(block.end - request.start) as usize;
                 // Copy, because a cached slice would keep the whole buffer alive.
                 let bytes = Bytes::copy_from_slice(&bytes[within]);
-                counters.page_cache.stored(bytes.len() as u64);
-                self.cache.put(&key(&block), bytes.clone()).await;
+                cost.page_cache.stored(bytes.len() as u64);
+                self.cache.put(&filter_key(tenant, object, &block), bytes.clone()).await;
                 found.insert(block.start, bytes);
             }
         }
         Ok(ranges.iter().map(|range| blocks.cut(&found, range)).collect())
     }
 
-    async fn read(&self, counters: &Counters, object: &str, requests: &[Range<u64>]) -> Result<Vec<Bytes>, Failure> {
+    async fn read(&self, cost: &TaskCost, object: &str, requests: &[Range<u64>]) -> Result<Vec<Bytes>, Failure> {
         if requests.is_empty() {
             return Ok(Vec::new());
         }
-        add(&counters.bucket_requests, requests.len() as u64);
+        add(&cost.bucket_requests, requests.len() as u64);
         let fetched = self.store.get_ranges(object, requests).await?;
-        add(&counters.bucket_bytes, fetched.iter().map(|bytes| bytes.len() as u64).sum());
+        add(&cost.bucket_bytes, fetched.iter().map(|bytes| bytes.len() as u64).sum());
         Ok(fetched)
     }
 }
 
-fn part(range: &Range<u64>) -> String {
+fn filter_key(tenant: &TenantId, object: &str, block: &Range<u64>) -> String {
+    cache_key("filter", tenant.as_str(), object, &range_text(block))
+}
+
+fn range_text(range: &Range<u64>) -> String {
     format!("{}-{}", range.start, range.end)
 }
 
@@ -234,11 +245,11 @@ mod tests {
 
     /// Checks `ranges` of a 1 MB object whose filters start at 1000. Returns the bucket requests and bytes read.
     async fn filters(fetcher: &Fetcher, ranges: &[Range<u64>]) -> (u64, u64) {
-        let (counters, tenant) = (Counters::default(), TenantId::new("t").unwrap());
-        let found = fetcher.filters(&counters, &tenant, "o", &(1000..1 << 20), ranges).await.unwrap();
+        let (cost, tenant) = (TaskCost::default(), TenantId::new("t").unwrap());
+        let found = fetcher.filters(&cost, &tenant, "o", &(1000..1 << 20), ranges).await.unwrap();
         let expect = ranges.iter().map(|range| object().slice(range.start as usize..range.end as usize));
         assert!(found.into_iter().eq(expect), "{ranges:?}");
-        let stats = counters.to_stats();
+        let stats = cost.to_stats();
         (stats.bucket_requests, stats.fetched_bucket_bytes)
     }
 

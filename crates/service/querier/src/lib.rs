@@ -3,14 +3,12 @@
 //! The path of a task:
 //!
 //! - `worker` receives it from a scheduler.
-//! - `executor` decodes it to a typed task and runs it. Each try is an `attempt`, repeated if an object or an ingester
-//!   disappears.
-//! - `exec` has one module per kind of task, which reads, deduplicates and evaluates rows on the `cpu` workers.
-//! - `ingesters` queries the ingesters, then `view` fetches a catalog view that covers their log positions.
-//! - `section` loads indexes, `prune` excludes pages, and `source` streams the others, all through the caches in
-//!   `fetch`.
-//! - `duplicates`, `counts` and `time_spans` plan the reading (pure).
-//! - `imports` hides pushed rows whose lines were also imported from Loki.
+//! - `executor` decodes it to a typed task and runs it, again if an object or an ingester disappears.
+//! - `exec` has one module per kind of task, which compiles the query and consumes a snapshot.
+//! - `snapshot` is the only way to stored rows. It yields each visible row once, from ingesters and from the bucket,
+//!   which it reads through the caches in `fetch`.
+//!
+//! `cpu` moves work to the query workers. `cost` has the statistics of one task, and `prometheus` those of the process.
 //!
 //! `tail` serves live tails.
 //!
@@ -22,28 +20,19 @@
 //! - Memory is bounded by limits and the number of sections, not by the number of rows.
 //!
 //! Not here: splitting, request limits, the read API (`query-frontend`).
-mod attempt;
 mod cluster;
-mod counters;
-mod counts;
+mod cost;
 mod cpu;
-mod duplicates;
 mod error;
 mod exec;
 mod executor;
 mod fetch;
-mod imports;
-mod ingesters;
-mod metrics;
-mod prune;
-mod section;
+mod prometheus;
 mod service;
-mod source;
+mod snapshot;
 mod tail;
 #[cfg(test)]
 mod tests;
-mod time_spans;
-mod view;
 mod worker;
 
 pub use cluster::Cluster;

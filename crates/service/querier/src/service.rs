@@ -16,7 +16,7 @@ use crate::{
     cluster::Cluster,
     executor::Executor,
     fetch::Fetcher,
-    metrics::Metrics,
+    prometheus::PrometheusMetrics,
     tail::{self, TailHub},
     worker::{self, Schedulers},
 };
@@ -72,7 +72,7 @@ impl Querier {
             deletions: Mutex::default(),
             retentions: Mutex::default(),
             memory: parts.memory,
-            metrics: Metrics::new(parts.registry, parts.max_concurrent),
+            metrics: PrometheusMetrics::new(parts.registry, parts.max_concurrent),
         });
         let tails = Arc::new(TailHub::new(executor.clone(), TAIL_MAX, clock, stop.clone()));
         let work = worker::run(executor, parts.schedulers, parts.max_concurrent, stop.clone());

@@ -38,7 +38,7 @@ use skald_runtime::Clock;
 use skald_server::{ApiError, Bounded, RequestScope, TailEnd, wants_categorized_labels};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{cpu::on_thread, executor::Executor};
+use crate::{cpu::Compute, executor::Executor};
 
 use request::TailParams;
 use session::Session;
@@ -128,12 +128,11 @@ async fn tail(
     uri: Uri,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
-    let (text, now_ns) = (uri.query().unwrap_or("").to_owned(), hub.clock.now_ns());
-    let params = on_thread(&hub.executor.workers, move |_| {
-        Ok(TailParams::parse(&text, now_ns).map(|params| params.within(&bound)))
-    })
-    .await;
-    let params = match params.unwrap_or_else(|failure| Err(failure.to_string())) {
+    let text = uri.query().unwrap_or("").to_owned();
+    let now_ns = hub.clock.now_ns();
+    let job =
+        hub.executor.compute(move |_, _| Ok(TailParams::parse(&text, now_ns).map(|params| params.within(&bound))));
+    let params = match job.await.unwrap_or_else(|failure| Err(failure.to_string())) {
         Ok(params) => params,
         Err(message) => return ApiError::query(StatusCode::BAD_REQUEST, message).into_response(),
     };
@@ -155,15 +154,17 @@ async fn tail(
     // Browsers cannot set custom headers on a websocket.
     let in_url = uri.query().is_some_and(|query| query.split('&').any(|pair| pair == "categorize_labels=true"));
     let categorize = in_url || wants_categorized_labels(&headers);
-    let (scope, counted) = (RequestScope::current(), hub.tails.token());
-    let serve = async move |mut socket: WebSocket| {
-        let _counted = counted;
-        match permit {
-            Ok(_permit) => Session::new(&hub, tenant, params, categorize, feed).run(socket).await,
-            // Report the limit after the upgrade: clients show the reason of a close frame, but not of a rejected
-            // upgrade.
-            Err(reason) => TailEnd::with_reason(&reason).send(&mut socket).await,
-        }
-    };
-    upgrade.on_upgrade(move |socket| scope.run(serve(socket)))
+    let scope = RequestScope::current();
+    let counted = hub.tails.token();
+    upgrade.on_upgrade(move |mut socket: WebSocket| {
+        scope.run(async move {
+            let _counted = counted;
+            match permit {
+                Ok(_permit) => Session::new(&hub, tenant, params, categorize, feed).run(socket).await,
+                // Report the limit after the upgrade: clients show the reason of a close frame, but not of a rejected
+                // upgrade.
+                Err(reason) => TailEnd::with_reason(&reason).send(&mut socket).await,
+            }
+        })
+    })
 }

@@ -11,6 +11,7 @@ mod imports;
 mod latest;
 mod live;
 mod sketches;
+mod snapshots;
 mod surveys;
 mod tail_ends;
 

@@ -83,12 +83,7 @@ async fn session(
 ) -> Result<(), skald_wire::RpcError> {
     // Room for one outcome per slot, plus the two announcements.
     let (sender, receiver) = mpsc::channel(slots as usize + 2);
-    let send = async |message| {
-        // A send error can be ignored: if the scheduler has disconnected, its stream ends too.
-        let _ = sender.send(Ok(pb::WorkerMessage { message: Some(message) })).await;
-    };
-    let ready = |slots| worker_message::Message::Ready(pb::WorkerReady { querier: executor.id.clone(), slots });
-    send(ready(slots)).await;
+    send(&sender, ready(executor, slots)).await;
     let mut incoming = scheduler.work(ReceiverStream::new(receiver).boxed()).await?;
     let mut tasks: JoinSet<(u64, pb::TaskOutcome)> = JoinSet::new();
     let mut handles = HashMap::new();
@@ -114,7 +109,7 @@ async fn session(
                         if let Some(task) = handles.remove(&cancel.id) {
                             task.abort();
                             let done = pb::TaskDone { id: cancel.id, outcome: Some(pb::TaskOutcome::default()) };
-                            send(worker_message::Message::Done(done)).await;
+                            send(&sender, worker_message::Message::Done(done)).await;
                         }
                     }
                     None => {}
@@ -125,12 +120,12 @@ async fn session(
                 if let Ok((id, outcome)) = done
                     && handles.remove(&id).is_some()
                 {
-                    send(worker_message::Message::Done(pb::TaskDone { id, outcome: Some(outcome) })).await;
+                    send(&sender, worker_message::Message::Done(pb::TaskDone { id, outcome: Some(outcome) })).await;
                 }
             }
             () = stop.cancelled(), if !leaving => {
                 leaving = true;
-                send(ready(0)).await;
+                send(&sender, ready(executor, 0)).await;
             }
         }
     }
@@ -141,6 +136,19 @@ async fn session(
         tracing::debug!("query scheduler did not say goodbye");
     }
     Ok(())
+}
+
+async fn send(
+    sender: &mpsc::Sender<Result<pb::WorkerMessage, skald_wire::RpcError>>,
+    message: worker_message::Message,
+) {
+    // A send error can be ignored: if the scheduler has disconnected, its stream ends too.
+    let _ = sender.send(Ok(pb::WorkerMessage { message: Some(message) })).await;
+}
+
+/// Announces how many tasks the querier takes at a time.
+fn ready(executor: &Executor, slots: u32) -> worker_message::Message {
+    worker_message::Message::Ready(pb::WorkerReady { querier: executor.id.clone(), slots })
 }
 
 async fn execute(executor: &Arc<Executor>, start: pb::TaskStart) -> pb::TaskOutcome {

@@ -1,6 +1,7 @@
 //! State shared by all tasks of one request.
 
 use std::{
+    num::NonZeroU64,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -42,9 +43,9 @@ impl RequestContext {
         if self.wants_largest { 0 } else { self.limits.max_query_series }
     }
 
-    /// Bytes that one task may read; 0 means no limit.
-    pub(crate) fn task_bytes_max(&self) -> u64 {
-        self.limits.tsdb_max_bytes_per_shard.bytes()
+    /// Bytes that one task may read, if the tenant has such a limit.
+    pub(crate) fn task_bytes_max(&self) -> Option<NonZeroU64> {
+        NonZeroU64::new(self.limits.tsdb_max_bytes_per_shard.bytes())
     }
 
     /// Releases all but `kept` bytes of the memory charged since the usage was `before`. No other work of the request

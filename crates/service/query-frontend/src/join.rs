@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, hash::Hasher, sync::Arc};
 use skald_logql::LogEntries;
 use skald_wire::{
     labels_to_bytes, pb,
-    task::{Listing, LogTask},
+    task::{Listing, LogTask, TooLarge},
 };
 use xxhash_rust::xxh3::Xxh3;
 
@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// Output of a task for one tenant, with the rewritten query if the task has one.
-pub(crate) type Part<T> = (Option<Arc<Rewritten>>, T);
+pub(crate) type TenantOutput<T> = (Option<Arc<Rewritten>>, T);
 
 /// Translates a listing of a multi-tenant request into the listing to request from each tenant.
 pub(crate) fn listing_per_tenant(listing: &Listing) -> Listing {
@@ -33,23 +33,28 @@ pub(crate) fn listing_per_tenant(listing: &Listing) -> Listing {
 /// Joins the outputs with `join`, unless the task is too large for some tenant. Then it is divided for all tenants,
 /// which works because the shards of any tenant cover all possible streams.
 pub(crate) fn limited<T>(
-    parts: Vec<Part<Limited<T>>>,
-    join: impl FnOnce(Vec<Part<T>>) -> Result<T, QueryError>,
+    parts: Vec<TenantOutput<Limited<T>>>,
+    join: impl FnOnce(Vec<TenantOutput<T>>) -> Result<T, QueryError>,
 ) -> Result<Limited<T>, QueryError> {
-    let (mut complete, mut too_large) = (Vec::new(), Vec::new());
+    let mut complete = Vec::new();
+    let mut too_large = Vec::new();
     for (query, output) in parts {
         match output {
             Limited::Complete(output) => complete.push((query, output)),
             Limited::TooLarge(size) => too_large.push(size),
         }
     }
-    match too_large.into_iter().max_by_key(|size| (size.shards.len(), size.bytes)) {
+    let largest = too_large.into_iter().max_by_key(|size| match size {
+        TooLarge::Shards(shards) => (shards.len(), 0),
+        TooLarge::Bytes(bytes) => (0, *bytes),
+    });
+    match largest {
         Some(largest) => Ok(Limited::TooLarge(largest)),
         None => join(complete).map(Limited::Complete),
     }
 }
 
-pub(crate) fn logs(task: &LogTask, parts: Vec<Part<pb::LogOutcome>>) -> Result<pb::LogOutcome, QueryError> {
+pub(crate) fn logs(task: &LogTask, parts: Vec<TenantOutput<pb::LogOutcome>>) -> Result<pb::LogOutcome, QueryError> {
     let mut all = Vec::new();
     for (query, outcome) in parts {
         let mut entries = log_entries(&outcome)?;
@@ -64,7 +69,7 @@ pub(crate) fn logs(task: &LogTask, parts: Vec<Part<pb::LogOutcome>>) -> Result<p
     Ok(pb::LogOutcome { entries: entries.encode().into() })
 }
 
-pub(crate) fn metrics(parts: Vec<Part<pb::MetricOutcome>>) -> Result<pb::MetricOutcome, QueryError> {
+pub(crate) fn metrics(parts: Vec<TenantOutput<pb::MetricOutcome>>) -> Result<pb::MetricOutcome, QueryError> {
     let mut sum = None;
     for (query, outcome) in parts {
         sum = Some(add_series(sum, label_of(&query)?, outcome)?);
@@ -74,7 +79,7 @@ pub(crate) fn metrics(parts: Vec<Part<pb::MetricOutcome>>) -> Result<pb::MetricO
 
 pub(crate) fn streams(
     listing: &Listing,
-    parts: Vec<Part<pb::StreamsOutcome>>,
+    parts: Vec<TenantOutput<pb::StreamsOutcome>>,
 ) -> Result<pb::StreamsOutcome, QueryError> {
     let mut sum = pb::StreamsOutcome::default();
     for (query, outcome) in parts {
@@ -83,7 +88,7 @@ pub(crate) fn streams(
     Ok(sum)
 }
 
-pub(crate) fn surveys(parts: Vec<Part<pb::SurveyOutcome>>) -> pb::SurveyOutcome {
+pub(crate) fn surveys(parts: Vec<TenantOutput<pb::SurveyOutcome>>) -> pb::SurveyOutcome {
     let mut sum = pb::SurveyOutcome::default();
     for (_, outcome) in parts {
         add_survey(&mut sum, outcome);
@@ -91,7 +96,7 @@ pub(crate) fn surveys(parts: Vec<Part<pb::SurveyOutcome>>) -> pb::SurveyOutcome 
     sum
 }
 
-pub(crate) fn freshness(parts: &[Part<pb::FreshnessOutcome>]) -> pb::FreshnessOutcome {
+pub(crate) fn freshness(parts: &[TenantOutput<pb::FreshnessOutcome>]) -> pb::FreshnessOutcome {
     let (mut fingerprints, mut rows_in_memory) = (Xxh3::new(), false);
     for (_, outcome) in parts {
         fingerprints.write_u64(outcome.fingerprint);

@@ -1,15 +1,15 @@
 //! Log queries: split by time and run in the query's direction until the limit is reached.
 
-use std::time::Instant;
+use std::{num::NonZeroU64, time::Instant};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql::{LogEntries, LogExpr};
-use skald_wire::task::{LogTask, TimeRange};
+use skald_wire::task::{LogTask, TimeRange, TooLarge};
 
 use crate::{
     context::RequestContext,
     engine::Engine,
-    error::QueryError,
+    error::{QueryError, unexpected_outcome},
     merge::{LogMerge, log_entries},
     output::Limited,
     request::RangeRequest,
@@ -24,7 +24,7 @@ use crate::{
 const SPACED_PAGE: u64 = 1000;
 
 /// Read limit of a log task that spans several splits, if the tenant has no such limit.
-const LOG_BYTES_MAX: u64 = 600 << 20;
+const LOG_BYTES_MAX: NonZeroU64 = NonZeroU64::new(600 << 20).expect("not zero");
 
 impl Engine {
     /// Runs a log query and returns the first entries in its direction.
@@ -114,18 +114,15 @@ impl Engine {
     ) -> Result<(Vec<LogEntries>, Stats), QueryError> {
         let mut stats = Stats::default();
         let is_short = split::log_splits(split.from_ns, split.to_ns, interval_ns, range.direction).len() == 1;
-        let bytes_max = match request.task_bytes_max() {
-            _ if is_short => 0,
-            0 => LOG_BYTES_MAX,
-            max => max,
-        };
-        let task = LogTask { bytes_max, ..task_for(range, split) };
+        let bytes_max = request.task_bytes_max().unwrap_or(LOG_BYTES_MAX);
+        let task = LogTask { bytes_max: (!is_short).then_some(bytes_max), ..task_for(range, split) };
         let bytes = match self.log_task(request, task, &mut stats).await? {
             Limited::Complete(entries) => return Ok((vec![entries], stats)),
-            Limited::TooLarge(size) => size.bytes,
+            Limited::TooLarge(TooLarge::Bytes(bytes)) => bytes,
+            Limited::TooLarge(TooLarge::Shards(_)) => return Err(unexpected_outcome()),
         };
         let length_ns = split.to_ns.saturating_sub(split.from_ns);
-        let part_ns = length_ns / i64::try_from(bytes.div_ceil(bytes_max.max(1))).unwrap_or(i64::MAX).max(1);
+        let part_ns = length_ns / i64::try_from(bytes.div_ceil(bytes_max.get())).unwrap_or(i64::MAX).max(1);
         let splits =
             split::log_splits(split.from_ns, split.to_ns, split::long_interval(interval_ns, part_ns), range.direction);
         stats.splits = splits.len() as u64 - 1;
@@ -169,6 +166,6 @@ fn task_for(range: &RangeRequest, split: LogSplit) -> LogTask {
         range: TimeRange::from_ns(split.from_ns, split.to_ns),
         limit: range.limit,
         direction: range.direction,
-        bytes_max: 0,
+        bytes_max: None,
     }
 }

@@ -3,7 +3,7 @@
 //! The cache has one entry per split. Gaps in adjacent splits are computed by one task, because every task queries the
 //! ingesters and reads the indexes again.
 
-use std::{sync::Arc, time::Instant};
+use std::{num::NonZeroU64, sync::Arc, time::Instant};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_cache::Cache;
@@ -30,10 +30,10 @@ use crate::{
 
 /// Read limit of a task that combines several splits, about ten milliseconds of one querier. Larger work is spread over
 /// several tasks.
-const COMBINED_BYTES_MAX: u64 = 32 << 20;
+const COMBINED_BYTES_MAX: NonZeroU64 = NonZeroU64::new(32 << 20).expect("not zero");
 
 /// Cache state of one split, before anything is computed.
-struct Part {
+struct CachedSplit {
     /// Cache entry to update; `None` if the results may change without changing the fingerprint.
     entry: Option<Entry>,
     cached: Vec<Extent>,
@@ -132,9 +132,9 @@ impl Engine {
         expr: &MetricExpr,
         interval_ns: i64,
         split: StepSplit,
-    ) -> Result<(Part, Stats), QueryError> {
+    ) -> Result<(CachedSplit, Stats), QueryError> {
         let mut stats = Stats::default();
-        let uncached = Part { entry: None, cached: Vec::new(), gaps: vec![split] };
+        let uncached = CachedSplit { entry: None, cached: Vec::new(), gaps: vec![split] };
         let cache: Option<&Arc<dyn Cache>> = self.cache.as_ref().filter(|_| interval_ns > 0 && !request.no_cache);
         let Some(cache) = cache else { return Ok((uncached, stats)) };
         // Take the fingerprint before computing, so that a commit in between only invalidates the extent.
@@ -159,7 +159,7 @@ impl Engine {
         stats.cache_found = u64::from(!cached.is_empty());
         let counter = if gaps.is_empty() { &self.metrics.cache_hits } else { &self.metrics.cache_misses };
         counter.inc();
-        Ok((Part { entry: Some(Entry { key, fingerprint, extents }), cached, gaps }, stats))
+        Ok((CachedSplit { entry: Some(Entry { key, fingerprint, extents }), cached, gaps }, stats))
     }
 
     /// Returns the fingerprint of all rows that a whole split interval reads, or `None` if they may change without it.
@@ -181,7 +181,8 @@ impl Engine {
         Ok((!freshness.rows_in_memory).then_some(freshness.fingerprint))
     }
 
-    /// Computes consecutive gaps with one task. If that is too large, computes each gap separately.
+    /// Computes consecutive gaps with one task. If that is too large or the request has several tenants, computes each
+    /// gap separately.
     async fn compute(
         &self,
         request: &RequestContext,
@@ -190,13 +191,12 @@ impl Engine {
     ) -> Result<(Vec<(StepSplit, pb::MetricOutcome)>, Stats), QueryError> {
         let mut stats = Stats::default();
         let task = |steps: StepSplit| MetricTask::new(range.query.clone(), steps.start_ns, steps.end_ns, range.step_ns);
-        if let [first, .., last] = gaps[..] {
+        if let [first, .., last] = gaps[..]
+            && !request.scope.is_multi_tenant()
+        {
             let all = StepSplit { start_ns: first.start_ns, end_ns: last.end_ns };
-            let bytes_max = match request.task_bytes_max() {
-                0 => COMBINED_BYTES_MAX,
-                max => max.min(COMBINED_BYTES_MAX),
-            };
-            let task = MetricTask { divisible: true, bytes_max, ..task(all) };
+            let bytes_max = request.task_bytes_max().unwrap_or(COMBINED_BYTES_MAX).min(COMBINED_BYTES_MAX);
+            let task = MetricTask { divisible: true, bytes_max: Some(bytes_max), ..task(all) };
             if let Limited::Complete(result) = self.metric_task_once(request, task, &mut stats).await? {
                 return Ok((vec![(all, result)], stats));
             }
@@ -216,7 +216,7 @@ impl Engine {
     }
 }
 
-impl Part {
+impl CachedSplit {
     /// Adds the gaps that `result` fills to the cache entry. `result` covers `steps`.
     fn store(&mut self, steps: StepSplit, result: &pb::MetricOutcome, step_ns: i64) {
         let Some(Entry { fingerprint, extents, .. }) = &mut self.entry else { return };

@@ -1,7 +1,9 @@
 //! Typed outputs of tasks. Each response of a querier is converted here, once.
 
-use skald_model::StreamRange;
-use skald_wire::pb::{self, task_outcome::Outcome};
+use skald_wire::{
+    pb::{self, task_outcome::Outcome},
+    task::TooLarge,
+};
 
 use crate::error::{QueryError, unexpected_outcome};
 
@@ -23,14 +25,6 @@ pub(crate) enum Limited<T> {
     TooLarge(TooLarge),
 }
 
-/// Response to a task that would exceed its read limit. The querier has read no rows.
-pub(crate) struct TooLarge {
-    /// Shards into which to divide a metric task. May be empty if the task can be split by time.
-    pub(crate) shards: Vec<StreamRange>,
-    /// Estimated bytes of lines that a log task would read.
-    pub(crate) bytes: u64,
-}
-
 impl<T> Limited<T> {
     /// Returns the output of a task that was sent without a read limit.
     pub(crate) fn complete(self) -> Result<T, QueryError> {
@@ -43,11 +37,10 @@ impl<T> Limited<T> {
 
 impl<T: TaskOutput> TaskOutput for Limited<T> {
     fn from_outcome(outcome: Outcome) -> Result<Self, QueryError> {
-        let Outcome::Shards(pb::ShardsOutcome { streams, bytes }) = outcome else {
-            return T::from_outcome(outcome).map(Self::Complete);
-        };
-        let shards = streams.iter().map(StreamRange::try_from).collect::<Result<_, _>>()?;
-        Ok(Self::TooLarge(TooLarge { shards, bytes }))
+        match outcome {
+            Outcome::Shards(size) => Ok(Self::TooLarge(size.try_into()?)),
+            other => T::from_outcome(other).map(Self::Complete),
+        }
     }
 
     fn memory_bytes(&self) -> usize {

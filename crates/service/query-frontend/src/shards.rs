@@ -3,6 +3,8 @@
 //! Sharding needs no size estimate in advance. A querier that finds a task too large returns shards before it
 //! reads any rows. Small queries therefore stay one task, with no overhead.
 
+use std::num::NonZeroU64;
+
 use futures::future::try_join_all;
 use skald_logql::{
     Budget, Expr, MetricParams, MetricResult, Series,
@@ -11,7 +13,7 @@ use skald_logql::{
 use skald_model::StreamRange;
 use skald_wire::{
     pb,
-    task::{LeafTask, MetricTask},
+    task::{LeafTask, MetricTask, TooLarge},
 };
 
 use crate::{
@@ -20,14 +22,14 @@ use crate::{
     error::{QueryError, unexpected_outcome},
     largest,
     merge::label_set,
-    output::{Limited, TooLarge},
+    output::Limited,
     stats::Stats,
 };
 
 /// State shared by all leaves of a sharded query.
 struct ShardedQuery<'a> {
     request: &'a RequestContext,
-    /// The task that was too large.
+    /// The whole task.
     task: MetricTask,
     distribution: Distribution,
     params: MetricParams,
@@ -44,35 +46,36 @@ impl Engine {
         stats: &mut Stats,
     ) -> Result<pb::MetricOutcome, QueryError> {
         let task = MetricTask { bytes_max: request.task_bytes_max(), ..task };
+        // A querier reads only one tenant, so it can evaluate only the leaves of a multi-tenant query.
+        if request.scope.is_multi_tenant() {
+            return self.run_sharded(request, task, None, stats).await;
+        }
         match self.metric_task_once(request, task.clone(), stats).await? {
             Limited::Complete(outcome) => Ok(outcome),
-            Limited::TooLarge(size) => self.run_sharded(request, task, size.shards, stats).await,
+            Limited::TooLarge(size) => self.run_sharded(request, task, Some(shards_of(size)?), stats).await,
         }
     }
 
-    /// Runs a metric task without sharding it.
+    /// Runs a metric task of a single tenant without sharding it.
     pub(crate) async fn metric_task_once(
         &self,
         request: &RequestContext,
         task: MetricTask,
         stats: &mut Stats,
     ) -> Result<Limited<pb::MetricOutcome>, QueryError> {
-        // A querier reads only one tenant, so it can evaluate only the leaves of a multi-tenant query.
-        if request.scope.is_multi_tenant() {
-            return Ok(Limited::TooLarge(TooLarge { shards: Vec::new(), bytes: 0 }));
-        }
+        assert!(!request.scope.is_multi_tenant(), "the results of whole queries cannot be joined across tenants");
         let largest = if request.wants_largest { largest::of_each_part(&request.limits) } else { 0 };
         let (output, cost) = self.tasks.run(request, MetricTask { largest, ..task }).await?;
         stats.add(&cost);
         Ok(output)
     }
 
-    /// Runs a task that was too large, leaf by leaf. `shards` are those that the querier returned, if any.
+    /// Runs a task leaf by leaf. `shards` are those that the querier returned, if any.
     async fn run_sharded(
         &self,
         request: &RequestContext,
         task: MetricTask,
-        shards: Vec<StreamRange>,
+        shards: Option<Vec<StreamRange>>,
         stats: &mut Stats,
     ) -> Result<pb::MetricOutcome, QueryError> {
         let query = task.query.clone();
@@ -100,7 +103,7 @@ impl Engine {
         };
         let leaves = sharded.distribution.leaves().len();
         // With several leaves, the response does not tell which leaf the shards belong to.
-        let shards = (leaves == 1 && !shards.is_empty()).then_some(shards);
+        let shards = shards.filter(|_| leaves == 1);
         let results = try_join_all((0..leaves).map(|leaf| self.leaf(&sharded, leaf, shards.clone()))).await?;
         let mut merged = Vec::with_capacity(leaves);
         for (result, cost) in results {
@@ -128,7 +131,7 @@ impl Engine {
                         Limited::Complete(result) => {
                             return Ok((self.merged_alone(sharded, leaf, result).await?, stats));
                         }
-                        Limited::TooLarge(size) => size.shards,
+                        Limited::TooLarge(size) => shards_of(size)?,
                     }
                 }
             };
@@ -137,7 +140,7 @@ impl Engine {
             }
             // A series spans two shards and its aggregation needs all lines at once, so run the leaf unsharded.
         }
-        let result = self.leaf_task(sharded, leaf, StreamRange::all(), 0, &mut stats).await?.complete()?;
+        let result = self.leaf_task(sharded, leaf, StreamRange::all(), None, &mut stats).await?.complete()?;
         Ok((self.merged_alone(sharded, leaf, result).await?, stats))
     }
 
@@ -153,7 +156,7 @@ impl Engine {
         self.metrics.shards.inc_by(stats.shards);
         let parts = try_join_all(shards.into_iter().map(|shard| async {
             let mut stats = Stats::default();
-            let result = self.leaf_task(sharded, leaf, shard, 0, &mut stats).await?.complete()?;
+            let result = self.leaf_task(sharded, leaf, shard, None, &mut stats).await?.complete()?;
             Ok::<_, QueryError>((result, stats))
         }));
         let mut results = Vec::new();
@@ -185,13 +188,13 @@ impl Engine {
         self.merged(sharded, leaf, vec![result]).await?.ok_or_else(unexpected_outcome)
     }
 
-    /// Runs one task for a leaf over `streams`, with the read limit `bytes_max` (0: no limit).
+    /// Runs one task for a leaf over `streams`, with the read limit `bytes_max`.
     async fn leaf_task(
         &self,
         sharded: &ShardedQuery<'_>,
         leaf: usize,
         streams: StreamRange,
-        bytes_max: u64,
+        bytes_max: Option<NonZeroU64>,
         stats: &mut Stats,
     ) -> Result<Limited<MetricResult>, QueryError> {
         let query = sharded.distribution.leaves()[leaf].expr.to_string();
@@ -207,6 +210,14 @@ impl Engine {
             }
             Limited::TooLarge(size) => Ok(Limited::TooLarge(size)),
         }
+    }
+}
+
+/// Returns the shards of a task that cannot be split by time. Queriers never answer such a task with a mere size.
+fn shards_of(size: TooLarge) -> Result<Vec<StreamRange>, QueryError> {
+    match size {
+        TooLarge::Shards(shards) => Ok(shards),
+        TooLarge::Bytes(_) => Err(unexpected_outcome()),
     }
 }
 

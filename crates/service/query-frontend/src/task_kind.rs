@@ -7,7 +7,7 @@ use skald_wire::{
 
 use crate::{
     error::QueryError,
-    join::{self, Part},
+    join::{self, TenantOutput},
     output::{Limited, TaskOutput},
 };
 
@@ -26,7 +26,7 @@ pub(crate) trait TaskKind: Clone + Send + Sync + 'static {
     }
 
     /// Joins the outputs of all tenants of a multi-tenant request. `parts` may be empty.
-    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError>;
+    fn join(&self, parts: Vec<TenantOutput<Self::Output>>) -> Result<Self::Output, QueryError>;
 }
 
 impl TaskKind for LogTask {
@@ -40,7 +40,7 @@ impl TaskKind for LogTask {
         Some(&mut self.query)
     }
 
-    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError> {
+    fn join(&self, parts: Vec<TenantOutput<Self::Output>>) -> Result<Self::Output, QueryError> {
         join::limited(parts, |parts| join::logs(self, parts))
     }
 }
@@ -56,7 +56,7 @@ impl TaskKind for MetricTask {
         Some(&mut self.query)
     }
 
-    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError> {
+    fn join(&self, parts: Vec<TenantOutput<Self::Output>>) -> Result<Self::Output, QueryError> {
         join::limited(parts, join::metrics)
     }
 }
@@ -72,7 +72,7 @@ impl TaskKind for LeafTask {
         Some(&mut self.metric.query)
     }
 
-    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError> {
+    fn join(&self, parts: Vec<TenantOutput<Self::Output>>) -> Result<Self::Output, QueryError> {
         join::limited(parts, join::metrics)
     }
 }
@@ -92,7 +92,7 @@ impl TaskKind for StreamsTask {
         Self { selector: self.selector.clone(), range: self.range, listing: join::listing_per_tenant(&self.listing) }
     }
 
-    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError> {
+    fn join(&self, parts: Vec<TenantOutput<Self::Output>>) -> Result<Self::Output, QueryError> {
         join::streams(&self.listing, parts)
     }
 }
@@ -108,7 +108,7 @@ impl TaskKind for FreshnessTask {
         None
     }
 
-    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError> {
+    fn join(&self, parts: Vec<TenantOutput<Self::Output>>) -> Result<Self::Output, QueryError> {
         Ok(join::freshness(&parts))
     }
 }
@@ -124,7 +124,7 @@ impl TaskKind for SurveyTask {
         Some(&mut self.query)
     }
 
-    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError> {
+    fn join(&self, parts: Vec<TenantOutput<Self::Output>>) -> Result<Self::Output, QueryError> {
         Ok(join::surveys(parts))
     }
 }

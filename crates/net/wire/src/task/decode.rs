@@ -1,9 +1,12 @@
 //! Conversion of messages to typed tasks.
 
+use std::num::NonZeroU64;
+
 use skald_model::{Direction, StreamRange, TenantId, Timestamp};
 
 use super::{
     FreshnessTask, LeafTask, Listing, LogTask, MetricTask, StreamsTask, SurveyKind, SurveyTask, Task, TimeRange,
+    TooLarge,
 };
 use crate::{
     RpcError, UNKNOWN_TASK,
@@ -36,7 +39,13 @@ impl From<pb::LogTask> for LogTask {
     fn from(message: pb::LogTask) -> Self {
         let pb::LogTask { query, from_ns, to_ns, limit, backward, bytes_max } = message;
         let direction = if backward { Direction::Backward } else { Direction::Forward };
-        Self { query, range: TimeRange::from_ns(from_ns, to_ns), limit, direction, bytes_max }
+        Self {
+            query,
+            range: TimeRange::from_ns(from_ns, to_ns),
+            limit,
+            direction,
+            bytes_max: NonZeroU64::new(bytes_max),
+        }
     }
 }
 
@@ -44,6 +53,7 @@ impl From<pb::MetricTask> for MetricTask {
     fn from(message: pb::MetricTask) -> Self {
         let pb::MetricTask { query, start_ns, end_ns, step_ns, bytes_max, without_metadata, divisible, largest } =
             message;
+        let bytes_max = NonZeroU64::new(bytes_max);
         Self { bytes_max, without_metadata, divisible, largest, ..Self::new(query, start_ns, end_ns, step_ns) }
     }
 }
@@ -89,5 +99,16 @@ impl TryFrom<pb::SurveyTask> for SurveyTask {
             Question::Counts(pb::CountsRequest { patterns, step_ns }) => SurveyKind::Counts { patterns, step_ns },
         };
         Ok(Self { query, range: TimeRange::from_ns(from_ns, to_ns), bytes_max, kind })
+    }
+}
+
+impl TryFrom<pb::ShardsOutcome> for TooLarge {
+    type Error = RpcError;
+
+    fn try_from(message: pb::ShardsOutcome) -> Result<Self, RpcError> {
+        if message.streams.is_empty() {
+            return Ok(Self::Bytes(message.bytes));
+        }
+        message.streams.iter().map(StreamRange::try_from).collect::<Result<_, _>>().map(Self::Shards)
     }
 }

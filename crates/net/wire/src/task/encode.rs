@@ -2,7 +2,7 @@
 
 use skald_model::{Direction, StreamRange};
 
-use super::{FreshnessTask, LeafTask, LogTask, MetricTask, StreamsTask, SurveyKind, SurveyTask, Task};
+use super::{FreshnessTask, LeafTask, LogTask, MetricTask, StreamsTask, SurveyKind, SurveyTask, Task, TooLarge};
 use crate::pb::{self, query_task::Task as Message, survey_task::Question};
 
 impl From<Task> for pb::QueryTask {
@@ -22,11 +22,13 @@ impl From<Task> for pb::QueryTask {
 fn log(task: LogTask) -> pb::LogTask {
     let LogTask { query, range, limit, direction, bytes_max } = task;
     let backward = direction == Direction::Backward;
+    let bytes_max = bytes_max.map_or(0, u64::from);
     pb::LogTask { query, from_ns: range.from.0, to_ns: range.to.0, limit, backward, bytes_max }
 }
 
 fn metric(task: MetricTask) -> pb::MetricTask {
     let MetricTask { query, start, end, step_ns, bytes_max, without_metadata, divisible, largest } = task;
+    let bytes_max = bytes_max.map_or(0, u64::from);
     pb::MetricTask { query, start_ns: start.0, end_ns: end.0, step_ns, bytes_max, without_metadata, divisible, largest }
 }
 
@@ -56,4 +58,13 @@ fn survey(task: SurveyTask) -> pb::SurveyTask {
         SurveyKind::Counts { patterns, step_ns } => Question::Counts(pb::CountsRequest { patterns, step_ns }),
     };
     pb::SurveyTask { query, from_ns: range.from.0, to_ns: range.to.0, bytes_max, question: Some(question) }
+}
+
+impl From<TooLarge> for pb::ShardsOutcome {
+    fn from(size: TooLarge) -> Self {
+        match size {
+            TooLarge::Bytes(bytes) => Self { streams: Vec::new(), bytes },
+            TooLarge::Shards(shards) => Self { streams: shards.iter().map(Into::into).collect(), bytes: 0 },
+        }
+    }
 }

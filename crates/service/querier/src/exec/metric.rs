@@ -1,87 +1,109 @@
-//! Metric tasks: the rows of each range selector are read into the evaluator, one selector at a time.
+//! Metric tasks. Range `selectors` that read the same rows share one scan, whose `consumer` feeds the evaluator.
+
+mod consumer;
+mod selectors;
+
+use std::{num::NonZeroUsize, sync::Arc};
 
 use skald_logql::{Expr, MetricEvaluator, MetricParams, MetricResult};
-use skald_model::{StreamRange, Timestamp};
+use skald_model::StreamRange;
 use skald_server::TimeSlice;
 use skald_wire::{
     pb,
     task::{LeafTask, MetricTask},
 };
 
-use super::{
-    range,
-    scan::{self, Scan},
+use super::run_phases;
+use crate::{
+    cost::Timer,
+    error::Failure,
+    snapshot::{AllRows, Attempt, Snapshot},
 };
-use crate::{attempt::Attempt, counters::Timer, cpu::on_thread, error::Failure};
+use consumer::MetricConsumer;
+use selectors::Scan;
+
+/// The treatment of a result with many series.
+#[derive(Clone, Copy)]
+enum SeriesLimit {
+    Unlimited,
+    FailAbove(NonZeroUsize),
+    KeepLargest(NonZeroUsize),
+}
+
+/// A compiled metric task.
+struct MetricQuery {
+    evaluator: MetricEvaluator,
+    /// The scans that have yet to feed the evaluator.
+    scans: Vec<Scan>,
+    limit: SeriesLimit,
+}
 
 /// Runs a metric task.
-pub(crate) async fn metric(attempt: &Attempt, task: &MetricTask) -> Result<pb::MetricOutcome, Failure> {
-    let largest = task.largest as usize;
-    let max_series = match attempt.limits.max_query_series as usize {
+///
+/// # Errors
+/// [`Failure::TooLarge`] if it exceeds its read limit and can be divided.
+pub(crate) async fn metric(attempt: &Arc<Attempt>, task: &MetricTask) -> Result<pb::MetricOutcome, Failure> {
+    let limit = if let Some(largest) = NonZeroUsize::new(task.largest as usize) {
+        SeriesLimit::KeepLargest(largest)
+    } else if task.without_metadata {
         // Volume queries have their own limit, which applies to the final result.
-        max if max > 0 && largest == 0 && !task.without_metadata => max,
-        _ => usize::MAX,
+        SeriesLimit::Unlimited
+    } else {
+        NonZeroUsize::new(attempt.limits.max_query_series as usize)
+            .map_or(SeriesLimit::Unlimited, SeriesLimit::FailAbove)
     };
-    let mut outcome = run(attempt, task, &StreamRange::all(), max_series).await?;
-    if largest == 0 || outcome.series.len() <= largest {
-        return Ok(outcome);
-    }
-    on_thread(&attempt.workers, move |_| {
-        outcome.keep_largest(largest);
-        Ok(outcome)
-    })
-    .await
+    let task = LeafTask { metric: task.clone(), streams: StreamRange::all() };
+    run_phases(attempt, task, move |attempt, task| compile(attempt, task, limit), read, finish).await
 }
 
 /// Runs one leaf of a metric query over a range of streams.
-pub(crate) async fn leaf(attempt: &Attempt, task: &LeafTask) -> Result<pb::MetricOutcome, Failure> {
-    run(attempt, &task.metric, &task.streams, usize::MAX).await
+pub(crate) async fn leaf(attempt: &Arc<Attempt>, task: &LeafTask) -> Result<pb::MetricOutcome, Failure> {
+    run_phases(attempt, task.clone(), |attempt, task| compile(attempt, task, SeriesLimit::Unlimited), read, finish)
+        .await
 }
 
-async fn run(
-    attempt: &Attempt,
-    task: &MetricTask,
-    streams: &StreamRange,
-    max_series: usize,
-) -> Result<pb::MetricOutcome, Failure> {
-    let (owned_attempt, owned_task, streams) = (attempt.clone(), task.clone(), streams.clone());
-    let (mut evaluator, scans) =
-        on_thread(&attempt.workers, move |_| compile(&owned_attempt, &owned_task, &streams, max_series)).await?;
-    for scan in scans {
-        evaluator = range::read(attempt, scan, task, evaluator).await?;
-    }
-    let counters = attempt.counters.clone();
-    let finish = move |_: &TimeSlice| {
-        for need in evaluator.needs() {
-            counters.pipeline(need.selector.to_string(), evaluator.rows_left(need.index));
-        }
-        let _timer = Timer::start(&counters.times.evaluate);
-        Ok(outcome(evaluator.finish()?))
-    };
-    on_thread(&attempt.workers, finish).await
-}
-
-/// Compiles the query of `task`. Returns its evaluator and the scans that feed it.
-fn compile(
-    attempt: &Attempt,
-    task: &MetricTask,
-    streams: &StreamRange,
-    max_series: usize,
-) -> Result<(MetricEvaluator, Vec<Scan>), Failure> {
+fn compile(attempt: &Attempt, task: LeafTask, limit: SeriesLimit) -> Result<Option<MetricQuery>, Failure> {
+    let LeafTask { metric: task, streams } = task;
     // The frontend has checked the query against the tenant's limits.
     let expr = skald_logql::parse_allow_empty(&task.query)?;
     if matches!(expr, Expr::Log(_)) {
         return Err(Failure::bad_request("a metric task with a log query"));
     }
+    let max_series = match limit {
+        SeriesLimit::FailAbove(max) => max.get(),
+        SeriesLimit::Unlimited | SeriesLimit::KeepLargest(_) => usize::MAX,
+    };
     let params = MetricParams { start: task.start, end: task.end, step_ns: task.step_ns, max_series };
     let mut evaluator = MetricEvaluator::new(&expr, params)?.with_budget(&attempt.budget);
-    evaluator.set_now(Timestamp(attempt.cluster.clock.now_ns()));
-    let scans = scan::scans(evaluator.needs(), streams, task.without_metadata);
-    Ok((evaluator, scans))
+    evaluator.set_now(attempt.now);
+    let scans = selectors::scans(attempt, evaluator.needs(), &task, &streams);
+    // Even without scans there may be a result, as for `absent_over_time`.
+    Ok(Some(MetricQuery { evaluator, scans, limit }))
 }
 
-fn outcome(result: MetricResult) -> pb::MetricOutcome {
+async fn read(attempt: Arc<Attempt>, mut query: MetricQuery) -> Result<MetricQuery, Failure> {
+    for Scan { scope, request, selectors } in std::mem::take(&mut query.scans) {
+        let snapshot = Snapshot::open(&attempt, scope, AllRows::for_range(&request.need)).await?;
+        let consumer = MetricConsumer::new(query.evaluator, selectors, request.clone(), attempt.cost.clone());
+        query.evaluator = snapshot.scan(&request, consumer).await?.into_evaluator();
+    }
+    Ok(query)
+}
+
+fn finish(attempt: &Attempt, query: MetricQuery, _: &TimeSlice) -> Result<pb::MetricOutcome, Failure> {
+    let MetricQuery { evaluator, limit, .. } = query;
+    for need in evaluator.needs() {
+        attempt.cost.pipeline(need.selector.to_string(), evaluator.rows_left(need.index));
+    }
+    let _timer = Timer::start(&attempt.cost.times.evaluate);
+    let result = evaluator.finish()?;
     let scalar = matches!(result, MetricResult::Scalar { .. });
     let series = result.into_series().into_iter().map(|series| pb::MetricSeries::new(&series.labels, series.points));
-    pb::MetricOutcome { scalar, series: series.collect() }
+    let mut outcome = pb::MetricOutcome { scalar, series: series.collect() };
+    if let SeriesLimit::KeepLargest(largest) = limit
+        && outcome.series.len() > largest.get()
+    {
+        outcome.keep_largest(largest.get());
+    }
+    Ok(outcome)
 }

@@ -1,23 +1,31 @@
 //! Survey tasks, which summarise a selection's lines in bounded time: fields, example lines or pattern counts.
 //!
-//! - `choose`: samples the pages if there are too many.
-//! - `read`: feeds the visible rows of ingesters and pages into a [`Survey`].
+//! - `consumer`: feeds a sample of a snapshot into a [`Survey`].
 //! - `detect`, `tally`: the three kinds of survey.
 
-mod choose;
+mod consumer;
 mod detect;
-mod read;
 mod tally;
+
+use std::sync::Arc;
 
 use skald_logql::LogEntries;
 use skald_model::Rows;
 use skald_segment::{ColumnPage, PageRead, ValueSink};
+use skald_server::TimeSlice;
 use skald_wire::{
     pb,
     task::{SurveyKind, SurveyTask},
 };
 
-use crate::{attempt::Attempt, cpu::on_thread, error::Failure};
+use super::run_phases;
+use crate::{
+    error::Failure,
+    snapshot::{AllRows, Attempt, Coverage, Scope, Snapshot},
+};
+use consumer::SurveyConsumer;
+use detect::{ExampleSurvey, FieldSurvey};
+use tally::Tally;
 
 /// A consumer of sampled lines, each of which represents `weight` lines.
 trait Survey: Send + 'static {
@@ -43,20 +51,57 @@ trait Survey: Send + 'static {
     fn finish(self) -> pb::SurveyOutcome;
 }
 
+/// A compiled survey task.
+struct SurveyQuery<S> {
+    scope: Scope,
+    bytes_max: u64,
+    consumer: SurveyConsumer<S>,
+}
+
 /// Runs a survey task.
-pub(crate) async fn survey(attempt: &Attempt, task: &SurveyTask) -> Result<pb::SurveyOutcome, Failure> {
+pub(crate) async fn survey(attempt: &Arc<Attempt>, task: &SurveyTask) -> Result<pb::SurveyOutcome, Failure> {
+    let SurveyTask { range, bytes_max, .. } = *task;
     match task.kind.clone() {
         SurveyKind::Fields { name, limit, accepts_sketches } => {
-            read::read(attempt, task, detect::FieldSurvey::new(name, limit, accepts_sketches, task.bytes_max)).await
+            run(attempt, task, move |_| Ok(FieldSurvey::new(name, limit, accepts_sketches, bytes_max))).await
         }
-        SurveyKind::Examples { limit } => {
-            read::read(attempt, task, detect::ExampleSurvey::new(limit, task.bytes_max)).await
-        }
+        SurveyKind::Examples { limit } => run(attempt, task, move |_| Ok(ExampleSurvey::new(limit, bytes_max))).await,
         SurveyKind::Counts { patterns, step_ns } => {
-            let (range, budget) = (task.range.half_open(), attempt.budget.clone());
-            let tally =
-                on_thread(&attempt.workers, move |_| tally::Tally::new(&patterns, step_ns, range, &budget)).await?;
-            read::read(attempt, task, tally).await
+            run(attempt, task, move |attempt| Tally::new(&patterns, step_ns, range.half_open(), &attempt.budget)).await
         }
     }
+}
+
+/// Runs `task` with the survey that `create` returns. That may be CPU-bound.
+async fn run<S: Survey>(
+    attempt: &Arc<Attempt>,
+    task: &SurveyTask,
+    create: impl FnOnce(&Attempt) -> Result<S, Failure> + Send + 'static,
+) -> Result<pb::SurveyOutcome, Failure> {
+    run_phases(attempt, task.clone(), |attempt, task| compile(attempt, task, create(attempt)?), read, finish).await
+}
+
+fn compile<S: Survey>(attempt: &Attempt, task: SurveyTask, survey: S) -> Result<Option<SurveyQuery<S>>, Failure> {
+    let expr = Arc::new(skald_logql::parse_log_selector_allow_empty(&task.query)?);
+    let Some(scope) = Scope::of_rows(attempt, expr.clone(), task.range.half_open()) else { return Ok(None) };
+    let consumer = SurveyConsumer::new(attempt, survey, expr, scope.range());
+    Ok(Some(SurveyQuery { scope, bytes_max: task.bytes_max, consumer }))
+}
+
+async fn read<S: Survey>(attempt: Arc<Attempt>, query: SurveyQuery<S>) -> Result<(S, Coverage), Failure> {
+    let rows = if S::COUNTS { AllRows::WHOLE } else { AllRows::WITH_DUPLICATES };
+    let snapshot = Snapshot::open(&attempt, query.scope, rows).await?;
+    let (consumer, coverage) = snapshot.sample(query.bytes_max, query.consumer).await?;
+    Ok((consumer.survey, coverage))
+}
+
+fn finish<S: Survey>(
+    _: &Attempt,
+    (survey, coverage): (S, Coverage),
+    _: &TimeSlice,
+) -> Result<pb::SurveyOutcome, Failure> {
+    let mut outcome = survey.finish();
+    outcome.sampled |= coverage.sampled;
+    outcome.stored_bytes = coverage.stored_bytes;
+    Ok(outcome)
 }

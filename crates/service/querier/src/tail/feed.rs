@@ -9,7 +9,7 @@ use tokio::{sync::mpsc, task::AbortHandle, task::JoinSet};
 
 use crate::cluster::Cluster;
 
-/// Number of buffered parts from all ingesters. Under backpressure an ingester drops rows itself.
+/// Number of buffered updates from all ingesters. Under backpressure an ingester drops rows itself.
 const PARTS_MAX: usize = 4;
 
 /// Timeout for opening an ingester's stream, during which the tail is paused. A slower ingester is retried at the next
@@ -17,7 +17,7 @@ const PARTS_MAX: usize = 4;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A decoded message from an ingester.
-pub(super) struct Part {
+pub(super) struct TailUpdate {
     /// New rows.
     pub(super) rows: Rows,
     /// Rows that it dropped because the querier was too slow. Another ingester may have sent them.
@@ -32,7 +32,7 @@ pub(super) struct Dropped {
     pub(super) row_hash: u64,
 }
 
-impl Part {
+impl TailUpdate {
     /// Returns `None` for a malformed message.
     fn decode(part: &pb::TailPart) -> Option<Self> {
         let rows = if part.rows.is_empty() { Rows::default() } else { Rows::decode(&part.rows).ok()? };
@@ -64,17 +64,17 @@ pub(crate) struct Feed {
     cluster: Arc<Cluster>,
     request: pb::TailRequest,
     tenant: TenantId,
-    sender: mpsc::Sender<Part>,
-    parts: mpsc::Receiver<Part>,
+    sender: mpsc::Sender<TailUpdate>,
+    updates: mpsc::Receiver<TailUpdate>,
     tasks: JoinSet<()>,
     connected: HashMap<String, AbortHandle>,
 }
 
 impl Feed {
     pub(crate) fn new(cluster: Arc<Cluster>, tenant: TenantId, query: String) -> Self {
-        let (sender, parts) = mpsc::channel(PARTS_MAX);
+        let (sender, updates) = mpsc::channel(PARTS_MAX);
         let request = pb::TailRequest { tenant: tenant.as_str().to_owned(), query };
-        Self { cluster, request, tenant, sender, parts, tasks: JoinSet::new(), connected: HashMap::new() }
+        Self { cluster, request, tenant, sender, updates, tasks: JoinSet::new(), connected: HashMap::new() }
     }
 
     /// Connects to new ingesters of the read set, and disconnects from those that have left it.
@@ -93,11 +93,13 @@ impl Feed {
         let mut calls = Vec::new();
         for member in set.members.iter().filter(|m| m.healthy && !self.connected.contains_key(&m.instance.id)) {
             let api: Arc<dyn IngesterApi> = (self.cluster.ingesters)(&member.instance.addr);
-            let (id, request) = (member.instance.id.clone(), self.request.clone());
+            let id = member.instance.id.clone();
+            let request = self.request.clone();
             calls.push(async move {
                 let stream = tokio::time::timeout(CONNECT_TIMEOUT, api.tail(request)).await;
-                let too_slow = |_| Err(RpcError::Deadline(format!("no answer within {CONNECT_TIMEOUT:?}")));
-                (id, stream.unwrap_or_else(too_slow))
+                let stream =
+                    stream.unwrap_or_else(|_| Err(RpcError::Deadline(format!("no answer within {CONNECT_TIMEOUT:?}"))));
+                (id, stream)
             });
         }
         for (id, stream) in futures::future::join_all(calls).await {
@@ -106,7 +108,7 @@ impl Feed {
                     let sender = self.sender.clone();
                     let task = self.tasks.spawn(async move {
                         while let Some(Ok(part)) = stream.next().await {
-                            let Some(part) = Part::decode(&part) else { break };
+                            let Some(part) = TailUpdate::decode(&part) else { break };
                             if !part.is_empty() && sender.send(part).await.is_err() {
                                 break;
                             }
@@ -126,7 +128,7 @@ impl Feed {
 
     /// Returns the next part from any ingester. Stays pending if none is connected, which only [`Feed::refresh`]
     /// detects.
-    pub(super) async fn next(&mut self) -> Option<Part> {
-        self.parts.recv().await
+    pub(super) async fn next(&mut self) -> Option<TailUpdate> {
+        self.updates.recv().await
     }
 }

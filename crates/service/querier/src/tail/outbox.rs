@@ -112,7 +112,8 @@ impl Outbox {
             return None;
         }
         let mut out = b"{\"streams\":".to_vec();
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         while entries.len() < MESSAGE_ENTRIES_MAX
             && bytes < MESSAGE_BYTES
             && let Some(entry) = self.waiting.pop_front()

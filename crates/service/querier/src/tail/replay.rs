@@ -6,10 +6,11 @@ use skald_logql::LogEntries;
 use skald_model::{Direction, TenantId};
 use skald_wire::{
     pb,
-    task::{LogTask, Task, TimeRange},
+    task::{LogTask, TimeRange},
 };
 
 use super::{TailHub, request::TailParams};
+use crate::{error::Failure, exec};
 
 /// Margin for timestamps in the future. It is larger than ingestion allows.
 const AHEAD_NS: i64 = 900_000_000_000;
@@ -27,7 +28,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 pub(super) async fn stored(hub: &TailHub, tenant: &TenantId, params: &TailParams) -> Result<LogEntries, String> {
     let started = Instant::now();
     loop {
-        match read(hub, tenant, params).await {
+        match read(hub, tenant, params).await.map_err(Failure::into_task_error) {
             Err(error) if is_transient(&error) && started.elapsed() < RETRY_TIMEOUT => {
                 tracing::debug!(%tenant, error = error.message, "the beginning of a live tail is read again");
                 tokio::time::sleep(RETRY_DELAY).await;
@@ -42,21 +43,15 @@ fn is_transient(error: &pb::TaskError) -> bool {
     error.status == 429 || error.status >= 500
 }
 
-async fn read(hub: &TailHub, tenant: &TenantId, params: &TailParams) -> Result<LogEntries, pb::TaskError> {
+async fn read(hub: &TailHub, tenant: &TenantId, params: &TailParams) -> Result<LogEntries, Failure> {
     let end_ns = hub.clock.now_ns().saturating_add(AHEAD_NS).max(params.start_ns);
-    let task = Task::Log(LogTask {
+    let task = &LogTask {
         query: params.query.clone(),
         range: TimeRange::from_ns(params.start_ns, end_ns),
         limit: params.limit,
         direction: Direction::Forward,
-        bytes_max: 0,
-    });
-    let internal = |message: &str| pb::TaskError { status: 500, message: message.to_owned() };
-    match hub.executor.run(tenant, &task).await.outcome {
-        Some(pb::task_outcome::Outcome::Log(outcome)) => {
-            LogEntries::decode(&outcome.entries).ok_or_else(|| internal("malformed log entries"))
-        }
-        Some(pb::task_outcome::Outcome::Error(error)) => Err(error),
-        _ => Err(internal("a log task without an outcome")),
-    }
+        bytes_max: None,
+    };
+    let (outcome, _) = hub.executor.run(tenant, |attempt| async move { exec::log(&attempt, task).await }).await;
+    LogEntries::decode(&outcome?.entries).ok_or_else(|| Failure::internal("malformed log entries"))
 }

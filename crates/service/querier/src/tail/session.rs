@@ -13,18 +13,18 @@ use futures::{
 use skald_logql::demoted;
 use skald_memory::Share;
 use skald_model::{Rows, TenantId, Timestamp};
-use skald_server::{TailEnd, TimeSlice};
+use skald_server::TailEnd;
 use tokio::{sync::mpsc, time::interval};
 
 use super::{
     CLOSE_TIMEOUT, TailHub,
-    feed::{Connectivity, Dropped, Feed, Part},
+    feed::{Connectivity, Dropped, Feed, TailUpdate},
     lines::{in_time_order, line_hash, run_pipeline},
     outbox::{DROPPED_MAX, Outbox, Seen},
     replay,
     request::TailParams,
 };
-use crate::{cpu::on_thread, error::Failure};
+use crate::{cpu::Compute, error::Failure};
 
 /// Pings keep proxies from closing a quiet tail.
 const PING_PERIOD: Duration = Duration::from_secs(1);
@@ -76,7 +76,8 @@ pub(super) struct Session<'a> {
 impl<'a> Session<'a> {
     /// Creates a session for the rows of `feed`.
     pub(super) fn new(hub: &'a TailHub, tenant: TenantId, params: TailParams, categorize: bool, feed: Feed) -> Self {
-        let (outbox, memory) = (Outbox::new(categorize), hub.executor.memory.share(skald_memory::Part::Tails));
+        let outbox = Outbox::new(categorize);
+        let memory = hub.executor.memory.share(skald_memory::Part::Tails);
         Self {
             hub,
             tenant,
@@ -181,7 +182,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    fn buffer(&mut self, Part { rows, dropped }: Part) {
+    fn buffer(&mut self, TailUpdate { rows, dropped }: TailUpdate) {
         let timeout = Duration::from_secs(self.params.delay_secs) + DROPPED_TIMEOUT;
         let room = DROPPED_MAX - self.dropped.len();
         self.dropped.extend(dropped.into_iter().take(room).map(|row| (Instant::now() + timeout, row)));
@@ -203,10 +204,10 @@ impl<'a> Session<'a> {
         if parts.is_empty() {
             return Ok(());
         }
-        let (expr, categorize) = (self.params.expr.clone(), self.categorize);
+        let expr = self.params.expr.clone();
+        let categorize = self.categorize;
         let now = Timestamp(self.hub.clock.now_ns());
-        let evaluate = move |_: &TimeSlice| run_pipeline(&expr, parts, now, categorize);
-        for entry in on_thread(&self.hub.executor.workers, evaluate).await? {
+        for entry in self.hub.executor.compute(move |_, _| run_pipeline(&expr, parts, now, categorize)).await? {
             let was_replayed = !self.replayed.is_empty() && self.replayed.remove(&line_hash(&entry));
             if !was_replayed {
                 self.outbox.push(entry);

@@ -17,12 +17,10 @@ use super::{
     log_task,
 };
 use crate::{
-    attempt::Attempt,
-    counters::Counters,
-    cpu,
+    cpu::{self, Compute},
     error::Failure,
     exec,
-    source::{FETCHES_AHEAD, PIECES_AHEAD},
+    snapshot::{Attempt, FETCHES_AHEAD, STEPS_AHEAD, Storage},
 };
 
 /// A few megabytes of incompressible rows, so that their section takes many requests to fetch.
@@ -36,27 +34,33 @@ fn many_rows() -> Vec<(Row, Vec<Location>)> {
     (0..6_000).map(|i| (row("a", WINDOW + i * SECOND, i as u64, &line()), vec![Location::Folded])).collect()
 }
 
-pub(super) fn attempt(world: &World) -> Attempt {
-    let tenant = TenantId::new("t").unwrap();
-    Attempt {
+/// Returns the storage of `world`, with no retention and no delete requests.
+pub(super) fn storage(world: &World) -> Storage {
+    Storage {
         cluster: world.executor.cluster.clone(),
         fetcher: world.executor.fetcher.clone(),
-        workers: world.executor.workers.clone(),
-        limits: world.executor.cluster.limits.for_tenant(&tenant),
-        tenant,
-        counters: Arc::new(Counters::default()),
-        excluded: Arc::default(),
-        budget: skald_logql::Budget::unlimited(),
         retention: skald_retention::Retention::forever(),
-        now: Timestamp(0),
         deletions: Arc::default(),
+        excluded: Default::default(),
         unlimited: false,
+    }
+}
+
+pub(super) fn attempt_with(storage: Storage, now: Timestamp, workers: usize) -> Arc<Attempt> {
+    let tenant = TenantId::new("t").unwrap();
+    let limits = storage.cluster.limits.for_tenant(&tenant);
+    Attempt::new(tenant, limits, Arc::default(), skald_logql::Budget::unlimited(), now, Workers::new(workers), storage)
+}
+
+impl Compute for Workers {
+    fn workers(&self) -> &Workers {
+        self
     }
 }
 
 #[tokio::test]
 async fn a_task_that_is_dropped_fetches_nothing_more() {
-    type Run = fn(Attempt) -> BoxFuture<'static, ()>;
+    type Run = fn(Arc<Attempt>) -> BoxFuture<'static, ()>;
     let log: Run = |attempt| {
         let task = pb::LogTask { query: "{app=\"a\"} |= \"never\"".into(), ..log_task(false, 10) };
         async move { assert!(exec::log(&attempt, &task.into()).await.is_err()) }.boxed()
@@ -70,7 +74,7 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
     let rows = many_rows();
     // `stuck_call` is the first bucket request that hangs; request 1 fetches the index and later ones fetch pages.
     // `ahead` is the number of concurrent fetches.
-    for (name, run, stuck_call, ahead) in [("log", log, 6, PIECES_AHEAD), ("metric", metric, 4, FETCHES_AHEAD)] {
+    for (name, run, stuck_call, ahead) in [("log", log, 6, STEPS_AHEAD), ("metric", metric, 4, FETCHES_AHEAD)] {
         let world = World::new(&rows).await;
         let calls = Arc::new(AtomicUsize::new(0));
         let (sender, mut stuck) = mpsc::channel::<()>(1);
@@ -87,22 +91,22 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
             }
             .boxed()
         });
-        let attempt = attempt(&world);
-        let counters = attempt.counters.clone();
+        let attempt = attempt_with(storage(&world), Timestamp(0), 2);
+        let cost = attempt.cost.clone();
         let mut task = run(attempt);
         tokio::select! {
             () = &mut task => panic!("{name}: the task ended"),
             _ = stuck.recv() => {}
         }
         // Wait until the fetched pages are read, so that the task is in the middle of its work.
-        while counters.pages_read.load(Ordering::Relaxed) < 100 {
+        while cost.pages_read.load(Ordering::Relaxed) < 100 {
             tokio::task::yield_now().await;
         }
         let begun = calls.load(Ordering::Relaxed);
         drop(task);
         // All work on the task shares the counters, so it has stopped once this is the last reference.
         let stopped = async {
-            while Arc::strong_count(&counters) > 1 {
+            while Arc::strong_count(&cost) > 1 {
                 tokio::task::yield_now().await;
             }
         };
@@ -121,10 +125,10 @@ async fn cancellation_interrupts_a_large_batch() {
     let (begin, begun) = oneshot::channel();
     let (end, ended) = oneshot::channel();
     let (leave, left) = std::sync::mpsc::channel();
-    let workers = Workers::new(1);
-    let work = cpu::on_thread(&workers, move |time_slice| {
+    let workers = Arc::new(Workers::new(1));
+    let work = workers.compute(move |_, time_slice| {
         let (mut begin, mut pushed) = (Some(begin), 0);
-        let evaluated = cpu::in_pieces(&rows, time_slice, |rows| {
+        let evaluated = cpu::in_chunks(&rows, time_slice, |rows| {
             pushed += rows.len();
             if let Some(begin) = begin.take() {
                 begin.send(()).unwrap();
@@ -148,8 +152,8 @@ async fn cancellation_interrupts_a_large_batch() {
 async fn cpu_work_observes_cancellation() {
     let (begin, begun) = oneshot::channel();
     let (end, ended) = oneshot::channel();
-    let workers = Workers::new(1);
-    let work = cpu::on_thread(&workers, move |time_slice| {
+    let workers = Arc::new(Workers::new(1));
+    let work = workers.compute(move |_, time_slice| {
         begin.send(()).unwrap();
         while time_slice.check().is_ok() {
             std::thread::yield_now();
@@ -172,7 +176,7 @@ async fn reading_and_planning_do_not_deadlock_on_one_worker() {
     let rows: Vec<_> =
         (0..400).map(|i| (row("a", WINDOW + i * 600 * SECOND, 0, "line"), vec![Location::Folded])).collect();
     let world = World::new(&rows).await;
-    let attempt = Attempt { workers: Workers::new(1), ..attempt(&world) };
+    let attempt = attempt_with(storage(&world), Timestamp(0), 1);
     let end_ns = WINDOW + 400 * 600 * SECOND;
     let query = "sum(count_over_time({app=\"a\"} |= \"line\" [100h]))".to_owned();
     let task = pb::MetricTask { query, start_ns: end_ns, end_ns, ..Default::default() };

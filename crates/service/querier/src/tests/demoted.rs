@@ -14,12 +14,12 @@ use skald_wire::{
 };
 
 use super::{
-    cancel::attempt,
+    cancel::{attempt_with, storage},
     counting::{MINUTE, run_query},
     fakes::{Location, Row, SECOND, WINDOW, World, row},
     log_task,
 };
-use crate::{attempt::Attempt, exec};
+use crate::{exec, snapshot::Storage};
 use data::{END, Random, Worlds};
 
 /// Returns a result in a form that can be compared and read.
@@ -159,8 +159,8 @@ async fn retention_hides_the_same_rows() {
     let retention = Retention::new(&limits).unwrap();
     let run = async |world: &World, task: &Task| {
         // There is no executor here to retry a log task whose limit cut off visible rows.
-        let mut attempt = Attempt { unlimited: true, ..attempt(world) };
-        (attempt.retention, attempt.now) = (retention.clone(), Timestamp(END + MINUTE));
+        let storage = Storage { retention: retention.clone(), unlimited: true, ..storage(world) };
+        let attempt = attempt_with(storage, Timestamp(END + MINUTE), 2);
         shown(match task.clone() {
             Task::Log(task) => Outcome::Log(exec::log(&attempt, &task.into()).await.unwrap()),
             Task::Metric(task) => Outcome::Metric(exec::metric(&attempt, &task.into()).await.unwrap()),

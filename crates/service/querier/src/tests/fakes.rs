@@ -29,7 +29,7 @@ use skald_wire::{
 };
 use tokio::sync::watch;
 
-use crate::{cluster::Cluster, executor::Executor, fetch::Fetcher, metrics::Metrics};
+use crate::{cluster::Cluster, executor::Executor, fetch::Fetcher, prometheus::PrometheusMetrics};
 use gateway::{FakeGateway, FakeSection};
 use ingester::{Caller, FakeIngester, Mode};
 
@@ -287,7 +287,7 @@ fn executor(store: Arc<FaultStore>, ingesters: &[Arc<FakeIngester>], gateway: &A
         cluster: Arc::new(cluster),
         fetcher: Arc::new(Fetcher::new(store, cache, u64::MAX, workers.clone())),
         workers,
-        metrics: Metrics::new(&mut Registry::default(), 4),
+        metrics: PrometheusMetrics::new(&mut Registry::default(), 4),
     }
 }
 

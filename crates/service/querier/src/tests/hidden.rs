@@ -6,12 +6,15 @@ use skald_retention::Retention;
 use skald_wire::pb;
 
 use super::{
-    cancel::attempt,
+    cancel::{attempt_with, storage},
     count, expected,
     fakes::{self, SECOND, WINDOW, World},
     lines, log_task, mixed_locations, rows,
 };
-use crate::exec;
+use crate::{
+    exec,
+    snapshot::{Storage, freshness},
+};
 
 #[tokio::test]
 async fn deleted_rows_are_hidden_and_the_limit_is_filled_with_others() {
@@ -52,8 +55,8 @@ async fn expired_rows_are_hidden_exactly_at_the_limit() {
     let now = Timestamp(WINDOW + 10 * 86_400 * SECOND + 7_000 * SECOND);
     let stream = StreamRetention { selector: "{app=\"c\"}".into(), priority: 1, period: Period::days(9) };
     let limits = Limits { retention_period: Period::days(10), retention_stream: vec![stream], ..Limits::default() };
-    let mut attempt = attempt(&world);
-    (attempt.retention, attempt.now) = (Retention::new(&limits).unwrap(), now);
+    let storage = Storage { retention: Retention::new(&limits).unwrap(), ..storage(&world) };
+    let attempt = attempt_with(storage, now, 2);
     let since = WINDOW + 7_000 * SECOND;
     let kept = |row: &(String, i64, String)| row.1 >= since && !row.0.contains('c');
     let left: Vec<_> = expected(&rows).into_iter().filter(kept).collect();
@@ -73,5 +76,5 @@ async fn expired_rows_are_hidden_exactly_at_the_limit() {
     let labels = Some(pb::LabelsRequest { name: "app".into(), seen_from_ns: 0 });
     let values = exec::streams(&attempt, &pb::Selection { labels, ..selection.clone() }.into()).await.unwrap().labels;
     assert_eq!(values, ["a", "b"], "nor are its labels");
-    assert!(exec::freshness(&attempt, &selection.into()).await.unwrap().rows_in_memory, "answers there are not kept");
+    assert!(freshness(&attempt, &selection.into()).await.unwrap().rows_in_memory, "answers there are not kept");
 }

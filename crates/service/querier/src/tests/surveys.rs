@@ -11,11 +11,11 @@ use skald_wire::pb::{self, query_task::Task, survey_task::Question, task_outcome
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
-    cancel::attempt,
+    cancel::{attempt_with, storage},
     fakes::{self, Location, Row, SECOND, WINDOW, World, row},
     log_task, mixed_locations,
 };
-use crate::exec;
+use crate::{exec, snapshot::Storage};
 
 const ALL: &str = "{app=~\".+\"}";
 const ROWS: usize = 6000;
@@ -213,9 +213,8 @@ async fn deleted_and_expired_rows_show_nowhere() {
     for world in worlds().await {
         for task in &tasks {
             for (oldest, is_shown) in [(SECRET, true), (SECRET + 1, false)] {
-                let mut attempt = attempt(&world);
-                (attempt.retention, attempt.now) =
-                    (Retention::new(&limits).unwrap(), Timestamp(time(oldest) + 86_400 * SECOND));
+                let storage = Storage { retention: Retention::new(&limits).unwrap(), ..storage(&world) };
+                let attempt = attempt_with(storage, Timestamp(time(oldest) + 86_400 * SECOND), 2);
                 assert_eq!(
                     shows(exec::survey(&attempt, &task.clone().try_into().unwrap()).await.unwrap()),
                     is_shown,

@@ -124,7 +124,8 @@ impl Survey for FieldSurvey {
 
     fn finish(self) -> pb::SurveyOutcome {
         let fields = self.fields.finish().into_iter().map(|(name, field)| {
-            let (mut least_hashes, mut hyper_log_log) = (Vec::new(), Vec::new());
+            let mut least_hashes = Vec::new();
+            let mut hyper_log_log = Vec::new();
             match field.distinct.large().filter(|_| self.accepts_sketches) {
                 Some(large) => large.encode(&mut hyper_log_log),
                 None => least_hashes.extend(field.distinct.least()),

@@ -66,7 +66,8 @@ impl Survey for Tally {
     fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(Rows, f64), Failure> {
         let rows = page.groups(&LineCondition::Always, &mut self.patterns)?;
         // Matching patterns of all groups, concatenated.
-        let (mut patterns, mut bounds) = (Vec::new(), vec![0]);
+        let mut patterns = Vec::new();
+        let mut bounds = vec![0];
         for line in rows.examples.lines.iter() {
             patterns.extend(self.patterns.matching(line));
             bounds.push(patterns.len());

@@ -1,0 +1,207 @@
+//! Cost counters of a task, shared by all of its concurrent work.
+
+use std::{
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
+    time::Instant,
+};
+
+use parking_lot::Mutex;
+use skald_segment::PageRead;
+use skald_wire::pb;
+
+/// Cost of one task.
+#[derive(Debug, Default)]
+pub(crate) struct TaskCost {
+    pub(crate) rows: AtomicU64,
+    pub(crate) bytes: AtomicU64,
+    pub(crate) rows_after_filter: AtomicU64,
+    pub(crate) metadata_bytes: AtomicU64,
+    /// Rows that were counted from indexes and not read.
+    pub(crate) rows_counted: AtomicU64,
+    pub(crate) sections: AtomicU64,
+    pub(crate) pages_read: AtomicU64,
+    pub(crate) sections_skipped: AtomicU64,
+    pub(crate) pages_skipped_by_time: AtomicU64,
+    pub(crate) pages_skipped_by_labels: AtomicU64,
+    pub(crate) pages_skipped_by_statistics: AtomicU64,
+    pub(crate) pages_skipped_by_text: AtomicU64,
+    pub(crate) duplicates: AtomicU64,
+    pub(crate) ingesters: AtomicU64,
+    pub(crate) ingester_rows: AtomicU64,
+    pub(crate) memory_bytes: AtomicU64,
+    pub(crate) disk_bytes: AtomicU64,
+    pub(crate) redis_bytes: AtomicU64,
+    pub(crate) memcached_bytes: AtomicU64,
+    pub(crate) bucket_bytes: AtomicU64,
+    pub(crate) bucket_requests: AtomicU64,
+    pub(crate) page_cache: CacheUse,
+    pub(crate) index_cache: CacheUse,
+    pub(crate) times: Times,
+    pipelines: Mutex<Vec<pb::PipelineRows>>,
+}
+
+/// Nanoseconds, see [`pb::TaskTimes`].
+#[derive(Debug, Default)]
+pub(crate) struct Times {
+    pub(crate) ingesters: AtomicU64,
+    pub(crate) view: AtomicU64,
+    pub(crate) indexes: AtomicU64,
+    pub(crate) filters: AtomicU64,
+    pub(crate) fetch: AtomicU64,
+    /// Part of `rows` spent waiting for fetches.
+    pub(crate) wait: AtomicU64,
+    /// Part of `rows` spent decoding.
+    pub(crate) decode: AtomicU64,
+    /// Time to produce rows: waiting, decoding and merging.
+    pub(crate) rows: AtomicU64,
+    pub(crate) evaluate: AtomicU64,
+}
+
+impl Times {
+    /// Calls `next`, which produces rows, and records its duration.
+    pub(crate) fn reading<T>(&self, next: impl FnOnce() -> T) -> T {
+        let _timer = Timer::start(&self.rows);
+        next()
+    }
+
+    fn to_message(&self) -> pb::TaskTimes {
+        let wait = self.wait.load(Relaxed);
+        let decode = self.decode.load(Relaxed);
+        pb::TaskTimes {
+            ingesters: self.ingesters.load(Relaxed),
+            view: self.view.load(Relaxed),
+            indexes: self.indexes.load(Relaxed),
+            filters: self.filters.load(Relaxed),
+            fetch: self.fetch.load(Relaxed),
+            decode,
+            merge: self.rows.load(Relaxed).saturating_sub(wait + decode),
+            evaluate: self.evaluate.load(Relaxed),
+        }
+    }
+}
+
+/// Guard that adds its lifetime in nanoseconds to a counter.
+pub(crate) struct Timer<'a> {
+    counter: &'a AtomicU64,
+    started: Instant,
+}
+
+impl<'a> Timer<'a> {
+    pub(crate) fn start(counter: &'a AtomicU64) -> Self {
+        Self { counter, started: Instant::now() }
+    }
+}
+
+impl Drop for Timer<'_> {
+    fn drop(&mut self) {
+        add(self.counter, self.started.elapsed().as_nanos() as u64);
+    }
+}
+
+/// Cache lookups of one kind of value, summed over all tiers.
+#[derive(Debug, Default)]
+pub(crate) struct CacheUse {
+    requests: AtomicU64,
+    requested: AtomicU64,
+    found: AtomicU64,
+    found_bytes: AtomicU64,
+    stored: AtomicU64,
+    stored_bytes: AtomicU64,
+}
+
+impl CacheUse {
+    /// Counts one request for `keys`.
+    pub(crate) fn requested(&self, keys: u64) {
+        add(&self.requests, 1);
+        add(&self.requested, keys);
+    }
+
+    /// Counts a value that was fetched from the bucket and cached.
+    pub(crate) fn stored(&self, bytes: u64) {
+        add(&self.stored, 1);
+        add(&self.stored_bytes, bytes);
+    }
+
+    fn to_message(&self) -> pb::CacheUse {
+        pb::CacheUse {
+            requests: self.requests.load(Relaxed),
+            requested: self.requested.load(Relaxed),
+            found: self.found.load(Relaxed),
+            stored: self.stored.load(Relaxed),
+            found_bytes: self.found_bytes.load(Relaxed),
+            stored_bytes: self.stored_bytes.load(Relaxed),
+        }
+    }
+}
+
+impl TaskCost {
+    /// Counts a cache hit for a value of `kind` in `tier`.
+    pub(crate) fn found(&self, kind: &CacheUse, tier: &str, bytes: u64) {
+        add(&kind.found, 1);
+        add(&kind.found_bytes, bytes);
+        match tier {
+            "redis" => add(&self.redis_bytes, bytes),
+            "memcached" => add(&self.memcached_bytes, bytes),
+            "disk" => add(&self.disk_bytes, bytes),
+            _ => add(&self.memory_bytes, bytes),
+        }
+    }
+
+    /// Counts the rows of a page in which no line matches.
+    pub(crate) fn searched(&self, page: &PageRead) {
+        let (rows, bytes) = page.size();
+        add(&self.rows, rows);
+        add(&self.bytes, bytes);
+    }
+
+    /// Records the row counts through the stages of `selector`, see [`pb::PipelineRows`].
+    pub(crate) fn pipeline(&self, selector: String, rows: Vec<u64>) {
+        add(&self.rows_after_filter, rows.last().copied().unwrap_or(0));
+        self.pipelines.lock().push(pb::PipelineRows { selector, rows });
+    }
+
+    /// Converts the counters to a message. The worker fills in the queue and execution times.
+    pub(crate) fn to_stats(&self) -> pb::TaskStats {
+        let skipped = [
+            &self.pages_skipped_by_time,
+            &self.pages_skipped_by_labels,
+            &self.pages_skipped_by_statistics,
+            &self.pages_skipped_by_text,
+        ];
+        pb::TaskStats {
+            rows: self.rows.load(Relaxed),
+            bytes: self.bytes.load(Relaxed),
+            rows_after_filter: self.rows_after_filter.load(Relaxed),
+            metadata_bytes: self.metadata_bytes.load(Relaxed),
+            sections: self.sections.load(Relaxed),
+            rows_counted: self.rows_counted.load(Relaxed),
+            pages_read: self.pages_read.load(Relaxed),
+            pages_skipped: skipped.iter().map(|pages| pages.load(Relaxed)).sum(),
+            sections_skipped: self.sections_skipped.load(Relaxed),
+            pages_skipped_by_time: self.pages_skipped_by_time.load(Relaxed),
+            pages_skipped_by_labels: self.pages_skipped_by_labels.load(Relaxed),
+            pages_skipped_by_statistics: self.pages_skipped_by_statistics.load(Relaxed),
+            pages_skipped_by_text: self.pages_skipped_by_text.load(Relaxed),
+            duplicates: self.duplicates.load(Relaxed),
+            ingesters: self.ingesters.load(Relaxed),
+            ingester_rows: self.ingester_rows.load(Relaxed),
+            fetched_memory_bytes: self.memory_bytes.load(Relaxed),
+            fetched_disk_bytes: self.disk_bytes.load(Relaxed),
+            fetched_redis_bytes: self.redis_bytes.load(Relaxed),
+            fetched_memcached_bytes: self.memcached_bytes.load(Relaxed),
+            fetched_bucket_bytes: self.bucket_bytes.load(Relaxed),
+            bucket_requests: self.bucket_requests.load(Relaxed),
+            queue_ns: 0,
+            exec_ns: 0,
+            page_cache: Some(self.page_cache.to_message()),
+            index_cache: Some(self.index_cache.to_message()),
+            times: Some(self.times.to_message()),
+            pipelines: self.pipelines.lock().clone(),
+        }
+    }
+}
+
+/// Adds to a counter.
+pub(crate) fn add(counter: &AtomicU64, n: u64) {
+    counter.fetch_add(n, Relaxed);
+}

@@ -1,0 +1,56 @@
+//! Metrics of the querier, named for Loki's dashboards.
+
+use prometheus_client::{
+    metrics::{counter::Counter, family::Family, gauge::Gauge},
+    registry::Registry,
+};
+use skald_server::MetricRegistry;
+use skald_wire::pb;
+
+/// The querier's metrics.
+#[derive(Debug)]
+pub(crate) struct PrometheusMetrics {
+    pub(crate) inflight: Gauge,
+    pub(crate) tail_active: Gauge,
+    pub(crate) redone: Counter,
+    bytes: Counter,
+    pages: Counter,
+    duplicates: Counter,
+    ingester_rows: Counter,
+    fetched_bytes: Family<[(&'static str, &'static str); 1], Counter>,
+}
+
+impl PrometheusMetrics {
+    pub(crate) fn new(registry: &mut Registry, slots: u32) -> Self {
+        let concurrency: Gauge = registry.metric("loki_querier_worker_concurrency", "Tasks taken at a time");
+        concurrency.set(slots.into());
+        let fetched_bytes = "Stored bytes read, by where they were found: a tier of the cache, or the bucket";
+        Self {
+            inflight: registry.metric("loki_querier_worker_inflight_queries", "Tasks at work"),
+            tail_active: registry.metric("loki_querier_tail_active", "Live tails"),
+            redone: registry.metric("loki_querier_tasks_redone", "Attempts begun again: object or ingester gone"),
+            bytes: registry.metric("loki_logql_querystats_bytes_processed", "Bytes of rows evaluated"),
+            pages: registry.metric("loki_logql_querystats_downloaded_chunk", "Pages read"),
+            duplicates: registry.metric("loki_logql_querystats_duplicates", "Copies of rows dropped"),
+            ingester_rows: registry.metric("loki_logql_querystats_ingester_sent_lines", "Rows sent by ingesters"),
+            fetched_bytes: registry.metric("loki_querier_fetched_bytes", fetched_bytes),
+        }
+    }
+
+    /// Adds a task's counts.
+    pub(crate) fn observe(&self, stats: &pb::TaskStats) {
+        self.bytes.inc_by(stats.bytes);
+        self.pages.inc_by(stats.pages_read);
+        self.duplicates.inc_by(stats.duplicates);
+        self.ingester_rows.inc_by(stats.ingester_rows);
+        for (tier, bytes) in [
+            ("memory", stats.fetched_memory_bytes),
+            ("disk", stats.fetched_disk_bytes),
+            ("redis", stats.fetched_redis_bytes),
+            ("memcached", stats.fetched_memcached_bytes),
+            ("bucket", stats.fetched_bucket_bytes),
+        ] {
+            self.fetched_bytes.get_or_create(&[("tier", tier)]).inc_by(bytes);
+        }
+    }
+}

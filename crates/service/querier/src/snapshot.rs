@@ -1,0 +1,164 @@
+//! The one read path: a consistent snapshot of a tenant's rows in ingesters and in the bucket.
+//!
+//! This file has the protocol that keeps rows from being lost or doubled. Its steps are in `ingesters`, `view`,
+//! `loki_imports`, `section` and `duplicates`, which are private to this module.
+//!
+//! An open [`Snapshot`] is read once, in one of these ways:
+//!
+//! | module | yields | for |
+//! |---|---|---|
+//! | `scan` | all rows, in any order and in their cheapest form | metric queries |
+//! | `ordered` | rows in one direction, until a limit is filled | log queries |
+//! | `sample` | as many rows as fit a budget | surveys |
+//! | `listing` | streams, with their sizes or labels | stream listings |
+//! | `freshness` | a fingerprint | the results cache |
+//!
+//! Pages are chosen in `prune` and fetched in `feed`. Rows leave only through `delivery`, which merges duplicates,
+//! drops hidden rows and passes each [`Batch`] to a [`Consumer`].
+
+mod attempt;
+mod context;
+mod delivery;
+mod duplicates;
+mod feed;
+mod freshness;
+mod ingester_query;
+mod ingesters;
+mod listing;
+mod loki_imports;
+mod ordered;
+mod page_filter;
+mod prune;
+mod sample;
+mod scan;
+mod scope;
+mod section;
+mod stream_size;
+mod view;
+
+use std::sync::Arc;
+
+use skald_model::{Stretch, TimeSet};
+
+pub(crate) use attempt::{Attempt, Storage};
+pub(crate) use delivery::{Batch, Consumer};
+pub(crate) use freshness::freshness;
+pub(crate) use ingester_query::{AllRows, FirstRows, StreamList};
+pub(crate) use listing::VisibleStreams;
+pub(crate) use ordered::{Horizon, OrderedRequest};
+pub(crate) use sample::{Coverage, SampleConsumer};
+pub(crate) use scan::ScanRequest;
+pub(crate) use scope::Scope;
+#[cfg(test)]
+pub(crate) use {feed::FETCHES_AHEAD, ordered::STEPS_AHEAD};
+
+use crate::{cost::add, cpu::Compute, error::Failure};
+use context::ReadContext;
+use duplicates::Layout;
+use ingester_query::IngesterQuery;
+use loki_imports::LokiImports;
+use section::Listed;
+
+/// The rows of a [`Scope`] at one moment. `Q` is the query to the ingesters, and decides how the snapshot can be read.
+pub(crate) struct Snapshot<Q: IngesterQuery> {
+    context: Arc<ReadContext>,
+    query: Q,
+    /// The ingesters' answer to `query`.
+    memory: Q::Answer,
+    /// Times of the rows in `memory`.
+    memory_times: TimeSet,
+    /// Sections of the view whose indexes are not loaded yet.
+    unloaded: Vec<Listed>,
+    /// Numbers of the finished delete requests that concern the range.
+    finished_deletes: Vec<u64>,
+}
+
+impl<Q: IngesterQuery> Snapshot<Q> {
+    /// Opens a snapshot that has every row of `scope` that was acknowledged before this call.
+    ///
+    /// # Errors
+    /// If the ingesters miss their quorum or no gateway has a recent view. [`Failure::Deleted`] if the attempt's delete
+    /// requests are out of date.
+    pub(crate) async fn open(attempt: &Arc<Attempt>, scope: Scope, mut query: Q) -> Result<Self, Failure> {
+        // Ingesters know neither retention nor delete requests, so they must send the columns that these test.
+        let visible = if Q::READS_ROWS { attempt.visible_rows().await? } else { attempt.retained_rows() };
+        query.adapt_to_visibility(&scope, &visible);
+        loop {
+            // 1. The ingesters. Each reports its rows and the flushed position of its log in one message.
+            let responses = query.send(attempt, &scope).await?;
+
+            // 2. A view that covers those positions. A row flushed meanwhile is in both, never in neither.
+            let view = view::fetch(attempt, &scope, &responses.need).await?;
+            if view.deletions != *attempt.storage.deletions {
+                return Err(Failure::Deleted(view.deletions));
+            }
+            add(&attempt.cost.sections_skipped, view.skipped);
+            let unloaded = section::entries(view.sections)?;
+            let (memory, memory_times) = Q::receive(attempt, &scope, responses.by_ingester).await?;
+
+            // 3. Imports from Loki. A merge would not recognise the pushed copies of their rows.
+            let imports = if query.drops_copies() {
+                LokiImports::load(attempt, &unloaded, &memory_times).await?
+            } else {
+                LokiImports::default()
+            };
+            // Finding those copies takes whole lines. New responses need a new view, so all steps repeat, at most once.
+            let lacked_lines = !imports.is_empty() && query.require_lines();
+            if lacked_lines && !memory_times.is_empty() {
+                continue;
+            }
+
+            let context = Arc::new(ReadContext::new(attempt.clone(), scope, visible, imports));
+            return Ok(Self { context, query, memory, memory_times, unloaded, finished_deletes: view.deleted });
+        }
+    }
+
+    /// Completes [`Snapshot::open`] for the `listed` sections, which must be all that have rows in `span`. These steps
+    /// wait for the read because a log query usually fills its limit before it needs most indexes.
+    ///
+    /// `plan` turns the layout into a plan of the read. It runs in the same job, to save a change of threads.
+    async fn load<T: Send + 'static>(
+        &mut self,
+        span: Stretch,
+        listed: Vec<Listed>,
+        plan: impl FnOnce(Layout) -> T + Send + 'static,
+    ) -> Result<T, Failure> {
+        // 4. The indexes of the sections.
+        let ReadContext { attempt, scope, .. } = &*self.context;
+        let listed_count = listed.len();
+        let sections = section::load(attempt, listed, &scope.expr.matchers, &scope.streams()).await?;
+        let loaded_count = sections.len();
+
+        let drops_copies = self.query.drops_copies();
+        let memory_times = self.memory_times.clone();
+        let job = self.context.compute(move |ReadContext { scope, imports, .. }, time_slice| {
+            let sections = section::select(sections, &scope.expr.matchers, &scope.streams(), time_slice)?;
+
+            // 5. The times at which a row may have copies. Only these need a merge.
+            let span = TimeSet::union([span]);
+            let copy_times = if drops_copies {
+                duplicates::possible_times(&sections, &memory_times, imports).intersection(&span)
+            } else {
+                TimeSet::new()
+            };
+            let unique_times = span.without(&copy_times);
+            Ok(plan(Layout { sections, listed_count, loaded_count, unique_times, copy_times, memory_times }))
+        });
+        job.await
+    }
+
+    /// Like [`Snapshot::load`], for the whole range.
+    async fn load_all<T: Send + 'static>(
+        &mut self,
+        plan: impl FnOnce(Layout) -> T + Send + 'static,
+    ) -> Result<T, Failure> {
+        let listed = std::mem::take(&mut self.unloaded);
+        self.load(self.context.scope.range, listed, plan).await
+    }
+
+    /// Fails with [`Failure::TooLarge`] if the indexes would not fit in memory. For tasks that can be split by time.
+    fn check_index_size(&self) -> Result<(), Failure> {
+        let scope = &self.context.scope;
+        section::check_index_size(&self.unloaded, &scope.expr.matchers, &scope.streams())
+    }
+}

@@ -1,0 +1,163 @@
+//! One attempt at a task: its tenant, limits, memory budget and cost.
+
+use std::{
+    collections::HashSet,
+    ops::Range,
+    sync::{Arc, atomic::Ordering},
+};
+
+use bytes::Bytes;
+use skald_limits::Limits;
+use skald_logql::Budget;
+use skald_model::{Rows, Stretch, TenantId, Timestamp};
+use skald_retention::{Deletion, Retention, Visible};
+use skald_segment::{PageRead, Selection};
+use skald_server::Workers;
+use skald_wire::pb;
+
+use crate::{
+    cluster::Cluster,
+    cost::{TaskCost, add},
+    cpu::Compute,
+    error::Failure,
+    fetch::Fetcher,
+};
+
+/// Context of one attempt at a task.
+pub(crate) struct Attempt {
+    pub(crate) tenant: TenantId,
+    pub(crate) limits: Arc<Limits>,
+    /// Cost of the task, including its earlier attempts.
+    pub(crate) cost: Arc<TaskCost>,
+    /// Memory budget of the attempt.
+    pub(crate) budget: Budget,
+    /// The time at which retention and templates are evaluated.
+    pub(crate) now: Timestamp,
+    workers: Workers,
+    /// Hidden from queries, which can reach rows only through a snapshot.
+    pub(super) storage: Storage,
+}
+
+/// Access to a tenant's rows, and the rules that hide some of them.
+pub(crate) struct Storage {
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) fetcher: Arc<Fetcher>,
+    pub(crate) retention: Retention,
+    /// The tenant's pending delete requests, according to the last view before this attempt.
+    pub(crate) deletions: Arc<Vec<pb::Deletion>>,
+    /// Ingesters that failed during an earlier attempt.
+    pub(crate) excluded: HashSet<String>,
+    /// Whether to request a log query's rows from ingesters without a limit. Set after [`Failure::Hidden`].
+    pub(crate) unlimited: bool,
+}
+
+impl Compute for Attempt {
+    fn workers(&self) -> &Workers {
+        &self.workers
+    }
+}
+
+impl Attempt {
+    pub(crate) fn new(
+        tenant: TenantId,
+        limits: Arc<Limits>,
+        cost: Arc<TaskCost>,
+        budget: Budget,
+        now: Timestamp,
+        workers: Workers,
+        storage: Storage,
+    ) -> Arc<Self> {
+        Arc::new(Self { tenant, limits, cost, budget, now, workers, storage })
+    }
+
+    /// Temporarily reserves `bytes` on top of the charged memory. They do not count towards the tenant's limit.
+    ///
+    /// # Errors
+    /// If the process is out of memory.
+    pub(crate) fn reserve(&self, bytes: u64) -> Result<(), Failure> {
+        let result = self.budget.share().map_or(Ok(()), |share| share.hold(self.budget.used() + bytes));
+        result.map_err(|shortage| Failure::busy(shortage.to_string()))
+    }
+
+    /// Waits until the attempt is evicted because the process is out of memory, and returns that failure.
+    pub(crate) async fn out_of_memory(&self) -> Failure {
+        match self.budget.share() {
+            Some(share) => Failure::busy(share.ended().await.to_string()),
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Returns the filter that hides the tenant's expired and deleted rows.
+    ///
+    /// # Errors
+    /// If a delete request cannot be parsed. Ignoring it would expose deleted rows.
+    pub(super) async fn visible_rows(self: &Arc<Self>) -> Result<Visible, Failure> {
+        // Only delete requests take CPU time here: their queries are compiled.
+        if self.storage.deletions.is_empty() {
+            return Ok(self.retained_rows());
+        }
+        let deletions = self.compute(|attempt, _| attempt.storage.deletions.iter().map(compile).collect()).await?;
+        Ok(Visible::new(self.storage.retention.clone(), self.now, deletions))
+    }
+
+    /// Returns the filter that hides only expired rows.
+    pub(super) fn retained_rows(&self) -> Visible {
+        Visible::new(self.storage.retention.clone(), self.now, Vec::new())
+    }
+
+    /// Moves the start of a range past the times at which the rows of all streams have expired.
+    pub(super) fn retained_range(&self, (from, to): Stretch) -> Stretch {
+        (from.max(self.retained_rows().earliest()), to)
+    }
+
+    /// See [`Fetcher::pages`].
+    pub(super) async fn fetch_pages(&self, object: &str, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, Failure> {
+        self.storage.fetcher.pages(&self.cost, &self.tenant, object, ranges).await
+    }
+
+    /// See [`Fetcher::filters`].
+    pub(super) async fn fetch_filters(
+        &self,
+        object: &str,
+        area: &Range<u64>,
+        ranges: &[Range<u64>],
+    ) -> Result<Vec<Bytes>, Failure> {
+        self.storage.fetcher.filters(&self.cost, &self.tenant, object, area, ranges).await
+    }
+
+    /// Counts processed rows and enforces the tenant's read limit for this task. The frontend enforces it for the sum
+    /// of all tasks.
+    ///
+    /// # Errors
+    /// If the task has exceeded the limit.
+    pub(super) fn meter(&self, rows: u64, bytes: u64, metadata_bytes: u64) -> Result<(), Failure> {
+        debug_assert!(metadata_bytes <= bytes, "the bytes include those of metadata");
+        add(&self.cost.rows, rows);
+        add(&self.cost.bytes, bytes);
+        add(&self.cost.metadata_bytes, metadata_bytes);
+        let error = self.limits.query_bytes_error(self.cost.bytes.load(Ordering::Relaxed));
+        error.map_or(Ok(()), |text| Err(Failure::bad_request(text)))
+    }
+
+    pub(super) fn meter_rows(&self, rows: &Rows) -> Result<(), Failure> {
+        self.meter(rows.len() as u64, rows.raw_bytes(), rows.metadata.value_bytes() as u64)
+    }
+
+    /// Meters the rows that `stubs` stand for.
+    pub(super) fn meter_stubs(&self, stubs: &Rows) -> Result<(), Failure> {
+        let (line_bytes, metadata_bytes) = stubs.stubbed_bytes();
+        self.meter(stubs.len() as u64, line_bytes + metadata_bytes, metadata_bytes)
+    }
+
+    /// Meters the selected rows of a page, with a proportional share of its bytes.
+    pub(super) fn meter_selection(&self, page: &PageRead, selection: &Selection) -> Result<(), Failure> {
+        let selected = selection.len() as u64;
+        let (rows, bytes) = page.size();
+        self.meter(selected, bytes * selected / rows.max(1), 0)
+    }
+}
+
+fn compile(request: &pb::Deletion) -> Result<Deletion, Failure> {
+    Deletion::new(&request.query, Timestamp(request.from_ns), Timestamp(request.through_ns))
+        .map_err(|error| Failure::internal(format!("delete request: {error}")))
+}

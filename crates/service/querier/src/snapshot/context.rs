@@ -1,0 +1,44 @@
+//! The state of a snapshot that all jobs and fetches of its read share.
+
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
+use skald_retention::Visible;
+use skald_segment::PageRead;
+use skald_server::Workers;
+
+use super::{attempt::Attempt, loki_imports::LokiImports, scope::Scope};
+use crate::cpu::Compute;
+
+/// The state of a snapshot that all jobs and fetches of its read share.
+pub(crate) struct ReadContext {
+    pub(super) attempt: Arc<Attempt>,
+    pub(super) scope: Scope,
+    pub(super) imports: LokiImports,
+    /// Locked because the pipelines of delete requests have buffers. Only one job at a time runs them.
+    visible: Mutex<Visible>,
+}
+
+impl ReadContext {
+    pub(super) fn new(attempt: Arc<Attempt>, scope: Scope, visible: Visible, imports: LokiImports) -> Self {
+        Self { attempt, scope, imports, visible: Mutex::new(visible) }
+    }
+
+    /// Returns the filter for expired and deleted rows. Drop it before checking the time slice: the job that gets the
+    /// worker next may wait for it.
+    pub(super) fn visible(&self) -> MutexGuard<'_, Visible> {
+        self.visible.lock()
+    }
+
+    /// Returns whether no row of a page is expired or deleted. Other pages must be decoded to rows.
+    pub(super) fn shows_all(&self, page: &PageRead) -> bool {
+        let (first, last) = page.span;
+        self.visible().shows_all(first, last.saturating_add(1))
+    }
+}
+
+impl Compute for ReadContext {
+    fn workers(&self) -> &Workers {
+        self.attempt.workers()
+    }
+}

@@ -1,0 +1,193 @@
+//! The exit of a snapshot. Here duplicates are merged, hidden rows are dropped, and the rest goes to the consumer.
+//!
+//! Reads plan and fetch on the runtime. [`Delivery::run`] takes the consumer to a query worker for each stretch of
+//! work, so consumers are plain synchronous code.
+
+use std::sync::Arc;
+
+use skald_logql::RowCounts;
+use skald_model::{LineCondition, Rows};
+use skald_segment::{ColumnPage, Columns, PageRead, RowSource, merge};
+use skald_server::TimeSlice;
+
+use super::{
+    context::ReadContext,
+    duplicates::MergePlan,
+    feed::{Content, FetchedPage, Fetching, RowFeed},
+    ingesters::{ByIngester, IngesterRows},
+    prune,
+};
+use crate::{
+    cost::{Timer, add},
+    cpu::Compute,
+    error::Failure,
+};
+
+/// Some rows of a snapshot. None of them is expired or deleted. None is in another batch too, unless the snapshot was
+/// opened with [`AllRows::WITH_DUPLICATES`](super::AllRows::WITH_DUPLICATES).
+///
+/// Every read may yield `Rows`. Each documents the cheaper forms that it also yields.
+pub(crate) enum Batch<'a, 'page> {
+    /// Decoded rows.
+    Rows(Rows),
+    /// Rows with stubs in place of their lines, see [`Rows::stubs`].
+    Stubs(Rows),
+    /// The selected rows of a page that stores lines as columns. Every matching line meets `condition`.
+    Columns { page: &'a mut ColumnPage<'page>, condition: &'a LineCondition },
+    /// Rows that were counted in an index: one placeholder in `rows` for each group, and the group's size.
+    Counts { rows: &'a Rows, counts: &'a [RowCounts] },
+    /// The head of a columnar page whose rows a sample leaves out.
+    Head(&'a PageRead),
+}
+
+impl Batch<'_, '_> {
+    /// Returns the failure for a form that the consumer's kind of read must not yield.
+    pub(crate) fn unrequested() -> Failure {
+        Failure::internal("a snapshot yielded rows in a form that the query did not request")
+    }
+}
+
+/// The receiver of a snapshot's rows.
+pub(crate) trait Consumer: Send + 'static {
+    /// Whether the rows count as processed, in the task's cost and against the tenant's read limit.
+    const IS_METERED: bool = true;
+
+    /// Consumes a batch, on a query worker.
+    fn consume(&mut self, batch: Batch<'_, '_>, time_slice: &TimeSlice) -> Result<(), Failure>;
+}
+
+/// Owner of the consumer during a read.
+pub(super) struct Delivery<C> {
+    context: Arc<ReadContext>,
+    /// `None` while a job has the consumer, and after a job has failed.
+    consumer: Option<C>,
+}
+
+impl<C: Consumer> Delivery<C> {
+    pub(super) fn new(context: &Arc<ReadContext>, consumer: C) -> Self {
+        Self { context: context.clone(), consumer: Some(consumer) }
+    }
+
+    /// Runs `work` on a query worker, with an outlet to the consumer.
+    pub(super) async fn run<T: Send + 'static>(
+        &mut self,
+        work: impl FnOnce(&mut Outlet<'_, C>) -> Result<T, Failure> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let mut consumer = self.consumer.take().expect("a read ends at its first failure");
+        let job = self.context.compute(move |context, time_slice| {
+            let result = work(&mut Outlet { context, time_slice, consumer: &mut consumer })?;
+            Ok((consumer, result))
+        });
+        let (consumer, result) = job.await?;
+        self.consumer = Some(consumer);
+        Ok(result)
+    }
+
+    /// Delivers all rows that may have copies, merge by merge. The rows in `memory` have `content`.
+    pub(super) async fn merge_copies(
+        &mut self,
+        plan: &MergePlan,
+        mut memory: ByIngester<IngesterRows>,
+        content: Content,
+    ) -> Result<(), Failure> {
+        for times in std::iter::once(&plan.with_memory).chain(&plan.stored_only) {
+            // Copies are recognised by their content, so all columns are read.
+            let pages = prune::pages(&self.context, prune::slices(&plan.layout.sections, times), &Columns::ALL).await?;
+            let mut fetching = Fetching::for_merge(&self.context, content);
+            let mut feeds = fetching.sections(pages);
+            feeds.extend(memory.drain(..).map(|(instance, rows)| fetching.ingester(instance, rows)));
+            if !feeds.is_empty() {
+                self.run(move |outlet| outlet.merge(feeds, content)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn finish(self) -> C {
+        self.consumer.expect("a read ends at its first failure")
+    }
+}
+
+/// The way to the consumer, within one job.
+pub(super) struct Outlet<'a, C> {
+    pub(super) context: &'a ReadContext,
+    pub(super) time_slice: &'a TimeSlice,
+    pub(super) consumer: &'a mut C,
+}
+
+impl<C: Consumer> Outlet<'_, C> {
+    /// Delivers each distinct row of `feeds` once.
+    pub(super) fn merge(&mut self, feeds: Vec<RowFeed>, content: Content) -> Result<(), Failure> {
+        let cost = &self.context.attempt.cost;
+        let mut merged = merge(feeds);
+        while let Some(rows) = cost.times.reading(|| merged.next())? {
+            self.rows(rows, content)?;
+        }
+        if C::IS_METERED {
+            add(&cost.duplicates, merged.stats().duplicates);
+        }
+        Ok(())
+    }
+
+    /// Delivers a page that needs no merge: as columns if that is wanted and possible, and otherwise as rows.
+    pub(super) fn page(&mut self, page: &FetchedPage, wants_columns: bool) -> Result<(), Failure> {
+        let attempt = &self.context.attempt;
+        if wants_columns && self.context.shows_all(&page.page) {
+            self.time_slice.check()?;
+            let opening = Timer::start(&attempt.cost.times.decode);
+            if let Some(mut columns) = page.page.open(&page.fetched)? {
+                drop(opening);
+                if C::IS_METERED {
+                    attempt.meter_selection(&page.page, &columns.selection)?;
+                }
+                let batch = Batch::Columns { page: &mut columns, condition: &page.condition };
+                return self.consumer.consume(batch, self.time_slice);
+            }
+        }
+        self.rows(page.decode(&attempt.cost)?, Content::Whole)
+    }
+
+    /// Meters `rows`, which need no further merge, and delivers the visible ones.
+    pub(super) fn rows(&mut self, mut rows: Rows, content: Content) -> Result<(), Failure> {
+        let ReadContext { attempt, scope, .. } = self.context;
+        if let Some(shard) = &scope.shard {
+            // Older ingesters ignore the shard and send all streams.
+            rows = shard.narrow(rows);
+        }
+        if C::IS_METERED {
+            match content {
+                Content::Whole => attempt.meter_rows(&rows)?,
+                Content::Stubs { .. } => attempt.meter_stubs(&rows)?,
+            }
+        }
+        self.metered_rows(rows, content)
+    }
+
+    /// Like [`Outlet::rows`], for rows that are metered already.
+    pub(super) fn metered_rows(&mut self, rows: Rows, content: Content) -> Result<(), Failure> {
+        self.time_slice.check()?;
+        let _timer = Timer::start(&self.context.attempt.cost.times.evaluate);
+        let rows = self.context.visible().keep(rows)?;
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let batch = match content {
+            Content::Whole => Batch::Rows(rows),
+            Content::Stubs { .. } => Batch::Stubs(rows),
+        };
+        self.consumer.consume(batch, self.time_slice)
+    }
+
+    /// Delivers counts from an index. They must come from times without hidden rows and without copies.
+    pub(super) fn counts(&mut self, rows: &Rows, counts: &[RowCounts]) -> Result<(), Failure> {
+        assert_eq!(rows.len(), counts.len(), "each count has one placeholder row");
+        add(&self.context.attempt.cost.rows_counted, counts.iter().map(|counts| counts.rows).sum());
+        self.consumer.consume(Batch::Counts { rows, counts }, self.time_slice)
+    }
+
+    /// Delivers the head of a page that has no hidden rows.
+    pub(super) fn head(&mut self, page: &PageRead) -> Result<(), Failure> {
+        debug_assert!(self.context.shows_all(page), "a head would reveal values of hidden rows");
+        self.consumer.consume(Batch::Head(page), self.time_slice)
+    }
+}

@@ -1,0 +1,193 @@
+//! Feeds of rows and pages. Async tasks fetch them, and a job on a query worker decodes them.
+//!
+//! A merge pulls from all its feeds at once, so each feed buffers only a few fetches. Memory is therefore bounded
+//! by the number of sections, not by their rows.
+//!
+//! A [`Fetching`] owns the async tasks. Dropping it aborts them and stops the job before its next page,
+//! which is how a query task is cancelled.
+
+mod fetching;
+
+#[cfg(test)]
+pub(crate) use fetching::FETCHES_AHEAD;
+pub(crate) use fetching::{Fetching, next_fetch};
+
+use std::{collections::VecDeque, sync::Arc};
+
+use bytes::Bytes;
+use skald_logql::demoted;
+use skald_model::{LineCondition, Rows};
+use skald_segment::{PageRead, RowSource};
+use tokio::sync::mpsc::{self, error::TryRecvError};
+use tokio_util::sync::CancellationToken;
+
+use super::attempt::Attempt;
+use crate::{
+    cost::{TaskCost, Timer, add},
+    cpu::Compute,
+    error::Failure,
+};
+
+/// Message from a fetching task. A channel that closes without `End` was cancelled.
+enum Message {
+    /// All pages of one fetch. Waking the thread for each page would cost more than reading one of its columns.
+    Pages(Vec<FetchedPage>),
+    Rows(Rows),
+    End,
+}
+
+/// A fetched page that is not decoded yet.
+pub(crate) struct FetchedPage {
+    pub(crate) page: PageRead,
+    pub(crate) fetched: Vec<Bytes>,
+    /// Condition that every matching line meets.
+    pub(crate) condition: Arc<LineCondition>,
+}
+
+impl FetchedPage {
+    /// Pairs a page with its ranges, which are the next items of `fetched`.
+    pub(crate) fn take(
+        page: PageRead,
+        fetched: &mut impl Iterator<Item = Bytes>,
+        condition: &Arc<LineCondition>,
+    ) -> Self {
+        let fetched: Vec<Bytes> = fetched.take(page.ranges.len()).collect();
+        debug_assert_eq!(fetched.len(), page.ranges.len(), "each range of the page was fetched");
+        Self { fetched, page, condition: condition.clone() }
+    }
+
+    /// Decodes the selected rows. Returns no rows if no line can match.
+    pub(crate) fn decode(&self, cost: &TaskCost) -> Result<Rows, Failure> {
+        let _timer = Timer::start(&cost.times.decode);
+        let Some(rows) = self.page.decode_matching(&self.fetched, &self.condition)? else {
+            cost.searched(&self.page);
+            return Ok(Rows::default());
+        };
+        Ok(rows)
+    }
+}
+
+/// The next item of a feed.
+enum RowsOrPage {
+    Rows(Rows),
+    /// An undecoded page, since the consumer may need only a part of it.
+    Page(Box<FetchedPage>),
+}
+
+/// One feed of a merge.
+pub(crate) enum RowFeed {
+    /// Sorted rows in memory.
+    Memory(VecDeque<Rows>),
+    /// Rows being fetched.
+    Fetched(FeedReceiver),
+}
+
+/// The pages of several sections that need no merge, one section after another.
+pub(crate) struct PageChain(VecDeque<FeedReceiver>);
+
+impl PageChain {
+    /// Returns the next page, and waits for it if necessary.
+    pub(crate) fn next_page(&mut self) -> Result<Option<Box<FetchedPage>>, Failure> {
+        while let Some(section) = self.0.front_mut() {
+            match section.receive()? {
+                Some(RowsOrPage::Page(page)) => return Ok(Some(page)),
+                Some(RowsOrPage::Rows(_)) => unreachable!("only the feeds of merges decode pages in advance"),
+                None => _ = self.0.pop_front(),
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// The receiving end of a fetching task.
+pub(crate) struct FeedReceiver {
+    messages: mpsc::Receiver<Result<Message, Failure>>,
+    /// Unread pages of the last fetch.
+    pages: VecDeque<FetchedPage>,
+    attempt: Arc<Attempt>,
+    content: Content,
+    cancelled: CancellationToken,
+    ended: bool,
+}
+
+/// Content of the rows in a merge. It must be equal for all feeds, or duplicates would not be recognised.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Content {
+    /// The requested columns.
+    #[default]
+    Whole,
+    /// Stubs instead of lines, see [`Rows::stubs`]. Ingesters send them on request.
+    Stubs {
+        /// Whether metadata is kept, besides the values of demoted labels.
+        metadata: bool,
+    },
+}
+
+impl RowFeed {
+    /// Creates a feed from sorted rows.
+    pub(crate) fn memory(rows: Rows) -> Self {
+        Self::Memory(VecDeque::from([rows]))
+    }
+}
+
+impl RowSource for RowFeed {
+    type Error = Failure;
+
+    fn next(&mut self) -> Result<Option<Rows>, Failure> {
+        match self {
+            Self::Memory(rows) => Ok(rows.pop_front()),
+            Self::Fetched(feed) => feed.next(),
+        }
+    }
+}
+
+impl FeedReceiver {
+    fn next(&mut self) -> Result<Option<Rows>, Failure> {
+        Ok(match self.receive()? {
+            None => None,
+            Some(RowsOrPage::Rows(rows)) => Some(rows),
+            Some(RowsOrPage::Page(page)) => {
+                let rows = page.decode(&self.attempt.cost)?;
+                Some(match self.content {
+                    Content::Whole => rows,
+                    Content::Stubs { metadata } => demoted::stubs(&rows, metadata),
+                })
+            }
+        })
+    }
+
+    fn receive(&mut self) -> Result<Option<RowsOrPage>, Failure> {
+        if self.ended {
+            return Ok(None);
+        }
+        if self.cancelled.is_cancelled() {
+            return Err(Failure::Cancelled);
+        }
+        if let Some(page) = self.pages.pop_front() {
+            add(&self.attempt.cost.pages_read, 1);
+            return Ok(Some(RowsOrPage::Page(Box::new(page))));
+        }
+        let message = match self.messages.try_recv() {
+            Ok(message) => Some(message),
+            Err(TryRecvError::Disconnected) => None,
+            Err(TryRecvError::Empty) => {
+                // Other jobs get the worker meanwhile. The fetch may depend on one of them.
+                let _waiting = Timer::start(&self.attempt.cost.times.wait);
+                self.attempt.workers().wait(|| self.messages.blocking_recv())
+            }
+        };
+        match message {
+            None => Err(Failure::Cancelled),
+            Some(Err(failure)) => Err(failure),
+            Some(Ok(Message::End)) => {
+                self.ended = true;
+                Ok(None)
+            }
+            Some(Ok(Message::Rows(rows))) => Ok(Some(RowsOrPage::Rows(rows))),
+            Some(Ok(Message::Pages(pages))) => {
+                self.pages = pages.into();
+                self.receive()
+            }
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! The tasks that fetch pages and receive the rows of ingesters for one job.
+
+use std::{collections::VecDeque, sync::Arc};
+
+use futures::StreamExt;
+use skald_model::{LineCondition, Rows};
+use skald_ring::Instance;
+use skald_segment::PageRead;
+use tokio::{sync::mpsc, task::JoinSet};
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::{Content, FeedReceiver, FetchedPage, Message, PageChain, RowFeed};
+use crate::{
+    cost::{Timer, add},
+    cpu::Compute,
+    error::Failure,
+    snapshot::{
+        context::ReadContext,
+        ingesters::{IngesterRows, decode_message},
+        prune::SectionPages,
+    },
+};
+
+/// Number of buffered fetches or messages per feed, enough to overlap fetching with reading.
+const MESSAGES_AHEAD: usize = 1;
+
+/// Number of concurrent fetches per section, to hide the bucket's latency.
+pub(crate) const FETCHES_AHEAD: usize = 2;
+
+/// Pages of one section are fetched together up to this many bytes.
+const FETCH_BYTES: u64 = 1 << 20;
+
+/// A request for single columns may grow by this factor through the gaps between them, which are dropped immediately.
+const GAPS_FACTOR: u64 = 4;
+
+type Sender = mpsc::Sender<Result<Message, Failure>>;
+type Receiver = mpsc::Receiver<Result<Message, Failure>>;
+
+/// The tasks that fetch for one job.
+pub(crate) struct Fetching {
+    context: Arc<ReadContext>,
+    tasks: JoinSet<()>,
+    content: Content,
+    /// Whether the feeds drop the pushed copies of imported rows.
+    drops_imported: bool,
+    cancelled: CancellationToken,
+    _cancel: DropGuard,
+}
+
+impl Fetching {
+    /// Prepares to fetch rows that need no merge.
+    pub(crate) fn new(context: &Arc<ReadContext>) -> Self {
+        let cancelled = CancellationToken::new();
+        let _cancel = cancelled.clone().drop_guard();
+        Self {
+            context: context.clone(),
+            tasks: JoinSet::new(),
+            content: Content::Whole,
+            drops_imported: false,
+            cancelled,
+            _cancel,
+        }
+    }
+
+    /// Prepares to fetch rows with `content` for a merge, without the pushed copies of imported rows.
+    pub(crate) fn for_merge(context: &Arc<ReadContext>, content: Content) -> Self {
+        let drops_imported = !context.imports.is_empty();
+        assert!(!drops_imported || content == Content::Whole, "stubs cannot be compared with imported rows");
+        Self { content, drops_imported, ..Self::new(context) }
+    }
+
+    /// Starts fetching the pages of `sections`, which need no merge.
+    pub(crate) fn pages(
+        context: &Arc<ReadContext>,
+        sections: impl IntoIterator<Item = SectionPages>,
+    ) -> (Self, PageChain) {
+        let mut fetching = Self::new(context);
+        let receivers = sections.into_iter().filter_map(|section| fetching.section(section)).collect();
+        (fetching, PageChain(receivers))
+    }
+
+    /// Starts fetching the pages of `sections`. Returns a feed for each section that has any.
+    pub(crate) fn sections(&mut self, sections: impl IntoIterator<Item = SectionPages>) -> Vec<RowFeed> {
+        sections.into_iter().filter_map(|section| self.section(section)).map(RowFeed::Fetched).collect()
+    }
+
+    /// Starts receiving the rows of one ingester.
+    pub(crate) fn ingester(&mut self, instance: Arc<Instance>, rows: IngesterRows) -> RowFeed {
+        let messages = self.spawn(|context, sender| send_ingester_rows(context, instance, rows, sender));
+        RowFeed::Fetched(self.receiver(messages, self.drops_imported))
+    }
+
+    fn section(&mut self, pages: SectionPages) -> Option<FeedReceiver> {
+        if pages.pages.is_empty() {
+            return None;
+        }
+        let drops_imported = self.drops_imported && self.context.imports.may_be_copied_in(&pages.section.entry);
+        let messages = self.spawn(|context, sender| send_pages(context, pages, sender));
+        Some(self.receiver(messages, drops_imported))
+    }
+
+    fn receiver(&mut self, mut messages: Receiver, drops_imported: bool) -> FeedReceiver {
+        if drops_imported {
+            messages = self.spawn(|context, sender| forward_without_copies(context, messages, sender));
+        }
+        FeedReceiver {
+            messages,
+            pages: VecDeque::new(),
+            attempt: self.context.attempt.clone(),
+            content: self.content,
+            cancelled: self.cancelled.clone(),
+            ended: false,
+        }
+    }
+
+    /// Starts a task that sends messages. Its result becomes the last message.
+    fn spawn<F>(&mut self, task: impl FnOnce(Arc<ReadContext>, Sender) -> F) -> Receiver
+    where
+        F: Future<Output = Result<(), Failure>> + Send + 'static,
+    {
+        let (sender, receiver) = mpsc::channel(MESSAGES_AHEAD);
+        let task = task(self.context.clone(), sender.clone());
+        self.tasks.spawn(async move {
+            let last = task.await.map(|()| Message::End);
+            // If the receiver was dropped, the result no longer matters.
+            let _ = sender.send(last).await;
+        });
+        receiver
+    }
+}
+
+async fn send(sender: &Sender, message: Message) -> Result<(), Failure> {
+    sender.send(Ok(message)).await.map_err(|_| Failure::Cancelled)
+}
+
+/// Fetches the pages of a section and sends them in order.
+async fn send_pages(context: Arc<ReadContext>, pages: SectionPages, sender: Sender) -> Result<(), Failure> {
+    let SectionPages { section, pages, condition, .. } = pages;
+    let mut pages = VecDeque::from(pages);
+    let batches = futures::stream::iter(std::iter::from_fn(|| next_fetch(&mut pages)));
+    let mut fetches = batches.map(|batch| fetch(&context, &section.object, batch, &condition)).buffered(FETCHES_AHEAD);
+    while let Some(fetched) = fetches.next().await {
+        send(&sender, Message::Pages(fetched?)).await?;
+    }
+    Ok(())
+}
+
+async fn fetch(
+    context: &ReadContext,
+    object: &str,
+    pages: Vec<PageRead>,
+    condition: &Arc<LineCondition>,
+) -> Result<Vec<FetchedPage>, Failure> {
+    let _timer = Timer::start(&context.attempt.cost.times.fetch);
+    let ranges: Vec<_> = pages.iter().flat_map(|page| page.ranges.iter().cloned()).collect();
+    let mut fetched = context.attempt.fetch_pages(object, &ranges).await?.into_iter();
+    Ok(pages.into_iter().map(|page| FetchedPage::take(page, &mut fetched, condition)).collect())
+}
+
+async fn send_ingester_rows(
+    context: Arc<ReadContext>,
+    instance: Arc<Instance>,
+    rows: IngesterRows,
+    sender: Sender,
+) -> Result<(), Failure> {
+    let mut messages = rows.into_messages();
+    while let Some(message) = messages.next().await {
+        let rows = decode_message(&context.attempt.cost, &instance.id, message)?;
+        send(&sender, Message::Rows(rows)).await?;
+    }
+    Ok(())
+}
+
+/// Decodes `messages` and sends their rows on, without the copies of imported rows.
+async fn forward_without_copies(
+    context: Arc<ReadContext>,
+    mut messages: Receiver,
+    sender: Sender,
+) -> Result<(), Failure> {
+    loop {
+        match messages.recv().await.ok_or(Failure::Cancelled)?? {
+            Message::Rows(rows) => send_without_copies(&context, rows, &sender).await?,
+            Message::Pages(pages) => {
+                for page in pages {
+                    add(&context.attempt.cost.pages_read, 1);
+                    let rows = context.attempt.compute(move |attempt, _| page.decode(&attempt.cost)).await?;
+                    send_without_copies(&context, rows, &sender).await?;
+                }
+            }
+            Message::End => return Ok(()),
+        }
+    }
+}
+
+async fn send_without_copies(context: &ReadContext, rows: Rows, sender: &Sender) -> Result<(), Failure> {
+    let rows = context.imports.without_copies(&context.attempt, rows).await?;
+    send(sender, Message::Rows(rows)).await
+}
+
+/// Takes the pages of one fetch from the front of `pages`: the first, and more up to [`FETCH_BYTES`].
+pub(crate) fn next_fetch(pages: &mut VecDeque<PageRead>) -> Option<Vec<PageRead>> {
+    let first = pages.pop_front()?;
+    let mut bytes = fetch_bytes(&first);
+    let mut batch = vec![first];
+    while let Some(page) = pages.pop_front_if(|page| bytes + fetch_bytes(page) <= FETCH_BYTES) {
+        bytes += fetch_bytes(&page);
+        batch.push(page);
+    }
+    Some(batch)
+}
+
+fn fetch_bytes(page: &PageRead) -> u64 {
+    page.bytes().max(page.planned_bytes() / GAPS_FACTOR)
+}

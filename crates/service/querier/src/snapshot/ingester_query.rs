@@ -1,0 +1,249 @@
+//! The queries that a snapshot can send to the ingesters.
+
+use futures::StreamExt;
+use skald_logql::RangeNeed;
+use skald_model::{Direction, Rows, TimeSet, Timestamp};
+use skald_retention::Visible;
+use skald_wire::{
+    pb,
+    task::{Listing, LogTask, TimeRange},
+};
+
+use super::{
+    attempt::Attempt,
+    duplicates::times_of,
+    feed::Content,
+    ingesters::{self, ByIngester, IngesterRows, Responses, decode_message},
+    scope::Scope,
+};
+use crate::error::Failure;
+
+/// The steps of [`Snapshot::open`](super::Snapshot::open) that depend on the kind of query. The trait is not exported,
+/// so nothing else can call them.
+pub(crate) trait IngesterQuery: Send + Sync {
+    /// The first response of one ingester.
+    type Response: Send;
+    /// The answer of all ingesters.
+    type Answer: Send;
+    /// Whether the snapshot yields rows, so that delete requests apply.
+    const READS_ROWS: bool;
+
+    /// Adds to the query whatever `visible` needs to decide about the answer.
+    fn adapt_to_visibility(&mut self, _scope: &Scope, _visible: &Visible) {}
+
+    /// Makes the query ask for whole lines in place of stubs. Returns whether that changes it.
+    fn require_lines(&mut self) -> bool {
+        false
+    }
+
+    /// Returns whether the snapshot compares rows to drop their copies.
+    fn drops_copies(&self) -> bool {
+        Self::READS_ROWS
+    }
+
+    /// Sends the query and waits for a quorum of first responses.
+    fn send(
+        &self,
+        attempt: &Attempt,
+        scope: &Scope,
+    ) -> impl Future<Output = Result<Responses<Self::Response>, Failure>> + Send;
+
+    /// Returns the answer, and times that contain all rows in it.
+    fn receive(
+        attempt: &Attempt,
+        scope: &Scope,
+        responses: ByIngester<Self::Response>,
+    ) -> impl Future<Output = Result<(Self::Answer, TimeSet), Failure>> + Send;
+}
+
+/// Asks for all rows of the scope. They may be many, so they are received while the snapshot is read.
+pub(crate) struct AllRows {
+    lines: bool,
+    metadata: bool,
+    drops_copies: bool,
+}
+
+impl AllRows {
+    /// Whole rows, each of them once.
+    pub(crate) const WHOLE: Self = Self { lines: true, metadata: true, drops_copies: true };
+    /// Whole rows, for a consumer whose result is the same with duplicates. Saves the merges.
+    pub(crate) const WITH_DUPLICATES: Self = Self { drops_copies: false, ..Self::WHOLE };
+
+    /// Asks only for the columns that a range selector needs.
+    pub(crate) fn for_range(need: &RangeNeed) -> Self {
+        Self { lines: need.needs_lines && !need.only_lengths, metadata: need.needs_metadata, drops_copies: true }
+    }
+
+    /// Returns the content of the ingesters' rows. Stored rows must have the same to be merged with them.
+    pub(super) fn content(&self) -> Content {
+        if self.lines { Content::Whole } else { Content::Stubs { metadata: self.metadata } }
+    }
+}
+
+impl IngesterQuery for AllRows {
+    type Response = IngesterRows;
+    /// The ingesters that have rows.
+    type Answer = ByIngester<IngesterRows>;
+    const READS_ROWS: bool = true;
+
+    fn adapt_to_visibility(&mut self, scope: &Scope, visible: &Visible) {
+        let (from, to) = scope.range;
+        self.lines |= visible.needs_lines(from, to);
+        self.metadata |= visible.needs_metadata(from, to);
+    }
+
+    fn require_lines(&mut self) -> bool {
+        !std::mem::replace(&mut self.lines, true)
+    }
+
+    fn drops_copies(&self) -> bool {
+        self.drops_copies
+    }
+
+    async fn send(&self, attempt: &Attempt, scope: &Scope) -> Result<Responses<IngesterRows>, Failure> {
+        let request = pb::QueryRows {
+            selection: Some(scope.to_selection(attempt)),
+            query: if scope.takes_every_row() { String::new() } else { scope.expr.to_string() },
+            limit: 0,
+            backward: false,
+            lines: self.lines,
+            metadata: self.metadata,
+            streams: scope.shard.as_ref().map(Into::into),
+        };
+        ingesters::rows(attempt, &request).await
+    }
+
+    async fn receive(
+        _: &Attempt,
+        scope: &Scope,
+        responses: ByIngester<IngesterRows>,
+    ) -> Result<(Self::Answer, TimeSet), Failure> {
+        let mut with_rows = Vec::new();
+        let mut times = Vec::new();
+        for (instance, mut rows) in responses {
+            if rows.is_empty().await.map_err(|error| Failure::ingester_lost(&instance.id, error))? {
+                continue;
+            }
+            if rows.times.is_empty() {
+                // Older ingesters do not report the times of their rows.
+                times.push(scope.range);
+            }
+            times.extend_from_slice(rows.times.stretches());
+            with_rows.push((instance, rows));
+        }
+        Ok((with_rows, TimeSet::union(times)))
+    }
+}
+
+/// Asks for the first rows that match a log query. The limit bounds their number, so they are received at once.
+pub(crate) struct FirstRows {
+    query: String,
+    limit: u64,
+    direction: Direction,
+}
+
+impl FirstRows {
+    pub(crate) fn of(task: LogTask) -> Self {
+        Self { query: task.query, limit: task.limit, direction: task.direction }
+    }
+}
+
+impl IngesterQuery for FirstRows {
+    type Response = IngesterRows;
+    /// The messages of each ingester.
+    type Answer = Vec<Vec<Rows>>;
+    const READS_ROWS: bool = true;
+
+    async fn send(&self, attempt: &Attempt, scope: &Scope) -> Result<Responses<IngesterRows>, Failure> {
+        let request = pb::QueryRows {
+            selection: Some(scope.to_selection(attempt)),
+            query: self.query.clone(),
+            limit: if attempt.storage.unlimited { 0 } else { self.limit },
+            backward: self.direction == Direction::Backward,
+            lines: true,
+            metadata: true,
+            streams: None,
+        };
+        ingesters::rows(attempt, &request).await
+    }
+
+    async fn receive(
+        attempt: &Attempt,
+        _: &Scope,
+        responses: ByIngester<IngesterRows>,
+    ) -> Result<(Self::Answer, TimeSet), Failure> {
+        let mut answer = Vec::with_capacity(responses.len());
+        for (instance, rows) in responses {
+            let mut received = Vec::new();
+            let mut messages = rows.into_messages();
+            while let Some(message) = messages.next().await {
+                let rows = decode_message(&attempt.cost, &instance.id, message)?;
+                attempt.budget.charge(rows.heap_bytes())?;
+                received.push(rows);
+            }
+            answer.push(received);
+        }
+        let times = times_of(answer.iter().flatten());
+        Ok((answer, times))
+    }
+}
+
+/// Asks for the streams of the scope, or for their labels.
+pub(crate) struct StreamList {
+    pub(super) listing: Listing,
+    /// The requested range, including expired times.
+    pub(super) range: TimeRange,
+    /// Streams with a row from this time on are visible under every retention rule, so their labels suffice.
+    all_retained_since: Timestamp,
+}
+
+impl StreamList {
+    pub(crate) fn new(listing: Listing, range: TimeRange) -> Self {
+        Self { listing, range, all_retained_since: Timestamp::MAX }
+    }
+}
+
+impl IngesterQuery for StreamList {
+    type Response = pb::StreamsResponse;
+    type Answer = ByIngester<pb::StreamsResponse>;
+    const READS_ROWS: bool = false;
+
+    fn adapt_to_visibility(&mut self, _: &Scope, visible: &Visible) {
+        self.all_retained_since = visible.all_retained_since();
+    }
+
+    async fn send(&self, attempt: &Attempt, scope: &Scope) -> Result<Responses<Self::Response>, Failure> {
+        let seen_from_ns = self.all_retained_since.0;
+        let labels = self.listing.label_name().map(|name| pb::LabelsRequest { name: name.to_owned(), seen_from_ns });
+        let selection = pb::Selection { from_ns: self.range.from.0, labels, ..scope.to_selection(attempt) };
+        ingesters::streams(attempt, &selection).await
+    }
+
+    async fn receive(_: &Attempt, _: &Scope, responses: Self::Answer) -> Result<(Self::Answer, TimeSet), Failure> {
+        Ok((responses, TimeSet::new()))
+    }
+}
+
+/// Asks whether the tenant may have rows in memory in the scope's range.
+pub(super) struct AnyRows;
+
+impl IngesterQuery for AnyRows {
+    /// The first and last timestamp in memory.
+    type Response = Option<(i64, i64)>;
+    type Answer = bool;
+    const READS_ROWS: bool = false;
+
+    async fn send(&self, attempt: &Attempt, _: &Scope) -> Result<Responses<Self::Response>, Failure> {
+        ingesters::bounds(attempt).await
+    }
+
+    async fn receive(
+        _: &Attempt,
+        scope: &Scope,
+        responses: ByIngester<Self::Response>,
+    ) -> Result<(bool, TimeSet), Failure> {
+        let (from, to) = scope.range;
+        let mut bounds = responses.into_iter().filter_map(|(_, bounds)| bounds);
+        Ok((bounds.any(|(first, last)| first < to.0 && last >= from.0), TimeSet::new()))
+    }
+}

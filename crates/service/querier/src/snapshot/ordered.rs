@@ -1,0 +1,171 @@
+//! Reads a snapshot step by step in one direction, until no unread row can enter a limited result.
+//!
+//! - `time_spans`: the spans whose indexes are loaded together. `horizon`: the time beyond which reading can stop.
+//! - `plan`: the steps of a span. `reach`: the pages that are worth fetching together. `read`: runs the steps.
+//! - `decode`, `columns`: pages without duplicates.
+
+mod columns;
+mod decode;
+mod horizon;
+mod plan;
+mod reach;
+mod read;
+mod time_spans;
+
+use std::{mem::take, num::NonZeroU64, sync::Arc};
+
+use skald_model::{Direction, Rows, Timestamp};
+use skald_server::Workers;
+use skald_wire::task::LogTask;
+
+pub(crate) use horizon::Horizon;
+
+use super::{
+    Snapshot,
+    context::ReadContext,
+    delivery::{Consumer, Delivery},
+    duplicates::{after, times_of},
+    ingester_query::FirstRows,
+    scope::Scope,
+    section::Listed,
+};
+use crate::{cpu::Compute, error::Failure};
+use columns::ColumnFilter;
+use time_spans::Span;
+
+/// Number of steps that are fetched and decoded concurrently. Hides the bucket's latency and keeps the cores of a small
+/// machine busy. Each step holds the pages of one fetch.
+pub(crate) const STEPS_AHEAD: usize = 4;
+
+/// Largest limit for which timestamps move the horizon before lines are decoded. These timestamps are kept twice.
+const EARLY_BOUND_ROWS_MAX: u64 = 10_000;
+
+/// The requirements of an ordered read's consumer.
+pub(crate) struct OrderedRequest {
+    limit: u64,
+    /// Read limit in bytes of lines.
+    bytes_max: Option<NonZeroU64>,
+    horizon: Arc<Horizon>,
+    filter: Option<ColumnFilter>,
+}
+
+impl OrderedRequest {
+    /// Compiles the request for `task`. The consumer moves `horizon` as its result fills. CPU-bound.
+    pub(crate) fn new(task: &LogTask, scope: &Scope, horizon: Arc<Horizon>) -> Self {
+        // Without filters the first rows fill the limit, however large the range is.
+        let bytes_max = task.bytes_max.filter(|_| !scope.takes_every_row());
+        Self { limit: task.limit, bytes_max, horizon, filter: ColumnFilter::of(&scope.expr) }
+    }
+}
+
+/// State shared by all steps of an ordered read.
+struct OrderedRead {
+    context: Arc<ReadContext>,
+    request: OrderedRequest,
+    /// Visible rows of each ingester that has any.
+    in_memory: Vec<Rows>,
+    /// Whether matching rows may move the horizon before evaluation. Requires that none of them is hidden.
+    may_bound_early: bool,
+}
+
+impl Compute for OrderedRead {
+    fn workers(&self) -> &Workers {
+        self.context.workers()
+    }
+}
+
+impl Snapshot<FirstRows> {
+    /// Passes decoded rows to `consumer`, roughly in order, until all others are beyond the horizon.
+    ///
+    /// # Errors
+    /// [`Failure::TooLarge`] if that may exceed the read limit. [`Failure::Hidden`] if an ingester sent too few rows.
+    pub(crate) async fn read_ordered<C: Consumer>(
+        mut self,
+        request: OrderedRequest,
+        consumer: C,
+    ) -> Result<C, Failure> {
+        let in_memory = visible_in_memory(&self.context, take(&mut self.memory), request.limit).await?;
+        // Rows that were dropped need no merge.
+        self.memory_times = times_of(&in_memory);
+        if request.bytes_max.is_some() {
+            self.check_index_size()?;
+        }
+        let spans = spans_with_sections(&self.context.scope, take(&mut self.unloaded), request.horizon.direction);
+        let (from, to) = self.context.scope.range;
+        let may_bound_early = request.limit <= EARLY_BOUND_ROWS_MAX && self.context.visible().shows_all(from, to);
+        let read = Arc::new(OrderedRead { context: self.context.clone(), request, in_memory, may_bound_early });
+
+        let mut delivery = Delivery::new(&self.context, consumer);
+        for (span, listed) in spans {
+            if read.request.horizon.excludes(span) {
+                break;
+            }
+            let planner = read.clone();
+            let stretch = (Timestamp(span.0), Timestamp(span.1));
+            let mut plan = self.load(stretch, listed, move |layout| planner.plan_merges(layout)).await?;
+            plan.layout.record_sections(&self.context.attempt.cost);
+            read.plan_pages(span, &mut plan).await?;
+            read.run_steps(plan, &mut delivery).await?;
+        }
+        Ok(delivery.finish())
+    }
+}
+
+/// Joins the messages of each ingester, without hidden rows and copies of imported ones.
+async fn visible_in_memory(
+    context: &Arc<ReadContext>,
+    mut answer: Vec<Vec<Rows>>,
+    limit: u64,
+) -> Result<Vec<Rows>, Failure> {
+    if answer.iter().flatten().all(Rows::is_empty) {
+        return Ok(Vec::new());
+    }
+    let sent: Vec<usize> = answer.iter().map(|messages| messages.iter().map(Rows::len).sum()).collect();
+    if !context.imports.is_empty() {
+        for messages in &mut answer {
+            for rows in messages {
+                *rows = context.imports.without_copies(&context.attempt, take(rows)).await?;
+            }
+        }
+    }
+    let job = context.compute(move |context, time_slice| {
+        let mut in_memory = Vec::with_capacity(answer.len());
+        for (messages, sent) in answer.into_iter().zip(sent) {
+            time_slice.check()?;
+            let rows = context.visible().keep(messages.into_iter().collect())?;
+            // The limit may have cut off visible rows in favour of hidden ones.
+            if rows.len() < sent && !context.attempt.storage.unlimited && sent as u64 >= limit {
+                return Err(Failure::Hidden);
+            }
+            if !rows.is_empty() {
+                in_memory.push(rows);
+            }
+        }
+        Ok(in_memory)
+    });
+    job.await
+}
+
+/// Divides the range into spans that are read in sequence, each with its sections.
+///
+/// Without filters the first sections usually fill the limit, so later indexes are loaded only when needed. With
+/// filters the whole range is planned at once.
+fn spans_with_sections(scope: &Scope, mut listed: Vec<Listed>, direction: Direction) -> Vec<(Span, Vec<Listed>)> {
+    let (from, to) = scope.range;
+    if !scope.takes_every_row() {
+        return vec![((from.0, to.0), listed)];
+    }
+    let times = listed.iter().map(|(_, entry)| (entry.tmin.0, after(entry.tmax).0));
+    let mut spans = time_spans::split((from.0, to.0), times, direction);
+    let mut joined = Vec::new();
+    let mut count = 1;
+    while !spans.is_empty() {
+        let (start, end) = time_spans::hull(spans.drain(..count.min(spans.len())));
+        let within = listed.extract_if(.., |(_, entry)| entry.overlaps(Timestamp(start), Timestamp(end)));
+        joined.push(((start, end), within.collect()));
+        // Doubling keeps the round trips logarithmic if the selected streams are sparse.
+        count *= 2;
+    }
+    debug_assert!(listed.iter().all(|(_, entry)| !entry.overlaps(from, to)), "each section in the range has a span");
+    joined
+}

@@ -1,0 +1,77 @@
+//! Log queries over pages that store lines as columns of fields.
+//!
+//! Filters are evaluated on the columns, and the timestamps of matching rows move the horizon. Lines are restored only
+//! for the rows that end up within the horizon.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use skald_logql::{FieldPlan, FieldQuery, LogExpr, Pipeline};
+use skald_model::{LineCondition, Rows, Timestamp};
+use skald_segment::{ColumnPage, Selection};
+
+use super::horizon::Horizon;
+use crate::{error::Failure, snapshot::feed::FetchedPage};
+
+/// The filters of a query, if none of them needs whole lines.
+pub(super) struct ColumnFilter {
+    filters: LogExpr,
+    plan: Arc<FieldPlan>,
+    /// Pool of idle compiled filters, at most one per prefetched step.
+    idle: Mutex<Vec<(FieldQuery, Pipeline)>>,
+}
+
+impl ColumnFilter {
+    pub(super) fn of(expr: &LogExpr) -> Option<Self> {
+        let filters = expr.filtering();
+        Some(Self { plan: Arc::new(FieldPlan::of_filters(&filters)?), filters, idle: Mutex::default() })
+    }
+
+    /// Returns whether every row matches, so that no column need be read to select rows.
+    pub(super) fn passes_all(&self) -> bool {
+        self.filters.stages.is_empty()
+    }
+
+    /// Narrows the page's selection to exactly the matching rows.
+    pub(super) fn select(&self, page: &mut ColumnPage<'_>, condition: &LineCondition) -> Result<(), Failure> {
+        if self.passes_all() || page.selection.is_empty() {
+            return Ok(());
+        }
+        let idle = self.idle.lock().pop();
+        let (mut reader, mut pipeline) = match idle {
+            Some(compiled) => compiled,
+            // Only templates use the current time, and these filters have none.
+            None => (FieldQuery::new(self.plan.clone())?, Pipeline::compile(&self.filters, Timestamp(0))?),
+        };
+        let rows = page.groups(condition, &mut reader)?;
+        let mut passed = Vec::new();
+        let mut passes = vec![false; rows.sizes.len()];
+        pipeline.select(&rows.examples, &mut passed)?;
+        passed.iter().for_each(|&group| passes[group as usize] = true);
+        page.selection.retain(|row, _| passes[rows.groups[row] as usize]);
+        self.idle.lock().push((reader, pipeline));
+        Ok(())
+    }
+}
+
+/// Matching rows of a page whose lines are not restored yet.
+pub(super) struct Candidates {
+    pub(super) page: FetchedPage,
+    pub(super) selection: Selection,
+}
+
+impl Candidates {
+    /// Size in memory.
+    pub(super) fn bytes(&self) -> u64 {
+        self.page.page.bytes() + (self.selection.len() * size_of::<(u32, i64)>()) as u64
+    }
+
+    /// Restores the rows that are within the horizon.
+    pub(super) fn restore(mut self, horizon: &Horizon) -> Result<Rows, Failure> {
+        self.selection.retain(|_, timestamp| horizon.includes(timestamp));
+        if self.selection.is_empty() {
+            return Ok(Rows::default());
+        }
+        Ok(self.page.page.reopen(&self.page.fetched, self.selection)?.rows()?)
+    }
+}

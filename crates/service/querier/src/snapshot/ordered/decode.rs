@@ -1,0 +1,104 @@
+//! Concurrent fetching and decoding of a log query's pages that have no duplicates.
+
+use std::sync::Arc;
+
+use skald_model::{LineCondition, Rows};
+use skald_segment::PageRead;
+
+use super::{
+    OrderedRead,
+    columns::{Candidates, ColumnFilter},
+    time_spans::Span,
+};
+use crate::{
+    cost::{Timer, add},
+    cpu::Compute,
+    error::Failure,
+    snapshot::feed::FetchedPage,
+};
+
+/// Rows decoded from a batch of pages.
+#[derive(Default)]
+pub(super) struct Decoded {
+    pub(super) rows: Vec<Rows>,
+    pub(super) candidates: Vec<Candidates>,
+}
+
+impl OrderedRead {
+    /// Fetches and decodes a batch of pages.
+    pub(super) async fn decode(
+        self: &Arc<Self>,
+        object: &str,
+        pages: Vec<(Span, PageRead)>,
+        condition: Arc<LineCondition>,
+    ) -> Result<Decoded, Failure> {
+        let attempt = &self.context.attempt;
+        let ranges: Vec<_> = pages.iter().flat_map(|(_, page)| page.ranges.iter().cloned()).collect();
+        let fetching = Timer::start(&attempt.cost.times.fetch);
+        let mut fetched = attempt.fetch_pages(object, &ranges).await?.into_iter();
+        drop(fetching);
+        self.compute(move |read, time_slice| {
+            let mut decoded = Decoded::default();
+            for (span, page) in pages {
+                time_slice.check()?;
+                let page = FetchedPage::take(page, &mut fetched, &condition);
+                if !read.request.horizon.excludes(span) {
+                    read.decode_page(page, &mut decoded)?;
+                }
+            }
+            decoded.rows.retain(|rows| !rows.is_empty());
+            Ok(decoded)
+        })
+        .await
+    }
+
+    fn decode_page(&self, mut page: FetchedPage, decoded: &mut Decoded) -> Result<(), Failure> {
+        let _timer = Timer::start(&self.context.attempt.cost.times.decode);
+        page.page.narrow(&self.request.horizon.times());
+        let Some(mut selection) = page.page.select(&page.fetched)? else {
+            decoded.rows.push(self.decode_text(page)?);
+            return Ok(());
+        };
+        add(&self.context.attempt.cost.pages_read, 1);
+        self.context.attempt.meter_selection(&page.page, &selection)?;
+        // If the columns tell exactly which rows match, their lines can wait: later pages may displace them.
+        let is_deferred = self.request.filter.is_some() && self.may_bound_early;
+        if !is_deferred || !self.request.filter.as_ref().is_some_and(ColumnFilter::passes_all) {
+            let mut columns = page.page.reopen(&page.fetched, selection)?;
+            match &self.request.filter {
+                Some(filter) => filter.select(&mut columns, &page.condition)?,
+                None => columns.search(&page.condition)?,
+            }
+            if !is_deferred {
+                decoded.rows.push(columns.rows()?);
+                return Ok(());
+            }
+            selection = columns.selection;
+        }
+        if !selection.is_empty() {
+            self.request.horizon.observe(selection.timestamps());
+            decoded.candidates.push(Candidates { page, selection });
+        }
+        Ok(())
+    }
+
+    fn decode_text(&self, FetchedPage { mut page, fetched, condition }: FetchedPage) -> Result<Rows, Failure> {
+        if self.may_bound_early && self.context.scope.takes_every_row() {
+            // Every row matches, so the timestamps alone may show that the lines need not be decompressed.
+            let timestamps = page.timestamps(&fetched)?;
+            self.request.horizon.observe(&timestamps);
+            if !timestamps.into_iter().any(|timestamp| self.request.horizon.includes(timestamp)) {
+                return Ok(Rows::default());
+            }
+            page.narrow(&self.request.horizon.times());
+        }
+        add(&self.context.attempt.cost.pages_read, 1);
+        let Some(rows) = page.decode_matching(&fetched, &condition)? else {
+            let (rows, bytes) = page.size();
+            self.context.attempt.meter(rows, bytes, 0)?;
+            return Ok(Rows::default());
+        };
+        self.context.attempt.meter_rows(&rows)?;
+        Ok(rows)
+    }
+}

@@ -1,0 +1,139 @@
+//! The plan of an ordered read: a list of steps in the query's direction.
+//!
+//! Pages without duplicates are read independently, and their rows may arrive in any order. Where duplicates may exist,
+//! all rows of a time range are merged, because the order of rows with equal timestamps depends on which duplicate
+//! comes first.
+
+use std::{collections::VecDeque, sync::Arc};
+
+use skald_model::{LineCondition, TimeSet, Timestamp};
+use skald_segment::{Columns, PageRead};
+use skald_wire::task::TooLarge;
+
+use super::{
+    OrderedRead,
+    reach::{Reach, rank},
+    time_spans::{self, Span},
+};
+use crate::{
+    error::Failure,
+    snapshot::{
+        duplicates::{self, Layout, after},
+        feed::next_fetch,
+        prune::{self, SectionPages, SectionSlice},
+        section::Selected,
+    },
+};
+
+/// A unit of reading, with the time span of its rows.
+pub(super) struct ReadStep {
+    pub(super) span: Span,
+    pub(super) input: StepInput,
+}
+
+pub(super) enum StepInput {
+    /// Pages of one object that have no duplicates, each with its time span.
+    Pages { object: Arc<str>, pages: Vec<(Span, PageRead)>, condition: Arc<LineCondition> },
+    /// All rows at these times, which must be merged.
+    Merge(TimeSet),
+}
+
+/// The steps that read one span.
+pub(super) struct SpanPlan {
+    pub(super) layout: Layout,
+    pub(super) steps: Vec<ReadStep>,
+    /// Bytes of lines in sections that are not folded yet.
+    unfolded_bytes: u64,
+}
+
+impl OrderedRead {
+    /// Starts a plan with the steps for the times that need a merge. CPU-bound.
+    pub(super) fn plan_merges(&self, layout: Layout) -> SpanPlan {
+        let mut steps = Vec::new();
+        for times in duplicates::merge_batches(&layout.sections, &layout.copy_times) {
+            debug_assert!(!times.is_empty(), "a merge covers some time");
+            let whole = time_spans::hull(times.stretches().iter().map(|(from, to)| (from.0, to.0)));
+            for span in self.slices(whole, &layout.sections) {
+                let times = times.intersection(&TimeSet::union([(Timestamp(span.0), Timestamp(span.1))]));
+                steps.push(ReadStep { span, input: StepInput::Merge(times) });
+            }
+        }
+        let unfolded = layout.sections.iter().filter(|selected| selected.section.unfolded);
+        let unfolded_bytes = unfolded.flat_map(Selected::streams).map(|stream| stream.raw_bytes).sum();
+        SpanPlan { layout, steps, unfolded_bytes }
+    }
+
+    /// Adds the steps for all other times of `span`, and sorts the plan in the query's direction.
+    ///
+    /// # Errors
+    /// [`Failure::TooLarge`] if the plan exceeds the read limit.
+    pub(super) async fn plan_pages(&self, span: Span, plan: &mut SpanPlan) -> Result<(), Failure> {
+        let Layout { sections, unique_times, .. } = &plan.layout;
+        let slices = sections.iter().map(|selected| SectionSlice::new(selected, unique_times)).collect();
+        let sections = prune::pages(&self.context, slices, &Columns::ALL).await?;
+        // Judged after pruning, so that a search for something rare stays one task.
+        let page_bytes = sections.iter().flat_map(|section| &section.pages).map(|page| page.size().1);
+        let bytes = plan.unfolded_bytes + page_bytes.sum::<u64>();
+        if self.request.bytes_max.is_some_and(|max| bytes > max.get()) {
+            return Err(Failure::TooLarge(TooLarge::Bytes(bytes)));
+        }
+
+        let mut steps = self.page_steps(span, sections);
+        steps.append(&mut plan.steps);
+        steps.sort_by_key(|step| rank(step.span, self.request.horizon.direction));
+        plan.steps = steps;
+        Ok(())
+    }
+
+    /// Groups the pages of `sections` into fetches.
+    ///
+    /// Without filters, few pages fill the limit, and adjacent pages usually cover other times. So only those within
+    /// reach share a fetch, and the others are fetched singly.
+    fn page_steps(&self, span: Span, sections: Vec<SectionPages>) -> Vec<ReadStep> {
+        let direction = self.request.horizon.direction;
+        let all = sections.iter().flat_map(|section| &section.pages).map(|page| (page_span(page, span), page.size().0));
+        let reach = self.context.scope.takes_every_row().then(|| Reach::new(all, self.request.limit, direction));
+        let mut steps = Vec::new();
+        for SectionPages { section, pages, condition, .. } in sections {
+            let (mut near, far): (VecDeque<_>, VecDeque<_>) =
+                pages.into_iter().partition(|page| reach.is_none_or(|reach| reach.includes(page_span(page, span))));
+            if reach.is_some() {
+                // Each page moves the horizon, which may spare the decoding of the next.
+                near.make_contiguous().sort_by_key(|page| rank(page_span(page, span), direction));
+            }
+            let shared_fetches = std::iter::from_fn(|| next_fetch(&mut near));
+            let single_fetches = far.into_iter().map(|page| vec![page]);
+            for fetch in shared_fetches.chain(single_fetches) {
+                let pages: Vec<_> = fetch.into_iter().map(|page| (page_span(&page, span), page)).collect();
+                steps.push(ReadStep {
+                    span: time_spans::hull(pages.iter().map(|(span, _)| *span)),
+                    input: StepInput::Pages { object: section.object.clone(), pages, condition: condition.clone() },
+                });
+            }
+        }
+        steps
+    }
+
+    /// Splits a span into slices that are merged separately.
+    fn slices(&self, span: Span, sections: &[Selected]) -> Vec<Span> {
+        if !self.context.scope.takes_every_row() {
+            return vec![span];
+        }
+        let rows = sections.iter().map(|section| matching_rows(section, span)).sum();
+        time_spans::slices(span, rows, self.request.limit, self.request.horizon.direction)
+    }
+}
+
+/// Counts the rows of a section's selected streams that overlap the span.
+fn matching_rows(selected: &Selected, (from, to): Span) -> u64 {
+    if !selected.section.entry.overlaps(Timestamp(from), Timestamp(to)) {
+        return 0;
+    }
+    selected.streams().filter(|s| s.tmin.0 < to && s.tmax.0 >= from).map(|s| s.rows).sum()
+}
+
+/// Returns the times of a page within a span.
+fn page_span(page: &PageRead, (from, to): Span) -> Span {
+    let (first, last) = page.span;
+    (first.0.max(from), after(last).0.min(to))
+}

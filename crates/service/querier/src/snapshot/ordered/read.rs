@@ -1,0 +1,138 @@
+//! Runs the steps of an ordered read. Several are fetched and decoded concurrently, then delivered in order.
+
+use std::sync::Arc;
+
+use futures::{StreamExt, stream};
+use skald_model::{Rows, TimeSet, Timestamp};
+use skald_segment::Columns;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{
+    OrderedRead, STEPS_AHEAD,
+    columns::Candidates,
+    decode::Decoded,
+    plan::{ReadStep, SpanPlan, StepInput},
+};
+use crate::{
+    cost::Timer,
+    error::Failure,
+    snapshot::{
+        delivery::{Consumer, Delivery, Outlet},
+        feed::{Content, Fetching, RowFeed},
+        prune,
+        section::Selected,
+    },
+};
+
+/// Memory limit for pages with unrestored rows. Restoring is deferred because later pages may displace these rows.
+const WAITING_BYTES_MAX: u64 = 8 << 20;
+
+/// A step that is ready for delivery.
+enum Prefetched {
+    Pages(Decoded),
+    /// A merge whose pages are being fetched. The [`Fetching`] must outlive the merge, since dropping it cancels the
+    /// fetches.
+    Merge(Vec<RowFeed>, TimeSet, Fetching),
+}
+
+impl OrderedRead {
+    /// Delivers the rows of a span, up to the first step that is beyond the horizon.
+    pub(super) async fn run_steps<C: Consumer>(
+        self: &Arc<Self>,
+        plan: SpanPlan,
+        delivery: &mut Delivery<C>,
+    ) -> Result<(), Failure> {
+        let has_merges = plan.steps.iter().any(|step| matches!(step.input, StepInput::Merge(_)));
+        // Without filters the first merge usually fills the limit.
+        let ahead = if has_merges && self.context.scope.takes_every_row() { 1 } else { STEPS_AHEAD };
+        let sections = Arc::new(plan.layout.sections);
+        let started = stream::iter(plan.steps).map(|step| {
+            let span = step.span;
+            // A task of its own makes progress while this one waits for the consumer.
+            let task = AbortOnDropHandle::new(tokio::spawn(self.clone().prefetch(step, sections.clone())));
+            async move { (span, task.await) }
+        });
+        let mut steps = started.buffered(ahead);
+        let mut waiting = Vec::new();
+        let mut waiting_bytes = 0;
+        while let Some((span, prefetched)) = steps.next().await {
+            // Steps are sorted, so all later ones are beyond the horizon too.
+            if self.request.horizon.excludes(span) {
+                break;
+            }
+            let mut prefetched = prefetched.map_err(|error| Failure::internal(error.to_string()))??;
+            if let Prefetched::Pages(Decoded { candidates, .. }) = &mut prefetched {
+                waiting_bytes += candidates.iter().map(Candidates::bytes).sum::<u64>();
+                waiting.append(candidates);
+                if waiting_bytes > WAITING_BYTES_MAX {
+                    *candidates = std::mem::take(&mut waiting);
+                    waiting_bytes = 0;
+                }
+            }
+            self.clone().deliver(prefetched, delivery).await?;
+        }
+        self.clone().deliver(Prefetched::Pages(Decoded { rows: Vec::new(), candidates: waiting }), delivery).await
+    }
+
+    async fn prefetch(self: Arc<Self>, step: ReadStep, sections: Arc<Vec<Selected>>) -> Result<Prefetched, Failure> {
+        if self.request.horizon.excludes(step.span) {
+            return Ok(Prefetched::Pages(Decoded::default()));
+        }
+        match step.input {
+            StepInput::Pages { object, pages, condition } => {
+                self.decode(&object, pages, condition).await.map(Prefetched::Pages)
+            }
+            StepInput::Merge(times) => {
+                let pages = prune::pages(&self.context, prune::slices(&sections, &times), &Columns::ALL).await?;
+                let mut fetching = Fetching::for_merge(&self.context, Content::Whole);
+                Ok(Prefetched::Merge(fetching.sections(pages), times, fetching))
+            }
+        }
+    }
+
+    async fn deliver<C: Consumer>(
+        self: Arc<Self>,
+        step: Prefetched,
+        delivery: &mut Delivery<C>,
+    ) -> Result<(), Failure> {
+        match step {
+            Prefetched::Pages(Decoded { rows, candidates }) if rows.is_empty() && candidates.is_empty() => Ok(()),
+            Prefetched::Pages(decoded) => delivery.run(move |outlet| self.deliver_decoded(decoded, outlet)).await,
+            Prefetched::Merge(mut feeds, times, _fetching) => {
+                let job = delivery.run(move |outlet| {
+                    feeds.extend(self.in_memory.iter().filter_map(|rows| within(rows, &times)).map(RowFeed::memory));
+                    outlet.merge(feeds, Content::Whole)
+                });
+                job.await
+            }
+        }
+    }
+
+    fn deliver_decoded<C: Consumer>(&self, decoded: Decoded, outlet: &mut Outlet<'_, C>) -> Result<(), Failure> {
+        for rows in decoded.rows {
+            outlet.metered_rows(rows, Content::Whole)?;
+        }
+        // One page at a time, since each may move the horizon and spare lines of the next.
+        for candidates in decoded.candidates {
+            let restoring = Timer::start(&self.context.attempt.cost.times.decode);
+            let rows = candidates.restore(&self.request.horizon)?;
+            drop(restoring);
+            outlet.metered_rows(rows, Content::Whole)?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the `rows` in `times`, if there are any.
+fn within(rows: &Rows, times: &TimeSet) -> Option<Rows> {
+    let indexes = (0..rows.len() as u32).filter(|&row| {
+        let timestamp = Timestamp(rows.timestamps[row as usize]);
+        times.overlaps(timestamp, timestamp)
+    });
+    let indexes: Vec<u32> = indexes.collect();
+    match indexes.len() {
+        0 => None,
+        count if count == rows.len() => Some(rows.clone()),
+        _ => Some(rows.gather(&indexes)),
+    }
+}

@@ -1,0 +1,108 @@
+//! The order in which a log query reads its time range. Pure.
+//!
+//! Duplicates share a timestamp, so spans that no section crosses can be merged one at a time in the query's direction.
+//! Reading stops when the limit is reached.
+
+use skald_model::Direction;
+
+/// `from..to` in nanoseconds.
+pub(crate) type Span = (i64, i64);
+
+/// Returns the smallest span that contains all `spans`.
+pub(crate) fn hull(spans: impl Iterator<Item = Span>) -> Span {
+    spans.fold((i64::MAX, i64::MIN), |(from, to), span| (from.min(span.0), to.max(span.1)))
+}
+
+/// Splits `range` without cutting any section's window. Returns the spans in the query's direction.
+pub(crate) fn split(range: Span, windows: impl IntoIterator<Item = Span>, direction: Direction) -> Vec<Span> {
+    let (from, to) = range;
+    let mut windows: Vec<Span> =
+        windows.into_iter().map(|(a, b)| (a.max(from), b.min(to))).filter(|(a, b)| a < b).collect();
+    windows.sort_unstable();
+    let mut spans: Vec<Span> = Vec::new();
+    let mut next = from;
+    for (start, end) in windows {
+        match spans.last_mut() {
+            // Overlapping windows form one span.
+            Some(last) if start < next => {
+                last.1 = last.1.max(end);
+                next = last.1;
+            }
+            _ => {
+                if next < start {
+                    spans.push((next, start));
+                }
+                spans.push((start, end));
+                next = end;
+            }
+        }
+    }
+    if next < to {
+        spans.push((next, to));
+    }
+    if direction == Direction::Backward {
+        spans.reverse();
+    }
+    spans
+}
+
+/// Splits a span into slices of growing size, so that a query for the first `limit` rows need not read all `rows`. Only
+/// for queries that match nearly every row: with a selective filter the small slices would be wasted reads.
+pub(crate) fn slices(span: Span, rows: u64, limit: u64, direction: Direction) -> Vec<Span> {
+    /// With fewer rows than this multiple of the limit, reading them all is just as fast.
+    const WORTH_CUTTING: u64 = 16;
+    /// Ends of the slices, as divisors of the span's length.
+    const ENDS: [i64; 3] = [256, 32, 4];
+    let (from, to) = span;
+    let length = to.saturating_sub(from);
+    if rows < limit.saturating_mul(WORTH_CUTTING) || length < ENDS[0] {
+        return vec![span];
+    }
+    let mut cuts: Vec<i64> = ENDS.iter().map(|fraction| length / fraction).collect();
+    cuts.push(length);
+    let mut done = 0;
+    let mut slices = Vec::with_capacity(cuts.len());
+    for cut in cuts {
+        slices.push(match direction {
+            Direction::Forward => (from + done, from + cut),
+            Direction::Backward => (to - cut, to - done),
+        });
+        done = cut;
+    }
+    slices
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spans_never_cut_a_window() {
+        type Case<'a> = (Span, &'a [Span], &'a [Span]);
+        let table: &[Case<'_>] = &[
+            ((0, 100), &[], &[(0, 100)]),
+            ((0, 100), &[(20, 40), (40, 60)], &[(0, 20), (20, 40), (40, 60), (60, 100)]),
+            ((30, 50), &[(20, 40), (40, 60)], &[(30, 40), (40, 50)]),
+            ((0, 100), &[(20, 40), (20, 40), (20, 40)], &[(0, 20), (20, 40), (40, 100)]),
+            ((0, 100), &[(0, 100), (20, 40), (60, 120)], &[(0, 100)]),
+            ((0, 100), &[(10, 30), (20, 40), (90, 95)], &[(0, 10), (10, 40), (40, 90), (90, 95), (95, 100)]),
+            ((0, 10), &[(20, 40)], &[(0, 10)]),
+        ];
+        for (range, windows, expect) in table {
+            assert_eq!(split(*range, windows.iter().copied(), Direction::Forward), *expect, "{windows:?}");
+            let mut backward = expect.to_vec();
+            backward.reverse();
+            assert_eq!(split(*range, windows.iter().copied(), Direction::Backward), backward, "{windows:?}");
+        }
+    }
+
+    #[test]
+    fn slices_cover_the_span() {
+        assert_eq!(slices((0, 1000), 100, 100, Direction::Forward), [(0, 1000)]);
+        assert_eq!(slices((0, 1024), 10_000, 100, Direction::Forward), [(0, 4), (4, 32), (32, 256), (256, 1024)]);
+        assert_eq!(
+            slices((0, 1024), 10_000, 100, Direction::Backward),
+            [(1020, 1024), (992, 1020), (768, 992), (0, 768)]
+        );
+    }
+}

@@ -1,0 +1,192 @@
+//! Reads as many rows of a snapshot as fit a budget, each with the number of rows that it stands for.
+//!
+//! - `sketches`: replaces pages by their heads and sketches.
+//! - `choose`: samples the other pages if there are too many.
+//!
+//! Columns, heads and sketches are yielded only if the query has no stages and no row of the page is hidden.
+
+mod choose;
+mod sketches;
+
+use std::sync::Arc;
+
+use skald_segment::{Columns, PageRead, RowSource, ValueSink};
+
+use super::{
+    Snapshot,
+    context::ReadContext,
+    delivery::{Consumer, Delivery, Outlet},
+    duplicates::MergePlan,
+    feed::{Content, Fetching, RowFeed},
+    ingester_query::{AllRows, IngesterQuery},
+    prune::{self, SectionPages},
+};
+use crate::error::Failure;
+
+/// Number of sections without duplicates that are fetched at a time.
+const SECTIONS_AT_ONCE: usize = 8;
+/// A page costs at least this fraction of the budget, because even a small page needs a request.
+const PAGES_MAX: u64 = 1 << 14;
+/// Up to this many ingesters each get the full budget; more share the total. Does not apply to merges.
+const INGESTERS_IN_FULL: u64 = 3;
+
+/// A consumer of sampled rows.
+pub(crate) trait SampleConsumer: Consumer {
+    /// Number of bytes of columnar lines that cost as much as one byte of text.
+    const COLUMN_BYTES: u64;
+
+    /// Sets the number of rows that each row of the following batches stands for. It starts at 1.
+    fn set_weight(&mut self, weight: f64);
+
+    /// Returns a sink for the heads and sketches of pages, if the consumer can take these in place of the pages.
+    fn sketch_sink(&mut self) -> Option<&mut dyn ValueSink>;
+}
+
+/// The extent of a sample.
+pub(crate) struct Coverage {
+    /// Whether rows were left out.
+    pub(crate) sampled: bool,
+    /// Bytes of the pages from which the sample was drawn.
+    pub(crate) stored_bytes: u64,
+}
+
+/// The pages to read.
+struct PageSample {
+    sections: Vec<SectionPages>,
+    /// The weight of each page, in order.
+    weights: Vec<f64>,
+    coverage: Coverage,
+}
+
+impl Snapshot<AllRows> {
+    /// Passes about `budget` bytes of stored rows to `consumer`, as columns where possible, and the heads of the other
+    /// pages. Rows that need a merge are passed in full.
+    pub(crate) async fn sample<C: SampleConsumer>(
+        mut self,
+        budget: u64,
+        mut consumer: C,
+    ) -> Result<(C, Coverage), Failure> {
+        assert_eq!(self.query.content(), Content::Whole, "samples consist of whole rows");
+        let plan = self.load_all(MergePlan::new).await?;
+        let context = &self.context;
+        plan.layout.record_sections(&context.attempt.cost);
+        let takes_sketches = consumer.sketch_sink().is_some();
+        let mut delivery = Delivery::new(context, consumer);
+
+        // Rows in memory come first, while the weight is still 1.
+        let mut is_memory_cut = false;
+        if self.query.drops_copies() {
+            delivery.merge_copies(&plan, self.memory, Content::Whole).await?;
+        } else {
+            let room = budget / INGESTERS_IN_FULL.max(self.memory.len() as u64) * INGESTERS_IN_FULL;
+            for (instance, rows) in self.memory {
+                let mut fetching = Fetching::new(context);
+                let feed = fetching.ingester(instance, rows);
+                is_memory_cut |= delivery.run(move |outlet| deliver_up_to(feed, room, outlet)).await?;
+            }
+        }
+
+        let slices = prune::slices(&plan.layout.sections, &plan.layout.unique_times);
+        let mut sections = prune::pages(context, slices, &Columns { arrivals: false, ..Columns::ALL }).await?;
+        // Pages that sketches replace take nothing from the budget.
+        if takes_sketches {
+            sections = sketches::summarise(context, sections, &mut delivery).await?;
+        }
+        let PageSample { sections, weights, mut coverage } =
+            delivery.run(move |outlet| choose_pages(sections, budget, outlet)).await?;
+        read_pages(context, sections, weights, &mut delivery).await?;
+        coverage.sampled |= is_memory_cut;
+        Ok((delivery.finish(), coverage))
+    }
+}
+
+/// Delivers about `room` bytes of `feed`. Returns whether it had more.
+fn deliver_up_to<C: Consumer>(mut feed: RowFeed, mut room: u64, outlet: &mut Outlet<'_, C>) -> Result<bool, Failure> {
+    while let Some(rows) = feed.next()? {
+        if room == 0 {
+            return Ok(true);
+        }
+        room = room.saturating_sub(rows.raw_bytes());
+        outlet.rows(rows, Content::Whole)?;
+    }
+    Ok(false)
+}
+
+/// Samples the pages of `sections`, and delivers the heads of the others.
+fn choose_pages<C: SampleConsumer>(
+    mut sections: Vec<SectionPages>,
+    budget: u64,
+    outlet: &mut Outlet<'_, C>,
+) -> Result<PageSample, Failure> {
+    let Outlet { context, time_slice, .. } = *outlet;
+    let pages: Vec<&PageRead> = sections.iter().flat_map(|section| &section.pages).collect();
+    let cost_min = budget / PAGES_MAX;
+    let sizes: Vec<_> = pages.iter().map(|page| (page_cost::<C>(context, page).max(cost_min), page.size().0)).collect();
+    let mut weights = choose::weights(&sizes, budget, |page| time_slice.check().map(|()| pages[page].features()))?;
+    let coverage =
+        Coverage { sampled: weights.contains(&0.0), stored_bytes: pages.iter().copied().map(page_bytes).sum() };
+
+    // Heads are in the index, so they cost no fetch.
+    for (page, _) in pages.into_iter().zip(&weights).filter(|(_, weight)| **weight == 0.0) {
+        time_slice.check()?;
+        if takes_columns(context, page) {
+            outlet.head(page)?;
+        }
+    }
+
+    let mut is_read = weights.iter().map(|&weight| weight > 0.0);
+    for section in &mut sections {
+        section.pages.retain(|_| is_read.next() == Some(true));
+    }
+    sections.retain(|section| !section.pages.is_empty());
+    weights.retain(|&weight| weight > 0.0);
+    Ok(PageSample { sections, weights, coverage })
+}
+
+/// Returns the cost of reading a page, in bytes of text.
+fn page_cost<C: SampleConsumer>(context: &ReadContext, page: &PageRead) -> u64 {
+    if !takes_columns(context, page) {
+        page_bytes(page)
+    } else if page.is_summarised() {
+        page.bytes()
+    } else {
+        page_bytes(page) / C::COLUMN_BYTES
+    }
+}
+
+fn page_bytes(page: &PageRead) -> u64 {
+    page.line_bytes().max(page.bytes())
+}
+
+fn takes_columns(context: &ReadContext, page: &PageRead) -> bool {
+    page.has_columns() && takes_all_rows(context, page)
+}
+
+fn takes_all_rows(context: &ReadContext, page: &PageRead) -> bool {
+    context.scope.takes_every_row() && context.shows_all(page)
+}
+
+/// Delivers the pages of `sections` with their `weights`.
+async fn read_pages<C: SampleConsumer>(
+    context: &Arc<ReadContext>,
+    mut sections: Vec<SectionPages>,
+    weights: Vec<f64>,
+    delivery: &mut Delivery<C>,
+) -> Result<(), Failure> {
+    let mut weights = weights.into_iter();
+    while !sections.is_empty() {
+        let count = sections.len().min(SECTIONS_AT_ONCE);
+        // `_fetching` must outlive the job, since dropping it cancels the fetches.
+        let (_fetching, mut pages) = Fetching::pages(context, sections.drain(..count));
+        let job = delivery.run(move |outlet| {
+            while let Some(page) = pages.next_page()? {
+                outlet.consumer.set_weight(weights.next().expect("each sampled page has a weight"));
+                outlet.page(&page, takes_columns(outlet.context, &page.page))?;
+            }
+            Ok(weights)
+        });
+        weights = job.await?;
+    }
+    debug_assert_eq!(weights.len(), 0, "each sampled page was read");
+    Ok(())
+}

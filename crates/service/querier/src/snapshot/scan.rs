@@ -1,0 +1,191 @@
+//! Reads each row of a snapshot exactly once, in any order, by the cheapest of three methods.
+//!
+//! - Counting from the index (`index_counts`): if no copies are possible, the query only counts, and no row of the
+//!   minute is hidden.
+//! - Reading section by section, only the columns that the query uses: for all other rows without copies.
+//! - Merging whole rows: where copies may exist, because they are recognised by content. If the query ignores lines,
+//!   stubs replace them, and ingesters send stubs too.
+
+mod index_counts;
+mod shards;
+
+use std::{num::NonZeroU64, sync::Arc};
+
+use skald_logql::{FieldPlan, FieldQuery, RangeNeed};
+use skald_segment::{Columns, LineSelection, MetadataSelection};
+
+use super::{
+    Snapshot,
+    context::ReadContext,
+    delivery::{Consumer, Delivery, Outlet},
+    duplicates::MergePlan,
+    feed::{Fetching, PageChain},
+    ingester_query::AllRows,
+    prune::{self, SectionPages, SectionSlice},
+};
+use crate::{cost::Timer, cpu::Compute, error::Failure};
+
+/// Number of sections without copies that are read in one job. As many are fetched meanwhile.
+const SECTIONS_AT_ONCE: usize = 4;
+
+/// The requirements of a scan's consumer.
+pub(crate) struct ScanRequest {
+    /// Union of the requirements of its range selectors.
+    pub(crate) need: RangeNeed,
+    /// Fields that each selector reads; `None` if any needs whole lines.
+    pub(crate) fields: Option<Vec<Arc<FieldPlan>>>,
+    /// See [`skald_wire::task::MetricTask::bytes_max`].
+    pub(crate) bytes_max: Option<NonZeroU64>,
+    /// Whether the frontend can split the task by time.
+    pub(crate) divisible: bool,
+}
+
+impl ScanRequest {
+    /// Creates a reader for the fields of each selector. Columnar pages have only the columns that these read.
+    pub(crate) fn field_readers(&self) -> Result<Vec<FieldQuery>, Failure> {
+        Ok(self.fields.iter().flatten().cloned().map(FieldQuery::new).collect::<Result<_, _>>()?)
+    }
+
+    /// Returns whether a few columns of a page can replace its lines.
+    fn reads_fields(&self) -> bool {
+        self.fields.is_some() && self.need.needs_lines
+    }
+}
+
+impl Snapshot<AllRows> {
+    /// Passes all rows to `consumer`: as counts, columns or stubs where `request` allows it.
+    ///
+    /// # Errors
+    /// [`Failure::TooLarge`] if they exceed the read limit and the task can be divided.
+    pub(crate) async fn scan<C: Consumer>(mut self, request: &Arc<ScanRequest>, consumer: C) -> Result<C, Failure> {
+        // A task that is too large is refused before any row is read, so that dividing it wastes little.
+        if request.divisible {
+            self.check_index_size()?;
+        }
+        let plan = Arc::new(self.load_all(MergePlan::new).await?);
+        let context = &self.context;
+        shards::check_size(context, request, &plan).await?;
+        plan.layout.record_sections(&context.attempt.cost);
+
+        let mut delivery = Delivery::new(context, consumer);
+        let unique = prune::slices(&plan.layout.sections, &plan.layout.unique_times);
+        let uncounted = count_in_indexes(request, unique, &mut delivery).await?;
+        read_unique(context, request, &uncounted, &mut delivery).await?;
+        delivery.merge_copies(&plan, self.memory, self.query.content()).await?;
+        Ok(delivery.finish())
+    }
+}
+
+/// Delivers counts from the indexes where possible. Returns the slices that must still be read.
+async fn count_in_indexes<C: Consumer>(
+    request: &Arc<ScanRequest>,
+    slices: Vec<SectionSlice>,
+    delivery: &mut Delivery<C>,
+) -> Result<Vec<SectionSlice>, Failure> {
+    let (countable, mut uncounted): (Vec<_>, Vec<_>) =
+        slices.into_iter().partition(|slice| index_counts::can_count(&slice.section.index, &request.need));
+    if countable.is_empty() {
+        return Ok(uncounted);
+    }
+    let request = request.clone();
+    let job = delivery.run(move |outlet| {
+        let context = outlet.context;
+        let _timer = Timer::start(&context.attempt.cost.times.evaluate);
+        for slice in countable {
+            outlet.time_slice.check()?;
+            let counted = index_counts::count(&slice, &request.need, &context.visible());
+            outlet.counts(&counted.rows, &counted.counts)?;
+            for (is_selected, times) in counted.rest {
+                uncounted.push(SectionSlice { section: slice.section.clone(), is_selected, times });
+            }
+        }
+        Ok(uncounted)
+    });
+    job.await
+}
+
+/// Delivers the pages of `slices`, whose rows have no copies.
+async fn read_unique<C: Consumer>(
+    context: &Arc<ReadContext>,
+    request: &Arc<ScanRequest>,
+    slices: &[SectionSlice],
+    delivery: &mut Delivery<C>,
+) -> Result<(), Failure> {
+    let columns = columns_to_read(context, &request.need);
+    let wants_columns = request.fields.is_some();
+    let mut chunks = slices.chunks(SECTIONS_AT_ONCE);
+    let mut prefetched = prefetch(context, request, chunks.next(), &columns).await?;
+    // `_fetching` must outlive the job, since dropping it cancels the fetches.
+    while let Some((_fetching, pages)) = prefetched {
+        let job = delivery.run(move |outlet| deliver_pages(pages, wants_columns, outlet));
+        // Poll both, so that the next sections arrive meanwhile and do not hold resources that others wait for.
+        ((), prefetched) = tokio::try_join!(job, prefetch(context, request, chunks.next(), &columns))?;
+    }
+    Ok(())
+}
+
+/// Returns the columns that the query or a delete request looks at.
+fn columns_to_read(context: &ReadContext, need: &RangeNeed) -> Columns {
+    let (from, to) = context.scope.range;
+    let visible = context.visible();
+    let lines = if visible.needs_lines(from, to) || (need.needs_lines && !need.only_lengths) {
+        LineSelection::Whole
+    } else if need.needs_lines {
+        LineSelection::Lengths
+    } else {
+        LineSelection::None
+    };
+    let metadata = match &need.labels {
+        _ if visible.needs_metadata(from, to) => MetadataSelection::All,
+        _ if !need.needs_metadata => MetadataSelection::None,
+        Some(labels) => MetadataSelection::Keys(labels.iter().map(|label| label.to_string()).collect()),
+        None => MetadataSelection::All,
+    };
+    // Rows within a section are already ordered.
+    Columns { lines, metadata, arrivals: false }
+}
+
+/// Starts fetching the pages of `slices`. Returns `None` if there are no more slices.
+async fn prefetch(
+    context: &Arc<ReadContext>,
+    request: &Arc<ScanRequest>,
+    slices: Option<&[SectionSlice]>,
+    columns: &Columns,
+) -> Result<Option<(Fetching, PageChain)>, Failure> {
+    let Some(slices) = slices else { return Ok(None) };
+    let mut sections = prune::pages(context, slices.to_vec(), columns).await?;
+    if request.reads_fields() {
+        sections = narrow_to_fields(context, request.clone(), sections).await?;
+    }
+    Ok(Some(Fetching::pages(context, sections)))
+}
+
+/// Narrows the pages that will be delivered as columns to the fields that the query reads.
+async fn narrow_to_fields(
+    context: &Arc<ReadContext>,
+    request: Arc<ScanRequest>,
+    mut sections: Vec<SectionPages>,
+) -> Result<Vec<SectionPages>, Failure> {
+    let job = context.compute(move |context, time_slice| {
+        let mut readers = request.field_readers()?;
+        for page in sections.iter_mut().flat_map(|section| &mut section.pages) {
+            time_slice.check()?;
+            if context.shows_all(page) {
+                page.narrow_to_fields(&mut readers);
+            }
+        }
+        Ok(sections)
+    });
+    job.await
+}
+
+fn deliver_pages<C: Consumer>(
+    mut pages: PageChain,
+    wants_columns: bool,
+    outlet: &mut Outlet<'_, C>,
+) -> Result<(), Failure> {
+    while let Some(page) = outlet.context.attempt.cost.times.reading(|| pages.next_page())? {
+        outlet.page(&page, wants_columns)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,147 @@
+//! Size estimate of a metric task, and division of its streams into shards if it is too large for one querier.
+//!
+//! Only stored rows count, since ingesters' rows are bounded by their memory. Rows counted from indexes are left out.
+//! So are pages that text filters exclude, which keeps a search for something rare a single task over any range.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use skald_logql::RangeNeed;
+use skald_model::{Labels, StreamRange, TimeSet};
+use skald_retention::Visible;
+use skald_segment::{Columns, Level, PageRead};
+use skald_server::TimeSlice;
+use skald_wire::task::TooLarge;
+
+use super::{ScanRequest, index_counts};
+use crate::{
+    cpu::Compute,
+    error::Failure,
+    snapshot::{
+        context::ReadContext,
+        duplicates::MergePlan,
+        prune::{self, SectionSlice},
+        section::Selected,
+        stream_size::{Size, share},
+    },
+};
+
+/// Approximate speedup of reading a few fields of a page over parsing its lines. It enters the decision to split a task
+/// by time, which makes every part read the same pages again.
+const COLUMNS_GAIN: u64 = 32;
+
+/// Cost of a row in bytes apart from its line, for the timestamp and metadata.
+const ROW_BYTES: u64 = 16;
+
+/// Maximum number of shards. Each one queries the ingesters and reads the indexes again.
+const SHARDS_MAX: u64 = 256;
+
+/// Estimated bytes to read per stream of a section.
+type StreamSizes = Vec<(Labels, u64)>;
+
+/// Checks a scan against its read limit, with estimates of increasing cost.
+///
+/// # Errors
+/// [`Failure::TooLarge`] with shards, if the scan exceeds the limit and can be divided by streams or by time.
+pub(super) async fn check_size(
+    context: &Arc<ReadContext>,
+    request: &Arc<ScanRequest>,
+    plan: &Arc<MergePlan>,
+) -> Result<(), Failure> {
+    let Some(bytes_max) = request.bytes_max.map(u64::from) else { return Ok(()) };
+    let sections = &plan.layout.sections;
+    // Most tasks are within the limit even if they read their sections in full.
+    let entries = sections.iter().map(|selected| &selected.section.entry);
+    let whole = entries.map(|entry| bytes_to_read(Size { rows: entry.rows, bytes: entry.raw_bytes }, &request.need));
+    if whole.sum::<u64>() <= bytes_max {
+        return Ok(());
+    }
+    // The indexes tell the size of the selected streams without any fetch.
+    let job = context.compute({
+        let plan = plan.clone();
+        let request = request.clone();
+        move |context, time_slice| measure(context, &plan.layout.sections, &request.need, bytes_max, time_slice)
+    });
+    let Some(sizes) = job.await? else { return Ok(()) };
+    // Text filters must be fetched, but may exclude nearly all pages.
+    let gain = if request.divisible && request.reads_fields() { COLUMNS_GAIN } else { 1 };
+    let passing = passing(context, sections, gain).await?;
+    match context.compute(move |_, _| Ok(cut(sizes, passing, bytes_max))).await? {
+        Some(shards) if request.divisible || shards.len() > 1 => Err(Failure::TooLarge(TooLarge::Shards(shards))),
+        // A task that cannot be divided runs whatever its size.
+        _ => Ok(()),
+    }
+}
+
+/// Estimates the bytes to read for rows of this `size`.
+fn bytes_to_read(size: Size, need: &RangeNeed) -> u64 {
+    size.rows * ROW_BYTES + if need.needs_lines && !need.only_lengths { size.bytes } else { 0 }
+}
+
+/// Estimates the bytes to read from each section. Returns `None` if the total is within `bytes_max`.
+fn measure(
+    context: &ReadContext,
+    sections: &[Selected],
+    need: &RangeNeed,
+    bytes_max: u64,
+    time_slice: &TimeSlice,
+) -> Result<Option<Vec<StreamSizes>>, Failure> {
+    let mut total = 0;
+    let mut measured = Vec::with_capacity(sections.len());
+    for section in sections {
+        time_slice.check()?;
+        let sizes = sizes(section, need, &context.visible());
+        total += sizes.iter().map(|(_, bytes)| bytes).sum::<u64>();
+        measured.push(sizes);
+    }
+    Ok((total > bytes_max).then_some(measured))
+}
+
+/// Scales the `sizes` of each section by its share of `passing` bytes, and cuts the streams into shards of about
+/// `bytes_max`. Returns `None` if the total is within `bytes_max`.
+fn cut(sizes: Vec<StreamSizes>, passing: Vec<(u64, u64)>, bytes_max: u64) -> Option<Vec<StreamRange>> {
+    debug_assert_eq!(sizes.len(), passing.len(), "both have an entry for each section");
+    let mut weights: BTreeMap<Labels, u64> = BTreeMap::new();
+    for (sizes, (passing, all)) in sizes.into_iter().zip(passing) {
+        for (stream, bytes) in sizes {
+            *weights.entry(stream).or_default() += (bytes as f64 * passing as f64 / all.max(1) as f64) as u64;
+        }
+    }
+    let total: u64 = weights.values().sum();
+    let weights = weights.iter().map(|(stream, bytes)| (stream, *bytes));
+    let shards = total.div_ceil(bytes_max).min(SHARDS_MAX);
+    (total > bytes_max).then(|| StreamRange::cut(weights, shards))
+}
+
+/// Estimates the bytes to read for each selected stream of a section.
+fn sizes(selected: &Selected, need: &RangeNeed, visible: &Visible) -> StreamSizes {
+    let from = need.from.0;
+    let to = need.to.0;
+    let section = &selected.section;
+    let read = if section.entry.level >= Level::FOLDED {
+        let times = TimeSet::union([(need.from, need.to)]);
+        index_counts::share_read(&section.index, need, &selected.is_selected, &times, visible)
+    } else {
+        1.0
+    };
+    let streams = selected.streams().filter(|stream| stream.tmin.0 < to && stream.tmax.0 >= from);
+    let sizes = streams.map(|stream| {
+        let size = share(Size { rows: stream.rows, bytes: stream.raw_bytes }, stream.tmin.0, stream.tmax.0, from, to);
+        let bytes = bytes_to_read(size, need);
+        let read = if index_counts::needs_rows(&section.index, need, &stream.labels) { 1.0 } else { read };
+        (stream.labels.clone(), (bytes as f64 * read) as u64)
+    });
+    sizes.collect()
+}
+
+/// Returns two sizes per section: the stored bytes of the pages that pass the text filters, and of all planned pages.
+/// In the first, columnar pages are divided by `gain`.
+async fn passing(context: &Arc<ReadContext>, sections: &[Selected], gain: u64) -> Result<Vec<(u64, u64)>, Failure> {
+    let times = TimeSet::union([context.scope.range]);
+    let slices = sections.iter().map(|selected| SectionSlice::new(selected, &times)).collect();
+    let passing = prune::passing(context, slices, &Columns::ALL).await?;
+    Ok(passing.iter().map(|section| (read_cost(&section.pages, gain), section.planned_bytes)).collect())
+}
+
+fn read_cost(pages: &[PageRead], gain: u64) -> u64 {
+    pages.iter().map(|page| if page.has_columns() { page.bytes() / gain } else { page.bytes() }).sum()
+}

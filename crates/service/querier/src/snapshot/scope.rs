@@ -1,0 +1,73 @@
+//! The streams and times that a snapshot covers.
+
+use std::sync::Arc;
+
+use skald_logql::{LogExpr, Matcher};
+use skald_model::{StreamRange, Stretch};
+use skald_wire::pb;
+
+use super::{attempt::Attempt, page_filter::PageFilter};
+
+/// The streams and times that a snapshot covers.
+pub(crate) struct Scope {
+    /// The matchers select streams. The stages only let the snapshot skip rows, so the consumer must still run them.
+    pub(super) expr: Arc<LogExpr>,
+    pub(super) page_filter: PageFilter,
+    pub(super) range: Stretch,
+    /// The streams to read, for queries that can be sharded.
+    pub(super) shard: Option<StreamRange>,
+}
+
+impl Scope {
+    /// Covers the rows of `expr` in `range`. Returns `None` if the whole range has expired. CPU-bound.
+    pub(crate) fn of_rows(attempt: &Attempt, expr: Arc<LogExpr>, range: Stretch) -> Option<Self> {
+        let (from, to) = attempt.retained_range(range);
+        (from < to).then(|| Self::new(expr, (from, to)))
+    }
+
+    /// Covers the streams that match all `matchers` in `range`.
+    pub(crate) fn of_streams(attempt: &Attempt, matchers: Vec<Matcher>, range: Stretch) -> Self {
+        Self::new(Arc::new(LogExpr { matchers, stages: Vec::new() }), attempt.retained_range(range))
+    }
+
+    /// Covers all that the tenant has stored in `range`, expired or not.
+    pub(super) fn of_tenant(range: Stretch) -> Self {
+        Self::new(Arc::new(LogExpr { matchers: Vec::new(), stages: Vec::new() }), range)
+    }
+
+    fn new(expr: Arc<LogExpr>, range: Stretch) -> Self {
+        Self { page_filter: PageFilter::of(&expr), expr, range, shard: None }
+    }
+
+    /// Restricts the scope to the streams in `shard`.
+    pub(crate) fn in_shard(self, shard: StreamRange) -> Self {
+        Self { shard: Some(shard), ..self }
+    }
+
+    /// Returns the time range, without the times at which all rows have expired.
+    pub(crate) fn range(&self) -> Stretch {
+        self.range
+    }
+
+    pub(super) fn streams(&self) -> StreamRange {
+        self.shard.clone().unwrap_or_else(StreamRange::all)
+    }
+
+    /// Returns whether every row of the selected streams matches the query.
+    pub(super) fn takes_every_row(&self) -> bool {
+        self.expr.stages.is_empty()
+    }
+
+    /// Describes the scope for a request to ingesters.
+    pub(super) fn to_selection(&self, attempt: &Attempt) -> pb::Selection {
+        let matchers: Vec<String> = self.expr.matchers.iter().map(Matcher::to_string).collect();
+        let (from, to) = self.range;
+        pb::Selection {
+            tenant: attempt.tenant.as_str().to_owned(),
+            matchers: format!("{{{}}}", matchers.join(",")),
+            from_ns: from.0,
+            to_ns: to.0,
+            labels: None,
+        }
+    }
+}

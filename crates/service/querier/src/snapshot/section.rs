@@ -1,0 +1,247 @@
+//! Sections of a view with their indexes.
+
+use std::{collections::HashMap, ops::Range, sync::Arc};
+
+use futures::{StreamExt, TryStreamExt, stream};
+use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
+use skald_logql::{MatchOp, Matcher};
+use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, StreamRange};
+use skald_segment::{LabelTest, SectionEntry, SectionIndex, StreamMeta};
+use skald_server::TimeSlice;
+use skald_wire::{pb, task::TooLarge};
+
+use super::attempt::Attempt;
+use crate::{cost::Timer, error::Failure};
+
+/// Number of index regions that one task fetches concurrently. Hides the bucket's latency but leaves connections for
+/// other tasks.
+const INDEXES_AT_ONCE: usize = 16;
+
+/// A section with its decoded index.
+pub(crate) struct Section {
+    pub(crate) object: Arc<str>,
+    pub(crate) entry: SectionEntry,
+    pub(crate) index: Arc<SectionIndex>,
+    /// Whether its rows may have duplicates in other sections and in ingesters.
+    pub(crate) unfolded: bool,
+}
+
+impl Section {
+    /// Returns the writer that flushed the section, or `None` if it is folded.
+    pub(crate) fn replica(&self) -> Option<String> {
+        if !self.unfolded {
+            return None;
+        }
+        Some(self.entry.sources.iter().next().map(|(writer, _)| writer.to_string()).unwrap_or_default())
+    }
+}
+
+/// A section with the streams that a query selects.
+pub(crate) struct Selected {
+    pub(crate) section: Arc<Section>,
+    /// One flag per stream of the section.
+    pub(crate) is_selected: Vec<bool>,
+}
+
+impl Selected {
+    /// Returns the selected streams.
+    pub(crate) fn streams(&self) -> impl Iterator<Item = &StreamMeta> {
+        debug_assert_eq!(self.is_selected.len(), self.section.index.streams().len(), "one flag per stream");
+        let streams = self.section.index.streams().iter().zip(&self.is_selected);
+        streams.filter(|(_, is_selected)| **is_selected).map(|(stream, _)| stream)
+    }
+}
+
+/// Returns the sections that have streams in `range` matching all matchers. Demoted labels are tested later, when
+/// [`super::prune`] plans the pages.
+///
+/// # Errors
+/// If the task is cancelled.
+pub(crate) fn select(
+    sections: Vec<Section>,
+    matchers: &[Matcher],
+    range: &StreamRange,
+    time_slice: &TimeSlice,
+) -> Result<Vec<Selected>, Failure> {
+    let values: Vec<_> = matchers.iter().map(|m| (m.name(), |value: &str| m.matches_value(value))).collect();
+    let tests: Vec<LabelTest<'_>> = values.iter().map(|(name, test)| (*name, test as _)).collect();
+    let mut selected = Vec::new();
+    for section in sections {
+        time_slice.check()?;
+        let mut is_selected = section.index.labels().select(&tests);
+        // Most tasks have all streams, and then need not load the labels of each.
+        let streams = section.index.streams();
+        if ![streams.first(), streams.last()].into_iter().flatten().all(|stream| range.contains(&stream.labels)) {
+            for (is_selected, stream) in is_selected.iter_mut().zip(streams) {
+                *is_selected = *is_selected && range.contains(&stream.labels);
+            }
+        }
+        if is_selected.contains(&true) {
+            selected.push(Selected { section: Arc::new(section), is_selected });
+        }
+    }
+    Ok(selected)
+}
+
+/// A section of a view with its decoded catalog entry. Its index is not loaded yet.
+pub(crate) type Listed = (pb::SectionRef, SectionEntry);
+
+/// Decodes the entries of a view's sections.
+pub(crate) fn entries(refs: Vec<pb::SectionRef>) -> Result<Vec<Listed>, Failure> {
+    refs.into_iter()
+        .map(|reference| {
+            let entry = SectionEntry::decode(&reference.entry)?;
+            Ok((reference, entry))
+        })
+        .collect()
+}
+
+/// Returns whether a section may have matching streams in `range`, judging by its first and last stream. Streams are
+/// sorted by `service_name`, so a query for one service opens few sections of a large tenant.
+fn may_hold(entry: &SectionEntry, matchers: &[Matcher], range: &StreamRange) -> bool {
+    let [first, last] = [&entry.first, &entry.last].map(|labels| labels.get(SERVICE_NAME_LABEL).unwrap_or_default());
+    let mut of_service = matchers.iter().filter(|matcher| matcher.name() == SERVICE_NAME_LABEL);
+    let may_be_demoted = (first..=last).contains(&DEMOTED_VALUE);
+    range.overlaps(&entry.first, &entry.last)
+        && (may_be_demoted || of_service.all(|matcher| may_match(matcher, first, last)))
+}
+
+/// Returns whether some value from `first` to `last` may satisfy `matcher`.
+fn may_match(matcher: &Matcher, first: &str, last: &str) -> bool {
+    match matcher.op() {
+        MatchOp::Eq => (first..=last).contains(&matcher.value()),
+        _ => first != last || matcher.matches_value(first),
+    }
+}
+
+/// Maximum bytes of lines in the sections of a task that can be split by time. The indexes of more would evict each
+/// other from memory.
+const INDEXED_BYTES_MAX: u64 = 8 << 30;
+
+/// Checks that the indexes of the `listed` sections that may have matching streams in `range` fit in memory.
+///
+/// # Errors
+/// [`Failure::TooLarge`] if they do not.
+pub(crate) fn check_index_size(listed: &[Listed], matchers: &[Matcher], range: &StreamRange) -> Result<(), Failure> {
+    let opened = listed.iter().filter(|(_, entry)| may_hold(entry, matchers, range));
+    let bytes = opened.map(|(_, entry)| entry.raw_bytes).sum();
+    if bytes > INDEXED_BYTES_MAX {
+        return Err(Failure::TooLarge(TooLarge::Bytes(bytes)));
+    }
+    Ok(())
+}
+
+/// Loads the indexes of the `listed` sections in order. Skips sections that certainly have no matching stream in
+/// `range`.
+pub(crate) async fn load(
+    attempt: &Attempt,
+    listed: Vec<Listed>,
+    matchers: &[Matcher],
+    range: &StreamRange,
+) -> Result<Vec<Section>, Failure> {
+    let _timer = Timer::start(&attempt.cost.times.indexes);
+    let listed: Vec<Listed> = listed.into_iter().filter(|(_, entry)| may_hold(entry, matchers, range)).collect();
+    let around = neighbours(&listed);
+    let loads = listed.into_iter().zip(around).map(|(listed, around)| load_one(attempt, listed, around));
+    stream::iter(loads).buffered(INDEXES_AT_ONCE).try_collect().await
+}
+
+async fn load_one(attempt: &Attempt, (reference, entry): Listed, around: Range<u64>) -> Result<Section, Failure> {
+    // Guards against a gateway bug: another tenant's rows must never be exposed.
+    if entry.key.tenant != attempt.tenant {
+        return Err(Failure::internal("a view held a section of another tenant"));
+    }
+    let index =
+        attempt.storage.fetcher.index(&attempt.cost, &attempt.tenant, &reference.object, &entry, around).await?;
+    Ok(Section { object: reference.object.into(), entry, index, unfolded: reference.unfolded })
+}
+
+/// Returns for each section the byte range that covers its index region and nearby regions of other listed sections.
+fn neighbours(listed: &[Listed]) -> Vec<Range<u64>> {
+    let mut objects: HashMap<&str, Vec<Range<u64>>> = HashMap::new();
+    for (reference, entry) in listed {
+        objects.entry(&reference.object).or_default().push(entry.index.clone());
+    }
+    for regions in objects.values_mut() {
+        *regions = join_ranges(regions, RANGE_JOIN_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
+    }
+    let mut around = Vec::with_capacity(listed.len());
+    for (reference, SectionEntry { index, .. }) in listed {
+        let regions = &objects[&*reference.object];
+        let covering = regions.iter().find(|region| region.start <= index.start && index.end <= region.end);
+        around.push(covering.unwrap_or(index).clone());
+    }
+    around
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_logql::parse_matchers_allow_empty;
+    use skald_model::{CommitVector, Labels, TenantId, Timestamp};
+    use skald_segment::{LabelFilter, Level, SectionKey};
+
+    use super::*;
+
+    fn stream(service: &str) -> Labels {
+        Labels::from_pairs([("service_name", service), ("app", "x")])
+    }
+
+    fn entry(first: &str, last: &str) -> SectionEntry {
+        let tenant = TenantId::new("t").unwrap();
+        SectionEntry {
+            key: SectionKey { shard: 0, tenant, window_start: Timestamp(0), window_len: 9 },
+            level: Level::FOLDED,
+            run_id: 1,
+            data: 0..1,
+            index: 1..2,
+            tmin: Timestamp(0),
+            tmax: Timestamp(1),
+            rows: 1,
+            raw_bytes: 1,
+            stored_bytes: 2,
+            streams: 2,
+            first: stream(first),
+            last: stream(last),
+            sources: CommitVector::new(),
+            labels: LabelFilter::default(),
+        }
+    }
+
+    #[test]
+    fn indexes_that_lie_side_by_side_are_fetched_together() {
+        const FAR: u64 = 1 << 20;
+        let listed = |(object, index): (&str, Range<u64>)| {
+            let reference = pb::SectionRef { object: object.into(), ..pb::SectionRef::default() };
+            (reference, SectionEntry { index, ..entry("a", "b") })
+        };
+        let sections = [("o", 70..90), ("p", 90..95), ("o", 10..70), ("o", FAR..FAR + 5), ("o", 95..99)];
+        let expect = [10..99, 90..95, 10..99, FAR..FAR + 5, 10..99];
+        assert_eq!(neighbours(&sections.map(listed)), expect);
+    }
+
+    #[test]
+    fn sections_are_skipped_by_their_first_and_last_stream() {
+        // First and last service, matchers, and whether the section is opened.
+        let cases = [
+            ("b", "d", "{}", true),
+            ("b", "d", "{service_name=\"b\"}", true),
+            ("b", "d", "{service_name=\"c\"}", true),
+            ("b", "d", "{service_name=\"a\"}", false),
+            ("b", "d", "{service_name=\"e\", app=\"x\"}", false),
+            ("", "d", "{service_name=\"\"}", true),
+            ("b", "d", "{service_name=\"\"}", false),
+            ("b", "d", "{service_name=~\"x.*\"}", true),
+            ("b", "b", "{service_name=~\"x.*\"}", false),
+            ("b", "b", "{service_name!=\"b\"}", false),
+            ("A", "b", "{service_name=\"x\"}", true),
+            ("__demoted__", "__demoted__", "{service_name=~\"x.*\"}", true),
+        ];
+        for (first, last, matchers, opened) in cases {
+            let found = parse_matchers_allow_empty(matchers).unwrap();
+            assert_eq!(may_hold(&entry(first, last), &found, &StreamRange::all()), opened, "{first} {last} {matchers}");
+        }
+        let behind = StreamRange { from: stream("e"), to: None };
+        let before = StreamRange { from: Labels::empty(), to: Some(stream("b")) };
+        assert!(!may_hold(&entry("b", "d"), &[], &behind) && !may_hold(&entry("b", "d"), &[], &before));
+    }
+}

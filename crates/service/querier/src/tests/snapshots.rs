@@ -1,0 +1,142 @@
+//! Every way of reading a snapshot yields each visible row once, wherever its copies are.
+
+use std::sync::Arc;
+
+use skald_limits::{Limits, Period, StreamRetention};
+use skald_logql::{MetricEvaluator, MetricParams};
+use skald_model::Timestamp;
+use skald_retention::Retention;
+use skald_segment::ValueSink;
+use skald_server::TimeSlice;
+use skald_wire::task::LogTask;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::{
+    cancel::{attempt_with, storage},
+    fakes::{Location, SECOND, WINDOW, World, row},
+    log_task, mixed_locations,
+};
+use crate::{
+    error::Failure,
+    snapshot::{
+        AllRows, Attempt, Batch, Consumer, FirstRows, Horizon, OrderedRequest, SampleConsumer, ScanRequest, Scope,
+        Snapshot, Storage,
+    },
+};
+
+const ROWS: u64 = 240;
+
+/// Records the timestamp of each row that it gets. No two rows of the test share one.
+#[derive(Default)]
+struct Recorder(Vec<i64>);
+
+impl Consumer for Recorder {
+    fn consume(&mut self, batch: Batch<'_, '_>, _: &TimeSlice) -> Result<(), Failure> {
+        match batch {
+            Batch::Rows(rows) | Batch::Stubs(rows) => self.0.extend(rows.timestamps.iter()),
+            Batch::Columns { page, .. } => self.0.extend(page.selection.timestamps()),
+            Batch::Counts { .. } | Batch::Head(_) => return Err(Batch::unrequested()),
+        }
+        Ok(())
+    }
+}
+
+impl SampleConsumer for Recorder {
+    const COLUMN_BYTES: u64 = 1;
+
+    fn set_weight(&mut self, weight: f64) {
+        assert_eq!(weight, 1.0, "all pages fit the budget");
+    }
+
+    fn sketch_sink(&mut self) -> Option<&mut dyn ValueSink> {
+        None
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Method {
+    Ordered { backward: bool },
+    Scan,
+    Sample,
+}
+
+async fn read(attempt: &Arc<Attempt>, method: Method) -> Result<Recorder, Failure> {
+    let task = LogTask::from(log_task(matches!(method, Method::Ordered { backward: true }), 2 * ROWS));
+    let expr = Arc::new(skald_logql::parse_log_selector_allow_empty(&task.query)?);
+    let scope = Scope::of_rows(attempt, expr, task.range.half_open()).unwrap();
+    match method {
+        Method::Ordered { .. } => {
+            let horizon = Arc::new(Horizon::new(task.direction, task.limit as usize));
+            let request = OrderedRequest::new(&task, &scope, horizon);
+            Snapshot::open(attempt, scope, FirstRows::of(task)).await?.read_ordered(request, Recorder::default()).await
+        }
+        Method::Scan => {
+            let expr = skald_logql::parse(&format!("count_over_time({}[4h])", task.query))?;
+            let params = MetricParams { start: task.range.to, end: task.range.to, step_ns: 0, max_series: usize::MAX };
+            let mut need = MetricEvaluator::new(&expr, params)?.needs()[0].clone();
+            // Counts do not tell which rows they stand for.
+            need.takes_counts = false;
+            let snapshot = Snapshot::open(attempt, scope, AllRows::for_range(&need)).await?;
+            let request = Arc::new(ScanRequest { need, fields: None, bytes_max: None, divisible: false });
+            snapshot.scan(&request, Recorder::default()).await
+        }
+        Method::Sample => {
+            let snapshot = Snapshot::open(attempt, scope, AllRows::WHOLE).await?;
+            Ok(snapshot.sample(1 << 30, Recorder::default()).await?.0)
+        }
+    }
+}
+
+fn time(row: u64) -> i64 {
+    WINDOW + (row as i64 * 60 + 1) * SECOND
+}
+
+/// Returns a number below `ROWS` that depends only on the arguments.
+fn draw(seed: u64, purpose: &str) -> u64 {
+    xxh3_64_with_seed(purpose.as_bytes(), seed) % ROWS
+}
+
+#[tokio::test]
+async fn each_visible_row_is_yielded_once() {
+    let rule = StreamRetention { selector: "{app=\"b\"}".into(), priority: 1, period: Period::days(1) };
+    let limits = Limits { retention_period: Period::days(9), retention_stream: vec![rule], ..Limits::default() };
+    for seed in 0..12 {
+        let deleted = time(draw(seed, "delete"))..=time(draw(seed, "delete") + 60);
+        let retained_since = time(draw(seed, "retention"));
+        let mut rows = Vec::new();
+        let mut expect = Vec::new();
+        for i in 0..ROWS {
+            let app = ["a", "b", "c"][i as usize % 3];
+            let line = ["kind=plain", "kind=secret"][i as usize % 2];
+            let is_folded = i < draw(seed, "fold");
+            let locations =
+                if is_folded { vec![Location::Folded] } else { mixed_locations(draw(seed, &i.to_string()) as usize) };
+            rows.push((row(app, time(i), i, line), locations));
+            let is_deleted = app == "a" && (seed % 2 == 0 || line.contains("secret")) && deleted.contains(&time(i));
+            let is_expired = app == "b" && time(i) < retained_since;
+            if !is_deleted && !is_expired {
+                expect.push(time(i));
+            }
+        }
+        let world = World::new(&rows).await;
+        // Flushed rows then appear only if the view is asked for the ingesters' positions.
+        world.gateway_lags();
+        world.delete(["{app=\"a\"}", "{app=\"a\"} |= \"secret\""][seed as usize % 2], *deleted.start(), *deleted.end());
+        let now = Timestamp(retained_since + 86_400 * SECOND);
+
+        for method in
+            [Method::Ordered { backward: false }, Method::Ordered { backward: true }, Method::Scan, Method::Sample]
+        {
+            let unaware = attempt_with(storage(&world), now, 1);
+            let Err(Failure::Deleted(deletions)) = read(&unaware, method).await else {
+                panic!("seed {seed}, {method:?}: a snapshot opened without the delete request");
+            };
+            let retention = Retention::new(&limits).unwrap();
+            let attempt =
+                attempt_with(Storage { retention, deletions: Arc::new(deletions), ..storage(&world) }, now, 1);
+            let Recorder(mut found) = read(&attempt, method).await.unwrap();
+            found.sort_unstable();
+            assert_eq!(found, expect, "seed {seed}, {method:?}");
+        }
+    }
+}
