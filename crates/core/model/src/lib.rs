@@ -15,27 +15,34 @@
 //! - [`StreamRange`]: a range of streams, used to shard large queries.
 //! - [`Writer`], [`CommitVector`]: positions in the ingesters' logs, which readers and the catalog exchange.
 //! - [`imported`]: the marks of rows and sections that were imported from Loki.
-//! - [`masks`], [`prefetch()`]: fast scans of lines, for pushes and segments.
+//! - [`masks`], [`swar`], [`prefetch()`]: fast scans of lines, for pushes, segments and queries.
+//! - [`json`]: strings and numbers, for all parsers of JSON.
+//! - [`calendar`]: dates as days since the epoch.
+//! - [`percent`]: the decoding of query strings and forms.
 //!
 //! Not here: matchers (they belong to LogQL), on-disk layouts (they belong to `segment`, `wal`, `catalog`).
 
 mod batch;
+pub mod calendar;
 mod commit;
 mod condition;
 pub mod escapes;
 mod fields;
 mod hyper_log_log;
 pub mod imported;
+pub mod json;
 mod label_texts;
 mod labels;
 mod lines;
 pub mod masks;
 mod metadata;
+pub mod percent;
 mod prefetch;
 mod rows;
 mod rows_codec;
 mod stream_range;
 mod stubs;
+pub mod swar;
 mod tenant;
 mod time;
 mod time_set;
