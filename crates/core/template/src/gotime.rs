@@ -5,6 +5,8 @@ mod layout;
 pub(crate) mod parse;
 mod zone;
 
+use skald_model::calendar::{civil_from_days, days_from_civil};
+
 pub(crate) use zone::Zone;
 
 /// Seconds from the epoch to the first instant of year 1, Go's zero time.
@@ -98,7 +100,7 @@ impl Time {
         if year.unsigned_abs() > 1_000_000 || days.unsigned_abs() > 1_000_000_000 {
             return None;
         }
-        let day = days_from_civil(year, month.rem_euclid(12) as u8 + 1, 1) + i64::from(civil.day) - 1 + days;
+        let day = days_from_civil(year, month.rem_euclid(12) + 1, civil.day.into()) + days;
         let clock = i64::from(civil.hour) * 3600 + i64::from(civil.minute) * 60 + i64::from(civil.second);
         let seconds = self.zone.unix(day * DAY_SECONDS + clock);
         Some(Self { seconds, nanos: self.nanos, zone: self.zone.clone() })
@@ -112,8 +114,8 @@ impl Time {
         let (year, month, day) = civil_from_days(days);
         Civil {
             year,
-            month,
-            day,
+            month: month as u8,
+            day: day as u8,
             hour: (clock / 3600) as u8,
             minute: (clock / 60 % 60) as u8,
             second: (clock % 60) as u8,
@@ -123,55 +125,12 @@ impl Time {
     }
 }
 
-/// Converts days since the epoch to year, month and day.
-fn civil_from_days(days: i64) -> (i64, u8, u8) {
-    // Years start in March here, so that the leap day comes last. 400 years have 146 097 days.
-    let days = days + 719_468;
-    let era = days.div_euclid(146_097);
-    let of_era = days.rem_euclid(146_097);
-    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let from_march = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * from_march + 2) / 5 + 1;
-    let month = if from_march < 10 { from_march + 3 } else { from_march - 9 };
-    (year_of_era + era * 400 + i64::from(month <= 2), month as u8, day as u8)
-}
-
-/// Converts a date to days since the epoch.
-fn days_from_civil(year: i64, month: u8, day: u8) -> i64 {
-    let year = year - i64::from(month <= 2);
-    let era = year.div_euclid(400);
-    let of_era = year.rem_euclid(400);
-    let from_march = (i64::from(month) + 9) % 12;
-    let of_year = (153 * from_march + 2) / 5 + i64::from(day) - 1;
-    era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468
-}
-
-fn is_leap(year: i64) -> bool {
-    year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
-}
-
-/// Returns the number of days in a month.
-fn days_in(year: i64, month: u8) -> u8 {
-    match month {
-        4 | 6 | 9 | 11 => 30,
-        2 if is_leap(year) => 29,
-        2 => 28,
-        _ => 31,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn calendar() {
-        for days in (-800_000..800_000).step_by(37) {
-            let (year, month, day) = civil_from_days(days);
-            assert_eq!(days_from_civil(year, month, day), days);
-            assert!((1..=days_in(year, month)).contains(&day));
-        }
         let civil = Time::utc(1_661_486_015_300_000_000).civil();
         assert_eq!((civil.year, civil.month, civil.day, civil.weekday, civil.year_day), (2022, 8, 26, 5, 238));
         assert_eq!(Time::zero().civil().year, 1);

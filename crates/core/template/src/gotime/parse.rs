@@ -1,7 +1,9 @@
 //! Parsing of times with a layout.
 
+use skald_model::calendar::{checked_days_from_civil, civil_from_days, days_from_civil};
+
 use super::{
-    DAY_SECONDS, MONTHS, Time, WEEKDAYS, Zone, days_from_civil, days_in, is_leap,
+    DAY_SECONDS, MONTHS, Time, WEEKDAYS, Zone,
     layout::{self, Chunk, OffsetForm},
 };
 
@@ -9,9 +11,9 @@ use super::{
 #[derive(Default)]
 struct Parts {
     year: i64,
-    month: Option<u8>,
-    day: Option<u8>,
-    year_day: Option<u16>,
+    month: Option<i64>,
+    day: Option<i64>,
+    year_day: Option<i64>,
     hour: i64,
     minute: i64,
     second: i64,
@@ -25,9 +27,8 @@ struct Parts {
 
 /// Parses `text` with `layout`, using `zone` if the text specifies none. Returns `None` if the text does not match the
 /// layout.
-pub(crate) fn parse(layout: &str, text: &str, zone: &Zone) -> Option<Time> {
+pub(crate) fn parse(mut layout: &str, mut text: &str, zone: &Zone) -> Option<Time> {
     let mut parts = Parts::default();
-    let (mut layout, mut text) = (layout, text);
     while let Some((before, chunk, after)) = layout::next(layout) {
         text = skip(text, before)?;
         layout = after;
@@ -75,17 +76,19 @@ fn digits(text: &str, count: usize) -> Option<(i64, &str)> {
 
 /// Finds the name that `text` starts with, ignoring case. Returns its index and the remaining text.
 fn name<'a>(names: &[&str], len: Option<usize>, text: &'a str) -> Option<(usize, &'a str)> {
-    let short = |name: &str| len.unwrap_or(name.len());
-    let at = names.iter().position(|name| {
-        let head = text.get(..short(name));
-        head.is_some_and(|head| head.eq_ignore_ascii_case(&name[..short(name)]))
-    })?;
-    Some((at, &text[short(names[at])..]))
+    names.iter().enumerate().find_map(|(index, name)| {
+        let name = &name[..len.unwrap_or(name.len())];
+        let (head, rest) = text.split_at_checked(name.len())?;
+        head.eq_ignore_ascii_case(name).then_some((index, rest))
+    })
+}
+
+fn within(n: i64, min: i64, max: i64) -> Option<i64> {
+    (min..=max).contains(&n).then_some(n)
 }
 
 /// Parses one chunk into `parts` and returns the remaining text. `layout` is the layout after the chunk.
 fn read<'a>(chunk: Chunk, text: &'a str, layout: &str, parts: &mut Parts) -> Option<&'a str> {
-    let within = |n: i64, from: i64, to: i64| (from..=to).contains(&n).then_some(n);
     Some(match chunk {
         Chunk::Year => {
             let (n, rest) = digits(text, 2)?;
@@ -99,19 +102,19 @@ fn read<'a>(chunk: Chunk, text: &'a str, layout: &str, parts: &mut Parts) -> Opt
         }
         Chunk::LongMonth | Chunk::Month => {
             let (n, rest) = name(&MONTHS, (chunk == Chunk::Month).then_some(3), text)?;
-            parts.month = Some(n as u8 + 1);
+            parts.month = Some(n as i64 + 1);
             rest
         }
         Chunk::NumMonth | Chunk::ZeroMonth => {
             let (n, rest) = number(text, chunk == Chunk::ZeroMonth)?;
-            parts.month = Some(within(n, 1, 12)? as u8);
+            parts.month = Some(within(n, 1, 12)?);
             rest
         }
         Chunk::LongWeekday | Chunk::Weekday => name(&WEEKDAYS, (chunk == Chunk::Weekday).then_some(3), text)?.1,
         Chunk::Day | Chunk::UnderDay | Chunk::ZeroDay => {
             let text = if chunk == Chunk::UnderDay { text.strip_prefix(' ').unwrap_or(text) } else { text };
             let (n, rest) = number(text, chunk == Chunk::ZeroDay)?;
-            parts.day = Some(n as u8);
+            parts.day = Some(n);
             rest
         }
         Chunk::UnderYearDay | Chunk::ZeroYearDay => {
@@ -121,7 +124,7 @@ fn read<'a>(chunk: Chunk, text: &'a str, layout: &str, parts: &mut Parts) -> Opt
                 return None;
             }
             let (n, rest) = digits(padded, 3 - blanks)?;
-            parts.year_day = Some(n as u16);
+            parts.year_day = Some(n);
             rest
         }
         Chunk::Hour => {
@@ -258,48 +261,44 @@ impl Parts {
             self.hour = 0;
         }
         if let Some(year_day) = self.year_day {
-            let max = if is_leap(self.year) { 366 } else { 365 };
-            if year_day == 0 || year_day > max {
+            let (year, month, day) = civil_from_days(days_from_civil(self.year, 1, year_day));
+            if year != self.year {
                 return None;
             }
-            let mut day = year_day;
-            let mut month = 1;
-            while day > u16::from(days_in(self.year, month)) {
-                day -= u16::from(days_in(self.year, month));
-                month += 1;
-            }
             // The day of the year must agree with the month and day.
-            if self.month.is_some_and(|m| m != month) || self.day.is_some_and(|d| u16::from(d) != day) {
+            if self.month.is_some_and(|m| m != month) || self.day.is_some_and(|d| d != day) {
                 return None;
             }
             self.month = Some(month);
-            self.day = Some(day as u8);
+            self.day = Some(day);
         }
-        let (month, day) = (self.month.unwrap_or(1), self.day.unwrap_or(1));
-        if day == 0 || day > days_in(self.year, month) {
-            return None;
-        }
+        let days = checked_days_from_civil(self.year, self.month.unwrap_or(1), self.day.unwrap_or(1))?;
         let clock = self.hour * 3600 + self.minute * 60 + self.second;
-        let local = days_from_civil(self.year, month, day) * DAY_SECONDS + clock;
-        let time = |seconds: i64, zone: Zone| Some(Time { seconds, nanos: self.nanos, zone });
+        let local = days * DAY_SECONDS + clock;
+        let (seconds, zone) = self.resolve_zone(local, zone);
+        Some(Time { seconds, nanos: self.nanos, zone })
+    }
+
+    /// Returns the seconds since the epoch and the zone of the wall-clock time `local`. `zone` is the default.
+    fn resolve_zone(&self, local: i64, zone: &Zone) -> (i64, Zone) {
         if self.utc {
-            return time(local, Zone::Utc);
+            return (local, Zone::Utc);
         }
         if let Some(offset) = self.offset {
             let seconds = local - i64::from(offset);
             let here = zone.at(seconds);
             let same = here.offset == offset && (self.zone_name.is_empty() || *here.name == *self.zone_name);
-            return time(seconds, if same { zone.clone() } else { Zone::fixed(&self.zone_name, offset) });
+            return (seconds, if same { zone.clone() } else { Zone::fixed(&self.zone_name, offset) });
         }
         if !self.zone_name.is_empty() {
             if let Some(offset) = zone.named_offset(&self.zone_name, local) {
-                return time(local - i64::from(offset), zone.clone());
+                return (local - i64::from(offset), zone.clone());
             }
             // An abbreviation unknown in this zone has offset 0, unless it includes an offset (`GMT+2`).
             let hours: i32 = self.zone_name.strip_prefix("GMT").and_then(|h| h.parse().ok()).unwrap_or(0);
-            return time(local - i64::from(hours) * 3600, Zone::fixed(&self.zone_name, hours * 3600));
+            return (local - i64::from(hours) * 3600, Zone::fixed(&self.zone_name, hours * 3600));
         }
-        time(zone.unix(local), zone.clone())
+        (zone.unix(local), zone.clone())
     }
 }
 
