@@ -6,6 +6,7 @@
 use crate::Gossip;
 use jiff::Timestamp;
 use serde::Serialize;
+use skald_model::percent::decode_form_value;
 use skald_ring::{Member, RingConfig, RingView};
 
 /// Sample keys per member for estimating ownership. The relative error is then 1 %.
@@ -142,19 +143,7 @@ pub fn status_json(status: &RingStatus) -> String {
 /// The id in the ring page's form (`forget=<id>`, percent-encoded), or `None` if it is missing or malformed.
 pub fn forget_request(form: &str) -> Option<String> {
     let value = form.split('&').find_map(|pair| pair.strip_prefix("forget="))?;
-    // Decoded by hand, because `percent-encoding` passes malformed escapes through instead of rejecting them.
-    let mut bytes = Vec::with_capacity(value.len());
-    let mut rest = value.bytes();
-    while let Some(byte) = rest.next() {
-        bytes.push(match byte {
-            b'+' => b' ',
-            b'%' => {
-                let mut digit = || char::from(rest.next()?).to_digit(16);
-                (digit()? * 16 + digit()?) as u8
-            }
-            other => other,
-        });
-    }
+    let bytes = decode_form_value(value).ok()?;
     String::from_utf8(bytes).ok().filter(|id| !id.is_empty())
 }
 

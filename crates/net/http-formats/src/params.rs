@@ -4,6 +4,7 @@
 //! independent of the endpoint.
 
 use skald_limits::Period;
+use skald_model::percent::decode_form_value;
 
 const SECOND_NS: i64 = 1_000_000_000;
 
@@ -44,30 +45,9 @@ impl Params {
     }
 }
 
-/// Decodes a form value. `percent-encoding` does not fit: it neither decodes `+` nor rejects malformed escapes.
 fn unescape(text: &str) -> Result<String, String> {
-    let mut out = Vec::with_capacity(text.len());
-    let bytes = text.as_bytes();
-    let mut i = 0;
-    while i < bytes.len() {
-        match bytes[i] {
-            b'+' => out.push(b' '),
-            b'%' => {
-                let digits = bytes.get(i + 1..i + 3).and_then(|d| std::str::from_utf8(d).ok());
-                // `from_str_radix` would accept a sign.
-                let digits = digits.filter(|d| !d.starts_with('+'));
-                let byte = digits.and_then(|d| u8::from_str_radix(d, 16).ok()).ok_or_else(|| {
-                    let truncated = String::from_utf8_lossy(&bytes[i..bytes.len().min(i + 3)]).into_owned();
-                    format!("invalid URL escape {truncated:?}")
-                })?;
-                out.push(byte);
-                i += 2;
-            }
-            other => out.push(other),
-        }
-        i += 1;
-    }
-    String::from_utf8(out).map_err(|_| "parameters must be UTF-8".to_owned())
+    let bytes = decode_form_value(text).map_err(|error| error.to_string())?;
+    String::from_utf8(bytes).map_err(|_| "parameters must be UTF-8".to_owned())
 }
 
 /// Parses a time into nanoseconds. Accepts float seconds (rounded to milliseconds), integer seconds, integer

@@ -17,6 +17,7 @@ use super::{
     check_size, plain, variadic,
 };
 use skald_go_compat::literal::quote;
+use skald_model::percent::decode_form_value;
 
 use crate::{gofmt, value::Value};
 
@@ -55,18 +56,21 @@ fn base64(bytes: &[u8]) -> String {
 fn decode_base64(text: &str) -> Result<String, String> {
     let digits: Vec<u8> = text.bytes().filter(|b| !matches!(b, b'\r' | b'\n')).collect();
     let body = digits.iter().rposition(|b| *b != b'=').map_or(0, |last| last + 1);
-    let corrupt = |at: usize| Err(format!("illegal base64 data at input byte {at}"));
     let padding = digits.len() - body;
     // Validated here, because the error must name the same offset as Go's.
     if let Some(odd) = digits[..body].iter().position(|b| !b.is_ascii_alphanumeric() && !matches!(b, b'+' | b'/')) {
-        return corrupt(odd);
+        return Err(illegal_base64(odd));
     }
     // A single digit in the last group holds less than a byte.
     if body % 4 == 1 || padding > 2 || (padding > 0 && !digits.len().is_multiple_of(4)) {
-        return corrupt(body.min(text.len()));
+        return Err(illegal_base64(body.min(text.len())));
     }
-    let Ok(out) = UNPADDED.decode(&digits[..body]) else { return corrupt(body) };
+    let out = UNPADDED.decode(&digits[..body]).map_err(|_| illegal_base64(body))?;
     Ok(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
+}
+
+fn illegal_base64(at: usize) -> String {
+    format!("illegal base64 data at input byte {at}")
 }
 
 pub(super) fn url(source: &str) -> String {
@@ -75,27 +79,9 @@ pub(super) fn url(source: &str) -> String {
     out
 }
 
-/// Go's `url.QueryUnescape`. Hand-written because `percent-encoding` accepts invalid escapes, which Go rejects.
+/// Go's `url.QueryUnescape`, with Go's quoting in the error.
 fn decode_url(source: &str) -> Result<String, String> {
-    let bytes = source.as_bytes();
-    let mut out = Vec::with_capacity(bytes.len());
-    let mut at = 0;
-    while at < bytes.len() {
-        let (byte, len) = match bytes[at] {
-            b'%' => {
-                let hex = |i: usize| bytes.get(at + i).and_then(|b| char::from(*b).to_digit(16));
-                let Some((high, low)) = hex(1).zip(hex(2)) else {
-                    let shown = String::from_utf8_lossy(&bytes[at..bytes.len().min(at + 3)]).into_owned();
-                    return Err(format!("invalid URL escape {}", quote(&shown)));
-                };
-                ((high * 16 + low) as u8, 3)
-            }
-            b'+' => (b' ', 1),
-            b => (b, 1),
-        };
-        out.push(byte);
-        at += len;
-    }
+    let out = decode_form_value(source).map_err(|error| format!("invalid URL escape {}", quote(&error.escape)))?;
     Ok(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
 }
 
