@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use skald_model::json::string_end;
+
 /// Limit on the length of an id or a name. The RFC allows 32 bytes, but some devices exceed that.
 const NAME_BYTES_MAX: usize = 128;
 
@@ -32,7 +34,8 @@ impl<'a> StructuredData<'a> {
 
     /// The parameters of all elements, in order.
     pub fn parameters(self) -> impl Iterator<Item = Parameter<'a>> {
-        let (mut id, mut rest) = ("", self.0);
+        let mut id = "";
+        let mut rest = self.0;
         std::iter::from_fn(move || {
             loop {
                 if let Some((name, value, after)) = parameter(rest) {
@@ -71,14 +74,8 @@ fn name(input: &[u8]) -> Option<(&str, &[u8])> {
 fn parameter(input: &[u8]) -> Option<(&str, &[u8], &[u8])> {
     let (name, rest) = name(input.strip_prefix(b" ")?.trim_ascii_start())?;
     let value = rest.strip_prefix(b"=\"")?;
-    let mut end = 0;
-    loop {
-        end += memchr::memchr2(b'"', b'\\', value.get(end..)?)?;
-        match value[end] {
-            b'"' => return Some((name, &value[..end], &value[end + 1..])),
-            _ => end += 2,
-        }
-    }
+    let end = string_end(value, 0)?.quote;
+    Some((name, &value[..end], &value[end + 1..]))
 }
 
 /// Removes the backslash before `"`, `\` and `]`. Any other backslash is an ordinary character.

@@ -2,7 +2,10 @@
 //!
 //! They bypass a serializer because escaping and number formats are part of the contract, and responses are large.
 
-use skald_model::Labels;
+use skald_model::{
+    Labels,
+    swar::{below, equal, splat},
+};
 
 const HEX: &[u8; 16] = b"0123456789abcdef";
 
@@ -49,11 +52,13 @@ fn escaped(out: &mut Vec<u8>, text: &str) {
 /// Sets the high bit of each byte that may need an escape. Only the lowest set bit is reliable.
 #[inline]
 fn special(word: u64) -> u64 {
-    const ONES: u64 = u64::MAX / 0xff;
-    let below = |word: u64, bound: u8| word.wrapping_sub(ONES * u64::from(bound)) & !word & (ONES << 7);
-    // Matches `byte`, ignoring the bits in `either`.
-    let equal = |byte: u8, either: u8| below((word & !(ONES * u64::from(either))) ^ (ONES * u64::from(byte)), 1);
-    below(word, b' ') | equal(b'"', b'"' ^ b'&') | equal(b'<', b'<' ^ b'>') | equal(b'\\', 0) | equal(0xe2, 0)
+    below(word, b' ') | either(word, b'"', b'&') | either(word, b'<', b'>') | equal(word, b'\\') | equal(word, 0xe2)
+}
+
+/// Flags two bytes that differ in a single bit, with one comparison.
+#[inline(always)]
+fn either(word: u64, first: u8, second: u8) -> u64 {
+    equal(word & !splat(first ^ second), first & second)
 }
 
 /// Writes the first byte of `text`, or the Unicode separator that starts there, escaped if necessary. Returns the

@@ -92,7 +92,8 @@ fn object_fields(
             _ => {
                 push_key(path, key)?;
                 if first == Some(b'{') {
-                    let (start, found) = (scanner.at, sink.found());
+                    let start = scanner.at;
+                    let found = sink.found();
                     if let Err(details) = object_fields(scanner, path, sink, depth + 1) {
                         // A truncated object yields no labels. A terminated one keeps those found before the error.
                         scanner.at = start;

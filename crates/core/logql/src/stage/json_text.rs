@@ -3,6 +3,7 @@
 //! Error messages match those of the parser that Loki uses.
 
 pub(super) use skald_model::escapes::unescape;
+use skald_model::json;
 
 use super::words;
 
@@ -21,9 +22,7 @@ pub(super) struct Scanner<'a> {
 impl<'a> Scanner<'a> {
     #[inline]
     pub(super) fn skip_blank(&mut self) {
-        while let Some(b' ' | b'\t' | b'\n' | b'\r') = self.bytes.get(self.at) {
-            self.at += 1;
-        }
+        self.at = json::whitespace_end(self.bytes, self.at);
     }
 
     /// Skips whitespace and returns the next byte.
@@ -53,20 +52,10 @@ impl<'a> Scanner<'a> {
     /// Like [`Self::string_with_escapes`], after the opening quote was consumed.
     #[inline]
     pub(super) fn rest_of_string(&mut self) -> Result<(&'a [u8], bool), &'static str> {
-        let start = self.at;
-        let mut escaped = false;
-        loop {
-            self.at = words::quote_or_backslash(self.bytes, self.at).ok_or(BAD_STRING)?;
-            if self.bytes[self.at] == b'"' {
-                self.at += 1;
-                return Ok((&self.bytes[start..self.at - 1], escaped));
-            }
-            escaped = true;
-            self.at += 2;
-            if self.at > self.bytes.len() {
-                return Err(BAD_STRING);
-            }
-        }
+        let end = json::string_end(self.bytes, self.at).ok_or(BAD_STRING)?;
+        let text = &self.bytes[self.at..end.quote];
+        self.at = end.quote + 1;
+        Ok((text, end.has_escapes))
     }
 
     /// Reads a number, `true`, `false` or `null` at the current position.

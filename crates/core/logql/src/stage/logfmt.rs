@@ -229,40 +229,17 @@ impl<'a> Pairs<'a> {
 
     fn quoted(&mut self) -> Result<Value<'a>, SyntaxError> {
         let start = self.at + 1;
-        let mut at = start;
-        let mut escaped = false;
-        loop {
-            let Some(found) = words::quote_or_backslash(self.line, at) else {
-                self.at = self.line.len();
-                return Err(SyntaxError { at: self.at, message: "unterminated quoted value" });
-            };
-            at = found;
-            if self.line[at] == b'"' {
-                self.at = at + 1;
-                let text = &self.line[start..at];
-                if escaped && !resolvable(text) {
-                    return Err(SyntaxError { at: self.at, message: "invalid quoted value" });
-                }
-                return Ok(Value { text, escaped });
-            }
-            escaped = true;
-            at += 2;
-        }
-    }
-}
-
-/// Returns whether [`unescape`] accepts every escape of a quoted value.
-fn resolvable(mut text: &[u8]) -> bool {
-    while let Some(at) = memchr::memchr(b'\\', text) {
-        let hex = |digits: &[u8]| digits.iter().all(u8::is_ascii_hexdigit);
-        let len = match &text[at + 1..] {
-            [b'"' | b'\\' | b'/' | b'\'' | b'b' | b'f' | b'n' | b'r' | b't', ..] => 2,
-            [b'u', digits @ ..] if digits.get(..4).is_some_and(hex) => 6,
-            _ => return false,
+        let Some(end) = skald_model::json::string_end(self.line, start) else {
+            self.at = self.line.len();
+            return Err(SyntaxError { at: self.at, message: "unterminated quoted value" });
         };
-        text = &text[at + len..];
+        self.at = end.quote + 1;
+        let text = &self.line[start..end.quote];
+        if end.has_escapes && !skald_model::escapes::are_valid(text) {
+            return Err(SyntaxError { at: self.at, message: "invalid quoted value" });
+        }
+        Ok(Value { text, escaped: end.has_escapes })
     }
-    true
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use super::{
     RowContext,
     json::ERROR_VALUE,
-    json_text::{Scanner, unescape},
+    json_text::{MALFORMED, Scanner, unescape},
 };
 
 const ENTRY: &[u8] = b"_entry";
@@ -35,7 +35,8 @@ pub(super) fn run(row: &mut RowContext<'_>) {
     if !has_entry {
         return;
     }
-    let (labels, names) = (&mut *row.labels, &mut *row.names);
+    let labels = &mut *row.labels;
+    let names = &mut *row.names;
     let view = row.view;
     let mut text = Vec::new();
     let _ = strings(line, |key, value| {
@@ -64,7 +65,7 @@ fn strings(line: &[u8], mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), &'stat
     loop {
         let key = scanner.string()?;
         if !scanner.accept(b':') {
-            return Err("Malformed JSON error");
+            return Err(MALFORMED);
         }
         if scanner.peek() == Some(b'"') {
             let value = scanner.string()?;
@@ -76,7 +77,7 @@ fn strings(line: &[u8], mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), &'stat
             return Ok(());
         }
         if !scanner.accept(b',') {
-            return Err("Malformed JSON error");
+            return Err(MALFORMED);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Finds the values of a line whose shape is not known yet.
 
 pub(super) use skald_model::LineKind as Kind;
+use skald_model::json::{string_end, whitespace_end};
 
 use super::ending::{Ending, is_between, is_control};
 
@@ -30,20 +31,18 @@ pub(super) fn parse(line: &[u8], found: &mut Vec<Found>) -> Kind {
 /// Maximum nesting of objects and arrays. Deeper lines are treated as text.
 const DEPTH_MAX: u32 = 60;
 
+/// Parses a line that is exactly one JSON value. Keys and `null` belong to the shape, so they are not values.
 fn json(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
-    let mut add = |ending: Ending, start: usize| {
-        let end = ending.find(line, start)?;
-        found.push(Found { start, end, ending });
-        Some(end)
-    };
     // A stack of open containers, one bit each, with the innermost in the lowest bit: 1 for objects.
-    let (mut open, mut depth, mut at) = (0u64, 0, 0);
+    let mut open = 0u64;
+    let mut depth = 0;
+    let mut at = 0;
     loop {
-        at = skip_blanks(line, at);
+        at = whitespace_end(line, at);
         match *line.get(at)? {
             b'{' | b'[' => {
                 let is_object = line[at] == b'{';
-                at = skip_blanks(line, at + 1);
+                at = whitespace_end(line, at + 1);
                 if *line.get(at)? == closing(is_object) {
                     at += 1;
                 } else {
@@ -58,13 +57,13 @@ fn json(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
                     continue;
                 }
             }
-            b'"' => at = add(Ending::Quoted, at + 1)? + 1,
+            b'"' => at = add_value(line, at + 1, Ending::Quoted, found)? + 1,
             b'n' if line[at..].starts_with(b"null") => at += 4,
-            _ => at = add(Ending::Bare, at)?,
+            _ => at = add_value(line, at, Ending::Bare, found)?,
         }
         // After a value: close any containers that end here, then move to the next value.
         loop {
-            at = skip_blanks(line, at);
+            at = whitespace_end(line, at);
             if depth == 0 {
                 return (at == line.len()).then_some(());
             }
@@ -73,7 +72,7 @@ fn json(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
                 b',' => {
                     at += 1;
                     if in_object {
-                        at = skip_key(line, skip_blanks(line, at))?;
+                        at = skip_key(line, whitespace_end(line, at))?;
                     }
                     break;
                 }
@@ -88,12 +87,16 @@ fn json(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
     }
 }
 
-fn closing(is_object: bool) -> u8 {
-    if is_object { b'}' } else { b']' }
+/// Adds the value that begins at `start` and returns its end, or `None` if there is no value of this kind.
+#[inline(always)]
+fn add_value(line: &[u8], start: usize, ending: Ending, found: &mut Vec<Found>) -> Option<usize> {
+    let end = ending.find(line, start)?;
+    found.push(Found { start, end, ending });
+    Some(end)
 }
 
-fn skip_blanks(line: &[u8], at: usize) -> usize {
-    at + line[at..].iter().take_while(|byte| matches!(byte, b' ' | b'\t' | b'\r' | b'\n')).count()
+fn closing(is_object: bool) -> u8 {
+    if is_object { b'}' } else { b']' }
 }
 
 /// Returns the offset after the colon of the key that begins at `at`.
@@ -101,23 +104,26 @@ fn skip_key(line: &[u8], at: usize) -> Option<usize> {
     if *line.get(at)? != b'"' {
         return None;
     }
-    let end = Ending::Quoted.find(line, at + 1)?;
+    let end = string_end(line, at + 1)?.quote;
     (*line.get(end + 1)? == b':').then_some(end + 2)
 }
 
 /// Parses `logfmt`: at least two pairs, possibly mixed with words without digits. Pairs must outnumber words.
 fn logfmt(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
-    let (mut pairs, mut words, mut at) = (0, 0, 0);
+    let mut pairs = 0;
+    let mut words = 0;
+    let mut at = 0;
     while at < line.len() {
         if line[at] == b' ' {
             at += 1;
             continue;
         }
         let key = line[at..].iter().take_while(|&&byte| !is_control(byte) && byte != b'=' && byte != b'"');
-        let (mut len, mut digits) = (0, false);
+        let mut len = 0;
+        let mut has_digit = false;
         for byte in key {
             len += 1;
-            digits |= byte.is_ascii_digit();
+            has_digit |= byte.is_ascii_digit();
         }
         at += len;
         match line.get(at) {
@@ -125,7 +131,7 @@ fn logfmt(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
                 pairs += 1;
                 at = pair_value(line, at + 1, found)?;
             }
-            None | Some(b' ') if !digits => words += 1,
+            None | Some(b' ') if !has_digit => words += 1,
             _ => return None,
         }
     }
@@ -143,11 +149,7 @@ fn pair_value(line: &[u8], start: usize, found: &mut Vec<Found>) -> Option<usize
             }
             matches!(line.get(end + 1), None | Some(b' ')).then_some(end + 1)
         }
-        Some(_) => {
-            let end = Ending::Word.find(line, start)?;
-            found.push(Found { start, end, ending: Ending::Word });
-            Some(end)
-        }
+        Some(_) => add_value(line, start, Ending::Word, found),
     }
 }
 
@@ -164,8 +166,7 @@ fn text(line: &[u8], found: &mut Vec<Found>) {
             at = end + 1;
         } else if is_between(line[at]) {
             at += 1;
-        } else if let Some(end) = Ending::Digits.find(line, at) {
-            found.push(Found { start: at, end, ending: Ending::Digits });
+        } else if let Some(end) = add_value(line, at, Ending::Digits, found) {
             at = end;
         } else {
             at += line[at..].iter().take_while(|&&byte| !is_between(byte)).count();

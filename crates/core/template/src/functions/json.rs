@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, rc::Rc};
 
 use super::{Definition, Param::Text, plain};
 use skald_go_compat::cast;
+use skald_model::json::{self, Dialect};
 
 use crate::value::Value;
 
@@ -31,9 +32,7 @@ impl Reader<'_> {
     }
 
     fn skip_whitespace(&mut self) {
-        while matches!(self.peek(), Some(b' ' | b'\t' | b'\n' | b'\r')) {
-            self.at += 1;
-        }
+        self.at = json::whitespace_end(self.text.as_bytes(), self.at);
     }
 
     fn accept(&mut self, byte: u8) -> Option<()> {
@@ -93,87 +92,25 @@ impl Reader<'_> {
 
     fn number<'r>(&mut self) -> Option<Value<'r>> {
         let start = self.at;
-        self.at += usize::from(self.peek() == Some(b'-'));
-        let zero = self.peek() == Some(b'0');
-        let whole = self.at;
-        self.skip_digits()?;
-        if zero && self.at > whole + 1 {
-            return None;
-        }
-        if self.peek() == Some(b'.') {
-            self.at += 1;
-            self.skip_digits()?;
-        }
-        if matches!(self.peek(), Some(b'e' | b'E')) {
-            self.at += 1;
-            self.at += usize::from(matches!(self.peek(), Some(b'+' | b'-')));
-            self.skip_digits()?;
-        }
+        self.at = json::number_end(self.text.as_bytes(), start)?;
         cast::parse_float(&self.text[start..self.at]).filter(|n| n.is_finite()).map(Value::Float)
-    }
-
-    /// Skips a run of digits. Returns `None` if there is none.
-    fn skip_digits(&mut self) -> Option<()> {
-        let from = self.at;
-        while self.peek().is_some_and(|b| b.is_ascii_digit()) {
-            self.at += 1;
-        }
-        (self.at > from).then_some(())
     }
 
     fn string(&mut self) -> Option<String> {
         self.accept(b'"')?;
-        let mut out = String::new();
-        loop {
-            let rest = &self.text[self.at..];
-            let plain = rest.find(|c: char| c == '"' || c == '\\' || c < ' ')?;
-            out.push_str(&rest[..plain]);
-            self.at += plain + 1;
-            match rest.as_bytes()[plain] {
-                b'"' => return Some(out),
-                b'\\' => out.push(self.escape()?),
-                _ => return None,
-            }
-        }
-    }
-
-    fn escape(&mut self) -> Option<char> {
-        let c = self.peek()?;
-        self.at += 1;
-        Some(match c {
-            b'"' | b'\\' | b'/' => char::from(c),
-            b'b' => '\u{8}',
-            b'f' => '\u{c}',
-            b'n' => '\n',
-            b'r' => '\r',
-            b't' => '\t',
-            b'u' => {
-                let high = self.hex()?;
-                if !(0xd800..0xdc00).contains(&high) {
-                    return Some(char::from_u32(high).unwrap_or('\u{fffd}'));
-                }
-                let before = self.at;
-                if self.text[self.at..].starts_with("\\u") {
-                    self.at += 2;
-                    let low = self.hex()?;
-                    if (0xdc00..0xe000).contains(&low) {
-                        return char::from_u32(0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00));
-                    }
-                    self.at = before;
-                }
-                '\u{fffd}'
-            }
-            _ => return None,
-        })
-    }
-
-    fn hex(&mut self) -> Option<u32> {
-        let digits = self.text.get(self.at..self.at + 4)?;
-        if !digits.bytes().all(|b| b.is_ascii_hexdigit()) {
+        let end = json::string_end(self.text.as_bytes(), self.at)?;
+        let content = &self.text[self.at..end.quote];
+        self.at = end.quote + 1;
+        // Strict JSON has control characters only as escapes.
+        if content.bytes().any(|byte| byte < b' ') {
             return None;
         }
-        self.at += 4;
-        u32::from_str_radix(digits, 16).ok()
+        if !end.has_escapes {
+            return Some(content.to_owned());
+        }
+        let mut out = Vec::with_capacity(content.len());
+        json::unescape(content.as_bytes(), Dialect::STANDARD, &mut out).ok()?;
+        String::from_utf8(out).ok()
     }
 }
 
@@ -198,6 +135,11 @@ mod tests {
             (r#"{"a":1,}"#, None),
             ("'a'", None),
             ("nul", None),
+            (r#""\ud83d\u0041""#, Some("\u{fffd}A")),
+            (r#""it\'s""#, None),
+            ("\"a\tb\"", None),
+            (r#""\é""#, None),
+            ("1e999", None),
         ];
         for (text, expect) in cases {
             let got = read(text).map(|value| gofmt::sprint(&[value]));

@@ -6,6 +6,8 @@
 
 use std::{borrow::Cow, fmt};
 
+use skald_model::json::{self, Dialect, InvalidEscape};
+
 use super::{PushBodyError, unreadable::Unreadable};
 
 /// A cursor in a JSON text.
@@ -148,9 +150,7 @@ impl<'a> Reader<'a> {
     }
 
     fn peek(&mut self) -> Option<u8> {
-        while matches!(self.bytes.get(self.at), Some(b' ' | b'\t' | b'\r' | b'\n')) {
-            self.at += 1;
-        }
+        self.at = json::whitespace_end(self.bytes, self.at);
         self.bytes.get(self.at).copied()
     }
 
@@ -181,23 +181,13 @@ impl<'a> Reader<'a> {
     /// Reads a string's raw content, and whether it contains escapes.
     fn quoted(&mut self) -> Result<(&'a [u8], bool), PushBodyError> {
         self.open(Kind::Text)?;
-        let start = self.at;
-        let mut escaped = false;
-        while let Some(&byte) = self.bytes.get(self.at) {
-            match byte {
-                b'"' => {
-                    self.at += 1;
-                    return Ok((&self.bytes[start..self.at - 1], escaped));
-                }
-                b'\\' => {
-                    escaped = true;
-                    self.at += 2;
-                }
-                _ => self.at += 1,
-            }
-        }
-        self.at = self.bytes.len();
-        Err(self.unexpected("the end of a string"))
+        let Some(end) = json::string_end(self.bytes, self.at) else {
+            self.at = self.bytes.len();
+            return Err(self.unexpected("the end of a string"));
+        };
+        let raw = &self.bytes[self.at..end.quote];
+        self.at = end.quote + 1;
+        Ok((raw, end.has_escapes))
     }
 
     /// Skips an array or object up to its closing bracket.
@@ -259,40 +249,11 @@ pub(super) fn lossy(bytes: &[u8]) -> Cow<'_, str> {
 fn unescape(raw: &[u8]) -> String {
     let mut out = Vec::with_capacity(raw.len());
     let mut rest = raw;
-    while let Some(escape) = rest.iter().position(|&b| b == b'\\') {
-        out.extend_from_slice(&rest[..escape]);
-        rest = &rest[escape..];
-        let mut units = Vec::new();
-        while let Some(unit) = utf16_unit(rest) {
-            units.push(unit);
-            rest = &rest[6..];
-        }
-        if !units.is_empty() {
-            let characters = char::decode_utf16(units).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER));
-            out.extend_from_slice(characters.collect::<String>().as_bytes());
-            continue;
-        }
-        let known = match rest.get(1) {
-            Some(&b @ (b'"' | b'\\' | b'/')) => Some(b),
-            Some(b'b') => Some(8),
-            Some(b'f') => Some(12),
-            Some(b'n') => Some(b'\n'),
-            Some(b'r') => Some(b'\r'),
-            Some(b't') => Some(b'\t'),
-            _ => None,
-        };
-        out.push(known.unwrap_or(b'\\'));
-        rest = &rest[if known.is_some() { 2 } else { 1 }..];
+    while let Err(InvalidEscape { at }) = json::unescape(rest, Dialect::STANDARD, &mut out) {
+        out.push(b'\\');
+        rest = &rest[at + 1..];
     }
-    out.extend_from_slice(rest);
     lossy(&out).into_owned()
-}
-
-/// The code unit of a `\uXXXX` escape at the start of `text`.
-fn utf16_unit(text: &[u8]) -> Option<u16> {
-    let digits = text.strip_prefix(b"\\u")?.get(..4)?;
-    let digits = std::str::from_utf8(digits).ok().filter(|digits| !digits.starts_with('+'))?;
-    u16::from_str_radix(digits, 16).ok()
 }
 
 #[cfg(test)]
@@ -301,7 +262,7 @@ mod tests {
 
     #[test]
     fn strings() {
-        let cases: [(&[u8], &str); 14] = [
+        let cases: [(&[u8], &str); 15] = [
             (br#""""#, ""),
             (br#""plain \"q\" \\ \/ \b\f\n\r\t""#, "plain \"q\" \\ / \u{8}\u{c}\n\r\t"),
             (b"\"M\xfcller\"", "M\u{fffd}ller"),
@@ -313,6 +274,7 @@ mod tests {
             (br#""\ud83d!""#, "\u{fffd}!"),
             (br#""\ude00\ud83d\ud83d\ude00""#, "\u{fffd}\u{fffd}😀"),
             (br#""C:\dir\x1b \u12 \u+123""#, r"C:\dir\x1b \u12 \u+123"),
+            (br#""it\'s\n""#, "it\\'s\n"),
             (br#"1.50"#, "1.50"),
             (br#"-Infinity"#, "-Infinity"),
             (br#"{"a": [1, "]"]}"#, r#"{"a": [1, "]"]}"#),
@@ -346,7 +308,8 @@ mod tests {
     #[test]
     fn a_value_of_the_wrong_shape_is_skipped() {
         let text = "\u{feff}[\"a\", {\"x\" 1}, [[[\"b\"]]] \"c\", ]";
-        let (mut read, mut unreadable) = (Vec::new(), Vec::new());
+        let mut read = Vec::new();
+        let mut unreadable = Vec::new();
         let mut reader = Reader::new(text.as_bytes());
         let outcome = reader.items(|reader| {
             match reader.read_or_skip(Reader::text)? {

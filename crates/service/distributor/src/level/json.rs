@@ -1,6 +1,6 @@
 //! Lookup of a field in a JSON line without parsing it: strings are skipped and braces are counted.
 
-use memchr::memchr2;
+use skald_model::json::string_end;
 
 /// Returns the first result of `read` for a value whose key passes `accepts_key`, at most `depth_max` objects deep.
 ///
@@ -22,7 +22,7 @@ pub(super) fn find<T>(
             b'[' => in_arrays += 1,
             b']' => in_arrays = in_arrays.saturating_sub(1),
             b'"' => {
-                let end = string_end(line, at + 1)?;
+                let end = string_end(line, at + 1)?.quote;
                 let text = &line[at + 1..end];
                 at = end + 1;
                 let colon = skip_blanks(line, at);
@@ -46,7 +46,7 @@ pub(super) fn find<T>(
 /// The string or integer that starts at `at`. Empty for any other value, and `None` for an unterminated string.
 fn value_at(line: &[u8], at: usize) -> Option<&[u8]> {
     if line.get(at) == Some(&b'"') {
-        return Some(&line[at + 1..string_end(line, at + 1)?]);
+        return Some(&line[at + 1..string_end(line, at + 1)?.quote]);
     }
     let rest = line.get(at..)?;
     let len = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
@@ -54,17 +54,7 @@ fn value_at(line: &[u8], at: usize) -> Option<&[u8]> {
     Some(if is_whole { &rest[..len] } else { &[] })
 }
 
-/// Index of the closing quote of a string that was opened before `from`.
-fn string_end(line: &[u8], mut from: usize) -> Option<usize> {
-    loop {
-        let at = from + memchr2(b'"', b'\\', line.get(from..)?)?;
-        if line[at] == b'"' {
-            return Some(at);
-        }
-        from = at + 2;
-    }
-}
-
+/// Skips ASCII whitespace, which unlike JSON's includes the form feed.
 fn skip_blanks(line: &[u8], mut at: usize) -> usize {
     while line.get(at).is_some_and(u8::is_ascii_whitespace) {
         at += 1;
