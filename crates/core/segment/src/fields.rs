@@ -3,66 +3,46 @@
 //! The values of one key are stored together, so a query reads only the fields it uses. Numbers, instants and
 //! identifiers are stored in binary rather than as text.
 //!
-//! - `shapes`: lines without their values. A shape is stored once per section and maps each value to a column.
-//! - `parse`, `matcher`, `ending`: find the values in a line.
-//! - `sample`, `encode`: turn a page of lines into columns, if that pays off.
-//! - `column`, `dictionary`, `typed`, `instant`, `decimal`, `packed`: encodings of one column.
-//! - `payload`: the stored bytes of columns.
-//! - `page_head`, `heads`, `values`: decode heads and columns.
-//! - `open`, `selection`: a page whose columns are loaded on demand, and its selected rows.
-//! - `template`, `restore`: restore the original lines, or only their lengths.
-//! - `literal`, `search`: find the rows that may contain a text, without restoring them.
-//! - `projection`, `group`, `partition`: the columns that a query reads, and grouping of rows by them.
-//! - `summary`, `listed`, `sink`: the features and values of a page, without its lines.
-//! - `directory`: the shapes and page heads in a section's index.
+//! ```text
+//! row  line                   code  shape                columns: level  took
+//! 0    level=info took=12ms   1     level=_ took=_                info   12ms
+//! 1    level=warn retry=      2     level=_ retry=                warn
+//! 2    level=info took=7ms    1     level=_ took=_                info   7ms
+//! ```
+//!
+//! A *shape* is a line without its values, and each `_` is a *slot*. A row's *code* selects one of the page's shapes.
+//! A *cell* is the value of one row in one column: that of row 2 in `took` has *position* 1. The *head* of a page lists
+//! its shapes and describes its columns, whose bytes are the *payloads*. `ARCHITECTURE.md` has the whole glossary.
+//!
+//! - `write`: turns a page of lines into columns, if that pays off.
+//! - `read`: searches, groups and restores the rows of such a page.
+//!
+//! Neither uses the other. They share:
+//!
+//! - `encoding`: the encodings of one column.
+//! - `shapes`, `ending`: the shapes of a section, and the rules that end the values in their slots.
+//! - `directory`: the block of the index that holds the shapes and the heads.
 //!
 //! Irregular lines are kept whole, and pages of prose are left to `extract`. The writer verifies each page by restoring
 //! it before storing it.
 
-mod column;
-mod decimal;
-mod dictionary;
 mod directory;
-mod encode;
+mod encoding;
 mod ending;
-mod group;
-mod heads;
-mod instant;
-mod listed;
-mod literal;
-mod matcher;
-mod open;
-mod packed;
-mod page_head;
-mod parse;
-mod partition;
-mod payload;
-mod projection;
-mod restore;
-mod sample;
-mod search;
-mod selection;
+mod read;
 mod shapes;
-mod sink;
-mod summary;
-mod template;
 #[cfg(test)]
 mod tests;
-mod typed;
-mod values;
+mod write;
 
 use hashbrown::HashMap;
 
 use crate::hasher::BuildSliceHasher;
-pub(crate) use directory::{FieldsDirectory, PlannedFields};
-pub(crate) use encode::{Encoder, is_structured};
-pub(crate) use listed::{Destination, HeadSummary};
-pub(crate) use open::OpenPage;
-pub(crate) use page_head::PageFields;
-pub(crate) use partition::Partition;
-pub use selection::Selection;
+pub(crate) use directory::{FieldsDirectory, PageFields, PlannedFields};
+pub(crate) use read::{Destination, HeadSummary, OpenPage, Partition};
+pub use read::{Selection, ValueSink};
 pub(crate) use shapes::SectionShapes;
-pub use sink::ValueSink;
+pub(crate) use write::{Encoder, is_structured};
 
 /// Maximum shapes per page. Lines of further shapes are kept whole.
 const SHAPES_MAX: usize = 4000;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use skald_model::varint::{self, Reader};
 
-use super::{PageFields, SectionShapes};
+use super::shapes::SectionShapes;
 
 /// Shapes and page heads of a section. Pages share the shapes, so each is decoded once.
 #[derive(Clone, Debug)]
@@ -20,6 +20,14 @@ pub(crate) struct FieldsDirectory {
 pub(crate) struct PlannedFields {
     shapes: Arc<SectionShapes>,
     head: Bytes,
+}
+
+/// The parts of the index that describe a columnar page.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PageFields<'a> {
+    /// The shapes of the section.
+    pub(crate) shapes: &'a SectionShapes,
+    pub(crate) head: &'a [u8],
 }
 
 impl PlannedFields {

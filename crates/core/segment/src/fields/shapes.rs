@@ -8,17 +8,17 @@
 use std::ops::Range;
 
 use hashbrown::{HashMap, HashTable};
-use skald_model::varint::{self, Reader};
+use skald_model::{
+    LineKind,
+    varint::{self, Reader},
+};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{
-    ending::Ending,
-    parse::{Found, Kind},
-};
+use super::ending::Ending;
 use crate::hasher::BuildSliceHasher;
 
 /// Marks a value. This byte never occurs in UTF-8.
-const MARK: u8 = 0xff;
+pub(super) const MARK: u8 = 0xff;
 /// Size limit of a section's shapes. Lines of further shapes are kept whole.
 const TEXT_BYTES_MAX: usize = 16 << 20;
 
@@ -33,7 +33,7 @@ pub(super) struct Slot {
 /// The location of one shape in [`Shapes`].
 #[derive(Clone, Debug)]
 struct Entry {
-    kind: Kind,
+    kind: LineKind,
     /// Range of the whole encoded shape.
     text: Range<u32>,
     slots: Range<u32>,
@@ -44,7 +44,7 @@ struct Entry {
 /// One shape.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shape<'a> {
-    pub(super) kind: Kind,
+    pub(super) kind: LineKind,
     /// The text of all shapes.
     pub(super) text: &'a [u8],
     pub(super) slots: &'a [Slot],
@@ -130,7 +130,7 @@ impl Shapes {
 
     fn add(&mut self, written: &[u8]) -> Option<()> {
         let (&kind, rest) = written.split_first()?;
-        let kind = Kind::from_code(kind)?;
+        let kind = LineKind::from_code(kind)?;
         if self.text.len() + written.len() > TEXT_BYTES_MAX {
             return None;
         }
@@ -151,19 +151,6 @@ impl Shapes {
         self.entries.push(Entry { kind, text: base..end, slots, tail: base + start as u32..end });
         Some(())
     }
-}
-
-/// Encodes the shape of `line`, given the values `found` in it.
-pub(super) fn write_shape(kind: Kind, line: &[u8], found: &[Found], out: &mut Vec<u8>) {
-    out.clear();
-    out.push(kind as u8);
-    let mut done = 0;
-    for value in found {
-        out.extend_from_slice(&line[done..value.start]);
-        out.extend([MARK, value.ending as u8]);
-        done = value.end;
-    }
-    out.extend_from_slice(&line[done..]);
 }
 
 /// The shapes of a section's pages. Values of the same key get the same key number in every shape, so they share a
@@ -245,13 +232,13 @@ fn keys(shape: &Shape<'_>) -> Vec<Vec<u8>> {
     let key = |slot: usize| {
         let before = shape.before(slot);
         let from = match shape.kind {
-            Kind::Json => before.iter().rposition(|byte| matches!(byte, b',' | b'{' | b'[')),
-            Kind::Logfmt => before.iter().rposition(|&byte| byte == b' '),
-            Kind::Text => None,
+            LineKind::Json => before.iter().rposition(|byte| matches!(byte, b',' | b'{' | b'[')),
+            LineKind::Logfmt => before.iter().rposition(|&byte| byte == b' '),
+            LineKind::Text => None,
         };
         let own = before[from.map_or(0, |from| from + 1)..].trim_ascii();
         let same = seen.entry(own).or_default();
-        let nth = if shape.kind == Kind::Text { slot as u64 } else { *same };
+        let nth = if shape.kind == LineKind::Text { slot as u64 } else { *same };
         *same += 1;
         let mut key = vec![shape.kind as u8];
         varint::put_u64(&mut key, nth);

@@ -1,13 +1,7 @@
 //! Tests of numbering, sharing and decoding shapes.
 
-use super::{super::parse::parse, *};
-
-fn shape_of(line: &str) -> Vec<u8> {
-    let (mut found, mut written) = (Vec::new(), Vec::new());
-    let kind = parse(line.as_bytes(), &mut found);
-    write_shape(kind, line.as_bytes(), &found, &mut written);
-    written
-}
+use super::*;
+use crate::fields::write::shape_of;
 
 #[test]
 fn lines_of_a_shape_get_the_same_number() {

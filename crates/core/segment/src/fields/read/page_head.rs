@@ -1,22 +1,17 @@
 //! The head of a page: its shapes, and the columns that hold their values.
 
-use super::{
-    CELLS_MAX, ColumnNumbers, SHAPES_MAX,
-    heads::ColumnHead,
-    payload::{Head, Payload, Payloads},
-    shapes::{SectionShapes, Shape},
+use crate::{
+    error::Fault,
+    fields::{
+        CELLS_MAX, ColumnNumbers, SHAPES_MAX,
+        directory::PageFields,
+        encoding::{ColumnHead, Head, Payload, Payloads},
+        shapes::Shape,
+    },
+    format::EXPANDED_BYTES_MAX,
 };
-use crate::{error::Fault, format::EXPANDED_BYTES_MAX};
 
 pub(super) const MALFORMED: Fault = Fault::Malformed("fields of a page");
-
-/// The parts of the index that describe a columnar page.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct PageFields<'a> {
-    /// The shapes of the section.
-    pub(crate) shapes: &'a SectionShapes,
-    pub(crate) head: &'a [u8],
-}
 
 /// The decoded head of a page.
 pub(super) struct PageHead<'a> {

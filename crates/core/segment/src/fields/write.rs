@@ -1,5 +1,14 @@
-//! Encodes a page of lines as columns.
+//! Writing: encodes a page of lines as columns. [`Encoder::encode`] lists the steps.
+//!
+//! - `sample`: tells prose from structured lines, before any work is spent on columns.
+//! - `parse`, `shape`: find the values and the shape of a line.
+//! - `matcher`: finds the values faster if the shape is known.
+//! - `sketch`: adds the values of an encoded page to the sketches of its section.
 
+mod matcher;
+mod parse;
+mod sample;
+mod shape;
 mod sketch;
 
 use std::borrow::Cow;
@@ -8,12 +17,8 @@ use skald_model::{ColumnBuilder, varint};
 
 use super::{
     CELLS_MAX, SHAPES_MAX,
-    column::{TEXTS, Values},
-    matcher::Matcher,
-    parse::{Found, Kind, parse},
-    payload::Output,
-    sample::{Sampled, sample},
-    shapes::{SectionShapes, Shapes, write_shape},
+    encoding::{Output, TEXTS, Values},
+    shapes::{SectionShapes, Shapes},
 };
 use crate::{
     codec::{Codec, Compressor},
@@ -21,6 +26,12 @@ use crate::{
     extract::{Extracted, Extractor},
     format::EXPANDED_BYTES_MAX,
 };
+use matcher::Matcher;
+use parse::{Found, Kind, parse};
+use sample::{Sampled, sample};
+#[cfg(test)]
+pub(super) use shape::shape_of;
+use shape::write_shape;
 
 /// Number of recently used shapes that a line is matched against before it is parsed.
 const RECENT: usize = 4;

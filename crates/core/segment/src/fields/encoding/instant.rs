@@ -31,7 +31,7 @@ enum Date {
 
 /// Format of the instants in a column. All of them have the same length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct TimeFormat {
+pub(crate) struct TimeFormat {
     date: Date,
     /// Separator between date and time.
     between: u8,
@@ -44,7 +44,7 @@ pub(super) struct TimeFormat {
 impl TimeFormat {
     /// Detects the format of the instant at the start of `text`, and returns it with the instant's length. `timestamp`
     /// is that of the row.
-    pub(super) fn of(text: &[u8], timestamp: i64) -> Option<(Self, usize)> {
+    pub(crate) fn of(text: &[u8], timestamp: i64) -> Option<(Self, usize)> {
         let numeric = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
         if let (10 | 13 | 16 | 19, true) = (numeric, numeric == text.len()) {
             let format = Self { date: Date::Epoch, between: 0, point: 0, digits: numeric as u8 - 10 };
@@ -75,7 +75,7 @@ impl TimeFormat {
 
     /// Converts a row's timestamp to the units of this format.
     #[inline]
-    pub(super) fn to_units(self, timestamp: i64) -> i64 {
+    pub(crate) fn to_units(self, timestamp: i64) -> i64 {
         let unit = 9 - self.digits;
         match self.date {
             Date::Missing => shifted(timestamp.rem_euclid(DAY * NANOS), unit),
@@ -84,7 +84,7 @@ impl TimeFormat {
     }
 
     /// Parses an instant. The inverse of [`TimeFormat::write`].
-    pub(super) fn read(self, text: &[u8]) -> Option<i64> {
+    pub(crate) fn read(self, text: &[u8]) -> Option<i64> {
         let (days, time) = match self.date {
             Date::Epoch => {
                 let right = text.len() == 10 + usize::from(self.digits) && text[0] != b'0';
@@ -118,7 +118,7 @@ impl TimeFormat {
 
     /// Prints an instant. Accepts any number.
     #[inline(always)]
-    pub(super) fn write(self, instant: i64, out: &mut OutputBuffer) -> Option<()> {
+    pub(crate) fn write(self, instant: i64, out: &mut OutputBuffer) -> Option<()> {
         match self.date {
             Date::Epoch => decimal(instant as u64, 0, out),
             _ => self.write_civil(instant, out),
@@ -150,7 +150,7 @@ impl TimeFormat {
     }
 
     /// Returns the length of a printed instant.
-    pub(super) fn len(self) -> usize {
+    pub(crate) fn len(self) -> usize {
         let digits = usize::from(self.digits);
         let time = 8 + usize::from(digits > 0) + digits;
         match self.date {
@@ -162,7 +162,7 @@ impl TimeFormat {
     }
 
     /// Returns false if no instant can contain `part`, ignoring case.
-    pub(super) fn may_write(self, part: &[u8]) -> bool {
+    pub(crate) fn may_write(self, part: &[u8]) -> bool {
         let signs = [self.between, self.point, b':', b'-', b'/'];
         let is_sign = |byte: &u8| self.date != Date::Epoch && signs.iter().any(|sign| sign.eq_ignore_ascii_case(byte));
         let others = part.iter().filter(|byte| !byte.is_ascii_digit() && !is_sign(byte));
@@ -170,11 +170,11 @@ impl TimeFormat {
         others.clone().count() <= month_letters && others.clone().all(u8::is_ascii_alphabetic)
     }
 
-    pub(super) fn encode(self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(self, out: &mut Vec<u8>) {
         out.extend([self.date as u8, self.between, self.point, self.digits]);
     }
 
-    pub(super) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
         let date = match reader.u8()? {
             0 => Date::Epoch,
             1 => Date::Missing,

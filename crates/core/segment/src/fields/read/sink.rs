@@ -8,11 +8,14 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{
     open::{Cells, OpenPage},
     page_head::MALFORMED,
-    payload::Text,
     selection::Selection,
-    values::Column,
 };
-use crate::{buffer::OutputBuffer, error::Fault, sketch::ValueSketch};
+use crate::{
+    buffer::OutputBuffer,
+    error::Fault,
+    fields::encoding::{Column, Text},
+    sketch::ValueSketch,
+};
 
 /// Numbers below this value, and all dictionary codes, are emitted only once per page.
 const REPEATING: usize = 1 << 13;

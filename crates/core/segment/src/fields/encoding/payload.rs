@@ -21,17 +21,17 @@ const INLINE: u8 = 0;
 const STORED: u8 = 1;
 
 /// Output buffers for the head and payloads of a page.
-pub(super) struct Output<'a> {
-    pub(super) head: &'a mut Vec<u8>,
-    pub(super) data: &'a mut Vec<u8>,
-    pub(super) compressor: &'a mut Compressor,
+pub(crate) struct Output<'a> {
+    pub(crate) head: &'a mut Vec<u8>,
+    pub(crate) data: &'a mut Vec<u8>,
+    pub(crate) compressor: &'a mut Compressor,
     /// Codec for texts.
-    pub(super) codec: Codec,
+    pub(crate) codec: Codec,
 }
 
 impl Output<'_> {
     /// Adds a payload, compressed with `codec`.
-    pub(super) fn put(&mut self, raw: &[u8], codec: Codec) -> Result<(), WriteError> {
+    pub(crate) fn put(&mut self, raw: &[u8], codec: Codec) -> Result<(), WriteError> {
         if raw.len() <= INLINE_MAX {
             self.head.push(INLINE);
             varint::put_bytes(self.head, raw);
@@ -42,7 +42,7 @@ impl Output<'_> {
     }
 
     /// Adds a payload of one-byte codes.
-    pub(super) fn put_codes(&mut self, raw: &[u8]) -> Result<(), WriteError> {
+    pub(crate) fn put_codes(&mut self, raw: &[u8]) -> Result<(), WriteError> {
         if raw.len() <= INLINE_MAX || self.codec == Codec::None {
             return self.put(raw, Codec::None);
         }
@@ -51,7 +51,7 @@ impl Output<'_> {
     }
 
     /// Adds a payload of numbers, compressed with the codec for numbers.
-    pub(super) fn put_numbers(&mut self, raw: &[u8]) -> Result<(), WriteError> {
+    pub(crate) fn put_numbers(&mut self, raw: &[u8]) -> Result<(), WriteError> {
         self.put(raw, self.codec.for_numbers())
     }
 }
@@ -66,14 +66,14 @@ fn put_stored(head: &mut Vec<u8>, data: &mut Vec<u8>, (tag, stored): (u8, &[u8])
 
 /// The location of a payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Payload<'a> {
+pub(crate) enum Payload<'a> {
     Inline(&'a [u8]),
     Stored { codec: u8, raw_len: u64, range: Range<usize>, crc: u32 },
 }
 
 impl Payload<'_> {
     /// Returns the byte range in the page's chunk, or `None` for an inline payload.
-    pub(super) fn range(&self) -> Option<Range<usize>> {
+    pub(crate) fn range(&self) -> Option<Range<usize>> {
         match self {
             Self::Inline(_) => None,
             Self::Stored { range, .. } => Some(range.clone()),
@@ -83,43 +83,43 @@ impl Payload<'_> {
 
 /// Byte range of a text in the head of a page.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Text {
-    pub(super) start: usize,
-    pub(super) end: usize,
+pub(crate) struct Text {
+    pub(crate) start: usize,
+    pub(crate) end: usize,
 }
 
 impl Text {
-    pub(super) const EMPTY: Self = Self { start: 0, end: 0 };
+    pub(crate) const EMPTY: Self = Self { start: 0, end: 0 };
 
-    pub(super) fn len(self) -> usize {
+    pub(crate) fn len(self) -> usize {
         self.end - self.start
     }
 
     /// Returns the text from the `head` it was read from.
-    pub(super) fn of(self, head: &[u8]) -> &[u8] {
+    pub(crate) fn of(self, head: &[u8]) -> &[u8] {
         &head[self.start..self.end]
     }
 }
 
 /// Reader for the head of a page. Tracks the offsets of the payloads.
-pub(super) struct Head<'a> {
-    pub(super) reader: Reader<'a>,
+pub(crate) struct Head<'a> {
+    pub(crate) reader: Reader<'a>,
     /// Offset of the next payload in the chunk.
     at: usize,
 }
 
 impl<'a> Head<'a> {
-    pub(super) fn new(head: &'a [u8]) -> Self {
+    pub(crate) fn new(head: &'a [u8]) -> Self {
         Self { reader: Reader::new(head), at: 0 }
     }
 
-    pub(super) fn text(&mut self) -> Option<Text> {
+    pub(crate) fn text(&mut self) -> Option<Text> {
         let len = self.reader.bytes()?.len();
         let end = self.reader.position();
         Some(Text { start: end - len, end })
     }
 
-    pub(super) fn payload(&mut self) -> Option<Payload<'a>> {
+    pub(crate) fn payload(&mut self) -> Option<Payload<'a>> {
         let tag = self.reader.u8()?;
         if tag == INLINE {
             return self.reader.bytes().filter(|bytes| bytes.len() <= INLINE_MAX).map(Payload::Inline);
@@ -132,24 +132,24 @@ impl<'a> Head<'a> {
     }
 
     /// Returns the total size of the payloads, or `None` if the head has unread bytes.
-    pub(super) fn finish(self) -> Option<usize> {
+    pub(crate) fn finish(self) -> Option<usize> {
         (self.reader.remaining() == 0).then_some(self.at)
     }
 }
 
 /// The fetched payloads of a page, and the remaining budget for their decompressed size.
-pub(super) struct Payloads {
+pub(crate) struct Payloads {
     /// The fetched parts of the chunk, each with its offset.
     parts: Vec<(usize, Bytes)>,
     budget: u64,
 }
 
 impl Payloads {
-    pub(super) fn new(parts: Vec<(usize, Bytes)>) -> Self {
+    pub(crate) fn new(parts: Vec<(usize, Bytes)>) -> Self {
         Self { parts, budget: EXPANDED_BYTES_MAX as u64 }
     }
 
-    pub(super) fn load(&mut self, payload: &Payload<'_>) -> Result<Bytes, Fault> {
+    pub(crate) fn load(&mut self, payload: &Payload<'_>) -> Result<Bytes, Fault> {
         match payload {
             Payload::Inline(bytes) => Ok(Bytes::copy_from_slice(bytes)),
             Payload::Stored { codec, raw_len, range, crc } => {

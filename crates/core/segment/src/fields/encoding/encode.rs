@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use skald_model::varint::{self, zigzag};
 
 use super::{
+    ADDRESSES, CONSTANT, DICTIONARY, IDENTIFIERS, INSTANTS, NUMBERS, TEXTS,
     dictionary::{Dictionary, INDEXED_BYTES_MAX},
     instant::TimeFormat,
     packed,
@@ -21,35 +22,20 @@ use crate::{
     },
 };
 
-/// All rows have the same value.
-pub(super) const CONSTANT: u8 = 0;
-/// The distinct values, and one code per row.
-pub(super) const DICTIONARY: u8 = 1;
-/// Decimals with a common prefix and suffix.
-pub(super) const NUMBERS: u8 = 2;
-/// Differences from the timestamps of the rows.
-pub(super) const INSTANTS: u8 = 3;
-/// IPv4 addresses.
-pub(super) const ADDRESSES: u8 = 4;
-/// Hexadecimal digits of one length, with a common prefix.
-pub(super) const IDENTIFIERS: u8 = 5;
-/// Any other values: their lengths, then their concatenated bytes.
-pub(super) const TEXTS: u8 = 6;
-
 /// Dictionaries up to this size are used without trying other encodings.
 const SMALL: usize = 64;
 /// Minimum size of texts for extracting identifiers and numbers. Shorter ones gain nothing.
 const EXTRACT_BYTES_MIN: usize = 4 << 10;
 
 /// Values of a column, and the timestamps of their rows.
-pub(super) struct Values<'a> {
-    pub(super) texts: Vec<&'a [u8]>,
-    pub(super) timestamps: Cow<'a, [i64]>,
+pub(crate) struct Values<'a> {
+    pub(crate) texts: Vec<&'a [u8]>,
+    pub(crate) timestamps: Cow<'a, [i64]>,
 }
 
 impl Values<'_> {
     /// Writes the column. Returns the number of stored bytes that are text.
-    pub(super) fn put(&self, out: &mut Output<'_>, extractor: &mut Extractor) -> Result<usize, WriteError> {
+    pub(crate) fn put(&self, out: &mut Output<'_>, extractor: &mut Extractor) -> Result<usize, WriteError> {
         let first = self.texts.first().copied().unwrap_or_default();
         if first.len() <= INDEXED_BYTES_MAX && self.texts.iter().all(|text| *text == first) {
             out.head.push(CONSTANT);

@@ -9,14 +9,16 @@ use std::{
 use skald_model::{ExampleLine, ExampleValue, FieldReader, LineKind, LineShape, ShapeUse, varint::Reader};
 
 use super::{
-    ending::Ending,
-    heads::ColumnHead,
     literal::{Cuts, Literal},
     open::OpenPage,
-    page_head::{PageFields, PageHead},
-    payload::Payload,
-    shapes::Shape,
+    page_head::PageHead,
     template::Template,
+};
+use crate::fields::{
+    directory::PageFields,
+    encoding::{ColumnHead, Payload},
+    ending::Ending,
+    shapes::Shape,
 };
 
 /// Pages with more shapes are fetched whole, because visiting every shape twice costs more than the bytes saved.

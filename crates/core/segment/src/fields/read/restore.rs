@@ -3,15 +3,17 @@
 use skald_model::{ColumnBuilder, LineColumn};
 
 use super::{
-    CELLS_MAX,
     open::{Cursor, OpenPage},
     page_head::MALFORMED,
     projection::Projection,
     selection::Selection,
     template::Template,
-    values::Column,
 };
-use crate::{buffer::OutputBuffer, error::Fault};
+use crate::{
+    buffer::OutputBuffer,
+    error::Fault,
+    fields::{CELLS_MAX, encoding::Column},
+};
 
 /// A selection of at most this part of a page's rows leaves most blocks of its columns unread.
 const FEW_ROWS_DIVISOR: usize = 8;

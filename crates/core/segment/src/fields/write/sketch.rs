@@ -6,7 +6,7 @@ use skald_model::ColumnBuilder;
 
 use super::Encoder;
 use crate::{
-    fields::column::{CONSTANT, DICTIONARY, TEXTS},
+    fields::encoding::{CONSTANT, DICTIONARY, TEXTS},
     sketch::{SketchKey, SketchWriter, parsed_value},
 };
 

@@ -7,7 +7,8 @@ use std::borrow::Cow;
 
 use memchr::memmem::{self, Finder};
 
-use super::{heads::ColumnHead, template::Template};
+use super::template::Template;
+use crate::fields::encoding::ColumnHead;
 
 /// Maximum length of a literal. [`Cuts`] has one bit for each position.
 pub(super) const LITERAL_BYTES_MAX: usize = 127;

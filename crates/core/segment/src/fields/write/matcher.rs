@@ -1,6 +1,6 @@
 //! Matches lines against a known shape, which is several times faster than parsing them.
 
-use super::{ending::Ending, shapes::Shape};
+use crate::fields::{ending::Ending, shapes::Shape};
 
 /// Texts up to this length are compared as one integer.
 const HEAD_BYTES: usize = size_of::<u128>();
@@ -78,12 +78,10 @@ impl Step {
 
 #[cfg(test)]
 mod tests {
-    use super::{
-        super::{
-            parse::parse,
-            shapes::{Shapes, write_shape},
-        },
-        *,
+    use super::*;
+    use crate::fields::{
+        shapes::Shapes,
+        write::{parse::parse, shape::write_shape},
     };
 
     /// Returns the values of `line` if it has the shape of `example`.

@@ -9,9 +9,8 @@ use super::{
     partition::Partition,
     projection::Projection,
     selection::Selection,
-    values::Column,
 };
-use crate::{buffer::OutputBuffer, error::Fault};
+use crate::{buffer::OutputBuffer, error::Fault, fields::encoding::Column};
 
 impl OpenPage<'_> {
     /// Splits the groups of the selected rows by shape and by compared values. Returns the samples of the rows.

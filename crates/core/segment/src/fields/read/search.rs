@@ -10,9 +10,8 @@ use super::{
     projection::Projection,
     selection::Selection,
     template::Template,
-    values::Column,
 };
-use crate::{buffer::OutputBuffer, error::Fault};
+use crate::{buffer::OutputBuffer, error::Fault, fields::encoding::Column};
 
 /// Maximum number of literals to search for in a page. More would take longer than restoring its lines.
 const LITERALS_MAX: usize = 16;

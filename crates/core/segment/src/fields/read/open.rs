@@ -6,13 +6,18 @@
 use bytes::Bytes;
 
 use super::{
-    CELLS_MAX,
-    page_head::{MALFORMED, PageFields, PageHead},
-    payload::Payloads,
+    page_head::{MALFORMED, PageHead},
     selection::Selection,
-    values::Column,
 };
-use crate::{error::Fault, format::EXPANDED_BYTES_MAX};
+use crate::{
+    error::Fault,
+    fields::{
+        CELLS_MAX,
+        directory::PageFields,
+        encoding::{Column, Payloads},
+    },
+    format::EXPANDED_BYTES_MAX,
+};
 
 /// The head and codes of a page, and the columns loaded so far.
 pub(crate) struct OpenPage<'a> {

@@ -6,7 +6,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     parse::{Kind, parse},
-    shapes::write_shape,
+    shape::write_shape,
 };
 
 /// Number of lines sampled, spread over the page.

@@ -12,7 +12,7 @@ use crate::{buffer::OutputBuffer, extract::ids};
 
 /// The values of a column, without their common prefix and suffix.
 #[derive(Debug)]
-pub(super) enum Column {
+pub(crate) enum Column {
     Constant,
     Dictionary {
         texts: Vec<Text>,
@@ -41,7 +41,7 @@ pub(super) enum Column {
 impl Column {
     /// Returns a number that uniquely identifies value `at`, or `None` for identifiers and texts.
     #[inline(always)]
-    pub(super) fn number(&self, at: usize, timestamp: i64) -> Option<u64> {
+    pub(crate) fn number(&self, at: usize, timestamp: i64) -> Option<u64> {
         match self {
             Self::Constant => Some(0),
             Self::Dictionary { codes, .. } => codes.get(at).map(|&code| code.into()),
@@ -52,7 +52,7 @@ impl Column {
     }
 
     /// Returns the stored bytes of an identifier or a text.
-    pub(super) fn bytes(&self, at: usize) -> Option<&[u8]> {
+    pub(crate) fn bytes(&self, at: usize) -> Option<&[u8]> {
         match self {
             Self::Identifiers { kind, digits, .. } => {
                 let len = ids::packed_len(*kind);
@@ -68,7 +68,7 @@ impl Column {
 
     /// Returns the length of value `at`, or `None` if the head gives a fixed length for all values.
     #[inline(always)]
-    pub(super) fn len(&self, at: usize) -> Option<usize> {
+    pub(crate) fn len(&self, at: usize) -> Option<usize> {
         match self {
             Self::Dictionary { texts, codes } => Some(texts.get(usize::from(*codes.get(at)?))?.len()),
             Self::Numbers { fraction, numbers } => Some(decimal_len(*numbers.get(at)?, *fraction)),
@@ -83,7 +83,7 @@ impl Column {
 
     /// Appends value `at`. `timestamp` is that of its row, and `head` that of the page.
     #[inline(always)]
-    pub(super) fn write(&self, at: usize, timestamp: i64, head: &[u8], out: &mut OutputBuffer) -> Option<()> {
+    pub(crate) fn write(&self, at: usize, timestamp: i64, head: &[u8], out: &mut OutputBuffer) -> Option<()> {
         match self {
             Self::Constant => Some(()),
             Self::Dictionary { texts, codes } => {

@@ -3,12 +3,12 @@
 use std::ops::Range;
 
 use super::{
-    column::{ADDRESSES, CONSTANT, DICTIONARY, IDENTIFIERS, INSTANTS, NUMBERS, TEXTS},
+    ADDRESSES, CONSTANT, DICTIONARY, IDENTIFIERS, INSTANTS, NUMBERS, TEXTS,
+    column::Column,
     dictionary::DICTIONARY_VALUES_MAX,
     instant::TimeFormat,
     packed,
     payload::{Head, Payload, Payloads, Text},
-    values::Column,
 };
 use crate::{
     column::{IDS_EXTRACTED, NUMBERS_EXTRACTED, RAW},
@@ -20,7 +20,7 @@ const MALFORMED: Fault = Fault::Malformed("a column of fields");
 
 /// The head of a column.
 #[derive(Clone, Debug)]
-pub(super) enum ColumnHead<'a> {
+pub(crate) enum ColumnHead<'a> {
     Constant(Text),
     Dictionary { texts: Vec<Text>, codes: Payload<'a> },
     Numbers { prefix: Text, suffix: Text, fraction: u8, numbers: Payload<'a> },
@@ -31,7 +31,7 @@ pub(super) enum ColumnHead<'a> {
 }
 
 impl<'a> ColumnHead<'a> {
-    pub(super) fn take(head: &mut Head<'a>) -> Option<Self> {
+    pub(crate) fn take(head: &mut Head<'a>) -> Option<Self> {
         Some(match head.reader.u8()? {
             CONSTANT => Self::Constant(head.text()?),
             DICTIONARY => {
@@ -68,7 +68,7 @@ impl<'a> ColumnHead<'a> {
     }
 
     /// Returns the prefix and suffix that all values share.
-    pub(super) fn affixes(&self) -> (Text, Text) {
+    pub(crate) fn affixes(&self) -> (Text, Text) {
         match self {
             Self::Constant(text) => (*text, Text::EMPTY),
             Self::Numbers { prefix, suffix, .. } => (*prefix, *suffix),
@@ -79,18 +79,18 @@ impl<'a> ColumnHead<'a> {
     }
 
     /// Returns the total length of prefix and suffix.
-    pub(super) fn text_len(&self) -> usize {
+    pub(crate) fn text_len(&self) -> usize {
         let (prefix, suffix) = self.affixes();
         prefix.len() + suffix.len()
     }
 
     /// Returns whether the prefix is the whole value.
-    pub(super) fn is_constant(&self) -> bool {
+    pub(crate) fn is_constant(&self) -> bool {
         matches!(self, Self::Constant(_))
     }
 
     /// Returns the length between prefix and suffix, if it is the same for all values.
-    pub(super) fn fixed_len(&self) -> Option<usize> {
+    pub(crate) fn fixed_len(&self) -> Option<usize> {
         match self {
             Self::Constant(_) => Some(0),
             Self::Instants { format, .. } => Some(format.len()),
@@ -101,7 +101,7 @@ impl<'a> ColumnHead<'a> {
     }
 
     /// Returns a substitute for a value that is not read. It touches a literal only if the column can.
-    pub(super) fn placeholder<'h>(&self, head: &'h [u8]) -> &'h [u8] {
+    pub(crate) fn placeholder<'h>(&self, head: &'h [u8]) -> &'h [u8] {
         match self {
             Self::Constant(_) => b"",
             Self::Dictionary { texts, .. } => {
@@ -112,7 +112,7 @@ impl<'a> ColumnHead<'a> {
     }
 
     /// Returns the byte range of the column's payloads in the page's chunk.
-    pub(super) fn range(&self) -> Option<Range<usize>> {
+    pub(crate) fn range(&self) -> Option<Range<usize>> {
         match self {
             Self::Constant(_) => None,
             Self::Dictionary { codes: payload, .. }
@@ -129,7 +129,7 @@ impl<'a> ColumnHead<'a> {
     }
 
     /// Decodes the `count` values of the column. Given ascending `positions`, the values at all others may be wrong.
-    pub(super) fn load(
+    pub(crate) fn load(
         &self,
         payloads: &mut Payloads,
         count: usize,

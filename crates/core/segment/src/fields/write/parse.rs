@@ -3,7 +3,7 @@
 pub(super) use skald_model::LineKind as Kind;
 use skald_model::json::{string_end, whitespace_end};
 
-use super::ending::{Ending, is_between, is_control};
+use crate::fields::ending::{Ending, is_between, is_control};
 
 /// A value in a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,13 +9,15 @@ use skald_model::Labels;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{
-    heads::ColumnHead,
     open::{Cells, OpenPage},
-    page_head::{PageFields, PageHead},
+    page_head::PageHead,
     selection::Selection,
     sink::{ColumnValues, ValueSink},
 };
-use crate::error::Fault;
+use crate::{
+    error::Fault,
+    fields::{directory::PageFields, encoding::ColumnHead},
+};
 
 impl PageHead<'_> {
     fn shape_feature(&self, code: usize) -> Option<u64> {

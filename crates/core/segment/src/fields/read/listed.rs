@@ -4,11 +4,11 @@ use std::borrow::Cow;
 
 use skald_model::Labels;
 
-use super::{
-    page_head::{PageFields, PageHead},
-    sink::ValueSink,
+use super::{page_head::PageHead, sink::ValueSink};
+use crate::{
+    fields::directory::PageFields,
+    sketch::{SketchKey, parsed_value},
 };
-use crate::sketch::{SketchKey, parsed_value};
 
 /// The field that the values of a column belong to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,0 +1,35 @@
+//! Reading: answers questions about a page from as few of its columns as possible.
+//!
+//! The head of a page is in the index, so these need no fetch:
+//!
+//! - `page_head`: the shapes of the page, and the column of each slot.
+//! - `template`, `literal`: the fixed texts of a shape's lines, and the values that a searched text can touch.
+//! - `projection`: the slots that a query reads, and thus the payloads to fetch.
+//! - `listed`: the values that the head lists.
+//!
+//! An [`OpenPage`] loads columns on demand. Each of its operations takes a [`Selection`] of rows:
+//!
+//! - `search`: deselects the rows that cannot contain a text.
+//! - `group`, `partition`: group the rows by the values that a query reads.
+//! - `restore`: restores the lines, or only their lengths.
+//! - `summary`, `sink`: report features and values, for patterns and detected fields.
+
+mod group;
+mod listed;
+mod literal;
+mod open;
+mod page_head;
+mod partition;
+mod projection;
+mod restore;
+mod search;
+mod selection;
+mod sink;
+mod summary;
+mod template;
+
+pub(crate) use listed::{Destination, HeadSummary};
+pub(crate) use open::OpenPage;
+pub(crate) use partition::Partition;
+pub use selection::Selection;
+pub use sink::ValueSink;
