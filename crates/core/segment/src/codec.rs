@@ -131,6 +131,12 @@ impl Compressor {
         if self.out.len() < raw.len() { Ok((tag, &self.out)) } else { Ok((NONE, raw)) }
     }
 
+    /// Returns the number of bytes that [`Compressor::compress`] would store for `raw`.
+    pub(crate) fn stored_len(&mut self, codec: Codec, raw: &[u8]) -> Result<usize, WriteError> {
+        let (_, stored) = self.compress(codec, raw)?;
+        Ok(stored.len())
+    }
+
     /// Like [`Compressor::compress`], for structured lines that are stored only for minutes. They repeat long texts of
     /// the lines just before them, so a brief search finds nearly all matches.
     pub(crate) fn compress_quickly<'a>(

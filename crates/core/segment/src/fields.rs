@@ -46,7 +46,12 @@ pub(crate) use write::{Encoder, is_structured};
 
 /// Maximum shapes per page. Lines of further shapes are kept whole.
 const SHAPES_MAX: usize = 4000;
-/// Maximum values in all columns of a page. Each takes 8 bytes while lines are restored.
+const _: () = assert!(SHAPES_MAX <= u16::MAX as usize, "a code has at most two bytes");
+/// Maximum shapes of a page whose codes have one byte.
+const ONE_BYTE_SHAPES_MAX: usize = u8::MAX as usize;
+/// The code of rows that are stored without a shape. The shapes of a page have the codes from 1 on.
+const WHOLE_LINE: usize = 0;
+/// Maximum cells in all columns of a page. Each takes 8 bytes while lines are restored.
 const CELLS_MAX: usize = 4 << 20;
 
 /// Numbers the columns of a page in the order their keys first appear in its shapes.

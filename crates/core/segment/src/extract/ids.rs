@@ -57,6 +57,12 @@ pub(crate) fn is_digit(byte: u8) -> bool {
     DIGIT[usize::from(byte)] < 16
 }
 
+/// Like [`is_digit`], but without a table or a branch, so that loops over it are vectorised.
+#[inline(always)]
+pub(crate) fn is_digit_branchless(byte: u8) -> bool {
+    (byte.wrapping_sub(b'0') < 10) | (byte.wrapping_sub(b'a') < 6)
+}
+
 /// Finds UUIDs and runs of digits with at least one letter, in ascending order. Purely decimal runs are skipped: they
 /// resemble each other, so the codec handles them well.
 pub(super) fn find(lines: &[u8], found: &mut Vec<Found>) {

@@ -48,11 +48,7 @@ impl FieldsDirectory {
     pub(crate) fn decode(bytes: &Bytes) -> Option<Self> {
         let mut reader = Reader::new(bytes);
         let shapes = Arc::new(SectionShapes::decode(&mut reader)?);
-        let head = |reader: &mut Reader<'_>| {
-            let len = reader.bytes()?.len();
-            Some(bytes.slice(reader.position() - len..reader.position()))
-        };
-        let heads = (0..reader.count()?).map(|_| head(&mut reader)).collect::<Option<_>>()?;
+        let heads = (0..reader.count()?).map(|_| take_head(&mut reader, bytes)).collect::<Option<_>>()?;
         (reader.remaining() == 0).then_some(Self { shapes, heads })
     }
 
@@ -70,4 +66,11 @@ impl FieldsDirectory {
     pub(crate) fn heap_bytes(&self) -> usize {
         self.shapes.heap_bytes() + self.heads.iter().map(|head| head.len() + size_of::<Bytes>()).sum::<usize>()
     }
+}
+
+/// Returns the next head without copying it. `reader` must be reading `block`.
+fn take_head(reader: &mut Reader<'_>, block: &Bytes) -> Option<Bytes> {
+    let len = reader.bytes()?.len();
+    let end = reader.position();
+    Some(block.slice(end - len..end))
 }

@@ -16,10 +16,10 @@ mod packed;
 mod payload;
 mod typed;
 
-pub(super) use column::Column;
+pub(super) use column::LoadedColumn;
 pub(super) use column_head::ColumnHead;
 pub(super) use encode::Values;
-pub(super) use payload::{Head, Output, Payload, Payloads, Text};
+pub(super) use payload::{HeadReader, HeadText, PageOutput, Payload, Payloads};
 
 /// All rows have the same value.
 pub(super) const CONSTANT: u8 = 0;

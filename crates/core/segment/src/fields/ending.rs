@@ -62,9 +62,9 @@ pub(super) fn is_control(byte: u8) -> bool {
 }
 
 impl Ending {
-    /// Decodes a stored code.
-    pub(super) fn from_code(code: u8) -> Option<Self> {
-        Some(match code {
+    /// Decodes the byte that a shape stores.
+    pub(super) fn from_byte(byte: u8) -> Option<Self> {
+        Some(match byte {
             1 => Self::Quoted,
             2 => Self::Filled,
             3 => Self::Bare,

@@ -41,6 +41,13 @@ struct Entry {
     tail: Range<u32>,
 }
 
+impl Entry {
+    /// Returns the encoded shape, given the text of all shapes.
+    fn written<'a>(&self, all: &'a [u8]) -> &'a [u8] {
+        &all[self.text.start as usize..self.text.end as usize]
+    }
+}
+
 /// One shape.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shape<'a> {
@@ -102,29 +109,20 @@ impl Shapes {
 
     /// Returns the encoded shape.
     pub(super) fn written(&self, number: usize) -> &[u8] {
-        let text = &self.entries[number].text;
-        &self.text[text.start as usize..text.end as usize]
+        self.entries[number].written(&self.text)
     }
 
     /// Interns an encoded shape. Returns its number and whether it is new, or `None` if it is invalid or the set is
     /// full.
     pub(super) fn number(&mut self, written: &[u8]) -> Option<(usize, bool)> {
         let hash = xxh3_64(written);
-        let text_of = |number: &u32| {
-            let text = &self.entries[*number as usize].text;
-            &self.text[text.start as usize..text.end as usize]
-        };
-        if let Some(existing) = self.numbers.find(hash, |number| text_of(number) == written) {
+        if let Some(existing) = self.numbers.find(hash, |&number| self.written(number as usize) == written) {
             return Some((*existing as usize, false));
         }
         let number = self.entries.len();
         self.add(written)?;
         let Self { text, entries, numbers, .. } = self;
-        let rehash = |number: &u32| {
-            let range = &entries[*number as usize].text;
-            xxh3_64(&text[range.start as usize..range.end as usize])
-        };
-        numbers.insert_unique(hash, number as u32, rehash);
+        numbers.insert_unique(hash, number as u32, |&number| xxh3_64(entries[number as usize].written(text)));
         Some((number, true))
     }
 
@@ -138,7 +136,8 @@ impl Shapes {
         let first = self.slots.len();
         let mut start = 1;
         for at in memchr::memchr_iter(MARK, rest).map(|at| at + 1) {
-            let Some(ending) = written.get(at + 1).copied().and_then(Ending::from_code) else {
+            let Some(ending) = written.get(at + 1).copied().and_then(Ending::from_byte) else {
+                // A rejected shape must leave the set as it was.
                 self.slots.truncate(first);
                 return None;
             };
@@ -198,6 +197,7 @@ impl SectionShapes {
                 self.keys.push(*self.numbers.entry(key).or_insert(next));
             }
         }
+        assert_eq!(self.keys.len(), self.shapes.slots.len(), "every slot has a key");
         Some(adopted)
     }
 
@@ -220,6 +220,7 @@ impl SectionShapes {
                 all.keys.push(reader.u32()?);
             }
         }
+        // Readers look shapes up only by number, and the index stays in their cache.
         all.shapes.numbers = HashTable::new();
         Some(all)
     }
@@ -229,7 +230,9 @@ impl SectionShapes {
 /// in the line. In plain text, it is the slot number and the text before the value.
 fn keys(shape: &Shape<'_>) -> Vec<Vec<u8>> {
     let mut seen: HashMap<&[u8], u64, BuildSliceHasher> = HashMap::default();
-    let key = |slot: usize| {
+    let mut keys = Vec::with_capacity(shape.slots.len());
+    for slot in 0..shape.slots.len() {
+        // The text before the last separator belongs to the previous value, which differs between shapes.
         let before = shape.before(slot);
         let from = match shape.kind {
             LineKind::Json => before.iter().rposition(|byte| matches!(byte, b',' | b'{' | b'[')),
@@ -237,15 +240,16 @@ fn keys(shape: &Shape<'_>) -> Vec<Vec<u8>> {
             LineKind::Text => None,
         };
         let own = before[from.map_or(0, |from| from + 1)..].trim_ascii();
+        // A column has at most one cell per row, so each repeat of a key needs its own column.
         let same = seen.entry(own).or_default();
         let nth = if shape.kind == LineKind::Text { slot as u64 } else { *same };
         *same += 1;
         let mut key = vec![shape.kind as u8];
         varint::put_u64(&mut key, nth);
         key.extend_from_slice(own);
-        key
-    };
-    (0..shape.slots.len()).map(key).collect()
+        keys.push(key);
+    }
+    keys
 }
 
 #[cfg(test)]

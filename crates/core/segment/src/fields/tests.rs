@@ -36,8 +36,7 @@ fn store(pages: &[(&[Vec<u8>], &[i64])], codec: Codec) -> Vec<Option<Stored>> {
     let (mut compressor, mut extractor) = (Compressor::new().unwrap(), Extractor::default());
     let mut encode = |(lines, timestamps): &(&[Vec<u8>], &[i64])| {
         let lines = column(lines);
-        let tools = (codec, &mut compressor);
-        let worth = encoder.encode(&lines, timestamps, &mut shapes, tools, &mut extractor).unwrap();
+        let worth = encoder.encode(&lines, timestamps, &mut shapes, codec, &mut compressor, &mut extractor).unwrap();
         let (head, data) = (encoder.head.clone().into(), encoder.data.clone().into());
         worth.then_some((head, data, lines.bytes.len() as u64))
     };

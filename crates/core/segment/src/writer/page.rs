@@ -69,9 +69,14 @@ impl<W: Write> ObjectWriter<W> {
         }
         let uses_fields = self.options.fields && section.level >= Level::FOLDED;
         let has_fields = uses_fields && {
-            let tools = (codec, &mut *chunks.compressor);
-            let encoded =
-                self.fields.encode(&page.lines, &page.timestamps, &mut section.shapes, tools, &mut self.extractor)?;
+            let encoded = self.fields.encode(
+                &page.lines,
+                &page.timestamps,
+                &mut section.shapes,
+                codec,
+                chunks.compressor,
+                &mut self.extractor,
+            )?;
             encoded && round_trips(&self.fields, &section.shapes, page)
         };
         if !has_fields {

@@ -6,16 +6,16 @@ use skald_model::varint::unzigzag;
 use super::{
     decimal::{decimal, decimal_len},
     instant::TimeFormat,
-    payload::Text,
+    payload::HeadText,
 };
 use crate::{buffer::OutputBuffer, extract::ids};
 
 /// The values of a column, without their common prefix and suffix.
 #[derive(Debug)]
-pub(crate) enum Column {
+pub(crate) enum LoadedColumn {
     Constant,
     Dictionary {
-        texts: Vec<Text>,
+        texts: Vec<HeadText>,
         codes: Bytes,
     },
     Numbers {
@@ -38,7 +38,7 @@ pub(crate) enum Column {
     },
 }
 
-impl Column {
+impl LoadedColumn {
     /// Returns a number that uniquely identifies value `at`, or `None` for identifiers and texts.
     #[inline(always)]
     pub(crate) fn number(&self, at: usize, timestamp: i64) -> Option<u64> {
@@ -127,7 +127,8 @@ fn address(address: u64, out: &mut OutputBuffer) -> Option<()> {
         numbers
     };
     out.put_with(|room| {
-        let (text, mut len) = (room.first_chunk_mut::<16>()?, 0);
+        let text = room.first_chunk_mut::<16>()?;
+        let mut len = 0;
         for shift in [24, 16, 8, 0] {
             let (number, digits) = NUMBERS[(address >> shift & 0xff) as usize];
             text[len..len + 4].copy_from_slice(&number);

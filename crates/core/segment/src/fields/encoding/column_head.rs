@@ -4,11 +4,11 @@ use std::ops::Range;
 
 use super::{
     ADDRESSES, CONSTANT, DICTIONARY, IDENTIFIERS, INSTANTS, NUMBERS, TEXTS,
-    column::Column,
+    column::LoadedColumn,
     dictionary::DICTIONARY_VALUES_MAX,
     instant::TimeFormat,
     packed,
-    payload::{Head, Payload, Payloads, Text},
+    payload::{HeadReader, HeadText, Payload, Payloads},
 };
 use crate::{
     column::{IDS_EXTRACTED, NUMBERS_EXTRACTED, RAW},
@@ -21,17 +21,17 @@ const MALFORMED: Fault = Fault::Malformed("a column of fields");
 /// The head of a column.
 #[derive(Clone, Debug)]
 pub(crate) enum ColumnHead<'a> {
-    Constant(Text),
-    Dictionary { texts: Vec<Text>, codes: Payload<'a> },
-    Numbers { prefix: Text, suffix: Text, fraction: u8, numbers: Payload<'a> },
-    Instants { format: TimeFormat, suffix: Text, differences: Payload<'a> },
+    Constant(HeadText),
+    Dictionary { texts: Vec<HeadText>, codes: Payload<'a> },
+    Numbers { prefix: HeadText, suffix: HeadText, fraction: u8, numbers: Payload<'a> },
+    Instants { format: TimeFormat, suffix: HeadText, differences: Payload<'a> },
     Addresses(Payload<'a>),
-    Identifiers { prefix: Text, kind: u8, digits: Payload<'a> },
+    Identifiers { prefix: HeadText, kind: u8, digits: Payload<'a> },
     Texts { lengths: Payload<'a>, encoding: u8, parts: Vec<Payload<'a>> },
 }
 
 impl<'a> ColumnHead<'a> {
-    pub(crate) fn take(head: &mut Head<'a>) -> Option<Self> {
+    pub(crate) fn take(head: &mut HeadReader<'a>) -> Option<Self> {
         Some(match head.reader.u8()? {
             CONSTANT => Self::Constant(head.text()?),
             DICTIONARY => {
@@ -40,7 +40,8 @@ impl<'a> ColumnHead<'a> {
                 Self::Dictionary { texts, codes: head.payload()? }
             }
             NUMBERS => {
-                let (prefix, suffix) = (head.text()?, head.text()?);
+                let prefix = head.text()?;
+                let suffix = head.text()?;
                 let fraction = head.reader.u8().filter(|&digits| digits <= 18)?;
                 Self::Numbers { prefix, suffix, fraction, numbers: head.payload()? }
             }
@@ -50,11 +51,13 @@ impl<'a> ColumnHead<'a> {
             }
             ADDRESSES => Self::Addresses(head.payload()?),
             IDENTIFIERS => {
-                let (prefix, kind) = (head.text()?, head.reader.u8()?);
+                let prefix = head.text()?;
+                let kind = head.reader.u8()?;
                 Self::Identifiers { prefix, kind, digits: head.payload()? }
             }
             TEXTS => {
-                let (lengths, encoding) = (head.payload()?, head.reader.u8()?);
+                let lengths = head.payload()?;
+                let encoding = head.reader.u8()?;
                 let parts = match encoding {
                     RAW => 1,
                     IDS_EXTRACTED => 2,
@@ -68,13 +71,13 @@ impl<'a> ColumnHead<'a> {
     }
 
     /// Returns the prefix and suffix that all values share.
-    pub(crate) fn affixes(&self) -> (Text, Text) {
+    pub(crate) fn affixes(&self) -> (HeadText, HeadText) {
         match self {
-            Self::Constant(text) => (*text, Text::EMPTY),
+            Self::Constant(text) => (*text, HeadText::EMPTY),
             Self::Numbers { prefix, suffix, .. } => (*prefix, *suffix),
-            Self::Instants { suffix, .. } => (Text::EMPTY, *suffix),
-            Self::Identifiers { prefix, .. } => (*prefix, Text::EMPTY),
-            Self::Dictionary { .. } | Self::Addresses(_) | Self::Texts { .. } => (Text::EMPTY, Text::EMPTY),
+            Self::Instants { suffix, .. } => (HeadText::EMPTY, *suffix),
+            Self::Identifiers { prefix, .. } => (*prefix, HeadText::EMPTY),
+            Self::Dictionary { .. } | Self::Addresses(_) | Self::Texts { .. } => (HeadText::EMPTY, HeadText::EMPTY),
         }
     }
 
@@ -134,63 +137,83 @@ impl<'a> ColumnHead<'a> {
         payloads: &mut Payloads,
         count: usize,
         positions: Option<&[u32]>,
-    ) -> Result<Column, Fault> {
-        let numbers = |payloads: &mut Payloads, payload: &Payload<'_>| {
-            let bytes = payloads.load(payload)?;
-            match positions {
-                Some(positions) => packed::take_at(&bytes, count, positions).ok_or(MALFORMED),
-                None => packed::take(&bytes, count).ok_or(MALFORMED),
-            }
-        };
+    ) -> Result<LoadedColumn, Fault> {
         Ok(match self {
-            Self::Constant(_) => Column::Constant,
+            Self::Constant(_) => LoadedColumn::Constant,
             Self::Dictionary { texts, codes } => {
                 let codes = payloads.load(codes)?;
-                if codes.len() != count
-                    || usize::from(codes.iter().fold(0, |greatest, &code| code.max(greatest))) >= texts.len()
-                {
+                // Checked once here, so that loops over rows can use the codes as indexes.
+                let greatest = codes.iter().fold(0, |greatest, &code| code.max(greatest));
+                if codes.len() != count || usize::from(greatest) >= texts.len() {
                     return Err(MALFORMED);
                 }
-                Column::Dictionary { texts: texts.clone(), codes }
+                LoadedColumn::Dictionary { texts: texts.clone(), codes }
             }
             Self::Numbers { fraction, numbers: all, .. } => {
-                Column::Numbers { fraction: *fraction, numbers: numbers(payloads, all)? }
+                LoadedColumn::Numbers { fraction: *fraction, numbers: load_numbers(payloads, all, count, positions)? }
             }
+            // An empty payload means that every instant equals the timestamp of its row.
             Self::Instants { format, differences: Payload::Inline([]), .. } => {
-                Column::Instants { format: *format, differences: Vec::new() }
+                LoadedColumn::Instants { format: *format, differences: Vec::new() }
             }
-            Self::Instants { format, differences, .. } => {
-                Column::Instants { format: *format, differences: numbers(payloads, differences)? }
-            }
-            Self::Addresses(all) => Column::Addresses(numbers(payloads, all)?),
+            Self::Instants { format, differences, .. } => LoadedColumn::Instants {
+                format: *format,
+                differences: load_numbers(payloads, differences, count, positions)?,
+            },
+            Self::Addresses(all) => LoadedColumn::Addresses(load_numbers(payloads, all, count, positions)?),
             Self::Identifiers { kind, digits, .. } => {
                 let digits = payloads.load(digits)?;
                 if digits.len() != count * ids::packed_len(*kind) {
                     return Err(MALFORMED);
                 }
-                Column::Identifiers { kind: *kind, digits }
+                LoadedColumn::Identifiers { kind: *kind, digits }
             }
-            Self::Texts { lengths, encoding, parts } => {
-                let mut end = 0u32;
-                let mut ends = Vec::with_capacity(count);
-                for length in packed::take(&payloads.load(lengths)?, count).ok_or(MALFORMED)? {
-                    end = u32::try_from(length).ok().and_then(|length| end.checked_add(length)).ok_or(MALFORMED)?;
-                    ends.push(end);
-                }
-                let parts = parts.iter().map(|part| payloads.load(part)).collect::<Result<Vec<_>, _>>()?;
-                let texts = match (*encoding, &parts[..]) {
-                    (RAW, [texts]) => texts.clone(),
-                    (_, [text, ids, rest @ ..]) => {
-                        let numbers = rest.first().map_or(&[][..], |numbers| numbers);
-                        extract::join(text, ids, numbers, end as usize)?
-                    }
-                    _ => return Err(MALFORMED),
-                };
-                if texts.len() != end as usize {
-                    return Err(MALFORMED);
-                }
-                Column::Texts { ends, texts }
-            }
+            Self::Texts { lengths, encoding, parts } => load_texts(payloads, lengths, *encoding, parts, count)?,
         })
     }
+}
+
+/// Decodes `count` packed numbers, or only those around the ascending `positions`.
+fn load_numbers(
+    payloads: &mut Payloads,
+    payload: &Payload<'_>,
+    count: usize,
+    positions: Option<&[u32]>,
+) -> Result<Vec<u64>, Fault> {
+    let bytes = payloads.load(payload)?;
+    match positions {
+        Some(positions) => packed::take_at(&bytes, count, positions).ok_or(MALFORMED),
+        None => packed::take(&bytes, count).ok_or(MALFORMED),
+    }
+}
+
+/// Decodes `count` texts. `parts` are their bytes, and the identifiers and numbers that `encoding` extracts from them.
+fn load_texts(
+    payloads: &mut Payloads,
+    lengths: &Payload<'_>,
+    encoding: u8,
+    parts: &[Payload<'_>],
+    count: usize,
+) -> Result<LoadedColumn, Fault> {
+    // Lengths are smaller to store, but ends give access by position.
+    let mut end = 0u32;
+    let mut ends = Vec::with_capacity(count);
+    for length in packed::take(&payloads.load(lengths)?, count).ok_or(MALFORMED)? {
+        end = u32::try_from(length).ok().and_then(|length| end.checked_add(length)).ok_or(MALFORMED)?;
+        ends.push(end);
+    }
+    let parts = parts.iter().map(|part| payloads.load(part)).collect::<Result<Vec<_>, _>>()?;
+    let texts = match (encoding, &parts[..]) {
+        (RAW, [texts]) => texts.clone(),
+        (_, [text, ids, rest @ ..]) => {
+            let numbers = rest.first().map_or(&[][..], |numbers| numbers);
+            extract::join(text, ids, numbers, end as usize)?
+        }
+        _ => return Err(MALFORMED),
+    };
+    // Searches slice the texts at their ends without further checks.
+    if texts.len() != end as usize {
+        return Err(MALFORMED);
+    }
+    Ok(LoadedColumn::Texts { ends, texts })
 }

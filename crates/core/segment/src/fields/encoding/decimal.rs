@@ -37,6 +37,7 @@ pub(super) fn decimal(number: u64, fraction: u8, out: &mut OutputBuffer) -> Opti
 /// Fast path of [`decimal`] for up to eight digits, with no branch on their count. Returns the length.
 #[inline(always)]
 fn short_decimal(number: u64, fraction: usize, room: &mut [u8; 16]) -> usize {
+    debug_assert!(number < EIGHT_DIGITS && fraction < 8);
     let digits = eight_digits(number);
     let zeros = (digits.trailing_zeros() as usize / 8).min(7 - fraction);
     let text = digits | ZEROS;
@@ -63,6 +64,7 @@ fn eight_digits(number: u64) -> u64 {
 /// Parses a number of at most 19 digits.
 #[inline(always)]
 pub(super) fn parse_digits(text: &[u8]) -> Option<u64> {
+    debug_assert!(text.len() <= 19, "more digits could overflow");
     let (eights, rest) = text.as_chunks();
     let number = eights.iter().try_fold(0, |number, eight| Some(number * EIGHT_DIGITS + parse_eight(*eight)?))?;
     rest.iter().try_fold(number, |number, byte| {

@@ -17,7 +17,8 @@ pub(super) struct Dictionary<'a> {
 impl<'a> Dictionary<'a> {
     /// Returns `None` if the distinct values are too many or too long.
     pub(super) fn of(texts: &[&'a [u8]]) -> Option<Self> {
-        let (mut distinct, mut counts) = (Distinct::new(), [0u32; DICTIONARY_VALUES_MAX]);
+        let mut distinct = Distinct::new();
+        let mut counts = [0u32; DICTIONARY_VALUES_MAX];
         let mut codes = Vec::with_capacity(texts.len());
         for text in texts {
             let code = distinct.code(text)?;
@@ -27,13 +28,19 @@ impl<'a> Dictionary<'a> {
         let distinct = distinct.values;
         let rows = codes.len();
         let texts: usize = distinct.iter().map(|text| text.len() + 1).sum();
+        // Values that hardly repeat would only move from the chunk into the index.
         if distinct.len() * 2 >= rows.max(8) || texts > INDEXED_BYTES_MAX {
             return None;
         }
         // Entropy is the size of the codes under an ideal codec. Ours needs about one bit per code at least.
-        let bits = |&count: &u32| -f64::from(count) * (f64::from(count) / rows as f64).log2();
-        let entropy: f64 = counts[..distinct.len()].iter().map(bits).sum();
+        let entropy: f64 = counts[..distinct.len()].iter().map(|&count| entropy_bits(count, rows)).sum();
         let size = (entropy as usize / 8).max(rows / 10) + texts / 2;
         Some(Self { distinct, codes, size })
     }
+}
+
+/// Returns the bits that an ideal codec spends on a value that `count` of `rows` have.
+fn entropy_bits(count: u32, rows: usize) -> f64 {
+    debug_assert!((1..=rows).contains(&(count as usize)));
+    -f64::from(count) * (f64::from(count) / rows as f64).log2()
 }

@@ -9,7 +9,7 @@ use super::{
     dictionary::{Dictionary, INDEXED_BYTES_MAX},
     instant::TimeFormat,
     packed,
-    payload::Output,
+    payload::PageOutput,
     typed,
 };
 use crate::{
@@ -35,13 +35,16 @@ pub(crate) struct Values<'a> {
 
 impl Values<'_> {
     /// Writes the column. Returns the number of stored bytes that are text.
-    pub(crate) fn put(&self, out: &mut Output<'_>, extractor: &mut Extractor) -> Result<usize, WriteError> {
+    pub(crate) fn put(&self, out: &mut PageOutput<'_>, extractor: &mut Extractor) -> Result<usize, WriteError> {
+        assert_eq!(self.texts.len(), self.timestamps.len(), "every value has the timestamp of its row");
+        // A constant needs no payload, so nothing can be shorter.
         let first = self.texts.first().copied().unwrap_or_default();
         if first.len() <= INDEXED_BYTES_MAX && self.texts.iter().all(|text| *text == first) {
             out.head.push(CONSTANT);
             varint::put_bytes(out.head, first);
             return Ok(0);
         }
+        // Queries can rule out a dictionary from the head alone, so a typed encoding must be smaller to replace it.
         let dictionary = Dictionary::of(&self.texts);
         let size = dictionary.as_ref().map_or(usize::MAX, |dictionary| dictionary.size);
         if size > SMALL && self.put_typed(size, out)? {
@@ -58,39 +61,42 @@ impl Values<'_> {
     }
 
     /// Writes the values in a typed encoding if they share a type and take less than `bytes_max`.
-    fn put_typed(&self, bytes_max: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
+    fn put_typed(&self, bytes_max: usize, out: &mut PageOutput<'_>) -> Result<bool, WriteError> {
+        // Instants come first, because seconds since the epoch would also pass as decimals.
         Ok(self.put_instants(bytes_max, out)?
             || self.put_decimals(bytes_max, out)?
             || self.put_addresses(bytes_max, out)?
             || self.put_identifiers(bytes_max, out)?)
     }
 
-    fn put_instants(&self, bytes_max: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
-        let (Some(&first), Some(&timestamp)) = (self.texts.first(), self.timestamps.first()) else { return Ok(false) };
-        let Some((format, len)) = TimeFormat::of(first, timestamp) else { return Ok(false) };
+    fn put_instants(&self, bytes_max: usize, out: &mut PageOutput<'_>) -> Result<bool, WriteError> {
+        // The first value sets the format and the suffix, such as a time zone, that all others must have.
+        let Some(&first) = self.texts.first() else { return Ok(false) };
+        let Some((format, len)) = TimeFormat::of(first, self.timestamps[0]) else { return Ok(false) };
         let suffix = &first[len..];
-        let difference = |(text, timestamp): (&&[u8], &i64)| {
+        let differences = all(self.texts.iter().zip(self.timestamps.iter()).map(|(text, timestamp)| {
             let instant = format.read(if suffix.is_empty() { text } else { text.strip_suffix(suffix)? })?;
             Some(zigzag(instant.wrapping_sub(format.to_units(*timestamp))))
-        };
-        let differences: Option<Vec<u64>> = all(self.texts.iter().zip(self.timestamps.iter()).map(difference));
+        }));
         let Some(differences) = differences.filter(|all| packed::size(all) < bytes_max) else { return Ok(false) };
         out.head.push(INSTANTS);
         format.encode(out.head);
         varint::put_bytes(out.head, suffix);
-        put_packed(if differences.iter().all(|&difference| difference == 0) { &[] } else { &differences }, out)?;
+        // Most instants repeat the timestamps of their rows, which an empty payload says.
+        let all_zero = differences.iter().all(|&difference| difference == 0);
+        put_packed(if all_zero { &[] } else { &differences }, out)?;
         Ok(true)
     }
 
-    fn put_decimals(&self, bytes_max: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
+    fn put_decimals(&self, bytes_max: usize, out: &mut PageOutput<'_>) -> Result<bool, WriteError> {
         let first = self.texts.first().copied().unwrap_or_default();
         let (prefix, suffix) = typed::affix_lens(&self.texts, |byte| byte.is_ascii_digit() || byte == b'.');
+        // The head has one position for the decimal point, so all values must agree on it.
         let mut fraction = None;
-        let number = |text: &&[u8]| {
+        let numbers = all(self.texts.iter().map(|text| {
             let (number, digits) = typed::number(text.get(prefix..text.len().checked_sub(suffix)?)?)?;
             (*fraction.get_or_insert(digits) == digits).then_some(number)
-        };
-        let numbers: Option<Vec<u64>> = all(self.texts.iter().map(number));
+        }));
         let Some(numbers) = numbers.filter(|all| packed::size(all) < bytes_max) else { return Ok(false) };
         out.head.push(NUMBERS);
         varint::put_bytes(out.head, &first[..prefix]);
@@ -100,7 +106,7 @@ impl Values<'_> {
         Ok(true)
     }
 
-    fn put_addresses(&self, bytes_max: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
+    fn put_addresses(&self, bytes_max: usize, out: &mut PageOutput<'_>) -> Result<bool, WriteError> {
         let addresses: Option<Vec<u64>> = all(self.texts.iter().map(|text| typed::ipv4(text)));
         let Some(addresses) = addresses.filter(|all| packed::size(all) < bytes_max) else { return Ok(false) };
         out.head.push(ADDRESSES);
@@ -108,8 +114,9 @@ impl Values<'_> {
         Ok(true)
     }
 
-    fn put_identifiers(&self, bytes_max: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
+    fn put_identifiers(&self, bytes_max: usize, out: &mut PageOutput<'_>) -> Result<bool, WriteError> {
         let first = self.texts.first().copied().unwrap_or_default();
+        // Identifiers are stored without their lengths.
         if self.texts.iter().any(|text| text.len() != first.len()) {
             return Ok(false);
         }
@@ -122,14 +129,16 @@ impl Values<'_> {
         }
         let mut digits = Vec::with_capacity(packed_len(kind) * self.texts.len());
         self.texts.iter().for_each(|text| pack_one(&text[prefix..], kind, &mut digits));
+        debug_assert_eq!(digits.len(), packed_len(kind) * self.texts.len());
         out.head.push(IDENTIFIERS);
         varint::put_bytes(out.head, &first[..prefix]);
         out.head.push(kind);
+        // Random digits do not compress.
         out.put(&digits, Codec::None)?;
         Ok(true)
     }
 
-    fn put_texts(&self, out: &mut Output<'_>, extractor: &mut Extractor) -> Result<usize, WriteError> {
+    fn put_texts(&self, out: &mut PageOutput<'_>, extractor: &mut Extractor) -> Result<usize, WriteError> {
         out.head.push(TEXTS);
         let mut lengths = Vec::new();
         packed::put(&mut lengths, &self.texts.iter().map(|text| text.len() as u64).collect::<Vec<_>>());
@@ -137,13 +146,13 @@ impl Values<'_> {
         let texts = self.texts.concat();
         let before = out.data.len();
         let codec = out.codec;
-        let parts = match texts.len() {
-            EXTRACT_BYTES_MIN.. => {
-                extractor.split(&texts, |part| Ok::<_, WriteError>(out.compressor.compress(codec, part)?.1.len()))?
-            }
-            _ => Extracted::None,
+        // As in pages of text, the rest compresses better without the identifiers and numbers.
+        let extracted = if texts.len() >= EXTRACT_BYTES_MIN {
+            extractor.split(&texts, |part| out.compressor.stored_len(codec, part))?
+        } else {
+            Extracted::None
         };
-        match parts {
+        match extracted {
             Extracted::None => {
                 out.head.push(RAW);
                 out.put(&texts, codec)?;
@@ -173,7 +182,7 @@ fn all(numbers: impl ExactSizeIterator<Item = Option<u64>>) -> Option<Vec<u64>> 
     Some(all)
 }
 
-fn put_packed(numbers: &[u64], out: &mut Output<'_>) -> Result<(), WriteError> {
+fn put_packed(numbers: &[u64], out: &mut PageOutput<'_>) -> Result<(), WriteError> {
     let mut bytes = Vec::with_capacity(packed::size(numbers) + 16);
     packed::put(&mut bytes, numbers);
     out.put(&bytes, Codec::None)

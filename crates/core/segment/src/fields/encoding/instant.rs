@@ -46,11 +46,13 @@ impl TimeFormat {
     /// is that of the row.
     pub(crate) fn of(text: &[u8], timestamp: i64) -> Option<(Self, usize)> {
         let numeric = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
-        if let (10 | 13 | 16 | 19, true) = (numeric, numeric == text.len()) {
+        // Seconds, milliseconds, microseconds or nanoseconds since the epoch.
+        if numeric == text.len() && matches!(numeric, 10 | 13 | 16 | 19) {
             let format = Self { date: Date::Epoch, between: 0, point: 0, digits: numeric as u8 - 10 };
             let distance = format.read(text)?.checked_sub(format.to_units(timestamp))?;
             return (distance.unsigned_abs() < (FAR_SECONDS * format.units()) as u64).then_some((format, numeric));
         }
+        // The punctuation only suggests a format. Reading the text with it, below, confirms it.
         let (date, between, len) = match text {
             [_, _, _, _, b'-', _, _, b'-', _, _, between, ..] => (Date::Iso, *between, 11),
             [_, _, b'/', _, _, _, b'/', _, _, _, _, between, ..] => (Date::Log, *between, 12),
@@ -61,7 +63,8 @@ impl TimeFormat {
         if let Some([point @ (b'.' | b','), fraction @ ..]) = text.get(len..) {
             let digits = fraction.iter().take_while(|byte| byte.is_ascii_digit()).count();
             if (1..=9).contains(&digits) {
-                (format.point, format.digits) = (*point, digits as u8);
+                format.point = *point;
+                format.digits = digits as u8;
                 len += 1 + digits;
             }
         }
@@ -104,8 +107,8 @@ impl TimeFormat {
             }
         };
         let (&[h1, h2, b':', m1, m2, b':', s1, s2], fraction) = time.split_first_chunk::<8>()? else { return None };
-        let part = |a: u8, b: u8, most: i64| number(&[a, b]).filter(|&part| part <= most);
-        let second = part(h1, h2, 23)? * 3600 + part(m1, m2, 59)? * 60 + part(s1, s2, 59)?;
+        // A leap second would be printed as the next minute, so it is not accepted.
+        let second = two_digits([h1, h2], 23)? * 3600 + two_digits([m1, m2], 59)? * 60 + two_digits([s1, s2], 59)?;
         let seconds = days * DAY + second;
         match fraction {
             [] if self.digits == 0 => Some(seconds),
@@ -129,8 +132,9 @@ impl TimeFormat {
     fn write_civil(self, instant: i64, out: &mut OutputBuffer) -> Option<()> {
         let seconds = shifted(instant, self.digits);
         let fraction = instant.wrapping_sub(seconds.wrapping_mul(self.units()));
-        let (days, second) = (seconds.div_euclid(DAY), seconds.rem_euclid(DAY));
-        let mut text = Text { bytes: [0; 48], len: 0 };
+        let days = seconds.div_euclid(DAY);
+        let second = seconds.rem_euclid(DAY);
+        let mut text = InstantText { bytes: [0; 48], len: 0 };
         if self.date != Date::Missing {
             let (year, month, day) = civil_from_days(days);
             if self.date == Date::Iso {
@@ -163,11 +167,15 @@ impl TimeFormat {
 
     /// Returns false if no instant can contain `part`, ignoring case.
     pub(crate) fn may_write(self, part: &[u8]) -> bool {
-        let signs = [self.between, self.point, b':', b'-', b'/'];
-        let is_sign = |byte: &u8| self.date != Date::Epoch && signs.iter().any(|sign| sign.eq_ignore_ascii_case(byte));
-        let others = part.iter().filter(|byte| !byte.is_ascii_digit() && !is_sign(byte));
+        let others = part.iter().filter(|byte| !byte.is_ascii_digit() && !self.is_separator(**byte));
         let month_letters = if self.date == Date::Log { 3 } else { 0 };
         others.clone().count() <= month_letters && others.clone().all(u8::is_ascii_alphabetic)
+    }
+
+    /// Returns whether `byte` may separate the numbers of an instant, ignoring case.
+    fn is_separator(self, byte: u8) -> bool {
+        let separators = [self.between, self.point, b':', b'-', b'/'];
+        self.date != Date::Epoch && separators.iter().any(|separator| separator.eq_ignore_ascii_case(&byte))
     }
 
     pub(crate) fn encode(self, out: &mut Vec<u8>) {
@@ -182,7 +190,8 @@ impl TimeFormat {
             3 => Date::Log,
             _ => return None,
         };
-        let (between, point) = (reader.u8()?, reader.u8()?);
+        let between = reader.u8()?;
+        let point = reader.u8()?;
         let digits = reader.u8().filter(|&digits| digits <= 9)?;
         Some(Self { date, between, point, digits })
     }
@@ -206,9 +215,16 @@ fn number(text: &[u8]) -> Option<i64> {
     parse_digits(text)?.try_into().ok()
 }
 
+/// Parses a number of two digits that is at most `max`.
+#[inline]
+fn two_digits(digits: [u8; 2], max: i64) -> Option<i64> {
+    number(&digits).filter(|&number| number <= max)
+}
+
 /// Converts a date to days since the epoch, or returns `None` if it does not exist.
 fn day(year: &[u8], month: i64, day: &[u8]) -> Option<i64> {
-    let (year, day) = (number(year)?, number(day)?);
+    let year = number(year)?;
+    let day = number(day)?;
     if !(1..=12).contains(&month) || !(1..=31).contains(&day) {
         return None;
     }
@@ -216,12 +232,13 @@ fn day(year: &[u8], month: i64, day: &[u8]) -> Option<i64> {
     (civil_from_days(days) == (year, month, day)).then_some(days)
 }
 
-struct Text {
+/// An instant that is being printed.
+struct InstantText {
     bytes: [u8; 48],
     len: usize,
 }
 
-impl Text {
+impl InstantText {
     #[inline(always)]
     fn byte(&mut self, byte: u8) -> &mut Self {
         self.bytes[self.len] = byte;

@@ -6,18 +6,21 @@ use skald_model::varint::{self, Reader};
 
 use crate::bits::{self, BLOCK, Unpacker};
 
+/// Returns the minimum of a block, and the bits of the largest offset from it.
 fn width(block: &[u64]) -> (u64, u32) {
+    debug_assert!((1..=BLOCK).contains(&block.len()));
     let (least, greatest) = block.iter().fold((u64::MAX, 0), |(a, b), &n| (a.min(n), b.max(n)));
     (least, 64 - (greatest - least).leading_zeros())
 }
 
 /// Estimates the encoded size of `numbers` in bytes.
 pub(super) fn size(numbers: &[u64]) -> usize {
-    let block = |block: &[u64]| {
-        let (least, width) = width(block);
-        2 + (64 - least.leading_zeros() as usize) / 7 + (width as usize * block.len()).div_ceil(8)
-    };
-    numbers.chunks(BLOCK).map(block).sum()
+    numbers.chunks(BLOCK).map(block_size).sum()
+}
+
+fn block_size(block: &[u64]) -> usize {
+    let (least, width) = width(block);
+    2 + (64 - least.leading_zeros() as usize) / 7 + (width as usize * block.len()).div_ceil(8)
 }
 
 /// Appends `numbers`.
@@ -37,6 +40,7 @@ pub(super) fn take(bytes: &[u8], count: usize) -> Option<Vec<u64>> {
 
 /// Like [`take`], but only the numbers at the ascending `positions` are sure to be decoded. The others may be 0.
 pub(super) fn take_at(bytes: &[u8], count: usize, mut positions: &[u32]) -> Option<Vec<u64>> {
+    debug_assert!(positions.is_sorted());
     take_blocks(bytes, count, |end| {
         let within = positions.iter().take_while(|&&position| (position as usize) < end).count();
         positions = &positions[within..];
@@ -54,9 +58,10 @@ fn take_blocks(bytes: &[u8], count: usize, mut is_needed: impl FnMut(usize) -> b
         let least = reader.u64()?;
         let width = usize::from(reader.u8().filter(|&width| width <= 64)?);
         let packed = reader.take((len * width).div_ceil(8))?;
-        match is_needed(numbers.len() + len) {
-            true => numbers.extend(unpacker.unpack(packed, width, len).iter().map(|&above| least.wrapping_add(above))),
-            false => numbers.resize(numbers.len() + len, 0),
+        if is_needed(numbers.len() + len) {
+            numbers.extend(unpacker.unpack(packed, width, len).iter().map(|&above| least.wrapping_add(above)));
+        } else {
+            numbers.resize(numbers.len() + len, 0);
         }
     }
     (reader.remaining() == 0).then_some(numbers)

@@ -21,7 +21,7 @@ const INLINE: u8 = 0;
 const STORED: u8 = 1;
 
 /// Output buffers for the head and payloads of a page.
-pub(crate) struct Output<'a> {
+pub(crate) struct PageOutput<'a> {
     pub(crate) head: &'a mut Vec<u8>,
     pub(crate) data: &'a mut Vec<u8>,
     pub(crate) compressor: &'a mut Compressor,
@@ -29,7 +29,7 @@ pub(crate) struct Output<'a> {
     pub(crate) codec: Codec,
 }
 
-impl Output<'_> {
+impl PageOutput<'_> {
     /// Adds a payload, compressed with `codec`.
     pub(crate) fn put(&mut self, raw: &[u8], codec: Codec) -> Result<(), WriteError> {
         if raw.len() <= INLINE_MAX {
@@ -57,6 +57,7 @@ impl Output<'_> {
 }
 
 fn put_stored(head: &mut Vec<u8>, data: &mut Vec<u8>, (tag, stored): (u8, &[u8]), raw_len: usize) {
+    assert!(raw_len > INLINE_MAX, "short payloads are inline");
     head.push(STORED + tag);
     varint::put_u64(head, raw_len as u64);
     varint::put_u64(head, stored.len() as u64);
@@ -83,12 +84,12 @@ impl Payload<'_> {
 
 /// Byte range of a text in the head of a page.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Text {
+pub(crate) struct HeadText {
     pub(crate) start: usize,
     pub(crate) end: usize,
 }
 
-impl Text {
+impl HeadText {
     pub(crate) const EMPTY: Self = Self { start: 0, end: 0 };
 
     pub(crate) fn len(self) -> usize {
@@ -102,21 +103,21 @@ impl Text {
 }
 
 /// Reader for the head of a page. Tracks the offsets of the payloads.
-pub(crate) struct Head<'a> {
+pub(crate) struct HeadReader<'a> {
     pub(crate) reader: Reader<'a>,
     /// Offset of the next payload in the chunk.
     at: usize,
 }
 
-impl<'a> Head<'a> {
+impl<'a> HeadReader<'a> {
     pub(crate) fn new(head: &'a [u8]) -> Self {
         Self { reader: Reader::new(head), at: 0 }
     }
 
-    pub(crate) fn text(&mut self) -> Option<Text> {
+    pub(crate) fn text(&mut self) -> Option<HeadText> {
         let len = self.reader.bytes()?.len();
         let end = self.reader.position();
-        Some(Text { start: end - len, end })
+        Some(HeadText { start: end - len, end })
     }
 
     pub(crate) fn payload(&mut self) -> Option<Payload<'a>> {
@@ -124,7 +125,8 @@ impl<'a> Head<'a> {
         if tag == INLINE {
             return self.reader.bytes().filter(|bytes| bytes.len() <= INLINE_MAX).map(Payload::Inline);
         }
-        let (raw_len, len) = (self.reader.u64()?, self.reader.usize()?);
+        let raw_len = self.reader.u64()?;
+        let len = self.reader.usize()?;
         let crc = format::take_fixed_u32(&mut self.reader)?;
         let range = self.at..self.at.checked_add(len)?;
         self.at = range.end;
@@ -153,6 +155,7 @@ impl Payloads {
         match payload {
             Payload::Inline(bytes) => Ok(Bytes::copy_from_slice(bytes)),
             Payload::Stored { codec, raw_len, range, crc } => {
+                // Charged first, so that a corrupt length cannot cause a large allocation.
                 self.budget = self.budget.checked_sub(*raw_len).ok_or(Fault::Malformed("fields expand too far"))?;
                 let part =
                     self.parts.iter().find(|(start, part)| *start <= range.start && range.end <= start + part.len());

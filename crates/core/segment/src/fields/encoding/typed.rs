@@ -11,7 +11,8 @@ pub(super) fn number(text: &[u8]) -> Option<(u64, u8)> {
     if text.is_empty() || text.len() > DIGITS_MAX || text[0] == b'0' && text.len() > 1 && text[1] != b'.' {
         return None;
     }
-    let (mut number, mut point) = (0u64, None);
+    let mut number = 0u64;
+    let mut point = None;
     for (at, &byte) in text.iter().enumerate() {
         let digit = byte.wrapping_sub(b'0');
         if digit < 10 {
@@ -28,10 +29,11 @@ pub(super) fn number(text: &[u8]) -> Option<(u64, u8)> {
 /// Parses an IPv4 address.
 #[inline]
 pub(super) fn ipv4(text: &[u8]) -> Option<u64> {
-    let (mut address, mut rest) = (0, text);
+    let mut address = 0;
+    let mut rest = text;
     for part in 0..4 {
-        let value;
-        (value, rest) = octet(if part == 0 { rest } else { rest.strip_prefix(b".")? })?;
+        let (value, after) = octet(if part == 0 { rest } else { rest.strip_prefix(b".")? })?;
+        rest = after;
         address = address << 8 | u64::from(value);
     }
     rest.is_empty().then_some(address)
@@ -40,7 +42,6 @@ pub(super) fn ipv4(text: &[u8]) -> Option<u64> {
 /// Parses the number from 0 to 255 at the start of `text`. Returns it and the rest.
 #[inline(always)]
 fn octet(text: &[u8]) -> Option<(u8, &[u8])> {
-    let digit = |byte: &u8| u16::from(byte - b'0');
     let (value, rest) = match text {
         [a @ b'1'..=b'9', b @ b'0'..=b'9', c @ b'0'..=b'9', rest @ ..] => {
             (digit(a) * 100 + digit(b) * 10 + digit(c), rest)
@@ -52,6 +53,11 @@ fn octet(text: &[u8]) -> Option<(u8, &[u8])> {
     Some((value.try_into().ok()?, rest))
 }
 
+#[inline(always)]
+fn digit(byte: &u8) -> u16 {
+    u16::from(byte - b'0')
+}
+
 /// Minimum packed size of an identifier. Shorter ones are stored as dictionaries or text.
 const HEX_BYTES_MIN: usize = 2;
 
@@ -61,9 +67,9 @@ pub(super) fn identifier_kind(text: &[u8]) -> Option<u8> {
         return Some(UUID);
     }
     let bytes = text.len() / 2;
-    // No table and no early exit, so that the loop is vectorised.
-    let is_digit = |byte: u8| (byte.wrapping_sub(b'0') < 10) | (byte.wrapping_sub(b'a') < 6);
-    let is_hex = text.len().is_multiple_of(2) && text.iter().fold(true, |all, &byte| all & is_digit(byte));
+    // No early exit, so that the loop is vectorised.
+    let is_hex =
+        text.len().is_multiple_of(2) && text.iter().fold(true, |all, &byte| all & ids::is_digit_branchless(byte));
     if is_hex && bytes >= HEX_BYTES_MIN { u8::try_from(bytes).ok() } else { None }
 }
 
@@ -71,22 +77,18 @@ pub(super) fn identifier_kind(text: &[u8]) -> Option<u8> {
 /// the varying part. In short values, prefix and suffix may overlap.
 pub(super) fn affix_lens(values: &[&[u8]], belongs: fn(u8) -> bool) -> (usize, usize) {
     let first = values.first().copied().unwrap_or_default();
-    let (mut before, mut after) = (first.len(), first.len());
-    let trim = |mut before: usize, mut after: usize| {
+    let mut before = first.len();
+    let mut after = first.len();
+    for value in values {
+        before = value.iter().zip(&first[..before]).take_while(|(a, b)| a == b).count();
+        after = value.iter().rev().zip(first.iter().rev().take(after)).take_while(|(a, b)| a == b).count();
+        // Trimming at once lets the search end as soon as only the varying part is left in common.
         while before > 0 && belongs(first[before - 1]) {
             before -= 1;
         }
         while after > 0 && belongs(first[first.len() - after]) {
             after -= 1;
         }
-        (before, after)
-    };
-    for value in values {
-        // Trimming first lets the search end as soon as only the varying part is left in common.
-        (before, after) = trim(
-            value.iter().zip(&first[..before]).take_while(|(a, b)| a == b).count(),
-            value.iter().rev().zip(first.iter().rev().take(after)).take_while(|(a, b)| a == b).count(),
-        );
         if before + after == 0 {
             break;
         }

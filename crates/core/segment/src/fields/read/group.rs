@@ -4,13 +4,13 @@ use hashbrown::HashMap;
 use skald_model::{FieldReader, ShapeUse};
 
 use super::{
-    open::{Cells, OpenPage},
+    open::{Cells, CodeColumns, OpenPage},
     page_head::MALFORMED,
     partition::Partition,
     projection::Projection,
     selection::Selection,
 };
-use crate::{buffer::OutputBuffer, error::Fault, fields::encoding::Column};
+use crate::{buffer::OutputBuffer, error::Fault, fields::encoding::LoadedColumn};
 
 impl OpenPage<'_> {
     /// Splits the groups of the selected rows by shape and by compared values. Returns the samples of the rows.
@@ -21,16 +21,23 @@ impl OpenPage<'_> {
         reader: &mut dyn FieldReader,
         partition: &mut Partition,
     ) -> Result<Vec<f64>, Fault> {
+        assert_eq!(partition.rows(), selection.len(), "the partition is that of the selected rows");
+
+        // One line will stand for each group, so its rows must agree in everything that the query compares.
         let codes = self.codes_of(selection);
         self.split_by_shape(selection, &codes, projection, partition);
         let compared = self.varying(&codes, projection, |used| &used.compared);
         for (column, cells) in self.cells(selection, compared)? {
             split_by_value(self.column(column)?, &cells, selection, partition)?;
         }
+
+        // A line that the query reads whole can stand only for itself.
         if codes.iter().any(|&code| projection.0[code].is_none()) {
             let rows = selection.rows();
             partition.isolate((0..rows.len()).filter(|&index| projection.0[self.code(rows[index])].is_none()));
         }
+
+        // Samples travel beside the groups. Splitting by them would leave about one row in each.
         if reader.reads_lengths() {
             return Ok(self.lengths(selection)?.into_iter().map(|len| len as f64).collect());
         }
@@ -38,8 +45,9 @@ impl OpenPage<'_> {
         let sampled = self.varying(&codes, projection, |used| used.sampled.as_slice());
         for (column, cells) in self.cells(selection, sampled)? {
             samples.resize(selection.len(), f64::NAN);
-            let unread = self.sample(column, &cells, selection, reader, &mut samples)?;
-            split_by_value(self.column(column)?, &unread, selection, partition)?;
+            let unconverted = self.sample(column, &cells, selection, reader, &mut samples)?;
+            // The query must see a value that does not convert, to report its own error for it.
+            split_by_value(self.column(column)?, &unconverted, selection, partition)?;
         }
         Ok(samples)
     }
@@ -50,13 +58,15 @@ impl OpenPage<'_> {
         codes: &[usize],
         projection: &Projection,
         slots: impl Fn(&ShapeUse) -> &[usize],
-    ) -> Vec<(usize, Vec<usize>)> {
-        let columns = |code: usize| {
+    ) -> Vec<CodeColumns> {
+        let mut varying = Vec::with_capacity(codes.len());
+        for &code in codes {
             let slots = projection.0[code].as_deref().map_or(&[][..], &slots);
             let columns = slots.iter().map(|&slot| self.head.slot_columns[code][slot]);
-            columns.filter(|&column| !self.head.columns[column].is_constant()).collect()
-        };
-        codes.iter().map(|&code| (code, columns(code))).collect()
+            let columns = columns.filter(|&column| !self.head.columns[column].is_constant()).collect();
+            varying.push(CodeColumns { code, columns });
+        }
+        varying
     }
 
     /// Separates rows of different shapes, unless the shapes have the same class and read the same columns.
@@ -67,7 +77,9 @@ impl OpenPage<'_> {
         projection: &Projection,
         partition: &mut Partition,
     ) {
-        let (mut keys, mut count) = (vec![0; projection.0.len()], 0);
+        // Optional keys multiply the shapes. Those that the query cannot tell apart share a key, and so their groups.
+        let mut keys = vec![0; projection.0.len()];
+        let mut count = 0;
         let mut classes = HashMap::new();
         for &code in codes {
             keys[code] = match projection.0[code].as_deref() {
@@ -94,18 +106,28 @@ impl OpenPage<'_> {
         reader: &mut dyn FieldReader,
         samples: &mut [f64],
     ) -> Result<Cells, Fault> {
-        let (values, head) = (self.column(column)?, self.head.fields.head);
+        let values = self.column(column)?;
+        let head = self.head.fields.head;
         let (prefix, suffix) = self.head.columns[column].affixes();
+
+        // Printing and converting a value costs far more than a lookup, so samples are cached by number or by
+        // dictionary code. The cache is taken out of the reader, which is needed for the conversions meanwhile.
         let mut cache = reader.sample_cache().map(std::mem::take).unwrap_or_default();
         let cached = match values {
-            Column::Numbers { fraction, numbers } => {
-                let greatest = numbers.iter().fold(0, |bits, number| bits | number);
-                cache.of(&[prefix.of(head), &[0xff, *fraction], suffix.of(head)].concat(), greatest)
+            LoadedColumn::Numbers { fraction, numbers } => {
+                // Cheaper than the maximum, and less than twice as large.
+                let bound = numbers.iter().fold(0, |bits, number| bits | number);
+                // A number gives the same sample in every page that prints it alike. No text contains the byte 0xff.
+                let notation = [prefix.of(head), &[0xff, *fraction], suffix.of(head)].concat();
+                cache.of(&notation, bound)
             }
-            Column::Dictionary { texts, .. } => &mut vec![f64::NAN; texts.len()][..],
+            // Dictionary codes are valid only in this page.
+            LoadedColumn::Dictionary { texts, .. } => &mut vec![f64::NAN; texts.len()][..],
             _ => &mut [],
         };
-        let (mut text, mut unread) = (OutputBuffer::new(64), Vec::new());
+
+        let mut text = OutputBuffer::new(64);
+        let mut unconverted = Vec::new();
         cells.each(selection, |index, position| {
             let timestamp = selection.timestamps()[index];
             let mut uncached = f64::NAN;
@@ -113,7 +135,9 @@ impl OpenPage<'_> {
                 .number(position, timestamp)
                 .and_then(|number| cached.get_mut(number as usize))
                 .unwrap_or(&mut uncached);
+            // NaN means "not cached" and also "does not convert", so every cell of the second kind gets here.
             if sample.is_nan() {
+                // The suffix matters: it may be the unit of a duration or a size.
                 text.truncate(0);
                 text.write_growing(self.line_bytes, |out| {
                     out.put(head, prefix.start, prefix.end)?;
@@ -121,7 +145,9 @@ impl OpenPage<'_> {
                     out.put(head, suffix.start, suffix.end)
                 })?;
                 *sample = reader.sample(text.bytes()).unwrap_or(f64::NAN);
-                unread.extend(sample.is_nan().then_some((index as u32, position as u32)));
+                if sample.is_nan() {
+                    unconverted.push((index as u32, position as u32));
+                }
             }
             samples[index] = *sample;
             Some(())
@@ -129,49 +155,62 @@ impl OpenPage<'_> {
         if let Some(cached) = reader.sample_cache() {
             *cached = cache;
         }
-        Ok(Cells::Some(unread))
+        Ok(Cells::Some(unconverted))
     }
 }
 
+/// Separates the rows of `cells` that differ in their values. Small keys are preferred, because they need no hashing.
 fn split_by_value(
-    values: &Column,
+    values: &LoadedColumn,
     cells: &Cells,
     selection: &Selection,
     partition: &mut Partition,
 ) -> Result<(), Fault> {
     let rows = selection.rows().iter().map(|&row| row as usize);
-    let key = |index: usize, position: usize| {
-        (values.number(position, selection.timestamps()[index]), values.bytes(position))
-    };
     match (values, cells) {
         // Without the lookup of rows, the loop is vectorised.
-        (Column::Dictionary { texts, codes }, Cells::All) if selection.len() == codes.len() => {
+        (LoadedColumn::Dictionary { texts, codes }, Cells::All) if selection.len() == codes.len() => {
             partition.split_all(texts.len(), codes.iter().map(|&code| code.into()));
         }
-        (Column::Dictionary { texts, codes }, Cells::All) => {
+        (LoadedColumn::Dictionary { texts, codes }, Cells::All) => {
             let codes = &codes[..];
             partition.split_all(texts.len(), rows.map(|row| codes[row].into()));
         }
-        (Column::Dictionary { texts, codes }, Cells::Some(listed)) if listed.len() * 8 > selection.len() => {
+        // With this many cells, a pass over all rows is cheaper than hashing. Rows without a cell get key 0.
+        (LoadedColumn::Dictionary { texts, codes }, Cells::Some(some)) if some.len() * 8 > selection.len() => {
             let mut keys = vec![0; selection.len()];
             cells.each(selection, |index, position| {
                 codes.get(position).map(|&code| keys[index] = u32::from(code) + 1)
             })?;
             partition.split_all(texts.len() + 1, keys.into_iter());
         }
-        (Column::Numbers { numbers, .. } | Column::Addresses(numbers), Cells::All) => {
+        // Numbers in a narrow range, such as HTTP statuses, are small keys once their minimum is subtracted.
+        (LoadedColumn::Numbers { numbers, .. } | LoadedColumn::Addresses(numbers), Cells::All) => {
             let (least, greatest) = numbers.iter().fold((u64::MAX, 0), |(a, b), &n| (a.min(n), b.max(n)));
             match u16::try_from(greatest.checked_sub(least).ok_or(MALFORMED)?) {
                 Ok(span) => partition.split_all(usize::from(span) + 1, rows.map(|row| (numbers[row] - least) as u32)),
                 Err(_) => partition.split(rows.map(|row| numbers[row]).enumerate()),
             }
         }
-        (_, Cells::All) => partition.split(rows.enumerate().map(|(index, row)| (index, key(index, row)))),
-        (_, Cells::Some(listed)) => {
-            partition.split(
-                listed.iter().map(|&(index, position)| (index as usize, key(index as usize, position as usize))),
-            );
+        (_, Cells::All) => {
+            partition.split(rows.enumerate().map(|(index, row)| (index, value_key(values, selection, index, row))))
+        }
+        (_, Cells::Some(some)) => {
+            partition.split(some.iter().map(|&(index, position)| {
+                (index as usize, value_key(values, selection, index as usize, position as usize))
+            }));
         }
     }
     Ok(())
+}
+
+/// Returns a key that is equal exactly for equal values of a column, without printing them.
+#[inline]
+fn value_key<'v>(
+    values: &'v LoadedColumn,
+    selection: &Selection,
+    index: usize,
+    position: usize,
+) -> (Option<u64>, Option<&'v [u8]>) {
+    (values.number(position, selection.timestamps()[index]), values.bytes(position))
 }

@@ -6,7 +6,7 @@ use skald_model::Labels;
 
 use super::{page_head::PageHead, sink::ValueSink};
 use crate::{
-    fields::directory::PageFields,
+    fields::{WHOLE_LINE, directory::PageFields},
     sketch::{SketchKey, parsed_value},
 };
 
@@ -55,6 +55,9 @@ impl PageFields<'_> {
         let head = PageHead::read(self, data_len)?;
         let mut summary =
             HeadSummary { is_complete: true, unlisted: Vec::new(), whole_lines_end: head.whole_lines_end() };
+
+        // The head does not say which row has which value. A column is therefore usable only if it is the same field
+        // in every shape and every stream.
         let mut columns: Vec<Option<ColumnUse>> = vec![None; head.columns.len()];
         for (code, number) in head.shapes.iter().enumerate() {
             let Some((number, shape)) = number.zip(head.shape(code)) else { continue };
@@ -66,14 +69,22 @@ impl PageFields<'_> {
                     let field = named.as_ref().and_then(|named| named.get(slot).copied());
                     let destination = field.map_or(Destination::Varies, Destination::from);
                     let is_quoted = shape.is_quoted(slot);
-                    let known =
-                        columns[column].get_or_insert(ColumnUse { key, destination, is_quoted: [is_quoted; 2] });
+                    let known = columns[column].get_or_insert(ColumnUse {
+                        key,
+                        destination,
+                        all_quoted: true,
+                        any_quoted: false,
+                    });
                     known.destination = known.destination.and(destination);
-                    known.is_quoted = [known.is_quoted[0] && is_quoted, known.is_quoted[1] || is_quoted];
+                    known.all_quoted &= is_quoted;
+                    known.any_quoted |= is_quoted;
                 }
             }
         }
-        for (column, used) in columns.into_iter().enumerate().filter_map(|(column, used)| Some((column, used?))) {
+
+        // Constants and dictionaries are in the head. The other columns are left to the sketches of the section.
+        for (column, used) in columns.into_iter().enumerate() {
+            let Some(used) = used else { continue };
             match (head.listed(column), used.destination) {
                 (None, _) => summary.unlisted.push((SketchKey::Field(used.key), used.destination)),
                 (Some(values), Destination::Field(field)) => {
@@ -97,23 +108,23 @@ impl PageFields<'_> {
 struct ColumnUse {
     key: u32,
     destination: Destination,
-    /// True if all values are in quotes, and true if any is.
-    is_quoted: [bool; 2],
+    /// Whether all of its slots are in quotes, and whether any is.
+    all_quoted: bool,
+    any_quoted: bool,
 }
 
 impl ColumnUse {
     /// Returns a value as parsers extract it, or `None` if that depends on its row.
     fn parsed<'v>(&self, stored: &'v [u8]) -> Option<Cow<'v, [u8]>> {
-        let [in_all, in_any] = self.is_quoted;
-        let parsed = parsed_value(stored, in_any)?;
+        let parsed = parsed_value(stored, self.any_quoted)?;
         // Only a quoted value can have a quote.
-        (in_all == in_any || !stored.contains(&b'\\') || stored.contains(&b'"')).then_some(parsed)
+        (self.all_quoted == self.any_quoted || !stored.contains(&b'\\') || stored.contains(&b'"')).then_some(parsed)
     }
 }
 
 impl PageHead<'_> {
     fn whole_lines_end(&self) -> Option<usize> {
-        let lines = self.columns[*self.slot_columns[0].first()?].range();
+        let lines = self.columns[*self.slot_columns[WHOLE_LINE].first()?].range();
         Some(self.codes.iter().filter_map(|codes| codes.range()).chain(lines).map(|range| range.end).max().unwrap_or(0))
     }
 }

@@ -12,6 +12,7 @@ use crate::fields::encoding::ColumnHead;
 
 /// Maximum length of a literal. [`Cuts`] has one bit for each position.
 pub(super) const LITERAL_BYTES_MAX: usize = 127;
+const _: () = assert!(LITERAL_BYTES_MAX < u128::BITS as usize);
 
 /// The Kelvin sign and the long s, the only non-ASCII characters that fold to ASCII letters.
 const ODD_CASES: [&str; 2] = ["\u{212a}", "\u{17f}"];
@@ -24,6 +25,8 @@ pub(super) struct Literal {
 }
 
 /// Positions in a literal at which a value may begin or end, given the texts around it. One bit per position.
+///
+/// In the shape `level=_ took=_`, the literal `level=warn` has one cut for the first slot: a value may begin at 6.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Cuts {
     starts: u128,
@@ -79,11 +82,14 @@ impl Literal {
     /// Locates the literal in `template`. Returns `None` if it may be anywhere.
     pub(super) fn placement(&self, template: &Template) -> Option<Placement> {
         let all = self.fold(&template.text)?;
-        let text = |at: usize| &all[template.before(at)];
         let steps = template.steps.len();
-        let in_text = self.finder.find(&all).is_some() && (0..=steps).any(|at| self.finder.find(text(at)).is_some());
-        let cuts = (0..steps)
-            .map(|at| Cuts { starts: self.starts(text(at), at > 0), ends: self.ends(text(at + 1), at + 1 < steps) });
+        // One search usually rules out all texts. A match must be confirmed, because it may span two of them.
+        let in_text = self.finder.find(&all).is_some()
+            && (0..=steps).any(|at| self.finder.find(&all[template.before(at)]).is_some());
+        let cuts = (0..steps).map(|at| Cuts {
+            starts: self.starts(&all[template.before(at)], at > 0),
+            ends: self.ends(&all[template.before(at + 1)], at + 1 < steps),
+        });
         Some(Placement { in_text, cuts: cuts.collect() })
     }
 
@@ -109,11 +115,13 @@ impl Literal {
     #[inline]
     pub(super) fn crosses(&self, value: &[u8], cuts: Cuts) -> bool {
         let literal = self.finder.needle();
-        let enters = |cut: usize| {
+        // The literal enters the value from the text before it, and either ends in the value or leaves it at a cut.
+        let enters = positions(cuts.starts).any(|cut| {
             let rest = &literal[cut..];
             value.starts_with(rest) || rest.starts_with(value) && cuts.ends >> (cut + value.len()) & 1 == 1
-        };
-        positions(cuts.starts).any(enters) || positions(cuts.ends).any(|cut| value.ends_with(&literal[..cut]))
+        });
+        // Otherwise it may begin in the value and leave it.
+        enters || positions(cuts.ends).any(|cut| value.ends_with(&literal[..cut]))
     }
 
     /// Returns whether the literal may touch `value`.

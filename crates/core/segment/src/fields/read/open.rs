@@ -12,9 +12,9 @@ use super::{
 use crate::{
     error::Fault,
     fields::{
-        CELLS_MAX,
+        CELLS_MAX, WHOLE_LINE,
         directory::PageFields,
-        encoding::{Column, Payloads},
+        encoding::{LoadedColumn, Payloads},
     },
     format::EXPANDED_BYTES_MAX,
 };
@@ -32,10 +32,16 @@ pub(crate) struct OpenPage<'a> {
     /// The number of values in each column.
     pub(super) column_rows: Vec<usize>,
     payloads: Payloads,
-    pub(super) columns: Vec<Option<Column>>,
+    pub(super) columns: Vec<Option<LoadedColumn>>,
 }
 
-/// The selected rows that have a value in a column.
+/// The columns to read in the rows of one code.
+pub(super) struct CodeColumns {
+    pub(super) code: usize,
+    pub(super) columns: Vec<usize>,
+}
+
+/// The cells of the selected rows in one column.
 pub(super) enum Cells {
     /// All selected rows. A value's position is its row number.
     All,
@@ -73,15 +79,20 @@ impl<'a> OpenPage<'a> {
         let line_bytes = usize::try_from(line_bytes).ok().filter(|&len| len <= EXPANDED_BYTES_MAX).ok_or(MALFORMED)?;
         let head = PageHead::read(fields, data_len).ok_or(MALFORMED)?;
         let mut payloads = Payloads::new(parts);
+
+        // Counting the rows of each code also checks the codes, which are used as indexes from here on.
         let codes = head.codes(rows, &mut payloads)?.unwrap_or_default();
         let mut code_rows = vec![0; head.shapes.len()];
-        code_rows[head.only()] = rows - codes.len();
+        code_rows[head.only_code()] = rows - codes.len();
         for &code in &codes {
             *code_rows.get_mut(usize::from(code)).ok_or(MALFORMED)? += 1;
         }
-        if code_rows[0] > 0 && head.slot_columns[0].is_empty() {
+        if code_rows[WHOLE_LINE] > 0 && !head.has_whole_lines() {
             return Err(MALFORMED);
         }
+        assert_eq!(code_rows.iter().sum::<usize>(), rows, "every row has one code");
+
+        // The length of a column is not stored: it has a cell for each row whose shape has its key.
         let mut column_rows = vec![0; head.columns.len()];
         for (slot_columns, rows) in head.slot_columns.iter().zip(&code_rows) {
             slot_columns.iter().for_each(|&column| column_rows[column] += rows);
@@ -101,7 +112,8 @@ impl<'a> OpenPage<'a> {
 
     #[inline(always)]
     pub(super) fn code(&self, row: u32) -> usize {
-        self.codes.get(row as usize).map_or(self.head.only(), |&code| code.into())
+        debug_assert!((row as usize) < self.rows, "the row is in this page");
+        self.codes.get(row as usize).map_or(self.head.only_code(), |&code| code.into())
     }
 
     /// Returns the distinct codes of the selected rows, in ascending order.
@@ -131,20 +143,21 @@ impl<'a> OpenPage<'a> {
         selection: &Selection,
         read: impl FnOnce(&mut Self) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
-        let is_partial = |&column: &usize| self.columns[column].is_none() && self.is_dense(column);
-        let partial: Vec<usize> = (0..self.columns.len()).filter(is_partial).collect();
+        let partial: Vec<usize> =
+            (0..self.columns.len()).filter(|&column| self.columns[column].is_none() && self.is_dense(column)).collect();
         let loaded = partial.iter().try_for_each(|&column| {
             let values = self.head.columns[column].load(&mut self.payloads, self.rows, Some(selection.rows()))?;
             self.columns[column] = Some(values);
             Ok(())
         });
         let result = loaded.and_then(|()| read(self));
+        // Also after an error: another selection would read zeros from these columns.
         partial.into_iter().for_each(|column| self.columns[column] = None);
         result
     }
 
     /// Returns a loaded column.
-    pub(super) fn column(&self, column: usize) -> Result<&Column, Fault> {
+    pub(super) fn column(&self, column: usize) -> Result<&LoadedColumn, Fault> {
         self.columns[column].as_ref().ok_or(MALFORMED)
     }
 
@@ -153,39 +166,54 @@ impl<'a> OpenPage<'a> {
         self.column_rows[column] == self.rows
     }
 
-    /// Loads columns and returns their cells. `required` pairs each code from [`OpenPage::codes_of`] with the columns
-    /// to read in its rows.
+    /// Loads columns and returns their cells. `required` has one entry for each code from [`OpenPage::codes_of`].
     pub(super) fn cells(
         &mut self,
         selection: &Selection,
-        required: Vec<(usize, Vec<usize>)>,
+        required: Vec<CodeColumns>,
     ) -> Result<Vec<(usize, Cells)>, Fault> {
-        let mut users = vec![0; self.columns.len()];
-        for &column in required.iter().flat_map(|(_, columns)| columns) {
-            users[column] += 1;
+        debug_assert!(required.iter().map(|of_code| of_code.code).eq(self.codes_of(selection)));
+        // The number of codes that read each column.
+        let mut readers = vec![0; self.columns.len()];
+        for &column in required.iter().flat_map(|of_code| &of_code.columns) {
+            readers[column] += 1;
             self.load(column)?;
         }
+
+        // If every row has a cell and every selected row is read, positions are row numbers and need no list.
         let codes = required.len();
-        let is_listed = |column: usize| users[column] > 0 && !(users[column] == codes && self.is_dense(column));
-        let mut lists = vec![Vec::new(); users.len()];
-        if (0..users.len()).any(is_listed) {
-            let mut by_code = vec![Vec::new(); self.code_rows.len()];
-            for (code, mut columns) in required {
-                columns.retain(|&column| is_listed(column));
-                by_code[code] = columns;
+        let mut lists = vec![None; readers.len()];
+        for (column, &readers) in readers.iter().enumerate() {
+            if readers > 0 && !(readers == codes && self.is_dense(column)) {
+                lists[column] = Some(Vec::new());
             }
-            let mut cursor = Cursor::new(self, is_listed);
-            for (&row, index) in selection.rows().iter().zip(0..) {
-                for &column in &by_code[self.code(row)] {
-                    cursor.seek(row);
-                    lists[column].push((index, cursor.positions[column]));
+        }
+        if lists.iter().any(Option::is_some) {
+            self.find_positions(selection, required, &mut lists);
+        }
+
+        let read = lists.into_iter().enumerate().filter(|(column, _)| readers[*column] > 0);
+        Ok(read.map(|(column, list)| (column, list.map_or(Cells::All, Cells::Some))).collect())
+    }
+
+    /// Adds the required cells to the columns that have a list. One pass over the rows serves all of them.
+    fn find_positions(&self, selection: &Selection, required: Vec<CodeColumns>, lists: &mut [Option<Vec<(u32, u32)>>]) {
+        let mut by_code = vec![Vec::new(); self.code_rows.len()];
+        for CodeColumns { code, mut columns } in required {
+            columns.retain(|&column| lists[column].is_some());
+            by_code[code] = columns;
+        }
+        let mut cursor = Cursor::new(self, |column| lists[column].is_some());
+        for (&row, index) in selection.rows().iter().zip(0..) {
+            for &column in &by_code[self.code(row)] {
+                cursor.seek(row);
+                let position = cursor.positions[column];
+                debug_assert!((position as usize) < self.column_rows[column], "the row has a cell in the column");
+                if let Some(list) = &mut lists[column] {
+                    list.push((index, position));
                 }
             }
         }
-        let used = lists.into_iter().enumerate().filter(|(column, _)| users[*column] > 0);
-        Ok(used
-            .map(|(column, list)| (column, if is_listed(column) { Cells::Some(list) } else { Cells::All }))
-            .collect())
     }
 }
 
@@ -202,8 +230,9 @@ impl<'p> Cursor<'p> {
     pub(super) fn new(page: &'p OpenPage<'p>, follows: impl Fn(usize) -> bool) -> Self {
         let mut followed = Vec::new();
         if (0..page.columns.len()).any(&follows) {
-            let of_code = |columns: &Vec<usize>| columns.iter().copied().filter(|&column| follows(column)).collect();
-            followed = page.head.slot_columns.iter().map(of_code).collect();
+            let by_code = page.head.slot_columns.iter();
+            followed =
+                by_code.map(|columns| columns.iter().copied().filter(|&column| follows(column)).collect()).collect();
         }
         Self { page, followed, row: 0, positions: vec![0; page.columns.len()] }
     }
@@ -211,9 +240,11 @@ impl<'p> Cursor<'p> {
     /// Moves forward to `row`.
     #[inline(always)]
     pub(super) fn seek(&mut self, row: u32) {
+        debug_assert!(row >= self.row, "a cursor moves only forward");
         if self.followed.is_empty() {
             return;
         }
+        // Neighbouring rows often have the same code, and then advance its columns in one step.
         while let Some(start) = (self.row..row).find(|&next| !self.followed[self.page.code(next)].is_empty()) {
             let code = self.page.code(start);
             self.row = (start + 1..row).find(|&next| self.page.code(next) != code).unwrap_or(row);

@@ -3,9 +3,9 @@
 use crate::{
     error::Fault,
     fields::{
-        CELLS_MAX, ColumnNumbers, SHAPES_MAX,
+        CELLS_MAX, ColumnNumbers, ONE_BYTE_SHAPES_MAX, SHAPES_MAX, WHOLE_LINE,
         directory::PageFields,
-        encoding::{ColumnHead, Head, Payload, Payloads},
+        encoding::{ColumnHead, HeadReader, Payload, Payloads},
         shapes::Shape,
     },
     format::EXPANDED_BYTES_MAX,
@@ -27,29 +27,33 @@ pub(super) struct PageHead<'a> {
 impl<'a> PageHead<'a> {
     /// Decodes the head of a page whose payloads take `data_len` bytes.
     pub(super) fn read(fields: PageFields<'a>, data_len: usize) -> Option<Self> {
-        let mut head = Head::new(fields.head);
+        let mut head = HeadReader::new(fields.head);
         let count = head.reader.count().filter(|&count| count <= SHAPES_MAX)?;
-        let (mut shapes, mut slot_columns) = (vec![None], vec![Vec::new()]);
+        // The head does not name its columns. They are numbered by the keys of its shapes, as the writer did.
+        let mut shapes = vec![None];
+        let mut slot_columns = vec![Vec::new()];
         let mut numbers = ColumnNumbers::default();
-        let mut cells = CELLS_MAX;
+        // Every slot has at least one cell, so the limit on cells also bounds what a corrupt head can allocate.
+        let mut slots_left = CELLS_MAX;
         for _ in 0..count {
             let shape = head.reader.usize().filter(|&shape| shape < fields.shapes.len())?;
-            cells = cells.checked_sub(fields.shapes.keys(shape).len())?;
+            slots_left = slots_left.checked_sub(fields.shapes.keys(shape).len())?;
             shapes.push(Some(shape));
             slot_columns.push(fields.shapes.keys(shape).iter().map(|&key| numbers.number(key)).collect());
         }
         let has_whole = head.reader.u8().filter(|&flag| flag <= 1)? == 1;
+        // Codes are stored only if rows can differ in them.
         let mut codes = Vec::new();
         if count + usize::from(has_whole) > 1 {
             codes.push(head.payload()?);
-            if count > 255 {
+            if count > ONE_BYTE_SHAPES_MAX {
                 codes.push(head.payload()?);
             }
         }
         // Whole lines are the first column.
         if has_whole {
             slot_columns.iter_mut().flatten().for_each(|column| *column += 1);
-            slot_columns[0].push(0);
+            slot_columns[WHOLE_LINE].push(0);
         }
         let columns = (0..numbers.len() + usize::from(has_whole)).map(|_| ColumnHead::take(&mut head));
         let columns: Vec<ColumnHead<'_>> = columns.collect::<Option<_>>()?;
@@ -60,6 +64,7 @@ impl<'a> PageHead<'a> {
             let affixes: usize = slot_columns.iter().map(|&column| columns[column].text_len()).sum();
             budget = budget.checked_sub(own + affixes)?;
         }
+        // The offset of a payload is the sum of the lengths before it, so the lengths must add up to the chunk.
         (head.finish()? == data_len).then_some(Self { fields, shapes, slot_columns, codes, columns })
     }
 
@@ -78,8 +83,13 @@ impl<'a> PageHead<'a> {
     }
 
     /// Returns the code of all rows of a page that stores no codes.
-    pub(super) fn only(&self) -> usize {
+    pub(super) fn only_code(&self) -> usize {
         self.shapes.len() - 1
+    }
+
+    /// Returns whether the page has a column of whole lines.
+    pub(super) fn has_whole_lines(&self) -> bool {
+        !self.slot_columns[WHOLE_LINE].is_empty()
     }
 
     /// Returns the shape of rows with this code, or `None` for whole lines.

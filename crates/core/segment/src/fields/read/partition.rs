@@ -25,14 +25,21 @@ pub(crate) struct Groups {
 }
 
 impl Partition {
-    /// Creates one group per run of rows, given the ends of the runs.
+    /// Creates one group per run of a stream's rows, given the ends of the runs.
     pub(crate) fn of_runs(ends: impl Iterator<Item = usize>) -> Self {
-        let (mut groups, mut count) = (Vec::new(), 0);
+        let mut groups = Vec::new();
+        let mut count = 0;
         for end in ends {
+            debug_assert!(end >= groups.len(), "runs are in row order");
             groups.resize(end, count as u32);
             count += 1;
         }
         Self { groups, count, is_finest: false }
+    }
+
+    /// Returns the number of rows.
+    pub(super) fn rows(&self) -> usize {
+        self.groups.len()
     }
 
     /// Splits the groups by a key for every row. All keys must be less than `bound`.
@@ -40,7 +47,10 @@ impl Partition {
         if self.is_finest || self.count.saturating_mul(bound) > COMPUTED_MAX {
             return self.split(keys.enumerate());
         }
-        self.groups.iter_mut().zip(keys).for_each(|(group, key)| *group = *group * bound as u32 + key);
+        self.groups.iter_mut().zip(keys).for_each(|(group, key)| {
+            debug_assert!((key as usize) < bound, "a greater key would merge two groups");
+            *group = *group * bound as u32 + key;
+        });
         self.count *= bound;
     }
 
@@ -72,7 +82,9 @@ impl Partition {
 
     pub(crate) fn finish(mut self) -> Groups {
         const UNSEEN: u32 = u32::MAX;
-        let (mut numbers, mut firsts) = (vec![UNSEEN; self.count], Vec::new());
+        // Splitting leaves numbers unused. Renumbering by first row closes the gaps, and keeps `firsts` ascending.
+        let mut numbers = vec![UNSEEN; self.count];
+        let mut firsts = Vec::new();
         for (group, row) in self.groups.iter_mut().zip(0..) {
             let number = &mut numbers[*group as usize];
             if *number == UNSEEN {

@@ -17,7 +17,6 @@ use super::{
 use crate::fields::{
     directory::PageFields,
     encoding::{ColumnHead, Payload},
-    ending::Ending,
     shapes::Shape,
 };
 
@@ -31,13 +30,12 @@ impl Projection {
     fn new(head: &PageHead<'_>, reader: &mut dyn FieldReader) -> Self {
         let searched = RefCell::default();
         let uses = (0..head.shapes.len()).map(|code| {
-            reader.uses(&PageShape {
-                head,
-                code,
-                shape: head.shape(code)?,
-                template: OnceCell::new(),
-                searched: &searched,
-            })
+            let shape =
+                PageShape { head, code, shape: head.shape(code)?, template: OnceCell::new(), searched: &searched };
+            let used = reader.uses(&shape)?;
+            debug_assert!(used.compared.is_sorted(), "`reads` searches the compared slots");
+            debug_assert!(used.compared.iter().chain(&used.sampled).all(|&slot| slot < shape.slots()));
+            Some(used)
         });
         Self(uses.collect())
     }
@@ -62,6 +60,7 @@ impl PageFields<'_> {
         Reader::new(self.head).count().filter(|&shapes| shapes <= PLANNED_SHAPES_MAX)?;
         let head = PageHead::read(self, data_len)?;
         let projection = Projection::new(&head, reader);
+        // Without the codes, no cell can be located.
         let mut ranges: Vec<_> = head.codes.iter().filter_map(Payload::range).collect();
         for (code, columns) in head.slot_columns.iter().enumerate() {
             for (slot, column) in columns.iter().map(|&column| &head.columns[column]).enumerate() {
@@ -111,7 +110,7 @@ impl LineShape for PageShape<'_> {
     }
 
     fn is_quoted(&self, slot: usize) -> bool {
-        matches!(self.shape.slots[slot].ending, Ending::Quoted | Ending::Filled)
+        self.shape.is_quoted(slot)
     }
 
     fn line(&self, write: &mut dyn FnMut(usize, &mut Vec<u8>)) -> Vec<u8> {
@@ -125,13 +124,15 @@ impl LineShape for PageShape<'_> {
     }
 
     fn example(&self) -> ExampleLine {
-        let (template, mut line) = (self.template(), ExampleLine::default());
+        let template = self.template();
+        let mut line = ExampleLine::default();
         for step in &template.steps {
             let column = &self.head.columns[step.column];
             line.text.extend_from_slice(&template.text[step.before.clone()]);
             let start = line.text.len();
             line.text.extend_from_slice(column.placeholder(self.head.fields.head));
-            let (end, (prefix, suffix)) = (line.text.len(), column.affixes());
+            let end = line.text.len();
+            let (prefix, suffix) = column.affixes();
             line.values.push(ExampleValue {
                 slot: step.slot,
                 whole: start - prefix.len()..end + suffix.len(),
@@ -147,30 +148,34 @@ impl LineShape for PageShape<'_> {
         let cached =
             searched.iter().position(|cached| cached.bytes == bytes && cached.case_insensitive == case_insensitive);
         let cached = cached.unwrap_or_else(|| {
-            let (literal, results) = (Literal::new(bytes, case_insensitive), vec![None; self.head.columns.len()]);
+            let literal = Literal::new(bytes, case_insensitive);
+            let results = vec![None; self.head.columns.len()];
             searched.push(LiteralCache { bytes: bytes.to_vec(), case_insensitive, literal, results });
             searched.len() - 1
         });
         let LiteralCache { literal, results, .. } = &mut searched[cached];
         let template = self.template();
+        // If the literal cannot be located, any value may matter.
         let Some((literal, placement)) =
             literal.as_ref().and_then(|literal| Some((literal, literal.placement(template)?)))
         else {
             return template.steps.iter().map(|step| step.slot).collect();
         };
-        let touching =
-            template.steps.iter().zip(placement.cuts).filter(|(step, cuts)| match &mut results[step.column] {
-                Some((cached_cuts, result)) if cached_cuts == cuts => *result,
-                other => {
-                    other
-                        .insert((
-                            *cuts,
-                            literal.may_touch(&self.head.columns[step.column], self.head.fields.head, *cuts),
-                        ))
-                        .1
+        let mut touching = Vec::new();
+        for (step, cuts) in template.steps.iter().zip(placement.cuts) {
+            let may_touch = match results[step.column] {
+                Some((cached_cuts, result)) if cached_cuts == cuts => result,
+                _ => {
+                    let result = literal.may_touch(&self.head.columns[step.column], self.head.fields.head, cuts);
+                    results[step.column] = Some((cuts, result));
+                    result
                 }
-            });
-        touching.map(|(step, _)| step.slot).collect()
+            };
+            if may_touch {
+                touching.push(step.slot);
+            }
+        }
+        touching
     }
 
     fn may_be_empty(&self, slot: usize) -> bool {

@@ -3,7 +3,7 @@
 use skald_model::{ColumnBuilder, LineColumn};
 
 use super::{
-    open::{Cursor, OpenPage},
+    open::{CodeColumns, Cursor, OpenPage},
     page_head::MALFORMED,
     projection::Projection,
     selection::Selection,
@@ -12,7 +12,7 @@ use super::{
 use crate::{
     buffer::OutputBuffer,
     error::Fault,
-    fields::{CELLS_MAX, encoding::Column},
+    fields::{CELLS_MAX, encoding::LoadedColumn},
 };
 
 /// A selection of at most this part of a page's rows leaves most blocks of its columns unread.
@@ -22,11 +22,11 @@ const FEW_ROWS_DIVISOR: usize = 8;
 const LINE_BYTES: usize = 1 << 10;
 
 /// A step of a template, with its loaded column.
-struct Piece<'p> {
+struct LoadedStep<'p> {
     /// The template's text from this step on. The first `len` bytes precede the value.
     text: &'p [u8],
     len: usize,
-    values: &'p Column,
+    values: &'p LoadedColumn,
     /// The column's number, if some rows have no value in it.
     sparse: Option<usize>,
 }
@@ -52,17 +52,26 @@ impl OpenPage<'_> {
     /// Returns whether the page restores exactly `lines`. `all` must select all rows. Each line is compared as soon as it
     /// is restored, while it is in the L1 cache.
     pub(crate) fn restores(&mut self, all: &Selection, lines: &ColumnBuilder) -> bool {
-        let (mut ends, mut start) = (lines.ends.iter(), 0);
-        let compare = |out: &mut OutputBuffer| {
-            let end = *ends.next()? as usize;
-            let is_same = out.bytes() == &lines.bytes[std::mem::replace(&mut start, end)..end];
-            is_same.then(|| out.truncate(0))
-        };
-        let restored = self.write_each(all, |_, _| true, &mut OutputBuffer::new(LINE_BYTES), compare);
+        assert_eq!(all.len(), self.rows, "a page is verified in all its rows");
+        let mut ends = lines.ends.iter();
+        let mut start = 0;
+        let mut line = OutputBuffer::new(LINE_BYTES);
+        let restored = self.write_each(
+            all,
+            |_, _| true,
+            &mut line,
+            |line| {
+                let end = *ends.next()? as usize;
+                let is_same = line.bytes() == &lines.bytes[start..end];
+                start = end;
+                is_same.then(|| line.truncate(0))
+            },
+        );
         restored.is_ok() && ends.next().is_none()
     }
 
     fn write(&mut self, selection: &Selection, is_read: impl Fn(usize, usize) -> bool) -> Result<LineColumn, Fault> {
+        // The lengths are not known yet. An eighth above the average usually saves growing the buffer.
         let share = self.line_bytes * selection.len() / self.rows.max(1);
         let mut out = OutputBuffer::new(self.line_bytes.min(share + share / 8));
         let mut ends = Vec::with_capacity(selection.len());
@@ -84,6 +93,9 @@ impl OpenPage<'_> {
     ) -> Result<(), Fault> {
         // A placeholder is at most one byte longer than the value.
         let bytes_max = self.line_bytes + CELLS_MAX;
+
+        // All that the rows of a code share is prepared once, so that the loop below only copies and prints. The
+        // budget keeps a corrupt head from making templates that are longer than all lines together.
         let mut budget = bytes_max;
         let mut templates: Vec<Template> = self.code_rows.iter().map(|_| Template::default()).collect();
         for code in self.codes_of(selection) {
@@ -91,7 +103,9 @@ impl OpenPage<'_> {
             budget = budget.checked_sub(templates[code].tail.end).ok_or(MALFORMED)?;
             templates[code].steps.iter().try_for_each(|step| self.load(step.column))?;
         }
-        let pieces = templates.iter().map(|template| self.pieces(template)).collect::<Result<Vec<_>, _>>()?;
+        let steps = templates.iter().map(|template| self.loaded_steps(template)).collect::<Result<Vec<_>, _>>()?;
+
+        // Positions need tracking only in columns that some rows lack. In the others they are the row numbers.
         let mut cursor = Cursor::new(self, |column| self.columns[column].is_some() && !self.is_dense(column));
         let head = self.head.fields.head;
         for (&row, &timestamp) in selection.rows().iter().zip(selection.timestamps()) {
@@ -99,10 +113,10 @@ impl OpenPage<'_> {
             let code = self.code(row);
             let Template { text, tail, .. } = &templates[code];
             let written = out.write_growing(bytes_max, |out| {
-                for piece in &pieces[code] {
-                    out.put_first(piece.len, piece.text)?;
-                    let position = piece.sparse.map_or(row, |column| cursor.positions[column]);
-                    piece.values.write(position as usize, timestamp, head, out)?;
+                for step in &steps[code] {
+                    out.put_first(step.len, step.text)?;
+                    let position = step.sparse.map_or(row, |column| cursor.positions[column]);
+                    step.values.write(position as usize, timestamp, head, out)?;
                 }
                 out.put(text, tail.start, tail.end)
             });
@@ -111,44 +125,50 @@ impl OpenPage<'_> {
         Ok(())
     }
 
-    fn pieces<'p>(&'p self, template: &'p Template) -> Result<Vec<Piece<'p>>, Fault> {
-        let mut pieces = Vec::with_capacity(template.steps.len());
+    fn loaded_steps<'p>(&'p self, template: &'p Template) -> Result<Vec<LoadedStep<'p>>, Fault> {
+        let mut steps = Vec::with_capacity(template.steps.len());
         for step in &template.steps {
             let sparse = (!self.is_dense(step.column)).then_some(step.column);
-            pieces.push(Piece {
+            steps.push(LoadedStep {
                 text: &template.text[step.before.start..],
                 len: step.before.len(),
                 values: self.column(step.column)?,
                 sparse,
             });
         }
-        Ok(pieces)
+        Ok(steps)
     }
 
     /// Returns the lengths of the selected lines, without loading columns of fixed-length values.
     pub(super) fn lengths(&mut self, selection: &Selection) -> Result<Vec<usize>, Fault> {
-        let (mut fixed, mut required) = (vec![0; self.code_rows.len()], Vec::new());
+        // The head gives the length of everything but the values of varying length.
+        let mut fixed = vec![0; self.code_rows.len()];
+        let mut required = Vec::new();
         for code in self.codes_of(selection) {
             fixed[code] = self.head.shapes[code].map_or(0, |shape| self.head.fields.shapes.text_len(shape));
             let mut varying = Vec::new();
             for &column in &self.head.slot_columns[code] {
                 let head = &self.head.columns[column];
                 fixed[code] += head.text_len() + head.fixed_len().unwrap_or(0);
-                varying.extend(head.fixed_len().is_none().then_some(column));
+                if head.fixed_len().is_none() {
+                    varying.push(column);
+                }
             }
-            required.push((code, varying));
+            required.push(CodeColumns { code, columns: varying });
         }
         let mut lengths: Vec<usize> = selection.rows().iter().map(|&row| fixed[self.code(row)]).collect();
         for (column, cells) in self.cells(selection, required)? {
             let values = self.column(column)?;
             cells.each(selection, |index, position| values.len(position).map(|len| lengths[index] += len))?;
         }
+        // Callers allocate by these lengths, so corrupt ones must not get out.
         if lengths.iter().sum::<usize>() > self.line_bytes { Err(MALFORMED) } else { Ok(lengths) }
     }
 
     /// Returns zero-filled lines with the lengths of the selected ones.
     pub(crate) fn blank_lines(&mut self, selection: &Selection) -> Result<LineColumn, Fault> {
-        let (mut ends, mut end) = (Vec::with_capacity(selection.len()), 0);
+        let mut ends = Vec::with_capacity(selection.len());
+        let mut end = 0;
         for len in self.lengths(selection)? {
             end += len;
             ends.push(end as u32);

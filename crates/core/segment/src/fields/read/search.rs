@@ -6,12 +6,12 @@ use skald_model::LineCondition;
 
 use super::{
     literal::{Cuts, LITERAL_BYTES_MAX, Literal},
-    open::{Cells, OpenPage},
+    open::{Cells, CodeColumns, OpenPage},
     projection::Projection,
     selection::Selection,
     template::Template,
 };
-use crate::{buffer::OutputBuffer, error::Fault, fields::encoding::Column};
+use crate::{buffer::OutputBuffer, error::Fault, fields::encoding::LoadedColumn};
 
 /// Maximum number of literals to search for in a page. More would take longer than restoring its lines.
 const LITERALS_MAX: usize = 16;
@@ -40,6 +40,7 @@ impl Hits {
             (Self::None, _) | (_, Self::None) => Self::None,
             (Self::All, hits) | (hits, Self::All) => hits,
             (Self::Some(left), Self::Some(right)) => {
+                assert_eq!(left.len(), right.len(), "both are hits of one selection");
                 Self::Some(left.into_iter().zip(right).map(|(a, b)| a & b).collect())
             }
         }
@@ -50,6 +51,7 @@ impl Hits {
             (Self::All, _) | (_, Self::All) => Self::All,
             (Self::None, hits) | (hits, Self::None) => hits,
             (Self::Some(left), Self::Some(right)) => {
+                assert_eq!(left.len(), right.len(), "both are hits of one selection");
                 Self::Some(left.into_iter().zip(right).map(|(a, b)| a | b).collect())
             }
         }
@@ -88,6 +90,7 @@ impl Search<'_, '_> {
         match condition {
             LineCondition::Literal { bytes, case_insensitive } if self.budget > 0 => {
                 self.budget -= 1;
+                // A line with a long literal also has its beginning.
                 let literal = Literal::new(&bytes[..bytes.len().min(LITERAL_BYTES_MAX)], *case_insensitive);
                 literal.map_or(Ok(Hits::All), |literal| self.literal(&literal))
             }
@@ -95,6 +98,7 @@ impl Search<'_, '_> {
                 Hits::None => Ok(hits),
                 _ => Ok(hits.and(self.hits(part)?)),
             }),
+            // One alternative that is not searched for admits all rows, so all must fit the budget.
             LineCondition::Any(parts) if parts.len() <= self.budget => {
                 parts.iter().try_fold(Hits::None, |hits, part| match hits {
                     Hits::All => Ok(hits),
@@ -105,6 +109,7 @@ impl Search<'_, '_> {
         }
     }
 
+    /// Returns the rows that may contain `literal`.
     fn literal(&mut self, literal: &Literal) -> Result<Hits, Fault> {
         let head = &self.page.head;
         let mut in_text = vec![false; head.shapes.len()];
@@ -112,6 +117,7 @@ impl Search<'_, '_> {
         let mut cuts = vec![Cuts::default(); head.columns.len()];
         let mut required = Vec::with_capacity(self.templates.len());
         for (code, template) in &self.templates {
+            // If the literal is in the template's own text, or cannot be located, all rows of the code are hits.
             let placement = literal.placement(template).filter(|placement| !placement.in_text);
             in_text[*code] = placement.is_none();
             let mut columns = Vec::with_capacity(template.steps.len());
@@ -121,13 +127,19 @@ impl Search<'_, '_> {
                     columns.push(step.column);
                 }
             }
-            required.push((*code, columns));
+            required.push(CodeColumns { code: *code, columns });
         }
+
+        // Its type or its dictionary rules out most columns, and these are never loaded.
         let mut touched = vec![None; cuts.len()];
-        let may_touch = |column: usize| literal.may_touch(&head.columns[column], head.fields.head, cuts[column]);
-        for (_, columns) in &mut required {
-            columns.retain(|&column| *touched[column].get_or_insert_with(|| may_touch(column)));
+        for CodeColumns { columns, .. } in &mut required {
+            columns.retain(|&column| {
+                *touched[column]
+                    .get_or_insert_with(|| literal.may_touch(&head.columns[column], head.fields.head, cuts[column]))
+            });
         }
+
+        // The head often decides for the whole page. Only otherwise are rows visited.
         let mut hits = match in_text.iter().filter(|in_text| **in_text).count() {
             0 if !touched.contains(&Some(true)) => return Ok(Hits::None),
             0 => vec![false; self.selection.len()],
@@ -143,15 +155,18 @@ impl Search<'_, '_> {
     /// Marks the rows whose value the literal touches.
     fn mark(
         &self,
-        values: &Column,
+        values: &LoadedColumn,
         cells: &Cells,
         literal: &Literal,
         cuts: Cuts,
         hits: &mut [bool],
     ) -> Result<(), Fault> {
-        let (selection, head) = (self.selection, self.page.head.fields.head);
+        assert_eq!(hits.len(), self.selection.len());
+        let selection = self.selection;
+        let head = self.page.head.fields.head;
         match values {
-            Column::Dictionary { texts, codes } => {
+            // Each distinct value is tested once.
+            LoadedColumn::Dictionary { texts, codes } => {
                 let mut touched = [false; 256];
                 texts
                     .iter()
@@ -162,12 +177,15 @@ impl Search<'_, '_> {
                     codes.get(position).map(|&code| hits[index] |= touched[usize::from(code)])
                 })
             }
-            Column::Texts { ends, texts } => {
+            // One search through the whole column is faster than one for each selected value.
+            LoadedColumn::Texts { ends, texts } => {
                 let touched = touched(texts, ends, literal, cuts);
                 cells.each(selection, |index, position| touched.get(position).map(|touched| hits[index] |= touched))
             }
+            // Typed values have no text to search, so the selected ones are printed first.
             _ => {
-                let (mut texts, mut ends) = (OutputBuffer::new(1024), Vec::new());
+                let mut texts = OutputBuffer::new(1024);
+                let mut ends = Vec::new();
                 cells.each(selection, |index, position| {
                     texts.write_growing(self.page.line_bytes, |out| {
                         values.write(position, selection.timestamps()[index], head, out)
@@ -184,9 +202,11 @@ impl Search<'_, '_> {
 
 /// Returns, for each of the values concatenated in `texts`, whether the literal touches it.
 fn touched(texts: &[u8], ends: &[u32], literal: &Literal, cuts: Cuts) -> Vec<bool> {
+    assert_eq!(ends.last().map_or(0, |&end| end as usize), texts.len(), "the values fill the texts");
     let Some(texts) = literal.fold(texts) else { return vec![true; ends.len()] };
     let mut touched = vec![false; ends.len()];
-    let (mut position, mut from) = (0, 0);
+    let mut position = 0;
+    let mut from = 0;
     while let Some(at) = literal.finder.find(&texts[from..]) {
         let start = from + at;
         position += ends[position..].iter().take_while(|&&end| end as usize <= start).count();
@@ -195,6 +215,7 @@ fn touched(texts: &[u8], ends: &[u32], literal: &Literal, cuts: Cuts) -> Vec<boo
         touched[position] = start + literal.finder.needle().len() <= end as usize;
         from = end as usize;
     }
+    // The search cannot see occurrences that lie partly in the text around a value.
     if !cuts.is_empty() {
         let mut start = 0;
         for (touched, &end) in touched.iter_mut().zip(ends) {

@@ -24,6 +24,7 @@ impl Selection {
             }
             rows.extend(range.start as u32..range.end as u32);
         }
+        debug_assert!(rows.is_sorted_by(|a, b| a < b), "the ranges ascend and do not overlap");
         timestamps.truncate(rows.len());
         Self { rows, timestamps }
     }
@@ -49,7 +50,8 @@ impl Selection {
 
     /// Keeps the rows for which `keep` returns true. Its arguments are the index in the selection and the timestamp.
     pub fn retain(&mut self, mut keep: impl FnMut(usize, i64) -> bool) {
-        let (mut indexes, mut kept) = (vec![0; self.len()], 0);
+        let mut indexes = vec![0; self.len()];
+        let mut kept = 0;
         // Branchless, because the results of filters are unpredictable.
         for (index, &timestamp) in self.timestamps.iter().enumerate() {
             indexes[kept] = index as u32;
@@ -62,6 +64,7 @@ impl Selection {
 
     /// Returns the rows at these ascending indexes of the selection.
     pub(crate) fn gather(&self, indexes: &[u32]) -> Self {
+        debug_assert!(indexes.is_sorted_by(|a, b| a < b), "the rows stay in ascending order");
         Self {
             rows: indexes.iter().map(|&index| self.rows[index as usize]).collect(),
             timestamps: indexes.iter().map(|&index| self.timestamps[index as usize]).collect(),

@@ -13,7 +13,7 @@ use super::{
 use crate::{
     buffer::OutputBuffer,
     error::Fault,
-    fields::encoding::{Column, Text},
+    fields::encoding::{HeadText, LoadedColumn},
     sketch::ValueSketch,
 };
 
@@ -45,9 +45,9 @@ pub trait ValueSink {
 
 /// A loaded column and its selected rows.
 pub(super) struct ColumnValues<'p> {
-    values: &'p Column,
+    values: &'p LoadedColumn,
     head: &'p [u8],
-    affixes: (Text, Text),
+    affixes: (HeadText, HeadText),
     selection: &'p Selection,
     /// Upper bound on the size of one value.
     line_bytes: usize,
@@ -55,7 +55,8 @@ pub(super) struct ColumnValues<'p> {
 
 impl<'p> ColumnValues<'p> {
     pub(super) fn new(page: &'p OpenPage<'_>, column: usize, selection: &'p Selection) -> Result<Self, Fault> {
-        let (values, affixes) = (page.column(column)?, page.head.columns[column].affixes());
+        let values = page.column(column)?;
+        let affixes = page.head.columns[column].affixes();
         Ok(Self { values, head: page.head.fields.head, affixes, selection, line_bytes: page.line_bytes })
     }
 
@@ -68,11 +69,16 @@ impl<'p> ColumnValues<'p> {
         whole: &mut [bool],
     ) -> Result<(), Fault> {
         let mut text = OutputBuffer::new(64);
-        let (rows, timestamps) = (self.selection.rows(), self.selection.timestamps());
-        let is_typed = !matches!(self.values, Column::Constant | Column::Dictionary { .. } | Column::Texts { .. });
+        let rows = self.selection.rows();
+        let timestamps = self.selection.timestamps();
+        let is_typed = !matches!(
+            self.values,
+            LoadedColumn::Constant | LoadedColumn::Dictionary { .. } | LoadedColumn::Texts { .. }
+        );
         let mut hash_max = u64::MAX;
         for (index, position) in self.without_repeats(cells) {
             self.write(position, timestamps[index], &mut text).ok_or(MALFORMED)?;
+            // The sink counts distinct values by their smallest hashes, so a larger one cannot change its count.
             if hash_max < u64::MAX && xxh3_64(text.bytes()) > hash_max {
                 continue;
             }
@@ -97,19 +103,15 @@ impl<'p> ColumnValues<'p> {
 
     fn firsts(&self, cells: impl Iterator<Item = (usize, usize)>) -> Vec<(usize, usize)> {
         let mut seen = [false; REPEATING];
-        let mut is_new = |number: u64| {
-            let seen = usize::try_from(number).ok().and_then(|number| seen.get_mut(number));
-            !seen.is_some_and(|seen| std::mem::replace(seen, true))
-        };
         match self.values {
-            Column::Constant => cells.take(1).collect(),
-            Column::Dictionary { texts, codes } => cells
-                .filter(|&(_, position)| codes.get(position).is_none_or(|&code| is_new(code.into())))
+            LoadedColumn::Constant => cells.take(1).collect(),
+            LoadedColumn::Dictionary { texts, codes } => cells
+                .filter(|&(_, position)| codes.get(position).is_none_or(|&code| is_new(&mut seen, code.into())))
                 .take(texts.len())
                 .collect(),
-            Column::Numbers { numbers, .. } => {
-                cells.filter(|&(_, position)| numbers.get(position).is_none_or(|&number| is_new(number))).collect()
-            }
+            LoadedColumn::Numbers { numbers, .. } => cells
+                .filter(|&(_, position)| numbers.get(position).is_none_or(|&number| is_new(&mut seen, number)))
+                .collect(),
             _ => cells.collect(),
         }
     }
@@ -127,4 +129,11 @@ impl<'p> ColumnValues<'p> {
             if suffix.len() > 0 { out.put(self.head, suffix.start, suffix.end) } else { Some(()) }
         })
     }
+}
+
+/// Marks `number` as seen. Returns false if it is known to have been seen before.
+#[inline]
+fn is_new(seen: &mut [bool; REPEATING], number: u64) -> bool {
+    let seen = usize::try_from(number).ok().and_then(|number| seen.get_mut(number));
+    !seen.is_some_and(|seen| std::mem::replace(seen, true))
 }

@@ -9,14 +9,14 @@ use skald_model::Labels;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{
-    open::{Cells, OpenPage},
+    open::{Cells, CodeColumns, OpenPage},
     page_head::PageHead,
     selection::Selection,
     sink::{ColumnValues, ValueSink},
 };
 use crate::{
     error::Fault,
-    fields::{directory::PageFields, encoding::ColumnHead},
+    fields::{WHOLE_LINE, directory::PageFields, encoding::ColumnHead},
 };
 
 impl PageHead<'_> {
@@ -77,7 +77,7 @@ impl PageFields<'_> {
         let head = PageHead::read(self, data_len)?;
         let mut shapes: Vec<u64> = (0..head.shapes.len()).filter_map(|code| head.shape_feature(code)).collect();
         // Whole lines have rare shapes that the head does not list, so the page counts as unique.
-        shapes.extend((!head.slot_columns[0].is_empty()).then(|| xxh3_64(self.head)));
+        shapes.extend(head.has_whole_lines().then(|| xxh3_64(self.head)));
         Some((shapes, head.value_features().concat()))
     }
 }
@@ -85,7 +85,7 @@ impl PageFields<'_> {
 impl OpenPage<'_> {
     /// Returns whether `row` is stored as a whole line.
     pub(crate) fn is_whole(&self, row: u32) -> bool {
-        self.code(row) == 0
+        self.code(row) == WHOLE_LINE
     }
 
     /// Marks the selected rows that are whole lines, or are the first to have a feature for which `is_new` is true.
@@ -94,25 +94,30 @@ impl OpenPage<'_> {
         selection: &Selection,
         is_new: &mut dyn FnMut(u64) -> bool,
     ) -> Result<Vec<bool>, Fault> {
+        // Only the first row of a shape can be new. Whole lines have no feature to judge them by.
         let mut seen = vec![false; self.head.shapes.len()];
-        let is_novel = |&row: &u32| {
+        let by_shape = selection.rows().iter().map(|&row| {
             let code = self.code(row);
-            code == 0
-                || !std::mem::replace(&mut seen[code], true) && self.head.shape_feature(code).is_some_and(&mut *is_new)
-        };
-        let mut novel: Vec<bool> = selection.rows().iter().map(is_novel).collect();
-        let is_listed = |&column: &usize| {
-            matches!(self.head.columns[column], ColumnHead::Dictionary { .. } | ColumnHead::Constant(_))
-        };
-        let listed = |code: usize| (code, self.head.slot_columns[code].iter().copied().filter(is_listed).collect());
-        let (required, features) =
-            (self.codes_of(selection).into_iter().map(listed).collect(), self.head.value_features());
+            let is_first = !std::mem::replace(&mut seen[code], true);
+            code == WHOLE_LINE || is_first && self.head.shape_feature(code).is_some_and(&mut *is_new)
+        });
+        let mut novel: Vec<bool> = by_shape.collect();
+
+        // Only the values that the head lists have features of their own, so no other column is loaded.
+        let mut required = Vec::new();
+        for code in self.codes_of(selection) {
+            let columns = self.head.slot_columns[code].iter().copied();
+            let columns = columns.filter(|&column| self.head.listed(column).is_some()).collect();
+            required.push(CodeColumns { code, columns });
+        }
+        let features = self.head.value_features();
         for (column, cells) in self.cells(selection, required)? {
-            let (values, mut seen) = (self.column(column)?, vec![false; features[column].len()]);
+            let values = self.column(column)?;
+            let mut seen = vec![false; features[column].len()];
             cells.each(selection, |index, position| {
-                let code = values.number(position, 0)? as usize;
-                if !std::mem::replace(seen.get_mut(code)?, true) {
-                    novel[index] |= is_new(features[column][code]);
+                let entry = values.number(position, 0)? as usize;
+                if !std::mem::replace(seen.get_mut(entry)?, true) {
+                    novel[index] |= is_new(features[column][entry]);
                 }
                 Some(())
             })?;
@@ -128,34 +133,43 @@ impl OpenPage<'_> {
         sink: &mut dyn ValueSink,
         whole: &mut [bool],
     ) -> Result<(), Fault> {
+        assert_eq!(whole.len(), self.rows, "`whole` is indexed by row");
+
         // For each column the codes that read it, ascending, with their fields.
         let mut fields: Vec<Vec<(usize, u32)>> = vec![Vec::new(); self.columns.len()];
-        let (mut is_named, mut required) = (vec![false; self.head.shapes.len()], Vec::new());
+        let mut is_named = vec![false; self.head.shapes.len()];
+        let mut required = Vec::new();
         for code in self.codes_of(selection) {
             let named = self.head.slot_fields(code, labels, sink);
             is_named[code] = named.is_some();
             let mut columns = Vec::new();
             for (&column, field) in self.head.slot_columns[code].iter().zip(named.as_deref().unwrap_or_default()) {
-                fields[column].extend(field.map(|field| (code, field)));
-                columns.extend(field.map(|_| column));
+                if let Some(field) = *field {
+                    fields[column].push((code, field));
+                    columns.push(column);
+                }
             }
-            required.push((code, columns));
+            required.push(CodeColumns { code, columns });
         }
+        // If the sink cannot name the slots of a shape, it has to parse those lines itself.
         selection.rows().iter().for_each(|&row| whole[row as usize] |= !is_named[self.code(row)]);
+
+        // The head lists the values of all rows, so it can replace a column only if all rows are selected.
         if selection.len() == self.rows {
             let is_done: Vec<bool> =
                 fields.iter().enumerate().map(|(column, fields)| self.emit_from_head(column, fields, sink)).collect();
-            required.iter_mut().for_each(|(_, columns)| columns.retain(|&column| !is_done[column]));
+            required.iter_mut().for_each(|of_code| of_code.columns.retain(|&column| !is_done[column]));
         }
         for (column, cells) in self.cells(selection, required)? {
-            let (fields, values) = (&fields[column], ColumnValues::new(self, column, selection)?);
-            match fields.iter().all(|(_, field)| *field == fields[0].1) {
-                true => values.emit(&cells, fields[0].1, sink, whole)?,
+            let fields = &fields[column];
+            let values = ColumnValues::new(self, column, selection)?;
+            let (_, first) = fields[0];
+            if fields.iter().all(|&(_, field)| field == first) {
+                values.emit(&cells, first, sink, whole)?;
+            } else {
                 // A column maps to several fields if its key occurs in different JSON objects.
-                false => {
-                    for (field, cells) in self.cells_by_field(selection, &cells, fields)? {
-                        values.emit(&Cells::Some(cells), field, sink, whole)?;
-                    }
+                for (field, cells) in self.cells_by_field(selection, &cells, fields)? {
+                    values.emit(&Cells::Some(cells), field, sink, whole)?;
                 }
             }
         }
@@ -166,7 +180,8 @@ impl OpenPage<'_> {
     /// column must be read. `fields` has the field of each code that uses the column.
     fn emit_from_head(&self, column: usize, fields: &[(usize, u32)], sink: &mut dyn ValueSink) -> bool {
         let Some(&(_, field)) = fields.first() else { return false };
-        let rows: usize = fields.iter().filter(|user| user.1 == field).map(|user| self.code_rows[user.0]).sum();
+        let rows: usize =
+            fields.iter().filter(|&&(_, other)| other == field).map(|&(code, _)| self.code_rows[code]).sum();
         rows == self.column_rows[column]
             && self.head.listed(column).is_some_and(|mut values| values.all(|value| sink.value(field, value)))
     }
@@ -178,6 +193,7 @@ impl OpenPage<'_> {
         cells: &Cells,
         fields: &[(usize, u32)],
     ) -> Result<BTreeMap<u32, Vec<(u32, u32)>>, Fault> {
+        debug_assert!(fields.is_sorted_by_key(|&(code, _)| code));
         let mut divided: BTreeMap<u32, Vec<_>> = BTreeMap::new();
         cells.each(selection, |index, position| {
             let at = fields.binary_search_by_key(&self.code(selection.rows()[index]), |(code, _)| *code).ok()?;

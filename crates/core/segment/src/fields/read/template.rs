@@ -25,8 +25,12 @@ pub(super) struct Template {
 impl Template {
     /// Builds the template of `code`, with placeholders in the slots that are not read.
     pub(super) fn new(head: &PageHead<'_>, code: usize, is_read: impl Fn(usize) -> bool) -> Self {
-        let (shape, columns, bytes) = (head.shape(code), &head.slot_columns[code], head.fields.head);
-        let (mut text, mut steps, mut start) = (Vec::with_capacity(256), Vec::with_capacity(columns.len()), 0);
+        let shape = head.shape(code);
+        let columns = &head.slot_columns[code];
+        let bytes = head.fields.head;
+        let mut text = Vec::with_capacity(256);
+        let mut steps = Vec::with_capacity(columns.len());
+        let mut start = 0;
         for (slot, &column) in columns.iter().enumerate() {
             let values = &head.columns[column];
             let (prefix, suffix) = values.affixes();

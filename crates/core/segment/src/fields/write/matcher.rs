@@ -3,7 +3,7 @@
 use crate::fields::{ending::Ending, shapes::Shape};
 
 /// Texts up to this length are compared as one integer.
-const HEAD_BYTES: usize = size_of::<u128>();
+const PREFIX_BYTES: usize = size_of::<u128>();
 
 /// A shape, prepared for matching.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(super) struct Matcher {
 struct Step {
     text: Box<[u8]>,
     /// The first bytes of `text`, and a mask of the bits that they fill.
-    head: u128,
+    prefix: u128,
     mask: u128,
     ending: Ending,
 }
@@ -44,6 +44,7 @@ impl Matcher {
     /// Not inlined, so that the loop has the registers to itself.
     #[inline(never)]
     fn find_values(&self, line: &[u8], offset: u32, values: &mut [(u32, u32)]) -> Option<()> {
+        debug_assert_eq!(values.len(), self.steps.len());
         let mut at = 0;
         for (step, value) in self.steps.iter().zip(values) {
             if !step.begins(line.get(at..)?) {
@@ -60,17 +61,19 @@ impl Matcher {
 
 impl Step {
     fn new(text: &[u8], ending: Ending) -> Self {
-        let (mut head, mut mask, len) = ([0; HEAD_BYTES], [0; HEAD_BYTES], text.len().min(HEAD_BYTES));
-        head[..len].copy_from_slice(&text[..len]);
+        let mut prefix = [0; PREFIX_BYTES];
+        let mut mask = [0; PREFIX_BYTES];
+        let len = text.len().min(PREFIX_BYTES);
+        prefix[..len].copy_from_slice(&text[..len]);
         mask[..len].fill(u8::MAX);
-        Self { text: text.into(), head: u128::from_le_bytes(head), mask: u128::from_le_bytes(mask), ending }
+        Self { text: text.into(), prefix: u128::from_le_bytes(prefix), mask: u128::from_le_bytes(mask), ending }
     }
 
     /// Returns whether `rest` begins with the step's text.
     #[inline(always)]
     fn begins(&self, rest: &[u8]) -> bool {
         match rest.first_chunk() {
-            Some(head) if self.text.len() <= HEAD_BYTES => u128::from_le_bytes(*head) & self.mask == self.head,
+            Some(prefix) if self.text.len() <= PREFIX_BYTES => u128::from_le_bytes(*prefix) & self.mask == self.prefix,
             _ => rest.starts_with(&self.text),
         }
     }
@@ -109,7 +112,7 @@ mod tests {
 
     #[test]
     fn every_byte_of_a_key_is_compared() {
-        for len in 1..2 * HEAD_BYTES {
+        for len in 1..2 * PREFIX_BYTES {
             let line = |key: &str| format!("a=1 {key}=2 b=0123456789abcdef");
             let key = "k".repeat(len);
             assert_eq!(values(&line(&key), &line(&key)).unwrap(), ["1", "2", "0123456789abcdef"]);

@@ -27,13 +27,16 @@ pub(super) enum Sampled {
 /// Samples a page of `rows` lines.
 pub(super) fn sample<'l>(rows: usize, line: impl Fn(usize) -> &'l [u8]) -> Sampled {
     let lines = rows.min(LINES);
-    let (mut found, mut written, mut hashes) = (Vec::new(), Vec::new(), Vec::new());
+    let mut found = Vec::new();
+    let mut written = Vec::new();
+    let mut hashes = Vec::new();
     for line in (0..lines).map(|at| line(at * rows / lines)) {
         if parse(line, &mut found) == Kind::Text {
             write_shape(Kind::Text, line, &found, &mut written);
             hashes.push(xxh3_64(&written));
         }
     }
+    // Text in a fixed format has a few frequent shapes, and prose has many rare ones.
     hashes.sort_unstable();
     let mut shapes: Vec<&[u64]> = hashes.chunk_by(u64::eq).collect();
     shapes.sort_by_key(|lines| std::cmp::Reverse(lines.len()));

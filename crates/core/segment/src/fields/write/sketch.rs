@@ -4,7 +4,10 @@ use std::borrow::Cow;
 
 use skald_model::ColumnBuilder;
 
-use super::Encoder;
+use super::{
+    Encoder,
+    columns::{ShapeSlot, text},
+};
 use crate::{
     fields::encoding::{CONSTANT, DICTIONARY, TEXTS},
     sketch::{SketchKey, SketchWriter, parsed_value},
@@ -18,13 +21,11 @@ impl Encoder {
     pub(crate) fn sketch(&self, lines: &ColumnBuilder, sketches: &mut SketchWriter) {
         for column in self.columns.iter().filter(|column| !matches!(column.encoding, CONSTANT | DICTIONARY)) {
             let sketch = sketches.sketch(SketchKey::Field(column.key));
-            for &(shape, slot) in &column.users {
-                let ranges = self.members[shape].slot(slot);
-                let mut values = ranges.map(|&(start, end)| &lines.bytes[start as usize..end as usize]).peekable();
-                let is_quoted = self.shapes.get(shape).is_some_and(|shape| shape.is_quoted(slot));
+            for &ShapeSlot { shape, slot } in &column.slots {
+                let mut values = self.rows.members[shape].slot(slot).map(|range| text(lines, range)).peekable();
+                let is_quoted = self.rows.shapes.get(shape).is_some_and(|shape| shape.is_quoted(slot));
                 // A typed column can have escapes only in the prefix and suffix, which all its values share.
-                let is_plain = |first: &&[u8]| matches!(parsed_value(first, is_quoted), Some(Cow::Borrowed(_)));
-                if column.encoding == TEXTS || !values.peek().is_some_and(is_plain) {
+                if column.encoding == TEXTS || !values.peek().is_some_and(|first| is_plain(first, is_quoted)) {
                     values.for_each(|value| match parsed_value(value, is_quoted) {
                         Some(value) => sketch.add(&value),
                         None => sketch.is_incomplete = true,
@@ -36,4 +37,9 @@ impl Encoder {
             }
         }
     }
+}
+
+/// Returns whether parsers extract `value` as it is stored.
+fn is_plain(value: &[u8], is_quoted: bool) -> bool {
+    matches!(parsed_value(value, is_quoted), Some(Cow::Borrowed(_)))
 }
