@@ -8,7 +8,7 @@ use std::{collections::HashMap, ops::Range, sync::Arc};
 
 use skald_ingestion::{Replay, Rules};
 use skald_limits::Limits;
-use skald_logql::demoted;
+use skald_logql::{demoted, label_names};
 use skald_model::{DEMOTED_VALUE, Labels, Rows, SERVICE_NAME_LABEL, Stretch, TimeSet};
 use skald_segment::StreamMeta;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -18,9 +18,6 @@ const SHARD_LABELS: [&str; 2] = ["__stream_shard__", "__time_shard__"];
 
 /// Metadata that a server derives from the line.
 const DETECTED_LEVEL: &str = "detected_level";
-
-/// Suffix of metadata whose name a demoted label has taken.
-const EXTRACTED_SUFFIX: &str = "_extracted";
 
 /// A way to hash a row. `Exact` hashes match each other, and `Pushed` ones match `Imported` ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -169,7 +166,8 @@ fn without(labels: &Labels, names: &[&str]) -> Labels {
 /// because the servers normalise other characters differently.
 fn content_hash<'a>(line: &[u8], metadata: impl Iterator<Item = (&'a str, &'a [u8])>) -> u64 {
     let pair_hash = |(name, value): (&str, &[u8])| {
-        let letters = name.trim_end_matches(EXTRACTED_SUFFIX).bytes().filter(u8::is_ascii_alphanumeric);
+        // Metadata is stored renamed if a demoted label has taken its name.
+        let letters = label_names::stem(name).bytes().filter(u8::is_ascii_alphanumeric);
         let seed = letters.fold(1, |seed: u64, letter| seed.wrapping_mul(257).wrapping_add(letter.into()));
         xxh3_64_with_seed(value, seed)
     };

@@ -4,6 +4,7 @@
 //! only on the labels and the limits, so all distributors make the same one.
 
 use skald_limits::{DemoteLabels, Limits};
+use skald_logql::label_names;
 use skald_model::{DEMOTED_VALUE, Labels, SERVICE_NAME_LABEL, Timestamp};
 
 use crate::cardinality::Cardinality;
@@ -145,6 +146,16 @@ fn exceeds(count: usize, limit: usize) -> bool {
     limit > 0 && count > limit
 }
 
+/// Returns the name under which metadata is stored if a demoted label takes its `name`. It is the name that queries
+/// show for metadata beside a label of the same name, renamed further while it `is_taken`.
+pub fn displaced_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let mut name = label_names::renamed(name);
+    while is_taken(&name) {
+        name = label_names::renamed(&name);
+    }
+    name
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::HashSet;
@@ -178,6 +189,12 @@ mod tests {
                 labels.iter().map(|(name, value)| (name, if is_expected(name) { DEMOTED_VALUE } else { value }));
             assert_eq!(stored, (!expect.is_empty()).then(|| Labels::from_pairs(pairs)), "{labels}");
         }
+    }
+
+    #[test]
+    fn displaced_metadata_gets_the_first_free_name() {
+        assert_eq!(displaced_name("pod", |_| false), "pod_extracted");
+        assert_eq!(displaced_name("pod", |name| name == "pod_extracted"), "pod_extracted_extracted");
     }
 
     /// No label passes `max_values`, but together they make 256,000 streams.

@@ -22,7 +22,7 @@ mod throttle;
 
 pub use backlog::{Backlog, BacklogQueues, Deferral, Reservation};
 pub use cardinality::Cardinality;
-pub use demotion::Demotion;
+pub use demotion::{Demotion, displaced_name};
 pub use labels::{relabel, with_service_name};
 pub use line_id::LineId;
 pub use replace::{GrowthError, Replacer};

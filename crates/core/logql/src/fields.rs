@@ -13,12 +13,16 @@ mod probe;
 
 use std::sync::Arc;
 
-use skald_model::{FieldReader, LineKind, LineShape, SampleCache, ShapeUse};
+use skald_model::{FieldReader, LineShape, SampleCache, ShapeUse};
 
 pub use plan::FieldPlan;
 use probe::Probe;
 
-use crate::{error::QueryError, stage::unwrap, syntax::ast::Stage};
+use crate::{
+    error::QueryError,
+    stage::{Logfmt, unwrap},
+    syntax::ast::Stage,
+};
 
 /// The [`FieldReader`] of a query.
 #[derive(Debug)]
@@ -95,13 +99,13 @@ impl FieldReader for FieldQuery {
     }
 }
 
-/// Returns false if values in this page can make `logfmt` see pairs that differ from the shape's. An invalid escape
-/// stops a strict parser, and an equals sign creates a pair in a line that is not logfmt.
+/// Returns false if values in this page can make `parser` see keys that differ from the shape's.
 fn follows_shape(parser: &Stage, shape: &dyn LineShape) -> bool {
-    let lacks = |byte: u8| shape.slots_touching(&[byte], false).is_empty() && !shape.example().text.contains(&byte);
-    match parser {
-        Stage::Logfmt { strict, .. } if shape.kind() == LineKind::Logfmt => !strict || lacks(b'\\'),
-        Stage::Logfmt { strict, keep_empty, .. } => !strict && !keep_empty && lacks(b'='),
-        _ => true,
-    }
+    let Stage::Logfmt { strict, keep_empty, .. } = *parser else { return true };
+    Logfmt::follows_shape(strict, keep_empty, shape.kind(), |byte| may_contain(shape, byte))
+}
+
+/// Returns whether a line of `shape` in this page may contain `byte`, in a value or in the text between them.
+fn may_contain(shape: &dyn LineShape, byte: u8) -> bool {
+    !shape.slots_touching(&[byte], false).is_empty() || shape.example().text.contains(&byte)
 }

@@ -4,7 +4,8 @@
 //! network or clocks. Its layers, from the bottom, each use only those before them:
 //!
 //! 1. Go's literals, durations, sizes and regex dialect, from [`skald_go_compat`]. [`Matcher`] builds on them.
-//!    [`demoted`] applies matchers to labels that are stored as metadata, and restores their streams.
+//!    [`demoted`] applies matchers to labels that are stored as metadata, and restores their streams. [`label_names`]
+//!    has the rules for naming and renaming extracted labels.
 //! 2. [`syntax`]: from text to a tree and back.
 //! 3. `required`: the literals that a line must contain to match a filter.
 //! 4. `stage`: the compiled stages, one file each, working on a `row`. [`PatternFilter`] is the `|>` filter on its own,
@@ -26,6 +27,7 @@ mod entries;
 mod error;
 pub mod eval;
 mod fields;
+pub mod label_names;
 mod line_regex;
 mod line_test;
 mod matcher;

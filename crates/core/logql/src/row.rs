@@ -9,9 +9,7 @@ mod names;
 mod view;
 
 pub(crate) use labels::RowLabels;
-pub(crate) use names::{
-    ERROR, ERROR_DETAILS, ERROR_DETAILS_NAME, ERROR_NAME, EXTRACTED_SUFFIX, NameId, Names, sanitize,
-};
+pub(crate) use names::{ERROR, ERROR_DETAILS, NameId, Names};
 pub(crate) use view::StreamView;
 
 /// The line of a row, which some stages replace.

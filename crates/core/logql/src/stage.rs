@@ -32,6 +32,7 @@ mod words;
 
 pub(crate) use label_filter::LabelFilterExec;
 pub(crate) use line_filter::{DENSE_SHARE, LineFilterExec};
+pub(crate) use logfmt::Logfmt;
 pub(crate) use needed::Needed;
 pub use pattern_filter::PatternFilter;
 pub(crate) use prefilter::{Prefilter, TEXT_BYTES_MIN, TEXTS_MAX, keep};
@@ -64,7 +65,7 @@ pub(crate) enum StageExec {
     LineFilter(LineFilterExec),
     Json(json::Json),
     JsonExpressions(json_expressions::Expressions),
-    Logfmt(logfmt::Logfmt),
+    Logfmt(Logfmt),
     Regexp(regexp::Regexp),
     Pattern(pattern::Pattern),
     Unpack,
@@ -177,7 +178,7 @@ fn compile_one(stage: &Stage, names: &mut Names, needed: &Needed) -> Result<Opti
             if unneeded && extractions.is_empty() {
                 return Ok(None);
             }
-            StageExec::Logfmt(logfmt::Logfmt::compile(*strict, *keep_empty, extractions, names, needed.clone())?)
+            StageExec::Logfmt(Logfmt::compile(*strict, *keep_empty, extractions, names, needed.clone())?)
         }
         Stage::Regexp(pattern) => {
             let stage =

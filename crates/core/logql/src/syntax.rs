@@ -20,11 +20,6 @@ pub use skald_go_compat::{
     literal::{format_value, quote},
 };
 
-/// Returns the label name for a key in a line. Nested keys must already be joined by `_`.
-pub fn label_name(key: &str) -> String {
-    crate::row::sanitize(key)
-}
-
 /// An error in a query's text. `Display` gives the message that Loki's clients expect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ParseError {

@@ -11,9 +11,9 @@ use skald_go_compat::text::{REPLACEMENT, text};
 use skald_model::LineCondition;
 
 use crate::{
+    label_names,
     matcher::{MatchOp, Matcher},
     required::{found_by, regex_condition},
-    row::{ERROR_DETAILS_NAME, ERROR_NAME, EXTRACTED_SUFFIX},
     syntax::ast::{LabelFilter, LogExpr, Stage},
 };
 
@@ -111,10 +111,8 @@ impl Part {
     fn given(&self, may_have_label: &dyn Fn(&str) -> bool) -> LineCondition {
         let each = |parts: &[Self]| parts.iter().map(|part| part.given(may_have_label)).collect::<Vec<_>>();
         match self {
-            // Metadata that collides with a stream label appears with the suffix `_extracted`.
-            Self::Label(name, _) if may_have_label(name) || plain_name(name).is_some_and(may_have_label) => {
-                LineCondition::Always
-            }
+            // Metadata that collides with a stream label appears under another name.
+            Self::Label(name, _) if label_names::origins(name).any(may_have_label) => LineCondition::Always,
             Self::Line(condition) | Self::Label(_, condition) => condition.clone(),
             Self::All(parts) => LineCondition::all(each(parts)),
             Self::Any(parts) => LineCondition::any(each(parts)),
@@ -125,18 +123,10 @@ impl Part {
     fn labels(&self, found: &mut Vec<String>) {
         match self {
             Self::Line(_) => {}
-            Self::Label(name, _) => {
-                found.push(name.clone());
-                found.extend(plain_name(name).map(str::to_owned));
-            }
+            Self::Label(name, _) => found.extend(label_names::origins(name).map(str::to_owned)),
             Self::All(parts) | Self::Any(parts) => parts.iter().for_each(|part| part.labels(found)),
         }
     }
-}
-
-/// Strips `_extracted` from a label name, giving the metadata key it may have come from.
-fn plain_name(name: &str) -> Option<&str> {
-    name.strip_suffix(EXTRACTED_SUFFIX)
 }
 
 /// A condition on lines that applies to a run whose stream labels and metadata lack certain labels.
@@ -234,7 +224,7 @@ fn filter_part(filter: &LabelFilter, origin: &Origin<'_>) -> Part {
 
 fn matcher_part(matcher: &Matcher, origin: &Origin<'_>) -> Part {
     let name = matcher.name();
-    let computed = origin.computed.contains(name) || name == ERROR_NAME || name == ERROR_DETAILS_NAME;
+    let computed = origin.computed.contains(name) || label_names::is_reserved(name);
     if computed || matcher.matches_empty() {
         return Part::ALWAYS;
     }

@@ -4,9 +4,9 @@ use regex_syntax::hir::literal::Extractor;
 use skald_go_compat::regex_dialect::tree;
 
 use crate::{
+    label_names,
     matcher::{MatchOp, Matcher},
     required::only_texts,
-    row::{ERROR_DETAILS_NAME, ERROR_NAME, EXTRACTED_SUFFIX},
     syntax::ast::{LabelFilter, LogExpr, Stage},
 };
 
@@ -52,10 +52,9 @@ pub(crate) fn value_prefixes(matcher: &Matcher) -> Option<Vec<Vec<u8>>> {
 fn add_required<'a>(filter: &'a LabelFilter, found: &mut Vec<&'a Matcher>) {
     match filter {
         LabelFilter::Matcher(matcher) => {
-            let name = matcher.name();
-            // Metadata that collides with a stream label appears with the suffix `_extracted`.
-            let synthetic = name == ERROR_NAME || name == ERROR_DETAILS_NAME || name.ends_with(EXTRACTED_SUFFIX);
-            if matcher.op() == MatchOp::Eq && !matcher.matches_empty() && !synthetic {
+            // Storage knows values only under the names with which they were pushed.
+            let is_stored = !label_names::may_be_generated(matcher.name());
+            if matcher.op() == MatchOp::Eq && !matcher.matches_empty() && is_stored {
                 found.push(matcher);
             }
         }

@@ -8,7 +8,8 @@ use crate::{
     budget::Account,
     demoted,
     error::QueryError,
-    row::{EXTRACTED_SUFFIX, NameId, Names},
+    label_names,
+    row::{NameId, Names},
     stage::Needed,
     syntax::ast::Grouping,
 };
@@ -59,10 +60,9 @@ impl Keying {
     pub(super) fn ignores_demoted(&self, stream: &Labels, names: &Names) -> bool {
         let Self::By(list) = self else { return false };
         // Until a label is restored, its metadata collides with it and appears with the suffix.
-        let is_kept = |name: &str| {
-            list.iter().any(|kept| matches!(names.text(*kept).strip_prefix(name), Some("" | EXTRACTED_SUFFIX)))
-        };
-        !demoted::names(stream).any(is_kept)
+        !demoted::names(stream).any(|name| {
+            list.iter().flat_map(|kept| label_names::origins(names.text(*kept))).any(|origin| origin == name)
+        })
     }
 
     /// Returns whether the label is part of a series' identity.

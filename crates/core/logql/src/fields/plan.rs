@@ -6,8 +6,9 @@ use skald_model::LineCondition;
 
 use crate::{
     analysis::value_prefixes,
+    label_names,
     required::decided_by,
-    row::{EXTRACTED_SUFFIX, Names},
+    row::Names,
     stage::Needed,
     syntax::{
         ast::{
@@ -102,7 +103,7 @@ impl FieldPlan {
         let (mut needed, mut names) = (Needed::none(), Names::new());
         unwrap.filters.iter().for_each(|filter| needed.add_filter(filter, &mut names));
         needed.texts(&names)?.iter().for_each(|label| plan.name(label));
-        if plan.parsers.len() + plan.patterns.len() == 1 && !unwrap.label.ends_with(EXTRACTED_SUFFIX) {
+        if plan.parsers.len() + plan.patterns.len() == 1 && label_names::original(&unwrap.label).is_none() {
             plan.unwrapped = Some((unwrap.label.clone(), unwrap.conversion));
         } else {
             plan.name(&unwrap.label);
@@ -112,7 +113,7 @@ impl FieldPlan {
 
     /// Returns the role of a field or metadata key. `taken` has the page's stream label and metadata names.
     pub(super) fn role(&self, name: &str, taken: &[String]) -> Option<Role> {
-        // A field whose name is taken is renamed to `…_extracted`, and so survives removal of the original name.
+        // A field whose name is taken is renamed, and so survives removal of the original name.
         let is_renamed = taken.iter().any(|taken| taken == name);
         if self.named.contains(name) || is_renamed {
             return Some(Role::Compared);
@@ -120,8 +121,8 @@ impl FieldPlan {
         if self.unwrapped.as_ref().is_some_and(|(label, _)| label == name) {
             return Some(Role::Sampled);
         }
-        // The same applies to fields named like an error label, or like metadata that was itself renamed.
-        let may_be_renamed = name.starts_with("__error") || name.ends_with(EXTRACTED_SUFFIX);
+        // The same applies to a field whose name the pipeline itself may have taken.
+        let may_be_renamed = label_names::may_be_generated(name);
         self.all_but.as_ref().filter(|removed| !removed.contains(name) || may_be_renamed).map(|_| Role::Compared)
     }
 
@@ -132,11 +133,9 @@ impl FieldPlan {
         self.all_but.iter().flatten().chain(unwrapped).chain(filtered).map(String::as_str)
     }
 
-    /// Marks a label as used, along with the fields that can be renamed to it.
+    /// Marks a label as used, along with the fields and metadata that can affect it.
     fn name(&mut self, label: &str) {
-        let names = std::iter::successors(Some(label), |name| name.strip_suffix(EXTRACTED_SUFFIX));
-        // Metadata is renamed once, and a field that collides with the new name is renamed again.
-        self.named.extend(names.take(3).map(str::to_owned));
+        self.named.extend(label_names::influences(label).map(str::to_owned));
     }
 
     /// Adds a filter's literals. Returns `None` if the positions of literals do not decide the filter.
@@ -165,9 +164,7 @@ impl FieldPlan {
 
     fn add_prefixes(&mut self, filter: &LabelFilter) {
         match filter {
-            LabelFilter::Matcher(matcher)
-                if !matcher.name().ends_with(EXTRACTED_SUFFIX) && !matcher.name().starts_with("__error") =>
-            {
+            LabelFilter::Matcher(matcher) if !label_names::may_be_generated(matcher.name()) => {
                 self.prefixes.extend(value_prefixes(matcher).map(|prefixes| (matcher.name().to_owned(), prefixes)));
             }
             LabelFilter::And(filters) => filters.iter().take(LITERALS_MAX).for_each(|filter| self.add_prefixes(filter)),

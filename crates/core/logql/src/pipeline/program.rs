@@ -12,7 +12,8 @@ use super::{
 use crate::{
     analysis,
     error::QueryError,
-    row::{EXTRACTED_SUFFIX, LineBuffer, Names, RowLabels, StreamView},
+    label_names,
+    row::{LineBuffer, Names, RowLabels, StreamView},
     stage::{self, LineFilterExec, Needed, RowContext, StageExec, Step, StepKind},
     syntax::ast::LogExpr,
 };
@@ -111,8 +112,9 @@ impl Program {
             Needed::Some { labels, .. } if !self.stages.iter().any(StageExec::reads_line) => {
                 let mut used: Vec<Arc<str>> = labels.iter().map(|name| self.names.text(*name).clone()).collect();
                 // Metadata that collides with a stream label is renamed too.
-                let renamed = |name: &Arc<str>| name.strip_suffix(EXTRACTED_SUFFIX).map(Arc::from);
-                used.extend(used.iter().filter_map(renamed).collect::<Vec<_>>());
+                let originals: Vec<_> =
+                    used.iter().filter_map(|name| label_names::original(name)).map(Arc::from).collect();
+                used.extend(originals);
                 Some(used)
             }
             _ => None,

@@ -8,7 +8,8 @@ use smallvec::SmallVec;
 
 use super::{
     ERROR, ERROR_DETAILS, NameId, Names,
-    view::{StreamView, bit, is_error},
+    names::is_error,
+    view::{StreamView, bit},
 };
 
 /// The changes that stages made to the labels of one row. Reused for each row.
@@ -112,14 +113,13 @@ impl RowLabels {
 
     /// Returns the name under which a parser stores `name`.
     ///
-    /// `_extracted` is appended if the name is an error label, visible metadata, or a label of the stored stream, even
-    /// one that has since been dropped or replaced.
+    /// The name is taken by visible metadata, and by a label of the stored stream, even one that has since been dropped
+    /// or replaced.
     pub(crate) fn parsed_name(&self, view: &StreamView<'_>, names: &mut Names, name: NameId) -> NameId {
-        let taken = is_error(name)
-            || view.may_have(name)
-                && (view.stream_value(name).is_some()
-                    || (view.metadata_value(name, self.row).is_some() && !self.deleted.contains(&name)));
-        if taken { names.extracted(name) } else { name }
+        let is_taken = view.may_have(name)
+            && (view.stream_value(name).is_some()
+                || (view.metadata_value(name, self.row).is_some() && !self.deleted.contains(&name)));
+        names.visible(name, is_taken)
     }
 
     #[inline]

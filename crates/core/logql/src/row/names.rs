@@ -5,14 +5,11 @@ use std::sync::Arc;
 use hashbrown::HashMap;
 use skald_go_compat::text::text;
 
+use crate::label_names::{self, ERROR_DETAILS_NAME, ERROR_NAME};
+
 /// Id of a label name within one pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct NameId(pub(crate) u32);
-
-pub(crate) const ERROR_NAME: &str = "__error__";
-pub(crate) const ERROR_DETAILS_NAME: &str = "__error_details__";
-/// Suffix appended to a name that is already taken.
-pub(crate) const EXTRACTED_SUFFIX: &str = "_extracted";
 
 /// Id of [`ERROR_NAME`].
 pub(crate) const ERROR: NameId = NameId(0);
@@ -79,18 +76,25 @@ impl Names {
         if let Some(id) = self.keys.get(key) {
             return *id;
         }
-        let name = sanitize(&text(key));
+        let name = label_names::sanitize(&text(key));
         let id = (!name.is_empty()).then(|| self.id(&name));
         self.keys.insert(key.into(), id);
         id
     }
 
+    /// Returns the name under which metadata or a parsed label is visible. `is_taken` tells whether the row already has
+    /// a label `id`. See [`label_names`] for the rules.
+    #[inline]
+    pub(crate) fn visible(&mut self, id: NameId, is_taken: bool) -> NameId {
+        if is_taken || is_error(id) { self.extracted(id) } else { id }
+    }
+
     /// Returns the id of `<name>_extracted`.
-    pub(crate) fn extracted(&mut self, id: NameId) -> NameId {
+    fn extracted(&mut self, id: NameId) -> NameId {
         if let Some(extracted) = self.extracted[id.0 as usize] {
             return extracted;
         }
-        let name = format!("{}{EXTRACTED_SUFFIX}", self.text(id));
+        let name = label_names::renamed(self.text(id));
         let extracted = self.id(&name);
         self.extracted[id.0 as usize] = Some(extracted);
         extracted
@@ -123,29 +127,14 @@ impl Names {
     }
 }
 
-/// Converts a key to a label name. Trims whitespace, prefixes a leading digit with `_`, and replaces each character
-/// outside `[A-Za-z0-9_]` with `_`.
-pub(crate) fn sanitize(key: &str) -> String {
-    let key = key.trim();
-    let mut out = String::with_capacity(key.len() + 1);
-    if key.starts_with(|c: char| c.is_ascii_digit()) {
-        out.push('_');
-    }
-    out.extend(key.chars().map(|c| if c == '_' || c.is_ascii_alphanumeric() { c } else { '_' }));
-    out
+/// Returns whether `name` is reserved for stage errors. Such names hide a row's own labels.
+pub(super) fn is_error(name: NameId) -> bool {
+    name == ERROR || name == ERROR_DETAILS
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn keys_become_names() {
-        let cases = [("1st", "_1st"), (" a.b ", "a_b"), ("é", "_"), ("ok_9", "ok_9"), ("", ""), ("  ", "")];
-        for (key, name) in cases {
-            assert_eq!(sanitize(key), name, "{key:?}");
-        }
-    }
 
     #[test]
     fn trimming_keeps_the_names_of_stages() {

@@ -2,7 +2,7 @@
 
 use skald_model::{DEMOTED_VALUE, Labels, MetadataColumn, MetadataColumns};
 
-use super::{ERROR, ERROR_DETAILS, NameId, Names};
+use super::{NameId, Names};
 
 /// The stream labels and the metadata of a run, under their visible names. Metadata is either in columns or sparse.
 #[derive(Debug)]
@@ -22,11 +22,6 @@ pub(super) fn bit(name: NameId) -> u64 {
     1 << (name.0 % u64::BITS)
 }
 
-/// Returns whether `name` is reserved for stage errors. Such names hide a row's own labels.
-pub(super) fn is_error(name: NameId) -> bool {
-    name == ERROR || name == ERROR_DETAILS
-}
-
 impl<'a> StreamView<'a> {
     /// Creates the view of the ascending `rows` of a stream with these `labels`. If they were restored from a `stored`
     /// stream, the metadata that holds its demoted labels is hidden.
@@ -40,8 +35,7 @@ impl<'a> StreamView<'a> {
         let stream: Vec<(NameId, &str)> = labels.iter().map(|(name, value)| (names.id(name), value)).collect();
         let mut visible = |name: &str| {
             let id = names.id(name);
-            let clashes = is_error(id) || stream.iter().any(|(name, _)| *name == id);
-            if clashes { names.extracted(id) } else { id }
+            names.visible(id, stream.iter().any(|(name, _)| *name == id))
         };
         let is_shown = |name: &str| stored.is_none_or(|stored| stored.get(name) != Some(DEMOTED_VALUE));
         let columns = metadata.columns().iter().filter(|column| is_shown(&column.name));

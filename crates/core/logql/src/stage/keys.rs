@@ -3,7 +3,10 @@
 //! Lines from one program have the same keys in the same order, so one comparison usually finds the label.
 
 use super::Needed;
-use crate::row::{EXTRACTED_SUFFIX, NameId, Names};
+use crate::{
+    label_names,
+    row::{NameId, Names},
+};
 
 /// Number of cached positions. Later keys need a hash lookup.
 const POSITIONS_MAX: usize = 64;
@@ -132,8 +135,8 @@ fn is_needed(label: NameId, names: &Names, needed: &Needed) -> bool {
         Needed::All => true,
         Needed::Some { labels, .. } => {
             let text = names.text(label);
-            let extracted = |other: &NameId| names.text(*other).strip_suffix(EXTRACTED_SUFFIX) == Some(&**text);
-            labels.contains(&label) || labels.iter().any(extracted)
+            labels.contains(&label)
+                || labels.iter().any(|other| label_names::original(names.text(*other)) == Some(&**text))
         }
     }
 }

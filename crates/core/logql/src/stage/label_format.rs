@@ -9,6 +9,7 @@ use super::{
     template::{self, ERROR_VALUE, LABEL_FILE},
 };
 use crate::{
+    label_names,
     row::{NameId, Names},
     syntax::ast::{LabelFormat, LabelFormatSource},
 };
@@ -26,7 +27,7 @@ impl LabelFormats {
     pub(super) fn compile(formats: &[LabelFormat], names: &mut Names) -> Result<Self, String> {
         let mut out: Vec<(NameId, Source)> = Vec::with_capacity(formats.len());
         for format in formats {
-            if format.label == "__error__" {
+            if format.label == label_names::ERROR_NAME {
                 return Err("__error__ cannot be formatted".to_owned());
             }
             let label = names.id(&format.label);

@@ -1,11 +1,13 @@
 //! `| logfmt`: extracts `key=value key="quoted value" bare` as labels.
 
 use skald_go_compat::text::text;
+use skald_model::LineKind;
 use smallvec::SmallVec;
 
 use super::{Needed, RowContext, json_text::unescape, keys::Keys, path, sink::Sink, words};
 use crate::{
-    row::{NameId, Names, sanitize},
+    label_names,
+    row::{NameId, Names},
     syntax::ast::Extraction,
 };
 
@@ -36,6 +38,23 @@ impl Logfmt {
             compiled.push((key.into_bytes().into(), names.id(&extraction.label)));
         }
         Ok(Self { strict, keep_empty, extractions: compiled, needed, keys: Keys::of_text() })
+    }
+
+    /// Returns whether the parser finds the same pairs and errors in all lines of one shape, whatever their values.
+    /// `may_contain` tells whether any of these lines may contain a byte.
+    pub(crate) fn follows_shape(
+        strict: bool,
+        keep_empty: bool,
+        kind: LineKind,
+        may_contain: impl Fn(u8) -> bool,
+    ) -> bool {
+        if kind == LineKind::Logfmt {
+            // The only possible error is an invalid escape. It costs one pair, but a strict parser stops there.
+            return !strict || !may_contain(b'\\');
+        }
+        // In other lines, any value may be an error or a key on its own. With neither flag, both are ignored, and only
+        // an equals sign can create a pair.
+        !strict && !keep_empty && !may_contain(b'=')
     }
 
     pub(super) fn run(&mut self, row: &mut RowContext<'_>) {
@@ -126,9 +145,7 @@ impl Logfmt {
 
 /// Returns the sanitized form of a key, or `None` if it needs no sanitizing.
 fn sanitized_key(key: &[u8]) -> Option<Vec<u8>> {
-    let plain =
-        key.iter().all(|b| *b == b'_' || b.is_ascii_alphanumeric()) && !key.first().is_some_and(u8::is_ascii_digit);
-    (!plain).then(|| sanitize(&text(key)).into_bytes())
+    (!label_names::is_sanitized(key)).then(|| label_names::sanitize(&text(key)).into_bytes())
 }
 
 /// A key and its value.

@@ -1,7 +1,10 @@
 //! The output side of parsers: picks each label's final name and drops unneeded labels.
 
 use super::{Needed, json_text::unescape, keys::Keys};
-use crate::row::{EXTRACTED_SUFFIX, NameId, Names, RowLabels, StreamView};
+use crate::{
+    label_names,
+    row::{NameId, Names, RowLabels, StreamView},
+};
 
 /// Receives the labels that one parser finds in one line.
 pub(super) struct Sink<'a> {
@@ -29,8 +32,13 @@ impl<'a> Sink<'a> {
             Needed::Some { labels: needed_labels, errors: false } => {
                 // A label that the row already has cannot come from this parser, which would add `_extracted`. The
                 // exception is metadata whose name ends in `_extracted`, which a parsed value hides.
-                let hides = |name: NameId| names.text(name).ends_with(EXTRACTED_SUFFIX) && !labels.has_parsed(name);
-                needed_labels.iter().filter(|name| !labels.has(view, **name) || hides(**name)).count()
+                needed_labels
+                    .iter()
+                    .filter(|&&name| {
+                        !labels.has(view, name)
+                            || label_names::original(names.text(name)).is_some() && !labels.has_parsed(name)
+                    })
+                    .count()
             }
             Needed::Some { errors: true, .. } | Needed::All => usize::MAX,
         };

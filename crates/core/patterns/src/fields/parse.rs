@@ -1,6 +1,9 @@
 //! The fields of whole lines.
 
-use skald_logql::{LogEntries, LogEntry, LogEvaluator, LogParams, syntax};
+use skald_logql::{
+    LogEntries, LogEntry, LogEvaluator, LogParams,
+    label_names::{self, ERROR_NAME},
+};
 use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -8,12 +11,6 @@ use super::{CACHED_MAX, Fields};
 
 /// Parsers that are tried on a line, in this order.
 pub const PARSERS: [&str; 2] = ["json", "logfmt"];
-
-pub(super) const ERROR: &str = "__error__";
-const ERROR_DETAILS: &str = "__error_details__";
-
-/// Suffix that parsers append to a field name that collides with a stream label.
-const EXTRACTED: &str = "_extracted";
 
 impl Fields {
     /// Adds the fields of entries. Parses about one line in `stride`, and every line with a new set of keys.
@@ -27,7 +24,7 @@ impl Fields {
         let mut parsed = parse(&lines)?.into_iter();
         for (entry, is_parsed) in entries.iter().zip(is_parsed) {
             let (parser, labels) = if is_parsed { parsed.next().flatten().unzip() } else { (None, None) };
-            let of_query = entry.parsed().filter(|(name, _)| ![ERROR, ERROR_DETAILS].contains(name));
+            let of_query = entry.parsed().filter(|(name, _)| !label_names::is_reserved(name));
             let of_line = of_query.chain(labels.iter().flat_map(Labels::iter)).map(|pair| (pair, parser));
             for ((name, value), parser) in entry.structured_metadata().map(|pair| (pair, None)).chain(of_line) {
                 if let Some(field) = self.found(name, parser, entry.line()) {
@@ -82,7 +79,7 @@ pub(super) fn parse(lines: &[(&Labels, &[u8])]) -> Result<Vec<Option<(&'static s
             break;
         }
         for entry in evaluate(&format!("| {parser}"), &rows.finish())?.iter() {
-            if entry.parsed().all(|(name, _)| name != ERROR) {
+            if entry.parsed().all(|(name, _)| name != ERROR_NAME) {
                 out[entry.timestamp().0 as usize] = Some((parser, Labels::from_all_pairs(entry.parsed())));
             }
         }
@@ -110,8 +107,7 @@ pub(super) fn evaluate(stages: &str, rows: &Rows) -> Result<LogEntries, String> 
 fn json_path(line: &[u8], name: &str) -> Vec<String> {
     let Ok(serde_json::Value::Object(root)) = serde_json::from_slice(line) else { return Vec::new() };
     let mut path = Vec::new();
-    let found =
-        [Some(name), name.strip_suffix(EXTRACTED)].into_iter().flatten().any(|name| find(&root, name, &mut path));
+    let found = label_names::origins(name).any(|name| find(&root, name, &mut path));
     if found { path } else { Vec::new() }
 }
 
@@ -121,7 +117,7 @@ fn find(object: &serde_json::Map<String, serde_json::Value>, name: &str, path: &
         path.push(key.clone());
         let here = match value {
             serde_json::Value::Object(inner) => find(inner, name, path),
-            _ => syntax::label_name(&path.join("_")) == name,
+            _ => label_names::sanitize(&path.join("_")) == name,
         };
         if here {
             return true;

@@ -1,7 +1,8 @@
+use skald_logql::label_names::ERROR_NAME;
 use skald_logql::{LogEntries, LogEvaluator, LogParams};
 use skald_model::{Direction, Labels, RowsBuilder, Timestamp};
 
-use super::{parse::ERROR, *};
+use super::*;
 
 /// Timestamp, line and metadata.
 type Row<'a> = (i64, &'a str, &'a [(&'a str, &'a str)]);
@@ -41,7 +42,7 @@ fn sample() -> [LogEntries; 2] {
         (2, "took=5 msg=\"not found\"", &[]),
     ];
     let of_query = answer("{app=\"x\"} | json | regexp `(?P<verb>GET)`", &[(1, "just a GET", &[])]);
-    assert_eq!(of_query.iter().flat_map(|entry| entry.parsed()).filter(|(name, _)| *name == ERROR).count(), 1);
+    assert_eq!(of_query.iter().flat_map(|entry| entry.parsed()).filter(|(name, _)| *name == ERROR_NAME).count(), 1);
     [answer("{app=\"x\"}", rows), of_query]
 }
 

@@ -1,0 +1,151 @@
+//! The rules by which keys in lines and structured metadata become label names.
+//!
+//! 1. A key in a line is [sanitized](sanitize): `http.status` becomes `http_status`.
+//! 2. Metadata is [`renamed`] if its name is [reserved](is_reserved) or is that of a stream label: `pod` becomes
+//!    `pod_extracted`.
+//! 3. A parsed label is renamed in the same cases, and also if its row shows metadata under that name. It is renamed
+//!    only once, and hides any metadata that has the new name.
+//!
+//! Pipelines apply the rules forwards. Whatever skips data needs them backwards, to find the keys behind a label that a
+//! query uses. Both directions are here, so that they cannot drift apart.
+
+/// The label with the kind of a stage's error.
+pub const ERROR_NAME: &str = "__error__";
+/// The label with the message of a stage's error.
+pub const ERROR_DETAILS_NAME: &str = "__error_details__";
+
+/// Suffix appended to a name that is already taken.
+const SUFFIX: &str = "_extracted";
+/// Length of the longest chain of renamings: metadata is renamed, and then a parsed label that has its new name.
+const RENAMINGS_MAX: usize = 2;
+
+/// Converts a key to a label name. Trims whitespace, prefixes a leading digit with `_`, and replaces each character
+/// outside `[A-Za-z0-9_]` with `_`. Nested keys must already be joined by `_`.
+pub fn sanitize(key: &str) -> String {
+    let key = key.trim();
+    let mut out = String::with_capacity(key.len() + 1);
+    if key.starts_with(|c: char| c.is_ascii_digit()) {
+        out.push('_');
+    }
+    out.extend(key.chars().map(|c| if c == '_' || c.is_ascii_alphanumeric() { c } else { '_' }));
+    out
+}
+
+/// Returns whether [`sanitize`] leaves `key` as it is.
+#[inline]
+pub(crate) fn is_sanitized(key: &[u8]) -> bool {
+    key.iter().all(|byte| *byte == b'_' || byte.is_ascii_alphanumeric()) && !key.first().is_some_and(u8::is_ascii_digit)
+}
+
+/// Returns whether `name` is reserved for the errors of stages, and so is taken in every row.
+pub fn is_reserved(name: &str) -> bool {
+    name == ERROR_NAME || name == ERROR_DETAILS_NAME
+}
+
+/// Returns the name that a label gets if `name` is taken.
+pub fn renamed(name: &str) -> String {
+    [name, SUFFIX].concat()
+}
+
+/// Returns the name that is [`renamed`] to `label`, if there is one.
+#[inline]
+pub fn original(label: &str) -> Option<&str> {
+    label.strip_suffix(SUFFIX)
+}
+
+/// Returns `label` as it was before any number of renamings.
+#[inline]
+pub fn stem(label: &str) -> &str {
+    label.trim_end_matches(SUFFIX)
+}
+
+/// Returns the names whose values may appear as `label`: its own, then its [`original`].
+#[inline]
+pub fn origins(label: &str) -> impl Iterator<Item = &str> {
+    std::iter::once(label).chain(original(label))
+}
+
+/// Returns the names that can affect the value of `label`: its [`origins`], and the metadata that can cause a parsed
+/// label to be renamed to it.
+pub(crate) fn influences(label: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(Some(label), |name| original(name)).take(1 + RENAMINGS_MAX)
+}
+
+/// Returns whether a row can have `label` although no stream label, metadata key or key in its line has that name.
+pub(crate) fn may_be_generated(label: &str) -> bool {
+    is_reserved(label) || original(label).is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_model::{Direction, Labels, RowsBuilder, Timestamp};
+
+    use super::*;
+    use crate::{LogEvaluator, LogParams, parse_log_selector};
+
+    #[test]
+    fn keys_become_names() {
+        let cases = [("1st", "_1st"), (" a.b ", "a_b"), ("é", "_"), ("ok_9", "ok_9"), ("", ""), ("  ", "")];
+        for (key, name) in cases {
+            assert_eq!(sanitize(key), name, "{key:?}");
+            assert_eq!(is_sanitized(key.as_bytes()), key == name, "{key:?}");
+        }
+    }
+
+    /// Runs `logfmt` on a row with the stream label `a`, one metadata key and one key in its line. Returns the name
+    /// of the parsed label.
+    fn parsed_name(metadata: &str, key: &str) -> String {
+        let mut rows = RowsBuilder::new();
+        let line = format!("{key}=parsed");
+        rows.push(
+            &Labels::from_pairs([("a", "stream")]),
+            Timestamp(1),
+            0,
+            line.as_bytes(),
+            [(metadata, &b"metadata"[..])],
+        );
+        let query = parse_log_selector(r#"{a="stream"} | logfmt"#).unwrap();
+        let params = LogParams {
+            start: Timestamp(0),
+            end: Timestamp::MAX,
+            direction: Direction::Forward,
+            limit: 1,
+            interval_ns: 0,
+        };
+        let mut evaluator = LogEvaluator::new(&query, params).unwrap();
+        evaluator.push(&rows.finish()).unwrap();
+        let entries = evaluator.finish();
+        let entry = entries.iter().next().unwrap();
+        entry.parsed().next().unwrap().0.to_owned()
+    }
+
+    #[test]
+    fn the_backward_rules_cover_every_renaming_by_a_pipeline() {
+        assert_eq!(parsed_name("a", "a_extracted"), "a_extracted_extracted");
+        let names = [
+            "a",
+            "a_extracted",
+            "a_extracted_extracted",
+            "b",
+            "b_extracted",
+            ERROR_NAME,
+            ERROR_DETAILS_NAME,
+            "__error___extracted",
+            "__error",
+        ];
+        for key in names {
+            for metadata in names {
+                let label = parsed_name(metadata, key);
+                let case = format!("{key} became {label} beside the metadata {metadata}");
+                assert!(origins(&label).any(|name| name == key), "{case}");
+                assert_eq!(stem(&label), stem(key), "{case}");
+                if label != parsed_name("other", key) {
+                    assert!(influences(&label).any(|name| name == metadata), "{case}");
+                }
+                if label != key {
+                    assert!(key == "a" || key == metadata || may_be_generated(key), "{case}");
+                }
+            }
+        }
+    }
+}
