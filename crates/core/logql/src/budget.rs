@@ -18,10 +18,11 @@ use crate::error::QueryError;
 
 /// The memory budget of one query. Clones share it.
 #[derive(Clone, Debug)]
-pub struct Budget(Arc<Shared>);
+pub struct Budget(Arc<Usage>);
 
+/// The bytes charged by all clones of a budget, and their limits.
 #[derive(Debug)]
-struct Shared {
+struct Usage {
     used: AtomicU64,
     max: u64,
     share: Option<Share>,
@@ -30,12 +31,12 @@ struct Shared {
 impl Budget {
     /// Creates a budget of `max` bytes.
     pub fn new(max: u64) -> Self {
-        Self(Arc::new(Shared { used: AtomicU64::new(0), max, share: None }))
+        Self(Arc::new(Usage { used: AtomicU64::new(0), max, share: None }))
     }
 
     /// Creates a budget of `max` bytes whose usage is also charged to `share`.
     pub fn within(share: Share, max: u64) -> Self {
-        Self(Arc::new(Shared { used: AtomicU64::new(0), max, share: Some(share) }))
+        Self(Arc::new(Usage { used: AtomicU64::new(0), max, share: Some(share) }))
     }
 
     /// Returns the query's share of the process's memory, if it has one.
@@ -59,7 +60,7 @@ impl Budget {
     /// [`QueryError::Memory`] if the limit is exceeded, or [`QueryError::Shortage`] if the process is out of memory.
     /// The bytes stay charged in both cases.
     pub fn charge(&self, bytes: usize) -> Result<(), QueryError> {
-        let Shared { used, max, share } = &*self.0;
+        let Usage { used, max, share } = &*self.0;
         let used = used.fetch_add(bytes as u64, Ordering::Relaxed).saturating_add(bytes as u64);
         if used > *max {
             return Err(QueryError::Memory { limit: *max });

@@ -46,9 +46,10 @@ impl FieldQuery {
 
 impl FieldReader for FieldQuery {
     fn begin_page(&mut self, is_taken: &dyn Fn(&str) -> bool) {
-        let taken = || self.plan.renamable().filter(|name| is_taken(name));
-        if !taken().eq(&self.taken) {
-            self.taken = taken().map(str::to_owned).collect();
+        // Cached roles depend on the taken names. These rarely change, so they are compared before they are copied.
+        let taken = self.plan.renamable().filter(|name| is_taken(name));
+        if !taken.clone().eq(&self.taken) {
+            self.taken = taken.map(str::to_owned).collect();
             self.probe.clear_cache();
         }
     }
@@ -63,6 +64,7 @@ impl FieldReader for FieldQuery {
 
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
         let plan = &*self.plan;
+        // The slots that parsers read depend on the shape alone, and are cached. All the rest depends on the page.
         let parsed = self.probe.uses(plan, &self.taken, shape)?;
         if !plan.parsers.iter().all(|parser| follows_shape(parser, shape)) {
             return None;
@@ -70,20 +72,24 @@ impl FieldReader for FieldQuery {
         if plan.literals.is_empty() && plan.patterns.is_empty() {
             return Some(parsed);
         }
+        // Literals and patterns also see the text between the values, so no other shape is equivalent to this one.
         let mut used = ShapeUse { class: None, ..ShapeUse::clone(&parsed) };
         for pattern in &plan.patterns {
             if captures::add(pattern, plan, &self.taken, shape, &mut used).is_break() {
+                // All lines of the shape are dropped, which any one of them shows.
                 return Some(Arc::default());
             }
         }
         for (literal, case_insensitive) in &plan.literals {
             used.compared.extend(shape.slots_touching(literal, *case_insensitive));
         }
+        // A gap of a pattern filter needs at least one byte, so it matters whether a value is empty.
         if plan.has_gaps {
             used.compared.extend((0..shape.slots()).filter(|&slot| shape.may_be_empty(slot)));
         }
         used.compared.sort_unstable();
         used.compared.dedup();
+        // The rows of a group agree in a compared slot, so its example line already gives their sample.
         used.sampled = used.sampled.filter(|slot| !used.compared.contains(slot));
         Some(Arc::new(used))
     }

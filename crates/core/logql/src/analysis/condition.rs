@@ -22,7 +22,7 @@ use crate::{
 /// Derived once per query. Each storage unit then calls [`LineConditions::given`] with the labels its rows may already
 /// have, without analysing the query again.
 #[derive(Clone, Debug)]
-pub struct LineConditions(Part);
+pub struct LineConditions(ConditionNode);
 
 impl LineConditions {
     /// Derives the conditions from the stages of `log`.
@@ -31,13 +31,15 @@ impl LineConditions {
         let mut origin = Origin::default();
         for stage in &log.stages {
             match stage {
-                Stage::LineFilter(filter) if !filter.op.is_negative() => all.push(Part::Line(found_by(filter))),
-                Stage::LabelFilter(filter) => all.push(filter_part(filter, &origin)),
+                Stage::LineFilter(filter) if !filter.op.is_negative() => {
+                    all.push(ConditionNode::Line(found_by(filter)))
+                }
+                Stage::LabelFilter(filter) => all.push(filter_node(filter, &origin)),
                 stage if stage.changes_line() => break,
                 stage => origin.after(stage),
             }
         }
-        Self(Part::all(all))
+        Self(ConditionNode::all(all))
     }
 
     /// Returns the condition for one storage unit.
@@ -51,16 +53,16 @@ impl LineConditions {
 
 /// A node in the tree of conditions.
 #[derive(Clone, Debug)]
-enum Part {
+enum ConditionNode {
     /// Applies regardless of labels.
     Line(LineCondition),
     /// Applies if the label can only come from the line.
     Label(String, LineCondition),
-    All(Vec<Part>),
-    Any(Vec<Part>),
+    All(Vec<ConditionNode>),
+    Any(Vec<ConditionNode>),
 }
 
-impl Part {
+impl ConditionNode {
     const ALWAYS: Self = Self::Line(LineCondition::Always);
 
     /// Returns the conjunction of `parts`. Parts beyond the literal limit are omitted, which only weakens it.
@@ -145,7 +147,7 @@ pub(crate) fn hints(log: &LogExpr) -> Vec<Hint> {
     for stage in &log.stages {
         match stage {
             Stage::LabelFilter(filter) => {
-                let part = filter_part(filter, &origin);
+                let part = filter_node(filter, &origin);
                 let condition = part.given(&|_| false);
                 if condition != LineCondition::Always {
                     let mut absent = Vec::new();
@@ -210,28 +212,28 @@ fn between_blanks(value: LineCondition) -> LineCondition {
 }
 
 /// Returns the condition that a label filter puts on the line.
-fn filter_part(filter: &LabelFilter, origin: &Origin<'_>) -> Part {
+fn filter_node(filter: &LabelFilter, origin: &Origin<'_>) -> ConditionNode {
     match filter {
         LabelFilter::Matcher(matcher) => matcher_part(matcher, origin),
-        LabelFilter::And(filters) => Part::all(filters.iter().map(|filter| filter_part(filter, origin))),
-        LabelFilter::Or(filters) => Part::any(filters.iter().map(|filter| filter_part(filter, origin))),
+        LabelFilter::And(filters) => ConditionNode::all(filters.iter().map(|filter| filter_node(filter, origin))),
+        LabelFilter::Or(filters) => ConditionNode::any(filters.iter().map(|filter| filter_node(filter, origin))),
         // A number has many spellings, and a conversion error lets the row pass.
         LabelFilter::Number(_) | LabelFilter::Duration(_) | LabelFilter::Bytes(_) | LabelFilter::Ip { .. } => {
-            Part::ALWAYS
+            ConditionNode::ALWAYS
         }
     }
 }
 
-fn matcher_part(matcher: &Matcher, origin: &Origin<'_>) -> Part {
+fn matcher_part(matcher: &Matcher, origin: &Origin<'_>) -> ConditionNode {
     let name = matcher.name();
     let computed = origin.computed.contains(name) || label_names::is_reserved(name);
     if computed || matcher.matches_empty() {
-        return Part::ALWAYS;
+        return ConditionNode::ALWAYS;
     }
     let value = match matcher.op() {
         MatchOp::Eq => LineCondition::literal(matcher.value().as_bytes()),
         MatchOp::Re => regex_condition(matcher.value()),
-        MatchOp::Ne | MatchOp::NotRe => return Part::ALWAYS,
+        MatchOp::Ne | MatchOp::NotRe => return ConditionNode::ALWAYS,
     };
-    Part::Label(name.to_owned(), origin.of_line(value))
+    ConditionNode::Label(name.to_owned(), origin.of_line(value))
 }

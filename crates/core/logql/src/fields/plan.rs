@@ -15,7 +15,7 @@ use crate::{
             Conversion, Grouping, LabelFilter, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, LogExpr,
             NameOrMatcher, RangeAggregation, RangeOp, Stage,
         },
-        pattern::{self, Piece},
+        pattern::{self, PatternToken},
     },
 };
 
@@ -41,7 +41,7 @@ pub struct FieldPlan {
     pub(super) has_gaps: bool,
     /// The `json` and `logfmt` stages.
     pub(super) parsers: Vec<Stage>,
-    pub(super) patterns: Vec<Vec<Piece>>,
+    pub(super) patterns: Vec<Vec<PatternToken>>,
     /// Captures filtered directly after the only parser, each with the prefixes that its value may start with.
     pub(super) prefixes: Vec<(String, Vec<Vec<u8>>)>,
     /// Labels that stages or series use.
@@ -58,12 +58,13 @@ impl FieldPlan {
         if log.stages.len() > STAGES_MAX {
             return None;
         }
-        let (mut plan, mut names) = (Self::default(), Names::new());
+        let mut plan = Self::default();
+        let mut names = Names::new();
         for stage in &log.stages {
             match stage {
                 Stage::LineFilter(filter) => plan.add_line_filter(filter)?,
                 Stage::Json(_) | Stage::Logfmt { .. } => plan.parsers.push(stage.clone()),
-                Stage::Pattern(pattern) => plan.patterns.push(pattern::pieces(pattern).ok()?),
+                Stage::Pattern(pattern) => plan.patterns.push(pattern::tokens(pattern).ok()?),
                 Stage::LabelFilter(_) | Stage::Drop(_) | Stage::Keep(_) => {}
                 // Templates can read the line and the timestamp.
                 Stage::LabelFormat(formats)
@@ -71,12 +72,15 @@ impl FieldPlan {
                 {
                     formats.iter().for_each(|format| plan.name(&format.label));
                 }
+                // The other stages read or replace the whole line.
                 _ => return None,
             }
+            // Each stage is asked on its own, because a `keep` would discard the labels collected so far.
             let mut needed = Needed::none();
             needed.before(stage, &mut names).ok()?;
             needed.texts(&names)?.iter().for_each(|label| plan.name(label));
         }
+        // A filter is sure to test a capture only if no other stage can have set or changed the label.
         if plan.parsers.is_empty() && plan.patterns.len() == 1 {
             let mut stages = log.stages.iter().filter(|stage| !matches!(stage, Stage::LineFilter(_)));
             if let Some(Stage::Pattern(_)) = stages.next() {
@@ -92,6 +96,7 @@ impl FieldPlan {
     pub(crate) fn of_aggregation(aggregation: &RangeAggregation, grouping: Option<&Grouping>) -> Option<Self> {
         let log = &aggregation.range.selector;
         let mut plan = Self::of_filters(log)?;
+        // `by` lists the labels of a series. Otherwise every label counts, except those that are removed.
         match grouping {
             Some(Grouping { without: false, labels }) => labels.iter().for_each(|label| plan.name(label)),
             _ => plan.all_but = removed(log, grouping.map_or(&[], |grouping| &grouping.labels)),
@@ -100,9 +105,12 @@ impl FieldPlan {
             plan.reads_lengths = matches!(aggregation.op, RangeOp::BytesOverTime | RangeOp::BytesRate);
             return Some(plan);
         };
-        let (mut needed, mut names) = (Needed::none(), Names::new());
+        let mut needed = Needed::none();
+        let mut names = Names::new();
         unwrap.filters.iter().for_each(|filter| needed.add_filter(filter, &mut names));
         needed.texts(&names)?.iter().for_each(|label| plan.name(label));
+        // Storage can supply the samples only if they come from one slot. With several parsers, or a name that another
+        // key can be renamed to, the stages must decide for each distinct value.
         if plan.parsers.len() + plan.patterns.len() == 1 && label_names::original(&unwrap.label).is_none() {
             plan.unwrapped = Some((unwrap.label.clone(), unwrap.conversion));
         } else {
@@ -127,7 +135,7 @@ impl FieldPlan {
     }
 
     /// Returns the names whose role changes if a stream or its metadata has them.
-    pub(super) fn renamable(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn renamable(&self) -> impl Iterator<Item = &str> + Clone {
         let unwrapped = self.unwrapped.iter().map(|(label, _)| label);
         let filtered = self.prefixes.iter().map(|(label, _)| label);
         self.all_but.iter().flatten().chain(unwrapped).chain(filtered).map(String::as_str)

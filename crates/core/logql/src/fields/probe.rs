@@ -1,7 +1,9 @@
 //! The slots of a shape that `json` and `logfmt` turn into used labels.
 //!
 //! The real parsers run on a line with a mark in each slot, so nested keys, duplicate keys and name sanitizing need no
-//! second implementation.
+//! second implementation. For the shape `{"http":{"status":_},"path":"_"}`, that line is
+//! `{"http":{"status":908172630000},"path":"908172630001"}`. The parser returns `http_status="908172630000"`, which
+//! shows that this label comes from slot 0.
 
 use std::{convert::Infallible, sync::Arc};
 
@@ -20,21 +22,28 @@ use crate::{
 /// Size limit of the cache of shapes and classes.
 const CACHE_BYTES_MAX: usize = 4 << 20;
 
-/// Prefix of a mark, followed by the slot number. Every parser reads a mark as a number. The prefix cannot overlap
-/// itself.
+/// Prefix of a mark, followed by the slot number. Any digits would do that meet these conditions:
+///
+/// - Only digits are valid in every slot, quoted or not, and pass through every parser unchanged.
+/// - The first digit is not 0, or the mark would not be a JSON number.
+/// - The first digit does not recur, so no match can begin in the text before a mark and hide it.
+/// - The prefix is longer than a slot number, and unlikely in a key.
+///
+/// The values of stored lines are never searched for marks. A key that resembles one can reach a label only within an
+/// extracted JSON object. It then names a further slot to compare, which costs time but changes no result.
 const MARK: &str = "90817263";
 const SLOT_DIGITS: usize = 4;
 const SLOTS_MAX: usize = 10usize.pow(SLOT_DIGITS as u32);
 
 /// A used label of a marked line.
-struct Found {
+struct UsedLabel {
     parser: usize,
     name: Arc<str>,
     role: Role,
     value: String,
 }
 
-impl Found {
+impl UsedLabel {
     /// Returns the slots whose marks the value contains.
     fn slots(&self) -> impl Iterator<Item = usize> {
         self.value
@@ -48,8 +57,30 @@ impl Found {
     }
 }
 
-/// The used labels of a shape: parser, name, and the slot's rank among the compared slots (`Err` for the sampled slot).
-type Signature = (LineKind, Vec<(usize, Arc<str>, Option<Result<usize, ()>>)>);
+/// All that a query can see of a shape. Shapes with equal signatures form a class.
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Signature {
+    kind: LineKind,
+    labels: Vec<LabelSignature>,
+}
+
+/// A used label without its slot number, which differs between the shapes of a class.
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct LabelSignature {
+    parser: usize,
+    name: Arc<str>,
+    value: ValueOrigin,
+}
+
+/// The slot that fills a label.
+#[derive(Debug, PartialEq, Eq, Hash)]
+enum ValueOrigin {
+    /// No slot: the label is empty.
+    Empty,
+    /// The compared slot of this rank.
+    Compared(usize),
+    Sampled,
+}
 
 /// The parsers of a query, with a cache of their results per shape.
 #[derive(Debug)]
@@ -88,7 +119,8 @@ impl Probe {
             self.clear_cache();
         }
         let used = self.probe(plan, taken, shape).map(Arc::new);
-        self.cached_bytes += id.len() + size_of::<Found>() * (1 + used.as_ref().map_or(0, |used| used.compared.len()));
+        self.cached_bytes +=
+            id.len() + size_of::<UsedLabel>() * (1 + used.as_ref().map_or(0, |used| used.compared.len()));
         self.uses.insert(id.into(), used.clone());
         used
     }
@@ -103,6 +135,8 @@ impl Probe {
         {
             return None;
         }
+
+        // A slot matters if its mark turns up in a used label.
         let (found, has_error) = self.parse(plan, taken, shape.kind(), &line);
         let compared = slots_of(&found, shape);
         // An invalid escape hides a value, and a duplicate key may then replace it. Such lines are read whole.
@@ -110,36 +144,50 @@ impl Probe {
         if slots_of(&escaped, shape).iter().any(|slot| compared.binary_search(slot).is_err()) {
             return None;
         }
-        let sampled = found.iter().find(|label| label.role == Role::Sampled).and_then(Found::only_slot);
+
+        // A slot need not be compared if it is the whole unwrapped label and is part of no other.
+        let sampled = found.iter().find(|label| label.role == Role::Sampled).and_then(UsedLabel::only_slot);
         let sampled =
-            sampled.filter(|slot| found.iter().flat_map(Found::slots).filter(|other| other == slot).count() == 1);
+            sampled.filter(|slot| found.iter().flat_map(UsedLabel::slots).filter(|other| other == slot).count() == 1);
         let compared = compared.into_iter().filter(|slot| Some(*slot) != sampled).collect();
         let mut used = ShapeUse { compared, sampled: sampled.filter(|slot| *slot < shape.slots()), class: None };
+
+        // Shapes can share a class only if their own text reaches no label, as it may in errors and nested objects.
         // An empty label does not show whether its key is missing or has no value.
         let has_null = memchr::memmem::find(&line, b"null").is_some();
         let keeps_empty = plan.parsers.iter().any(|parser| matches!(parser, Stage::Logfmt { keep_empty: true, .. }));
-        let is_plain = |label: &Found| label.only_slot().is_some() || label.value.is_empty() && !has_null;
-        if !has_error && !keeps_empty && found.iter().all(is_plain) {
+        let all_plain = found.iter().all(|label| label.only_slot().is_some() || label.value.is_empty() && !has_null);
+        if !has_error && !keeps_empty && all_plain {
             used.class = Some(self.class(shape.kind(), found, &used.compared));
         }
         Some(used)
     }
 
-    fn class(&mut self, kind: LineKind, found: Vec<Found>, compared: &[usize]) -> u32 {
+    /// Returns the class of a shape whose used labels are each one slot or empty.
+    fn class(&mut self, kind: LineKind, found: Vec<UsedLabel>, compared: &[usize]) -> u32 {
         let labels = found.into_iter().map(|label| {
-            let rank = label.only_slot().map(|slot| compared.binary_search(&slot).map_err(drop));
-            (label.parser, label.name, rank)
+            let value = match label.only_slot() {
+                Some(slot) => compared.binary_search(&slot).map_or(ValueOrigin::Sampled, ValueOrigin::Compared),
+                None => ValueOrigin::Empty,
+            };
+            LabelSignature { parser: label.parser, name: label.name, value }
         });
         self.next_class += 1;
-        *self.classes.entry((kind, labels.collect())).or_insert(self.next_class)
+        *self.classes.entry(Signature { kind, labels: labels.collect() }).or_insert(self.next_class)
     }
 
     /// Runs the parsers that match the line's syntax. Returns the used labels they find, and whether any failed.
-    fn parse(&mut self, plan: &FieldPlan, taken: &[String], kind: LineKind, line: &[u8]) -> (Vec<Found>, bool) {
-        let (stream, mut rows) = (Labels::empty(), RowsBuilder::new());
+    fn parse(&mut self, plan: &FieldPlan, taken: &[String], kind: LineKind, line: &[u8]) -> (Vec<UsedLabel>, bool) {
+        assert_eq!(self.parsers.len(), plan.parsers.len(), "the probe was made from this plan");
+        // Without stream labels or metadata, keys keep their names. `FieldPlan::role` allows for the taken ones.
+        let stream = Labels::empty();
+        let mut rows = RowsBuilder::new();
         rows.push(&stream, Timestamp(0), 0, line, []);
-        let (rows, mut found, mut has_error) = (rows.finish(), Vec::new(), false);
+        let rows = rows.finish();
+        let mut found = Vec::new();
+        let mut has_error = false;
         for (parser, (program, stage)) in self.parsers.iter_mut().zip(&plan.parsers).enumerate() {
+            // A parser of another syntax finds nothing here. The shapes in which it could are read whole.
             if !matches!((stage, kind), (Stage::Json(_), LineKind::Json) | (Stage::Logfmt { .. }, LineKind::Logfmt)) {
                 continue;
             }
@@ -149,7 +197,7 @@ impl Probe {
                 has_error |= passed.labels.error().is_some();
                 for (name, value) in passed.labels.parsed_pairs() {
                     let name = passed.names.text(name);
-                    found.extend(plan.role(name, taken).map(|role| Found {
+                    found.extend(plan.role(name, taken).map(|role| UsedLabel {
                         parser,
                         name: name.clone(),
                         role,
@@ -166,6 +214,7 @@ impl Probe {
 
 /// Builds a line with a mark in each slot, except for an invalid escape in the quoted slots of `hidden`.
 fn marked(shape: &dyn LineShape, hidden: &[usize]) -> Vec<u8> {
+    debug_assert!(hidden.is_sorted());
     shape.line(&mut |slot, line| {
         if shape.is_quoted(slot) && hidden.binary_search(&slot).is_ok() {
             return line.extend_from_slice(b"\\x");
@@ -176,9 +225,31 @@ fn marked(shape: &dyn LineShape, hidden: &[usize]) -> Vec<u8> {
 }
 
 /// Returns the sorted slots that occur in the values of `found`.
-fn slots_of(found: &[Found], shape: &dyn LineShape) -> Vec<usize> {
-    let mut slots: Vec<usize> = found.iter().flat_map(Found::slots).filter(|&slot| slot < shape.slots()).collect();
+fn slots_of(found: &[UsedLabel], shape: &dyn LineShape) -> Vec<usize> {
+    let mut slots: Vec<usize> = found.iter().flat_map(UsedLabel::slots).filter(|&slot| slot < shape.slots()).collect();
     slots.sort_unstable();
     slots.dedup();
     slots
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn label(value: String) -> UsedLabel {
+        UsedLabel { parser: 0, name: "a".into(), role: Role::Compared, value }
+    }
+
+    #[test]
+    fn no_text_before_a_mark_hides_it() {
+        for slot in [0, 7, 9081, SLOTS_MAX - 1] {
+            let mark = format!("{MARK}{slot:0SLOT_DIGITS$}");
+            assert_eq!(label(mark.clone()).only_slot(), Some(slot));
+            for len in 1..=mark.len() {
+                let label = label(format!("{}{mark}", &mark[..len]));
+                assert_eq!(label.slots().last(), Some(slot), "{}", label.value);
+                assert_eq!(label.only_slot(), None, "{}", label.value);
+            }
+        }
+    }
 }

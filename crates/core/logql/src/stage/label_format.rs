@@ -15,17 +15,17 @@ use crate::{
 };
 
 #[derive(Clone, Debug)]
-pub(crate) struct LabelFormats(Vec<(NameId, Source)>);
+pub(crate) struct LabelFormats(Vec<(NameId, NewValue)>);
 
 #[derive(Clone, Debug)]
-enum Source {
+enum NewValue {
     Label(NameId),
     Template(Template),
 }
 
 impl LabelFormats {
     pub(super) fn compile(formats: &[LabelFormat], names: &mut Names) -> Result<Self, String> {
-        let mut out: Vec<(NameId, Source)> = Vec::with_capacity(formats.len());
+        let mut out: Vec<(NameId, NewValue)> = Vec::with_capacity(formats.len());
         for format in formats {
             if format.label == label_names::ERROR_NAME {
                 return Err("__error__ cannot be formatted".to_owned());
@@ -35,8 +35,8 @@ impl LabelFormats {
                 return Err(format!("multiple label name '{}' not allowed in a single format operation", format.label));
             }
             let source = match &format.source {
-                LabelFormatSource::Label(source) => Source::Label(names.id(source)),
-                LabelFormatSource::Template(template) => Source::Template(
+                LabelFormatSource::Label(source) => NewValue::Label(names.id(source)),
+                LabelFormatSource::Template(template) => NewValue::Template(
                     template::parse(LABEL_FILE, template, names)
                         .map_err(|e| format!("invalid template for label '{}': {e}", format.label))?,
                 ),
@@ -47,7 +47,7 @@ impl LabelFormats {
     }
 
     pub(super) fn reads_line(&self) -> bool {
-        self.0.iter().any(|(_, source)| matches!(source, Source::Template(template) if template.reads_line()))
+        self.0.iter().any(|(_, source)| matches!(source, NewValue::Template(template) if template.reads_line()))
     }
 
     pub(super) fn run(&self, row: &mut RowContext<'_>) {
@@ -57,18 +57,18 @@ impl LabelFormats {
         let mut rendered = false;
         for (label, source) in &self.0 {
             match source {
-                Source::Label(source) => {
+                NewValue::Label(source) => {
                     row.scratch.clear();
                     let Some(value) = row.labels.get(row.view, *source) else { continue };
                     row.scratch.extend_from_slice(value);
                     row.labels.overwrite(*label, row.scratch);
                     row.labels.delete(*source);
                 }
-                Source::Template(_) if rendered => {}
-                Source::Template(_) => {
+                NewValue::Template(_) if rendered => {}
+                NewValue::Template(_) => {
                     rendered = true;
                     for (label, source) in &self.0 {
-                        if let Source::Template(template) = source {
+                        if let NewValue::Template(template) = source {
                             let mut out = Vec::new();
                             let result = template.render(row, &mut out).map(|()| out);
                             texts.push((*label, result));

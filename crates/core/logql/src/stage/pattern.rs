@@ -6,7 +6,7 @@ use skald_go_compat::text::text;
 use super::{Needed, RowContext};
 use crate::{
     row::{NameId, Names},
-    syntax::pattern::{Piece, pieces},
+    syntax::pattern::{PatternToken, tokens},
 };
 
 #[derive(Clone, Debug)]
@@ -29,10 +29,10 @@ impl Pattern {
             return Err("parse error at line 1, col 1: syntax error: unexpected $end, expecting IDENTIFIER or LITERAL"
                 .to_owned());
         }
-        let pieces = pieces(pattern)?;
+        let tokens = tokens(pattern)?;
         let mut seen: Vec<&String> = Vec::new();
-        for piece in &pieces {
-            if let Piece::Capture(Some(name)) = piece {
+        for token in &tokens {
+            if let PatternToken::Capture(Some(name)) = token {
                 if seen.contains(&name) {
                     return Err(format!("duplicate capture name ({name}): invalid expression"));
                 }
@@ -43,14 +43,16 @@ impl Pattern {
             return Err("at least one capture is required".to_owned());
         }
         let mut steps = Vec::new();
-        for (i, piece) in pieces.iter().enumerate() {
-            match piece {
-                Piece::Literal(literal) if i == 0 => steps.push(Step::Prefix(literal.clone())),
+        for (i, token) in tokens.iter().enumerate() {
+            match token {
+                PatternToken::Literal(literal) if i == 0 => steps.push(Step::Prefix(literal.clone())),
                 // Other literals belong to the capture before them.
-                Piece::Literal(_) => {}
-                Piece::Capture(name) => {
-                    let until = match pieces.get(i + 1) {
-                        Some(Piece::Literal(literal)) => Some(Box::new(memmem::Finder::new(literal).into_owned())),
+                PatternToken::Literal(_) => {}
+                PatternToken::Capture(name) => {
+                    let until = match tokens.get(i + 1) {
+                        Some(PatternToken::Literal(literal)) => {
+                            Some(Box::new(memmem::Finder::new(literal).into_owned()))
+                        }
                         _ => None,
                     };
                     steps.push(Step::Capture { name: name.as_deref().map(|name| names.id(name)), until });
@@ -111,6 +113,6 @@ mod tests {
             let error = Pattern::compile(pattern, &mut Names::new(), &Needed::All).expect_err(pattern);
             assert_eq!(error, expect);
         }
-        assert_eq!(pieces("<1> <"), Ok(vec![Piece::Literal(b"<1> <".to_vec())]));
+        assert_eq!(tokens("<1> <"), Ok(vec![PatternToken::Literal(b"<1> <".to_vec())]));
     }
 }

@@ -2,7 +2,7 @@
 
 use memchr::memmem;
 
-use crate::syntax::pattern::{Piece, pieces};
+use crate::syntax::pattern::{PatternToken, tokens};
 
 /// A compiled `|>` filter.
 #[derive(Clone, Debug)]
@@ -19,20 +19,21 @@ impl PatternFilter {
     /// # Errors
     /// The pattern has a named capture or two consecutive captures.
     pub fn compile(pattern: &str) -> Result<Self, String> {
-        let pieces = pieces(pattern)?;
-        let named =
-            pieces.iter().find_map(|piece| if let Piece::Capture(name) = piece { name.as_deref() } else { None });
+        let tokens = tokens(pattern)?;
+        let named = tokens
+            .iter()
+            .find_map(|token| if let PatternToken::Capture(name) = token { name.as_deref() } else { None });
         if let Some(name) = named {
             return Err(format!("named captures are not allowed: found '<{name}>'"));
         }
-        let literals = pieces.iter().filter_map(|piece| match piece {
-            Piece::Literal(literal) => Some(memmem::Finder::new(literal).into_owned()),
-            Piece::Capture(_) => None,
+        let literals = tokens.iter().filter_map(|token| match token {
+            PatternToken::Literal(literal) => Some(memmem::Finder::new(literal).into_owned()),
+            PatternToken::Capture(_) => None,
         });
         Ok(Self {
             literals: literals.collect(),
-            starts_with_gap: matches!(pieces.first(), Some(Piece::Capture(_))),
-            ends_with_gap: matches!(pieces.last(), Some(Piece::Capture(_))),
+            starts_with_gap: matches!(tokens.first(), Some(PatternToken::Capture(_))),
+            ends_with_gap: matches!(tokens.last(), Some(PatternToken::Capture(_))),
         })
     }
 

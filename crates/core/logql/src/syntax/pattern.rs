@@ -1,32 +1,32 @@
 //! Syntax of the patterns of `| pattern`, `|>` and `!>`: literals and captures.
 
-/// A piece of a pattern.
+/// A token of a pattern.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Piece {
+pub(crate) enum PatternToken {
     Literal(Vec<u8>),
     /// `<name>`; `None` for `<_>`.
     Capture(Option<String>),
 }
 
-/// Splits a pattern into pieces. Text in angle brackets that is not a valid name is a literal.
-pub(crate) fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
-    let mut out: Vec<Piece> = Vec::new();
+/// Splits a pattern into tokens. Text in angle brackets that is not a valid name is a literal.
+pub(crate) fn tokens(pattern: &str) -> Result<Vec<PatternToken>, String> {
+    let mut out: Vec<PatternToken> = Vec::new();
     let mut rest = pattern;
     while !rest.is_empty() {
         if let Some((name, after)) = capture(rest) {
-            if let Some(Piece::Capture(before)) = out.last() {
+            if let Some(PatternToken::Capture(before)) = out.last() {
                 let text = |name: &Option<String>| format!("<{}>", name.as_deref().unwrap_or("_"));
                 let here = (name != "_").then(|| name.to_owned());
                 return Err(format!("found consecutive capture '{}{}': invalid expression", text(before), text(&here)));
             }
-            out.push(Piece::Capture((name != "_").then(|| name.to_owned())));
+            out.push(PatternToken::Capture((name != "_").then(|| name.to_owned())));
             rest = after;
             continue;
         }
         let first = rest.chars().next().map_or(1, char::len_utf8);
         match out.last_mut() {
-            Some(Piece::Literal(literal)) => literal.extend_from_slice(&rest.as_bytes()[..first]),
-            _ => out.push(Piece::Literal(rest.as_bytes()[..first].to_vec())),
+            Some(PatternToken::Literal(literal)) => literal.extend_from_slice(&rest.as_bytes()[..first]),
+            _ => out.push(PatternToken::Literal(rest.as_bytes()[..first].to_vec())),
         }
         rest = &rest[first..];
     }
@@ -36,8 +36,8 @@ pub(crate) fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
 /// Returns the literals of a pattern in order, or none if it does not parse.
 pub(crate) fn literals(pattern: &str) -> Vec<Vec<u8>> {
     let mut literals = Vec::new();
-    for piece in pieces(pattern).into_iter().flatten() {
-        if let Piece::Literal(literal) = piece {
+    for token in tokens(pattern).into_iter().flatten() {
+        if let PatternToken::Literal(literal) = token {
             literals.push(literal);
         }
     }

@@ -41,35 +41,37 @@ pub(super) fn has_address(target: &str, text: &str) -> bool {
 
 /// A piece of a pattern.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Piece {
+pub(super) enum PatternToken {
     Literal(String),
     /// A capture. Its name is `_` if it is unnamed.
     Capture(String),
 }
 
-pub(super) fn pieces(pattern: &str) -> Vec<Piece> {
+pub(super) fn pieces(pattern: &str) -> Vec<PatternToken> {
     let mut out = Vec::new();
     let mut end = 0;
     for found in regex("<([a-z_]+)>").captures_iter(pattern) {
         let whole = found.get(0).unwrap();
         if whole.start() > end {
-            out.push(Piece::Literal(pattern[end..whole.start()].to_owned()));
+            out.push(PatternToken::Literal(pattern[end..whole.start()].to_owned()));
         }
-        out.push(Piece::Capture(found[1].to_owned()));
+        out.push(PatternToken::Capture(found[1].to_owned()));
         end = whole.end();
     }
     if end < pattern.len() {
-        out.push(Piece::Literal(pattern[end..].to_owned()));
+        out.push(PatternToken::Literal(pattern[end..].to_owned()));
     }
     out
 }
 
 /// Returns whether the pieces match the whole line. Each capture takes at least one byte.
-fn fits(pieces: &[Piece], line: &[u8]) -> bool {
+fn fits(pieces: &[PatternToken], line: &[u8]) -> bool {
     match pieces {
         [] => line.is_empty(),
-        [Piece::Literal(text), rest @ ..] => line.strip_prefix(text.as_bytes()).is_some_and(|line| fits(rest, line)),
-        [Piece::Capture(_), rest @ ..] => (1..=line.len()).any(|gap| fits(rest, &line[gap..])),
+        [PatternToken::Literal(text), rest @ ..] => {
+            line.strip_prefix(text.as_bytes()).is_some_and(|line| fits(rest, line))
+        }
+        [PatternToken::Capture(_), rest @ ..] => (1..=line.len()).any(|gap| fits(rest, &line[gap..])),
     }
 }
 
@@ -83,14 +85,14 @@ pub(super) fn captures(pattern: &str, line: &str) -> Vec<(String, String)> {
     }
     for (i, piece) in pieces.iter().enumerate() {
         match piece {
-            Piece::Literal(text) if i == 0 => match rest.strip_prefix(text.as_str()) {
+            PatternToken::Literal(text) if i == 0 => match rest.strip_prefix(text.as_str()) {
                 Some(behind) => rest = behind,
                 None => return out,
             },
-            Piece::Literal(_) => {}
-            Piece::Capture(name) => {
+            PatternToken::Literal(_) => {}
+            PatternToken::Capture(name) => {
                 let until = match pieces.get(i + 1) {
-                    Some(Piece::Literal(text)) => rest.split_once(text.as_str()),
+                    Some(PatternToken::Literal(text)) => rest.split_once(text.as_str()),
                     _ => None,
                 };
                 if name != "_" {
