@@ -49,7 +49,8 @@ impl RowsAppender {
     /// Like [`RowsAppender::take`], but reserves the same capacity for the next batch. Growing step by step would copy
     /// the batch twice.
     pub(crate) fn take_batch(&mut self) -> Rows {
-        let (rows, line_bytes) = (self.len(), self.lines.bytes.len());
+        let rows = self.len();
+        let line_bytes = self.lines.bytes.len();
         let taken = self.take();
         self.timestamps.reserve(rows);
         self.arrivals.reserve(rows);

@@ -9,7 +9,8 @@ const PADDED: usize = BLOCK * 8 + 16;
 /// Appends numbers of at most `width` bits, padded with zeros to a whole byte.
 #[inline]
 pub(crate) fn pack(out: &mut Vec<u8>, width: u32, numbers: impl Iterator<Item = u64>) {
-    let (mut word, mut filled) = (0u64, 0);
+    let mut word = 0u64;
+    let mut filled = 0;
     for number in numbers {
         word |= number << filled;
         filled += width;

@@ -83,20 +83,15 @@ impl std::fmt::Debug for Compressor {
 
 impl Compressor {
     pub(crate) fn new() -> Result<Self, WriteError> {
-        let zstd = |parameters: &[CParameter]| {
-            let mut zstd = zstd::bulk::Compressor::new(NUMBERS_LEVEL).map_err(failed)?;
-            parameters.iter().try_for_each(|&parameter| zstd.set_parameter(parameter)).map_err(failed)?;
-            Ok::<_, WriteError>(zstd)
-        };
         // At this level the target length is the step between the positions at which matches are searched.
         let skip_matches = CParameter::TargetLength(zstd_safe::BLOCKSIZE_MAX);
         let code_literals = CParameter::LiteralCompressionMode(ParamSwitch::Enable);
         Ok(Self {
-            zstd: zstd(&[])?,
+            zstd: zstd_with(&[])?,
             level: NUMBERS_LEVEL,
-            quick: zstd(&[CParameter::TargetLength(2), code_literals, CParameter::HashLog(11)])?,
-            codes: zstd(&[CParameter::MinMatch(7), CParameter::HashLog(6)])?,
-            entropy: zstd(&[skip_matches, code_literals, CParameter::HashLog(6)])?,
+            quick: zstd_with(&[CParameter::TargetLength(2), code_literals, CParameter::HashLog(11)])?,
+            codes: zstd_with(&[CParameter::MinMatch(7), CParameter::HashLog(6)])?,
+            entropy: zstd_with(&[skip_matches, code_literals, CParameter::HashLog(6)])?,
             snappy: snap::raw::Encoder::new(),
             out: Vec::new(),
             other_out: Vec::new(),
@@ -251,6 +246,15 @@ pub(crate) fn decompress(tag: u8, stored: &Bytes, raw_len: u64) -> Result<Bytes,
         tag => return Err(Fault::UnknownCodec(tag.into())),
     };
     if raw.len() == raw_len { Ok(raw) } else { Err(wrong) }
+}
+
+/// Creates a zstd context with `parameters`.
+fn zstd_with(parameters: &[CParameter]) -> Result<zstd::bulk::Compressor<'static>, WriteError> {
+    let mut zstd = zstd::bulk::Compressor::new(NUMBERS_LEVEL).map_err(failed)?;
+    for &parameter in parameters {
+        zstd.set_parameter(parameter).map_err(failed)?;
+    }
+    Ok(zstd)
 }
 
 #[cfg(test)]

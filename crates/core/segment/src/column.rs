@@ -140,7 +140,8 @@ fn put_dictionary<'a>(out: &mut Vec<u8>, values: &'a ColumnBuilder) -> Option<Ve
     if values.bytes.len() > EXPANDED_BYTES_MAX {
         return None;
     }
-    let (mut distinct, mut codes) = (Distinct::new(), Vec::with_capacity(rows));
+    let mut distinct = Distinct::new();
+    let mut codes = Vec::with_capacity(rows);
     for value in each_value(values) {
         codes.push(distinct.code(value)?);
     }

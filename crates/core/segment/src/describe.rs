@@ -36,9 +36,11 @@ pub struct Description {
 
 /// Describes an object from its directory and any of its section indexes.
 pub fn describe(directory: &Directory, indexes: &[SectionIndex]) -> Description {
-    let of = |entry: &SectionEntry| indexes.iter().find(|i| i.key == entry.key && i.data_offset == entry.data.start);
-    let sections =
-        directory.sections.iter().map(|entry| (entry.clone(), of(entry).map(|index| shares(entry, index)))).collect();
+    let mut sections = Vec::with_capacity(directory.sections.len());
+    for entry in &directory.sections {
+        let index = indexes.iter().find(|index| index.key == entry.key && index.data_offset == entry.data.start);
+        sections.push((entry.clone(), index.map(|index| shares(entry, index))));
+    }
     Description { commit: directory.commit.clone(), sections }
 }
 
@@ -68,13 +70,10 @@ fn shares(entry: &SectionEntry, index: &SectionIndex) -> Vec<ColumnShare> {
     }
     let region = entry.index.end - entry.index.start - histogram;
     by_column.insert("index".to_owned(), (region, region, Vec::new()));
-    let share = |(column, (stored, encoded, encodings)): (String, (u64, u64, Vec<String>))| ColumnShare {
-        column,
-        stored,
-        encoded,
-        encodings: encodings.join(" "),
-    };
-    let mut shares: Vec<_> = by_column.into_iter().map(share).collect();
+    let mut shares = Vec::with_capacity(by_column.len());
+    for (column, (stored, encoded, encodings)) in by_column {
+        shares.push(ColumnShare { column, stored, encoded, encodings: encodings.join(" ") });
+    }
     shares.sort_by_key(|share| std::cmp::Reverse(share.stored));
     shares
 }

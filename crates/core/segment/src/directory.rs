@@ -102,9 +102,10 @@ impl Directory {
         }
         let bytes = &suffix[(range.start - suffix_at) as usize..(range.end - suffix_at) as usize];
         let directory = decode(bytes).map_err(|fault| fault.at("directory", range.start))?;
-        let inside = |r: &Range<u64>| r.start >= HEADER.len() as u64 && r.end <= range.start;
-        if !directory.sections.iter().all(|e| inside(&e.data) && inside(&e.index)) {
-            return Err(Fault::Malformed("a section lies outside the object").at("directory", range.start));
+        for region in directory.sections.iter().flat_map(|entry| [&entry.data, &entry.index]) {
+            if region.start < HEADER.len() as u64 || region.end > range.start {
+                return Err(Fault::Malformed("a section lies outside the object").at("directory", range.start));
+            }
         }
         Ok(Located::Directory(directory))
     }

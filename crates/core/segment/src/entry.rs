@@ -183,7 +183,10 @@ fn fields(reader: &mut Reader<'_>) -> Option<SectionEntry> {
     let index = take_range(reader)?;
     let tmin = reader.i64()?;
     let tmax = tmin.wrapping_add(reader.u64()? as i64);
-    let [rows, raw_bytes, stored_bytes, streams] = [reader.u64()?, reader.u64()?, reader.u64()?, reader.u64()?];
+    let rows = reader.u64()?;
+    let raw_bytes = reader.u64()?;
+    let stored_bytes = reader.u64()?;
+    let streams = reader.u64()?;
     let first = Labels::decode(reader)?;
     let last = Labels::decode(reader)?;
     let sources =

@@ -202,9 +202,9 @@ fn read_columns(numbers: &[u8]) -> Option<[Column<'_>; MARKERS_END as usize]> {
     }
     let mut reader = Reader::new(numbers);
     let count = reader.count()?;
-    let mut head = |_| Some((reader.u8()?, reader.u8()?, reader.usize()?));
-    let heads: Vec<_> = (0..count).map(&mut head).collect::<Option<_>>()?;
-    for (marker, len, count) in heads {
+    let headers: Vec<_> =
+        (0..count).map(|_| Some((reader.u8()?, reader.u8()?, reader.usize()?))).collect::<Option<_>>()?;
+    for (marker, len, count) in headers {
         let lengths = reader.take(if len == 0 { count } else { 0 })?;
         let bytes = match len {
             0 => lengths.iter().map(|&len| usize::from(len)).sum(),
@@ -223,7 +223,9 @@ fn join_parts(joined: &mut OutputBuffer, text: &[u8], ids: &[u8], numbers: &[u8]
     let kind = reader.u8()?;
     let kinds = if kind == KINDS_DIFFER { reader.take(count)? } else { &[] };
     let text = &text[reader.position()..];
-    let (mut done, mut ids, mut id) = (0, ids, 0);
+    let mut done = 0;
+    let mut ids = ids;
+    let mut id = 0;
     for_each_control(text, |at| {
         let marker = text[at];
         let column = &mut columns[usize::from(marker)];
@@ -240,7 +242,8 @@ fn join_parts(joined: &mut OutputBuffer, text: &[u8], ids: &[u8], numbers: &[u8]
             let mut len = usize::from(column.len);
             if len == 0 {
                 let (&first, rest) = column.lengths.split_first()?;
-                (len, column.lengths) = (first.into(), rest);
+                len = first.into();
+                column.lengths = rest;
             }
             joined.put(column.digits, 0, len)?;
             column.digits = &column.digits[len..];

@@ -181,6 +181,7 @@ fn guess((last_rows, last_bytes): (u64, u64), rows: u64) -> u64 {
 fn decode(reader: &mut Reader<'_>, streams: usize) -> Option<Histogram> {
     let levels = (0..reader.count()?).map(|_| reader.str().map(Arc::from)).collect::<Option<Vec<Arc<str>>>>()?;
     let mut first_stream = vec![0u32];
+    // A count of 0 means that each stream is its own group.
     match reader.count()? {
         0 => first_stream.extend(1..=u32::try_from(streams).ok()?),
         groups => {
@@ -193,12 +194,17 @@ fn decode(reader: &mut Reader<'_>, streams: usize) -> Option<Histogram> {
     if first_stream.last().copied() != u32::try_from(streams).ok() {
         return None;
     }
-    let mut column = || reader.bytes().map(Reader::new);
-    let (mut counts, mut minutes, mut of_level, mut rows, mut bytes) =
-        (column()?, column()?, column()?, column()?, column()?);
+    // The columns are stored one after another, and read side by side.
+    let mut counts = Reader::new(reader.bytes()?);
+    let mut minutes = Reader::new(reader.bytes()?);
+    let mut of_level = Reader::new(reader.bytes()?);
+    let mut rows = Reader::new(reader.bytes()?);
+    let mut bytes = Reader::new(reader.bytes()?);
     let mut cells = Vec::with_capacity(of_level.remaining());
     let mut first_cell = vec![0];
-    let (mut minute, mut first_minute, mut mean) = (0i64, 0i64, (0, 0));
+    let mut minute = 0i64;
+    let mut first_minute = 0i64;
+    let mut mean = (0, 0);
     for _ in 1..first_stream.len() {
         for at in 0..counts.u64()? {
             if at == 0 {
@@ -209,6 +215,7 @@ fn decode(reader: &mut Reader<'_>, streams: usize) -> Option<Histogram> {
             }
             let level = of_level.u8().filter(|&level| usize::from(level) < levels.len())?;
             let of_cell = rows.u64().filter(|&rows| rows > 0)?;
+            // Lines of neighbouring cells have similar lengths, so only the error of that guess is stored.
             let line_bytes = guess(mean, of_cell).wrapping_add(bytes.i64()? as u64);
             mean = (of_cell, line_bytes);
             cells.push(HistogramCell { until: end_of(minute), level, rows: of_cell, line_bytes });

@@ -64,44 +64,58 @@ impl SectionIndex {
     /// # Errors
     /// If the bytes are corrupt, belong to another section, or have an unknown version.
     pub fn decode(entry: &SectionEntry, bytes: &Bytes) -> Result<Self, SegmentError> {
-        let fail = |fault: Fault, part: &str| fault.within(&entry.key, part, entry.index.start);
-        let blocks = blocks::decode(bytes).map_err(|fault| fail(fault, "index region"))?;
-        let (mut streams, mut pages, mut fields, mut filters, mut histogram) = (None, None, None, None, None);
-        let (mut damage, mut values, mut sketches) = (Vec::new(), None, None);
+        let blocks = blocks::decode(bytes).map_err(|fault| fail(entry, fault, "index region"))?;
+        let mut streams = None;
+        let mut pages = None;
+        let mut fields = None;
+        let mut filters = None;
+        let mut histogram = None;
+        let mut damage = Vec::new();
+        let mut values = None;
+        let mut sketches = None;
         for block in blocks {
-            let raw = || block.content().map_err(|fault| fail(fault, "index block"));
             match block.tag {
+                // Only some queries need it, so it is decoded on first use.
                 HISTOGRAM => histogram = Some(LazyHistogram { block, decoded: OnceLock::new() }),
                 // Not fatal: without its text filters, a section is only slower to search.
                 FILTERS | FILTERS_WITH_MORE_KEYS => {
                     match block.content().and_then(|content| FilterDirectory::decode(&content)) {
                         Ok(directory) => filters = Some(directory),
-                        Err(fault) => damage.push(fail(fault, "text filters")),
+                        Err(fault) => damage.push(fail(entry, fault, "text filters")),
                     }
                 }
+                // These two depend on other blocks, so they are decoded after the loop.
                 VALUE_FILTERS => values = Some(block),
                 SKETCHES => sketches = Some(block),
                 STREAMS => {
-                    streams = Some(streams::decode_streams(&raw()?).map_err(|fault| fail(fault, "streams table"))?)
+                    let table = streams::decode_streams(&content(entry, &block)?);
+                    streams = Some(table.map_err(|fault| fail(entry, fault, "streams table"))?);
                 }
                 FIELDS => {
-                    let broken = || fail(Fault::Malformed("shapes of lines"), "index region");
-                    fields = Some(FieldsDirectory::decode(&raw()?).ok_or_else(broken)?);
+                    let directory =
+                        FieldsDirectory::decode(&content(entry, &block)?).ok_or(Fault::Malformed("shapes of lines"));
+                    fields = Some(directory.map_err(|fault| fail(entry, fault, "index region"))?);
                 }
-                PAGES => pages = Some(page::decode_pages(&raw()?).map_err(|fault| fail(fault, "page table"))?),
-                other => format::unknown_block(other).map_err(|fault| fail(fault, "index region"))?,
+                PAGES => {
+                    let table = page::decode_pages(&content(entry, &block)?);
+                    pages = Some(table.map_err(|fault| fail(entry, fault, "page table"))?);
+                }
+                other => format::unknown_block(other).map_err(|fault| fail(entry, fault, "index region"))?,
             }
         }
-        let (Some((streams, labels)), Some((keys, pages))) = (streams, pages) else {
-            return Err(fail(Fault::Malformed("a table is missing"), "index region"));
+        let Some(((streams, labels), (keys, pages))) = streams.zip(pages) else {
+            return Err(fail(entry, Fault::Malformed("a table is missing"), "index region"));
         };
         if let Some((filters, block)) = filters.as_mut().zip(values) {
-            let add = |content: Bytes| filters.decode_values(&content).ok_or(Fault::Malformed("tables"));
-            damage.extend(block.content().and_then(add).err().map(|fault| fail(fault, "filter of metadata values")));
+            let added =
+                block.content().and_then(|content| filters.decode_values(&content).ok_or(Fault::Malformed("tables")));
+            damage.extend(added.err().map(|fault| fail(entry, fault, "filter of metadata values")));
         }
         let sketches = sketches.and_then(|block| {
-            let decode = |content: Bytes| SketchDirectory::decode(&content, &pages).ok_or(Fault::Malformed("batches"));
-            block.content().and_then(decode).map_err(|fault| damage.push(fail(fault, "sketches"))).ok()
+            let decoded = block
+                .content()
+                .and_then(|content| SketchDirectory::decode(&content, &pages).ok_or(Fault::Malformed("batches")));
+            decoded.map_err(|fault| damage.push(fail(entry, fault, "sketches"))).ok()
         });
         let mut keys_by_name: Vec<u32> = (0..keys.len() as u32).collect();
         keys_by_name.sort_unstable_by(|a, b| keys[*a as usize].cmp(&keys[*b as usize]));
@@ -121,10 +135,11 @@ impl SectionIndex {
             index_offset: entry.index.start,
             damage,
         };
+        // Checked once here, so that reads can index one table by the numbers in another.
         if index.is_consistent(entry) {
             Ok(index)
         } else {
-            Err(fail(Fault::Malformed("tables and directory disagree"), "index region"))
+            Err(fail(entry, Fault::Malformed("tables and directory disagree"), "index region"))
         }
     }
 
@@ -154,8 +169,8 @@ impl SectionIndex {
     /// If the histogram is corrupt. The rest of the section is unaffected.
     pub fn histogram(&self) -> Result<Option<Arc<Histogram>>, SegmentError> {
         let Some(LazyHistogram { block, decoded }) = &self.histogram else { return Ok(None) };
-        let decode = || Ok(Arc::new(Histogram::decode(&block.content()?, &self.streams)?));
-        let decoded = decoded.get_or_init(decode).clone();
+        let decoded =
+            decoded.get_or_init(|| Ok(Arc::new(Histogram::decode(&block.content()?, &self.streams)?))).clone();
         decoded.map(Some).map_err(|fault: Fault| fault.within(&self.key, "histogram", self.index_offset))
     }
 
@@ -237,24 +252,22 @@ impl SectionIndex {
         let stream_rows = self.streams.last().map(|s| s.first_row.checked_add(s.rows));
         let page_rows = self.pages.last().map(|p| p.first_row + u64::from(p.rows));
         let stored = self.pages.iter().rev().find_map(|p| p.chunks.last()).map_or(0, |c| c.offset + c.stored_len);
-        let streams_of_page = |p: &PageMeta| {
-            let end = p.first_row + u64::from(p.rows);
-            let begins = self
-                .streams
-                .get(p.first_stream as usize)
-                .is_some_and(|s| (s.first_row..s.first_row + s.rows).contains(&p.first_row));
-            let ends = self
-                .streams
-                .get(p.last_stream as usize)
-                .is_some_and(|s| (s.first_row..s.first_row + s.rows).contains(&(end - 1)));
-            begins && ends
-        };
         self.streams.len() as u64 == entry.streams
             && stream_rows == Some(Some(entry.rows))
             && page_rows == Some(entry.rows)
             && self.fills(stored, entry.data.end - entry.data.start)
-            && self.pages.iter().all(streams_of_page)
+            && self.pages.iter().all(|page| {
+                self.stream_has(page.first_stream, page.first_row)
+                    && self.stream_has(page.last_stream, page.first_row + u64::from(page.rows) - 1)
+            })
             && self.columnar.len() == self.fields.as_ref().map_or(0, FieldsDirectory::page_count)
+    }
+
+    /// Returns whether `stream` exists and `row` is one of its rows.
+    fn stream_has(&self, stream: u32, row: u64) -> bool {
+        self.streams
+            .get(stream as usize)
+            .is_some_and(|meta| (meta.first_row..meta.first_row + meta.rows).contains(&row))
     }
 }
 
@@ -266,4 +279,14 @@ const CELL_GROWTH: usize = 5;
 struct LazyHistogram {
     block: Block,
     decoded: OnceLock<Result<Arc<Histogram>, Fault>>,
+}
+
+/// Returns the content of a block without which the section cannot be read.
+fn content(entry: &SectionEntry, block: &Block) -> Result<Bytes, SegmentError> {
+    block.content().map_err(|fault| fail(entry, fault, "index block"))
+}
+
+/// Locates `fault` in a `part` of the section's index region.
+fn fail(entry: &SectionEntry, fault: Fault, part: &str) -> SegmentError {
+    fault.within(&entry.key, part, entry.index.start)
 }

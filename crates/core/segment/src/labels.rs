@@ -42,7 +42,6 @@ impl LabelTable {
 
     /// Finds the demoted labels, once all streams are added.
     pub(crate) fn find_demoted(&mut self) {
-        let is_placeholder = |value: &Arc<str>| **value == *DEMOTED_VALUE;
         if !self.values.iter().any(is_placeholder) {
             return;
         }
@@ -59,7 +58,8 @@ impl LabelTable {
             return Vec::new();
         }
         let texts = if name.is_empty() { &self.names } else { &self.values };
-        let (mut found, mut start) = (vec![false; texts.len()], 0);
+        let mut found = vec![false; texts.len()];
+        let mut start = 0;
         for (&end, &selected) in self.ends.iter().zip(selected) {
             if selected {
                 for &(name, value) in &self.pairs[start..end] {
@@ -128,4 +128,8 @@ impl LabelTable {
     fn number(&self, name: &str) -> Option<u32> {
         self.names.iter().position(|other| **other == *name).map(|number| number as u32)
     }
+}
+
+fn is_placeholder(value: &Arc<str>) -> bool {
+    **value == *DEMOTED_VALUE
 }

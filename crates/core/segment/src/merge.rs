@@ -115,12 +115,19 @@ impl<S: RowSource> Merge<S> {
 
     /// Advances by one range of one source, or by one group of equal timestamps.
     fn step(&mut self) -> Result<(), S::Error> {
-        let (mut first, mut other, mut at) = (i64::MAX, i64::MAX, 0);
+        // The source with the earliest row can be copied up to the earliest row of any other. Only a tie can hide
+        // duplicates.
+        let mut first = i64::MAX;
+        let mut other = i64::MAX;
+        let mut at = 0;
         let mut tied = false;
         for (position, &i) in self.active.iter().enumerate() {
             let time = self.cursors[i].time();
             if position == 0 || time < first {
-                (other, first, at, tied) = (if position == 0 { i64::MAX } else { first }, time, position, false);
+                other = if position == 0 { i64::MAX } else { first };
+                first = time;
+                at = position;
+                tied = false;
             } else {
                 tied |= time == first;
                 other = other.min(time);

@@ -180,7 +180,10 @@ pub(crate) fn decode_pages(bytes: &[u8]) -> Result<(Vec<Arc<str>>, Vec<PageMeta>
 fn pages(reader: &mut Reader<'_>) -> Option<(Vec<Arc<str>>, Vec<PageMeta>)> {
     let keys = (0..reader.count()?).map(|_| reader.str().map(Arc::from)).collect::<Option<Vec<_>>>()?;
     let mut pages = Vec::new();
-    let (mut first_row, mut offset, mut last_tmin, mut last_stream) = (0u64, 0u64, 0i64, 0u32);
+    let mut first_row = 0u64;
+    let mut offset = 0u64;
+    let mut last_tmin = 0i64;
+    let mut last_stream = 0u32;
     for _ in 0..reader.count()? {
         let rows = reader.u32().filter(|&rows| (1..=PAGE_ROWS_MAX as u32).contains(&rows))?;
         let tmin = last_tmin.wrapping_add(reader.i64()?);
@@ -197,14 +200,17 @@ fn pages(reader: &mut Reader<'_>) -> Option<(Vec<Arc<str>>, Vec<PageMeta>)> {
             {
                 return None;
             }
-            let (encoding, codec) = (reader.u8()?, reader.u8()?);
-            let (stored_len, raw_len) = (reader.u64()?, reader.u64()?);
+            let encoding = reader.u8()?;
+            let codec = reader.u8()?;
+            let stored_len = reader.u64()?;
+            let raw_len = reader.u64()?;
             let crc = format::take_fixed_u32(reader)?;
             let range = if matches!(column, Column::Metadata(_)) { range::take(reader)? } else { None };
             chunks.push(Chunk { column, encoding, codec, offset, stored_len, raw_len, crc, range });
             offset = offset.checked_add(stored_len)?;
         }
-        let (tmin, tmax) = (Timestamp(tmin), Timestamp(tmax));
+        let tmin = Timestamp(tmin);
+        let tmax = Timestamp(tmax);
         pages.push(PageMeta { rows, first_row, tmin, tmax, first_stream, last_stream, encoding, line_bytes, chunks });
         first_row += u64::from(rows);
         last_tmin = tmin.0;

@@ -92,7 +92,9 @@ pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, co
     let selected = index.streams.iter().zip(selected);
     let matching: Vec<bool> = selected.map(|(s, &selected)| selected && times.overlaps(s.tmin, s.tmax)).collect();
     let times = Arc::new(times.clone());
-    let (mut pages, mut skipped_by_time, mut skipped_by_labels) = (Vec::new(), 0, 0);
+    let mut pages = Vec::new();
+    let mut skipped_by_time = 0;
+    let mut skipped_by_labels = 0;
     for (number, page) in index.pages.iter().enumerate() {
         if !times.overlaps(page.tmin, page.tmax) {
             skipped_by_time += 1;
@@ -134,10 +136,12 @@ fn select(
     times: &TimeSet,
 ) -> (Vec<StreamRows>, (Timestamp, Timestamp)) {
     let end = page.first_row + u64::from(page.rows);
-    let (mut selection, mut span) = (Vec::new(), (Timestamp::MAX, Timestamp::MIN));
+    let mut selection = Vec::new();
+    let mut span = (Timestamp::MAX, Timestamp::MIN);
     for stream in page.first_stream as usize..=page.last_stream as usize {
         let Some(meta) = index.streams.get(stream).filter(|_| matching.get(stream) == Some(&true)) else { continue };
-        let (first, last) = (meta.tmin.max(page.tmin), meta.tmax.min(page.tmax));
+        let first = meta.tmin.max(page.tmin);
+        let last = meta.tmax.min(page.tmax);
         if !times.overlaps(first, last) {
             continue;
         }
@@ -151,8 +155,11 @@ fn select(
 
 /// Returns the metadata columns that hold the demoted labels of the selected streams.
 fn demoted_keys(index: &SectionIndex, selection: &[StreamRows]) -> Vec<Column> {
-    let is_selected = |name: &str| selection.iter().any(|(labels, _)| labels.get(name) == Some(DEMOTED_VALUE));
-    let names = index.labels().demoted().iter().filter(|name| is_selected(name));
+    let names = index
+        .labels()
+        .demoted()
+        .iter()
+        .filter(|name| selection.iter().any(|(labels, _)| labels.get(name) == Some(DEMOTED_VALUE)));
     names.filter_map(|name| index.key_number(name)).map(Column::Metadata).collect()
 }
 

@@ -128,22 +128,30 @@ impl PageRead {
             return Ok(Some(Rows::default()));
         }
         let mut columns = TextPage::default();
-        let take = |columns: &mut TextPage, planned: &PlannedChunk| {
-            columns.take(planned, self.raw(planned, fetched)?, self.rows).map_err(|fault| self.fail(fault, planned))
-        };
-        let is_text = |planned: &&PlannedChunk| planned.chunk.column == Column::Lines;
-        let first = self.chunks.iter().find(is_text).filter(|_| *condition != LineCondition::Always);
+        // The text is decoded first if there is a condition, because it may rule out the page.
+        let first = self.chunk(Column::Lines).filter(|_| *condition != LineCondition::Always);
         if let Some(text) = first {
-            take(&mut columns, text)?;
+            self.decode_chunk(text, fetched, &mut columns)?;
             if !columns.may_match(condition) {
                 return Ok(None);
             }
         }
-        for planned in self.chunks.iter().filter(|planned| first.is_none() || !is_text(planned)) {
-            take(&mut columns, planned)?;
+        for planned in self.chunks.iter().filter(|planned| first.is_none() || planned.chunk.column != Column::Lines) {
+            self.decode_chunk(planned, fetched, &mut columns)?;
         }
         let page = columns.finish(self.rows, self.blank_lines).map_err(|fault| self.fail_whole(fault))?;
         Ok(Some(self.pick(page, passing.as_deref())))
+    }
+
+    /// Decodes one chunk of a page of text into `columns`.
+    fn decode_chunk(
+        &self,
+        planned: &PlannedChunk,
+        fetched: &[Bytes],
+        columns: &mut TextPage,
+    ) -> Result<(), SegmentError> {
+        let raw = self.raw(planned, fetched)?;
+        columns.take(planned, raw, self.rows).map_err(|fault| self.fail(fault, planned))
     }
 
     /// Returns the timestamps of the rows that [`PageRead::decode`] returns, in order, at a fraction of its cost.
@@ -249,7 +257,8 @@ impl PageRead {
     /// Picks the selected rows within the time ranges from `page`, which has all rows and no runs.
     fn pick(&self, page: Rows, passing: Option<&[bool]>) -> Rows {
         let picked = self.selected_ranges(&page.timestamps, passing);
-        let (Some(first), Some(last)) = (picked.first(), picked.last()) else { return Rows::default() };
+        let Some(first) = picked.first() else { return Rows::default() };
+        let Some(last) = picked.last() else { return Rows::default() };
         let all = first.1.start..last.1.end;
         let contiguous = picked.windows(2).all(|w| w[0].1.end == w[1].1.start);
         // Copy a small result, so that it does not keep the whole page in memory.

@@ -48,7 +48,8 @@ pub(crate) fn decode_batch(bytes: &[u8], crc: u32) -> Result<Vec<(SketchKey, Val
     if crc32fast::hash(bytes) != crc {
         return Err(Fault::Checksum);
     }
-    let (mut reader, mut sketches) = (Reader::new(bytes), Vec::new());
+    let mut reader = Reader::new(bytes);
+    let mut sketches = Vec::new();
     while reader.remaining() > 0 {
         let sketch = SketchKey::decode(&mut reader).zip(ValueSketch::decode(&mut reader));
         sketches.push(sketch.ok_or(Fault::Malformed("sketches of values"))?);

@@ -3,7 +3,7 @@
 //! Runs are first grouped by stream. Within a stream, small keys are sorted (usually they already are), and the columns
 //! are then gathered in ranges. Batches are produced one at a time, so sorting needs little memory beyond the input.
 
-use std::{cmp::Ordering, convert::Infallible, ops::Range};
+use std::{cmp::Ordering, convert::Infallible};
 
 use hashbrown::{HashMap, HashSet};
 use skald_model::{Labels, Rows};
@@ -19,9 +19,9 @@ const BATCH_ROWS: usize = 1 << 16;
 #[derive(Debug)]
 pub struct SortedRows {
     parts: Vec<Rows>,
-    /// The pieces of all parts, sorted by stream, then by part.
-    pieces: Vec<Piece>,
-    /// Index of the first unsorted piece.
+    /// The runs of all parts, sorted by stream, then by part.
+    runs: Vec<InputRun>,
+    /// Index of the first unsorted run.
     at: usize,
     /// The sorted rows of the current stream. The first `done` have been emitted.
     keys: Vec<Key>,
@@ -32,12 +32,13 @@ pub struct SortedRows {
 
 /// Consecutive rows of one stream in one part.
 #[derive(Clone, Copy, Debug)]
-struct Piece {
+struct InputRun {
     stream: u32,
     part: u32,
     start: u32,
     end: u32,
-    run: u32,
+    /// Its number among the part's runs.
+    number: u32,
 }
 
 /// Sort key and location of a row.
@@ -49,29 +50,35 @@ struct Key {
     row: u32,
 }
 
+impl Key {
+    fn row_hash(&self, parts: &[Rows]) -> u64 {
+        parts[self.part as usize].row_hash(self.row as usize)
+    }
+}
+
 /// Sorts the rows of `parts` by (stream, timestamp, arrival, hash) and deduplicates them. Of rows with the same stream,
 /// timestamp, line and metadata, the one with the smallest arrival is kept.
 pub fn sort_rows(parts: Vec<Rows>) -> SortedRows {
-    let pieces = pieces_by_stream(&parts);
-    SortedRows { pieces, parts, at: 0, keys: Vec::new(), done: 0, out: RowsAppender::default(), duplicates: 0 }
+    let runs = runs_by_stream(&parts);
+    SortedRows { runs, parts, at: 0, keys: Vec::new(), done: 0, out: RowsAppender::default(), duplicates: 0 }
 }
 
-fn pieces_by_stream(parts: &[Rows]) -> Vec<Piece> {
-    let mut pieces = Vec::with_capacity(parts.iter().map(|p| p.runs.len()).sum());
+fn runs_by_stream(parts: &[Rows]) -> Vec<InputRun> {
+    let mut runs = Vec::with_capacity(parts.iter().map(|p| p.runs.len()).sum());
     let mut numbers: HashMap<&Labels, u32, BuildSliceHasher> = HashMap::default();
     let mut streams: Vec<&Labels> = Vec::new();
     for (p, part) in parts.iter().enumerate() {
-        for (run, (labels, range)) in part.streams().enumerate() {
+        for (number, (labels, range)) in part.streams().enumerate() {
             let stream = *numbers.entry(labels).or_insert_with(|| {
                 streams.push(labels);
                 streams.len() as u32 - 1
             });
-            pieces.push(Piece {
+            runs.push(InputRun {
                 stream,
                 part: p as u32,
                 start: range.start as u32,
                 end: range.end as u32,
-                run: run as u32,
+                number: number as u32,
             });
         }
     }
@@ -81,9 +88,9 @@ fn pieces_by_stream(parts: &[Rows]) -> Vec<Piece> {
     for (position, &(_, stream)) in order.iter().enumerate() {
         rank[stream as usize] = position as u32;
     }
-    pieces.iter_mut().for_each(|piece| piece.stream = rank[piece.stream as usize]);
-    pieces.sort_by_key(|piece| piece.stream);
-    pieces
+    runs.iter_mut().for_each(|run| run.stream = rank[run.stream as usize]);
+    runs.sort_by_key(|run| run.stream);
+    runs
 }
 
 impl Iterator for SortedRows {
@@ -123,24 +130,22 @@ impl SortedRows {
 
     /// Sorts the keys of the next stream. Returns false if there is none.
     fn sort_stream(&mut self) -> bool {
-        let Some(first) = self.pieces.get(self.at) else { return false };
-        let len = self.pieces[self.at..].partition_point(|piece| piece.stream == first.stream);
+        let Some(first) = self.runs.get(self.at) else { return false };
+        let len = self.runs[self.at..].partition_point(|run| run.stream == first.stream);
         self.keys.clear();
         self.done = 0;
-        for piece in &self.pieces[self.at..self.at + len] {
-            let rows = &self.parts[piece.part as usize];
-            let key = |row: u32| Key {
+        for run in &self.runs[self.at..self.at + len] {
+            let rows = &self.parts[run.part as usize];
+            self.keys.extend((run.start..run.end).map(|row| Key {
                 timestamp: rows.timestamps[row as usize],
                 arrival: rows.arrivals[row as usize],
-                part: piece.part,
+                part: run.part,
                 row,
-            };
-            self.keys.extend((piece.start..piece.end).map(key));
+            }));
         }
         self.at += len;
         let parts = &self.parts;
-        let in_order = |a: &Key, b: &Key| (a.timestamp, a.arrival) < (b.timestamp, b.arrival);
-        if !self.keys.is_sorted_by(in_order) {
+        if !self.keys.is_sorted_by(|a, b| (a.timestamp, a.arrival) < (b.timestamp, b.arrival)) {
             self.keys.sort_unstable_by(|a, b| compare(parts, a, b));
         }
         self.duplicates += drop_duplicates(parts, &mut self.keys);
@@ -151,9 +156,9 @@ impl SortedRows {
     /// together.
     fn gather(&mut self) {
         let labels = {
-            // Any piece of the stream has its labels.
-            let piece = &self.pieces[self.at - 1];
-            &self.parts[piece.part as usize].runs[piece.run as usize].labels
+            // Any run of the stream has its labels.
+            let run = &self.runs[self.at - 1];
+            &self.parts[run.part as usize].runs[run.number as usize].labels
         };
         while self.done < self.keys.len() && self.out.lines.bytes.len() < BATCH_BYTES && self.out.len() < BATCH_ROWS {
             let first = self.keys[self.done];
@@ -161,9 +166,9 @@ impl SortedRows {
             let room = BATCH_BYTES - self.out.lines.bytes.len();
             let mut range = first.row as usize..first.row as usize + 1;
             let start = rows.lines.start(range.start);
-            let follows = |key: &Key, range: &Range<usize>| key.part == first.part && key.row as usize == range.end;
             while let Some(key) = self.keys.get(self.done + range.len())
-                && follows(key, &range)
+                && key.part == first.part
+                && key.row as usize == range.end
                 && range.len() < BATCH_ROWS
                 && rows.lines.ends()[range.end - 1] as usize - start < room
             {
@@ -177,8 +182,7 @@ impl SortedRows {
 
 /// Orders by timestamp, arrival, then content. Content breaks ties because replicas receive parts in different orders.
 fn compare(parts: &[Rows], a: &Key, b: &Key) -> Ordering {
-    let hash = |key: &Key| parts[key.part as usize].row_hash(key.row as usize);
-    (a.timestamp, a.arrival).cmp(&(b.timestamp, b.arrival)).then_with(|| hash(a).cmp(&hash(b)))
+    (a.timestamp, a.arrival).cmp(&(b.timestamp, b.arrival)).then_with(|| a.row_hash(parts).cmp(&b.row_hash(parts)))
 }
 
 /// Drops rows with the same timestamp and content as an earlier row. Returns the number dropped.
@@ -188,7 +192,8 @@ fn drop_duplicates(parts: &[Rows], keys: &mut Vec<Key>) -> u64 {
     }
     let before = keys.len();
     let mut seen: HashSet<u64, BuildSliceHasher> = HashSet::default();
-    let (mut kept, mut start) = (0, 0);
+    let mut kept = 0;
+    let mut start = 0;
     while start < before {
         let timestamp = keys[start].timestamp;
         let end = start + keys[start..].iter().take_while(|key| key.timestamp == timestamp).count();

@@ -1,7 +1,7 @@
 //! The streams table of a section: the label set and row count of each stream.
 //!
 //! The label sets of a section share their names, and most values recur. So each name, each value and each list of
-//! names (a shape) is stored once. A stream then has a shape and one code per label, which selects the previous value
+//! names (a schema) is stored once. A stream then has a schema and one code per label, which selects the previous value
 //! of that name, the next new value, or an earlier value by number.
 
 use std::sync::Arc;
@@ -41,10 +41,10 @@ const CODE_NUMBERED: u64 = 2;
 /// Appends the table.
 pub(crate) fn encode_streams(out: &mut Vec<u8>, streams: &[StreamMeta]) {
     let mut dictionary = Dictionary::default();
-    let [mut shapes, mut codes, mut rows, mut times, mut raw] = [const { Vec::new() }; 5];
+    let [mut schemas, mut codes, mut rows, mut times, mut raw] = [const { Vec::new() }; 5];
     let mut last_tmin = 0i64;
     for stream in streams {
-        dictionary.put(&stream.labels, &mut shapes, &mut codes);
+        dictionary.put(&stream.labels, &mut schemas, &mut codes);
         varint::put_u64(&mut rows, stream.rows);
         varint::put_i64(&mut times, stream.tmin.0.wrapping_sub(last_tmin));
         varint::put_u64(&mut times, stream.tmax.0.wrapping_sub(stream.tmin.0) as u64);
@@ -55,13 +55,13 @@ pub(crate) fn encode_streams(out: &mut Vec<u8>, streams: &[StreamMeta]) {
         varint::put_u64(out, texts.list.len() as u64);
         texts.list.iter().for_each(|text| varint::put_bytes(out, text.as_bytes()));
     }
-    varint::put_u64(out, dictionary.shapes.len() as u64);
-    for shape in &dictionary.shapes {
-        varint::put_u64(out, shape.len() as u64);
-        shape.iter().for_each(|&name| varint::put_u64(out, name.into()));
+    varint::put_u64(out, dictionary.schemas.len() as u64);
+    for schema in &dictionary.schemas {
+        varint::put_u64(out, schema.len() as u64);
+        schema.iter().for_each(|&name| varint::put_u64(out, name.into()));
     }
     varint::put_u64(out, streams.len() as u64);
-    for column in [shapes, codes, rows, times, raw] {
+    for column in [schemas, codes, rows, times, raw] {
         varint::put_bytes(out, &column);
     }
 }
@@ -89,22 +89,22 @@ impl<'a> Texts<'a> {
 struct Dictionary<'a> {
     names: Texts<'a>,
     values: Texts<'a>,
-    shapes: Vec<Vec<u32>>,
-    shape_numbers: HashMap<Vec<u32>, u32>,
+    schemas: Vec<Vec<u32>>,
+    schema_numbers: HashMap<Vec<u32>, u32>,
     /// The last value of each name.
     last: Vec<Option<u32>>,
-    shape: Vec<u32>,
+    schema: Vec<u32>,
 }
 
 impl<'a> Dictionary<'a> {
-    fn put(&mut self, labels: &'a Labels, shapes: &mut Vec<u8>, codes: &mut Vec<u8>) {
-        self.shape.clear();
+    fn put(&mut self, labels: &'a Labels, schemas: &mut Vec<u8>, codes: &mut Vec<u8>) {
+        self.schema.clear();
         for (name, value) in labels.iter() {
             let (name, new) = self.names.number(name);
             if new {
                 self.last.push(None);
             }
-            self.shape.push(name);
+            self.schema.push(name);
             let last = &mut self.last[name as usize];
             if last.is_some_and(|last| self.values.list[last as usize] == value) {
                 varint::put_u64(codes, CODE_SAME);
@@ -114,16 +114,16 @@ impl<'a> Dictionary<'a> {
             varint::put_u64(codes, if new { CODE_NEXT } else { CODE_NUMBERED + u64::from(value) });
             *last = Some(value);
         }
-        let number = match self.shape_numbers.get(&self.shape) {
+        let number = match self.schema_numbers.get(&self.schema) {
             Some(&number) => number,
             None => {
-                let number = self.shapes.len() as u32;
-                self.shapes.push(self.shape.clone());
-                self.shape_numbers.insert(self.shape.clone(), number);
+                let number = self.schemas.len() as u32;
+                self.schemas.push(self.schema.clone());
+                self.schema_numbers.insert(self.schema.clone(), number);
                 number
             }
         };
-        varint::put_u64(shapes, number.into());
+        varint::put_u64(schemas, number.into());
     }
 }
 
@@ -139,28 +139,31 @@ pub(crate) fn decode_streams(bytes: &[u8]) -> Result<(Vec<StreamMeta>, LabelTabl
 }
 
 fn streams(reader: &mut Reader<'_>) -> Option<(Vec<StreamMeta>, LabelTable)> {
-    let mut text = || (0..reader.count()?).map(|_| reader.str()).collect::<Option<Vec<_>>>();
-    let (names, values) = (text()?, text()?);
-    let mut shapes = Vec::new();
+    let names = take_texts(reader)?;
+    let values = take_texts(reader)?;
+    let mut schemas = Vec::new();
     for _ in 0..reader.count()? {
-        let shape = (0..reader.count()?).map(|_| reader.usize().filter(|&name| name < names.len()));
-        shapes.push(shape.collect::<Option<Vec<_>>>()?);
+        let schema = (0..reader.count()?).map(|_| reader.usize().filter(|&name| name < names.len()));
+        schemas.push(schema.collect::<Option<Vec<_>>>()?);
     }
     let count = reader.count()?;
-    let mut column = || reader.bytes().map(Reader::new);
-    let (mut of_shape, mut codes, mut rows, mut times, mut raw) =
-        (column()?, column()?, column()?, column()?, column()?);
+    // The columns are stored one after another, and read side by side.
+    let mut of_schema = Reader::new(reader.bytes()?);
+    let mut codes = Reader::new(reader.bytes()?);
+    let mut rows = Reader::new(reader.bytes()?);
+    let mut times = Reader::new(reader.bytes()?);
+    let mut raw = Reader::new(reader.bytes()?);
     let mut last: Vec<Option<usize>> = vec![None; names.len()];
     let mut values_seen = 0;
     let mut label_bytes = 0;
     let mut builder = LabelsBuilder::new();
-    let texts = |texts: &[&str]| texts.iter().map(|&text| Arc::from(text)).collect();
-    let mut table = LabelTable { names: texts(&names), values: texts(&values), ..LabelTable::default() };
+    let mut table = LabelTable { names: to_shared(&names), values: to_shared(&values), ..LabelTable::default() };
     let mut streams = Vec::with_capacity(count);
-    let (mut first_row, mut last_tmin) = (0u64, 0i64);
+    let mut first_row = 0u64;
+    let mut last_tmin = 0i64;
     for _ in 0..count {
         builder.clear();
-        for &name in shapes.get(of_shape.usize()?)? {
+        for &name in schemas.get(of_schema.usize()?)? {
             let value = match codes.u64()? {
                 CODE_SAME => last[name]?,
                 CODE_NEXT => {
@@ -172,6 +175,7 @@ fn streams(reader: &mut Reader<'_>) -> Option<(Vec<StreamMeta>, LabelTable)> {
             last[name] = Some(value);
             table.pairs.push((name as u32, value as u32));
             let value = *values.get(value)?;
+            // A code of one byte can repeat a long value, so a small table could expand without bound.
             label_bytes += names[name].len() + value.len();
             if label_bytes > LABEL_BYTES_MAX {
                 return None;
@@ -193,8 +197,16 @@ fn streams(reader: &mut Reader<'_>) -> Option<(Vec<StreamMeta>, LabelTable)> {
         first_row = first_row.checked_add(rows)?;
         last_tmin = tmin;
     }
-    let whole = [&of_shape, &codes, &rows, &times, &raw].iter().all(|r| r.remaining() == 0);
+    let whole = [&of_schema, &codes, &rows, &times, &raw].iter().all(|r| r.remaining() == 0);
     (whole && reader.remaining() == 0).then_some((streams, table))
+}
+
+fn take_texts<'a>(reader: &mut Reader<'a>) -> Option<Vec<&'a str>> {
+    (0..reader.count()?).map(|_| reader.str()).collect()
+}
+
+fn to_shared(texts: &[&str]) -> Vec<Arc<str>> {
+    texts.iter().map(|&text| Arc::from(text)).collect()
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Verifies a whole object by checking every checksum and decoding every table and page.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use skald_model::Timestamp;
 
@@ -42,9 +44,9 @@ pub fn verify(object: &Bytes) -> Verification {
             return found;
         }
     };
-    let cut = |range: &std::ops::Range<u64>| object.slice(range.start as usize..range.end as usize);
+    // `locate` has checked that the sections lie within the object, and `decode` that pages lie within their section.
     for entry in &directory.sections {
-        let index = match SectionIndex::decode(entry, &cut(&entry.index)) {
+        let index = match SectionIndex::decode(entry, &fetch(object, &entry.index)) {
             Ok(index) => index,
             Err(error) => {
                 found.faults.push(error);
@@ -58,7 +60,7 @@ pub fn verify(object: &Bytes) -> Verification {
         check_filters(object, entry, &index, &mut found.faults);
         check_sketches(object, entry, &index, &mut found.faults);
         for page in plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages {
-            let fetched: Vec<Bytes> = page.ranges.iter().map(cut).collect();
+            let fetched: Vec<Bytes> = page.ranges.iter().map(|range| fetch(object, range)).collect();
             match page.decode(&fetched) {
                 Ok(rows) => {
                     found.rows += rows.len() as u64;
@@ -76,7 +78,8 @@ fn check_filters(object: &Bytes, entry: &SectionEntry, index: &SectionIndex, fau
     let Some(filters) = &index.filters else { return };
     let base = entry.data.start;
     for (part, range, crc) in filters.stripes() {
-        let (start, end) = (base + range.start, base + range.end);
+        let start = base + range.start;
+        let end = base + range.end;
         if crc32fast::hash(&object[start as usize..end as usize]) != crc {
             faults.push(Fault::Checksum.within(&entry.key, part, start));
         }
@@ -86,8 +89,13 @@ fn check_filters(object: &Bytes, entry: &SectionEntry, index: &SectionIndex, fau
 /// Checks the checksums and the contents of a section's sketches.
 fn check_sketches(object: &Bytes, entry: &SectionEntry, index: &SectionIndex, faults: &mut Vec<SegmentError>) {
     for batch in index.sketches.iter().flat_map(|sketches| &sketches.batches) {
-        let (start, end) = (entry.data.start + batch.bytes.start, entry.data.start + batch.bytes.end);
+        let start = entry.data.start + batch.bytes.start;
+        let end = entry.data.start + batch.bytes.end;
         let fault = sketch::decode_batch(&object[start as usize..end as usize], batch.crc).err();
         faults.extend(fault.map(|fault| fault.within(&entry.key, "sketches", start)));
     }
+}
+
+fn fetch(object: &Bytes, range: &Range<u64>) -> Bytes {
+    object.slice(range.start as usize..range.end as usize)
 }

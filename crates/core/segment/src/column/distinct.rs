@@ -16,10 +16,14 @@ impl Fingerprint {
     #[inline(always)]
     fn of(value: &[u8]) -> Self {
         let len = value.len();
-        if let (Some(first), Some(last)) = (value.first_chunk(), value.last_chunk()) {
+        if let Some(first) = value.first_chunk()
+            && let Some(last) = value.last_chunk()
+        {
             return Self(len, u64::from_le_bytes(*first), u64::from_le_bytes(*last));
         }
-        if let (Some(first), Some(last)) = (value.first_chunk(), value.last_chunk()) {
+        if let Some(first) = value.first_chunk()
+            && let Some(last) = value.last_chunk()
+        {
             return Self(len, u32::from_le_bytes(*first).into(), u32::from_le_bytes(*last).into());
         }
         Self(len, value.iter().fold(0, |word, &byte| word << 8 | u64::from(byte)), 0)

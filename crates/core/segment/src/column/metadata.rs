@@ -64,7 +64,8 @@ impl Dictionary {
         if total > EXPANDED_BYTES_MAX {
             return Err(Fault::Malformed("dictionary expands too far"));
         }
-        let (mut out, mut ends) = (OutputBuffer::new(total), Vec::with_capacity(values.len()));
+        let mut out = OutputBuffer::new(total);
+        let mut ends = Vec::with_capacity(values.len());
         for value in values {
             out.put(&self.texts, value.start, value.end).ok_or(TRUNCATED)?;
             ends.push(out.len() as u32);

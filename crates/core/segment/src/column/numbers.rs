@@ -43,22 +43,24 @@ pub(crate) fn put_packed(out: &mut Vec<u8>, values: &[i64]) -> u8 {
     let mut rest = differences(values, scale);
     loop {
         let mut len = 0;
-        for (slot, delta) in block.iter_mut().zip(&mut rest) {
-            *slot = delta;
+        for (place, delta) in block.iter_mut().zip(&mut rest) {
+            *place = delta;
             len += 1;
         }
         let Some(&least) = block[..len].iter().min() else { return PACKED };
-        let above = |delta: i64| delta.wrapping_sub(least) as u64;
-        let width = width(block[..len].iter().map(|&delta| above(delta)));
+        // Offsets from the minimum are never negative, and need fewer bits.
+        let offsets = block[..len].iter().map(|delta| delta.wrapping_sub(least) as u64);
+        let width = width(offsets.clone());
         let low = u64::MAX.checked_shr(64 - width).unwrap_or(0);
-        let upper = |delta: i64| above(delta).checked_shr(width).unwrap_or(0);
+        // The upper bits of outliers are stored apart, so that they do not widen the whole block.
+        let uppers = offsets.clone().map(|offset| offset.checked_shr(width).unwrap_or(0));
         varint::put_i64(out, least);
         out.push(width as u8);
-        out.push(block[..len].iter().filter(|&&delta| upper(delta) > 0).count() as u8);
-        bits::pack(out, width, block[..len].iter().map(|&delta| above(delta) & low));
-        for (slot, &delta) in block[..len].iter().enumerate().filter(|(_, delta)| upper(**delta) > 0) {
-            out.push(slot as u8);
-            varint::put_u64(out, upper(delta));
+        out.push(uppers.clone().filter(|&upper| upper > 0).count() as u8);
+        bits::pack(out, width, offsets.map(|offset| offset & low));
+        for (position, upper) in uppers.enumerate().filter(|&(_, upper)| upper > 0) {
+            out.push(position as u8);
+            varint::put_u64(out, upper);
         }
     }
 }
@@ -68,13 +70,16 @@ fn width(values: impl Iterator<Item = u64>) -> u32 {
     let mut of_width = [0u32; 65];
     values.for_each(|value| of_width[64 - value.leading_zeros() as usize] += 1);
     let count: u32 = of_width.iter().sum();
-    let (mut best, mut least) = (64, u32::MAX);
-    let (mut exceptions, mut exception_bits) = (0, 0);
+    let mut best = 64;
+    let mut least = u32::MAX;
+    let mut exceptions = 0;
+    let mut exception_bits = 0;
     for width in (0..=64).rev() {
         // An exception costs a position byte and a varint of its upper bits.
         let cost = width * count + exceptions * 8 + exception_bits - exceptions * width + exceptions * 8;
         if cost <= least {
-            (best, least) = (width, cost);
+            best = width;
+            least = cost;
         }
         exceptions += of_width[width as usize];
         exception_bits += of_width[width as usize] * width;
@@ -158,9 +163,9 @@ fn take_from(encoding: u8, reader: &mut Reader<'_>, rows: usize) -> Result<Vec<i
         let bytes = reader.take((count * width).div_ceil(8)).ok_or(TRUNCATED)?;
         let above = unpacker.unpack(bytes, width, count);
         for _ in 0..exceptions {
-            let slot = usize::from(reader.u8().ok_or(TRUNCATED)?);
+            let place = usize::from(reader.u8().ok_or(TRUNCATED)?);
             let upper = reader.u64().ok_or(TRUNCATED)?;
-            *above.get_mut(slot).ok_or(TRUNCATED)? |= upper.checked_shl(width as u32).unwrap_or(0);
+            *above.get_mut(place).ok_or(TRUNCATED)? |= upper.checked_shl(width as u32).unwrap_or(0);
         }
         // The closure owns the sum, so that it stays in a register.
         let mut sum = values.last().copied().unwrap_or(first);
@@ -178,16 +183,16 @@ fn take_from(encoding: u8, reader: &mut Reader<'_>, rows: usize) -> Result<Vec<i
 fn take_deltas(reader: &mut Reader<'_>, first: i64, scale: i64, count: usize) -> Option<Vec<i64>> {
     const RUN_MAX: usize = 8;
     const ONES: u64 = u64::from_le_bytes([varint::zigzag(1) as u8; RUN_MAX]);
-    let (mut values, mut last) = (Vec::with_capacity(count), first);
+    let mut values = Vec::with_capacity(count);
+    let mut last = first;
     values.push(first);
     while values.len() < count {
         let word = { *reader }.take(RUN_MAX).and_then(<[u8]>::first_chunk).map_or(0, |word| u64::from_le_bytes(*word));
         let run = (word ^ ONES).trailing_zeros() as usize / 8;
         if run > 0 && values.len() + RUN_MAX <= count {
-            let after = |steps: usize| last.wrapping_add(scale.wrapping_mul(steps as i64));
-            values.extend_from_slice(&std::array::from_fn::<_, RUN_MAX, _>(|at| after(at + 1)));
+            values.extend_from_slice(&std::array::from_fn::<_, RUN_MAX, _>(|at| advance(last, scale, at + 1)));
             values.truncate(values.len() - (RUN_MAX - run));
-            last = after(run);
+            last = advance(last, scale, run);
             reader.take(run)?;
         } else {
             last = last.wrapping_add(reader.i64()?.wrapping_mul(scale));
@@ -195,6 +200,12 @@ fn take_deltas(reader: &mut Reader<'_>, first: i64, scale: i64, count: usize) ->
         }
     }
     Some(values)
+}
+
+/// Returns the number that follows `from` after `steps` deltas of 1.
+#[inline(always)]
+fn advance(from: i64, scale: i64, steps: usize) -> i64 {
+    from.wrapping_add(scale.wrapping_mul(steps as i64))
 }
 
 #[cfg(test)]

@@ -108,12 +108,13 @@ pub(crate) fn take(reader: &mut Reader<'_>) -> Option<Option<ValueRange>> {
             let min = reader.i64()?;
             Some(ValueRange::Integers { min, max: min.checked_add_unsigned(reader.u64()?)? })
         }
-        TEXTS => {
-            let mut prefix = || reader.bytes().filter(|bytes| bytes.len() <= Prefix::LEN).map(Prefix::of);
-            Some(ValueRange::Texts { min: prefix()?, max: prefix()? })
-        }
+        TEXTS => Some(ValueRange::Texts { min: take_prefix(reader)?, max: take_prefix(reader)? }),
         _ => return None,
     })
+}
+
+fn take_prefix(reader: &mut Reader<'_>) -> Option<Prefix> {
+    reader.bytes().filter(|bytes| bytes.len() <= Prefix::LEN).map(Prefix::of)
 }
 
 #[cfg(test)]

@@ -26,28 +26,27 @@ const DASHES: [usize; 4] = [8, 13, 18, 23];
 
 /// Encodes values that all have the same type. Otherwise returns `None`, and the contents of `out` are unspecified.
 pub(crate) fn put(out: &mut Vec<u8>, values: &ColumnBuilder) -> Option<u8> {
-    let present = || iter(values).filter(|value| !value.is_empty());
-    let first = present().next()?;
+    // The first value chooses the type, and the first one of another type ends the attempt.
+    let first = present(values).next()?;
     put_presence(out, values);
     if integer(first).is_some() {
-        let all = present().map(integer).collect::<Option<Vec<i64>>>()?;
+        let all = present(values).map(integer).collect::<Option<Vec<i64>>>()?;
         numbers::put_tagged(out, &all);
         return Some(INTEGERS);
     }
     if first.len() == 36 {
-        present().try_for_each(|value| put_uuid(out, value))?;
+        present(values).try_for_each(|value| put_uuid(out, value))?;
         return Some(UUIDS);
     }
     if let Some((_, digits)) = civil::parse(first) {
         out.push(digits);
-        let one = |value: &[u8]| civil::parse(value).filter(|of| of.1 == digits).map(|of| of.0);
-        let all = present().map(one).collect::<Option<Vec<i64>>>()?;
+        let all = present(values).map(|value| instant(value, digits)).collect::<Option<Vec<i64>>>()?;
         numbers::put_tagged(out, &all);
         return Some(INSTANTS);
     }
     if first.len() % 2 == 0 && (8..=2 * HEX_BYTES_MAX).contains(&first.len()) {
         out.push((first.len() / 2) as u8);
-        for value in present() {
+        for value in present(values) {
             if value.len() != first.len() {
                 return None;
             }
@@ -65,6 +64,17 @@ fn iter(values: &ColumnBuilder) -> impl Iterator<Item = &[u8]> {
         start = end as usize;
         value
     })
+}
+
+/// Returns the values of the rows that have the key.
+fn present(values: &ColumnBuilder) -> impl Iterator<Item = &[u8]> {
+    iter(values).filter(|value| !value.is_empty())
+}
+
+/// Parses an instant whose fraction has exactly `digits` digits.
+fn instant(value: &[u8], digits: u8) -> Option<i64> {
+    let (nanos, found) = civil::parse(value)?;
+    (found == digits).then_some(nanos)
 }
 
 fn put_presence(out: &mut Vec<u8>, values: &ColumnBuilder) {
@@ -123,6 +133,7 @@ pub(crate) fn take(encoding: u8, bytes: &[u8], rows: usize) -> Result<LineColumn
         }
         _ => return Err(Fault::Malformed("presence of values")),
     };
+    // Only the rows that have the key store a value. `fill` leaves the others empty.
     let count = present.iter().filter(|&&present| present).count();
     let mut out = ColumnBuilder::default();
     match encoding {
@@ -178,8 +189,8 @@ fn fill(
 }
 
 fn print_hex(out: &mut Vec<u8>, bytes: &[u8]) {
-    let digit = |value: u8| b"0123456789abcdef"[usize::from(value)];
-    out.extend(bytes.iter().flat_map(|&byte| [digit(byte >> 4), digit(byte & 15)]));
+    const DIGITS: &[u8; 16] = b"0123456789abcdef";
+    out.extend(bytes.iter().flat_map(|&byte| [DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 15)]]));
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 
 use std::ops::Range;
 
-use skald_model::masks::{BLOCK, Block, all_of, for_each_block, mask};
+use skald_model::masks::{BLOCK, all_of, for_each_block, mask};
 
 /// Minimum digits of an identifier. Shorter runs save less than their marker costs.
 pub(super) const DIGITS_MIN: usize = 16;
@@ -82,11 +82,11 @@ pub(super) fn find(lines: &[u8], found: &mut Vec<Found>) {
 /// Calls `visit` with the start and end of each run of at least `len_min` digits.
 #[inline(always)]
 fn for_each_run(text: &[u8], len_min: usize, mut visit: impl FnMut(usize, usize)) {
-    let digits = |block: &Block| mask(block, |byte| (byte.wrapping_sub(b'0') < 10) | (byte.wrapping_sub(b'a') < 6));
     // The mask of the previous block, and the start of the current run.
-    let (mut before, mut open) = (0u64, None);
+    let mut before = 0u64;
+    let mut open = None;
     for_each_block(text, 0, |start, block| {
-        let here = digits(block);
+        let here = mask(block, is_digit_branchless);
         // Bit `n` is set if the `len_min` bytes before byte `n` are digits. Bit 64 is for the next block's first byte.
         let in_run = all_of(u128::from(before) | u128::from(here) << BLOCK, len_min) >> (BLOCK - len_min);
         let mut changes = (in_run ^ in_run >> 1) as u64;
@@ -143,8 +143,8 @@ pub(super) fn mark_repeated(packed: &[u8], found: &mut [Found], table: &mut Vec<
     for i in 0..found.len() {
         let id = &packed[at..at + found[i].packed_len()];
         // Every identifier has at least eight bytes. Random ones differ at the start, others at the end.
-        let word = |bytes: &[u8]| bytes.first_chunk().map_or(0, |chunk| u64::from_le_bytes(*chunk));
-        let hash = (word(id) ^ word(&id[id.len() - 8..]).rotate_left(29)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let hash =
+            (first_word(id) ^ first_word(&id[id.len() - 8..]).rotate_left(29)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let mut slot = (hash >> 32) as usize & (slots - 1);
         loop {
             let seen = &mut table[slot];
@@ -163,6 +163,11 @@ pub(super) fn mark_repeated(packed: &[u8], found: &mut [Found], table: &mut Vec<
         }
         at += found[i].packed_len();
     }
+}
+
+#[inline]
+fn first_word(bytes: &[u8]) -> u64 {
+    bytes.first_chunk().map_or(0, |chunk| u64::from_le_bytes(*chunk))
 }
 
 /// Hash table entry: the first identifier with given digits, and its offset in the packed digits.
@@ -201,27 +206,11 @@ fn pack(digits: &[u8], out: &mut Vec<u8>) {
         let fours = (pairs | pairs >> 8) & 0x0000_ffff_0000_ffff;
         out.extend_from_slice(&((fours | fours >> 16) as u32).to_le_bytes());
     }
-    let pair = |pair: &[u8; 2]| DIGIT[usize::from(pair[0])] << 4 | DIGIT[usize::from(pair[1])];
-    out.extend(rest.as_chunks().0.iter().map(pair));
+    out.extend(rest.as_chunks().0.iter().map(|&[high, low]| DIGIT[usize::from(high)] << 4 | DIGIT[usize::from(low)]));
 }
 
 /// Prints a packed identifier at the start of `out`. Returns its length, or `None` if `out` is too short.
 pub(crate) fn unpack(packed: &[u8], kind: u8, out: &mut [u8]) -> Option<usize> {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    const PAIRS: [[u8; 2]; 256] = {
-        let mut pairs = [[0; 2]; 256];
-        let mut byte = 0;
-        while byte < 256 {
-            pairs[byte] = [DIGITS[byte >> 4], DIGITS[byte & 15]];
-            byte += 1;
-        }
-        pairs
-    };
-    let print = |packed: &[u8], out: &mut [u8]| {
-        for (to, &byte) in out.as_chunks_mut().0.iter_mut().zip(packed) {
-            *to = PAIRS[usize::from(byte)];
-        }
-    };
     if kind != UUID {
         let out = out.get_mut(..packed.len() * 2)?;
         print(packed, out);
@@ -233,4 +222,22 @@ pub(crate) fn unpack(packed: &[u8], kind: u8, out: &mut [u8]) -> Option<usize> {
         print(&packed[bytes], &mut out[digits]);
     }
     Some(UUID_LEN)
+}
+
+/// Prints two hexadecimal digits for each byte of `packed`.
+#[inline]
+fn print(packed: &[u8], out: &mut [u8]) {
+    const DIGITS: &[u8; 16] = b"0123456789abcdef";
+    const PAIRS: [[u8; 2]; 256] = {
+        let mut pairs = [[0; 2]; 256];
+        let mut byte = 0;
+        while byte < 256 {
+            pairs[byte] = [DIGITS[byte >> 4], DIGITS[byte & 15]];
+            byte += 1;
+        }
+        pairs
+    };
+    for (to, &byte) in out.as_chunks_mut().0.iter_mut().zip(packed) {
+        *to = PAIRS[usize::from(byte)];
+    }
 }

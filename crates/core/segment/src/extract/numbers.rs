@@ -45,6 +45,14 @@ struct Column {
     digits: Vec<u8>,
 }
 
+impl Column {
+    /// Returns the length of all its numbers, or 0 if they differ.
+    fn common_len(&self) -> u8 {
+        let first = self.lengths.first().copied().unwrap_or(0);
+        if self.lengths.iter().all(|&len| len == first) { first } else { 0 }
+    }
+}
+
 /// Finds and extracts numbers. Reuses its buffers between pages.
 #[derive(Debug, Default)]
 pub(super) struct NumberExtractor {
@@ -150,16 +158,12 @@ impl NumberExtractor {
         out.clear();
         varint::put_u64(out, self.count as u64);
         let columns = &self.columns[..self.count];
-        let len = |column: &Column| {
-            let first = column.lengths.first().copied().unwrap_or(0);
-            if column.lengths.iter().all(|&len| len == first) { first } else { 0 }
-        };
         for (column, &marker) in columns.iter().zip(markers) {
-            out.extend([marker, len(column)]);
+            out.extend([marker, column.common_len()]);
             varint::put_u64(out, column.lengths.len() as u64);
         }
         for column in columns {
-            if len(column) == 0 {
+            if column.common_len() == 0 {
                 out.extend_from_slice(&column.lengths);
             }
             out.extend_from_slice(&column.digits);
@@ -174,8 +178,10 @@ fn for_each_number(text: &[u8], mut visit: impl FnMut(u32, usize, usize)) {
     let mut last = [0; BLOCK];
     last[..rest.len()].copy_from_slice(rest);
     // The end of the previous number, and the context at that point.
-    let (mut floor, mut before) = (0, 0);
-    let (mut digits_before, mut open) = (0, usize::MAX);
+    let mut floor = 0;
+    let mut before = 0;
+    let mut digits_before = 0;
+    let mut open = usize::MAX;
     for (number, block) in whole.iter().chain([&last]).enumerate() {
         let digits = mask(block, |byte| byte.wrapping_sub(b'0') < 10);
         let mut changes = digits ^ (digits << 1 | digits_before);
@@ -187,7 +193,8 @@ fn for_each_number(text: &[u8], mut visit: impl FnMut(u32, usize, usize)) {
                 open = at;
                 continue;
             }
-            let (mut start, mut end) = (std::mem::replace(&mut open, usize::MAX), at);
+            let mut start = std::mem::replace(&mut open, usize::MAX);
+            let mut end = at;
             if start < floor {
                 continue;
             }
@@ -216,14 +223,25 @@ fn four_before(before: u32, text: &[u8]) -> u32 {
 /// Widens the decimals `start..end` to the surrounding word, if that word is hexadecimal.
 #[inline(always)]
 fn hexadecimal(text: &[u8], floor: usize, start: usize, end: usize) -> Option<(usize, usize)> {
-    let letter = |at: usize| text.get(at).is_some_and(|byte| matches!(byte, b'a'..=b'f'));
-    if letter(end) || start > floor && letter(start - 1) { whole_word(text, floor, start, end) } else { None }
+    if is_hex_letter(text, end) || start > floor && is_hex_letter(text, start - 1) {
+        whole_word(text, floor, start, end)
+    } else {
+        None
+    }
 }
 
 fn whole_word(text: &[u8], floor: usize, start: usize, end: usize) -> Option<(usize, usize)> {
     let first = text[floor..start].iter().rposition(|&byte| !is_hex(byte)).map_or(floor, |at| floor + at + 1);
     let last = text[end..].iter().position(|&byte| !is_hex(byte)).map_or(text.len(), |at| end + at);
-    let in_word = |at: usize| text.get(at).is_some_and(u8::is_ascii_alphanumeric);
-    let whole = last - first >= HEX_DIGITS_MIN && !in_word(first.wrapping_sub(1)) && !in_word(last);
+    let whole = last - first >= HEX_DIGITS_MIN && !is_in_word(text, first.wrapping_sub(1)) && !is_in_word(text, last);
     whole.then_some((first, last))
+}
+
+#[inline(always)]
+fn is_hex_letter(text: &[u8], at: usize) -> bool {
+    matches!(text.get(at), Some(b'a'..=b'f'))
+}
+
+fn is_in_word(text: &[u8], at: usize) -> bool {
+    text.get(at).is_some_and(u8::is_ascii_alphanumeric)
 }

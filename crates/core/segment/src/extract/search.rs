@@ -31,7 +31,8 @@ pub(crate) fn may_match(text: &[u8], condition: &LineCondition, is_extracted: bo
 /// counts as extractable.
 fn stable_parts(literal: &[u8]) -> Vec<&[u8]> {
     let mut parts = Vec::new();
-    let (mut start, mut at) = (0, 0);
+    let mut start = 0;
+    let mut at = 0;
     while at < literal.len() {
         let word = literal[at..].iter().take_while(|&&byte| is_digit(byte) || byte == b'-').count();
         let end = at + word;

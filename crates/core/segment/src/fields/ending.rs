@@ -164,15 +164,14 @@ fn is_bare(text: &[u8]) -> bool {
 }
 
 fn is_number(text: &[u8]) -> bool {
-    let digits = |text: &[u8]| text.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let text = text.strip_prefix(b"-").unwrap_or(text);
-    let whole = digits(text);
+    let whole = leading_digits(text);
     if whole == 0 || whole > 1 && text[0] == b'0' {
         return false;
     }
     let mut rest = &text[whole..];
     if let [b'.', fraction @ ..] = rest {
-        let len = digits(fraction);
+        let len = leading_digits(fraction);
         if len == 0 {
             return false;
         }
@@ -180,9 +179,13 @@ fn is_number(text: &[u8]) -> bool {
     }
     if let [b'e' | b'E', exponent @ ..] = rest {
         let exponent = exponent.strip_prefix(b"-").or(exponent.strip_prefix(b"+")).unwrap_or(exponent);
-        return !exponent.is_empty() && digits(exponent) == exponent.len();
+        return !exponent.is_empty() && leading_digits(exponent) == exponent.len();
     }
     rest.is_empty()
+}
+
+fn leading_digits(text: &[u8]) -> usize {
+    text.iter().take_while(|byte| byte.is_ascii_digit()).count()
 }
 
 #[cfg(test)]

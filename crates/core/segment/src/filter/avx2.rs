@@ -65,17 +65,15 @@ fn fold(from: &Block, to: &mut Block) -> Classes {
 #[inline]
 #[target_feature(enable = "avx2")]
 fn chosen_grams(bytes: &[u8; REACH], starts: u64) -> u128 {
-    let (mut second, mut third) = (0, 0);
+    let mut second = 0;
+    let mut third = 0;
     for half in [0, 32] {
-        let order = |at: usize| {
-            let product = _mm256_mullo_epi16(load(&bytes[half + at..]), _mm256_set1_epi16(PAIR_FACTOR as i16));
-            _mm256_and_si256(product, _mm256_set1_epi16(!3))
-        };
-        let (mut even, mut odd) = (_mm256_set1_epi16(-1), _mm256_set1_epi16(-1));
+        let mut even = _mm256_set1_epi16(-1);
+        let mut odd = _mm256_set1_epi16(-1);
         for (pair, gram) in GRAM_OF_PAIR.into_iter().enumerate() {
             let gram = _mm256_set1_epi16(gram as i16);
-            even = _mm256_min_epu16(even, _mm256_or_si256(order(pair), gram));
-            odd = _mm256_min_epu16(odd, _mm256_or_si256(order(pair + 1), gram));
+            even = _mm256_min_epu16(even, _mm256_or_si256(pair_orders(&bytes[half + pair..]), gram));
+            odd = _mm256_min_epu16(odd, _mm256_or_si256(pair_orders(&bytes[half + pair + 1..]), gram));
         }
         // One byte per position, whose lowest two bits select the gram.
         let grams = _mm256_or_si256(_mm256_and_si256(even, _mm256_set1_epi16(3)), _mm256_slli_epi16::<8>(odd));
@@ -101,4 +99,12 @@ fn highest_bits(bytes: __m256i) -> u64 {
 fn load(bytes: &[u8]) -> __m256i {
     // SAFETY: the slice has the 32 bytes that are read, and the instruction requires no alignment.
     unsafe { _mm256_loadu_si256(bytes[..32].as_ptr().cast()) }
+}
+
+/// Returns the order of each of the first 16 pairs of `bytes`, with the lowest two bits left free for its gram.
+#[inline]
+#[target_feature(enable = "avx2")]
+fn pair_orders(bytes: &[u8]) -> __m256i {
+    let product = _mm256_mullo_epi16(load(bytes), _mm256_set1_epi16(PAIR_FACTOR as i16));
+    _mm256_and_si256(product, _mm256_set1_epi16(!3))
 }

@@ -66,15 +66,11 @@ pub(super) fn fold(from: &Block, to: &mut Block, gather: impl Fn(&Block) -> u64)
     for (to, &from) in to.iter_mut().zip(from) {
         *to = from | among(from, b'A', 26) >> 2;
     }
-    let class = |first, count| {
-        let mut members = [0; BLOCK];
-        for (member, &byte) in members.iter_mut().zip(&*to) {
-            *member = among(byte, first, count);
-        }
-        gather(&members)
-    };
-    let [digits, letters, hex_letters] = [class(b'0', 10), class(b'a', 26), class(b'a', 6)];
-    let [dashes, dots] = [class(b'-', 1), class(b'.', 1)];
+    let digits = gather(&members(to, b'0', 10));
+    let letters = gather(&members(to, b'a', 26));
+    let hex_letters = gather(&members(to, b'a', 6));
+    let dashes = gather(&members(to, b'-', 1));
+    let dots = gather(&members(to, b'.', 1));
     let ids = digits | letters | dots | dashes;
     Classes { digits, hex_letters, far_letters: letters & !hex_letters, ids, dots, anchors: !ids | dashes }
 }
@@ -96,20 +92,34 @@ fn chosen_grams(bytes: &[u8; REACH], starts: u64) -> u128 {
             *least = (*least).min(order | gram);
         }
     }
-    let having = |bit: u16| {
-        let mut grams = [0; BLOCK];
-        for (gram, least) in grams.iter_mut().zip(&least) {
-            *gram = u8::from(least & bit != 0) << 7;
-        }
-        gather(&grams)
-    };
-    grams_of(starts, having(1), having(2))
+    grams_of(starts, having(&least, 1), having(&least, 2))
 }
 
 /// Returns the starts of the grams, given masks of the windows that choose their `second` and their `third` gram.
 #[inline(always)]
 pub(super) fn grams_of(starts: u64, second: u64, third: u64) -> u128 {
-    let (second, third) = (starts & second, starts & third);
+    let second = starts & second;
+    let third = starts & third;
     let first = starts & !(second | third);
     u128::from(first) | u128::from(second) << 1 | u128::from(third) << 2
+}
+
+/// Flags the bytes of `block` that are among the `count` values from `first` on.
+#[inline(always)]
+fn members(block: &Block, first: u8, count: u8) -> Block {
+    let mut members = [0; BLOCK];
+    for (member, &byte) in members.iter_mut().zip(block) {
+        *member = among(byte, first, count);
+    }
+    members
+}
+
+/// Returns a mask of the `orders` that have `bit` set.
+#[inline(always)]
+fn having(orders: &[u16; BLOCK], bit: u16) -> u64 {
+    let mut flags = [0; BLOCK];
+    for (flag, order) in flags.iter_mut().zip(orders) {
+        *flag = u8::from(order & bit != 0) << 7;
+    }
+    gather(&flags)
 }

@@ -1,6 +1,6 @@
-//! The filter blocks of a section's index: the shape of each page's tables, and the location of their stripes.
+//! The filter blocks of a section's index: the size of each page's tables, and the location of their stripes.
 //!
-//! A table is cut into as many equal parts as the section has stripes. Each stripe holds one part of every page's
+//! A table is split into as many equal parts as the section has stripes. Each stripe holds one part of every page's
 //! table, in page order. A key is at the same relative position in every table, so looking it up in all pages reads one
 //! or two stripes.
 
@@ -10,7 +10,7 @@ use skald_model::varint::{self, Reader};
 
 use super::{
     grams::{ID_KEY_BITS, WORD_KEY_BITS},
-    ribbon::{PLANES_MAX, Shape, VALUE_PLANES},
+    ribbon::{PLANES_MAX, TableSize, VALUE_PLANES},
     values::VALUE_KEY_BITS,
 };
 use crate::{
@@ -28,12 +28,12 @@ const GROUPS_MAX: u32 = 1 << 20;
 /// The tables of one page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct PageTables {
-    pub(super) words: Shape,
-    pub(super) ids: Shape,
+    pub(super) words: TableSize,
+    pub(super) ids: TableSize,
     /// Fraction of identifier keys in the table, out of 256. A page with too many keys keeps those with the smallest
     /// low byte.
     pub(super) ids_kept: u16,
-    pub(super) values: Shape,
+    pub(super) values: TableSize,
 }
 
 impl PageTables {
@@ -70,7 +70,7 @@ impl Table {
         }
     }
 
-    pub(super) fn of(self, page: &PageTables) -> Shape {
+    pub(super) fn of(self, page: &PageTables) -> TableSize {
         match self {
             Self::Words => page.words,
             Self::Ids => page.ids,
@@ -89,18 +89,22 @@ pub(super) struct Stripes {
 }
 
 impl Stripes {
+    fn heap_bytes(&self) -> usize {
+        size_of_val(&self.bounds[..]) + size_of_val(&self.crcs[..])
+    }
+
     pub(super) fn count(&self) -> u64 {
         self.crcs.len() as u64
     }
 
-    /// Returns the groups of a table of `shape` that are in stripe `number`.
-    pub(super) fn groups(&self, shape: Shape, number: u64) -> Range<u64> {
-        cut(shape, number, self.count())..cut(shape, number + 1, self.count())
+    /// Returns the groups of a table of `size` that are in stripe `number`.
+    pub(super) fn groups(&self, size: TableSize, number: u64) -> Range<u64> {
+        first_group(size, number, self.count())..first_group(size, number + 1, self.count())
     }
 
-    /// Returns the stripe that contains `group` of a table of `shape`.
-    pub(super) fn containing(&self, shape: Shape, group: u32) -> u64 {
-        ((u64::from(group) + 1) * self.count() - 1) / u64::from(shape.groups)
+    /// Returns the stripe that contains `group` of a table of `size`.
+    pub(super) fn containing(&self, size: TableSize, group: u32) -> u64 {
+        ((u64::from(group) + 1) * self.count() - 1) / u64::from(size.groups)
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
@@ -122,9 +126,9 @@ impl Stripes {
     }
 }
 
-/// Returns the first group of a table of `shape` in stripe `number` of `count`.
-pub(super) fn cut(shape: Shape, number: u64, count: u64) -> u64 {
-    u64::from(shape.groups) * number / count
+/// Returns the first group of a table of `size` in stripe `number` of `count`.
+pub(super) fn first_group(size: TableSize, number: u64, count: u64) -> u64 {
+    u64::from(size.groups) * number / count
 }
 
 /// Text filters of one section.
@@ -155,9 +159,19 @@ impl FilterDirectory {
         for (bounds, &stripe) in self.values.bounds.windows(2).zip(&self.values.crcs) {
             crc.combine(&crc32fast::Hasher::new_with_initial_len(stripe, bounds[1] - bounds[0]));
         }
-        let (offset, len) = (self.origin(Table::Values), self.value_bytes());
-        let (column, encoding, codec, crc) = (Column::VALUE_FILTER, column::RAW, codec::NONE, crc.finalize());
-        (len > 0).then_some(Chunk { column, encoding, codec, offset, stored_len: len, raw_len: len, crc, range: None })
+        let offset = self.origin(Table::Values);
+        let len = self.value_bytes();
+        let crc = crc.finalize();
+        (len > 0).then_some(Chunk {
+            column: Column::VALUE_FILTER,
+            encoding: column::RAW,
+            codec: codec::NONE,
+            offset,
+            stored_len: len,
+            raw_len: len,
+            crc,
+            range: None,
+        })
     }
 
     /// Returns the offset in the section's data that the stripe bounds of `table` are relative to.
@@ -184,15 +198,19 @@ impl FilterDirectory {
 
     /// Returns the approximate heap size.
     pub(crate) fn heap_bytes(&self) -> usize {
-        let stripes = |s: &Stripes| s.bounds.len() * size_of::<u64>() + s.crcs.len() * size_of::<u32>();
         let covered: usize = self.covered.iter().map(|keys| size_of_val(keys) + size_of_val(&keys[..])).sum();
-        size_of_val(&self.pages[..]) + stripes(&self.words) + stripes(&self.ids) + stripes(&self.values) + covered
+        size_of_val(&self.pages[..])
+            + self.words.heap_bytes()
+            + self.ids.heap_bytes()
+            + self.values.heap_bytes()
+            + covered
     }
 
     /// Returns the name, the byte range in the section's data and the checksum of every stripe.
     pub(crate) fn stripes(&self) -> impl Iterator<Item = (String, Range<u64>, u32)> {
         [Table::Values, Table::Words, Table::Ids].into_iter().flat_map(move |table| {
-            let (stripes, origin) = (self.table(table), self.origin(table));
+            let stripes = self.table(table);
+            let origin = self.origin(table);
             let numbered = stripes.bounds.windows(2).zip(&stripes.crcs).enumerate();
             numbered.map(move |(n, (w, &crc))| (table.stripe_name(n), origin + w[0]..origin + w[1], crc))
         })
@@ -210,8 +228,8 @@ impl FilterDirectory {
         varint::put_u64(out, self.offset);
         varint::put_u64(out, self.pages.len() as u64);
         for page in &self.pages {
-            put_shape(out, page.words);
-            put_shape(out, page.ids);
+            put_size(out, page.words);
+            put_size(out, page.ids);
             varint::put_u64(out, page.ids_kept.into());
         }
         self.words.encode(out);
@@ -225,7 +243,7 @@ impl FilterDirectory {
     /// Encodes the index block of the values tables.
     pub(crate) fn encode_values(&self, out: &mut Vec<u8>) {
         for (page, covered) in self.pages.iter().zip(&self.covered) {
-            put_shape(out, page.values);
+            put_size(out, page.values);
             varint::put_u64(out, covered.len() as u64);
             covered.iter().for_each(|&key| varint::put_u64(out, key.into()));
         }
@@ -235,9 +253,10 @@ impl FilterDirectory {
     /// Decodes the index block of the values tables. If it is malformed, returns `None` and changes nothing.
     pub(crate) fn decode_values(&mut self, bytes: &[u8]) -> Option<()> {
         let mut reader = Reader::new(bytes);
-        let (mut pages, mut covered) = (self.pages.clone(), Vec::new());
+        let mut pages = self.pages.clone();
+        let mut covered = Vec::new();
         for page in &mut pages {
-            page.values = take_shape(&mut reader, VALUE_PLANES)?;
+            page.values = take_size(&mut reader, VALUE_PLANES)?;
             covered.push((0..reader.count()?).map(|_| reader.u32()).collect::<Option<_>>()?);
         }
         let total = pages.iter().map(|page| page.values.bytes()).sum();
@@ -245,38 +264,42 @@ impl FilterDirectory {
         if reader.remaining() > 0 || total > self.offset {
             return None;
         }
-        (self.pages, self.covered, self.values) = (pages, covered, values);
+        self.pages = pages;
+        self.covered = covered;
+        self.values = values;
         Some(())
     }
 }
 
-fn put_shape(out: &mut Vec<u8>, shape: Shape) {
-    out.push(shape.bits);
-    if shape.bits > 0 {
-        varint::put_u64(out, shape.groups.into());
+fn put_size(out: &mut Vec<u8>, size: TableSize) {
+    out.push(size.bits);
+    if size.bits > 0 {
+        varint::put_u64(out, size.groups.into());
     }
 }
 
-fn take_shape(reader: &mut Reader<'_>, planes_max: u8) -> Option<Shape> {
+fn take_size(reader: &mut Reader<'_>, planes_max: u8) -> Option<TableSize> {
     let bits = reader.u8().filter(|&bits| bits <= planes_max)?;
     if bits == 0 {
-        return Some(Shape::default());
+        return Some(TableSize::default());
     }
     // A pattern spans two groups.
     let groups = reader.u32().filter(|&groups| groups != 1 && groups <= GROUPS_MAX)?;
-    Some(Shape { bits, groups })
+    Some(TableSize { bits, groups })
 }
 
 fn decode(reader: &mut Reader<'_>) -> Option<FilterDirectory> {
     let offset = reader.u64()?;
     let mut pages = Vec::new();
     for _ in 0..reader.count()? {
-        let (words, ids) = (take_shape(reader, PLANES_MAX)?, take_shape(reader, PLANES_MAX)?);
+        let words = take_size(reader, PLANES_MAX)?;
+        let ids = take_size(reader, PLANES_MAX)?;
         let ids_kept = u16::try_from(reader.u64()?).ok()?;
-        pages.push(PageTables { words, ids, ids_kept, values: Shape::default() });
+        pages.push(PageTables { words, ids, ids_kept, values: TableSize::default() });
     }
-    let total = |table: Table| pages.iter().map(|page| table.of(page).bytes()).sum();
-    let words = Stripes::decode(reader, 0, total(Table::Words))?;
-    let ids = Stripes::decode(reader, total(Table::Words), total(Table::Ids))?;
+    let word_bytes = pages.iter().map(|page| page.words.bytes()).sum();
+    let id_bytes = pages.iter().map(|page| page.ids.bytes()).sum();
+    let words = Stripes::decode(reader, 0, word_bytes)?;
+    let ids = Stripes::decode(reader, word_bytes, id_bytes)?;
     (reader.remaining() == 0).then_some(FilterDirectory { offset, pages, words, ids, ..FilterDirectory::default() })
 }

@@ -60,38 +60,53 @@ fn is_id(byte: u8) -> bool {
 /// Returns the word keys of the lowercase `text`. Grams whose only letters are `a` to `f` yield no key: such grams
 /// occur within and at the ends of identifiers, so every page has them.
 pub(super) fn words(text: &[u8]) -> impl Iterator<Item = u32> {
-    let has = |window: &[u8], bytes: RangeInclusive<u8>| window.iter().any(|b| bytes.contains(b));
-    let yields_key =
-        move |window: &&[u8]| !has(window, b'0'..=b'9') && (has(window, b'g'..=b'z') || !has(window, b'a'..=b'f'));
     text.windows(WORD_BYTES)
-        .filter(yields_key)
+        .filter(|window| is_word_gram(window))
         .map(|window| word_key(u32::from_le_bytes([window[0], window[1], window[2], window[3]])))
+}
+
+fn is_word_gram(window: &[u8]) -> bool {
+    !has(window, b'0'..=b'9') && (has(window, b'g'..=b'z') || !has(window, b'a'..=b'f'))
+}
+
+fn has(window: &[u8], bytes: RangeInclusive<u8>) -> bool {
+    window.iter().any(|byte| bytes.contains(byte))
 }
 
 /// Returns the identifier keys of the lowercase `text`. Decimal fractions yield no key: every line has one in its
 /// timestamp, and they are not searched for.
 pub(super) fn ids(text: &[u8]) -> impl Iterator<Item = u32> {
-    let fraction = |window: &[u8]| window[0] == b'.' && window[1..].iter().all(u8::is_ascii_digit);
-    let yields_key = move |window: &&[u8]| {
-        window.iter().all(|&b| is_id(b))
-            && window.iter().any(u8::is_ascii_digit)
-            && !window.windows(1 + FRACTION_DIGITS).any(fraction)
-    };
-    let gram = |window: &[u8]| {
-        let orders = window.windows(2).zip(GRAM_OF_PAIR).map(|(pair, gram)| pair_order(pair[0], pair[1]) | gram);
-        usize::from(orders.min().unwrap_or(0) & 3)
-    };
-    text.windows(WINDOW_BYTES).filter(yields_key).map(move |window| id_key(six(&window[gram(window)..]), 0))
+    text.windows(WINDOW_BYTES)
+        .filter(|window| is_id_window(window))
+        .map(|window| id_key(six(&window[chosen_gram(window)..]), 0))
+}
+
+fn is_id_window(window: &[u8]) -> bool {
+    window.iter().all(|&byte| is_id(byte))
+        && window.iter().any(u8::is_ascii_digit)
+        && !window.windows(1 + FRACTION_DIGITS).any(is_fraction)
+}
+
+fn is_fraction(text: &[u8]) -> bool {
+    text[0] == b'.' && text[1..].iter().all(u8::is_ascii_digit)
+}
+
+/// Returns the offset of the gram that stands for `window`.
+fn chosen_gram(window: &[u8]) -> usize {
+    let orders = window.windows(2).zip(GRAM_OF_PAIR).map(|(pair, gram)| pair_order(pair[0], pair[1]) | gram);
+    usize::from(orders.min().unwrap_or(0) & 3)
 }
 
 /// Returns the keys of anchored numbers in the lowercase `text`. An anchored number is five digits after a byte that is
 /// not a letter, digit or dot.
 pub(super) fn numbers(text: &[u8]) -> impl Iterator<Item = u32> {
-    let anchor = |byte: u8| !byte.is_ascii_alphanumeric() && byte != b'.';
-    let yields_key = move |window: &&[u8]| anchor(window[0]) && window[1..].iter().all(u8::is_ascii_digit);
     text.windows(1 + NUMBER_DIGITS)
-        .filter(yields_key)
+        .filter(|window| is_anchored_number(window))
         .flat_map(|window| NUMBER_KINDS.map(|kind| id_key(six(window), kind)))
+}
+
+fn is_anchored_number(window: &[u8]) -> bool {
+    !window[0].is_ascii_alphanumeric() && window[0] != b'.' && window[1..].iter().all(u8::is_ascii_digit)
 }
 
 fn six(bytes: &[u8]) -> u64 {
@@ -107,6 +122,6 @@ pub(super) fn certain_parts(literal: &[u8], any_case: bool) -> Vec<Vec<u8>> {
     if !any_case {
         return vec![lower];
     }
-    let uncertain = |b: &u8| *b == b'k' || *b == b's' || *b >= 0x80;
-    lower.split(uncertain).filter(|part| part.len() >= WORD_BYTES).map(<[u8]>::to_vec).collect()
+    let parts = lower.split(|byte| matches!(byte, b'k' | b's' | 0x80..));
+    parts.filter(|part| part.len() >= WORD_BYTES).map(<[u8]>::to_vec).collect()
 }

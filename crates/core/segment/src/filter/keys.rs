@@ -29,7 +29,9 @@ impl<const KEY_BITS: u32> KeySet<KEY_BITS> {
     #[inline(always)]
     pub(super) fn drain(&mut self, keys: &mut Vec<u32>) {
         keys.resize(self.buckets.iter().map(Vec::len).sum(), 0);
-        let (room, bitmap, mut count) = (&mut keys[..], &mut *self.bitmap, 0);
+        let room = &mut keys[..];
+        let bitmap = &mut *self.bitmap;
+        let mut count = 0;
         for (upper, bucket) in (0u32..).zip(&mut self.buckets) {
             for &key in &*bucket {
                 let word = &mut bitmap[usize::from(key >> 6)];

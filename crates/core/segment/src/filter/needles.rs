@@ -50,7 +50,8 @@ impl KeyTest {
     }
 
     fn literal(bytes: &[u8], any_case: bool, selectivity: &Selectivity) -> Self {
-        let (mut words, mut ids) = (Vec::new(), Vec::new());
+        let mut words = Vec::new();
+        let mut ids = Vec::new();
         for part in grams::certain_parts(bytes, any_case) {
             words.extend(grams::words(&part));
             ids.extend(grams::ids(&part).chain(grams::numbers(&part)));

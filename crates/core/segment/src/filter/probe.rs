@@ -8,9 +8,9 @@ use bytes::Bytes;
 use skald_model::LineCondition;
 
 use super::{
-    directory::{FilterDirectory, Table},
+    directory::{FilterDirectory, Stripes, Table},
     needles::{KeyTest, Selectivity},
-    ribbon::Position,
+    ribbon::{Position, TableSize},
     values,
 };
 use crate::{
@@ -134,20 +134,22 @@ impl FilterPlan {
         // Consider all pages, not only the candidates. The parts of a query then request the same bytes, and only one
         // of them has to fetch.
         for page in &self.directory.pages {
-            let shape = table.of(page);
-            if shape.groups == 0 {
+            let size = table.of(page);
+            if size.groups == 0 {
                 continue;
             }
             self.test.for_each_key(table, page, &mut |key| {
-                let group = shape.position(key, table.key_bits()).group;
+                let group = size.position(key, table.key_bits()).group;
                 for group in [group, group + 1] {
-                    needed[stripes.containing(shape, group) as usize] = true;
+                    needed[stripes.containing(size, group) as usize] = true;
                 }
             });
         }
-        let (mut planned, origin) = (Vec::new(), self.base + self.directory.origin(table));
+        let mut planned = Vec::new();
+        let origin = self.base + self.directory.origin(table);
         for (number, bounds) in stripes.bounds.windows(2).enumerate().filter(|(number, _)| needed[*number]) {
-            let (start, end) = (origin + bounds[0], origin + bounds[1]);
+            let start = origin + bounds[0];
+            let end = origin + bounds[1];
             match self.ranges.last_mut() {
                 Some(last) if start == last.end => last.end = end,
                 _ => self.ranges.push(start..end),
@@ -191,10 +193,10 @@ impl FilterPlan {
         let mut pages = Vec::with_capacity(self.directory.pages.len());
         let mut at = 0u64;
         for page in &self.directory.pages {
-            let shape = table.of(page);
-            let groups = stripes.groups(shape, number);
+            let size = table.of(page);
+            let groups = stripes.groups(size, number);
             pages.push((groups.start as u32, at as usize));
-            at += (groups.end - groups.start) * shape.group_bytes();
+            at += (groups.end - groups.start) * size.group_bytes();
         }
         if at != bytes.len() as u64 {
             return Err(Fault::Malformed("a stripe and its tables disagree"));
@@ -230,20 +232,24 @@ struct OpenStripe {
 impl OpenTable {
     /// Returns whether `page` may have `key`.
     fn may_have(&self, directory: &FilterDirectory, page: u32, key: u32) -> bool {
-        let Some(shape) = directory.pages.get(page as usize).map(|tables| self.table.of(tables)) else { return true };
-        if shape.bits == 0 || shape.groups == 0 {
-            return shape.bits == 0;
+        let Some(size) = directory.pages.get(page as usize).map(|tables| self.table.of(tables)) else { return true };
+        if size.bits == 0 || size.groups == 0 {
+            return size.bits == 0;
         }
-        let position: Position = shape.position(key, self.table.key_bits());
+        let position: Position = size.position(key, self.table.key_bits());
         let stripes = directory.table(self.table);
-        let group = |group: u32| -> Option<&[u64]> {
-            let stripe = self.stripes[stripes.containing(shape, group) as usize].as_ref()?;
-            let (first, at) = stripe.pages[page as usize];
-            let word = at / 8 + (group - first) as usize * usize::from(shape.bits);
-            stripe.words.get(word..word + usize::from(shape.bits))
-        };
-        let (Some(first), Some(second)) = (group(position.group), group(position.group + 1)) else { return true };
-        position.contains(shape.bits, |i| if i < first.len() { first[i] } else { second[i - first.len()] })
+        let Some(first) = self.group(stripes, page, size, position.group) else { return true };
+        let Some(second) = self.group(stripes, page, size, position.group + 1) else { return true };
+        position.contains(size.bits, |i| if i < first.len() { first[i] } else { second[i - first.len()] })
+    }
+
+    /// Returns one group of the table of `page`, or `None` if its stripe is not available.
+    #[inline]
+    fn group(&self, stripes: &Stripes, page: u32, size: TableSize, group: u32) -> Option<&[u64]> {
+        let stripe = self.stripes[stripes.containing(size, group) as usize].as_ref()?;
+        let (first, at) = stripe.pages[page as usize];
+        let word = at / 8 + (group - first) as usize * usize::from(size.bits);
+        stripe.words.get(word..word + usize::from(size.bits))
     }
 }
 
@@ -269,13 +275,11 @@ pub(super) fn oracle(directory: FilterDirectory, bytes: Vec<u8>) -> Oracle {
         ids: Vec::new(),
         values: Vec::new(),
     };
-    let all = |table: Table| {
-        let bounds = plan.directory.table(table).bounds.windows(2).enumerate();
-        let stripe =
-            |(n, w): (usize, &[u64])| PlannedStripe { number: n as u64, range: 0, at: w[0] as usize, offset: w[0] };
-        bounds.map(stripe).collect::<Vec<_>>()
-    };
-    (plan.words, plan.ids) = (all(Table::Words), all(Table::Ids));
+    for (table, planned) in [(Table::Words, &mut plan.words), (Table::Ids, &mut plan.ids)] {
+        for (bounds, number) in plan.directory.table(table).bounds.windows(2).zip(0..) {
+            planned.push(PlannedStripe { number, range: 0, at: bounds[0] as usize, offset: bounds[0] });
+        }
+    }
     let mut faults = Vec::new();
     let fetched = [Bytes::from(bytes)];
     let tables = [(Table::Words, &plan.words), (Table::Ids, &plan.ids), (Table::Values, &plan.values)]

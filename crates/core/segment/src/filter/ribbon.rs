@@ -29,7 +29,7 @@ const VALUE_SLOTS_PER_100_KEYS: u64 = 116;
 
 /// The dimensions of a table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Shape {
+pub(super) struct TableSize {
     /// Number of planes. 0 means there is no table, so any key may be present.
     pub(super) bits: u8,
     /// Number of groups of 64 slots, each stored as `bits` 64-bit words. 0 in a table without keys.
@@ -45,7 +45,7 @@ pub(super) struct Position {
     pattern: u64,
 }
 
-impl Shape {
+impl TableSize {
     /// Returns the size of one group in bytes.
     pub(super) fn group_bytes(self) -> u64 {
         u64::from(self.bits) * 8
@@ -75,7 +75,8 @@ impl Position {
     /// words of the first group first.
     pub(super) fn contains(&self, bits: u8, word: impl Fn(usize) -> u64) -> bool {
         (0..usize::from(bits)).all(|plane| {
-            let (low, high) = (word(plane), word(plane + usize::from(bits)));
+            let low = word(plane);
+            let high = word(plane + usize::from(bits));
             let slots = if self.shift == 0 { low } else { low >> self.shift | high << (WIDTH - self.shift) };
             (self.pattern & slots).count_ones().is_multiple_of(2)
         })
@@ -99,23 +100,23 @@ impl Builder {
     /// Builds the table of the nearly sorted `keys` and appends it to `out`. The number of planes, `bits`, is 1 to 3,
     /// [`PLANES_MAX`] or [`VALUE_PLANES`].
     #[inline(always)]
-    pub(super) fn build(&mut self, keys: &[u32], key_bits: u32, bits: u8, out: &mut Vec<u8>) -> Shape {
+    pub(super) fn build(&mut self, keys: &[u32], key_bits: u32, bits: u8, out: &mut Vec<u8>) -> TableSize {
         if keys.is_empty() {
-            return Shape { bits, groups: 0 };
+            return TableSize { bits, groups: 0 };
         }
         let per_100_keys = if bits == VALUE_PLANES { VALUE_SLOTS_PER_100_KEYS } else { SLOTS_PER_100_KEYS };
         let slots = keys.len() as u64 * per_100_keys / 100;
-        let shape = Shape { bits, groups: (slots / u64::from(WIDTH)) as u32 + 2 };
-        self.eliminate(keys, key_bits, shape);
+        let size = TableSize { bits, groups: (slots / u64::from(WIDTH)) as u32 + 2 };
+        self.eliminate(keys, key_bits, size);
         match bits {
-            1 => self.solve::<1>(shape, out),
-            2 => self.solve::<2>(shape, out),
-            3 => self.solve::<3>(shape, out),
-            PLANES_MAX => self.solve::<{ PLANES_MAX as usize }>(shape, out),
-            VALUE_PLANES => self.solve::<{ VALUE_PLANES as usize }>(shape, out),
+            1 => self.solve::<1>(size, out),
+            2 => self.solve::<2>(size, out),
+            3 => self.solve::<3>(size, out),
+            PLANES_MAX => self.solve::<{ PLANES_MAX as usize }>(size, out),
+            VALUE_PLANES => self.solve::<{ VALUE_PLANES as usize }>(size, out),
             other => unreachable!("no table has {other} planes"),
         }
-        shape
+        size
     }
 
     /// Brings the equations of `keys` into echelon form.
@@ -123,16 +124,17 @@ impl Builder {
     /// Each round takes one step for every pending equation, and new ones take the place of those that are done. The
     /// steps of a round do not wait for each other, and their slots are close together.
     #[inline(always)]
-    fn eliminate(&mut self, mut keys: &[u32], key_bits: u32, shape: Shape) {
+    fn eliminate(&mut self, mut keys: &[u32], key_bits: u32, size: TableSize) {
         self.slots.clear();
-        self.slots.resize((shape.groups * WIDTH) as usize, 0);
+        self.slots.resize((size.groups * WIDTH) as usize, 0);
         let mut pending = Equations { patterns: [0; _], starts: [0; _], len: 0 };
         while pending.len > 0 || !keys.is_empty() {
-            let new;
-            (new, keys) = keys.split_at(keys.len().min(ROUND_EQUATIONS - pending.len));
+            let (new, rest) = keys.split_at(keys.len().min(ROUND_EQUATIONS - pending.len));
+            keys = rest;
             let room = pending.patterns[pending.len..].iter_mut().zip(&mut pending.starts[pending.len..]);
             for ((selected, start), &key) in room.zip(new) {
-                (*selected, *start) = (pattern(key), shape.slot(key, key_bits));
+                *selected = pattern(key);
+                *start = size.slot(key, key_bits);
             }
             pending.len += new.len();
             pending.round(&mut self.slots);
@@ -141,9 +143,9 @@ impl Builder {
 
     /// Solves from the last slot to the first and appends the planes' words group by group.
     #[inline(always)]
-    fn solve<const PLANES: usize>(&self, shape: Shape, out: &mut Vec<u8>) {
+    fn solve<const PLANES: usize>(&self, size: TableSize, out: &mut Vec<u8>) {
         let base = out.len();
-        out.resize(base + shape.bytes() as usize, 0);
+        out.resize(base + size.bytes() as usize, 0);
         // For each plane, the bits of the 64 slots starting at the current one.
         let mut ahead = [0u64; PLANES];
         let groups = out[base..].as_chunks_mut::<8>().0.chunks_exact_mut(PLANES);
@@ -179,7 +181,8 @@ impl Equations {
     fn round(&mut self, slots: &mut [u64]) {
         let mut left = 0;
         for at in 0..self.len.min(ROUND_EQUATIONS) {
-            let (pattern, start) = (self.patterns[at], self.starts[at]);
+            let pattern = self.patterns[at];
+            let start = self.starts[at];
             let displaced = std::mem::replace(&mut slots[start as usize], pattern);
             let sum = pattern ^ displaced;
             let skip = sum.trailing_zeros();
@@ -197,13 +200,13 @@ impl Equations {
 mod tests {
     use super::*;
 
-    fn contains(table: &[u8], shape: Shape, key: u32) -> bool {
-        let position = shape.position(key, 24);
+    fn contains(table: &[u8], size: TableSize, key: u32) -> bool {
+        let position = size.position(key, 24);
         let word = |i: usize| {
-            let at = position.group as usize * shape.group_bytes() as usize + i * 8;
+            let at = position.group as usize * size.group_bytes() as usize + i * 8;
             u64::from_le_bytes(table[at..at + 8].try_into().unwrap())
         };
-        position.contains(shape.bits, word)
+        position.contains(size.bits, word)
     }
 
     #[test]
@@ -216,11 +219,11 @@ mod tests {
             all.dedup();
             let keys: Vec<u32> = all.iter().copied().step_by(2).collect();
             let mut table = Vec::new();
-            let shape = builder.build(&keys, 24, bits, &mut table);
-            assert_eq!((shape.bits, shape.bytes()), (bits, table.len() as u64));
-            assert!(keys.iter().all(|&key| contains(&table, shape, key)), "{count} keys, {bits} bits");
+            let size = builder.build(&keys, 24, bits, &mut table);
+            assert_eq!((size.bits, size.bytes()), (bits, table.len() as u64));
+            assert!(keys.iter().all(|&key| contains(&table, size, key)), "{count} keys, {bits} bits");
             let others = all.iter().skip(1).step_by(2);
-            let found = others.filter(|&&key| contains(&table, shape, key)).count() as f64;
+            let found = others.filter(|&&key| contains(&table, size, key)).count() as f64;
             let expected = count as f64 / f64::from(1u32 << bits);
             assert!(found <= expected * 1.05 + 8.0, "{count} keys, {bits} bits: {found} others found");
         }

@@ -52,7 +52,9 @@ impl Scanner {
         // The blocks after this one repeat it, which is harmless because they are all breaks.
         let mut last = [0; BLOCK];
         last[..rest.len()].copy_from_slice(rest);
-        let (mut text, mut classes, mut grams) = ([0; _], BatchClasses::new(), 0);
+        let mut text = [0; _];
+        let mut classes = BatchClasses::new();
+        let mut grams = 0;
         for first in (0..count).step_by(BATCH) {
             for (block, lower) in Text::as_mut_slice(&mut text).as_chunks_mut().0.iter_mut().enumerate() {
                 classes.set(block, lanes.fold(whole.get(first + block).unwrap_or(&last), lower));
@@ -94,7 +96,8 @@ impl Scanner {
         self.positions.push::<1>(BATCH_BYTES, before);
         for &[mut at, end] in self.positions.as_slice().as_chunks().0 {
             while at < end {
-                let (bytes, grams) = (bytes_at(text, at), PHRASE_GRAMS.min((end - at) as usize));
+                let bytes = bytes_at(text, at);
+                let grams = PHRASE_GRAMS.min((end - at) as usize);
                 if self.phrases.is_new(bytes, grams) {
                     add_phrase(&mut self.words, &bytes[..grams + WORD_BYTES - 1]);
                 }

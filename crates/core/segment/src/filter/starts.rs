@@ -61,7 +61,9 @@ impl BatchStarts {
         let [mut words, mut windows, mut numbers] = [[0; BATCH]; 3];
         for block in 0..BATCH {
             let starts = Starts::new([classes.get(block), classes.get(block + 1)], [breaks[block], breaks[block + 1]]);
-            (words[block], windows[block], numbers[block]) = (starts.words, starts.windows, starts.numbers);
+            words[block] = starts.words;
+            windows[block] = starts.windows;
+            numbers[block] = starts.numbers;
         }
         Self { words, windows, numbers }
     }
@@ -75,19 +77,19 @@ struct Starts {
     numbers: u64,
 }
 
+/// Bits of a word at which a whole window fits. No sequence is longer, so two overlapping words cover a block.
+const VALID_BITS: usize = BLOCK - WINDOW_BYTES;
+
 impl Starts {
     /// Computes the masks from the classes and line breaks of a block and its successor.
     #[inline(always)]
     fn new(classes: [Classes; 2], breaks: [u64; 2]) -> Self {
-        // A sequence is at most one window long, so two overlapping words cover a whole block.
-        const VALID_BITS: usize = BLOCK - WINDOW_BYTES;
         let first = Self::within(classes, breaks, |here, _| here);
         let last = Self::within(classes, breaks, |here, next| here >> VALID_BITS | next << WINDOW_BYTES);
-        let both = |first: u64, last: u64| first & u64::MAX >> WINDOW_BYTES | last << VALID_BITS;
         Self {
-            words: both(first.words, last.words),
-            windows: both(first.windows, last.windows),
-            numbers: both(first.numbers, last.numbers),
+            words: splice(first.words, last.words),
+            windows: splice(first.windows, last.windows),
+            numbers: splice(first.numbers, last.numbers),
         }
     }
 
@@ -96,18 +98,29 @@ impl Starts {
     fn within([here, next]: [Classes; 2], breaks: [u64; 2], join: impl Fn(u64, u64) -> u64) -> Self {
         // A sequence may begin at the start of a line, but must not span two lines.
         let breaks = join(breaks[0], breaks[1]);
-        let in_line = |bytes: usize| all_of(!breaks >> 1, bytes - 1);
         let digits = join(here.digits, next.digits);
         let no_hex = all_of(!join(here.hex_letters, next.hex_letters), WORD_BYTES);
         let no_far = all_of(!join(here.far_letters, next.far_letters), WORD_BYTES);
-        let words = all_of(!digits, WORD_BYTES) & (no_hex | !no_far) & in_line(WORD_BYTES);
+        let words = all_of(!digits, WORD_BYTES) & (no_hex | !no_far) & in_line(breaks, WORD_BYTES);
         let fractions = join(here.dots, next.dots) & all_of(digits, FRACTION_DIGITS) >> 1;
         let windows = all_of(join(here.ids, next.ids), WINDOW_BYTES)
             & !all_of(!digits, WINDOW_BYTES)
             & all_of(!fractions, WINDOW_BYTES - FRACTION_DIGITS)
-            & in_line(WINDOW_BYTES);
+            & in_line(breaks, WINDOW_BYTES);
         let numbers =
-            join(here.anchors, next.anchors) & all_of(digits, NUMBER_DIGITS) >> 1 & in_line(1 + NUMBER_DIGITS);
+            join(here.anchors, next.anchors) & all_of(digits, NUMBER_DIGITS) >> 1 & in_line(breaks, 1 + NUMBER_DIGITS);
         Self { words, windows, numbers }
     }
+}
+
+/// Joins the masks of the two overlapping words of a block.
+#[inline(always)]
+fn splice(first: u64, last: u64) -> u64 {
+    first & u64::MAX >> WINDOW_BYTES | last << VALID_BITS
+}
+
+/// Returns a mask of the positions from which `bytes` bytes lie in one line.
+#[inline(always)]
+fn in_line(breaks: u64, bytes: usize) -> u64 {
+    all_of(!breaks >> 1, bytes - 1)
 }

@@ -259,10 +259,10 @@ fn stripes_hold_every_group_once() {
     for table in [Table::Words, Table::Ids] {
         let stripes = directory.table(table);
         for page in &directory.pages {
-            let shape = table.of(page);
-            for group in 0..shape.groups {
-                let holder = stripes.containing(shape, group);
-                let holders = (0..stripes.count()).filter(|&n| stripes.groups(shape, n).contains(&u64::from(group)));
+            let size = table.of(page);
+            for group in 0..size.groups {
+                let holder = stripes.containing(size, group);
+                let holders = (0..stripes.count()).filter(|&n| stripes.groups(size, n).contains(&u64::from(group)));
                 assert!(holders.eq([holder]), "group {group}");
             }
         }

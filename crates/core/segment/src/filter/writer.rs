@@ -5,7 +5,7 @@ use skald_model::ColumnBuilder;
 use super::{
     TextFilters,
     blocks::{Lanes, PageSink, Portable},
-    directory::{FilterDirectory, PageTables, STRIPES_MAX, Stripes, Table, cut},
+    directory::{FilterDirectory, PageTables, STRIPES_MAX, Stripes, Table, first_group},
     ribbon::{Builder, PLANES_MAX, VALUE_PLANES},
     scan::Scanner,
     values::ValueKeys,
@@ -83,8 +83,10 @@ impl FilterWriter {
         mut write: impl FnMut(&[u8]) -> Result<(), WriteError>,
     ) -> Result<Option<FilterDirectory>, WriteError> {
         let mut pages = std::mem::take(&mut self.pages);
-        let (words, ids) = (std::mem::take(&mut self.words), std::mem::take(&mut self.ids));
-        let (values, covered) = (std::mem::take(&mut self.values), std::mem::take(&mut self.covered));
+        let words = std::mem::take(&mut self.words);
+        let ids = std::mem::take(&mut self.ids);
+        let values = std::mem::take(&mut self.values);
+        let covered = std::mem::take(&mut self.covered);
         if values.is_empty() {
             pages.iter_mut().for_each(|page| page.values.bits = 0);
         }
@@ -110,16 +112,16 @@ impl PageSink for FilterWriter {
         let mut tables = PageTables::default();
         let line_bytes = lines.bytes.len();
         if line_bytes >= PAGE_BYTES_MIN {
-            let per_mib = |keys: usize| ((keys as u64) << 20) / line_bytes as u64;
             self.scanner.scan(lines, self.kinds == TextFilters::Full, lanes);
             self.scanner.words.drain(&mut self.keys);
-            let density = per_mib(self.keys.len());
+            let density = per_mib(self.keys.len(), line_bytes);
             if let Some(&(_, bits)) = WORD_BITS.iter().find(|(keys, _)| density <= *keys) {
                 tables.words = self.builder.build(&self.keys, Table::Words.key_bits(), bits, &mut self.words);
             }
             if self.kinds == TextFilters::Full {
                 self.scanner.ids.drain(&mut self.keys);
-                tables.ids_kept = (ID_KEYS_PER_MIB * 256 / per_mib(self.keys.len()).max(1)).clamp(1, 256) as u16;
+                tables.ids_kept =
+                    (ID_KEYS_PER_MIB * 256 / per_mib(self.keys.len(), line_bytes).max(1)).clamp(1, 256) as u16;
                 if !tables.keeps(u32::MAX) {
                     self.keys.retain(|&key| tables.keeps(key));
                 }
@@ -152,15 +154,21 @@ fn stripe(
         out.clear();
         let mut base = 0;
         for page in pages {
-            let shape = table.of(page);
-            let groups = cut(shape, number, count)..cut(shape, number + 1, count);
-            let [from, to] = [groups.start, groups.end].map(|group| base + (group * shape.group_bytes()) as usize);
+            let size = table.of(page);
+            let groups = first_group(size, number, count)..first_group(size, number + 1, count);
+            let from = base + (groups.start * size.group_bytes()) as usize;
+            let to = base + (groups.end * size.group_bytes()) as usize;
             out.extend_from_slice(&tables[from..to]);
-            base += shape.bytes() as usize;
+            base += size.bytes() as usize;
         }
         stripes.crcs.push(crc32fast::hash(&out));
         stripes.bounds.push(stripes.bounds[number as usize] + out.len() as u64);
         write(&out)?;
     }
     Ok(stripes)
+}
+
+/// Returns the number of keys per MiB of lines.
+fn per_mib(keys: usize, line_bytes: usize) -> u64 {
+    ((keys as u64) << 20) / line_bytes as u64
 }

@@ -93,12 +93,14 @@ impl CellWriter {
                 None if sparse => rows.metadata.value(Histogram::LEVEL_KEY, i),
                 None => &[],
             };
+            // Neighbouring rows mostly have the same level, which saves the search.
             if level != last.0 {
                 let number = levels.iter().position(|l| l == level).unwrap_or_else(|| {
                     levels.push(level.to_vec());
                     levels.len() - 1
                 });
                 last = (level, number as u8);
+                // The block cannot store such levels, so the section gets no histogram.
                 if number >= LEVELS_MAX || std::str::from_utf8(level).is_err() {
                     self.levels = None;
                     return;
@@ -107,7 +109,10 @@ impl CellWriter {
             let bytes = rows.lines.get(i).len() as u64;
             self.line_bytes += bytes;
             match self.minute.iter_mut().find(|cell| cell.0 == last.1) {
-                Some(cell) => (cell.1, cell.2) = (cell.1 + 1, cell.2 + bytes),
+                Some((_, cell_rows, cell_bytes)) => {
+                    *cell_rows += 1;
+                    *cell_bytes += bytes;
+                }
                 None => self.minute.push((last.1, 1, bytes)),
             }
         }
@@ -168,7 +173,8 @@ fn flush(
         if let Some(columns) = by_stream {
             columns.put(minute, level, rows, bytes);
         }
-        let of_service = service.entry((minute, level)).or_default();
-        (of_service.0, of_service.1) = (of_service.0 + rows, of_service.1 + bytes);
+        let (service_rows, service_bytes) = service.entry((minute, level)).or_default();
+        *service_rows += rows;
+        *service_bytes += bytes;
     }
 }

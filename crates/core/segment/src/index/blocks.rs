@@ -1,4 +1,4 @@
-//! Framing of an index region: a checksummed list of block heads, followed by the compressed blocks.
+//! Framing of an index region: a checksummed list of block headers, followed by the compressed blocks.
 
 use bytes::Bytes;
 use skald_model::varint::{self, Reader};
@@ -31,33 +31,33 @@ impl Block {
 
 /// Splits an index region into its blocks.
 pub(super) fn decode(bytes: &Bytes) -> Result<Vec<Block>, Fault> {
-    let cut = Fault::Malformed("ends early");
+    let truncated = Fault::Malformed("ends early");
     let mut reader = Reader::new(bytes);
-    let version = reader.u8().ok_or(cut)?;
-    let mut heads = Vec::new();
+    let version = reader.u8().ok_or(truncated)?;
+    let mut headers = Vec::new();
     if version == VERSION {
-        for _ in 0..reader.count().ok_or(cut)? {
-            heads.push(take_head(&mut reader).ok_or(cut)?);
+        for _ in 0..reader.count().ok_or(truncated)? {
+            headers.push(take_header(&mut reader).ok_or(truncated)?);
         }
     }
     if version != VERSION {
         return Err(Fault::UnknownVersion(version.into()));
     }
-    let head_len = reader.position();
-    let crc = format::take_fixed_u32(&mut reader).ok_or(cut)?;
-    if crc32fast::hash(&bytes[..head_len]) != crc {
+    let headers_len = reader.position();
+    let crc = format::take_fixed_u32(&mut reader).ok_or(truncated)?;
+    if crc32fast::hash(&bytes[..headers_len]) != crc {
         return Err(Fault::Checksum);
     }
-    let mut blocks = Vec::with_capacity(heads.len());
-    for (tag, codec, stored_len, raw_len, crc) in heads {
+    let mut blocks = Vec::with_capacity(headers.len());
+    for (tag, codec, stored_len, raw_len, crc) in headers {
         let start = reader.position();
-        let len = reader.take(stored_len).ok_or(cut)?.len();
+        let len = reader.take(stored_len).ok_or(truncated)?.len();
         blocks.push(Block { tag, codec, raw_len, crc, stored: bytes.slice(start..start + len) });
     }
     if reader.remaining() == 0 { Ok(blocks) } else { Err(Fault::Malformed("bytes after the last block")) }
 }
 
-fn take_head(reader: &mut Reader<'_>) -> Option<(u64, u8, usize, u64, u32)> {
+fn take_header(reader: &mut Reader<'_>) -> Option<(u64, u8, usize, u64, u32)> {
     Some((reader.u64()?, reader.u8()?, reader.usize()?, reader.u64()?, format::take_fixed_u32(reader)?))
 }
 

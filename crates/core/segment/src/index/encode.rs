@@ -31,28 +31,31 @@ pub(crate) fn encode_index(
     codec: Codec,
     compressor: &mut Compressor,
 ) -> Result<Vec<u8>, WriteError> {
-    let mut blocks = Vec::new();
-    let mut add = |tag: u64, encode: &dyn Fn(&mut Vec<u8>)| {
-        let mut content = Vec::new();
-        encode(&mut content);
-        blocks.push((tag, content));
-    };
-    add(STREAMS, &|out| streams::encode_streams(out, tables.streams));
-    add(PAGES, &|out| page::encode_pages(out, tables.keys, tables.pages));
+    let mut blocks = vec![
+        block(STREAMS, |out| streams::encode_streams(out, tables.streams)),
+        block(PAGES, |out| page::encode_pages(out, tables.keys, tables.pages)),
+    ];
     if !tables.fields.1.is_empty() {
-        add(FIELDS, &|out| FieldsDirectory::encode(out, tables.fields.0, tables.fields.1));
+        blocks.push(block(FIELDS, |out| FieldsDirectory::encode(out, tables.fields.0, tables.fields.1)));
     }
     if let Some(filters) = tables.filters {
-        add(FILTERS, &|out| filters.encode(out));
+        blocks.push(block(FILTERS, |out| filters.encode(out)));
         if filters.value_bytes() > 0 {
-            add(VALUE_FILTERS, &|out| filters.encode_values(out));
+            blocks.push(block(VALUE_FILTERS, |out| filters.encode_values(out)));
         }
     }
     if let Some(sketches) = tables.sketches {
-        add(SKETCHES, &|out| sketches.encode(out));
+        blocks.push(block(SKETCHES, |out| sketches.encode(out)));
     }
     if let Some(histogram) = tables.histogram {
-        add(HISTOGRAM, &|out| out.extend_from_slice(histogram));
+        blocks.push(block(HISTOGRAM, |out| out.extend_from_slice(histogram)));
     }
     blocks::encode(&blocks, codec, compressor)
+}
+
+/// Returns `tag` with the content that `encode` writes.
+fn block(tag: u64, encode: impl FnOnce(&mut Vec<u8>)) -> (u64, Vec<u8>) {
+    let mut content = Vec::new();
+    encode(&mut content);
+    (tag, content)
 }

@@ -41,7 +41,9 @@ impl<S: RowSource> Cursor<S> {
             if ended || !rows.is_empty() {
                 stats.rows_in += rows.len() as u64;
                 self.run_end = rows.runs.first().map_or(0, |run| run.end as usize);
-                (self.rows, self.at, self.run) = (Arc::new(rows), 0, 0);
+                self.rows = Arc::new(rows);
+                self.at = 0;
+                self.run = 0;
                 return Ok(());
             }
         }

@@ -30,19 +30,20 @@ impl SketchPlan {
     /// row order. Returns `None` if there is no such batch.
     pub fn new(index: &SectionIndex, pages: &[PageRead], is_visible: impl Fn(&PageRead) -> bool) -> Option<Self> {
         let directory = index.sketches.as_ref()?;
-        let in_object = |range: &Range<u64>| index.data_offset + range.start..index.data_offset + range.end;
-        let (mut ranges, mut batches) = (Vec::new(), Vec::new());
+        let mut ranges = Vec::new();
+        let mut batches = Vec::new();
         for batch in directory.batches.iter().filter(|batch| !batch.bytes.is_empty()) {
-            let [start, end] = [batch.pages.start, batch.pages.end]
-                .map(|number| pages.partition_point(|page| (page.page as usize) < number));
+            let start = pages.partition_point(|page| (page.page as usize) < batch.pages.start);
+            let end = pages.partition_point(|page| (page.page as usize) < batch.pages.end);
             if end - start == batch.pages.len()
                 && pages[start..end].iter().all(|page| page.selects_every_row() && is_visible(page))
             {
-                ranges.push(in_object(&batch.bytes));
+                ranges.push(in_object(index, &batch.bytes));
                 batches.push((batch.crc, start..end));
             }
         }
-        let (area, section) = (in_object(&directory.area()), index.key.clone());
+        let area = in_object(index, &directory.area());
+        let section = index.key.clone();
         (!ranges.is_empty()).then_some(Self { area, ranges, batches, section })
     }
 
@@ -56,7 +57,8 @@ impl SketchPlan {
         pages: &mut Vec<PageRead>,
         sink: &mut dyn ValueSink,
     ) -> Vec<SegmentError> {
-        let (mut is_done, mut faults) = (vec![false; pages.len()], Vec::new());
+        let mut is_done = vec![false; pages.len()];
+        let mut faults = Vec::new();
         for (((crc, batch), range), bytes) in self.batches.iter().zip(&self.ranges).zip(fetched) {
             match sketch::decode_batch(bytes, *crc) {
                 Ok(sketches) => {
@@ -92,14 +94,17 @@ fn summarise_batch(
         }
     }
     for ((page, summary), is_done) in pages.iter_mut().zip(summaries).zip(is_done) {
-        let has = |(key, destination): &(SketchKey, Destination)| {
-            *destination == Destination::Nowhere || !missing.contains_key(key)
-        };
-        if summary.is_complete && summary.unlisted.iter().all(has) {
+        let mut wanted = summary.unlisted.iter().filter(|(_, destination)| *destination != Destination::Nowhere);
+        if summary.is_complete && wanted.all(|(key, _)| !missing.contains_key(key)) {
             match summary.whole_lines_end {
                 Some(end) => page.narrow_to_whole_lines(end),
                 None => *is_done = true,
             }
         }
     }
+}
+
+/// Converts a range of a section's data to a range of its object.
+fn in_object(index: &SectionIndex, range: &Range<u64>) -> Range<u64> {
+    index.data_offset + range.start..index.data_offset + range.end
 }

@@ -54,7 +54,7 @@ impl PageRead {
     /// # Errors
     /// As [`PageRead::decode`].
     pub fn reopen<'a>(&'a self, fetched: &'a [Bytes], selection: Selection) -> Result<ColumnPage<'a>, SegmentError> {
-        let (Some(chunk), Some(fields)) = (self.chunk(Column::Fields), &self.fields) else {
+        let Some((chunk, fields)) = self.chunk(Column::Fields).zip(self.fields.as_ref()) else {
             return Err(self.fail_whole(Fault::Malformed("fields that the index does not know")));
         };
         if chunk.chunk.encoding != column::FIELDS {
@@ -97,12 +97,16 @@ impl<'a> ColumnPage<'a> {
         condition: &LineCondition,
         reader: &mut dyn FieldReader,
     ) -> Result<GroupedRows, SegmentError> {
+        // The page's labels and metadata keys can rename fields, and so change the slots that the query reads.
         self.read.begin(reader);
         let projection = self.fields.project(reader);
+        // Searching first leaves fewer rows to group, and often none.
         self.fields.search(&mut self.selection, condition, Some(&projection)).map_err(|fault| self.fail(fault))?;
         if self.selection.is_empty() {
             return Ok(GroupedRows::default());
         }
+
+        // Stages see labels and metadata as well as the line, so the rows of a group must agree in all three.
         let rows = self.selection.rows();
         let mut partition = Partition::of_runs(self.runs(rows).iter().map(|run| run.end as usize));
         let metadata = self.metadata(|key| reader.reads_metadata(key))?;
@@ -118,6 +122,8 @@ impl<'a> ColumnPage<'a> {
         let samples = self.fields.split(&self.selection, &projection, reader, &mut partition);
         let samples = samples.map_err(|fault| self.fail(fault))?;
         let groups = partition.finish();
+
+        // Any row can stand for its group, so only the first of each is restored.
         let firsts = self.selection.gather(&groups.firsts);
         let lines = self.fields.examples(&firsts, &projection).map_err(|fault| self.fail(fault))?;
         Ok(GroupedRows {
@@ -137,9 +143,10 @@ impl<'a> ColumnPage<'a> {
         if self.selection.is_empty() {
             return Ok(Rows::default());
         }
-        let lines = match self.read.blank_lines {
-            true => self.fields.blank_lines(&self.selection),
-            false => self.fields.lines(&self.selection),
+        let lines = if self.read.blank_lines {
+            self.fields.blank_lines(&self.selection)
+        } else {
+            self.fields.lines(&self.selection)
         };
         let lines = lines.map_err(|fault| self.fail(fault))?;
         let mut rows = self.assemble(&self.selection, lines, self.metadata(|_| true)?)?;

@@ -33,9 +33,10 @@ impl fmt::Debug for RowTest {
 impl PageRead {
     /// Restricts the read to rows whose demoted labels pass all `tests`. Other labels are not tested.
     pub fn select_rows(&mut self, tests: &[RowTest]) {
-        let applies =
-            |test: &&RowTest| self.selection.iter().any(|(labels, _)| labels.get(&test.name) == Some(DEMOTED_VALUE));
-        self.tests = tests.iter().filter(applies).cloned().collect();
+        let applying = tests
+            .iter()
+            .filter(|test| self.selection.iter().any(|(labels, _)| labels.get(&test.name) == Some(DEMOTED_VALUE)));
+        self.tests = applying.cloned().collect();
     }
 
     /// Returns whether a test reads the metadata `key`.

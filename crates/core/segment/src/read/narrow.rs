@@ -26,7 +26,8 @@ impl PageRead {
     }
 
     fn ranges_read<R: FieldReader>(&self, readers: &mut [R]) -> Option<Vec<Range<u64>>> {
-        let (fields, chunk) = (self.fields.as_ref()?, self.chunk(Column::Fields)?);
+        let fields = self.fields.as_ref()?;
+        let chunk = self.chunk(Column::Fields)?;
         let mut ranges = Vec::new();
         for reader in readers {
             self.begin(reader);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use skald_model::{DEMOTED_VALUE, Labels};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{ColumnPage, PageRead};
+use super::{ColumnPage, PageRead, PlannedChunk};
 use crate::{
     column::MetadataValues,
     error::SegmentError,
@@ -62,7 +62,8 @@ impl PageRead {
             .and_then(|(fields, planned)| fields.page().summarise(planned.chunk.stored_len as usize, &streams, sink))
             .unwrap_or_default();
         for planned in &self.chunks {
-            let (Column::Metadata(number), Some(key)) = (planned.chunk.column, &planned.key) else { continue };
+            let Column::Metadata(number) = planned.chunk.column else { continue };
+            let Some(key) = &planned.key else { continue };
             let destinations = streams.iter().map(|labels| match labels.get(key) {
                 Some(DEMOTED_VALUE) => Destination::Nowhere,
                 _ => sink.metadata(labels, key).into(),
@@ -76,7 +77,8 @@ impl PageRead {
     /// Drops the payloads of fields from `end` on.
     pub(crate) fn narrow_to_whole_lines(&mut self, end: usize) {
         let Some(planned) = self.chunk(Column::Fields) else { return };
-        let (end, chunk_end) = (planned.offset + end as u64, planned.offset + planned.chunk.stored_len);
+        let end = planned.offset + end as u64;
+        let chunk_end = planned.offset + planned.chunk.stored_len;
         if let Some(last) = self.ranges.last_mut().filter(|last| last.end == chunk_end && last.start < end) {
             last.end = end;
         }
@@ -124,51 +126,72 @@ impl ColumnPage<'_> {
     /// As [`PageRead::decode`].
     pub fn values(&mut self, sink: &mut dyn ValueSink) -> Result<(), SegmentError> {
         let rows = self.selection.rows().to_vec();
+        // The sink already has the rest from the head and the sketches.
         if self.read.is_summarised {
             self.selection.retain(|index, _| self.fields.is_whole(rows[index]));
             return Ok(());
         }
+        // The name of a field depends on the stream's label names, so streams that share them are read together.
         let mut by_names: BTreeMap<Vec<(&str, bool)>, (&Labels, Vec<u32>)> = BTreeMap::new();
         for (labels, range) in &self.read.selection {
-            let [start, end] =
-                [range.start, range.end].map(|at| rows.partition_point(|&row| (row as usize) < at) as u32);
+            let start = rows.partition_point(|&row| (row as usize) < range.start) as u32;
+            let end = rows.partition_point(|&row| (row as usize) < range.end) as u32;
             if start < end {
                 by_names.entry(label_names(labels)).or_insert((labels, Vec::new())).1.extend(start..end);
             }
         }
-        let (metadata, mut whole) = (self.metadata(|_| true)?, vec![false; self.read.rows]);
+        let metadata = self.metadata(|_| true)?;
+        let mut whole = vec![false; self.read.rows];
         for (labels, indexes) in by_names.into_values() {
             let selection = self.selection.gather(&indexes);
             self.fields.values(&selection, labels, sink, &mut whole).map_err(|fault| self.fail(fault))?;
             for (planned, values) in &metadata {
+                // Queries show this metadata as a stream label, not as a field.
                 if planned.key.as_ref().is_some_and(|key| labels.get(key) == Some(DEMOTED_VALUE)) {
                     continue;
                 }
-                let mut field = None;
-                let mut emit = |row: usize, value: &[u8]| {
-                    let name = || sink.metadata(labels, planned.key.as_deref()?);
-                    if !value.is_empty()
-                        && let Some(field) = *field.get_or_insert_with(name)
-                    {
-                        whole[row] |= !sink.value(field, value);
-                    }
-                };
+                let mut feed = MetadataFeed { sink: &mut *sink, labels, planned, field: None, whole: &mut whole };
                 let rows = selection.rows().iter().map(|&row| row as usize);
                 match values {
-                    MetadataValues::Plain(values) => rows.for_each(|row| emit(row, values.get(row))),
+                    MetadataValues::Plain(values) => rows.for_each(|row| feed.emit(row, values.get(row))),
                     MetadataValues::Coded(coded) => {
+                        // Repeats tell the sink nothing new.
                         let mut seen = [false; 256];
                         let firsts: Vec<usize> = rows
                             .filter(|&row| !std::mem::replace(&mut seen[usize::from(coded.code(row))], true))
                             .collect();
                         let values =
                             coded.expand(firsts.iter().copied()).map_err(|fault| self.read.fail(fault, planned))?;
-                        firsts.into_iter().zip(values.iter()).for_each(|(row, value)| emit(row, value));
+                        firsts.into_iter().zip(values.iter()).for_each(|(row, value)| feed.emit(row, value));
                     }
                 }
             }
         }
         self.selection.retain(|index, _| whole[rows[index] as usize]);
         Ok(())
+    }
+}
+
+/// Feeds the values of one metadata column to a sink.
+struct MetadataFeed<'a> {
+    sink: &'a mut dyn ValueSink,
+    labels: &'a Labels,
+    planned: &'a PlannedChunk,
+    /// The sink's field for the key. It is asked at the first value, so that a key without values makes no field.
+    field: Option<Option<u32>>,
+    /// Marks the rows that the sink needs in full.
+    whole: &'a mut [bool],
+}
+
+impl MetadataFeed<'_> {
+    #[inline]
+    fn emit(&mut self, row: usize, value: &[u8]) {
+        if value.is_empty() {
+            return;
+        }
+        let field = self.field.get_or_insert_with(|| self.sink.metadata(self.labels, self.planned.key.as_deref()?));
+        if let Some(field) = *field {
+            self.whole[row] |= !self.sink.value(field, value);
+        }
     }
 }

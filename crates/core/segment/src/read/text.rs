@@ -71,11 +71,17 @@ impl TextPage {
     pub(super) fn finish(self, rows: usize, blank_lines: bool) -> Result<Rows, Fault> {
         let timestamps = self.timestamps.ok_or(NO_TIMESTAMPS)?;
         let mut line_bytes = self.line_bytes;
-        if let (Some(text), Some(ends)) = (self.line_text, &self.line_ends) {
-            let (ids, numbers) = (self.identifiers.unwrap_or_default(), self.numbers.unwrap_or_default());
+        if let Some(text) = self.line_text
+            && let Some(ends) = &self.line_ends
+        {
+            let ids = self.identifiers.unwrap_or_default();
+            let numbers = self.numbers.unwrap_or_default();
             line_bytes = Some(extract::join(&text, &ids, &numbers, ends.last().map_or(0, |&end| end as usize))?);
         }
-        if let (None, Some(ends), true) = (&line_bytes, &self.line_ends, blank_lines) {
+        if blank_lines
+            && line_bytes.is_none()
+            && let Some(ends) = &self.line_ends
+        {
             let len = ends.last().map_or(0, |&end| end as usize);
             if len > BLANK_BYTES_MAX {
                 return Err(Fault::Malformed("lines longer than a page may hold"));

@@ -37,10 +37,13 @@ impl SketchDirectory {
     /// Decodes the output of [`SketchDirectory::encode`]. Returns `None` if it is malformed or disagrees with `pages`.
     pub(crate) fn decode(bytes: &[u8], pages: &[PageMeta]) -> Option<Self> {
         let chunk = pages.last()?.chunks.iter().find(|chunk| chunk.column == Column::SKETCHES)?;
-        let (mut reader, mut batches) = (Reader::new(bytes), Vec::new());
-        let (mut page, mut offset) = (0usize, chunk.offset);
+        let mut reader = Reader::new(bytes);
+        let mut batches = Vec::new();
+        let mut page = 0usize;
+        let mut offset = chunk.offset;
         for _ in 0..reader.count()? {
-            let (first, start) = (page, offset);
+            let first = page;
+            let start = offset;
             page = first.checked_add(reader.usize()?).filter(|&end| first < end && end <= pages.len())?;
             offset = start.checked_add(reader.u64()?)?;
             batches.push(Batch { pages: first..page, bytes: start..offset, crc: format::take_fixed_u32(&mut reader)? });

@@ -101,7 +101,10 @@ impl SketchBuilder {
         }
         match (form, str::from_utf8(value)) {
             (Some(form), Ok(text)) if self.examples.len() < EXAMPLES_MAX => self.examples.push((form, text.to_owned())),
-            _ => (self.is_text, self.examples) = (true, Vec::new()),
+            _ => {
+                self.is_text = true;
+                self.examples = Vec::new();
+            }
         }
     }
 
@@ -136,19 +139,26 @@ impl SketchBuilder {
 /// Returns a hash of `value` without its particular digits, which is equal only for values of one type. Returns `None`
 /// if the value can only be text.
 fn form(value: &[u8]) -> Option<u64> {
-    let is_wordy = |first: &u8| first.is_ascii_graphic() && !matches!(first, b'0'..=b'9' | b'+' | b'-' | b'.');
     if value.len() > EXAMPLE_BYTES_MAX
         || value.trim_ascii_end().len() > WORD_BYTES_MAX && value.first().is_some_and(is_wordy)
     {
         return None;
     }
-    // Digits that overflow an integer are a float.
-    let overflows = |digits: &[u8]| (digits.len(), digits) > (19, b"9223372036854775807");
     let pieces = value.chunk_by(|a, b| a.is_ascii_digit() && b.is_ascii_digit());
     Some(pieces.fold(0u64, |hash, piece| {
         let symbol = if piece[0].is_ascii_digit() { b'0' + u8::from(overflows(piece)) } else { piece[0] };
         (hash.rotate_left(23) ^ (u64::from(symbol) + 1)).wrapping_mul(0x9e37_79b9_7f4a_7c15)
     }))
+}
+
+/// Returns whether `first` is visible and cannot begin a number.
+fn is_wordy(first: &u8) -> bool {
+    first.is_ascii_graphic() && !matches!(first, b'0'..=b'9' | b'+' | b'-' | b'.')
+}
+
+/// Returns whether `digits` overflow an integer, which makes them a float.
+fn overflows(digits: &[u8]) -> bool {
+    (digits.len(), digits) > (19, b"9223372036854775807")
 }
 
 /// Returns a stored value as `json` and `logfmt` extract it: with its escapes resolved if it is quoted. Returns `None` for

@@ -42,18 +42,13 @@ impl SketchWriter {
     /// Adds a metadata column, given its `values` and their `encoded` bytes.
     pub(crate) fn add_metadata(&mut self, key: u32, values: &ColumnBuilder, encoding: u8, encoded: &[u8]) {
         let sketch = self.sketch(SketchKey::Metadata(key));
-        // An empty value means that the row lacks the key.
-        let mut add = |value: &[u8]| {
-            if !value.is_empty() {
-                sketch.add(value);
-            }
-        };
         if encoding == column::DICTIONARY {
             let mut reader = Reader::new(encoded);
-            (0..reader.count().unwrap_or(0)).map_while(|_| reader.bytes()).for_each(add);
+            add_present(sketch, (0..reader.count().unwrap_or(0)).map_while(|_| reader.bytes()));
         } else {
             let starts = std::iter::once(&0).chain(&values.ends);
-            starts.zip(&values.ends).for_each(|(&start, &end)| add(&values.bytes[start as usize..end as usize]));
+            let bounds = starts.zip(&values.ends);
+            add_present(sketch, bounds.map(|(&start, &end)| &values.bytes[start as usize..end as usize]));
         }
     }
 
@@ -96,4 +91,9 @@ impl SketchWriter {
             crc: crc32fast::hash(&self.data[start..]),
         });
     }
+}
+
+/// Adds the values of a metadata key. An empty value means that the row lacks the key.
+fn add_present<'a>(sketch: &mut SketchBuilder, values: impl Iterator<Item = &'a [u8]>) {
+    values.filter(|value| !value.is_empty()).for_each(|value| sketch.add(value));
 }

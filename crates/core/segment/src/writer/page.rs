@@ -42,14 +42,17 @@ impl<W: Write> ObjectWriter<W> {
         let section = self.open.as_mut().expect("rows belong to a section");
         let page = &mut self.page;
         page.metadata.complete();
+        // Arrivals only order rows with equal timestamps, and zeros take almost no space.
         if self.options.keep_arrivals == Arrivals::EqualTimestamps {
             clear_unneeded_arrivals(page, section.before_page, next);
         }
+        // Only the commit of a flushed object has a row hash.
         if section.level == Level::FLUSHED {
             hash_rows(&mut self.row_hash.0, page, &mut self.scratch);
         }
         let rows = page.len() as u32;
-        let (codec, numbers) = (self.options.codec, self.options.codec.for_numbers());
+        let codec = self.options.codec;
+        let numbers = self.options.codec.for_numbers();
         let mut chunks = ChunkWriter {
             compressor: &mut self.compressor,
             stored: Stored {
@@ -67,6 +70,7 @@ impl<W: Write> ObjectWriter<W> {
         } else {
             chunks.put_numbers(Column::Timestamps, &page.timestamps, numbers, scratch, &mut self.packed)?;
         }
+        // Columns are tried before the other chunks are written, because they also replace the line lengths.
         let uses_fields = self.options.fields && section.level >= Level::FOLDED;
         let has_fields = uses_fields && {
             let encoded = self.fields.encode(
@@ -88,6 +92,7 @@ impl<W: Write> ObjectWriter<W> {
             let arrivals: Vec<i64> = page.arrivals.iter().map(|&arrival| arrival as i64).collect();
             chunks.put_numbers(Column::Arrivals, &arrivals, numbers, scratch, &mut self.packed)?;
         }
+        // Filters and sketches get the encoded column too, because a dictionary has each value only once.
         for (name, values) in page.metadata.columns() {
             scratch.clear();
             let encoded = column::put_values(scratch, values);
@@ -100,6 +105,7 @@ impl<W: Write> ObjectWriter<W> {
             }
             chunks.put_values(Column::Metadata(number), encoded, codec, scratch)?;
         }
+        // The lines come last, so that a query that does not need them fetches one short range.
         if has_fields {
             chunks.put(Column::Fields, column::FIELDS, Codec::None, &self.fields.data)?;
             section.heads.push(self.fields.head.clone());
@@ -126,6 +132,7 @@ impl<W: Write> ObjectWriter<W> {
             line_bytes: page.lines.bytes.len() as u64,
             chunks,
         });
+        // Rows with equal timestamps may continue in the next page, which must then keep their arrivals.
         section.before_page = next.and(page.timestamps.last().copied());
         page.clear();
         self.page_bytes = self.options.page_bytes.min(if awaits_fields { STRUCTURED_PAGE_BYTES } else { usize::MAX });
@@ -140,8 +147,7 @@ fn put_text<W: Write>(
     codec: Codec,
     extractor: &mut Extractor,
 ) -> Result<(), WriteError> {
-    let packed = |part: &[u8]| Ok::<_, WriteError>(chunks.compressor.compress(codec, part)?.1.len());
-    let (encoding, text) = match extractor.split(lines, packed)? {
+    let (encoding, text) = match extractor.split(lines, |part| chunks.compressor.stored_len(codec, part))? {
         Extracted::None => (column::RAW, lines),
         Extracted::Identifiers => (column::IDS_EXTRACTED, &*extractor.text),
         Extracted::Numbers => (column::NUMBERS_EXTRACTED, &*extractor.text),

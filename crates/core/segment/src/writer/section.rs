@@ -83,10 +83,9 @@ impl OpenSection {
         range: Range<usize>,
         page: &RowsAppender,
     ) -> Result<Vec<Range<usize>>, WriteError> {
-        let unsorted = || WriteError::Unsorted(labels.to_string());
         let mut continues = match self.streams.last().map(|s| s.labels.cmp(labels)) {
             Some(Ordering::Equal) => true,
-            Some(Ordering::Greater) => return Err(unsorted()),
+            Some(Ordering::Greater) => return Err(WriteError::Unsorted(labels.to_string())),
             Some(Ordering::Less) | None => {
                 self.begin_stream(labels, rows.timestamps[range.start]);
                 false
@@ -101,8 +100,9 @@ impl OpenSection {
             }
             if continues {
                 if key < self.last {
-                    return Err(unsorted());
+                    return Err(WriteError::Unsorted(labels.to_string()));
                 }
+                // The predecessor of the first row came with an earlier push, and is at the end of the page.
                 let same_time = key.0 == self.last.0;
                 if same_time && if i > range.start { rows.same_row(i, rows, i - 1) } else { ends_with(page, rows, i) } {
                     if start < i {
@@ -128,11 +128,11 @@ impl OpenSection {
 
     /// Adds rows of the last stream to its statistics.
     pub(super) fn count(&mut self, rows: &Rows, range: Range<usize>) {
-        let bytes = |column: &LineColumn| u64::from(column.ends()[range.end - 1]) - column.start(range.start) as u64;
         let stream = self.streams.last_mut().expect("admit has begun the stream");
         stream.rows += range.len() as u64;
         stream.tmax = Timestamp(rows.timestamps[range.end - 1]);
-        stream.raw_bytes += bytes(&rows.lines) + rows.metadata.columns().iter().map(|c| bytes(&c.values)).sum::<u64>();
+        stream.raw_bytes += bytes_in(&rows.lines, &range);
+        stream.raw_bytes += rows.metadata.columns().iter().map(|column| bytes_in(&column.values, &range)).sum::<u64>();
         let sparse = rows.metadata.sparse();
         stream.raw_bytes += sparse.within(range.clone()).iter().map(|value| value.len() as u64).sum::<u64>();
     }
@@ -140,7 +140,13 @@ impl OpenSection {
 
 /// Returns whether the last row of `page` has the same line and metadata as row `i`.
 fn ends_with(page: &RowsAppender, rows: &Rows, i: usize) -> bool {
-    let (last, ends) = (page.len() - 1, &page.lines.ends);
+    let last = page.len() - 1;
+    let ends = &page.lines.ends;
     let start = if last == 0 { 0 } else { ends[last - 1] as usize };
     page.lines.bytes[start..] == *rows.lines.get(i) && page.metadata.last_row().into_iter().eq(rows.metadata.row(i))
+}
+
+/// Returns the bytes of the values of `rows`, which must not be empty.
+fn bytes_in(column: &LineColumn, rows: &Range<usize>) -> u64 {
+    u64::from(column.ends()[rows.end - 1]) - column.start(rows.start) as u64
 }

@@ -38,6 +38,8 @@ impl<W: Write> ObjectWriter<W> {
             sketches,
             ..
         } = section;
+        // Sketches and the filter of values are listed as chunks of the last page, so that a reader that does not know
+        // them finds no gap in the section.
         let sketches = sketches.finish(self.position - data_start);
         if let Some((page, (_, data))) = pages.last_mut().zip(sketches.as_ref()) {
             let chunks = std::mem::take(&mut page.chunks);
@@ -57,10 +59,11 @@ impl<W: Write> ObjectWriter<W> {
         if let Some((page, filters)) = pages.last_mut().zip(filters.as_ref()) {
             page.chunks.extend(filters.value_chunk());
         }
+        // The stored size decides whether the histogram counts by stream or by service.
         let histogram = match &mut self.cells {
             Some(cells) => {
-                let (codec, compressor) = (self.options.codec.for_numbers(), &mut self.compressor);
-                cells.finish(|block| Ok(compressor.compress(codec, block)?.1.len()))?
+                let codec = self.options.codec.for_numbers();
+                cells.finish(|block| self.compressor.stored_len(codec, block))?
             }
             None => None,
         };
@@ -74,7 +77,8 @@ impl<W: Write> ObjectWriter<W> {
             fields: (&shapes, &heads),
         };
         let region = index::encode_index(&tables, self.options.codec, &mut self.compressor)?;
-        let (Some(first), Some(last)) = (streams.first(), streams.last()) else { return Ok(()) };
+        let Some(first) = streams.first() else { return Ok(()) };
+        let Some(last) = streams.last() else { return Ok(()) };
         let entry = SectionEntry {
             key,
             level,
@@ -96,6 +100,8 @@ impl<W: Write> ObjectWriter<W> {
                 LabelFilter::of(streams.iter().map(|stream| &stream.labels))
             },
         };
+        // Index regions are written together at the end of the object, where one read fetches them all. Only then is
+        // `entry.index` known.
         self.ended.push((entry, region));
         Ok(())
     }

@@ -77,7 +77,7 @@ impl OpenPage<'_> {
         projection: &Projection,
         partition: &mut Partition,
     ) {
-        // Optional keys multiply the shapes. Those that the query cannot tell apart share a key, and so their groups.
+        // Optional keys multiply the shapes. Those that the query cannot tell apart stay in one group.
         let mut keys = vec![0; projection.0.len()];
         let mut count = 0;
         let mut classes = HashMap::new();

@@ -130,7 +130,7 @@ impl Search<'_, '_> {
             required.push(CodeColumns { code: *code, columns });
         }
 
-        // Its type or its dictionary rules out most columns, and these are never loaded.
+        // Most columns are ruled out by their type or dictionary, and are never loaded.
         let mut touched = vec![None; cuts.len()];
         for CodeColumns { columns, .. } in &mut required {
             columns.retain(|&column| {

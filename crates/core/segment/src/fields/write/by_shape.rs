@@ -130,8 +130,8 @@ impl RowsByShape {
         structured * 20 >= rows * 19
     }
 
-    /// Returns the shapes that get columns, most frequent first, and adds them to `section`. Rows of other shapes become
-    /// whole lines.
+    /// Returns the shapes that get columns, most frequent first, and adds them to `section`. Rows of other shapes
+    /// become whole lines.
     pub(super) fn keep(&mut self, page_rows: usize, section: &mut SectionShapes) -> Vec<KeptShape> {
         // Frequent shapes get the low codes, and the room that the section has left.
         let mut order: Vec<usize> = (0..self.members.len()).collect();
