@@ -9,15 +9,14 @@ use std::{collections::HashMap, ops::Range, sync::Arc};
 use skald_ingestion::{Replay, Rules};
 use skald_limits::Limits;
 use skald_logql::{demoted, label_names};
-use skald_model::{DEMOTED_VALUE, Labels, Rows, SERVICE_NAME_LABEL, Stretch, TimeSet};
+use skald_model::{
+    DEMOTED_VALUE, DETECTED_LEVEL, Labels, Rows, SERVICE_NAME_LABEL, STREAM_SHARD_LABEL, Stretch, TimeSet,
+};
 use skald_segment::StreamMeta;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Labels with which a server splits a busy stream.
-const SHARD_LABELS: [&str; 2] = ["__stream_shard__", "__time_shard__"];
-
-/// Metadata that a server derives from the line.
-const DETECTED_LEVEL: &str = "detected_level";
+const SHARD_LABELS: [&str; 2] = [STREAM_SHARD_LABEL, "__time_shard__"];
 
 /// A way to hash a row. `Exact` hashes match each other, and `Pushed` ones match `Imported` ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,10 +3,7 @@
 use std::collections::BTreeMap;
 
 use skald_limits::{Limits, Relabeling};
-use skald_model::{Labels, LabelsBuilder, SERVICE_NAME_LABEL};
-
-/// Value of `service_name` for streams that have no service label.
-const UNKNOWN_SERVICE: &str = "unknown_service";
+use skald_model::{Labels, LabelsBuilder, SERVICE_NAME_LABEL, UNKNOWN_SERVICE};
 
 /// Prometheus' prefix for labels that only carry a value from one relabelling step to the next.
 const TEMPORARY_PREFIX: &str = "__tmp";

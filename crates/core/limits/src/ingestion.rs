@@ -3,7 +3,7 @@
 //! `skald-ingestion` validates and compiles the rules, because their selectors are LogQL.
 
 use serde::{Deserialize, Serialize};
-use skald_model::{SERVICE_NAME_LABEL, is_label_name};
+use skald_model::{DETECTED_LEVEL, SERVICE_NAME_LABEL, is_label_name};
 
 use crate::{Period, Relabeling};
 
@@ -85,7 +85,7 @@ pub struct DemoteLabels {
 impl DemoteLabels {
     /// Returns whether the label `name` may be demoted, for a tenant with these `enforced` labels.
     pub fn is_demotable(name: &str, enforced: &[String]) -> bool {
-        let is_internal = name.starts_with("__") || name == "detected_level";
+        let is_internal = name.starts_with("__") || name == DETECTED_LEVEL;
         !is_internal && name != SERVICE_NAME_LABEL && !enforced.iter().any(|label| label == name)
     }
 

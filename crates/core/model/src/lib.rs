@@ -72,3 +72,18 @@ pub const SERVICE_NAME_LABEL: &str = "service_name";
 /// Value of a stream label that was demoted. Each row of the stream has the real value in its structured metadata,
 /// under the label's name.
 pub const DEMOTED_VALUE: &str = "__demoted__";
+
+/// Value of [`SERVICE_NAME_LABEL`] for a stream whose labels name no service.
+pub const UNKNOWN_SERVICE: &str = "unknown_service";
+
+/// The label that distinguishes the shards of a hot stream.
+pub const STREAM_SHARD_LABEL: &str = "__stream_shard__";
+
+/// The metadata key that carries the level of a line.
+pub const DETECTED_LEVEL: &str = "detected_level";
+
+/// The tenant of every request if `auth_enabled` is off. It is Loki's, so data sources and overrides keep working.
+pub const NO_AUTH_TENANT: &str = "fake";
+
+/// Maximum size of a message between services. It also limits a push, which is forwarded as one message.
+pub const MESSAGE_BYTES_MAX: usize = 128 << 20;

@@ -30,7 +30,7 @@ pub use examples::{Example, Examples};
 pub use matching::PatternSet;
 
 /// Labels that hold a line's level: the one derived at ingestion, then the line's own.
-const LEVEL_LABELS: [&str; 2] = ["detected_level", "level"];
+const LEVEL_LABELS: [&str; 2] = [skald_model::DETECTED_LEVEL, "level"];
 
 /// Maximum number of patterns in a response. It is more than users read, and bounds the time spent testing them.
 pub const PATTERNS_MAX: usize = 300;

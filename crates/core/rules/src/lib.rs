@@ -32,3 +32,6 @@ pub use recording::RecordingRule;
 pub use schedule::Schedule;
 pub use select::RuleSelector;
 pub use skald_template::{AlertTemplate, Environment, QueryResults, Sample};
+
+/// Maximum number of queries that the templates of one rule may run in one evaluation, in a ruler or in a unit test.
+pub const TEMPLATE_QUERIES_MAX: usize = 100;

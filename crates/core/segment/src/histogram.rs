@@ -49,7 +49,7 @@ impl Histogram {
     /// The time span of a cell.
     pub const INTERVAL_NS: i64 = 60_000_000_000;
     /// The metadata key whose values are the levels.
-    pub const LEVEL_KEY: &str = "detected_level";
+    pub const LEVEL_KEY: &str = skald_model::DETECTED_LEVEL;
 
     /// Returns the last instant of the minute that contains `timestamp`.
     pub fn minute(timestamp: Timestamp) -> Timestamp {

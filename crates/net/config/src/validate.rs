@@ -8,6 +8,7 @@ mod tls;
 
 use skald_ingestion::Rules;
 use skald_limits::Limits;
+use skald_model::MESSAGE_BYTES_MAX;
 use skald_retention::Retention;
 
 use crate::{Backend, Config, JwtConfig, Problem, Role};
@@ -20,9 +21,6 @@ const MEMTABLE_BYTES_MIN: u64 = 64 << 10;
 
 /// With less memory, a process with all roles cannot hold a full memtable and a push.
 const MEMORY_BYTES_MIN: u64 = 128 << 20;
-
-/// Size limit of a message between services (`MESSAGE_BYTES_MAX` in `skald-wire`). A push is forwarded as one message.
-const PUSH_BYTES_MAX: u64 = 128 << 20;
 
 impl Config {
     /// Returns all problems. The configuration is valid if there are none.
@@ -58,8 +56,8 @@ impl Config {
             "server.otlp_listen_port must differ from the other ports",
         );
         check(
-            self.distributor.max_recv_msg_size.bytes() <= PUSH_BYTES_MAX,
-            "distributor.max_recv_msg_size must be at most 128MB",
+            self.distributor.max_recv_msg_size.bytes() <= MESSAGE_BYTES_MAX as u64,
+            &format!("distributor.max_recv_msg_size must be at most {}MB", MESSAGE_BYTES_MAX >> 20),
         );
 
         check(matches!(self.common.replication_factor, 1 | 3 | 5), "common.replication_factor must be 1, 3 or 5");

@@ -75,8 +75,12 @@ pub use request_id::{
 };
 pub use router::{FORM_BYTES_MAX, gzip};
 pub use server::{Mount, Server, ServerError};
+pub use skald_model::NO_AUTH_TENANT;
 pub use syslog_tls::{SyslogAcceptor, SyslogTls, SyslogTlsStream};
 pub use tail::TailEnd;
-pub use tenant::{Bounded, NO_AUTH_TENANT, ORG_ID, Tenant, Tenants};
+pub use tenant::{Bounded, ORG_ID, Tenant, Tenants};
 pub use tls::Tls;
 pub use workers::{Cancelled, TimeSlice, Workers};
+
+/// Header in which Grafana and the ruler tag the purpose of a query: `name=value,name=value`.
+pub const QUERY_TAGS: &str = "x-query-tags";

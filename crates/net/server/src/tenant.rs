@@ -9,15 +9,12 @@ use axum::extract::FromRequestParts;
 use http::{HeaderMap, StatusCode, request::Parts};
 use skald_access::Bound;
 use skald_config::Config;
-use skald_model::{TenantId, TenantIdError};
+use skald_model::{NO_AUTH_TENANT, TenantId, TenantIdError};
 
 use crate::ApiError;
 
 /// The tenant header, in lower case as HTTP/2 requires.
 pub const ORG_ID: &str = "x-scope-orgid";
-
-/// The tenant of every request if `auth_enabled` is off. It is Loki's, so data sources and overrides keep working.
-pub const NO_AUTH_TENANT: &str = "fake";
 
 /// Limit on the tenants of one query. Each part of the query becomes one task per tenant.
 const TENANTS_MAX: usize = 100;

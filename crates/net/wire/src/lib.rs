@@ -17,16 +17,13 @@ pub mod task;
 
 pub use convert::{keep_largest, labels_from_bytes, labels_to_bytes};
 pub use error::RpcError;
+pub use skald_model::MESSAGE_BYTES_MAX;
 
 /// Messages generated from `proto/`.
 #[allow(missing_docs, unreachable_pub, clippy::all, reason = "generated; the documentation is in proto/")]
 pub mod pb {
     tonic::include_proto!("skald.v1");
 }
-
-/// Maximum message size on both sides of an internal call. It must fit the distributor's largest push (100 MiB) plus
-/// framing.
-pub const MESSAGE_BYTES_MAX: usize = 128 << 20;
 
 /// Error message of a querier for a kind of task that it or its scheduler does not support. Frontends detect older
 /// versions by this text, so it must never change.

@@ -9,14 +9,14 @@ use skald_http_formats::push::PushStream;
 use skald_ingestion::{Backlog, Cardinality, Demotion};
 use skald_limits::Limits;
 use skald_model::{
-    BatchEncoder, DEMOTED_VALUE, Labels, LabelsBuilder, StreamBatch, StreamBatchBuilder, TenantId, Timestamp,
+    BatchEncoder, DEMOTED_VALUE, DETECTED_LEVEL, Labels, LabelsBuilder, STREAM_SHARD_LABEL, StreamBatch,
+    StreamBatchBuilder, TenantId, Timestamp,
 };
 
 use crate::{
     entries::{EntryRules, Metadata, make_room},
-    excerpt,
-    labels::{self, STREAM_SHARD_LABEL},
-    level::{DETECTED_LEVEL, LevelDetector},
+    excerpt, labels,
+    level::LevelDetector,
     numbering::Numbering,
     rates::{StreamRates, StreamVerdict},
     rejection::{Reason, Rejection, Rejections},

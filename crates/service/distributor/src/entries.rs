@@ -3,17 +3,15 @@
 use std::borrow::Cow;
 
 use skald_http_formats::push::{PushEntry, PushStream, stored_name};
+use skald_ingestion::displaced_name;
 use skald_limits::Limits;
-use skald_model::{Labels, Timestamp};
+use skald_model::{DETECTED_LEVEL, Labels, Timestamp};
 
 use crate::{
     excerpt,
-    level::{DETECTED_LEVEL, LevelDetector, of_severity_number},
+    level::{LevelDetector, of_severity_number},
     rejection::Reason,
 };
-
-/// Suffix with which LogQL shows metadata that has the name of a label.
-const EXTRACTED_SUFFIX: &str = "_extracted";
 
 /// Checks for the entries of one stream.
 pub(crate) struct EntryRules<'l> {
@@ -219,10 +217,9 @@ pub(crate) fn make_room(metadata: &mut Metadata<'_>, demoted: &[(&str, &str)]) {
     let is_demoted = |name: &str| demoted.binary_search_by_key(&name, |&(name, _)| name).is_ok();
     for index in 0..metadata.len() {
         if is_demoted(&metadata[index].0) {
-            let mut name = format!("{}{EXTRACTED_SUFFIX}", metadata[index].0);
-            while is_demoted(&name) || metadata.iter().any(|(other, _)| *other == name) {
-                name.push_str(EXTRACTED_SUFFIX);
-            }
+            let name = displaced_name(&metadata[index].0, |name| {
+                is_demoted(name) || metadata.iter().any(|(other, _)| other == name)
+            });
             metadata[index].0 = Cow::Owned(name);
         }
     }

@@ -12,9 +12,6 @@ use crate::{
     rejection::{Reason, Rejection},
 };
 
-/// Label that distinguishes the shards of a hot stream.
-pub(crate) const STREAM_SHARD_LABEL: &str = "__stream_shard__";
-
 /// Builds the canonical label set of `pairs`. `builder` is a scratch buffer.
 ///
 /// # Errors

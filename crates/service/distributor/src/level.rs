@@ -11,9 +11,6 @@ mod logfmt;
 use skald_limits::Limits;
 use skald_model::masks::find_map_byte;
 
-/// The metadata key that carries the level.
-pub(crate) const DETECTED_LEVEL: &str = "detected_level";
-
 /// Level of lines in which none is found.
 const UNKNOWN: &str = "unknown";
 

@@ -5,12 +5,10 @@
 
 use axum::http::HeaderMap;
 use skald_limits::Limits;
+use skald_server::QUERY_TAGS;
 use skald_wire::keep_largest;
 
 use crate::{context::RequestContext, error::QueryError, merge::Series};
-
-/// Header in which Grafana tags the purpose of a query: `name=value,name=value`.
-const QUERY_TAGS: &str = "x-query-tags";
 
 const DRILLDOWN: (&str, &str) = ("Source", "grafana-lokiexplore-app");
 

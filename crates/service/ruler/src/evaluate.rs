@@ -4,7 +4,9 @@ use std::{collections::BTreeSet, time::Instant};
 
 use futures::{StreamExt, stream};
 use skald_model::Labels;
-use skald_rules::{AlertingRule, Environment, Notification, Notifications, QueryResults, RecordingRule, Sample};
+use skald_rules::{
+    AlertingRule, Environment, Notification, Notifications, QueryResults, RecordingRule, Sample, TEMPLATE_QUERIES_MAX,
+};
 
 use crate::{
     frontend::QueryError,
@@ -16,9 +18,6 @@ use crate::{
 /// Number of a group's rules that are evaluated concurrently. Their order does not matter, because no rule can read the
 /// samples that another records.
 const RULE_CONCURRENCY: usize = 8;
-
-/// Maximum number of queries that the templates of one rule may run in one evaluation.
-const TEMPLATE_QUERIES_MAX: usize = 100;
 
 /// State that a rule keeps between evaluations, in addition to its alerts.
 #[derive(Default)]

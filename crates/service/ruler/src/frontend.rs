@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use reqwest::{Client, StatusCode};
 use serde::Deserialize;
-
 use skald_model::{Labels, TenantId};
 use skald_rules::Sample;
 use skald_runtime::Backoff;
+use skald_server::QUERY_TAGS;
 
 use crate::response::error_chain;
 
@@ -19,9 +19,6 @@ const ATTEMPTS: u32 = 4;
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
 /// Longest delay between attempts.
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
-
-/// Header with the tags under which the frontend logs and counts a query.
-const QUERY_TAGS: &str = "x-query-tags";
 
 /// Failure of a query.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

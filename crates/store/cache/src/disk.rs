@@ -24,7 +24,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use quick_cache::{DefaultHashBuilder, Lifecycle, Weighter, sync::Cache as QuickCache};
 
-use crate::{Cache, CacheStats, Found, counters::Counters};
+use crate::{Cache, CacheStats, Found, VALUE_BYTES_MAX, counters::Counters};
 use files::{Files, Name};
 
 const TIER: &str = "disk";
@@ -54,7 +54,7 @@ pub struct DiskConfig {
 impl DiskConfig {
     /// The defaults for a directory of at most `bytes_max`.
     pub fn new(directory: PathBuf, bytes_max: u64) -> Self {
-        Self { directory, bytes_max, value_bytes_max: 8 << 20 }
+        Self { directory, bytes_max, value_bytes_max: VALUE_BYTES_MAX }
     }
 }
 

@@ -35,6 +35,9 @@ pub use redis::{RedisCache, RedisConfig, RedisError, RedisServers};
 pub use selective::SelectiveCache;
 pub use tiered::TieredCache;
 
+/// Maximum size of a value in Memcached, and by default in the local tiers.
+const VALUE_BYTES_MAX: usize = 8 << 20;
+
 /// A best-effort store of bytes by key.
 #[async_trait]
 pub trait Cache: Send + Sync + 'static {

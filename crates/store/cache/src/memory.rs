@@ -5,7 +5,7 @@ use bytes::Bytes;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache as QuickCache;
 
-use crate::{Cache, CacheStats, Found, counters::Counters};
+use crate::{Cache, CacheStats, Found, VALUE_BYTES_MAX, counters::Counters};
 
 const TIER: &str = "memory";
 
@@ -23,7 +23,7 @@ pub struct MemoryConfig {
 
 impl Default for MemoryConfig {
     fn default() -> Self {
-        MemoryConfig { bytes_max: 64 << 20, value_bytes_max: 8 << 20 }
+        MemoryConfig { bytes_max: 64 << 20, value_bytes_max: VALUE_BYTES_MAX }
     }
 }
 

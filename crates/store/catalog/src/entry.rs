@@ -11,8 +11,13 @@ use skald_model::{
 };
 use skald_segment::SectionEntry;
 
-/// Nanoseconds in a day, the coarsest part of the order of entries.
-const DAY_NS: i64 = 86_400 * 1_000_000_000;
+/// Length of the windows in which ingesters and imports write rows. A section never crosses the boundary of a window,
+/// so merges never have to split one.
+pub const WINDOW_NS: i64 = 2 * 3600 * 1_000_000_000;
+
+/// Length of the longest window, to which the windows of a day are promoted. Entries are ordered by day first.
+pub(crate) const DAY_NS: i64 = 86_400 * 1_000_000_000;
+const _: () = assert!(DAY_NS % WINDOW_NS == 0);
 
 /// A section that a root references.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -46,7 +46,7 @@ pub use commit::{FlushBody, FlushOutcome, RootOutcome};
 pub use content::Content;
 pub use cursor::RootCursor;
 pub use deletes::{DeleteChange, DeleteRequest};
-pub use entry::{Entry, EntryKey, KeepClass};
+pub use entry::{Entry, EntryKey, KeepClass, WINDOW_NS};
 pub use error::CatalogError;
 pub use frame::FormatError;
 pub use gc::{GRACE, Garbage, RootAge, oldest_kept};

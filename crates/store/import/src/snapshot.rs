@@ -6,16 +6,13 @@ use std::{
 };
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_catalog::{Catalog, Content, DeleteRequest, Entry, LogObject, MergePolicy, keys};
+use skald_catalog::{Catalog, Content, DeleteRequest, Entry, LogObject, MergePolicy, WINDOW_NS, keys};
 use skald_copies::Identity;
 use skald_model::{CommitVector, Stretch, TenantId, Timestamp, Writer};
 use skald_retention::Retention;
 use skald_segment::{Level, SectionKey};
 
 use crate::{context::Context, error::Result, part::day_range, retry::retry};
-
-/// Length of the windows that ingesters write.
-const WINDOW_NS: i64 = 2 * 3600 * 1_000_000_000;
 
 /// Logs read concurrently.
 const LOG_READS_MAX: usize = 8;

@@ -17,9 +17,9 @@ pub const MARKER: [u8; 4] = [0xa5, b'S', b'K', 0x5a];
 pub const VERSION: u8 = 1;
 /// Size of the frame that precedes the body.
 pub const FRAME_BYTES: usize = 20;
-/// Maximum size of a body: the largest internal message (128 MiB) plus space for names. A larger length in a file is
-/// damage.
+/// Maximum size of a body: the largest internal message plus space for names. A larger length in a file is damage.
 pub const BODY_BYTES_MAX: usize = 160 << 20;
+const _: () = assert!(BODY_BYTES_MAX > skald_model::MESSAGE_BYTES_MAX);
 
 /// Type byte of a push, which is the only record type.
 const TYPE_PUSH: u8 = 1;

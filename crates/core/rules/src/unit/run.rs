@@ -11,10 +11,7 @@ use super::{
     ExpectedAlert, ExpectedSample, UnitTest,
     evaluate::{instant, labels, rows},
 };
-use crate::{AlertSet, AlertState, AlertingRule, RecordingRule, Rule, RuleGroup, RuleKind};
-
-/// Maximum number of template queries per evaluation.
-const TEMPLATE_QUERIES_MAX: usize = 100;
+use crate::{AlertSet, AlertState, AlertingRule, RecordingRule, Rule, RuleGroup, RuleKind, TEMPLATE_QUERIES_MAX};
 
 impl UnitTest {
     /// Runs the test over `groups` and returns a readable message for each failed expectation. `interval` is the

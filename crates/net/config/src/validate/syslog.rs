@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use skald_model::{TenantId, is_label_name};
+use skald_model::{NO_AUTH_TENANT, TenantId, is_label_name};
 
 use crate::{Config, SyslogListener, SyslogProtocol};
 
@@ -47,7 +47,7 @@ impl Config {
     fn validate_syslog_tenant(&self, tenant: &str, check: &mut impl FnMut(bool, &str)) {
         if !self.auth_enabled {
             // No query could read the lines of another tenant.
-            check(matches!(tenant, "" | "fake"), "tenant must be empty or 'fake' while auth_enabled is false");
+            check(matches!(tenant, "" | NO_AUTH_TENANT), "tenant must be empty or 'fake' while auth_enabled is false");
         } else if tenant.is_empty() {
             check(false, "tenant must be set while auth_enabled is true");
         } else if let Err(error) = TenantId::new(tenant) {

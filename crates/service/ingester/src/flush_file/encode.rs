@@ -5,18 +5,14 @@ use std::{
     io::{self, Write},
 };
 
+use skald_catalog::{SHARD_ZERO, WINDOW_NS};
 use skald_disk::DiskFile;
 use skald_memtable::{Batches, Memtable, SortedBatches, StreamRows};
 use skald_model::{CommitVector, LogPosition, StreamBatch, Timestamp};
 use skald_segment::{CommitInfo, Directory, Level, ObjectWriter, Receipt, SectionKey, WriteError, WriterOptions};
 
-/// Length of a window (2 h). Sections never cross a window boundary, so later merges never have to split one.
-const WINDOW_NS: i64 = 2 * 3600 * 1_000_000_000;
-
 /// Bytes of lines passed to the writer at a time. They are still in the core's cache when it copies them.
 const BATCH_BYTES: usize = 128 << 10;
-/// The catalog's only shard.
-const SHARD: u32 = 0;
 
 /// Writes all rows of `memtable` to `out`. The output depends only on the memtable, the position and the flush id.
 ///
@@ -35,8 +31,12 @@ pub(crate) fn encode<W: Write>(
         for (window, streams) in by_window(streams) {
             let start = Timestamp(window.saturating_mul(WINDOW_NS));
             let end = Timestamp(window.saturating_add(1).saturating_mul(WINDOW_NS));
-            let key =
-                SectionKey { shard: SHARD, tenant: tenant.clone(), window_start: start, window_len: WINDOW_NS as u64 };
+            let key = SectionKey {
+                shard: SHARD_ZERO,
+                tenant: tenant.clone(),
+                window_start: start,
+                window_len: WINDOW_NS as u64,
+            };
             writer.begin_section(key, Level::FLUSHED, flush_id, sources.clone())?;
             for rows in SortedBatches::new(streams, start, end).joined_up_to(BATCH_BYTES) {
                 writer.push(&rows)?;

@@ -8,9 +8,7 @@ use bytes::Bytes;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufStream};
 
 use super::key::KEY_BYTES_MAX;
-
-/// Maximum size of an item in either direction, the same as in the local tiers.
-pub(super) const ITEM_BYTES_MAX: usize = 8 << 20;
+use crate::VALUE_BYTES_MAX;
 
 /// Maximum length of a response line: a key and a few numbers.
 const LINE_BYTES_MAX: u64 = KEY_BYTES_MAX as u64 + 100;
@@ -106,7 +104,7 @@ impl Connection {
 fn value_header(line: &str) -> Option<(&str, usize)> {
     let mut words = line.strip_prefix("VALUE ")?.split(' ');
     let (key, bytes) = (words.next()?, words.nth(1)?.parse().ok()?);
-    (bytes <= ITEM_BYTES_MAX).then_some((key, bytes))
+    (bytes <= VALUE_BYTES_MAX).then_some((key, bytes))
 }
 
 fn unexpected(response: &str) -> io::Error {

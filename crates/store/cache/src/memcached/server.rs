@@ -26,10 +26,11 @@ use tokio_rustls::TlsConnector;
 
 use super::{
     MemcachedConfig, MemcachedServer,
-    connection::{Connection, ITEM_BYTES_MAX, Item, SetOutcome},
+    connection::{Connection, Item, SetOutcome},
     key,
 };
 use crate::{
+    VALUE_BYTES_MAX,
     counters::Counters,
     health::{FAILURES_MAX, Health, Purpose, reconnect_backoff},
 };
@@ -129,7 +130,7 @@ impl Server {
     async fn open_pool(&self) -> io::Result<()> {
         let (peer, mut connection) = self.connect((self.address.host.as_str(), self.address.port)).await?;
         connection.get(&[key::PROBE.to_owned()]).await?;
-        let bytes_max = self.config.item_bytes_max.min(ITEM_BYTES_MAX).saturating_sub(ITEM_HEADER_BYTES);
+        let bytes_max = self.config.item_bytes_max.min(VALUE_BYTES_MAX).saturating_sub(ITEM_HEADER_BYTES);
         self.pool.send_replace(Some(Arc::new(Pool {
             peer,
             idle: Mutex::new(VecDeque::from([connection])),

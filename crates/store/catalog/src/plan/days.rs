@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use skald_model::Timestamp;
 use skald_segment::{SectionEntry, SectionKey};
 
-use crate::{entry::Entry, plan::policy::MergePolicy};
-
-/// Length of the longest window. Small sections of such a window are not merged further.
-pub(super) const DAY_NS: i64 = 86_400 * 1_000_000_000;
+use crate::{
+    entry::{DAY_NS, Entry},
+    plan::policy::MergePolicy,
+};
 
 /// The UTC day of a window, as a window.
 pub fn day_of(key: &SectionKey) -> SectionKey {

@@ -15,10 +15,10 @@ use skald_model::{TenantId, Timestamp};
 use skald_segment::{Level, SectionKey};
 
 use crate::{
-    entry::Entry,
+    entry::{DAY_NS, Entry},
     keys,
     plan::{
-        days::{DAY_NS, day_of, should_promote},
+        days::{day_of, should_promote},
         policy::MergePolicy,
     },
 };

@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 
 use jiff::{civil::DateTime, tz::Offset};
-use skald_model::{SERVICE_NAME_LABEL, Timestamp};
+use skald_model::{SERVICE_NAME_LABEL, Timestamp, UNKNOWN_SERVICE};
 
 use super::{Budget, BulkOptions};
 use crate::push::{
@@ -128,7 +128,7 @@ impl<'a> Fields<'a> {
         let mut labels: Vec<Pair<'a>> = names.iter().filter_map(label).filter(|(_, value)| !value.is_empty()).collect();
         // A stream needs at least one label.
         if labels.is_empty() {
-            labels.push((SERVICE_NAME_LABEL.into(), "unknown_service".into()));
+            labels.push((SERVICE_NAME_LABEL.into(), UNKNOWN_SERVICE.into()));
         }
         labels
     }

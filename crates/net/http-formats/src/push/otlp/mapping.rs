@@ -7,16 +7,13 @@
 use std::{borrow::Cow, collections::HashMap, ops::Range};
 
 use skald_limits::{AttributeAction, Limits};
-use skald_model::{SERVICE_NAME_LABEL, Timestamp};
+use skald_model::{SERVICE_NAME_LABEL, Timestamp, UNKNOWN_SERVICE};
 
 use super::{Attributes, Record, Scope, Value, path};
 use crate::push::{
     Pair, PushBody, PushBodyError, PushEntry, PushStream, json_lenient::into_bytes, names::name_labels,
     unreadable::Unreadable,
 };
-
-/// Service name of resources without an index label.
-const UNKNOWN_SERVICE: &str = "unknown_service";
 
 /// Limit on the bytes that mapping may add to a body. Labels, shared metadata and the names of nested maps occur once
 /// but may be copied many times, so a small body could otherwise exhaust memory.
