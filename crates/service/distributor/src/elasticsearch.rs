@@ -18,9 +18,10 @@ use skald_http_formats::push::{Bulk, BulkFailure, BulkOptions, PushBodyError, bu
 use skald_server::ApiError;
 
 use crate::{
-    Distributor,
-    http::{receive, text},
-    push::{Prepared, Push, PushError},
+    error::PushError,
+    prepare::{Prepared, Preparer},
+    push::Push,
+    receive::{Receiver, text},
     rejection::{Reason, Rejections},
     sender::Sender,
 };
@@ -29,11 +30,18 @@ use crate::{
 /// response proportional to the request.
 const EXPLANATIONS_MAX: usize = 100;
 
-pub(crate) fn router(distributor: Arc<Distributor>) -> Router {
+/// State of the bulk routes.
+struct BulkApi {
+    receiver: Arc<Receiver>,
+    /// Fields of documents that become labels.
+    labels: Vec<String>,
+}
+
+pub(crate) fn router(receiver: Arc<Receiver>, labels: Vec<String>) -> Router {
     Router::new()
         .route("/elasticsearch/_bulk", post(bulk).put(bulk))
         .route("/elasticsearch/{index}/_bulk", post(bulk).put(bulk))
-        .with_state(distributor)
+        .with_state(Arc::new(BulkApi { receiver, labels }))
         .merge(setup::router())
         .route_layer(map_response(name_product))
 }
@@ -45,7 +53,7 @@ async fn name_product(mut response: Response) -> Response {
 }
 
 async fn bulk(
-    State(distributor): State<Arc<Distributor>>,
+    State(api): State<Arc<BulkApi>>,
     index: Option<Path<String>>,
     sender: Sender,
     headers: HeaderMap,
@@ -53,8 +61,10 @@ async fn bulk(
 ) -> Response {
     let index = index.map(|Path(index)| index).unwrap_or_default();
     let encoding = text(&headers, header::CONTENT_ENCODING);
-    let decode = move |distributor: &Distributor, push: &mut Push| decode(distributor, push, &index, &encoding);
-    match receive(distributor, sender, &headers, body, decode).await {
+    let receiver = Arc::clone(&api.receiver);
+    let push =
+        receiver.receive(sender, &headers, body, move |preparer, push| decode(&api, preparer, push, &index, &encoding));
+    match push.await {
         Ok(response) => ([(header::CONTENT_TYPE, "application/json")], response).into_response(),
         Err(error) => error_response(error),
     }
@@ -62,17 +72,18 @@ async fn bulk(
 
 /// Decodes and admits a request. Also returns the response that is due once the admitted rows are stored.
 fn decode(
-    distributor: &Distributor,
+    api: &BulkApi,
+    preparer: &Preparer,
     push: &mut Push,
     index: &str,
     encoding: &str,
 ) -> Result<(Prepared, String), PushError> {
-    let bytes = decompress(encoding, push.take_body(), distributor.body_bytes_max).map_err(PushError::Body)?;
+    let bytes = decompress(encoding, push.take_body(), api.receiver.body_bytes_max).map_err(PushError::Body)?;
     push.reserve(2 * bytes.len())?;
-    let options = BulkOptions { index, labels: &distributor.elasticsearch_labels, now: push.now };
+    let options = BulkOptions { index, labels: &api.labels, now: push.now };
     let bulk = Bulk::parse(&bytes, options).map_err(PushError::Body)?;
     push.reserve(2 * bytes.len() + bulk.decoded_bytes)?;
-    let (prepared, rejections) = match distributor.prepare(push, &bulk.body) {
+    let (prepared, rejections) = match preparer.prepare(push, &bulk.body) {
         Ok(admitted) => admitted,
         // Agents drop an item after its 400, but may retry a failed request forever.
         Err(PushError::Blocked(rejection)) => {

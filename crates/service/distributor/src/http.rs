@@ -10,17 +10,14 @@ use axum::{
     response::{IntoResponse, Response},
     routing::post,
 };
-use bytes::Bytes;
-use http_body_util::{BodyExt, LengthLimitError, Limited};
-use prometheus_client::metrics::gauge::Gauge;
 use skald_http_formats::push::{OtlpEncoding, PushApi, PushBodyError};
-use skald_memory::{Part, Share};
 use skald_server::ApiError;
 
 use crate::{
-    Distributor,
+    decode::Decoder,
+    error::{BLOCKED, PushError, RejectedLines},
     excerpt::shorten,
-    push::{BLOCKED, Prepared, Push, PushError, RejectedLines},
+    receive::{Receiver, text},
     sender::Sender,
 };
 
@@ -28,24 +25,21 @@ use crate::{
 /// agent's queue does not overflow.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Time that a push waits for memory: shorter than an agent's timeout, long enough for a query or a flush to finish.
-const MEMORY_TIMEOUT: Duration = Duration::from_secs(4);
-
 /// User agent prefix of Fluent Bit's Loki output.
 const FLUENT_BIT: &str = "Fluent-Bit";
 
-pub(crate) fn router(distributor: Arc<Distributor>) -> Router {
+pub(crate) fn router(receiver: Arc<Receiver>) -> Router {
     Router::new()
         .route("/loki/api/v1/push", post(push_v1))
         .route("/api/prom/push", post(push_legacy))
         .route("/otlp/v1/logs", post(push_otlp))
-        // `read_body` enforces the configured limit, with its own error text.
+        // The receiver enforces the configured limit, with its own error text.
         .layer(DefaultBodyLimit::disable())
-        .with_state(distributor)
+        .with_state(receiver)
 }
 
 async fn push_v1(
-    state: State<Arc<Distributor>>,
+    state: State<Arc<Receiver>>,
     sender: Sender,
     headers: HeaderMap,
     body: Body,
@@ -54,7 +48,7 @@ async fn push_v1(
 }
 
 async fn push_legacy(
-    state: State<Arc<Distributor>>,
+    state: State<Arc<Receiver>>,
     sender: Sender,
     headers: HeaderMap,
     body: Body,
@@ -64,14 +58,14 @@ async fn push_legacy(
 
 /// Handles a push with Loki's statuses, adjusted for clients that would misinterpret them.
 async fn respond(
-    distributor: Arc<Distributor>,
+    receiver: Arc<Receiver>,
     api: PushApi,
     sender: Sender,
     headers: &HeaderMap,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
     let is_fluent_bit = sender.user_agent.starts_with(FLUENT_BIT);
-    match push(distributor, api, sender, headers, body).await {
+    match push(receiver, api, sender, headers, body).await {
         Ok(()) => Ok(StatusCode::NO_CONTENT),
         Err(error) if is_fluent_bit => Err(for_fluent_bit(error.into())),
         Err(error) => Err(error.into()),
@@ -85,7 +79,7 @@ fn for_fluent_bit(error: ApiError) -> ApiError {
     if is_retryable { error } else { ApiError::push(StatusCode::BAD_REQUEST, error.message().to_owned()) }
 }
 
-async fn push_otlp(state: State<Arc<Distributor>>, sender: Sender, headers: HeaderMap, body: Body) -> Response {
+async fn push_otlp(state: State<Arc<Receiver>>, sender: Sender, headers: HeaderMap, body: Body) -> Response {
     let encoding = OtlpEncoding::of(&text(&headers, header::CONTENT_TYPE));
     otlp_response(push(state.0, PushApi::Otlp, sender, &headers, body).await, encoding)
 }
@@ -121,7 +115,7 @@ fn otlp_response(outcome: Result<(), PushError>, encoding: OtlpEncoding) -> Resp
 
 /// Runs a push in one of Loki's formats or in OTLP.
 pub(crate) async fn push(
-    distributor: Arc<Distributor>,
+    receiver: Arc<Receiver>,
     api: PushApi,
     sender: Sender,
     headers: &HeaderMap,
@@ -132,101 +126,8 @@ pub(crate) async fn push(
         PushApi::OtlpGrpc => text(headers, HeaderName::from_static("grpc-encoding")),
         _ => text(headers, header::CONTENT_ENCODING),
     };
-    let decode = move |distributor: &Distributor, push: &mut Push| {
-        distributor.decode(push, api, &content_type, &content_encoding)
-    };
-    receive(distributor, sender, headers, body, decode).await?
-}
-
-/// Reads the body and runs the push with `decode`, see [`Distributor::push`]. Failures are counted and logged.
-pub(crate) async fn receive<T: Send + 'static>(
-    distributor: Arc<Distributor>,
-    sender: Sender,
-    headers: &HeaderMap,
-    body: Body,
-    decode: impl FnOnce(&Distributor, &mut Push) -> Result<(Prepared, T), PushError> + Send + 'static,
-) -> Result<T, PushError> {
-    let sender = Arc::new(sender);
-    let mut bytes = content_length(headers).unwrap_or(0);
-    let outcome = match distributor.inflight.try_acquire() {
-        Err(_) => Err(PushError::Busy("too many pushes at once, try again".to_owned())),
-        Ok(_permit) => {
-            let _counted = InFlight::new(&distributor.metrics.inflight);
-            async {
-                let memory = distributor.memory.share(Part::Pushes);
-                let body = read_body(body, headers, distributor.body_bytes_max, &memory).await?;
-                bytes = body.len() as u64;
-                distributor.push(Arc::clone(&sender), body, memory, decode).await
-            }
-            .await
-        }
-    };
-    if let Err(error) = &outcome {
-        distributor.record_failure(&sender, bytes, error);
-    }
-    outcome
-}
-
-/// Guard that counts a push in the gauge. It also decrements if the client disconnects and the future is dropped.
-struct InFlight<'a>(&'a Gauge);
-
-impl<'a> InFlight<'a> {
-    fn new(gauge: &'a Gauge) -> Self {
-        gauge.inc();
-        Self(gauge)
-    }
-}
-
-impl Drop for InFlight<'_> {
-    fn drop(&mut self) {
-        self.0.dec();
-    }
-}
-
-/// Value of a header, or the empty string.
-pub(crate) fn text(headers: &HeaderMap, name: HeaderName) -> String {
-    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
-}
-
-/// Value of `Content-Length`, if present.
-fn content_length(headers: &HeaderMap) -> Option<u64> {
-    text(headers, header::CONTENT_LENGTH).parse().ok()
-}
-
-/// Reads the whole body, up to `max` bytes. Reserves `memory` as data arrives, and stops reading while none is
-/// available.
-async fn read_body(body: Body, headers: &HeaderMap, max: usize, memory: &Share) -> Result<Bytes, PushError> {
-    let content_length = content_length(headers);
-    let too_large = || {
-        // Without `Content-Length` the size is only known to exceed the limit.
-        let size = content_length.unwrap_or(max as u64 + 1);
-        PushError::Body(PushBodyError::TooLarge { qualifier: "", size, max: max as u64 })
-    };
-    if content_length.is_some_and(|len| len > max as u64) {
-        return Err(too_large());
-    }
-    let (mut body, mut parts, mut len) = (Limited::new(body, max), Vec::new(), 0);
-    while let Some(frame) = body.frame().await {
-        match frame {
-            Ok(frame) => {
-                let data = frame.into_data().unwrap_or_default();
-                len += data.len();
-                parts.push(data);
-            }
-            Err(error) if error.is::<LengthLimitError>() => return Err(too_large()),
-            Err(error) => return Err(PushError::Aborted(format!("cannot read the body: {error}"))),
-        }
-        reserve_memory(memory, len).await?;
-    }
-    Ok(if parts.len() == 1 { parts.remove(0) } else { parts.concat().into() })
-}
-
-/// Reserves memory for a body of `len` bytes and the same again for its encoded rows. Waits if none is available.
-async fn reserve_memory(memory: &Share, len: usize) -> Result<(), PushError> {
-    let bytes = 2 * len as u64;
-    let Err(shortage) = memory.hold(bytes) else { return Ok(()) };
-    let waited = tokio::time::timeout(MEMORY_TIMEOUT, memory.wait_for(bytes)).await;
-    waited.map_err(|_| PushError::Busy(shortage.to_string()))
+    let decoder = Decoder { api, content_type, content_encoding, body_bytes_max: receiver.body_bytes_max };
+    receiver.receive(sender, headers, body, move |preparer, push| decoder.decode(preparer, push)).await?
 }
 
 impl From<PushError> for ApiError {
@@ -254,6 +155,8 @@ impl From<PushError> for ApiError {
 
 #[cfg(test)]
 mod tests {
+    use http_body_util::BodyExt;
+
     use super::*;
 
     /// `docs/clients.md` lists how agents react to each status.

@@ -3,15 +3,20 @@
 //!
 //! Modules, in the order in which a push passes through them:
 //!
-//! - `http`: the endpoints, and the statuses of errors. `otlp_grpc`: OTLP over gRPC.
-//! - `elasticsearch`: the bulk API. `syslog`: listeners for syslog.
-//! - `ingest`: the entry point for sources without responses. `sender`: the tenant and the client.
-//! - `push`: the steps of a push. `prepare`: those between parsing and replication.
-//! - `rules`: the tenant's ingestion rules. `tenants`: compiled rules and other state by tenant.
+//! - `service`: [`Distributor`], which wires the parts together.
+//! - `http`, `otlp_grpc`, `elasticsearch`: the endpoints and their responses. `syslog`: listeners for syslog.
+//! - `receive`: reads the body of an HTTP push. `ingest`: the entry point for sources without responses.
+//! - `pipeline`: the steps of a push. `decode`: parses Loki's formats and OTLP.
+//! - `prepare`: the steps between parsing and delivery, which are the next three.
+//! - `tenant_rules`, `rules`: the tenant's ingestion rules.
 //! - `admission`: validation and encoding, with `labels`, `timestamps`, `rates`, `entries`, `level` and `numbering`.
-//! - `catch_up`: the wait of pushes with old lines.
-//! - `replicate`: requests to ingesters, and quorums.
-//! - `rejection`, `rejection_log`, `excerpt`: reasons for rejected lines, for the client and for the log.
+//! - `quota`: the limits on a push as a whole.
+//! - `delivery`: lets old lines wait (`catch_up`), then sends the rows to ingesters and counts quorums (`replicate`).
+//!
+//! Modules that these share:
+//!
+//! - `push`, `sender`, `error`: a push, its tenant and client, and its failures. `tenants`: state by tenant.
+//! - `rejection`, `excerpt`: reasons for rejected lines. `report`, `rejection_log`, `metrics`: the operator's view.
 //!
 //! `skald_http_formats::push` decodes bodies, and `skald_ring` places streams on ingesters.
 //!
@@ -19,8 +24,11 @@
 
 mod admission;
 mod catch_up;
+mod decode;
+mod delivery;
 mod elasticsearch;
 mod entries;
+mod error;
 mod excerpt;
 #[cfg(test)]
 mod fakes;
@@ -31,155 +39,25 @@ mod level;
 mod metrics;
 mod numbering;
 mod otlp_grpc;
+mod pipeline;
 mod prepare;
 mod push;
+mod quota;
 mod rates;
+mod receive;
 mod rejection;
 mod rejection_log;
 mod replicate;
+mod report;
 mod rules;
 mod sender;
+mod service;
 pub mod syslog;
+mod tenant_rules;
 mod tenants;
 #[cfg(test)]
 mod tests;
 mod timestamps;
 
-use std::{sync::Arc, time::Duration};
-
-use skald_config::LimitsHandle;
-use skald_ingestion::{Cardinality, Throttle};
-use skald_limits::Limits;
-use skald_memory::Memory;
-use skald_model::TenantId;
-use skald_ring::RingView;
-use skald_runtime::Clock;
-use skald_wire::api::{ClientFactory, IngesterApi};
-use tokio::sync::Semaphore;
-
-pub use crate::sender::Sender;
-use crate::{
-    catch_up::CatchUp,
-    metrics::Metrics,
-    numbering::Numbering,
-    push::INFLIGHT_PUSHES_MAX,
-    rates::{StreamRates, TenantRates},
-    rejection_log::RejectionLog,
-    replicate::Replicator,
-    tenants::{PerTenant, RuleCache},
-};
-
-/// Timeout at shutdown for ingester requests that have outlived their push.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Dependencies of a distributor.
-pub struct DistributorParts<'r> {
-    /// Instance id, which becomes part of the id of each push.
-    pub id: String,
-    /// Limits of all tenants.
-    pub limits: LimitsHandle,
-    /// Returns the current ingester ring.
-    pub ingester_ring: Arc<dyn Fn() -> Arc<RingView> + Send + Sync>,
-    /// Returns the number of distributors that currently share a global rate limit.
-    pub healthy_distributors: Arc<dyn Fn() -> usize + Send + Sync>,
-    /// Clients of ingesters by address.
-    pub ingesters: ClientFactory<dyn IngesterApi>,
-    /// Timeout for a request to an ingester.
-    pub remote_timeout: Duration,
-    /// Maximum size of a body, before and after decompression (`distributor.max_recv_msg_size`).
-    pub body_bytes_max: usize,
-    /// Fields of Elasticsearch documents that become labels (`distributor.elasticsearch_labels`).
-    pub elasticsearch_labels: Vec<String>,
-    /// Replication factor, used only for the metric of that name.
-    pub replication_factor: usize,
-    /// Memory budget of the process, which pushes count against.
-    pub memory: Memory,
-    /// The wall clock.
-    pub clock: Clock,
-    /// Registry for the distributor's metrics.
-    pub registry: &'r mut prometheus_client::registry::Registry,
-}
-
-/// A running distributor.
-pub struct Distributor {
-    limits: LimitsHandle,
-    ingester_ring: Arc<dyn Fn() -> Arc<RingView> + Send + Sync>,
-    healthy_distributors: Arc<dyn Fn() -> usize + Send + Sync>,
-    body_bytes_max: usize,
-    elasticsearch_labels: Vec<String>,
-    memory: Memory,
-    clock: Clock,
-    numbering: Numbering,
-    tenant_rates: TenantRates,
-    stream_rates: StreamRates,
-    rules: RuleCache,
-    throttles: PerTenant<Throttle>,
-    cardinalities: PerTenant<Cardinality>,
-    catch_up: CatchUp,
-    replicator: Replicator,
-    inflight: Semaphore,
-    metrics: Arc<Metrics>,
-    rejection_log: RejectionLog,
-}
-
-impl Distributor {
-    /// Creates a distributor, which is ready immediately.
-    pub fn new(parts: DistributorParts<'_>) -> Arc<Self> {
-        let metrics = Arc::new(Metrics::register(parts.registry, parts.replication_factor));
-        // Ingesters skip a push whose id they have seen. Push numbers follow the clock, so only this random suffix
-        // keeps ids unique if the clock is set back or two distributors have the same instance id.
-        let name = format!("{}-{:016x}", parts.id, rand::random::<u64>());
-        // Half of the pushes in flight are left for fresh lines.
-        let catch_up = CatchUp::new(INFLIGHT_PUSHES_MAX / 2, &parts.memory, parts.clock.clone(), Arc::clone(&metrics));
-        Arc::new(Self {
-            limits: parts.limits,
-            ingester_ring: parts.ingester_ring,
-            healthy_distributors: parts.healthy_distributors,
-            body_bytes_max: parts.body_bytes_max,
-            elasticsearch_labels: parts.elasticsearch_labels,
-            memory: parts.memory,
-            clock: parts.clock,
-            numbering: Numbering::default(),
-            tenant_rates: TenantRates::default(),
-            stream_rates: StreamRates::default(),
-            rules: RuleCache::default(),
-            throttles: PerTenant::default(),
-            cardinalities: PerTenant::default(),
-            catch_up,
-            replicator: Replicator::new(parts.ingesters, parts.remote_timeout, name, Arc::clone(&metrics)),
-            inflight: Semaphore::new(INFLIGHT_PUSHES_MAX),
-            metrics,
-            rejection_log: RejectionLog::default(),
-        })
-    }
-
-    /// The public HTTP routes.
-    pub fn router(self: &Arc<Self>) -> axum::Router {
-        http::router(Arc::clone(self)).merge(self.grpc_router()).merge(elasticsearch::router(Arc::clone(self)))
-    }
-
-    /// The gRPC calls of external clients. [`Distributor::router`] includes them.
-    pub fn grpc_router(self: &Arc<Self>) -> axum::Router {
-        otlp_grpc::router(Arc::clone(self))
-    }
-
-    /// Waits for the ingester requests in flight. Call it after the server has stopped accepting pushes.
-    pub async fn shutdown(&self) {
-        self.replicator.drain(DRAIN_TIMEOUT).await;
-        self.rejection_log.finish();
-    }
-
-    /// The tenant's shard of the ingester ring.
-    fn ingesters(&self, tenant: &TenantId, limits: &Limits) -> Arc<RingView> {
-        let view = (self.ingester_ring)();
-        let size = limits.ingestion_tenant_shard_size as usize;
-        if size == 0 || view.members().len() <= size {
-            return view;
-        }
-        Arc::new(view.shuffle_shard(tenant.as_str(), size))
-    }
-
-    fn healthy_distributors(&self) -> usize {
-        (self.healthy_distributors)()
-    }
-}
+pub use sender::Sender;
+pub use service::{Distributor, DistributorParts};

@@ -18,21 +18,21 @@ use skald_http_formats::push::{GRPC_ENCODINGS, OtlpEncoding, PushApi, PushBodyEr
 use skald_server::{ApiError, is_grpc};
 
 use crate::{
-    Distributor,
+    error::{PushError, RejectedLines},
     http::push,
-    push::{PushError, RejectedLines},
+    receive::Receiver,
     sender::Sender,
 };
 
 /// Path of the call.
 const EXPORT: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
 
-pub(crate) fn router(distributor: Arc<Distributor>) -> Router {
-    Router::new().route(EXPORT, post(export)).with_state(distributor)
+pub(crate) fn router(receiver: Arc<Receiver>) -> Router {
+    Router::new().route(EXPORT, post(export)).with_state(receiver)
 }
 
 async fn export(
-    State(distributor): State<Arc<Distributor>>,
+    State(receiver): State<Arc<Receiver>>,
     sender: Sender,
     headers: HeaderMap,
     body: Body,
@@ -41,7 +41,7 @@ async fn export(
         let text = "this path takes Content-Type application/grpc; OTLP over HTTP is at /otlp/v1/logs";
         return Err(ApiError::push(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
     }
-    let message = match push(distributor, PushApi::OtlpGrpc, sender, &headers, body).await {
+    let message = match push(receiver, PushApi::OtlpGrpc, sender, &headers, body).await {
         Ok(()) => OtlpEncoding::Protobuf.success(),
         // For a blocked tenant too, the exporter should drop the lines and carry on.
         Err(PushError::Rejected(rejection @ RejectedLines { partial: true, .. }) | PushError::Blocked(rejection)) => {

@@ -202,6 +202,11 @@ impl Rejections {
         self.counts.is_empty()
     }
 
+    /// Returns true if any entry was rejected for `reason`.
+    pub(crate) fn has(&self, reason: Reason) -> bool {
+        self.counts().iter().any(|count| count.reason == reason)
+    }
+
     /// Totals per reason.
     pub(crate) fn counts(&self) -> &[Count] {
         &self.counts

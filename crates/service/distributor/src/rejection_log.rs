@@ -1,4 +1,4 @@
-//! Metrics and log lines for rejected pushes. Operators need the log because many agents hide the response.
+//! Log lines for rejected pushes. Operators need them because many agents hide the response.
 //!
 //! There is at most one line per tenant and reason every ten seconds. The first rejection is logged immediately, and
 //! later ones are summarised. A line gives the sender and the error, but no log content.
@@ -6,16 +6,10 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use skald_http_formats::push::PushBodyError;
 use skald_model::TenantId;
 use tokio::time::Instant;
 
-use crate::{
-    Distributor,
-    excerpt::{shorten, without_quoted},
-    push::PushError,
-    sender::Sender,
-};
+use crate::sender::Sender;
 
 /// Minimum interval between lines for one tenant and reason.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -25,9 +19,6 @@ const TICK: Duration = Duration::from_secs(1);
 
 /// Maximum number of tracked pairs of tenant and reason. Further rejections appear only in the metrics.
 const COUNTED_MAX: usize = 1000;
-
-/// Maximum size counted for one rejected body. Its length comes from the client and can be any number.
-const BODY_BYTES_MAX: u64 = 1 << 32;
 
 /// Totals of the rejections that one log line reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -130,42 +121,6 @@ fn write(reason: &str, summary: &Summary) {
     let Summary { pushes, lines, bytes, sender, error } = summary;
     let Sender { tenant, client, user_agent } = &**sender;
     tracing::warn!(%tenant, reason, pushes, lines, bytes, client, user_agent, error, "pushes were refused");
-}
-
-impl Distributor {
-    /// Counts rejected lines in the metrics and logs them.
-    pub(crate) fn discard(&self, sender: &Arc<Sender>, reason: &str, lines: u64, bytes: u64, error: &str) {
-        self.metrics.discarded(&sender.tenant, reason, lines, bytes);
-        self.log_rejection(sender, reason, lines, bytes, error);
-    }
-
-    /// Logs a rejection.
-    pub(crate) fn log_rejection(&self, sender: &Arc<Sender>, reason: &str, lines: u64, bytes: u64, error: &str) {
-        let (sender, error) = (Arc::clone(sender), error.to_owned());
-        self.rejection_log.note(reason, Summary { pushes: 1, lines, bytes, sender, error });
-    }
-
-    /// Counts and logs a push that failed as a whole, either before parsing or through no fault of its lines. `bytes`
-    /// is the size of the body, as far as it is known.
-    pub(crate) fn record_failure(&self, sender: &Arc<Sender>, bytes: u64, error: &PushError) {
-        let bytes = match error {
-            PushError::Body(PushBodyError::TooLarge { size, .. }) => *size,
-            _ => bytes,
-        };
-        let bytes = bytes.min(BODY_BYTES_MAX);
-        match error {
-            PushError::Body(error) => {
-                // The error quotes the unreadable input, which may be a log line.
-                self.discard(sender, error.reason(), 1, bytes, &shorten(without_quoted(&error.to_string())));
-            }
-            // Agents retry these, so no line is discarded.
-            PushError::Aborted(text) => self.log_rejection(sender, "broken_off", 0, bytes, text),
-            PushError::Busy(text) => self.log_rejection(sender, "busy", 0, bytes, text),
-            PushError::Unavailable(text) => self.log_rejection(sender, "unavailable", 0, bytes, text),
-            // These were counted where their lines were rejected.
-            PushError::Rejected(_) | PushError::Limited(_) | PushError::OverBurst(_) | PushError::Blocked(_) => {}
-        }
-    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The sender of a push: its tenant, and its client, which the log names so that operators can find a faulty agent.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::net::SocketAddr;
 
 use axum::{
     extract::{ConnectInfo, FromRequestParts},
@@ -9,7 +9,7 @@ use axum::{
 use skald_model::TenantId;
 use skald_server::{ApiError, Tenant};
 
-use crate::{Distributor, excerpt};
+use crate::excerpt;
 
 /// Header set by proxies. Its first address is the client's.
 const FORWARDED_FOR: &str = "x-forwarded-for";
@@ -39,11 +39,11 @@ impl Sender {
     }
 }
 
-impl FromRequestParts<Arc<Distributor>> for Sender {
+impl<S: Send + Sync> FromRequestParts<S> for Sender {
     type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, distributor: &Arc<Distributor>) -> Result<Self, ApiError> {
-        let Tenant(tenant) = Tenant::from_request_parts(parts, distributor).await?;
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
+        let Tenant(tenant) = Tenant::from_request_parts(parts, state).await?;
         let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|info| info.0);
         Ok(Self::new(tenant, peer, &parts.headers))
     }

@@ -71,7 +71,7 @@ impl Listeners {
     /// If `config` is invalid, or its address cannot be bound.
     pub fn open(&mut self, config: &SyslogListener, tls: Option<SyslogAcceptor>) -> io::Result<SocketAddr> {
         let address = config.socket_address().ok_or_else(|| io::Error::other("invalid listen_address"))?;
-        let listener = Arc::new(Listener::new(config, address, Arc::clone(&self.distributor), &self.metrics)?);
+        let listener = Arc::new(Listener::new(config, address, &self.distributor, &self.metrics)?);
         let (bound, batches) = match config.listen_protocol {
             SyslogProtocol::Tcp => {
                 let (socket, (queue, batches)) = (tcp::bind(address)?, queue::new(tcp::QUEUE_BYTES, &listener));

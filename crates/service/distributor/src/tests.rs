@@ -26,7 +26,7 @@ use tower::ServiceExt;
 use crate::{
     Distributor, DistributorParts,
     fakes::{Behaviour, Stored, ingesters, ring},
-    push::INFLIGHT_PUSHES_MAX,
+    receive::INFLIGHT_PUSHES_MAX,
 };
 
 const NOW: i64 = 1_700_000_000_000_000_000;
@@ -131,7 +131,7 @@ async fn responses_and_stored_lines() {
     ];
     for (world, body, status, text, lines) in cases {
         let (distributor, stored) = world.distributor();
-        let in_flight = distributor.inflight.acquire_many(world.busy as u32).await;
+        let in_flight: Vec<_> = (0..world.busy).map(|_| distributor.receiver.enter().unwrap()).collect();
         let got = push(&distributor, body.clone()).await;
         drop(in_flight);
         distributor.shutdown().await;
@@ -146,7 +146,7 @@ async fn responses_and_stored_lines() {
 #[tokio::test(start_paused = true)]
 async fn a_push_without_memory_is_retryable() {
     let (distributor, _) = World::default().distributor();
-    let others = distributor.memory.share(Part::Folds);
+    let others = distributor.pipeline.memory.share(Part::Folds);
     others.force_hold(u64::MAX / 16 * 15);
     let (status, text, again) = push(&distributor, body(&[("a", "1")])).await;
     assert!((status, again) == (503, true) && text.starts_with("no memory for more pushes"), "{status} {text}");
@@ -154,7 +154,7 @@ async fn a_push_without_memory_is_retryable() {
     drop(others);
     assert_eq!(push(&distributor, body(&[("a", "1")])).await.0, 204);
     distributor.shutdown().await;
-    assert_eq!(distributor.memory.reserved(Part::Pushes), 0);
+    assert_eq!(distributor.pipeline.memory.reserved(Part::Pushes), 0);
 }
 
 #[tokio::test]

@@ -14,11 +14,12 @@ use skald_server::NO_AUTH_TENANT;
 use skald_syslog::Frame;
 
 use super::metrics::{Dropped, Families, Metrics};
-use crate::{Distributor, sender::Sender};
+use crate::{Distributor, pipeline::Pipeline, report::Reporter, sender::Sender};
 
 /// One listener.
 pub(super) struct Listener {
-    pub(super) distributor: Arc<Distributor>,
+    pub(super) pipeline: Arc<Pipeline>,
+    reporter: Reporter,
     /// The tenant, with the listener's name in place of a client address.
     pub(super) sender: Arc<Sender>,
     pub(super) metrics: Metrics,
@@ -65,14 +66,15 @@ impl Listener {
     pub(super) fn new(
         config: &SyslogListener,
         address: SocketAddr,
-        distributor: Arc<Distributor>,
+        distributor: &Distributor,
         metrics: &Families,
     ) -> io::Result<Self> {
         let name = format!("{}://{address}", config.listen_protocol);
         let tenant = if config.tenant.is_empty() { NO_AUTH_TENANT } else { &config.tenant };
         let tenant = TenantId::new(tenant).map_err(io::Error::other)?;
         Ok(Self {
-            distributor,
+            pipeline: Arc::clone(&distributor.pipeline),
+            reporter: distributor.reporter.clone(),
             metrics: metrics.of(&name),
             sender: Arc::new(Sender { tenant, client: name, user_agent: "syslog".to_owned() }),
             labels: config.labels.clone(),
@@ -87,7 +89,7 @@ impl Listener {
     pub(super) fn receive(&self, frame: Frame, source: &Arc<Source>) -> Received {
         self.metrics.received.inc();
         self.metrics.truncated.inc_by(frame.truncated.into());
-        Received { frame, source: Arc::clone(source), at: Timestamp(self.distributor.clock.now_ns()) }
+        Received { frame, source: Arc::clone(source), at: Timestamp(self.pipeline.clock.now_ns()) }
     }
 
     /// Counts and logs lost messages.
@@ -100,6 +102,6 @@ impl Listener {
 
     /// Logs a problem, at most every ten seconds for each tenant and reason.
     pub(super) fn warn(&self, reason: &str, messages: u64, error: &str) {
-        self.distributor.log_rejection(&self.sender, &format!("syslog_{reason}"), messages, 0, error);
+        self.reporter.log_rejection(&self.sender, &format!("syslog_{reason}"), messages, 0, error);
     }
 }

@@ -6,6 +6,7 @@ use skald_http_formats::push::IngestError;
 use skald_runtime::{Backoff, blocking};
 
 use super::{listener::Listener, mapping::Batch, metrics::Dropped, placement::Placement, queue::Batches};
+use crate::ingest::ingest;
 
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
@@ -16,7 +17,7 @@ pub(super) async fn run(listener: Arc<Listener>, mut batches: Batches) {
     while let Some(received) = batches.next().await {
         let listener = Arc::clone(&listener);
         let placed = blocking(move || {
-            let limits = listener.distributor.limits.for_tenant(&listener.sender.tenant);
+            let limits = listener.pipeline.limits.for_tenant(&listener.sender.tenant);
             let range = 0..received.len();
             let messages = received.into_iter().map(|message| placement.place(&listener, &limits, message)).collect();
             (placement, Batch { listener, messages, range })
@@ -49,7 +50,7 @@ async fn store_part(part: Arc<Batch>) -> bool {
     let listener = &part.listener;
     let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX).with_jitter(rand::random());
     loop {
-        match listener.distributor.ingest(Arc::clone(&listener.sender), part.clone()).await {
+        match ingest(&listener.pipeline, Arc::clone(&listener.sender), part.clone()).await {
             Ok(()) => return true,
             Err(IngestError::TooLarge(_)) => return false,
             Err(IngestError::Retryable(error)) => {

@@ -46,7 +46,7 @@ struct Outcome {
 async fn agent(distributor: &Arc<Distributor>, name: String, timestamps: impl Iterator<Item = i64>) -> Outcome {
     let mut outcome = Outcome::default();
     'batches: for timestamp in timestamps {
-        sleep(Duration::from_nanos((timestamp - distributor.clock.now_ns()).max(0) as u64)).await;
+        sleep(Duration::from_nanos((timestamp - distributor.pipeline.clock.now_ns()).max(0) as u64)).await;
         for attempt in 0..10 {
             let sent = Instant::now();
             let (status, ..) = push(distributor, batch(&name, timestamp)).await;
@@ -161,7 +161,10 @@ async fn a_disconnect_frees_the_place_and_the_rate() {
     }
     assert_eq!(push(&distributor, batch("a", HOUR_AGO)).await.0, 204);
     assert_eq!(start.elapsed().as_millis() / 10, 50);
-    assert_eq!((stored_rows(&distributor, &stored).await.len(), distributor.memory.reserved(Part::Pushes)), (5, 0));
+    assert_eq!(
+        (stored_rows(&distributor, &stored).await.len(), distributor.pipeline.memory.reserved(Part::Pushes)),
+        (5, 0)
+    );
     let expect = [
         "skald_distributor_backlog_waiting_pushes 0",
         "skald_distributor_inflight_pushes 0",

@@ -49,7 +49,7 @@ async fn results_and_stored_lines() {
         assert_eq!(statuses(&text), items, "{text}");
         let batches: Vec<_> = stored.lock().drain(..).flat_map(|request| request.batches).collect();
         let rows: usize = batches.into_iter().map(|batch| StreamBatch::decode(batch).unwrap().len()).sum();
-        assert_eq!((rows, distributor.memory.reserved(Part::Pushes)), (3 * lines, 0), "{text}");
+        assert_eq!((rows, distributor.pipeline.memory.reserved(Part::Pushes)), (3 * lines, 0), "{text}");
     }
 }
 

@@ -163,7 +163,7 @@ async fn reloaded_rules_apply_to_the_next_push() {
         (invalid, 500, &[]),
         (limits(""), 204, &["{a=1} x", "{a=1} y"]),
     ] {
-        distributor.limits.replace(LimitsTable::new(limits));
+        distributor.pipeline.limits.replace(LimitsTable::new(limits));
         assert_eq!(push(&distributor, stream_body("a=1", NOW, &["x", "y"])).await.0, status);
         assert_eq!(stored_rows(&distributor, &stored).await, expect);
     }

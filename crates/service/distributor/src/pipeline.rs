@@ -1,0 +1,74 @@
+//! The steps of a push, which all protocols share.
+//!
+//! 1. On the blocking pool, the protocol's decoder parses the body and passes it to the [`Preparer`]. That applies the
+//!    tenant's rules, checks the entries and the limits, and encodes the rows.
+//! 2. [`Delivery`] sends the rows to their replicas and waits for the quorum.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use skald_config::LimitsHandle;
+use skald_memory::{Memory, Share};
+use skald_model::Timestamp;
+use skald_runtime::{Clock, blocking};
+
+use crate::{
+    delivery::Delivery,
+    error::PushError,
+    prepare::{Prepared, Preparer},
+    push::Push,
+    sender::Sender,
+};
+
+/// Runs pushes from their bodies to the ingesters.
+pub(crate) struct Pipeline {
+    pub(crate) limits: LimitsHandle,
+    pub(crate) memory: Memory,
+    pub(crate) clock: Clock,
+    preparer: Preparer,
+    delivery: Delivery,
+}
+
+impl Pipeline {
+    pub(crate) fn new(
+        limits: LimitsHandle,
+        memory: Memory,
+        clock: Clock,
+        preparer: Preparer,
+        delivery: Delivery,
+    ) -> Self {
+        Self { limits, memory, clock, preparer, delivery }
+    }
+
+    /// Runs one push. `decode` parses the body, calls [`Preparer::prepare`], and returns the rows and the response that
+    /// is due once they are stored. It makes that call itself because the parsed entries borrow from its buffers.
+    pub(crate) async fn run<T: Send + 'static>(
+        self: &Arc<Self>,
+        sender: Arc<Sender>,
+        body: Bytes,
+        memory: Share,
+        decode: impl FnOnce(&Preparer, &mut Push) -> Result<(Prepared, T), PushError> + Send + 'static,
+    ) -> Result<T, PushError> {
+        let limits = self.limits.for_tenant(&sender.tenant);
+        let this = Arc::clone(self);
+        let decoding = blocking(move || {
+            let mut push = Push::new(sender, limits, Timestamp(this.clock.now_ns()), body, memory);
+            let decoded = decode(&this.preparer, &mut push).map_err(|error| push.error_without_secrets(error));
+            (push, decoded)
+        });
+        let (push, decoded) =
+            decoding.await.map_err(|_| PushError::Unavailable("the push could not be decoded".into()))?;
+        let (prepared, response) = decoded?;
+        // Only the rows remain in memory. An ingester in the same process makes its own reservation.
+        push.force_reserve(prepared.batches.iter().map(|batch| batch.bytes().len()).sum());
+        if !prepared.batches.is_empty() {
+            self.delivery.deliver(&push.sender, &push.limits, prepared).await?;
+        }
+        Ok(response)
+    }
+
+    /// Waits for the requests to ingesters that have outlived their pushes.
+    pub(crate) async fn drain(&self) {
+        self.delivery.drain().await;
+    }
+}

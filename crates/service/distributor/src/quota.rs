@@ -1,0 +1,122 @@
+//! The limits that accept or reject a push as a whole: a blocked tenant, the tenant's rate, and its catch-up rate.
+
+use std::sync::Arc;
+
+use skald_ingestion::Deferral;
+use skald_limits::{IngestionRateStrategy, Limits};
+
+use crate::{
+    admission::Admitted,
+    catch_up::{CatchUp, Ticket},
+    error::{BLOCKED, PushError, RejectedLines},
+    push::Push,
+    rates::TenantRates,
+    rejection::Reason,
+    report::Reporter,
+};
+
+/// The settings that determine the catch-up rate.
+const CATCH_UP_SETTINGS: &str = "limits_config.ingestion_rate_mb and limits_config.catch_up.rate_factor";
+
+/// This distributor's share of each tenant's rates.
+pub(crate) struct Quota {
+    rates: TenantRates,
+    catch_up: Arc<CatchUp>,
+    healthy_distributors: Arc<dyn Fn() -> usize + Send + Sync>,
+    reporter: Reporter,
+}
+
+impl Quota {
+    pub(crate) fn new(
+        catch_up: Arc<CatchUp>,
+        healthy_distributors: Arc<dyn Fn() -> usize + Send + Sync>,
+        reporter: Reporter,
+    ) -> Self {
+        Self { rates: TenantRates::default(), catch_up, healthy_distributors, reporter }
+    }
+
+    /// Number of distributors that share a tenant's global limits.
+    pub(crate) fn distributors(&self) -> usize {
+        (self.healthy_distributors)()
+    }
+
+    /// Charges fresh lines to the tenant's rate limit, and backlog to its catch-up rate. Returns a ticket for backlog.
+    pub(crate) fn charge(&self, push: &Push, admitted: &Admitted) -> Result<Option<Ticket>, PushError> {
+        self.check_blocked(push, admitted)?;
+        let rate = self.rate(&push.limits);
+        let burst = push.limits.ingestion_burst_bytes();
+        if admitted.bytes as f64 > burst {
+            return Err(self.over_burst(push, admitted, burst));
+        }
+        // Backlog comes first: dropping its ticket undoes the charge, but tokens for fresh lines cannot be returned.
+        let ticket = self.queue_backlog(push, admitted, rate * push.limits.catch_up.rate_factor, burst)?;
+        let fresh_bytes = admitted.bytes - admitted.backlog().map_or(0, |backlog| backlog.bytes);
+        if !self.rates.allow(&push.sender.tenant, rate, burst, push.now, fresh_bytes) {
+            return Err(self.over_rate(push, admitted, rate, "limits_config.ingestion_rate_mb"));
+        }
+        Ok(ticket)
+    }
+
+    fn check_blocked(&self, push: &Push, admitted: &Admitted) -> Result<(), PushError> {
+        let until = match push.limits.block_ingestion_until.parse::<jiff::Timestamp>() {
+            Ok(until) if until.as_nanosecond() > i128::from(push.now.as_nanos()) => until,
+            _ => return Ok(()),
+        };
+        let tenant = &push.sender.tenant;
+        let text = format!("ingestion blocked for user '{tenant}' until '{until}' with status code '{BLOCKED}'");
+        self.reporter.discard(&push.sender, Reason::Blocked.label(), admitted.lines, admitted.bytes, &text);
+        let lines = admitted.lines + admitted.rejections.lines();
+        Err(PushError::Blocked(RejectedLines { partial: false, lines, text }))
+    }
+
+    /// Bytes per second that this distributor accepts from the tenant.
+    fn rate(&self, limits: &Limits) -> f64 {
+        let mut rate = limits.ingestion_rate_bytes();
+        if limits.ingestion_rate_strategy == IngestionRateStrategy::Global {
+            rate /= self.distributors().max(1) as f64;
+        }
+        rate
+    }
+
+    fn queue_backlog(
+        &self,
+        push: &Push,
+        admitted: &Admitted,
+        rate: f64,
+        burst: f64,
+    ) -> Result<Option<Ticket>, PushError> {
+        let Some(backlog) = admitted.backlog() else { return Ok(None) };
+        match self.catch_up.enter(&push.sender.tenant, backlog, rate, burst) {
+            Ok(ticket) => Ok(Some(ticket)),
+            Err(Deferral::RateTooLow) => Err(self.over_rate(push, admitted, rate, CATCH_UP_SETTINGS)),
+            // Not 429, after which some agents drop the lines.
+            Err(Deferral::QueueFull) => {
+                let text = format!("too many pushes of old lines are waiting (see {CATCH_UP_SETTINGS}), try again");
+                Err(PushError::Busy(text))
+            }
+        }
+    }
+
+    fn over_burst(&self, push: &Push, admitted: &Admitted, burst: f64) -> PushError {
+        let limit = format!("burst: {} bytes, see limits_config.ingestion_burst_size_mb", burst as u64);
+        let advice = ": so much at once is never taken, send smaller batches";
+        PushError::OverBurst(self.discard(push, admitted, &limit, advice))
+    }
+
+    fn over_rate(&self, push: &Push, admitted: &Admitted, rate: f64, settings: &str) -> PushError {
+        let limit = format!("limit: {} bytes/sec, see {settings}", rate as u64);
+        let advice = ", reduce log volume or contact your Skald administrator to see if the limit can be increased";
+        PushError::Limited(self.discard(push, admitted, &limit, advice))
+    }
+
+    /// Reports a push that exceeds `limit`, and returns the text for the client.
+    fn discard(&self, push: &Push, admitted: &Admitted, limit: &str, advice: &str) -> String {
+        let tenant = &push.sender.tenant;
+        let Admitted { lines, bytes, .. } = *admitted;
+        let text = format!(
+            "ingestion rate limit exceeded for user {tenant} ({limit}) while attempting to ingest '{lines}' lines totaling '{bytes}' bytes{advice}"
+        );
+        self.reporter.discard(&push.sender, Reason::RateLimited.label(), lines, bytes, &text);
+        text
+    }
+}

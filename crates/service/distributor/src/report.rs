@@ -1,0 +1,81 @@
+//! Reports rejected lines and failed pushes to the operator, in the metrics and in the log.
+
+use std::sync::Arc;
+
+use skald_http_formats::push::PushBodyError;
+
+use crate::{
+    error::PushError,
+    excerpt::{shorten, without_quoted},
+    metrics::Metrics,
+    rejection::{Count, Reason, Rejections},
+    rejection_log::{RejectionLog, Summary},
+    sender::Sender,
+};
+
+/// Maximum size counted for one rejected body. Its length comes from the client and can be any number.
+const BODY_BYTES_MAX: u64 = 1 << 32;
+
+/// Counts and logs rejections. Clones share the counters and the log.
+#[derive(Clone)]
+pub(crate) struct Reporter {
+    metrics: Arc<Metrics>,
+    log: RejectionLog,
+}
+
+impl Reporter {
+    pub(crate) fn new(metrics: Arc<Metrics>) -> Self {
+        Self { metrics, log: RejectionLog::default() }
+    }
+
+    /// Counts rejected lines in the metrics and logs them.
+    pub(crate) fn discard(&self, sender: &Arc<Sender>, reason: &str, lines: u64, bytes: u64, error: &str) {
+        self.metrics.discarded(&sender.tenant, reason, lines, bytes);
+        self.log_rejection(sender, reason, lines, bytes, error);
+    }
+
+    /// Counts and logs the entries that admission has rejected.
+    pub(crate) fn discard_entries(&self, sender: &Arc<Sender>, rejections: &Rejections) {
+        for Count { reason, entries, bytes, example } in rejections.counts() {
+            // Parser errors quote their input, which may be a log line.
+            let example = match reason {
+                Reason::Unreadable => format!("cannot parse {}", shorten(without_quoted(example))),
+                _ => example.clone(),
+            };
+            self.metrics.discarded(&sender.tenant, reason.label(), *entries, *bytes);
+            self.log_rejection(sender, reason.log_label(), *entries, *bytes, &example);
+        }
+    }
+
+    /// Logs a rejection.
+    pub(crate) fn log_rejection(&self, sender: &Arc<Sender>, reason: &str, lines: u64, bytes: u64, error: &str) {
+        self.log.note(reason, Summary { pushes: 1, lines, bytes, sender: Arc::clone(sender), error: error.to_owned() });
+    }
+
+    /// Counts and logs a push that failed as a whole, either before parsing or through no fault of its lines. `bytes`
+    /// is the size of the body, as far as it is known.
+    pub(crate) fn record_failure(&self, sender: &Arc<Sender>, bytes: u64, error: &PushError) {
+        let bytes = match error {
+            PushError::Body(PushBodyError::TooLarge { size, .. }) => *size,
+            _ => bytes,
+        };
+        let bytes = bytes.min(BODY_BYTES_MAX);
+        match error {
+            PushError::Body(error) => {
+                // The error quotes the unreadable input, which may be a log line.
+                self.discard(sender, error.reason(), 1, bytes, &shorten(without_quoted(&error.to_string())));
+            }
+            // Agents retry these, so no line is discarded.
+            PushError::Aborted(text) => self.log_rejection(sender, "broken_off", 0, bytes, text),
+            PushError::Busy(text) => self.log_rejection(sender, "busy", 0, bytes, text),
+            PushError::Unavailable(text) => self.log_rejection(sender, "unavailable", 0, bytes, text),
+            // These were counted where their lines were rejected.
+            PushError::Rejected(_) | PushError::Limited(_) | PushError::OverBurst(_) | PushError::Blocked(_) => {}
+        }
+    }
+
+    /// Logs the rejections that are still waiting for their line.
+    pub(crate) fn finish(&self) {
+        self.log.finish();
+    }
+}

@@ -1,0 +1,112 @@
+//! The service: wires the parts together, and shuts them down.
+
+use std::{sync::Arc, time::Duration};
+
+use skald_config::LimitsHandle;
+use skald_http_formats::push::{IngestError, Records};
+use skald_memory::Memory;
+use skald_ring::RingView;
+use skald_runtime::Clock;
+use skald_wire::api::{ClientFactory, IngesterApi};
+
+use crate::{
+    catch_up::CatchUp,
+    delivery::Delivery,
+    elasticsearch, http,
+    ingest::ingest,
+    metrics::Metrics,
+    otlp_grpc,
+    pipeline::Pipeline,
+    prepare::Preparer,
+    quota::Quota,
+    receive::{INFLIGHT_PUSHES_MAX, Receiver},
+    replicate::Replicator,
+    report::Reporter,
+    sender::Sender,
+    tenant_rules::TenantRules,
+};
+
+/// Dependencies of a distributor.
+pub struct DistributorParts<'r> {
+    /// Instance id, which becomes part of the id of each push.
+    pub id: String,
+    /// Limits of all tenants.
+    pub limits: LimitsHandle,
+    /// Returns the current ingester ring.
+    pub ingester_ring: Arc<dyn Fn() -> Arc<RingView> + Send + Sync>,
+    /// Returns the number of distributors that currently share a global rate limit.
+    pub healthy_distributors: Arc<dyn Fn() -> usize + Send + Sync>,
+    /// Clients of ingesters by address.
+    pub ingesters: ClientFactory<dyn IngesterApi>,
+    /// Timeout for a request to an ingester.
+    pub remote_timeout: Duration,
+    /// Maximum size of a body, before and after decompression (`distributor.max_recv_msg_size`).
+    pub body_bytes_max: usize,
+    /// Fields of Elasticsearch documents that become labels (`distributor.elasticsearch_labels`).
+    pub elasticsearch_labels: Vec<String>,
+    /// Replication factor, used only for the metric of that name.
+    pub replication_factor: usize,
+    /// Memory budget of the process, which pushes count against.
+    pub memory: Memory,
+    /// The wall clock.
+    pub clock: Clock,
+    /// Registry for the distributor's metrics.
+    pub registry: &'r mut prometheus_client::registry::Registry,
+}
+
+/// A running distributor.
+pub struct Distributor {
+    pub(crate) receiver: Arc<Receiver>,
+    pub(crate) pipeline: Arc<Pipeline>,
+    pub(crate) reporter: Reporter,
+    elasticsearch_labels: Vec<String>,
+}
+
+impl Distributor {
+    /// Creates a distributor, which is ready immediately.
+    pub fn new(parts: DistributorParts<'_>) -> Arc<Self> {
+        let metrics = Arc::new(Metrics::register(parts.registry, parts.replication_factor));
+        let reporter = Reporter::new(Arc::clone(&metrics));
+        // Half of the pushes in flight are left for fresh lines.
+        let catch_up = CatchUp::new(INFLIGHT_PUSHES_MAX / 2, &parts.memory, parts.clock.clone(), Arc::clone(&metrics));
+        let catch_up = Arc::new(catch_up);
+
+        let rules = TenantRules::new(parts.body_bytes_max, reporter.clone());
+        let quota = Quota::new(Arc::clone(&catch_up), parts.healthy_distributors, reporter.clone());
+        let preparer = Preparer::new(rules, quota, Arc::clone(&metrics), reporter.clone());
+
+        // Ingesters skip a push whose id they have seen. Push numbers follow the clock, so only this random suffix
+        // keeps ids unique if the clock is set back or two distributors have the same instance id.
+        let name = format!("{}-{:016x}", parts.id, rand::random::<u64>());
+        let replicator = Replicator::new(parts.ingesters, parts.remote_timeout, name, Arc::clone(&metrics));
+        let delivery = Delivery::new(parts.ingester_ring, catch_up, replicator, reporter.clone());
+
+        let pipeline = Arc::new(Pipeline::new(parts.limits, parts.memory, parts.clock, preparer, delivery));
+        let inflight = metrics.inflight.clone();
+        let receiver = Arc::new(Receiver::new(parts.body_bytes_max, inflight, Arc::clone(&pipeline), reporter.clone()));
+        Arc::new(Self { receiver, pipeline, reporter, elasticsearch_labels: parts.elasticsearch_labels })
+    }
+
+    /// The public HTTP routes.
+    pub fn router(&self) -> axum::Router {
+        let elasticsearch = elasticsearch::router(Arc::clone(&self.receiver), self.elasticsearch_labels.clone());
+        http::router(Arc::clone(&self.receiver)).merge(self.grpc_router()).merge(elasticsearch)
+    }
+
+    /// The gRPC calls of external clients. [`Distributor::router`] includes them.
+    pub fn grpc_router(&self) -> axum::Router {
+        otlp_grpc::router(Arc::clone(&self.receiver))
+    }
+
+    /// Stores `records` with the same checks, limits and quorum as any push. On success each line has either reached
+    /// its quorum or was rejected permanently, which is counted and logged.
+    pub async fn ingest(&self, sender: Arc<Sender>, records: Arc<dyn Records>) -> Result<(), IngestError> {
+        ingest(&self.pipeline, sender, records).await
+    }
+
+    /// Waits for the ingester requests in flight. Call it after the server has stopped accepting pushes.
+    pub async fn shutdown(&self) {
+        self.pipeline.drain().await;
+        self.reporter.finish();
+    }
+}
