@@ -24,7 +24,15 @@ use crate::{
 };
 
 /// The error for the next request on a connection, if that request was rejected.
-pub(crate) type Rejection = Arc<Mutex<Option<ApiError>>>;
+#[derive(Clone, Default)]
+pub struct Rejection(Arc<Mutex<Option<ApiError>>>);
+
+impl Rejection {
+    /// Takes the error. The service calls this for each request, and gets `Some` for the placeholder.
+    pub fn take(&self) -> Option<ApiError> {
+        self.0.lock().take()
+    }
+}
 
 /// The placeholder for a rejected request. Nothing after it is read.
 const PLACEHOLDER: &[u8] = b"GET /refused HTTP/1.1\r\nhost: refused\r\nconnection: close\r\n\r\n";
@@ -40,7 +48,7 @@ const READ_BYTES: usize = 8 << 10;
 const DROPPED_BYTES_MAX: usize = 64 << 20;
 
 /// A connection whose request heads are normalized as they are read.
-pub(crate) struct Inbound<S> {
+pub struct Inbound<S> {
     io: S,
     /// Remainder of the current body. When none is left, a head follows.
     body: Framing,
@@ -61,7 +69,8 @@ pub(crate) struct Inbound<S> {
 }
 
 impl<S: AsyncRead + Unpin> Inbound<S> {
-    pub(crate) fn new(io: S, rejection: Rejection) -> Self {
+    /// Wraps a new connection. It must be read within the runtime, which times stalled heads.
+    pub fn new(io: S, rejection: Rejection) -> Self {
         Self {
             io,
             body: Framing::NONE,
@@ -129,7 +138,7 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
     }
 
     fn reject(&mut self, error: ApiError) {
-        *self.rejection.lock() = Some(error);
+        *self.rejection.0.lock() = Some(error);
         self.output = BytesMut::from(PLACEHOLDER);
         self.rejected = true;
     }
@@ -257,7 +266,7 @@ mod tests {
             drop(inbound);
         };
         tokio::join!(send, read_all);
-        let status = rejection.lock().take().map(|error| error.status().as_u16());
+        let status = rejection.take().map(|error| error.status().as_u16());
         (String::from_utf8(read).unwrap(), status)
     }
 
@@ -301,7 +310,7 @@ mod tests {
             let mut read = [0; 200];
             let len = inbound.read(&mut read).await.unwrap();
             assert_eq!(&read[..len], if expect.is_some() { PLACEHOLDER } else { b"" });
-            assert_eq!(rejection.lock().take().map(|error| error.status().as_u16()), expect);
+            assert_eq!(rejection.take().map(|error| error.status().as_u16()), expect);
         }
     }
 }

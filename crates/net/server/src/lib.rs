@@ -14,7 +14,7 @@
 //! - [`Overrides`]: per-tenant limits, reloaded at run time.
 //!
 //! A request passes through `serve` (accept loop), `handshake` (TLS), `inbound` (HTTP/1 heads) and `router`
-//! (middleware).
+//! (middleware). [`Inbound`] is public so that a fuzz target can compare it with hyper.
 //!
 //! This crate is a boundary: every service uses its public API, and it depends on no service.
 
@@ -65,6 +65,7 @@ pub use error::ApiError;
 pub use grpc_error::is_grpc;
 pub use grpc_pool::{BadAddress, GrpcPool};
 pub use html::{Markup, accepts_html, root_of, status_page};
+pub use inbound::{Inbound, Rejection};
 pub use lifecycle::{Lifecycle, ServiceHandle, ServiceState};
 pub use metrics::{METRICS_CONTENT_TYPE, MetricRegistry, Metrics, duration_histogram};
 pub use parts::ServerParts;

@@ -165,7 +165,7 @@ async fn connection(
     let service = hyper::service::service_fn(move |mut request: http::Request<Incoming>| {
         request.extensions_mut().insert(ConnectInfo(peer));
         let router = switch.current();
-        if let Some(error) = rejection.lock().take() {
+        if let Some(error) = rejection.take() {
             request.extensions_mut().insert(error);
         }
         async move {
