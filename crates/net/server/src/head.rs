@@ -1,11 +1,13 @@
 //! Normalization of HTTP/1 request heads before hyper parses them.
 //!
 //! URLs as written by people, browsers and dashboards are rewritten to the form that hyper accepts. Requests that hyper
-//! would reject without explanation are rejected here with a message.
+//! would reject without explanation are rejected here with a message. The grammar is that of `httparse`, which
+//! hyper uses too.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, ops::Range};
 
 use http::{Method, StatusCode, Uri};
+use httparse::{EMPTY_HEADER, Header, Status};
 use percent_encoding::percent_encode_byte;
 
 use crate::{ApiError, framing::Framing};
@@ -21,6 +23,12 @@ const HEADERS_BYTES_MAX: usize = 256 << 10;
 
 /// Limit on the number of headers, the same as hyper's.
 const HEADERS_MAX: usize = 100;
+
+/// Limit on the URL and the headers together, after normalization. HTTP/2 requests have the same limit.
+pub(crate) const NORMALIZED_BYTES_MAX: usize = URL_BYTES_MAX.next_power_of_two() + HEADERS_BYTES_MAX;
+
+/// Bytes at the start of an incomplete head in which another protocol is recognised.
+const START_BYTES: usize = 128;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
@@ -38,31 +46,38 @@ pub(crate) struct Head {
 /// # Errors
 /// The response to send if the request cannot be served.
 pub(crate) fn read(head: &[u8]) -> Result<Head, ApiError> {
-    let line_end = head.iter().position(|&byte| byte == b'\n').map_or(head.len(), |at| at + 1);
-    let (line, fields) = head.split_at(line_end);
-    let (method, raw_url, version) = request_line(line.trim_ascii_end())?;
-    if fields.len() > HEADERS_BYTES_MAX {
-        let text = format!("the request's headers have {} bytes, at most {HEADERS_BYTES_MAX} are read", fields.len());
-        return Err(rejection(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, text));
+    let (raw_line, fields) = split_first_line(head);
+    let line = normalize_line(raw_line);
+    let request = request_line(&line)?.ok_or_else(|| bad_request_line(&line))?;
+    let mut slots = [EMPTY_HEADER; HEADERS_MAX];
+    let headers = headers(fields, &mut slots)?;
+    let body = body(headers)?;
+    if request.url.len() > URL_BYTES_MAX {
+        let form = if request.method == "GET" && body == Framing::NONE { as_form(&request, headers) } else { None };
+        let form = form.ok_or_else(|| url_too_long(url_range(raw_line).len(), URL_BYTES_MAX))?;
+        return Ok(Head { rewritten: Some(form), body });
     }
-    let headers = headers(fields)?;
-    let body = body(&headers)?;
-    let url = normalize_url(raw_url);
-    if url.len() > URL_BYTES_MAX {
-        let form = if method == "GET" && body == Framing::NONE { as_form(&url, version, &headers) } else { None };
-        return match form {
-            Some(request) => Ok(Head { rewritten: Some(request), body }),
-            None => Err(url_too_long(raw_url.len(), URL_BYTES_MAX)),
-        };
-    }
-    if !url.starts_with(b"/") && !Uri::try_from(&*url).is_ok_and(|url| url.path_and_query().is_some()) {
+    if !request.url.starts_with('/') && !Uri::try_from(request.url).is_ok_and(|url| url.path_and_query().is_some()) {
         return Err(malformed("its URL must begin with a slash"));
     }
-    let rewritten = match url {
+    let rewritten = match line {
         Cow::Borrowed(_) => None,
-        Cow::Owned(url) => Some([method.as_str().as_bytes(), b" ", &url, b" ", version, b"\r\n", fields].concat()),
+        Cow::Owned(line) => Some([&line, fields].concat()),
     };
     Ok(Head { rewritten, body })
+}
+
+/// Checks an incomplete head, of which the first `checked` bytes have passed before.
+///
+/// # Errors
+/// If the input is another protocol, such as TLS or syslog, which may never send the empty line that ends a head.
+pub(crate) fn check_start(input: &[u8], checked: usize) -> Result<(), ApiError> {
+    // Input that starts like a method gets a better message once its head is complete.
+    if checked >= START_BYTES || input.first().is_none_or(u8::is_ascii_alphabetic) {
+        return Ok(());
+    }
+    let (line, _) = split_first_line(&input[..input.len().min(START_BYTES)]);
+    request_line(&normalize_line(line)).map(drop)
 }
 
 /// The error for an overlong URL of `bytes` bytes.
@@ -73,7 +88,7 @@ pub(crate) fn url_too_long(bytes: usize, max: usize) -> ApiError {
 }
 
 /// The error for input that is not an HTTP/1 request.
-pub(crate) fn malformed(why: &str) -> ApiError {
+fn malformed(why: &str) -> ApiError {
     rejection(StatusCode::BAD_REQUEST, format!("not a request of HTTP/1.1: {why}"))
 }
 
@@ -81,71 +96,102 @@ fn rejection(status: StatusCode, text: String) -> ApiError {
     ApiError::push(status, text)
 }
 
-/// Splits the request line into method, URL and version.
-fn request_line(line: &[u8]) -> Result<(Method, &[u8], &[u8]), ApiError> {
+/// Splits `head` after its first line break.
+fn split_first_line(head: &[u8]) -> (&[u8], &[u8]) {
+    head.split_at(head.iter().position(|&byte| byte == b'\n').map_or(head.len(), |at| at + 1))
+}
+
+/// The first line of a request.
+struct RequestLine<'a> {
+    method: &'a str,
+    url: &'a str,
+    /// 0 for HTTP/1.0, and 1 for HTTP/1.1.
+    minor_version: u8,
+}
+
+/// Parses a normalized request line. Returns `None` if it is valid so far, but incomplete.
+fn request_line(line: &[u8]) -> Result<Option<RequestLine<'_>>, ApiError> {
+    let mut request = httparse::Request::new(&mut []);
+    request.parse(line).map_err(|_| bad_request_line(line))?;
+    Ok(match (request.method, request.path, request.version) {
+        (Some(method), Some(url), Some(minor_version)) => Some(RequestLine { method, url, minor_version }),
+        _ => None,
+    })
+}
+
+/// The error for an invalid request line, with its likely cause.
+fn bad_request_line(line: &[u8]) -> ApiError {
+    /// First byte of a TLS handshake.
+    const TLS: u8 = 0x16;
+    let line = line.trim_ascii_end();
     let mut words = line.split(|&byte| byte == b' ');
-    let (method, url, version) = (words.next().unwrap_or(b""), words.next(), words.next());
-    let Ok(method) = Method::from_bytes(method) else {
-        let tls = line.first() == Some(&0x16);
-        return Err(malformed(if tls {
-            "this port speaks HTTP without TLS"
-        } else {
-            "it does not begin with a method"
-        }));
-    };
-    match (url, version, words.next()) {
-        (Some(url), Some(version @ (b"HTTP/1.1" | b"HTTP/1.0")), None) => Ok((method, url, version)),
-        (Some(_), Some(_), _) if line.ends_with(b" HTTP/1.1") => Err(malformed("write a space in a URL as %20")),
-        _ => Err(malformed("its first line must be a method, a URL and HTTP/1.1")),
+    if line.first() == Some(&TLS) {
+        malformed("this port speaks HTTP without TLS")
+    } else if Method::from_bytes(words.next().unwrap_or_default()).is_err() {
+        malformed("it does not begin with a method")
+    } else if words.count() > 2 && line.ends_with(b" HTTP/1.1") {
+        malformed("write a space in a URL as %20")
+    } else {
+        malformed("its first line must be a method, a URL and HTTP/1.1")
     }
 }
 
-/// Name and value of a header.
-type Header<'a> = (&'a [u8], &'a [u8]);
-
-/// Parses the headers in `fields`, which ends with an empty line.
-fn headers(fields: &[u8]) -> Result<Vec<Header<'_>>, ApiError> {
-    let mut headers = Vec::with_capacity(16);
-    for line in fields.split(|&byte| byte == b'\n') {
-        let line = line.strip_suffix(b"\r").unwrap_or(line);
-        if line.is_empty() {
-            return Ok(headers);
-        }
-        if headers.len() == HEADERS_MAX {
-            let text = format!("the request has more than {HEADERS_MAX} headers");
-            return Err(rejection(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, text));
-        }
-        let colon = line.iter().position(|&byte| byte == b':').unwrap_or(0);
-        let (name, value) = (&line[..colon], &line[colon + 1..]);
-        let is_token = |byte: &u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(byte);
-        if name.is_empty() || !name.iter().all(is_token) {
-            return Err(malformed("a line of its head is no header"));
-        }
-        if value.iter().any(|&byte| byte.is_ascii_control() && byte != b'\t') {
-            return Err(malformed("a header holds a control character"));
-        }
-        headers.push((name, value.trim_ascii()));
+/// Parses the headers in `fields`, which ends with an empty line, into `slots`.
+fn headers<'a>(fields: &'a [u8], slots: &'a mut [Header<'a>]) -> Result<&'a [Header<'a>], ApiError> {
+    if fields.len() > HEADERS_BYTES_MAX {
+        let text = format!("the request's headers have {} bytes, at most {HEADERS_BYTES_MAX} are read", fields.len());
+        return Err(rejection(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, text));
     }
-    Err(malformed("its headers do not end"))
+    match httparse::parse_headers(fields, slots) {
+        Ok(Status::Complete((_, headers))) => Ok(headers),
+        Ok(Status::Partial) => Err(malformed("its headers do not end")),
+        Err(httparse::Error::TooManyHeaders) => {
+            let text = format!("the request has more than {HEADERS_MAX} headers");
+            Err(rejection(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, text))
+        }
+        Err(httparse::Error::HeaderValue) => Err(malformed("a header holds a control character")),
+        Err(_) => Err(malformed("a line of its head is no header")),
+    }
 }
 
 /// The body framing that `headers` declare.
 fn body(headers: &[Header<'_>]) -> Result<Framing, ApiError> {
     let mut declared = None;
-    for (name, value) in headers {
-        let framing = if name.eq_ignore_ascii_case(b"content-length") {
-            let bytes = std::str::from_utf8(value).ok().and_then(|value| value.trim().parse().ok());
-            Framing::Bytes(bytes.ok_or_else(|| malformed("its content-length is no number of bytes"))?)
-        } else if name.eq_ignore_ascii_case(b"transfer-encoding") && value.eq_ignore_ascii_case(b"chunked") {
+    for Header { name, value } in headers {
+        let framing = if name.eq_ignore_ascii_case("content-length") {
+            Framing::Bytes(content_length(value).ok_or_else(|| malformed("its content-length is no number of bytes"))?)
+        } else if name.eq_ignore_ascii_case("transfer-encoding") && value.eq_ignore_ascii_case(b"chunked") {
             Framing::CHUNKED
-        } else if name.eq_ignore_ascii_case(b"transfer-encoding") || name.eq_ignore_ascii_case(b"upgrade") {
+        } else if name.eq_ignore_ascii_case("transfer-encoding") || name.eq_ignore_ascii_case("upgrade") {
             Framing::Rest
         } else {
             continue;
         };
+        // hyper decides between several declarations, so that its rules need no copy here.
         declared = Some(if declared.is_none() { framing } else { Framing::Rest });
     }
     Ok(declared.unwrap_or(Framing::NONE))
+}
+
+fn content_length(value: &[u8]) -> Option<u64> {
+    // Rust's parser accepts a plus sign, but HTTP does not.
+    str::from_utf8(value).ok().filter(|text| !text.starts_with('+'))?.parse().ok()
+}
+
+/// Normalizes the URL in a request line. This comes before parsing, because httparse rejects tabs and invalid UTF-8.
+fn normalize_line(line: &[u8]) -> Cow<'_, [u8]> {
+    let Range { start, end } = url_range(line);
+    match normalize_url(&line[start..end]) {
+        Cow::Borrowed(_) => Cow::Borrowed(line),
+        Cow::Owned(url) => Cow::Owned([&line[..start], &url, &line[end..]].concat()),
+    }
+}
+
+/// Position of the second word of a request line.
+fn url_range(line: &[u8]) -> Range<usize> {
+    let start = line.iter().position(|&byte| byte == b' ').map_or(line.len(), |at| at + 1);
+    let len = line[start..].iter().take_while(|byte| !matches!(byte, b' ' | b'\n')).count();
+    start..start + len
 }
 
 /// Collapses repeated slashes in the path of `url`, and percent-encodes bytes that URLs do not allow.
@@ -174,109 +220,23 @@ fn needs_escape(byte: &u8) -> bool {
     !byte.is_ascii_graphic() || matches!(byte, b'"' | b'#' | b'<' | b'>' | b'\\' | b'^' | b'`' | b'{' | b'|' | b'}')
 }
 
-/// Rewrites a GET of `url` to a POST with the query as its form, which every endpoint of the read API accepts.
+/// Rewrites a GET to a POST with the query as its form, which every endpoint of the read API accepts.
 /// Returns `None` if the path alone is too long, or the form's headers would exceed the limit.
-fn as_form(url: &[u8], version: &[u8], headers: &[Header<'_>]) -> Option<Vec<u8>> {
-    let query = url.iter().position(|&byte| byte == b'?')?;
-    let (path, query) = (&url[..query], &url[query + 1..]);
-    let replaced: [&[u8]; 2] = [b"content-type", b"content-length"];
-    let kept = headers.iter().filter(|(name, _)| !replaced.iter().any(|one| name.eq_ignore_ascii_case(one)));
+fn as_form(request: &RequestLine<'_>, headers: &[Header<'_>]) -> Option<Vec<u8>> {
+    let (path, query) = request.url.split_once('?')?;
+    let replaced = ["content-type", "content-length"];
+    let kept = headers.iter().filter(|header| !replaced.iter().any(|name| header.name.eq_ignore_ascii_case(name)));
     if path.len() > URL_BYTES_MAX || kept.clone().count() + replaced.len() > HEADERS_MAX {
         return None;
     }
-    let mut out = [b"POST ", path, b" ", version, b"\r\n"].concat();
-    for (name, value) in kept {
-        out.extend_from_slice(&[*name, b": ", value, b"\r\n"].concat());
+    let mut out = format!("POST {path} HTTP/1.{}\r\n", request.minor_version).into_bytes();
+    for Header { name, value } in kept {
+        out.extend_from_slice(&[name.as_bytes(), b": ", value, b"\r\n"].concat());
     }
     out.extend_from_slice(format!("content-type: {FORM}\r\ncontent-length: {}\r\n\r\n", query.len()).as_bytes());
-    out.extend_from_slice(query);
+    out.extend_from_slice(query.as_bytes());
     Some(out)
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The request line and body after normalization, or the status and message of the rejection.
-    fn outcome(head: &str) -> Result<String, String> {
-        let read = read(head.as_bytes()).map_err(|error| error.to_string())?;
-        let bytes = read.rewritten.unwrap_or_else(|| head.as_bytes().to_vec());
-        let text = String::from_utf8(bytes).unwrap();
-        let (line, rest) = text.split_once("\r\n").unwrap();
-        Ok(format!("{line} {}", rest.split_once("\r\n\r\n").unwrap().1))
-    }
-
-    #[test]
-    fn urls_are_normalized() {
-        for (raw_url, expect) in [
-            (
-                "/loki/api/v1/query?query=%7Ba%3D%22b%22%7D&match[]=x",
-                "/loki/api/v1/query?query=%7Ba%3D%22b%22%7D&match[]=x",
-            ),
-            (r#"/q?query={a="b"}|~"x|<y>""#, "/q?query=%7Ba=%22b%22%7D%7C~%22x%7C%3Cy%3E%22"),
-            ("/q?query={ort=\"Köln\"}#1", "/q?query=%7Bort=%22K%C3%B6ln%22%7D%231"),
-            ("//loki///api/v1/labels?start=//", "/loki/api/v1/labels?start=//"),
-            ("/q?query={}\t|=`a\\b`", "/q?query=%7B%7D%09%7C=%60a%5Cb%60"),
-            ("/label/grün/values", "/label/gr%C3%BCn/values"),
-            ("http://host/ready", "http://host/ready"),
-            ("*", "*"),
-        ] {
-            let got = outcome(&format!("GET {raw_url} HTTP/1.1\r\nhost: x\r\n\r\n"));
-            assert_eq!(got, Ok(format!("GET {expect} HTTP/1.1 ")), "{raw_url}");
-        }
-    }
-
-    #[test]
-    fn long_queries_become_forms() {
-        let long = "x".repeat(URL_BYTES_MAX);
-        let get = |headers: &str| outcome(&format!("GET //q?query={{{long}}} HTTP/1.1\r\n{headers}\r\n"));
-        assert_eq!(get("host: x\r\n"), Ok(format!("POST /q HTTP/1.1 query=%7B{long}%7D")));
-        assert_eq!(get("content-type: a\r\nContent-Length: 0\r\n"), get(""));
-        let rejected =
-            "414: the request's URL has 65546 bytes, at most 65534 are read: send the query as the form of a POST";
-        assert_eq!(get("upgrade: websocket\r\n"), Err(rejected.to_owned()));
-        // The form adds two headers.
-        assert!(get(&"a: b\r\n".repeat(HEADERS_MAX - 2)).is_ok());
-        assert_eq!(get(&"a: b\r\n".repeat(HEADERS_MAX - 1)), Err(rejected.to_owned()));
-        assert!(outcome(&format!("GET /{long}?a=b HTTP/1.1\r\n\r\n")).unwrap_err().starts_with("414: "));
-    }
-
-    #[test]
-    fn rejections_give_a_reason() {
-        let many = "a: b\r\n".repeat(HEADERS_MAX + 1);
-        let large = format!("cookie: {}\r\n", "x".repeat(HEADERS_BYTES_MAX));
-        for (head, expect) in [
-            (
-                "GET /q?query={a=\"b c\"} HTTP/1.1\r\n\r\n",
-                "400: not a request of HTTP/1.1: write a space in a URL as %20",
-            ),
-            ("GET /\r\n\r\n", "400: not a request of HTTP/1.1: its first line must be a method, a URL and HTTP/1.1"),
-            ("\u{16}\u{3}\u{1}\r\n\r\n", "400: not a request of HTTP/1.1: this port speaks HTTP without TLS"),
-            ("{\"a\": 1}\r\n\r\n", "400: not a request of HTTP/1.1: it does not begin with a method"),
-            ("GET ready HTTP/1.1\r\n\r\n", "400: not a request of HTTP/1.1: its URL must begin with a slash"),
-            ("GET / HTTP/1.1\r\na b: c\r\n\r\n", "400: not a request of HTTP/1.1: a line of its head is no header"),
-            ("POST / HTTP/1.1\r\ncontent-length: -1\r\n\r\n", "400: not a request of HTTP/1.1: its content-length"),
-            (&format!("GET / HTTP/1.1\r\n{many}\r\n"), "431: the request has more than 100 headers"),
-            (&format!("GET / HTTP/1.1\r\n{large}\r\n"), "431: the request's headers have 262156 bytes, at most 262144"),
-        ] {
-            let error = outcome(head).unwrap_err();
-            assert!(error.starts_with(expect), "{error}\n{expect}");
-        }
-    }
-
-    #[test]
-    fn headers_declare_the_framing() {
-        for (headers, expect) in [
-            ("", Framing::NONE),
-            ("Content-Length: 17\r\n", Framing::Bytes(17)),
-            ("Transfer-Encoding: Chunked\r\n", Framing::CHUNKED),
-            ("transfer-encoding: gzip, chunked\r\n", Framing::Rest),
-            ("transfer-encoding: chunked\r\ncontent-length: 4\r\n", Framing::Rest),
-            ("content-length: 4\r\ncontent-length: 4\r\n", Framing::Rest),
-            ("connection: upgrade\r\nupgrade: websocket\r\n", Framing::Rest),
-        ] {
-            let head = format!("POST / HTTP/1.1\r\n{headers}\r\n");
-            assert_eq!(read(head.as_bytes()), Ok(Head { rewritten: None, body: expect }), "{headers}");
-        }
-    }
-}
+mod tests;

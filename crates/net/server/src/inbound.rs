@@ -3,6 +3,8 @@
 //!
 //! A rejected request is replaced by a placeholder request, so that hyper writes its response in the usual way and
 //! order. The error is handed to the service through a [`Rejection`].
+//!
+//! This layer and hyper must agree on where each request ends. The fuzz target `http_connection` checks that they do.
 
 use std::{
     io::{self, IoSlice},
@@ -88,53 +90,59 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
 
     /// Processes the buffered part of a head. Returns `false` if more input is needed.
     fn process_head(&mut self) -> bool {
-        if self.dropped == 0 {
-            // Some clients send an extra line break after a body.
-            let blank = self.input.iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
-            self.input.advance(blank);
+        if self.dropped > 0 {
+            return self.drop_oversized_head();
+        }
+        // Some clients send an extra line break after a body.
+        while let Some(len) = line_break_len(&self.input) {
+            self.input.advance(len);
+            self.searched = 0;
         }
         if self.input.starts_with(HTTP2) {
             self.body = Framing::Rest;
             return true;
         }
-        let end = head_end(&self.input, self.searched);
-        // Input that does not start like a request may never contain an empty line.
-        let is_not_http = self.dropped == 0 && self.input.first().is_some_and(|byte| !byte.is_ascii_alphabetic());
-        match end {
-            Some(end) if self.dropped > 0 => {
-                self.reject(head::url_too_long(self.dropped + end, HEAD_BYTES_MAX));
-            }
-            Some(end) => {
-                let bytes = self.input.split_to(end);
-                match head::read(&bytes) {
-                    Ok(head) => {
-                        self.output = head.rewritten.map_or(bytes, |rewritten| BytesMut::from(&rewritten[..]));
-                        self.body = head.body;
-                        self.has_request = true;
-                        self.timeout.reset();
-                    }
-                    Err(error) => self.reject(error),
-                }
-            }
-            None if is_not_http => match head::read(&self.input) {
-                Ok(_) => return false,
-                Err(error) => self.reject(error),
-            },
-            None if self.dropped > DROPPED_BYTES_MAX => {
-                self.reject(head::url_too_long(self.dropped, HEAD_BYTES_MAX));
-            }
-            None => {
-                if self.input.len() > HEAD_BYTES_MAX {
-                    self.dropped += self.input.len();
-                    self.input = BytesMut::from(&self.input[self.input.len() - END_BYTES_MAX..]);
-                    self.dropped -= self.input.len();
-                }
-                self.searched = self.input.len();
-                return false;
-            }
+        // httparse cannot resume, so parsing after every read would take quadratic time. Only this search repeats.
+        if let Some(end) = head_end(&self.input, self.searched) {
+            self.forward_head(end);
+            return true;
         }
+        if let Err(error) = head::check_start(&self.input, self.searched) {
+            self.reject(error);
+            return true;
+        }
+        self.searched = self.input.len();
+        self.input.len() > HEAD_BYTES_MAX && self.drop_oversized_head()
+    }
+
+    /// Passes the first `len` bytes of the input on as a head, or rejects them.
+    fn forward_head(&mut self, len: usize) {
+        let bytes = self.input.split_to(len);
         self.searched = 0;
-        true
+        match head::read(&bytes) {
+            Ok(head) => {
+                self.output = head.rewritten.map_or(bytes, |rewritten| BytesMut::from(&rewritten[..]));
+                self.body = head.body;
+                self.has_request = true;
+                self.timeout.reset();
+            }
+            Err(error) => self.reject(error),
+        }
+    }
+
+    /// Discards the buffered part of a head, and rejects the head at its end. Returns `false` if more input is needed.
+    fn drop_oversized_head(&mut self) -> bool {
+        let end = head_end(&self.input, self.searched);
+        if end.is_some() || self.dropped > DROPPED_BYTES_MAX {
+            self.reject(head::url_too_long(self.dropped + end.unwrap_or(0), HEAD_BYTES_MAX));
+            return true;
+        }
+        // The last bytes may begin the end of the head.
+        let len = self.input.len() - END_BYTES_MAX;
+        self.input.advance(len);
+        self.dropped += len;
+        self.searched = self.input.len();
+        false
     }
 
     fn reject(&mut self, error: ApiError) {
@@ -173,11 +181,16 @@ fn head_end(bytes: &[u8], searched: usize) -> Option<usize> {
     let from = searched.saturating_sub(END_BYTES_MAX);
     let mut line_ends =
         bytes[from..].iter().enumerate().filter(|(_, byte)| **byte == b'\n').map(|(at, _)| from + at + 1);
-    line_ends.find_map(|at| match &bytes[at..] {
-        [b'\n', ..] => Some(at + 1),
-        [b'\r', b'\n', ..] => Some(at + 2),
+    line_ends.find_map(|at| Some(at + line_break_len(&bytes[at..])?))
+}
+
+/// Length of the line break at the start of `bytes`, if there is one.
+fn line_break_len(bytes: &[u8]) -> Option<usize> {
+    match bytes {
+        [b'\n', ..] => Some(1),
+        [b'\r', b'\n', ..] => Some(2),
         _ => None,
-    })
+    }
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for Inbound<S> {
@@ -239,78 +252,4 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Inbound<S> {
 }
 
 #[cfg(test)]
-mod tests {
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
-
-    use super::*;
-
-    /// Sends `sent` in pieces of `piece` bytes. Returns the bytes that hyper would read and the rejection's status.
-    async fn read_through(sent: &[u8], piece: usize) -> (String, Option<u16>) {
-        let (mut client, server) = tokio::io::duplex(piece);
-        let rejection = Rejection::default();
-        let mut inbound = Inbound::new(server, rejection.clone());
-        let mut read = Vec::new();
-        let send = async move {
-            // The write may fail, because a rejected client is not read to the end.
-            let _ = client.write_all(sent).await;
-        };
-        let read_all = async {
-            // An odd buffer size, to split heads across reads.
-            let mut buffer = [0; 37];
-            while !read.ends_with(PLACEHOLDER) {
-                match inbound.read(&mut buffer).await.unwrap() {
-                    0 => break,
-                    len => read.extend_from_slice(&buffer[..len]),
-                }
-            }
-            drop(inbound);
-        };
-        tokio::join!(send, read_all);
-        let status = rejection.take().map(|error| error.status().as_u16());
-        (String::from_utf8(read).unwrap(), status)
-    }
-
-    #[tokio::test]
-    async fn requests_follow_one_another() {
-        let before = "\r\nPOST /a?\"x\" HTTP/1.1\r\ncontent-length: 9\r\n\r\nGET \"\r\n\r\n\r\n\
-                      POST //b HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n3\r\n//\"\r\n0\r\n\r\n\
-                      GET /{c} HTTP/1.1\n\nGET /d HTTP/1.1\r\nupgrade: websocket\r\n\r\n\"any{thing\"\r\n\r\n";
-        let after = "POST /a?%22x%22 HTTP/1.1\r\ncontent-length: 9\r\n\r\nGET \"\r\n\r\n\
-                     POST /b HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n3\r\n//\"\r\n0\r\n\r\n\
-                     GET /%7Bc%7D HTTP/1.1\r\n\nGET /d HTTP/1.1\r\nupgrade: websocket\r\n\r\n\"any{thing\"\r\n\r\n";
-        for piece in [1, 2, 7, 64, 10_000] {
-            assert_eq!(read_through(before.as_bytes(), piece).await, (after.to_owned(), None), "{piece}");
-        }
-        let http2 = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\"{";
-        assert_eq!(read_through(http2.as_bytes(), 5).await, (http2.to_owned(), None));
-    }
-
-    #[tokio::test]
-    async fn rejections_end_the_connection() {
-        let good = "GET / HTTP/1.1\r\n\r\n";
-        let endless = format!("GET /?{}", "x".repeat(HEAD_BYTES_MAX + (1 << 20)));
-        for (bad, status) in [
-            ("GET / HTTP/3\r\n\r\nGET / HTTP/1.1\r\n\r\n", 400),
-            ("\u{16}\u{3}\u{1} and no line end", 400),
-            (&format!("{endless} HTTP/1.1\r\n\r\n"), 414),
-        ] {
-            let (read, rejected) = read_through(format!("{good}{bad}").as_bytes(), 100_000).await;
-            let expect = good.to_owned() + std::str::from_utf8(PLACEHOLDER).unwrap();
-            assert_eq!((read, rejected), (expect, Some(status)), "{}", &bad[..20]);
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_stalled_head_is_rejected() {
-        for (sent, expect) in [("", None), ("GET / HT", Some(503))] {
-            let (mut client, server) = tokio::io::duplex(100);
-            let rejection = Rejection::default();
-            let mut inbound = Inbound::new(server, rejection.clone());
-            client.write_all(sent.as_bytes()).await.unwrap();
-            let mut read = [0; 200];
-            let len = inbound.read(&mut read).await.unwrap();
-            assert_eq!(&read[..len], if expect.is_some() { PLACEHOLDER } else { b"" });
-            assert_eq!(rejection.take().map(|error| error.status().as_u16()), expect);
-        }
-    }
-}
+mod tests;

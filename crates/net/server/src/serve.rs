@@ -25,6 +25,7 @@ use tower::ServiceExt;
 use crate::{
     grpc_pool::{KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT},
     handshake::{Admitted, Handshakes},
+    head,
     inbound::{Inbound, Rejection},
     linger::Lingering,
 };
@@ -35,9 +36,6 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Limit on concurrent calls per HTTP/2 connection. A peer sends all its calls over one connection.
 const HTTP2_STREAMS_MAX: u32 = 1024;
-
-/// Limit on the URL and headers of an HTTP/2 request. It matches the limit for a normalized HTTP/1.1 head.
-const HTTP2_HEAD_BYTES_MAX: u32 = 320 << 10;
 
 /// Receive window per HTTP/2 stream: enough for a push batch without waiting for window updates.
 const HTTP2_STREAM_WINDOW: u32 = 4 << 20;
@@ -181,7 +179,7 @@ async fn connection(
         .keep_alive_interval(KEEPALIVE_INTERVAL)
         .keep_alive_timeout(KEEPALIVE_TIMEOUT)
         .max_concurrent_streams(HTTP2_STREAMS_MAX)
-        .max_header_list_size(HTTP2_HEAD_BYTES_MAX)
+        .max_header_list_size(head::NORMALIZED_BYTES_MAX as u32)
         .initial_stream_window_size(HTTP2_STREAM_WINDOW)
         .initial_connection_window_size(HTTP2_CONNECTION_WINDOW);
     let connection = builder.serve_connection_with_upgrades(io, service);
