@@ -14,6 +14,7 @@ mod bulk;
 mod catalog;
 mod entries;
 mod fields;
+mod http;
 mod line_seeds;
 mod lines;
 mod logql;
@@ -32,6 +33,7 @@ pub use bulk::bulk_body;
 pub use catalog::catalog_root;
 pub use entries::log_entries;
 pub use fields::fields;
+pub use http::http_connection;
 pub use lines::{json, logfmt, pattern, regexp, template, unpack};
 pub use logql::logql;
 pub use loki::{loki_chunk, loki_index};
@@ -47,7 +49,8 @@ pub use wal::wal_record;
 pub type Body = fn(&[u8]);
 
 /// All targets, each with the name of its binary and corpus.
-pub const TARGETS: [(&str, Body); 20] = [
+pub const TARGETS: [(&str, Body); 21] = [
+    ("http_connection", http_connection),
     ("push_body", push_body),
     ("otlp_body", otlp_body),
     ("bulk_body", bulk_body),

@@ -30,6 +30,7 @@ pub fn seeds() -> Vec<Seed> {
     let mut add = |target: &'static str, inputs: Vec<Vec<u8>>| {
         out.extend(inputs.into_iter().enumerate().map(|(i, bytes)| (target, format!("seed-{i:02}"), bytes)));
     };
+    add("http_connection", crate::http::SEEDS.map(<[u8]>::to_vec).into());
     add("push_body", push_bodies());
     add("otlp_body", exports());
     add("bulk_body", crate::bulk::seeds());

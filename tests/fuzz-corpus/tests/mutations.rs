@@ -1,4 +1,4 @@
-//! Mutates the seeds of the Loki targets at random. Unlike a fuzzer, this needs no special build.
+//! Mutates the seeds of the Loki and HTTP targets at random. Unlike a fuzzer, this needs no special build.
 #![cfg(test)]
 
 use std::env;
@@ -6,12 +6,33 @@ use std::env;
 use skald_fuzz_corpus::{TARGETS, seeds};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Inputs for each seed, unless the environment variable `SKALD_MUTATIONS` gives another number.
-const MUTATIONS: u64 = 2000;
-
 /// Numbers at the limits of integer types and of the formats' fields.
 const EDGES: [u64; 12] =
     [0, 1, 0x7f, 0x80, 0xff, 0xffff, 1 << 20, (1 << 31) - 1, (1 << 32) - 1, (1 << 63) - 1, 1 << 63, u64::MAX];
+
+/// Text with a meaning in HTTP.
+const HTTP_WORDS: [&str; 20] = [
+    "\r",
+    "\n",
+    "\r\n",
+    "\n\n",
+    " ",
+    "\t",
+    ":",
+    ";",
+    "+",
+    "/",
+    "?",
+    "#",
+    "%",
+    "\"",
+    "0",
+    "0000000000000000",
+    "0\r\n\r\n",
+    "content-length: 2\r\n",
+    "transfer-encoding: chunked\r\n",
+    "GET //x HTTP/1.1\r\n\r\n",
+];
 
 /// A deterministic sequence of random numbers.
 struct Random(u64);
@@ -44,33 +65,56 @@ fn mutate(bytes: &mut Vec<u8>, random: &mut Random) {
     bytes[at..].iter_mut().zip(patch).for_each(|(byte, new)| *byte = new);
 }
 
+/// Applies one change to HTTP requests, mostly beside a delimiter, where parsers tend to differ.
+fn mutate_http(bytes: &mut Vec<u8>, random: &mut Random) {
+    let delimiters: Vec<_> = (0..bytes.len()).filter(|&at| bytes[at].is_ascii_whitespace()).collect();
+    if delimiters.is_empty() {
+        return;
+    }
+    let at = delimiters[random.below(delimiters.len())];
+    let word = HTTP_WORDS[random.below(HTTP_WORDS.len())].bytes();
+    match random.below(4) {
+        0 => drop(bytes.splice(at..at, word)),
+        1 => drop(bytes.splice(at + 1..at + 1, word)),
+        2 => drop(bytes.drain(at..=at)),
+        _ => mutate(bytes, random),
+    }
+}
+
 fn varint(value: u64) -> Vec<u8> {
     let mut out = Vec::new();
     skald_model::varint::put_u64(&mut out, value);
     out
 }
 
-fn run(target: &str) {
+/// Runs `mutations` inputs for each seed, unless the environment variable `SKALD_MUTATIONS` gives another number.
+fn run(target: &str, mutations: u64, mutate: fn(&mut Vec<u8>, &mut Random)) {
     let body = TARGETS.iter().find(|(name, _)| *name == target).unwrap().1;
-    let mutations = env::var("SKALD_MUTATIONS").map_or(MUTATIONS, |number| number.parse().unwrap());
+    let mutations = env::var("SKALD_MUTATIONS").map_or(mutations, |number| number.parse().unwrap());
     let seeds: Vec<_> = seeds().into_iter().filter(|(name, ..)| *name == target).collect();
     assert!(!seeds.is_empty());
     for (_, name, seed) in seeds {
         for number in 0..mutations {
-            let (mut bytes, random) = (seed.clone(), &mut Random(xxh3_64(&seed) ^ number));
+            let mut bytes = seed.clone();
+            let random = &mut Random(xxh3_64(&seed) ^ number);
             (0..=random.below(4)).for_each(|_| mutate(&mut bytes, random));
             let outcome = std::panic::catch_unwind(|| body(&bytes));
-            assert!(outcome.is_ok(), "mutation {number} of {target}/{name}: {bytes:02x?}");
+            assert!(outcome.is_ok(), "mutation {number} of {target}/{name}: {}", bytes.escape_ascii());
         }
     }
 }
 
 #[test]
 fn loki_chunks() {
-    run("loki_chunk");
+    run("loki_chunk", 2000, mutate);
 }
 
 #[test]
 fn loki_indexes() {
-    run("loki_index");
+    run("loki_index", 2000, mutate);
+}
+
+#[test]
+fn http_connections() {
+    run("http_connection", 500, mutate_http);
 }
