@@ -9,7 +9,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use tokio::task::JoinError;
+use tokio::task::{JoinError, JoinHandle};
 
 thread_local! {
     static IS_INLINE: Cell<bool> = const { Cell::new(false) };
@@ -20,12 +20,22 @@ thread_local! {
 /// # Errors
 /// If `work` panics, or the runtime shuts down before it starts.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, BlockingError> {
-    if IS_INLINE.get() {
-        return catch_unwind(AssertUnwindSafe(work)).map_err(BlockingError::panicked);
-    }
-    #[allow(clippy::disallowed_methods, reason = "this is the wrapper that the lint points to")]
-    let task = tokio::task::spawn_blocking(work);
-    Ok(task.await?)
+    let work: BoxedWork = Box::new(|| Box::new(work()));
+    let output = if IS_INLINE.get() { run_inline(work)? } else { spawn(work).await? };
+    Ok(*output.downcast().expect("the output is that of `work`"))
+}
+
+/// Work without its types. tokio compiles a whole task implementation for each type that is spawned, which would make
+/// every caller add to the build time. Two allocations are cheap beside the change of threads.
+type BoxedWork = Box<dyn FnOnce() -> Box<dyn Any + Send> + Send>;
+
+fn run_inline(work: BoxedWork) -> Result<Box<dyn Any + Send>, BlockingError> {
+    catch_unwind(AssertUnwindSafe(work)).map_err(BlockingError::panicked)
+}
+
+#[allow(clippy::disallowed_methods, reason = "this is the wrapper that the lint points to")]
+fn spawn(work: BoxedWork) -> JoinHandle<Box<dyn Any + Send>> {
+    tokio::task::spawn_blocking(work)
 }
 
 /// A guard that makes [`blocking()`] run its work on the calling thread, until the guard is dropped.

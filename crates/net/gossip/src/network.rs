@@ -23,6 +23,7 @@ use self::{
 };
 use crate::{ClearText, GossipConfig, GossipError, resolve, state::SharedState};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use memberlist::{
     Memberlist, Options,
     delegate::{CompositeDelegate, VoidDelegate},
@@ -70,7 +71,16 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    pub(crate) async fn start(config: GossipConfig, shared: Arc<SharedState>) -> Result<Self, GossipError> {
+    /// Binds the port and joins in the background. An `async fn` is compiled in each crate that awaits it, so the box
+    /// keeps memberlist's code in this one.
+    pub(crate) fn start(
+        config: GossipConfig,
+        shared: Arc<SharedState>,
+    ) -> BoxFuture<'static, Result<Self, GossipError>> {
+        Box::pin(Self::bind_and_join(config, shared))
+    }
+
+    async fn bind_and_join(config: GossipConfig, shared: Arc<SharedState>) -> Result<Self, GossipError> {
         let name: NodeName = format!("{}-{:08x}", config.instance, rand::random::<u32>()).into();
         let bind = config.bind_addr;
         let mut transport = NetTransportOptions::<NodeName, TokioSocketAddrResolver, TokioTcp>::new(name.clone());
@@ -127,7 +137,12 @@ impl Network {
         nodes
     }
 
-    pub(crate) async fn leave(&self) {
+    /// Leaves gossip. Boxed like [`Network::start`].
+    pub(crate) fn leave(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.announce_and_stop())
+    }
+
+    async fn announce_and_stop(&self) {
         self.stop.cancel();
         let Some(task) = self.task.lock().take() else { return };
         // An error is a panic of the task, which tokio has already reported.

@@ -1,5 +1,6 @@
 //! Resolution of join members and other servers, and choice of the advertised address.
 
+use futures::future::BoxFuture;
 use hickory_resolver::{Name, TokioResolver, config::LookupIpStrategy};
 use std::{
     io,
@@ -20,7 +21,12 @@ const SERVICE_NAMES: &str = "dnssrvnoa+";
 ///
 /// # Errors
 /// If a name with a prefix does not resolve.
-pub async fn discover(address: &str, default_port: u16) -> io::Result<Vec<(String, u16)>> {
+pub fn discover(address: &str, default_port: u16) -> BoxFuture<'_, io::Result<Vec<(String, u16)>>> {
+    // An `async fn` is compiled in each crate that awaits it. The box keeps the resolver's code in this one.
+    Box::pin(hosts_and_ports(address, default_port))
+}
+
+async fn hosts_and_ports(address: &str, default_port: u16) -> io::Result<Vec<(String, u16)>> {
     if let Some(service) = address.strip_prefix(SERVICE_NAMES) {
         let targets = service_targets(&system_resolver()?, service).await?;
         return Ok(targets.iter().map(|(name, port)| (name.to_ascii().trim_end_matches('.').into(), *port)).collect());
@@ -33,9 +39,9 @@ pub async fn discover(address: &str, default_port: u16) -> io::Result<Vec<(Strin
     Ok(vec![(host.to_owned(), port.unwrap_or(default_port))])
 }
 
-/// All addresses of one join member. A headless service has one per process.
-pub(crate) async fn resolve(member: &str) -> io::Result<Vec<SocketAddr>> {
-    resolve_with_port(member, PORT_DEFAULT).await
+/// All addresses of one join member. A headless service has one per process. Boxed like [`discover`].
+pub(crate) fn resolve(member: &str) -> BoxFuture<'_, io::Result<Vec<SocketAddr>>> {
+    Box::pin(resolve_with_port(member, PORT_DEFAULT))
 }
 
 async fn resolve_with_port(address: &str, default_port: u16) -> io::Result<Vec<SocketAddr>> {

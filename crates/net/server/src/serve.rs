@@ -77,7 +77,11 @@ pub(crate) struct Port {
 impl Port {
     /// Listens on `addr` and serves the routes in `switch`, over TLS if `tls` is given.
     pub(crate) async fn open(addr: SocketAddr, switch: Switch, tls: Option<Arc<Handshakes>>) -> io::Result<Self> {
-        let listener = TcpListener::bind(addr).await?;
+        Self::serve(TcpListener::bind(addr).await?, switch, tls)
+    }
+
+    /// Apart from [`Port::open`], because an `async fn` is compiled in each crate that awaits it, with all of hyper.
+    fn serve(listener: TcpListener, switch: Switch, tls: Option<Arc<Handshakes>>) -> io::Result<Self> {
         let port = Self {
             addr: listener.local_addr()?,
             stop: CancellationToken::new(),

@@ -7,6 +7,7 @@
 //! Cancelled work stops at its next [`TimeSlice::check`].
 
 use std::{
+    any::Any,
     cell::Cell,
     sync::{
         Arc,
@@ -24,6 +25,9 @@ use tokio_util::task::AbortOnDropHandle;
 
 /// Length of a time slice: long compared to a thread switch, short compared to a query.
 const TIME_SLICE: Duration = Duration::from_millis(20);
+
+/// Work without its types, so that tokio's task implementation is not compiled again for each caller.
+type BoxedWork = Box<dyn FnOnce(&TimeSlice) -> Box<dyn Any + Send> + Send>;
 
 /// A process's pool for CPU-bound work. Clones share it.
 #[derive(Clone, Debug)]
@@ -49,6 +53,11 @@ impl Workers {
         &self,
         work: impl FnOnce(&TimeSlice) -> T + Send + 'static,
     ) -> Result<T, BlockingError> {
+        let output = self.run_boxed(Box::new(|slice| Box::new(work(slice)))).await?;
+        Ok(*output.downcast().expect("the output is that of `work`"))
+    }
+
+    async fn run_boxed(&self, work: BoxedWork) -> Result<Box<dyn Any + Send>, BlockingError> {
         let cancelled = Arc::new(AtomicBool::new(false));
         let _guard = CancelOnDrop(cancelled.clone());
         let workers = self.clone();
