@@ -79,7 +79,10 @@ fn ensure_free_ports() -> Result<()> {
 fn install_and_build(root: &Path) -> Result<()> {
     thread::scope(|scope| {
         let installing = scope.spawn(|| install_tools(root));
-        succeed(cargo(&["build", "--bins", "--tests"]).args(TESTED))?;
+        let mut build = cargo(&["build", "--bins", "--tests"]);
+        // librdkafka's makefile ignores cargo's profile. Plain `CFLAGS` would also reach the other C libraries.
+        build.env("GNUMAKEFLAGS", r"--eval=%.o:CFLAGS+=-O0\ -g0");
+        succeed(build.args(TESTED))?;
         installing.join().map_err(|_| anyhow!("installing the tools has panicked"))?
     })
 }

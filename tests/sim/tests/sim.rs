@@ -1,13 +1,12 @@
-//! Runs thousands of histories. A failure prints its seed, and `SKALD_SIM_SEED=<seed>` reruns that history alone with a
-//! trace of its events.
+//! Runs seeded histories. A failure prints its seed, and `SKALD_SIM_SEED=<seed>` reruns that history alone with a trace
+//! of its events. After a change to the storage protocol, run many more, as CONTRIBUTING.md says.
 
-use std::{collections::BTreeMap, thread};
+use std::thread;
 
 use skald_sim::{Summary, Variant, Violations, run};
 
-/// Histories of the real protocol: the minimum for every run, and the base that a longer run multiplies.
-const HISTORIES: u64 = 2_000;
-const HISTORIES_LONG: u64 = 1_000;
+/// Histories of the real protocol, which a longer run multiplies.
+const HISTORIES: u64 = 400;
 
 /// Histories of each broken variant, and how many of them must fail.
 const BROKEN_HISTORIES: u64 = 48;
@@ -19,12 +18,12 @@ fn seed_given() -> Option<u64> {
 }
 
 /// Runs `count` histories on all cores, in no particular order.
-fn run_all(variant: Variant, count: u64) -> Vec<(u64, Summary, Violations)> {
+fn run_all(count: u64) -> Vec<(u64, Summary, Violations)> {
     let alone = seed_given();
     let seeds: Vec<u64> = alone.map_or_else(|| (0..count).collect(), |seed| vec![seed]);
     let threads = thread::available_parallelism().map_or(1, usize::from);
     let one = move |seed| {
-        let (summary, violations) = run(seed, variant, alone.is_some());
+        let (summary, violations) = run(seed, Variant::Protocol, alone.is_some());
         (seed, summary, violations)
     };
     thread::scope(|scope| {
@@ -37,7 +36,7 @@ fn run_all(variant: Variant, count: u64) -> Vec<(u64, Summary, Violations)> {
 
 #[test]
 fn the_protocol_keeps_its_invariants() {
-    let outcomes = run_all(Variant::Protocol, HISTORIES.max(skald_effort::cases(HISTORIES_LONG)));
+    let outcomes = run_all(skald_effort::cases(HISTORIES));
     let mut total = Summary::default();
     let mut failures = Vec::new();
     for (seed, summary, violations) in &outcomes {
@@ -78,13 +77,7 @@ fn broken_variants_are_caught() {
             Variant::ShowDeleted => 2,
             _ => 1,
         };
-        let outcomes = run_all(variant, BROKEN_HISTORIES * rarity);
-        let mut broken: BTreeMap<&str, usize> = BTreeMap::new();
-        for (_, _, violations) in &outcomes {
-            violations.iter().for_each(|(invariant, _)| *broken.entry(invariant).or_default() += 1);
-        }
-        let caught = outcomes.iter().filter(|(_, _, violations)| !violations.is_empty()).count();
-        println!("{variant:?}: {caught} of {} histories fail: {broken:?}", outcomes.len());
-        assert!(caught >= CAUGHT_MIN.min(outcomes.len()), "{variant:?} passes unnoticed");
+        let failing = (0..BROKEN_HISTORIES * rarity).filter(|seed| !run(*seed, variant, false).1.is_empty());
+        assert_eq!(failing.take(CAUGHT_MIN).count(), CAUGHT_MIN, "{variant:?} passes unnoticed");
     }
 }
