@@ -1,7 +1,6 @@
 //! Prints and parses instants in RFC 3339, in UTC.
 
-use skald_model::calendar::checked_days_from_civil;
-pub(crate) use skald_model::calendar::{civil_from_days, days_from_civil};
+use skald_model::calendar::{checked_days_from_civil, civil_from_days};
 
 const SECONDS_PER_DAY: i64 = 86_400;
 const NANOS_PER_SECOND: i64 = 1_000_000_000;

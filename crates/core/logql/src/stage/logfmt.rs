@@ -1,7 +1,7 @@
 //! `| logfmt`: extracts `key=value key="quoted value" bare` as labels.
 
 use skald_go_compat::text::text;
-use skald_model::LineKind;
+use skald_model::{LineKind, escapes, json};
 use smallvec::SmallVec;
 
 use super::{Needed, RowContext, json_text::unescape, keys::Keys, path, sink::Sink, words};
@@ -246,13 +246,13 @@ impl<'a> Pairs<'a> {
 
     fn quoted(&mut self) -> Result<Value<'a>, SyntaxError> {
         let start = self.at + 1;
-        let Some(end) = skald_model::json::string_end(self.line, start) else {
+        let Some(end) = json::string_end(self.line, start) else {
             self.at = self.line.len();
             return Err(SyntaxError { at: self.at, message: "unterminated quoted value" });
         };
         self.at = end.quote + 1;
         let text = &self.line[start..end.quote];
-        if end.has_escapes && !skald_model::escapes::are_valid(text) {
+        if end.has_escapes && !escapes::are_valid(text) {
             return Err(SyntaxError { at: self.at, message: "invalid quoted value" });
         }
         Ok(Value { text, escaped: end.has_escapes })

@@ -3,6 +3,11 @@
 //! The parsers of queries must find the same end, so each rule accepts only input that all of them agree on. Any other
 //! line is kept whole.
 
+use skald_model::{
+    json,
+    swar::{self, below, equal},
+};
+
 /// The rule that ends a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -85,7 +90,7 @@ impl Ending {
                 is_bare(&line[start..end]).then_some(end)
             }
             Self::Word => {
-                let end = first(line, start, |word| below(word, b' ' + 1) | equal(word, b'"') | equal(word, b'='));
+                let end = swar::find(line, start, |word| below(word, b' ' + 1) | equal(word, b'"') | equal(word, b'='));
                 (end > start && matches!(line.get(end), None | Some(b' '))).then_some(end)
             }
             Self::Digits => {
@@ -109,48 +114,10 @@ fn until(line: &[u8], start: usize, classes: u8) -> (usize, u8) {
     (line.len(), seen)
 }
 
-/// A word with 1 in every byte.
-const ONES: u64 = u64::MAX / 255;
-
-/// Flags the first byte of `word` that is less than `bound` (at most 128). Later bytes may be flagged too.
-#[inline(always)]
-fn below(word: u64, bound: u8) -> u64 {
-    word.wrapping_sub(ONES * u64::from(bound)) & !word & ONES << 7
-}
-
-#[inline(always)]
-fn equal(word: u64, byte: u8) -> u64 {
-    below(word ^ (ONES * u64::from(byte)), 1)
-}
-
-/// Returns the offset of the first byte from `start` that `flags` finds, or the end of the line. Scans eight bytes at a
-/// time, because most values are too short to pay for a call to `memchr`.
-#[inline(always)]
-fn first(line: &[u8], start: usize, flags: impl Fn(u64) -> u64) -> usize {
-    let mut at = start;
-    while let Some(word) = line[at..].first_chunk() {
-        match flags(u64::from_le_bytes(*word)) {
-            0 => at += 8,
-            found => return at + found.trailing_zeros() as usize / 8,
-        }
-    }
-    at + line[at..].iter().take_while(|&&byte| flags(byte.into()) & 0x80 == 0).count()
-}
-
 /// Returns the offset of the quote that ends a string.
 #[inline(always)]
 fn quote(line: &[u8], start: usize) -> Option<usize> {
-    let mut at = start;
-    loop {
-        at = first(line, at, |word| equal(word, b'"') | equal(word, b'\\'));
-        if *line.get(at)? == b'"' {
-            return Some(at);
-        }
-        at += 2;
-        if at > line.len() {
-            return None;
-        }
-    }
+    json::string_end(line, start).map(|end| end.quote)
 }
 
 /// Returns whether `text` is a JSON number, `true` or `false`.
@@ -160,32 +127,7 @@ fn is_bare(text: &[u8]) -> bool {
     if matches!(first, b'1'..=b'9') && rest.iter().all(u8::is_ascii_digit) {
         return true;
     }
-    is_number(text) || matches!(text, b"true" | b"false")
-}
-
-fn is_number(text: &[u8]) -> bool {
-    let text = text.strip_prefix(b"-").unwrap_or(text);
-    let whole = leading_digits(text);
-    if whole == 0 || whole > 1 && text[0] == b'0' {
-        return false;
-    }
-    let mut rest = &text[whole..];
-    if let [b'.', fraction @ ..] = rest {
-        let len = leading_digits(fraction);
-        if len == 0 {
-            return false;
-        }
-        rest = &fraction[len..];
-    }
-    if let [b'e' | b'E', exponent @ ..] = rest {
-        let exponent = exponent.strip_prefix(b"-").or(exponent.strip_prefix(b"+")).unwrap_or(exponent);
-        return !exponent.is_empty() && leading_digits(exponent) == exponent.len();
-    }
-    rest.is_empty()
-}
-
-fn leading_digits(text: &[u8]) -> usize {
-    text.iter().take_while(|byte| byte.is_ascii_digit()).count()
+    json::number_end(text, 0) == Some(text.len()) || matches!(text, b"true" | b"false")
 }
 
 #[cfg(test)]

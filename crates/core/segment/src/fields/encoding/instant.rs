@@ -1,12 +1,12 @@
 //! Instants in the formats that lines use. Most equal their row's timestamp and then take no space.
 
-use skald_model::varint::Reader;
+use skald_model::{
+    calendar::{checked_days_from_civil, civil_from_days},
+    varint::Reader,
+};
 
 use super::decimal::{decimal, last_digits, parse_digits};
-use crate::{
-    buffer::OutputBuffer,
-    civil::{civil_from_days, days_from_civil},
-};
+use crate::buffer::OutputBuffer;
 
 const DAY: i64 = 86_400;
 const NANOS: i64 = 1_000_000_000;
@@ -225,11 +225,7 @@ fn two_digits(digits: [u8; 2], max: i64) -> Option<i64> {
 fn day(year: &[u8], month: i64, day: &[u8]) -> Option<i64> {
     let year = number(year)?;
     let day = number(day)?;
-    if !(1..=12).contains(&month) || !(1..=31).contains(&day) {
-        return None;
-    }
-    let days = days_from_civil(year, month, day);
-    (civil_from_days(days) == (year, month, day)).then_some(days)
+    checked_days_from_civil(year, month, day)
 }
 
 /// An instant that is being printed.
