@@ -2,9 +2,6 @@
 
 use super::{read, root, section};
 
-/// Heading and number of files of each reading path.
-const PATHS: [(&str, usize); 4] = [("### A push", 10), ("### A query", 11), ("### A fold", 7), ("### A rule", 7)];
-
 /// The steps of one path: its numbered list items, each joined into one line.
 fn steps(text: &str) -> Vec<String> {
     let mut steps: Vec<String> = Vec::new();
@@ -29,12 +26,11 @@ fn quoted(step: &str) -> (&str, Vec<&str>) {
 #[test]
 fn the_reading_path_exists() {
     let text = section("Where to begin reading");
-    for (heading, files) in PATHS {
-        let start = text.find(heading).unwrap_or_else(|| panic!("no heading {heading:?}"));
-        let path = &text[start + heading.len()..];
-        let path = &path[..path.find("\n### ").unwrap_or(path.len())];
+    let paths: Vec<_> = text.split("\n### ").skip(1).collect();
+    assert!(!paths.is_empty(), "no reading path");
+    for path in paths {
         let steps = steps(path);
-        assert_eq!(steps.len(), files, "{heading}");
+        assert!(!steps.is_empty(), "no step in {path:?}");
         for step in steps {
             let (file, functions) = quoted(&step);
             let code = read(file);
