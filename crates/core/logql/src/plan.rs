@@ -7,4 +7,4 @@ mod distribute;
 mod explain;
 
 pub use distribute::{Distribution, Leaf, Merge, MergedLeaf};
-pub use explain::{Explanation, Part};
+pub use explain::{ExplainedLeaf, Explanation};

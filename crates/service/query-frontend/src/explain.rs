@@ -6,7 +6,7 @@ use std::{fmt::Display, time::Duration};
 
 use skald_logql::{
     Expr, Step, StepKind,
-    plan::{Explanation, Merge, Part},
+    plan::{ExplainedLeaf, Explanation, Merge},
 };
 use skald_model::LineCondition;
 use skald_wire::pb;
@@ -36,7 +36,7 @@ pub(crate) fn explain(expr: &Expr, stats: &Stats, bounds: &[String]) -> Result<S
     Ok(out.join("\n"))
 }
 
-fn explain_part(out: &mut Vec<String>, part: &Part, stats: &Stats) {
+fn explain_part(out: &mut Vec<String>, part: &ExplainedLeaf, stats: &Stats) {
     out.push(format!("  merge    {}", merging(part.merge)));
     let columns = match (part.lines, part.metadata) {
         (true, true) => "timestamps, lines, structured metadata",

@@ -61,7 +61,7 @@ pub(crate) fn logs(task: &LogTask, parts: Vec<TenantOutput<pb::LogOutcome>>) -> 
         let label = label_of(&query)?;
         entries.relabel(|labels| label.put_on(labels));
         // A field of a line must not be mistaken for the tenant label.
-        entries.rename(TENANT, "__tenant_id___extracted");
+        entries.rename(TENANT, &skald_logql::label_names::renamed(TENANT));
         all.push(entries);
     }
     let mut entries = LogEntries::interleave(all, task.direction);

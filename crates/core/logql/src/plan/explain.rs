@@ -18,12 +18,12 @@ pub struct Explanation {
     /// whole query.
     pub above: String,
     /// The parts that are evaluated over rows, from left to right. A query of only constants has none.
-    pub parts: Vec<Part>,
+    pub parts: Vec<ExplainedLeaf>,
 }
 
 /// A part that is evaluated over the rows of one selector.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Part {
+pub struct ExplainedLeaf {
     /// The part's expression.
     pub query: String,
     /// The way the shards' results are merged, or `None` for a log query.
@@ -59,11 +59,11 @@ impl Explanation {
     }
 }
 
-fn log_part(log: &LogExpr) -> Result<Part, QueryError> {
+fn log_part(log: &LogExpr) -> Result<ExplainedLeaf, QueryError> {
     let (start, end) = (Timestamp(0), Timestamp(0));
     let params = LogParams { start, end, direction: Direction::Backward, limit: 0, interval_ns: 0 };
     let evaluator = LogEvaluator::new(log, params)?;
-    Ok(Part {
+    Ok(ExplainedLeaf {
         query: log.to_string(),
         merge: None,
         selector: log.to_string(),
@@ -74,13 +74,13 @@ fn log_part(log: &LogExpr) -> Result<Part, QueryError> {
     })
 }
 
-fn metric_part(leaf: &MetricExpr, merge: Merge) -> Result<Part, QueryError> {
+fn metric_part(leaf: &MetricExpr, merge: Merge) -> Result<ExplainedLeaf, QueryError> {
     let params = MetricParams { start: Timestamp(0), end: Timestamp(0), step_ns: 0, max_series: usize::MAX };
     let evaluator = MetricEvaluator::new(&Expr::Metric(leaf.clone()), params)?;
     let [need] = evaluator.needs() else {
         return Err(QueryError::Internal("a leaf reads more than one selector".to_owned()));
     };
-    Ok(Part {
+    Ok(ExplainedLeaf {
         query: leaf.to_string(),
         merge: Some(merge),
         selector: need.selector.to_string(),
@@ -92,7 +92,7 @@ fn metric_part(leaf: &MetricExpr, merge: Merge) -> Result<Part, QueryError> {
 }
 
 /// Returns the query with each part replaced by `#n`.
-fn above(query: &str, parts: &[Part]) -> String {
+fn above(query: &str, parts: &[ExplainedLeaf]) -> String {
     if matches!(parts, [part] if part.query == query) {
         return String::new();
     }

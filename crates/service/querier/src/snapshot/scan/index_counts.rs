@@ -43,7 +43,7 @@ pub(crate) fn needs_rows(index: &SectionIndex, need: &RangeNeed, stream: &Labels
     index.labels().demoted().iter().any(|name| match stream.get(name) {
         Some(DEMOTED_VALUE) => uses_label(need, name) || need.selector.matchers.iter().any(|m| m.name() == &**name),
         // Metadata that collides with a stream label is renamed.
-        Some(_) => need.needs_metadata && uses_label(need, &format!("{name}_extracted")),
+        Some(_) => need.needs_metadata && uses_label(need, &skald_logql::label_names::renamed(name)),
         None => need.needs_metadata && uses_label(need, name),
     })
 }
