@@ -1,11 +1,16 @@
 //! Generates realistic mixed logs: JSON access logs, logfmt, klog and plain text. Most lines carry a random 128-bit ID,
 //! as real lines do, which is incompressible.
+//!
+//! [`Sources`] generates a second corpus: the logs of well-known programs, which public dashboards read.
 
+mod grammar;
 mod random;
+mod sources;
 
 use std::fmt::Write;
 
 pub use random::Random;
+pub use sources::{Entry, Sources, Stream};
 
 const METHODS: [&str; 5] = ["GET", "GET", "GET", "POST", "PUT"];
 const PATHS: [&str; 8] = [

@@ -32,7 +32,18 @@ impl Random {
 
     /// Returns a number below `bound`, skewed towards small values.
     pub fn skewed(&mut self, bound: u64) -> u64 {
-        let unit = (self.next() >> 11) as f64 / (1u64 << 53) as f64;
+        let unit = self.unit();
         (unit * unit * unit * bound as f64) as u64
+    }
+
+    /// Returns a number around `median`, with a long tail as durations and sizes have (log-logistic).
+    pub(crate) fn around(&mut self, median: f64) -> f64 {
+        let unit = self.unit();
+        median * (unit / (1.0 - unit)).sqrt()
+    }
+
+    /// Returns a number from 0 to below 1.
+    fn unit(&mut self) -> f64 {
+        (self.next() >> 11) as f64 / (1u64 << 53) as f64
     }
 }
