@@ -18,6 +18,7 @@ use std::{
 use anyhow::{Context, Result, bail};
 use clap::Args;
 
+pub(crate) use self::response::numbers_agree;
 use self::{queries::Case, response::Response};
 
 #[derive(Args)]

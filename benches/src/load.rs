@@ -162,6 +162,11 @@ impl Pusher {
         Self::trusting(url, org_id, None)
     }
 
+    /// Pushes to `endpoint`, a URL that includes the path.
+    pub(crate) fn to_endpoint(http: reqwest::Client, endpoint: String) -> Self {
+        Self { http, url: endpoint, org_id: None, retried: AtomicU64::new(0) }
+    }
+
     fn trusting(url: &str, org_id: Option<String>, ca_file: Option<&Path>) -> Result<Self> {
         let mut http = reqwest::Client::builder().timeout(Duration::from_secs(60));
         if let Some(file) = ca_file {

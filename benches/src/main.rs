@@ -3,6 +3,7 @@
 //! - `load` pushes generated logs and reports MB of lines per second and per CPU-second, resident memory, bytes stored
 //!   per raw byte and objects written.
 //! - `query` runs a set of queries over that data and reports latencies.
+//! - `mix`, `dashboards` and `live` measure Skald, Loki and VictoriaLogs side by side.
 //! - `compare` shows where the responses of two servers differ.
 //! - `cases` shows where a server deviates from the LogQL worked cases.
 //! - `storage` starts its own server and measures the storage engine against its targets.
@@ -15,6 +16,7 @@ mod cases;
 mod compare;
 mod grow;
 mod load;
+mod peers;
 mod process;
 mod push;
 mod query;
@@ -43,6 +45,12 @@ enum Command {
     Compare(compare::Options),
     /// Run each workload at 1, 10 and 100 times its usual size, and show the cost per unit.
     Grow(grow::Options),
+    /// Measure servers side by side: writing mixed logs, and 16 kinds of queries.
+    Mix(peers::Options),
+    /// Measure servers side by side: queries in the shapes of public dashboards.
+    Dashboards(peers::Options),
+    /// Measure servers or clusters side by side: queries over the last five minutes.
+    Live(peers::Options),
     /// Run queries over loaded data and report latencies.
     Query(query::Options),
     /// Start a server, push from many senders in four protocols at once, and check errors, lines and memory.
@@ -60,6 +68,9 @@ async fn main() -> ExitCode {
         Command::Compare(options) => compare::run(options).await,
         Command::Grow(options) => grow::run(options).await,
         Command::Load(options) => load::run(options).await,
+        Command::Mix(options) => peers::mix(options).await,
+        Command::Dashboards(options) => peers::dashboards(options).await,
+        Command::Live(options) => peers::live(options).await,
         Command::Query(options) => query::run(options).await,
         Command::Senders(options) => senders::run(options).await,
         Command::Storage(options) => storage::run(options).await,

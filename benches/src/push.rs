@@ -5,10 +5,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result};
 use bytes::Bytes;
 use prost::Message;
-use skald_bench_corpus::{self as corpus, Kind, Random};
+use skald_bench_corpus::{self as corpus, Kind, Random, Sources};
 use skald_http_formats::logproto;
 
 /// An encoded body, with the size and number of its lines.
+#[derive(Clone)]
 pub(crate) struct Body {
     pub(crate) bytes: Bytes,
     pub(crate) line_bytes: u64,
@@ -44,7 +45,6 @@ pub(crate) fn body(plan: &Plan, index: u64) -> Result<Body> {
     // Time advances with the index, so that data arrives in order, as it does from agents.
     let base = plan.start + (index as i128 * plan.span as i128 / plan.bodies as i128) as i64;
     let width = (plan.span / plan.bodies as i64).max(1) as u64;
-    let (mut line_bytes, mut lines) = (0, 0);
     let mut text = String::new();
     let streams = (0..plan.streams_per_body).map(|k| {
         let stream = (index * plan.streams_per_body + k) % plan.streams;
@@ -56,26 +56,42 @@ pub(crate) fn body(plan: &Plan, index: u64) -> Result<Body> {
             let nanos = base * 1_000_000_000 + offset_ns;
             corpus::line(&mut text, Kind::of_stream(stream), nanos / 1_000_000_000, &mut random);
             bytes += text.len() as u64;
-            let timestamp =
-                prost_types::Timestamp { seconds: nanos / 1_000_000_000, nanos: (nanos % 1_000_000_000) as i32 };
-            entries.push(logproto::EntryAdapter {
-                timestamp: Some(timestamp),
-                line: text.clone(),
-                structured_metadata: Vec::new(),
-            });
+            entries.push(entry(nanos, text.clone(), Vec::new()));
         }
-        line_bytes += bytes;
-        lines += entries.len() as u64;
         logproto::StreamAdapter { labels: labels(stream), entries, hash: 0 }
     });
-    let request = logproto::PushRequest { streams: streams.collect() };
+    encode(streams.collect())
+}
+
+/// Generates body number `index` from `sources`, whose streams take the place of the plan's.
+pub(crate) fn body_of_sources(sources: &Sources, plan: &Plan, index: u64) -> Result<Body> {
+    let start = plan.start * 1_000_000_000;
+    let width = plan.span as u64 * 1_000_000_000 / plan.bodies;
+    let streams = sources.slice(index, width, plan.body_bytes).into_iter().map(|stream| {
+        let entries = stream.entries.into_iter().map(|row| entry(start + row.nanos as i64, row.line, row.metadata));
+        logproto::StreamAdapter { labels: stream.labels, entries: entries.collect(), hash: 0 }
+    });
+    encode(streams.collect())
+}
+
+fn entry(nanos: i64, line: String, metadata: Vec<(String, String)>) -> logproto::EntryAdapter {
+    let timestamp = prost_types::Timestamp { seconds: nanos / 1_000_000_000, nanos: (nanos % 1_000_000_000) as i32 };
+    let metadata = metadata.into_iter().map(|(name, value)| logproto::LabelPairAdapter { name, value });
+    logproto::EntryAdapter { timestamp: Some(timestamp), line, structured_metadata: metadata.collect() }
+}
+
+fn encode(streams: Vec<logproto::StreamAdapter>) -> Result<Body> {
+    let entries = streams.iter().flat_map(|stream| &stream.entries);
+    let line_bytes = entries.clone().map(|entry| entry.line.len() as u64).sum();
+    let lines = entries.count() as u64;
+    let request = logproto::PushRequest { streams };
     let bytes = snap::raw::Encoder::new().compress_vec(&request.encode_to_vec()).context("compressing a body")?;
     Ok(Body { bytes: bytes.into(), line_bytes, lines })
 }
 
-/// Returns a 32-digit ID that occurs in one line of body `index` and in no other line of the run.
-pub(crate) fn identifier(plan: &Plan, index: u64) -> Result<String> {
-    let body = snap::raw::Decoder::new().decompress_vec(&body(plan, index)?.bytes).context("a body")?;
+/// Returns a 32-digit ID that occurs in one line of `body` and in no other line of the run.
+pub(crate) fn identifier(body: &Body) -> Result<String> {
+    let body = snap::raw::Decoder::new().decompress_vec(&body.bytes).context("a body")?;
     let request = logproto::PushRequest::decode(&body[..]).context("a body")?;
     let lines = request.streams.iter().flat_map(|stream| &stream.entries).map(|entry| entry.line.as_str());
     let mut words = lines.flat_map(|line| line.split(|c: char| !c.is_ascii_hexdigit()));

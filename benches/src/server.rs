@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use anyhow::{Context, Result};
 
 /// Clock ticks per second in `/proc/<pid>/stat`; 100 on every Linux this runs on.
-const TICKS_PER_SECOND: f64 = 100.0;
+pub(crate) const TICKS_PER_SECOND: f64 = 100.0;
 
 /// CPU seconds (user and system) of process `pid` so far.
 pub(crate) fn cpu_seconds(pid: u32) -> Result<f64> {

@@ -31,6 +31,7 @@ use crate::{
     server,
 };
 use client::{Query, QueryClient};
+pub(crate) use stored::live_segments;
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -250,7 +251,8 @@ impl Run {
         let mut first = Vec::new();
         let mut again = f64::INFINITY;
         for part in 1..=PRESENT_IDS {
-            let query = Query::find(&push::identifier(&self.plan, self.plan.bodies * part / (PRESENT_IDS + 1))?);
+            let body = push::body(&self.plan, self.plan.bodies * part / (PRESENT_IDS + 1))?;
+            let query = Query::find(&push::identifier(&body)?);
             let present = query_client.execute(&query).await?;
             ensure!(present.entries == 1, "an identifier is in {} lines", present.entries);
             first.push(present.milliseconds / gigabytes);
@@ -281,7 +283,7 @@ impl Run {
     async fn cold(&mut self, latency: Duration) -> Result<()> {
         let (mut milliseconds, mut requests) = (0f64, 0);
         for run in 1..=COLD_RUNS {
-            let needle = push::identifier(&self.plan, self.plan.bodies * run / (COLD_RUNS + 1))?;
+            let needle = push::identifier(&push::body(&self.plan, self.plan.bodies * run / (COLD_RUNS + 1))?)?;
             self.process.restart_cold().await?;
             let query_client = self.query_client();
             self.store.handle.set_latency(latency);

@@ -59,13 +59,15 @@ impl Response {
 impl Point {
     fn agrees(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Sample(time, a), Self::Sample(other_time, b)) => {
-                time == other_time
-                    && (a == b || (a.is_nan() && b.is_nan()) || (a - b).abs() <= TOLERANCE * a.abs().max(b.abs()))
-            }
+            (Self::Sample(time, a), Self::Sample(other_time, b)) => time == other_time && numbers_agree(*a, *b),
             _ => self == other,
         }
     }
+}
+
+/// Whether two sample values differ by rounding at most.
+pub(crate) fn numbers_agree(a: f64, b: f64) -> bool {
+    a == b || (a.is_nan() && b.is_nan()) || (a - b).abs() <= TOLERANCE * a.abs().max(b.abs())
 }
 
 fn parts(kind: &str, result: &Value) -> Vec<(String, Vec<Point>)> {

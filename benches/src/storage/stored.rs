@@ -17,7 +17,7 @@ const STORED_MAX: f64 = 0.175;
 impl Run {
     pub(super) async fn stored(&self) -> Result<()> {
         let objects = self.store.handle.objects(BUCKET);
-        let live = live_segments(&self.store.handle).await?;
+        let live = live_segments(copy_catalog(&self.store.handle).await?).await?;
         let count = |prefix: &str| objects.iter().filter(|(key, _)| key.starts_with(prefix)).count();
         let segments = || objects.iter().filter(|(key, _)| live.contains(key.as_str()));
         let bytes: u64 = segments().map(|(_, size)| size).sum();
@@ -37,12 +37,16 @@ impl Run {
     }
 }
 
-/// Keys of the segment objects that queries read.
-async fn live_segments(bucket: &S3Handle) -> Result<HashSet<Arc<str>>> {
+async fn copy_catalog(bucket: &S3Handle) -> Result<Arc<MemoryStore>> {
     let store = Arc::new(MemoryStore::new());
     for (key, _) in bucket.objects(BUCKET).iter().filter(|(key, _)| key.starts_with("cat/")) {
         store.put(key, bucket.object(BUCKET, key).with_context(|| format!("{key} is gone"))?).await?;
     }
+    Ok(store)
+}
+
+/// Keys of the segment objects that queries read, from a copy of the catalog's objects.
+pub(crate) async fn live_segments(store: Arc<MemoryStore>) -> Result<HashSet<Arc<str>>> {
     let catalog = Catalog::new(store, SHARD_ZERO);
     let root = catalog.newest_root().await?.context("nothing was folded")?;
     let content = catalog.content(Arc::new(root), None).await?;

@@ -1,0 +1,32 @@
+# Skald as run.sh starts it, alone or as one process of a cluster. Each process has its own loopback address.
+auth_enabled: false
+server:
+  http_listen_address: ${ADDRESS}
+  http_listen_port: 23100
+  grpc_listen_port: 23101
+  log_level: warn
+memberlist:
+  bind_port: 23102
+  join_members: [${MEMBERS}]
+common:
+  instance_addr: ${ADDRESS}
+  path_prefix: ${ADDRESS}
+  replication_factor: ${REPLICAS}
+  ring:
+    instance_id: ${ADDRESS}
+storage_config:
+  filesystem: {directory: stored}
+compactor:
+  # Folds run only on request, so that their CPU time is never charged to a flush or a query.
+  compaction_interval: 24h
+query_range:
+  cache_results: false
+limits_config:
+  # Hours of old lines arrive in seconds.
+  reject_old_samples: false
+  ingestion_rate_mb: 4000
+  ingestion_burst_size_mb: 4000
+  per_stream_rate_limit: 4GB
+  per_stream_rate_limit_burst: 4GB
+  max_query_series: 1000000
+  query_timeout: 10m

@@ -1,0 +1,135 @@
+//! Parses the files of queries in `benches/peers`.
+//!
+//! A query is a paragraph, and `#` begins a comment line:
+//!
+//! ```text
+//! group: name | range 60 | ranks
+//! the query in LogQL
+//! the query in LogsQL, whose result is called `value` or `hits`
+//! $variable = first, second
+//! ```
+//!
+//! The first line holds the name with an optional group, the [`Form`] and an optional [`Check`]. With variables, all
+//! combinations of their values run as one query. `$id` is an identifier that occurs in one line of the data.
+
+use anyhow::{Context, Result, bail};
+
+pub(super) const MIX: &str = include_str!("../../peers/mix.txt");
+pub(super) const DASHBOARDS: &str = include_str!("../../peers/dashboards.txt");
+pub(super) const LIVE: &str = include_str!("../../peers/live.txt");
+
+pub(super) struct Query {
+    pub(super) group: Option<String>,
+    /// The group and the name.
+    pub(super) title: String,
+    pub(super) form: Form,
+    pub(super) check: Check,
+    pub(super) texts: Vec<Text>,
+}
+
+/// The same question in both languages.
+pub(super) struct Text {
+    pub(super) logql: String,
+    pub(super) logsql: String,
+}
+
+/// The kind of request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Form {
+    /// `lines 1000`: the latest lines.
+    Lines { limit: u32 },
+    /// `range 60`: a sample every `step` seconds.
+    Range { step: i64 },
+    /// `instant`: one sample at the end of the data.
+    Instant,
+}
+
+/// The part of two answers that must agree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Check {
+    /// The default: times, labels and values of samples, or times and text of lines.
+    Exact,
+    /// `ranks`: no labels, because `topk` may choose any of several equal series.
+    Ranks,
+    /// `totals`: between different products, only the sum at each time, because they detect levels differently.
+    Totals,
+    /// `series`: between the languages, no values, because they define quantiles and the size of a line differently.
+    Series,
+}
+
+impl Text {
+    fn with(&self, variable: &str, value: &str) -> Self {
+        Self { logql: self.logql.replace(variable, value), logsql: self.logsql.replace(variable, value) }
+    }
+}
+
+pub(super) fn parse(file: &str) -> Result<Vec<Query>> {
+    let lines: Vec<&str> = file.lines().filter(|line| !line.starts_with('#')).collect();
+    let paragraphs = lines.split(|line| line.is_empty()).filter(|paragraph| !paragraph.is_empty());
+    paragraphs.map(|paragraph| query(paragraph).with_context(|| format!("query `{}`", paragraph[0]))).collect()
+}
+
+fn query(paragraph: &[&str]) -> Result<Query> {
+    let &[head, logql, logsql, ref variables @ ..] = paragraph else { bail!("LogQL or LogsQL is missing") };
+    let mut head = head.splitn(3, " | ");
+    let title = head.next().unwrap_or_default();
+    let form = match head.next().unwrap_or_default().split(' ').collect::<Vec<_>>()[..] {
+        ["lines", limit] => Form::Lines { limit: limit.parse()? },
+        ["range", step] => Form::Range { step: step.parse()? },
+        ["instant"] => Form::Instant,
+        _ => bail!("unknown form"),
+    };
+    let check = match head.next() {
+        None => Check::Exact,
+        Some("ranks") => Check::Ranks,
+        Some("totals") => Check::Totals,
+        Some("series") => Check::Series,
+        Some(_) => bail!("unknown check"),
+    };
+    let mut texts = vec![Text { logql: logql.to_owned(), logsql: logsql.to_owned() }];
+    for line in variables {
+        let (variable, values) = line.split_once(" = ").context("a variable without values")?;
+        texts = texts.iter().flat_map(|text| values.split(", ").map(|value| text.with(variable, value))).collect();
+    }
+    let group = title.split_once(": ").map(|(group, _)| group.to_owned());
+    Ok(Query { group, title: title.to_owned(), form, check, texts })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_logql_parses_and_fits_its_form() {
+        for query in [MIX, DASHBOARDS, LIVE].into_iter().flat_map(|file| parse(file).unwrap()) {
+            for Text { logql, logsql } in &query.texts {
+                skald_logql::parse(logql).unwrap_or_else(|error| panic!("{logql}: {error}"));
+                let is_log_query = skald_logql::parse_log_selector(logql).is_ok();
+                assert_eq!(is_log_query, matches!(query.form, Form::Lines { .. }), "{logql}");
+                // LogsQL's buckets equal LogQL's windows only if both are as long as the step.
+                if let Form::Range { step } = query.form {
+                    assert!(logql.contains(&format!("[{}m]", step / 60)), "{logql}");
+                    assert!(logsql.contains(&format!("_time:{}m", step / 60)), "{logsql}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn expands_all_combinations_of_variables() {
+        let queries = parse("# note\n\ng: n | instant | ranks\n$a$b\n$b\n$a = 1, 2\n$b = x, y\n").unwrap();
+        let texts: Vec<String> =
+            queries[0].texts.iter().map(|text| format!("{} {}", text.logql, text.logsql)).collect();
+        assert_eq!(texts, ["1x x", "1y y", "2x x", "2y y"]);
+        assert_eq!(queries[0].group.as_deref(), Some("g"));
+        assert_eq!(queries[0].check, Check::Ranks);
+    }
+
+    #[test]
+    fn rejects_malformed_queries() {
+        for file in ["n | instant\na", "n\na\nb", "n | range x\na\nb", "n | instant | x\na\nb", "n | instant\na\nb\nc"]
+        {
+            assert!(parse(file).is_err(), "{file}");
+        }
+    }
+}
