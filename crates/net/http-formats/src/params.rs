@@ -8,6 +8,12 @@ use skald_model::percent::decode_form_value;
 
 const SECOND_NS: i64 = 1_000_000_000;
 
+/// Default `limit` of log queries and tails.
+pub const LIMIT_DEFAULT: i64 = 100;
+
+/// Default length of the range, for a request without `start` and `since`.
+pub const SINCE_DEFAULT_NS: i64 = 3_600 * SECOND_NS;
+
 /// Integers of at most this many characters are seconds, longer ones nanoseconds.
 const SECONDS_DIGITS_MAX: usize = 10;
 

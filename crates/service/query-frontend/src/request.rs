@@ -2,19 +2,13 @@
 //!
 //! Checks that need the parsed query or the tenant's limits are in [`crate::check`].
 
-use skald_http_formats::params::{self, Params};
+use skald_http_formats::params::{self, LIMIT_DEFAULT, Params, SINCE_DEFAULT_NS};
 use skald_logql::syntax::quote;
 use skald_model::Direction;
 
 use crate::error::QueryError;
 
 const SECOND_NS: i64 = 1_000_000_000;
-
-/// Default length of the range, for a request without `start` and `since`.
-const SINCE_DEFAULT_NS: i64 = 3_600 * SECOND_NS;
-
-/// Default number of entries.
-const LIMIT_DEFAULT: i64 = 100;
 
 /// Default number of fields, or of values of one field.
 const FIELDS_DEFAULT: i64 = 1_000;

@@ -1,14 +1,8 @@
 //! Parameters of a tail.
 
 use skald_access::Bound;
-use skald_http_formats::params::{self, Params};
+use skald_http_formats::params::{self, LIMIT_DEFAULT, Params, SINCE_DEFAULT_NS};
 use skald_logql::{LogExpr, syntax::quote};
-
-/// Default number of lines to replay.
-const LIMIT_DEFAULT: i64 = 100;
-
-/// Default age of the start of the replay.
-const SINCE_DEFAULT_NS: i64 = 3_600_000_000_000;
 
 /// Maximum `delay_for`, in seconds.
 const DELAY_MAX: i64 = 5;
