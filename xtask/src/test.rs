@@ -36,11 +36,11 @@ pub(crate) fn run(root: &Path, long: bool) -> Result<()> {
     phases.run("formatting", || succeed(&mut cargo(&["fmt", "--all", "--check"])));
     // After a failed build, later phases would only repeat the compiler's errors.
     if phases.run("tools and build", || install_and_build(root)) {
+        phases.run("tests", || test(root, long));
         phases.run("lint", lint);
         phases.run("default build", check_default_build);
         phases.run("documentation", || check_documentation(root));
         phases.run("Python", || check_python(root));
-        phases.run("tests", || test(root, long));
     }
     ensure!(phases.finish(), "not all phases have passed");
     Ok(())
@@ -79,7 +79,7 @@ fn ensure_free_ports() -> Result<()> {
 fn install_and_build(root: &Path) -> Result<()> {
     thread::scope(|scope| {
         let installing = scope.spawn(|| install_tools(root));
-        let mut build = cargo(&["build", "--bins", "--tests"]);
+        let mut build = cargo(&["build", "--bins", "--tests", "--keep-going"]);
         // librdkafka's makefile ignores cargo's profile. Plain `CFLAGS` would also reach the other C libraries.
         build.env("GNUMAKEFLAGS", r"--eval=%.o:CFLAGS+=-O0\ -g0");
         succeed(build.args(TESTED))?;
@@ -100,7 +100,7 @@ fn lint() -> Result<()> {
     let mut clippy = cargo(&["clippy", "--workspace", "--all-targets", "--features=skald/kafka"]);
     // The only default feature of a member is the one that compiles libFuzzer.
     clippy.arg("--no-default-features");
-    succeed(clippy.args(["--", "-D", "warnings"]))
+    succeed(clippy.args(["--keep-going", "--", "-D", "warnings"]))
 }
 
 /// Checks the programs as `cargo run` selects them: without `kafka`, and without the features that only tests enable.
