@@ -1,6 +1,11 @@
 //! Renders the Helm chart for each test case of values, and provides accessors for the resulting objects.
 
-use std::{collections::BTreeMap, sync::OnceLock};
+use std::{
+    collections::BTreeMap,
+    env,
+    fs::{self, File},
+    sync::OnceLock,
+};
 
 use anyhow::{Context, Result};
 use serde::Deserialize;
@@ -165,15 +170,42 @@ pub fn selects(selector: &Labels, labels: &Labels) -> bool {
     !selector.is_empty() && selector.iter().all(|(key, value)| labels.get(key) == Some(value))
 }
 
-/// Every case, rendered once per process.
+/// Every case, rendered once per test run.
 ///
 /// # Errors
 /// If helm rejects a case. The error names the case.
 pub fn cases() -> Result<&'static [Rendered]> {
     static RENDERED: OnceLock<Result<Vec<Rendered>, String>> = OnceLock::new();
-    let one = |(name, arguments): Case| Ok((name, render(arguments).context(name)?));
-    let all = || CASES.into_iter().map(one).collect::<Result<_>>().map_err(|error| format!("{error:#}"));
-    RENDERED.get_or_init(all).as_deref().map_err(|error| anyhow::anyhow!("{error}"))
+    let rendered = RENDERED.get_or_init(|| parse_cases().map_err(|error| format!("{error:#}")));
+    rendered.as_deref().map_err(|error| anyhow::anyhow!("{error}"))
+}
+
+fn parse_cases() -> Result<Vec<Rendered>> {
+    let texts = match env::var("NEXTEST_RUN_ID") {
+        Ok(run) => render_cases_once(&run)?,
+        Err(_) => render_cases()?,
+    };
+    CASES.into_iter().zip(texts).map(|((name, _), text)| Ok((name, objects(&text).context(name)?))).collect()
+}
+
+/// Shares helm's output through a file, because nextest gives each test of a `run` its own process.
+fn render_cases_once(run: &str) -> Result<Vec<String>> {
+    let path = tools::folder()?.with_file_name("rendered.json");
+    let lock = File::create(path.with_extension("lock"))?;
+    lock.lock()?;
+    let saved = fs::read(&path).unwrap_or_default();
+    if let Ok((saved_run, texts)) = serde_json::from_slice::<(String, _)>(&saved)
+        && saved_run == run
+    {
+        return Ok(texts);
+    }
+    let texts = render_cases()?;
+    fs::write(&path, serde_json::to_vec(&(run, &texts))?)?;
+    Ok(texts)
+}
+
+fn render_cases() -> Result<Vec<String>> {
+    CASES.into_iter().map(|(name, arguments)| render_text(arguments).context(name)).collect()
 }
 
 /// Renders the chart for the release `skald` in the namespace `logs`.

@@ -118,7 +118,7 @@ impl Gateway {
         tenant: &str,
         line: &str,
     ) -> Result<String> {
-        let mut client = reqwest::Client::builder().http2_prior_knowledge();
+        let mut client = Access::default().http()?.http2_prior_knowledge();
         if let Some(file) = &access.ca_file {
             client = client.tls_certs_only(reqwest::Certificate::from_pem_bundle(&std::fs::read(file)?)?);
         }
@@ -307,7 +307,7 @@ pub(crate) async fn users_are_tenants(cluster: &Cluster) -> Result<()> {
     // The search page contains no data. The browser prompts for credentials when the page requests lines.
     let (status, page) = get(format!("{}/", gateway.url)).await?;
     ensure!(status == 200 && page.contains("<title>Skald</title>"), "no search page: {status} {page}");
-    let request = reqwest::Client::new().get(url).header("x-scope-orgid", "another");
+    let request = Access::default().http()?.build()?.get(url).header("x-scope-orgid", "another");
     let response = request.basic_auth("deploy", Some("let-me-in")).send().await?.text().await?;
     ensure!(response.contains("gateway"), "not the labels of the user's tenant: {response}");
 

@@ -153,6 +153,7 @@ mod tests {
 
     #[tokio::test]
     async fn configured_keys_ignore_a_foreign_session_token() {
+        let _ = rustls::crypto::ring::default_provider().install_default();
         let variables = |id: &str| {
             let builder = AmazonS3Builder::new().with_access_key_id(id).with_secret_access_key("theirs");
             builder.with_token("token")
