@@ -48,14 +48,14 @@ pub(crate) fn run(root: &Path, long: bool) -> Result<()> {
 
 /// Prints the run's time, disk and installation requirements before anything is changed.
 fn announce(missing: &[&str], target: &Path, long: bool) {
-    let time = if long { "more than an hour" } else { "about 30 minutes, 10 once it is built" };
+    let time = if long { "more than an hour" } else { "about 40 minutes, 15 once it is built" };
     let packages = match missing {
         [] => "nothing, so root is not needed".to_owned(),
         _ => format!("{} (needs root; their services are stopped and disabled)", missing.join(", ")),
     };
     println!("Every check and test of Skald.");
     println!("  time      {time}, on two cores");
-    println!("  disk      about 15 GB below {}", target.display());
+    println!("  disk      up to 10 GB below {}", target.display());
     println!("  installs  there: helm, kubernetes-validate, gcp-storage-emulator, ruff, mypy (PyPI); tsc, biome,");
     println!("            azurite (npm); OpenTelemetry's SDKs and Elasticsearch's clients (both); nextest");
     println!("            with apt-get: {packages}\n");
