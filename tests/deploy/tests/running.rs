@@ -50,7 +50,7 @@ async fn a_running_cluster_matches_the_deployment() -> Result<()> {
 
 /// Sends a GET as this test's tenant and returns the status and body.
 pub(crate) async fn get(url: String) -> Result<(u16, String)> {
-    let client = reqwest::Client::new();
+    let client = skald_testkit::Access::default().http()?.build()?;
     let response = client.get(&url).header("x-scope-orgid", "deploy").send().await.with_context(|| url.clone())?;
     let status = response.status().as_u16();
     Ok((status, response.text().await.context(url)?))
