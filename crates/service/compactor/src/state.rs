@@ -22,9 +22,6 @@ use crate::{
     config::CompactorConfig, division::Division, ids::RandomIds, metrics::CompactorMetrics, schedule::Schedule,
 };
 
-/// Commit attempts when others commit concurrently. An attempt is quick; the work before it may have taken minutes.
-pub(crate) const COMMITS_MAX: usize = 64;
-
 /// The catalog of one shard as one lane last read it.
 ///
 /// Clones have views of their own. They share the suspects, and the cursor with its pages. So they commit in turn.
@@ -253,35 +250,20 @@ impl CatalogState {
         fits: &(dyn Fn(&Content) -> bool + Sync),
     ) -> Result<bool, CatalogError> {
         let mut cursor = self.cursor.clone().lock_owned().await;
-        for _ in 0..COMMITS_MAX {
-            let parent = cursor.content().clone();
-            self.adopt(parent.clone());
-            if !Arc::ptr_eq(&parent, base) && !fits(&parent) {
-                break;
-            }
-            if self.attempt(&mut cursor, &parent, change.clone()).await? {
-                return Ok(true);
-            }
-            cursor.refresh().await?;
-        }
-        Ok(false)
+        let outcome =
+            cursor.commit_if(change, &|newest| Arc::ptr_eq(newest, base) || fits(newest), &|| self.stamp()).await;
+        self.adopt(cursor.content().clone());
+        outcome
     }
 
     /// Makes one attempt to commit `change` as the generation after `parent`. Returns `false` if that is taken.
     pub(crate) async fn try_commit(&mut self, parent: &Content, change: Change) -> Result<bool, CatalogError> {
         let mut cursor = self.cursor.clone().lock_owned().await;
-        let is_taken = cursor.content().root().generation > parent.root().generation;
-        Ok(!is_taken && self.attempt(&mut cursor, parent, change).await?)
-    }
-
-    async fn attempt(
-        &mut self,
-        cursor: &mut RootCursor,
-        parent: &Content,
-        change: Change,
-    ) -> Result<bool, CatalogError> {
-        let now = Timestamp(self.wall_clock.now_ns());
-        match self.catalog.commit(parent, CommitId((self.ids)()), now, change).await? {
+        if cursor.content().root().generation > parent.root().generation {
+            return Ok(false);
+        }
+        let (id, now) = self.stamp();
+        match self.catalog.commit(parent, id, now, change).await? {
             RootOutcome::Committed(content) => {
                 cursor.committed(content.clone());
                 self.adopt(content);
@@ -289,6 +271,10 @@ impl CatalogState {
             }
             RootOutcome::Lost => Ok(false),
         }
+    }
+
+    fn stamp(&self) -> (CommitId, Timestamp) {
+        (CommitId((self.ids)()), Timestamp(self.wall_clock.now_ns()))
     }
 
     fn adopt(&mut self, content: Arc<Content>) {

@@ -37,6 +37,26 @@ pub enum RootOutcome {
     Lost,
 }
 
+/// The bucket's response to a new root, with the bytes for its copy.
+pub(crate) enum Offer {
+    Created(Bytes),
+    /// The key is taken, maybe by an earlier try of the same request.
+    Exists(Bytes),
+    /// The copy already has this generation or a later one.
+    Copied,
+}
+
+/// The root that commits `change` after `base`.
+pub(crate) fn successor(base: &Content, id: CommitId, now: Timestamp, change: Change) -> Root {
+    let mut root = base.root().successor(id, now, change);
+    if base.root().is_stand_in() {
+        // Each process has its own stand-in, which may have adopted the output of this or any other running job.
+        root.orphan_floor = root.orphan_floor.saturating_add(1);
+        root.added.dedup_by_key(|entry| entry.key());
+    }
+    root
+}
+
 impl Catalog {
     /// Commits `change` as the generation after `base`: pages first, then the root that makes them visible.
     ///
@@ -49,23 +69,40 @@ impl Catalog {
         now: Timestamp,
         change: Change,
     ) -> Result<RootOutcome, CatalogError> {
-        let mut root = base.root().successor(id, now, change);
-        if base.root().is_stand_in() {
-            // Each process has its own stand-in, which may have adopted the output of this or any other running job.
-            root.orphan_floor = root.orphan_floor.saturating_add(1);
-            root.added.dedup_by_key(|entry| entry.key());
-        }
-        if spill::needs_spill(&root) {
-            root = self.write_pages(&root, base).await?;
-        }
-        let won = match self.is_taken(root.generation).await? {
-            true => self.is_own(&root).await? == Some(true),
-            false => self.create_and_copy(&root).await?,
-        };
-        if !won {
+        let root = successor(base, id, now, change);
+        let (root, offer) = self.offer(root, base, None).await?;
+        if !self.has_won(&root, offer).await? {
             return Ok(RootOutcome::Lost);
         }
         Ok(RootOutcome::Committed(Arc::new(self.content(Arc::new(root), Some(base)).await?)))
+    }
+
+    /// Writes the pages of `root` and tries to create it. Returns it as it is stored. `hint` is the generation of the copy,
+    /// if the caller has just read it.
+    pub(crate) async fn offer(
+        &self,
+        mut root: Root,
+        base: &Content,
+        mut hint: Option<u64>,
+    ) -> Result<(Root, Offer), CatalogError> {
+        if spill::needs_spill(&root) {
+            root = self.write_pages(&root, base).await?;
+            hint = None;
+        }
+        let offer =
+            if self.is_taken(root.generation, hint).await? { Offer::Copied } else { self.create_root(&root).await? };
+        Ok((root, offer))
+    }
+
+    /// Settles the `offer` of `root`, and writes the copy if it has won.
+    pub(crate) async fn has_won(&self, root: &Root, offer: Offer) -> Result<bool, CatalogError> {
+        // If the key existed and is free now, it was garbage-collected, so this commit is far behind.
+        let has_won = matches!(offer, Offer::Created(_)) || self.is_own(root).await? == Some(true);
+        if has_won && let Offer::Created(bytes) | Offer::Exists(bytes) = offer {
+            // The commit has taken effect regardless. Compactors make up for a copy that fails.
+            let _ = self.store().put(&keys::root_copy_key(self.shard()), bytes).await;
+        }
+        Ok(has_won)
     }
 
     /// Moves the delta of `root` into pages, and returns the root that references them.
@@ -91,9 +128,12 @@ impl Catalog {
     }
 
     /// Whether the copy shows that `generation` is committed. If that root is missing, a create would undo its commit.
-    async fn is_taken(&self, generation: u64) -> Result<bool, CatalogError> {
-        Ok(self.generation_hint().await? >= generation
-            && self.root_copy().await?.is_some_and(|copy| copy.generation >= generation))
+    async fn is_taken(&self, generation: u64, hint: Option<u64>) -> Result<bool, CatalogError> {
+        let hint = match hint {
+            Some(hint) => hint,
+            None => self.generation_hint().await?,
+        };
+        Ok(hint >= generation && self.root_copy().await?.is_some_and(|copy| copy.generation >= generation))
     }
 
     /// Whether `root` is the stored root of its generation, or `None` if there is none.
@@ -105,31 +145,18 @@ impl Catalog {
         }
     }
 
-    async fn create_and_copy(&self, root: &Root) -> Result<bool, CatalogError> {
-        let bytes = root.encode();
-        let won = self.create_root(root, &bytes).await?;
-        if won {
-            // The commit has taken effect regardless. Compactors make up for a copy that fails.
-            let _ = self.store().put(&keys::root_copy_key(self.shard()), bytes).await;
-        }
-        Ok(won)
-    }
-
-    /// Creates `root` from its `bytes`. Returns whether it won its generation.
-    async fn create_root(&self, root: &Root, bytes: &Bytes) -> Result<bool, CatalogError> {
+    async fn create_root(&self, root: &Root) -> Result<Offer, CatalogError> {
         let key = keys::root_key(self.shard(), root.generation);
+        let bytes = root.encode();
         for _ in 0..CREATE_ATTEMPTS {
-            let taken = match self.store().create(&key, bytes.clone()).await {
-                Ok(()) => return Ok(true),
-                Err(BlobError::AlreadyExists { .. }) => true,
-                Err(BlobError::Ambiguous { .. }) => false,
+            let is_own = match self.store().create(&key, bytes.clone()).await {
+                Ok(()) => return Ok(Offer::Created(bytes)),
+                Err(BlobError::AlreadyExists { .. }) => return Ok(Offer::Exists(bytes)),
+                Err(BlobError::Ambiguous { .. }) => self.is_own(root).await?,
                 Err(error) => return Err(error.into()),
             };
-            match self.is_own(root).await? {
-                Some(is_own) => return Ok(is_own),
-                // The key existed and was garbage-collected since, so this commit is far behind.
-                None if taken => return Ok(false),
-                None => {}
+            if let Some(is_own) = is_own {
+                return Ok(if is_own { Offer::Created(bytes) } else { Offer::Exists(bytes) });
             }
         }
         Err(CatalogError::Unsettled { key })

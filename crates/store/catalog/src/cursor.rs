@@ -8,15 +8,31 @@
 //! It also lists if the copy of the newest root contradicts the steps: a root is then missing, or the catalog was
 //! rebuilt or put back.
 
+mod rebase;
+
 use std::{sync::Arc, time::Duration};
 
-use futures::future::{BoxFuture, try_join};
+use futures::future::{BoxFuture, join, join_all};
 use skald_runtime::MonotonicClock;
 
-use crate::{client::Catalog, content::Content, error::CatalogError, keys, newest::Newest, root::Root};
+pub use self::rebase::COMMITS_MAX;
+use crate::{
+    client::{Catalog, READS_MAX},
+    content::Content,
+    error::CatalogError,
+    keys,
+    newest::Newest,
+    root::Root,
+};
 
 /// Attempts of a refresh whose root is garbage-collected while it is being read.
 const RESTARTS_MAX: usize = 4;
+
+/// Consecutive roots that were requested together.
+struct Steps {
+    requested_at: Duration,
+    roots: Vec<Result<Option<Root>, CatalogError>>,
+}
 
 /// The newest root seen, and the time at which that was last confirmed.
 pub struct RootCursor {
@@ -71,8 +87,19 @@ impl RootCursor {
     /// # Errors
     /// If the bucket cannot be read, has replaced a root, or has lost all. The cursor does not move then.
     pub fn refresh(&mut self) -> BoxFuture<'_, Result<&Arc<Content>, CatalogError>> {
+        self.refresh_through(0)
+    }
+
+    /// Like [`refresh`](Self::refresh), in fewer round trips if the generation `expected` exists.
+    ///
+    /// # Errors
+    /// As [`refresh`](Self::refresh).
+    pub fn refresh_through(&mut self, expected: u64) -> BoxFuture<'_, Result<&Arc<Content>, CatalogError>> {
         Box::pin(async move {
-            let (hint, stepped) = try_join(self.catalog.generation_hint(), self.step()).await?;
+            let (hint, first) =
+                join(self.catalog.generation_hint(), self.read_steps(self.content.root(), expected)).await;
+            let hint = hint?;
+            let stepped = self.step(first, expected.max(hint)).await?;
             let stepped = stepped.filter(|(newest, _)| self.agrees(hint, newest.as_ref()));
             let (content, confirmed_at) = self.read_newest(stepped).await?;
             self.content = content;
@@ -121,23 +148,38 @@ impl RootCursor {
 
     /// Finds the newest root by stepping, and returns it with the time of confirmation. The root is `None` if the
     /// cursor already has it. Returns `None` if stepping is not safe.
-    async fn step(&self) -> Result<Option<(Option<Root>, Duration)>, CatalogError> {
+    async fn step(
+        &self,
+        mut steps: Option<Steps>,
+        expected: u64,
+    ) -> Result<Option<(Option<Root>, Duration)>, CatalogError> {
         let mut newest: Option<Root> = None;
-        loop {
-            let now = self.clock.now();
-            // Finding a root confirms nothing, as it may have been superseded right after the last confirmation. Only
-            // the absence of a successor does.
-            if self.confirmed_at.is_none_or(|at| now.saturating_sub(at) >= self.grace / 2) {
-                return Ok(None);
+        while let Some(Steps { requested_at, roots }) = steps {
+            for read in roots {
+                let current = newest.as_ref().unwrap_or(self.content.root());
+                match read {
+                    Ok(None) => return Ok(Some((newest, requested_at))),
+                    Ok(Some(next)) if next.parent == current.commit => newest = Some(next),
+                    Err(error) if !error.is_unreadable() => return Err(error),
+                    _ => return Ok(None),
+                }
             }
-            let current = newest.as_ref().unwrap_or(self.content.root());
-            match self.catalog.root(current.generation + 1).await {
-                Ok(None) => return Ok(Some((newest, now))),
-                Ok(Some(next)) if next.parent == current.commit => newest = Some(next),
-                Err(error) if !error.is_unreadable() => return Err(error),
-                _ => return Ok(None),
-            }
+            steps = self.read_steps(newest.as_ref().unwrap_or(self.content.root()), expected).await;
         }
+        Ok(None)
+    }
+
+    /// Reads the successors of `current`, up to the one behind `expected`. Returns `None` if stepping is not safe.
+    async fn read_steps(&self, current: &Root, expected: u64) -> Option<Steps> {
+        let requested_at = self.clock.now();
+        // Finding a root confirms nothing, as it may have been superseded right after the last confirmation. Only
+        // the absence of a successor does.
+        if !self.is_fresh() {
+            return None;
+        }
+        let parents = (current.generation..=expected.max(current.generation)).take(READS_MAX);
+        let reads: Vec<_> = parents.map(|parent| self.catalog.root(parent + 1)).collect();
+        Some(Steps { requested_at, roots: join_all(reads).await })
     }
 
     /// Finds the newest root by listing. Returns it in the same form as [`Self::step`].

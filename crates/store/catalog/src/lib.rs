@@ -64,7 +64,7 @@ pub use client::Catalog;
 pub use cluster::ClusterId;
 pub use commit::RootOutcome;
 pub use content::Content;
-pub use cursor::RootCursor;
+pub use cursor::{COMMITS_MAX, RootCursor};
 pub use delete_ledger::{DeleteInForce, DeleteLedger, Standing};
 pub use deletes::{DeleteChange, DeleteHistory, DeleteId, DeleteRequest};
 pub use entry::{Entry, EntryKey, KeepClass, WINDOW_NS};

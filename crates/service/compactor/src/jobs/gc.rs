@@ -10,18 +10,13 @@ mod scrub;
 
 use std::time::Duration;
 
-use futures::future::try_join;
-use skald_catalog::{Catalog, CatalogError, Change, Garbage, keys};
+use futures::future::{try_join, try_join_all};
+use skald_catalog::{COMMITS_MAX, Catalog, CatalogError, Change, Garbage, keys};
 use skald_model::{CommitVector, Timestamp};
 
 use self::{full::LastWrite, roots::Roots, scrub::Scrub};
 use super::context::Context;
-use crate::{
-    config::CompactorConfig,
-    error::CompactError,
-    schedule::Schedule,
-    state::{COMMITS_MAX, CatalogState},
-};
+use crate::{config::CompactorConfig, error::CompactError, schedule::Schedule, state::CatalogState};
 
 /// Keys per delete request: the limit of S3.
 const KEYS_PER_DELETE: usize = 1000;
@@ -129,12 +124,9 @@ impl GcJob {
             let days = (0..ORPHAN_DAYS).map(|day| Timestamp((before - day * DAY_MS).saturating_mul(1_000_000)));
             prefixes.extend(days.map(|at| keys::segments_prefix(shard, at)));
         }
-        let mut found = Vec::new();
-        for prefix in prefixes {
-            let listed = catalog.list_all(&prefix).await?;
-            found.extend(listed.into_iter().filter(|meta| meta.modified_ms <= before).map(|meta| meta.key));
-        }
-        Ok(found)
+        let listings: Vec<_> = prefixes.iter().map(|prefix| catalog.list_all(prefix)).collect();
+        let listed = try_join_all(listings).await?.into_iter().flatten();
+        Ok(listed.filter(|meta| meta.modified_ms <= before).map(|meta| meta.key).collect())
     }
 
     /// G2: commits a root that raises the orphan floor above every listed object, and spares what the commits before it

@@ -118,3 +118,25 @@ async fn a_newest_root_that_was_replaced_or_lacks_a_page_is_reported() {
     }
     assert_eq!(setup.store.stats().of(Operation::List).requests - before, 2, "one retry is enough");
 }
+
+#[tokio::test]
+async fn a_commit_moves_past_those_of_others_whatever_the_copy_says() {
+    for (others, has_copy) in [(0u64, true), (1, true), (20, true), (1, false), (20, false)] {
+        let mut setup = Setup::new();
+        let mut cursor = setup.cursor();
+        cursor.refresh().await.unwrap();
+        for id in 1..=others {
+            setup.commit(id.into(), "").await;
+        }
+        if !has_copy {
+            setup.store.delete(&[keys::root_copy_key(0)]).await.unwrap();
+        }
+        for fits in [false, true] {
+            let outcome = cursor.commit_if(&Change::default(), &|_| fits, &|| (CommitId(99), Timestamp(0))).await;
+            assert_eq!(outcome.unwrap(), fits);
+        }
+        let copy = setup.catalog.root_copy().await.unwrap().unwrap();
+        assert_eq!((copy.generation, copy.parent), (others + 1, setup.tip.root().commit));
+        assert_eq!(cursor.content().root().commit, copy.commit);
+    }
+}
