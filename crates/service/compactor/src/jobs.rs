@@ -29,8 +29,18 @@ mod seal;
 mod summarise;
 
 pub(crate) use self::{
-    context::Context, cut::CutJob, delete::DeleteJob, expire::ExpireJob, fold::FoldJob, gc::GcJob, heal::HealJob,
-    mend::MendJob, merge::MergeJob, review::ReviewJob, seal::SealJob, summarise::SummariseJob,
+    context::Context,
+    cut::CutJob,
+    delete::DeleteJob,
+    expire::ExpireJob,
+    fold::FoldJob,
+    gc::GcJob,
+    heal::{HealJob, find_incomplete},
+    mend::{FlawSearch, MendJob},
+    merge::MergeJob,
+    review::ReviewJob,
+    seal::SealJob,
+    summarise::SummariseJob,
 };
 #[cfg(test)]
 pub(crate) use summarise::update_summary;

@@ -158,7 +158,7 @@ impl CatalogState {
         items
     }
 
-    /// C1, after a [`refresh`](Self::refresh): reads the log objects above the root. Only the leader reads the logs of
+    /// C1: reads the log objects above the root. Only the leader reads the logs of
     /// other compactors too.
     ///
     /// `gossiped` has the heads seen in gossip. `list_writers` lists the registered writers even if not due.
@@ -216,6 +216,19 @@ impl CatalogState {
         let content = self.cursor.lock().await.refresh().await?.clone();
         self.adopt(content.clone());
         Ok(content)
+    }
+
+    /// Reads the newest root without borrowing the state, which has it after [`catch_up`](Self::catch_up).
+    pub(crate) fn poll(&self) -> impl Future<Output = Result<(), CatalogError>> + use<> {
+        let cursor = self.cursor.clone();
+        async move { cursor.lock().await.refresh().await.map(drop) }
+    }
+
+    /// Takes the newest root that any lane has seen. Returns whether it is [fresh](RootCursor::is_fresh).
+    pub(crate) async fn catch_up(&mut self) -> bool {
+        let cursor = self.cursor.clone().lock_owned().await;
+        self.adopt(cursor.content().clone());
+        cursor.is_fresh()
     }
 
     /// Takes the newest root that any lane has seen, and refreshes it unless that was less than `age_max` ago.

@@ -1,8 +1,5 @@
 //! The task of a lane: runs its jobs in rounds, on a timer or on request.
 
-use std::time::Duration;
-
-use futures::future::join;
 use tokio::{
     sync::{mpsc, oneshot},
     time::{MissedTickBehavior, interval},
@@ -17,6 +14,7 @@ use crate::{
     notify::Notifier,
     round::{Job, Lane, Round, Scope},
     summary::FoldSummary,
+    survey::{Findings, Survey},
 };
 
 /// Capacity of the queue of run requests. Each request is served by a whole round, so a few are enough.
@@ -69,7 +67,7 @@ impl Worker {
         let worker = Self {
             mend: MendJob::new(config),
             seal: SealJob::default(),
-            heal: HealJob::new(config, notifier.neighbours.spare_replicas()),
+            heal: HealJob::new(notifier.neighbours.spare_replicas()),
             fold: FoldJob::new(config),
             cut: CutJob::new(config),
             expire: ExpireJob::new(config),
@@ -144,15 +142,18 @@ impl Worker {
     async fn run_jobs(&mut self, scope: Scope) -> Result<FoldSummary, CompactError> {
         let forced = scope.is_forced();
         let mut round = Round::default();
-        // The lane of folds polls the root. The others need it fresher only to plan among other compactors.
-        let polls = self.lane == Lane::Fold || (self.lane == Lane::Merge && !self.context.division.peers.is_empty());
-        self.context.state.follow(if polls { Duration::ZERO } else { self.context.config.interval }).await?;
         self.heal.begin_round();
-        match (self.lane, self.context.division.is_leader) {
-            (Lane::Fold, true) => Box::pin(self.lead(&mut round, scope == Scope::All)).await,
-            (Lane::Fold, false) => self.observe(&mut round).await,
-            (Lane::Collect, true) => _ = round.check(Box::pin(self.gc.run(&mut self.context, forced)).await),
-            _ => {}
+        match self.lane {
+            Lane::Fold if self.context.division.is_leader => {
+                Box::pin(self.lead(&mut round, scope == Scope::All)).await?
+            }
+            Lane::Fold => Box::pin(self.observe(&mut round)).await?,
+            // The lane of folds polls the root. The others need it fresher only to plan among other compactors.
+            Lane::Merge if !self.context.division.peers.is_empty() => _ = self.context.state.refresh().await?,
+            Lane::Merge | Lane::Collect => self.context.state.follow(self.context.config.interval).await?,
+        }
+        if self.lane == Lane::Collect && self.context.division.is_leader {
+            round.check(Box::pin(self.gc.run(&mut self.context, forced)).await);
         }
         // The time limit keeps endless work from starving what a round does once. The next round follows at once.
         let deadline = self.context.clock.now().saturating_add(self.context.config.retention_interval);
@@ -163,9 +164,10 @@ impl Worker {
             if summary.lost > 0 || !forced {
                 // Another compactor is active, or time has passed, so the view may be stale.
                 self.divide(scope);
-                self.context.state.refresh().await?;
                 if self.lane == Lane::Fold {
-                    self.observe(&mut round).await;
+                    Box::pin(self.observe(&mut round)).await?;
+                } else {
+                    self.context.state.refresh().await?;
                 }
             }
         }
@@ -182,34 +184,51 @@ impl Worker {
     }
 
     /// The leader's steps before its folds: reads all logs, mends, seals, and looks for damage.
-    async fn lead(&mut self, round: &mut Round, forced: bool) {
+    async fn lead(&mut self, round: &mut Round, forced: bool) -> Result<(), CompactError> {
+        let now = self.context.clock.now();
+        let search = self.mend.due(now, forced);
+        let survey = Survey { heads: self.notifier.neighbours.heads(), lists_writers: forced, search };
+        let mut findings = self.survey(round, &survey).await?;
         let context = &mut self.context;
-        round.check(MendJob::commit_stand_in(context).await);
-        let catalog = context.state.catalog().clone();
-        let base = context.state.content();
-        let heads = self.notifier.neighbours.heads();
-        let search = self.mend.find_flaws(&catalog, &base, context.clock.now(), forced);
-        let (flaws, mut observed) = join(search, context.state.observe(&context.division, &heads, forced)).await;
-        match flaws {
-            Ok(flaws) if !flaws.is_empty() => {
-                round.check(MendJob::mend(context, &base, flaws).await);
-                // The root may be another one now, and a registration may be back.
-                observed = context.state.observe(&context.division, &heads, forced).await;
+        if let Some(search) = search {
+            self.mend.searched(search, now, findings.flaws.is_ok());
+            match findings.flaws {
+                Ok(flaws) if !flaws.is_empty() => {
+                    round.check(MendJob::mend(context, &findings.base, flaws).await);
+                    // The root may be another one now, and a registration may be back.
+                    findings = Box::pin(survey.read(context)).await;
+                }
+                flaws => _ = round.check(flaws),
             }
-            flaws => _ = round.check(flaws),
+            self.heal.recheck(context, findings.incomplete.as_deref().unwrap_or_default());
+            round.check(findings.incomplete);
         }
-        context.state.report_tail();
-        if round.check(observed) {
+        if round.check(findings.logs) {
             round.check(self.seal().await);
         }
-        round.check(self.heal.check(&mut self.context, forced).await);
+        Ok(())
     }
 
-    /// Reads the logs.
-    async fn observe(&mut self, round: &mut Round) {
-        let Context { state, division, .. } = &mut self.context;
-        round.check(Box::pin(state.observe(division, &self.notifier.neighbours.heads(), false)).await);
-        state.report_tail();
+    /// Reads the root and the logs.
+    async fn observe(&mut self, round: &mut Round) -> Result<(), CompactError> {
+        let survey = Survey { heads: self.notifier.neighbours.heads(), lists_writers: false, search: None };
+        let findings = self.survey(round, &survey).await?;
+        round.check(findings.logs);
+        Ok(())
+    }
+
+    async fn survey(&mut self, round: &mut Round, survey: &Survey) -> Result<Findings, CompactError> {
+        let context = &mut self.context;
+        let early = survey.refresh_and_read(context).await?;
+        if context.division.is_leader {
+            round.check(MendJob::commit_stand_in(context).await);
+        }
+        let findings = match early {
+            Some(findings) => findings,
+            None => Box::pin(survey.read(context)).await,
+        };
+        context.state.report_tail();
+        Ok(findings)
     }
 
     /// Announces the newest root, if it is news. That includes the roots of tools, which cannot reach the gateways.

@@ -130,7 +130,7 @@ impl Catalog {
             losses.push(Loss::new(keys::page_key(self.shard(), page.hash), reason, LossKind::Catalog));
         }
         let mut flaws = self.root_flaws(&content).await?;
-        flaws.extend(self.log_flaws(content.root()).await?);
+        flaws.extend(self.log_flaws(content.root(), &content.root().consumed).await?);
         flaws.extend(self.record_flaws(content.root()).await?);
         losses.extend(flaws.into_iter().filter(|flaw| flaw.kind != FlawKind::NotCopied).map(Loss::of_flaw));
         Ok((content, losses))

@@ -2,9 +2,15 @@
 
 mod records;
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
-use futures::{StreamExt, TryStreamExt, future::BoxFuture, stream};
-use skald_model::{LogPosition, Timestamp};
+use futures::{
+    StreamExt, TryStreamExt,
+    future::{BoxFuture, try_join, try_join3},
+    stream,
+};
+use skald_model::{CommitVector, LogPosition, Timestamp};
 
 use crate::{
     client::{Catalog, READS_MAX},
@@ -66,33 +72,35 @@ impl Catalog {
         Box::pin(async move {
             let root = content.root();
             let checks = stream::iter(root.pages.clone()).map(|page| self.page_flaws(page, content));
-            let mut flaws = checks.buffered(READS_MAX).try_concat().await?;
-            if root.generation > 0 && !root.is_stand_in() {
-                let key = keys::root_key(self.shard(), root.generation);
-                flaws.extend(self.root_flaw(key, root, FlawKind::Missing).await?);
-                flaws.extend(self.root_flaw(keys::root_copy_key(self.shard()), root, FlawKind::NotCopied).await?);
-            }
-            Ok(flaws)
+            let (of_pages, of_root) =
+                try_join(checks.buffered(READS_MAX).try_concat(), self.root_and_copy_flaws(root)).await?;
+            Ok([of_pages, of_root].concat())
         })
     }
 
-    /// Checks the SEALs that `root` has consumed, and the registrations of its writers and of all logs.
+    /// Checks the SEALs that `root` has consumed, and the registrations of its writers and of all logs. It saves a
+    /// round trip if `expected` has the writers that `root` lacks.
     ///
     /// # Errors
     /// If the bucket fails.
-    pub fn log_flaws<'a>(&'a self, root: &'a Root) -> BoxFuture<'a, Result<Vec<Flaw>, CatalogError>> {
+    pub fn log_flaws<'a>(
+        &'a self,
+        root: &'a Root,
+        expected: &'a CommitVector,
+    ) -> BoxFuture<'a, Result<Vec<Flaw>, CatalogError>> {
         Box::pin(async move {
             let seals = stream::iter(root.ended.clone()).map(|writer| {
                 let position = LogPosition { seq: root.consumed.get(&writer), writer };
                 self.compare(keys::log_key(&position.writer, position.seq), encode_seal(&position), FlawKind::Missing)
             });
-            let mut flaws: Vec<Option<Flaw>> = seals.buffered(READS_MAX).try_collect().await?;
-            let mut logs = self.last_log_objects().await?;
-            logs.merge(&root.consumed);
-            let registrations: Vec<String> = logs.iter().map(|(writer, _)| keys::writer_key(writer)).collect();
-            let checks = stream::iter(registrations).map(|key| self.registration_flaw(key));
-            flaws.extend(checks.buffered(READS_MAX).try_collect::<Vec<_>>().await?);
-            Ok(flaws.into_iter().flatten().collect())
+            let seals = seals.buffered(READS_MAX).try_collect::<Vec<_>>();
+            let mut intact = registrations(root, expected);
+            let (seals, logs, doubts) =
+                try_join3(seals, self.last_log_objects(), self.registration_flaws(intact.clone())).await?;
+            // A writer may have registered just now, so only a read after the listing shows a flaw.
+            doubts.iter().for_each(|flaw| _ = intact.remove(&flaw.key));
+            let flaws = self.registration_flaws(&registrations(root, &logs) - &intact).await?;
+            Ok(seals.into_iter().flatten().chain(flaws).collect())
         })
     }
 
@@ -106,6 +114,16 @@ impl Catalog {
             None => self.store().delete(std::slice::from_ref(&flaw.key)).await?,
         }
         Ok(())
+    }
+
+    async fn root_and_copy_flaws(&self, root: &Root) -> Result<Vec<Flaw>, CatalogError> {
+        if root.generation == 0 || root.is_stand_in() {
+            return Ok(Vec::new());
+        }
+        let original = self.root_flaw(keys::root_key(self.shard(), root.generation), root, FlawKind::Missing);
+        let copy = self.root_flaw(keys::root_copy_key(self.shard()), root, FlawKind::NotCopied);
+        let (original, copy) = try_join(original, copy).await?;
+        Ok(original.into_iter().chain(copy).collect())
     }
 
     async fn root_flaw(&self, key: String, root: &Root, if_absent: FlawKind) -> Result<Option<Flaw>, CatalogError> {
@@ -122,14 +140,19 @@ impl Catalog {
 
     async fn page_flaws(&self, page: PageRef, content: &Content) -> Result<Vec<Flaw>, CatalogError> {
         let key = keys::page_key(self.shard(), page.hash);
-        let stored = self.bytes_of(&key).await?;
         let copy_key = keys::page_copy_key(self.shard(), page.hash);
-        let copy = self.bytes_of(&copy_key).await?;
+        let (stored, copy) = try_join(self.bytes_of(&key), self.bytes_of(&copy_key)).await?;
         let intact = stored.iter().chain(&copy).find(|bytes| page.matches(bytes)).cloned();
         let Some(bytes) = intact.or_else(|| content.page_by_hash(page.hash)?.encode_as(&page)) else {
             return Ok(Vec::new());
         };
         let flaws = [flaw(key, stored, &bytes, FlawKind::Missing), flaw(copy_key, copy, &bytes, FlawKind::NotCopied)];
+        Ok(flaws.into_iter().flatten().collect())
+    }
+
+    async fn registration_flaws(&self, keys: BTreeSet<String>) -> Result<Vec<Flaw>, CatalogError> {
+        let checks = stream::iter(keys).map(|key| self.registration_flaw(key));
+        let flaws: Vec<_> = checks.buffered(READS_MAX).try_collect().await?;
         Ok(flaws.into_iter().flatten().collect())
     }
 
@@ -145,6 +168,11 @@ impl Catalog {
         let stored = self.bytes_of(&key).await?;
         Ok(flaw(key, stored, &bytes, if_absent))
     }
+}
+
+/// Keys of the registrations of the writers in `root` and in `logs`.
+fn registrations(root: &Root, logs: &CommitVector) -> BTreeSet<String> {
+    root.consumed.iter().chain(logs.iter()).map(|(writer, _)| keys::writer_key(writer)).collect()
 }
 
 fn flaw(key: String, stored: Option<Bytes>, bytes: &Bytes, if_absent: FlawKind) -> Option<Flaw> {

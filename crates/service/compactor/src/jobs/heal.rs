@@ -9,13 +9,12 @@ mod recent;
 use std::collections::{BTreeSet, HashMap};
 
 use skald_blob::{BlobError, BlobMeta};
-use skald_catalog::{Change, LossRecord, LossState, LossSubject, keys};
+use skald_catalog::{Change, Entry, LossRecord, LossState, LossSubject, keys};
 use skald_model::{LogPosition, Timestamp};
 
+pub(crate) use self::recent::find_incomplete;
 use super::context::Context;
-use crate::{
-    config::CompactorConfig, error::CompactError, rewrite::Group, round::Lane, schedule::Schedule, summary::FoldSummary,
-};
+use crate::{error::CompactError, rewrite::Group, round::Lane, summary::FoldSummary};
 
 /// Heals one object at a time.
 pub(crate) struct HealJob {
@@ -25,28 +24,21 @@ pub(crate) struct HealJob {
     examined: BTreeSet<String>,
     /// Size and age of the objects with a recorded loss, when they were last read. They are read again if these change.
     versions: HashMap<String, Option<BlobMeta>>,
-    /// Schedule for reading them again in any case, and for checking the recent objects.
-    schedule: Schedule,
 }
 
 impl HealJob {
-    pub(crate) fn new(config: &CompactorConfig, spare_replicas: usize) -> Self {
-        let schedule = Schedule::every(config.gc_interval);
-        Self { spare_replicas, examined: BTreeSet::new(), versions: HashMap::new(), schedule }
+    pub(crate) fn new(spare_replicas: usize) -> Self {
+        Self { spare_replicas, examined: BTreeSet::new(), versions: HashMap::new() }
     }
 
     pub(crate) fn begin_round(&mut self) {
         self.examined.clear();
     }
 
-    /// Looks for damage that nobody has met, if that is due or `forced`.
-    pub(crate) async fn check(&mut self, context: &mut Context, forced: bool) -> Result<(), CompactError> {
-        if forced || self.schedule.is_due(context.clock.now()) {
-            self.schedule.restart(context.clock.now());
-            self.versions.clear();
-            recent::check(context).await?;
-        }
-        Ok(())
+    /// Suspects the objects that [`find_incomplete`] has found, and has those with a recorded loss read again.
+    pub(crate) fn recheck(&mut self, context: &mut Context, incomplete: &[Entry]) {
+        self.versions.clear();
+        recent::suspect(context, incomplete);
     }
 
     /// Examines objects until one needs a commit. Returns `None` if none does.

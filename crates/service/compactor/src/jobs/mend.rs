@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures::future::try_join;
 use skald_catalog::{Catalog, CatalogError, Change, Content, Flaw, FlawKind, keys};
-use skald_model::Timestamp;
+use skald_model::{CommitVector, Timestamp};
 
 use super::context::Context;
 use crate::{config::CompactorConfig, error::CompactError, schedule::Schedule};
@@ -18,6 +18,28 @@ pub(crate) struct MendJob {
 /// SEALs and registrations accumulate, and readers cope without them. So they are checked this many times less often.
 const LOGS_RARITY: u32 = 24;
 
+/// A check of the root and its pages, and maybe of SEALs and registrations.
+#[derive(Clone, Copy)]
+pub(crate) struct FlawSearch {
+    includes_logs: bool,
+}
+
+impl FlawSearch {
+    /// Checks the objects of `base`. `heads` has the logs seen in gossip.
+    pub(crate) async fn run(
+        self,
+        catalog: &Catalog,
+        base: &Content,
+        heads: &CommitVector,
+    ) -> Result<Vec<Flaw>, CatalogError> {
+        if !self.includes_logs {
+            return catalog.root_flaws(base).await;
+        }
+        let (of_root, of_logs) = try_join(catalog.root_flaws(base), catalog.log_flaws(base.root(), heads)).await?;
+        Ok([of_root, of_logs].concat())
+    }
+}
+
 impl MendJob {
     pub(crate) fn new(config: &CompactorConfig) -> Self {
         Self {
@@ -26,24 +48,18 @@ impl MendJob {
         }
     }
 
-    /// Checks the objects of `base`, if that is due at `now` or `forced`.
-    pub(crate) async fn find_flaws(
-        &mut self,
-        catalog: &Catalog,
-        base: &Content,
-        now: Duration,
-        forced: bool,
-    ) -> Result<Vec<Flaw>, CatalogError> {
-        if !forced && !self.root_schedule.is_due(now) {
-            return Ok(Vec::new());
-        }
+    /// The search that is due at `now`, or the widest one if `forced`.
+    pub(crate) fn due(&self, now: Duration, forced: bool) -> Option<FlawSearch> {
+        let includes_logs = forced || self.logs_schedule.is_due(now);
+        (forced || self.root_schedule.is_due(now)).then_some(FlawSearch { includes_logs })
+    }
+
+    /// Notes that `search` has run at `now`. If it has failed, the next one is as wide.
+    pub(crate) fn searched(&mut self, search: FlawSearch, now: Duration, has_succeeded: bool) {
         self.root_schedule.restart(now);
-        if !forced && !self.logs_schedule.is_due(now) {
-            return catalog.root_flaws(base).await;
+        if search.includes_logs && has_succeeded {
+            self.logs_schedule.restart(now);
         }
-        let (of_root, of_logs) = try_join(catalog.root_flaws(base), catalog.log_flaws(base.root())).await?;
-        self.logs_schedule.restart(now);
-        Ok([of_root, of_logs].concat())
     }
 
     /// Rewrites the objects with the `flaws` of `base`.

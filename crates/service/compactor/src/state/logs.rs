@@ -10,7 +10,7 @@ use super::CatalogState;
 use crate::division::Division;
 
 /// Concurrent log reads. Hides the bucket's latency and stays far below its limits.
-const LOG_READS_MAX: usize = 16;
+const LOG_READS_MAX: usize = 32;
 
 /// Concurrent reads within one log, of the objects that are known to exist and the one after them.
 const OBJECT_READS_MAX: usize = 8;
