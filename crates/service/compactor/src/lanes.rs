@@ -14,7 +14,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use crate::{
     error::CompactError,
     jobs::Context,
-    notify::Notifier,
+    notify::{Announcer, Notifier},
     rewrite::Part,
     round::{Lane, Round, Scope},
     rules::Rules,
@@ -37,6 +37,7 @@ pub(crate) struct Lanes {
     /// Shares its rewriter with the lane of merges.
     context: Arc<Context>,
     notifier: Notifier,
+    announcer: Announcer,
     parts: Arc<Semaphore>,
     rounds: Arc<Semaphore>,
     tasks: TaskTracker,
@@ -46,17 +47,20 @@ pub(crate) struct Lanes {
 impl Lanes {
     pub(crate) fn start(context: Context, notifier: Notifier, shutdown: CancellationToken) -> Self {
         let tasks = TaskTracker::new();
+        let announcer = Announcer::default();
+        tasks.spawn(shutdown.clone().run_until_cancelled_owned(announcer.clone().run(notifier.clone())));
         let [fold, merge, collect] = [Lane::Fold, Lane::Merge, Lane::Collect].map(|lane| {
             let rewriter =
                 if lane == Lane::Merge { context.rewriter.clone() } else { context.rewriter.with_own_turns() };
-            let (worker, handle) = Worker::new(lane, Context { rewriter, ..context.clone() }, notifier.clone());
+            let (worker, handle) =
+                Worker::new(lane, Context { rewriter, ..context.clone() }, notifier.clone(), announcer.clone());
             // A dropped job leaves unreferenced objects, just as a crash would.
             tasks.spawn(shutdown.clone().run_until_cancelled_owned(worker.run()));
             handle
         });
         let parts = Arc::new(Semaphore::new(PARTS_MAX));
         let rounds = Arc::new(Semaphore::new(ROUNDS_MAX));
-        Self { fold, merge, collect, context: Arc::new(context), notifier, parts, rounds, tasks, shutdown }
+        Self { fold, merge, collect, context: Arc::new(context), notifier, announcer, parts, rounds, tasks, shutdown }
     }
 
     /// Stops all lanes and waits for them.
@@ -88,6 +92,7 @@ impl Lanes {
             round.add(self.fold.run_now(Scope::All).await);
             round.add(self.collect.run_now(Scope::All).await);
         }
+        self.announcer.flush().await;
         round.finish()
     }
 

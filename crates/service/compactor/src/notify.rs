@@ -3,13 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use skald_catalog::Shard;
+use skald_catalog::{SHARD_ZERO, Shard};
 use skald_runtime::Clock;
 use skald_wire::{
     api::{ClientFactory, GatewayApi},
     pb,
 };
-use tokio::time::timeout;
+use tokio::{sync::watch, time::timeout};
 
 use crate::{division::Division, neighbours::Neighbours};
 
@@ -58,5 +58,37 @@ impl Notifier {
     /// Milliseconds since the epoch.
     pub(crate) fn now_ms(&self) -> u64 {
         (self.wall_clock.now_ms()).max(0) as u64
+    }
+}
+
+/// Announces the roots of all lanes from one task, so that no job waits for a gateway and no root is announced twice.
+#[derive(Clone, Default)]
+pub(crate) struct Announcer {
+    newest: watch::Sender<u64>,
+    announced: watch::Sender<u64>,
+}
+
+impl Announcer {
+    /// Has `generation` announced, if it is news.
+    pub(crate) fn raise(&self, generation: u64) {
+        self.newest.send_modify(|newest| *newest = generation.max(*newest));
+    }
+
+    /// Waits until the gateways have responded to all generations raised so far.
+    pub(crate) async fn flush(&self) {
+        let newest = *self.newest.borrow();
+        // This cannot fail, because `self` is a sender.
+        let _ = self.announced.subscribe().wait_for(|&announced| announced >= newest).await;
+    }
+
+    /// Runs until it is dropped.
+    pub(crate) async fn run(self, notifier: Notifier) {
+        let mut raised = self.newest.subscribe();
+        let mut announced = 0;
+        while raised.wait_for(|&newest| newest > announced).await.is_ok() {
+            announced = *raised.borrow();
+            notifier.notify(SHARD_ZERO, announced).await;
+            self.announced.send_replace(announced);
+        }
     }
 }

@@ -11,7 +11,7 @@ use crate::{
         Context, CutJob, DeleteJob, ExpireJob, FoldJob, GcJob, HealJob, MendJob, MergeJob, ReviewJob, SealJob,
         SummariseJob,
     },
-    notify::Notifier,
+    notify::{Announcer, Notifier},
     round::{Job, Lane, Round, Scope},
     summary::FoldSummary,
     survey::{Findings, Survey},
@@ -45,8 +45,7 @@ pub(crate) struct Worker {
     context: Context,
     notifier: Notifier,
     requests: mpsc::Receiver<RunRequest>,
-    /// The newest generation that this worker has announced.
-    announced: u64,
+    announcer: Announcer,
     mend: MendJob,
     seal: SealJob,
     heal: HealJob,
@@ -61,7 +60,7 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
-    pub(crate) fn new(lane: Lane, context: Context, notifier: Notifier) -> (Self, WorkerHandle) {
+    pub(crate) fn new(lane: Lane, context: Context, notifier: Notifier, announcer: Announcer) -> (Self, WorkerHandle) {
         let (sender, requests) = mpsc::channel(RUNS_WAITING_MAX);
         let config = &context.config;
         let worker = Self {
@@ -80,7 +79,7 @@ impl Worker {
             context,
             notifier,
             requests,
-            announced: 0,
+            announcer,
         };
         (worker, WorkerHandle(sender))
     }
@@ -160,7 +159,7 @@ impl Worker {
         while round.total.lost < LOST_MAX && (forced || self.context.clock.now() < deadline) {
             let Some(summary) = self.run_next(&mut round, forced).await else { break };
             round.total.add(&summary);
-            self.announce().await;
+            self.announce();
             if summary.lost > 0 || !forced {
                 // Another compactor is active, or time has passed, so the view may be stale.
                 self.divide(scope);
@@ -178,7 +177,7 @@ impl Worker {
         if round.found_bucket_full() {
             round.check(Box::pin(self.gc.free_space(&mut self.context)).await);
         }
-        self.announce().await;
+        self.announce();
         round.total.generation = self.context.state.generation();
         round.finish()
     }
@@ -232,12 +231,8 @@ impl Worker {
     }
 
     /// Announces the newest root, if it is news. That includes the roots of tools, which cannot reach the gateways.
-    async fn announce(&mut self) {
-        let generation = self.context.state.generation();
-        if generation != self.announced {
-            self.announced = generation;
-            self.notifier.notify(self.context.state.catalog().shard(), generation).await;
-        }
+    fn announce(&self) {
+        self.announcer.raise(self.context.state.generation());
     }
 
     async fn seal(&mut self) -> Result<(), CompactError> {
