@@ -13,7 +13,8 @@ use std::{
     time::Duration,
 };
 
-use skald_catalog::{Content, Entry, keys};
+use futures::future::{join, try_join};
+use skald_catalog::{Catalog, CatalogError, Content, Entry, keys};
 use skald_segment::{SectionKey, SectionSpan, is_worth_summarising};
 
 #[cfg(test)]
@@ -48,6 +49,8 @@ impl LargeWindow<'_> {
 pub(crate) struct SummariseJob {
     /// The summaries that may exist. Those that this process has dealt with have the digest of their sections.
     known: BTreeMap<String, Option<u64>>,
+    /// The summaries that the last plan called for.
+    planned: Option<BTreeSet<String>>,
     /// The last generation for which nothing was left to do.
     finished: u64,
     replan: Schedule,
@@ -58,6 +61,7 @@ impl SummariseJob {
     pub(crate) fn new() -> Self {
         Self {
             known: BTreeMap::new(),
+            planned: None,
             finished: 0,
             replan: Schedule::every(REPLAN_INTERVAL),
             review: Schedule::every(REVIEW_INTERVAL),
@@ -74,14 +78,8 @@ impl SummariseJob {
         let started = context.clock.now();
         let generation = context.state.generation();
         let reviews = generation > 0 && (forced || self.review.is_due(started));
-        let lists = reviews && context.division.is_leader;
         if reviews {
-            if lists {
-                let listed = context.state.catalog().list_all(keys::SUMMARIES_PREFIX).await?;
-                self.known.extend(listed.into_iter().map(|meta| (meta.key, None)));
-            }
             self.known.values_mut().for_each(|digest| *digest = None);
-            self.review.restart(started);
             self.finished = 0;
         }
         if generation == self.finished && !self.replan.is_due(started) {
@@ -89,32 +87,54 @@ impl SummariseJob {
         }
         let content = context.state.content();
         let windows = large_windows(context, &content);
-        self.delete_others(context, &windows).await?;
-        for window in windows.iter().filter(|window| context.division.owns_day(&window.sections[0].section.key)) {
-            if !forced && context.clock.now().saturating_sub(started) > WORK_TIME_MAX {
-                return Ok(None);
-            }
-            let is_absent = lists && !self.known.contains_key(&window.object);
-            self.update(context, window, is_absent).await?;
+        let wanted: BTreeSet<String> = windows.iter().map(|window| window.object.clone()).collect();
+        let obsolete = self.known.keys().filter(|object| !wanted.contains(*object)).cloned().collect();
+        let deletion = delete_others(context, obsolete, &wanted, reviews && context.division.is_leader);
+        let deadline = if forced { Duration::MAX } else { started + WORK_TIME_MAX };
+        let (deleted, updated) = join(deletion, self.update_own(context, &windows, deadline)).await;
+        let wanted = self.planned.insert(wanted);
+        deleted?;
+        self.known.retain(|object, _| wanted.contains(object));
+        // The compactor that writes a summary may be gone when its window is.
+        if context.division.is_leader {
+            wanted.iter().for_each(|object| _ = self.known.entry(object.clone()).or_default());
         }
-        self.finished = generation;
-        self.replan.restart(started);
+        if reviews {
+            self.review.restart(started);
+        }
+        if updated? {
+            self.finished = generation;
+            self.replan.restart(started);
+        }
         Ok(None)
     }
 
-    async fn update(
+    /// Updates this compactor's share of the `windows`. Returns `false` if the `deadline` has left some.
+    async fn update_own(
         &mut self,
         context: &Context,
-        window: &LargeWindow<'_>,
-        is_absent: bool,
-    ) -> Result<(), CompactError> {
+        windows: &[LargeWindow<'_>],
+        deadline: Duration,
+    ) -> Result<bool, CompactError> {
+        for window in windows.iter().filter(|window| context.division.owns_day(&window.sections[0].section.key)) {
+            if context.clock.now() > deadline {
+                return Ok(false);
+            }
+            self.update(context, window).await?;
+        }
+        Ok(true)
+    }
+
+    async fn update(&mut self, context: &Context, window: &LargeWindow<'_>) -> Result<(), CompactError> {
         let digest = Some(window.digest());
         if self.known.get(&window.object) == Some(&digest) {
             return Ok(());
         }
         let _memory = context.rewriter.reserve_memory().await;
         let store = &**context.state.catalog().store();
-        let outcome = if is_absent {
+        // A window that has only just become large has no summary to continue.
+        let is_new = self.planned.as_ref().is_some_and(|planned| !planned.contains(&window.object));
+        let outcome = if is_new {
             build::extend(store, &window.object, &window.sections, Default::default()).await
         } else {
             build::update(store, &window.object, &window.sections).await
@@ -125,20 +145,30 @@ impl SummariseJob {
         context.metrics.summaries.inc_by(u64::from(outcome?));
         Ok(())
     }
+}
 
-    async fn delete_others(&mut self, context: &Context, windows: &[LargeWindow<'_>]) -> Result<(), CompactError> {
-        let wanted: BTreeSet<&String> = windows.iter().map(|window| &window.object).collect();
-        let others: Vec<String> = self.known.keys().filter(|object| !wanted.contains(object)).cloned().collect();
-        if !others.is_empty() {
-            context.state.catalog().store().delete(&others).await?;
-            self.known.retain(|object, _| wanted.contains(object));
-        }
-        // The compactor that writes a summary may be gone when its window is.
-        if context.division.is_leader {
-            wanted.into_iter().for_each(|object| _ = self.known.entry(object.clone()).or_default());
-        }
-        Ok(())
+/// Deletes the sorted `obsolete` summaries. If it `lists`, it also deletes all others that are not `wanted`.
+async fn delete_others(
+    context: &Context,
+    obsolete: Vec<String>,
+    wanted: &BTreeSet<String>,
+    lists: bool,
+) -> Result<(), CompactError> {
+    let catalog = context.state.catalog();
+    if !lists {
+        return Ok(delete(catalog, &obsolete).await?);
     }
+    let (listed, ()) = try_join(catalog.list_all(keys::SUMMARIES_PREFIX), delete(catalog, &obsolete)).await?;
+    let mut strays: Vec<String> = listed.into_iter().map(|meta| meta.key).collect();
+    strays.retain(|object| !wanted.contains(object) && obsolete.binary_search(object).is_err());
+    Ok(delete(catalog, &strays).await?)
+}
+
+async fn delete(catalog: &Catalog, objects: &[String]) -> Result<(), CatalogError> {
+    if !objects.is_empty() {
+        catalog.store().delete(objects).await?;
+    }
+    Ok(())
 }
 
 /// Returns the large windows with their readable sections, newest first.
