@@ -8,7 +8,7 @@
 //! - `rows`, `stored`, `variants`: merge and deduplicate the rows of a slice.
 //! - `pack`, `spool`: encode, buffer and upload the output.
 //!
-//! A task holds in memory the compressed pages of one slice, one decoded page per input and the read-ahead buffers.
+//! A task holds in memory the compressed pages of a few slices, one decoded page per input and the read-ahead buffers.
 //! Without a disk it also holds one pack. Rows that are compared with other sections are decoded in full, one
 //! slice at a time.
 
@@ -57,6 +57,9 @@ use crate::{
 
 /// Approximate memory of a task: the lines of one slice plus read-ahead.
 const TASK_BYTES: u64 = 128 << 20;
+
+/// A task fetches at most its memory divided by this in one round trip, unless one slice is larger.
+const FETCHED_DIVISOR: u64 = 4;
 
 /// Timeout for reserving a task's memory.
 const MEMORY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -117,10 +120,18 @@ impl Rewriter {
         self.tasks_max
     }
 
+    fn task_bytes(&self) -> u64 {
+        TASK_BYTES.min(self.memory.limit() / LANE_MEMORY_DIVISOR)
+    }
+
+    fn fetched_bytes_max(&self) -> u64 {
+        self.task_bytes() / FETCHED_DIVISOR
+    }
+
     /// Reserves memory for a task. After a timeout it exceeds the budget, because unfolded objects slow every query.
     pub(crate) async fn reserve_memory(&self) -> Share {
         let share = self.memory.share(skald_memory::Part::Folds);
-        let bytes = TASK_BYTES.min(self.memory.limit() / LANE_MEMORY_DIVISOR);
+        let bytes = self.task_bytes();
         if share.hold(bytes).is_err() && timeout(MEMORY_TIMEOUT, share.wait_for(bytes)).await.is_err() {
             tracing::info!("memory is scarce, a fold begins all the same");
             share.force_hold(bytes);
@@ -172,7 +183,8 @@ impl Rewriter {
     ) -> Result<Rewritten, CompactError> {
         let _turn = self.turns.acquire().await;
         let _memory = self.reserve_memory().await;
-        let mut task = Task::new(&self.settings, slice::from_ref(&part.group), rules, created);
+        let mut task =
+            Task::new(&self.settings, slice::from_ref(&part.group), self.fetched_bytes_max(), rules, created);
         task.merge_part(part).await?;
         task.finish().await
     }
@@ -187,7 +199,7 @@ impl Rewriter {
     ) -> Result<(Rewritten, Vec<Part>), CompactError> {
         let _turn = self.turns.acquire().await;
         let _memory = self.reserve_memory().await;
-        let mut task = Task::new(&self.settings, &groups, rules, created);
+        let mut task = Task::new(&self.settings, &groups, self.fetched_bytes_max(), rules, created);
         let mut parts = Vec::new();
         for group in &groups {
             parts.extend(task.rewrite_group(group, capacity).await?);

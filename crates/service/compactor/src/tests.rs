@@ -8,6 +8,7 @@ mod imported;
 mod recovery;
 mod repair;
 mod retries;
+mod round_trips;
 mod scrubbing;
 mod sharing;
 mod site;

@@ -48,6 +48,7 @@ impl Part {
             group: Group::new(key, inputs.into_iter().map(Input::from).collect()),
             run_id: u128::from_le_bytes(run_id),
             slices: request.slices.iter().map(decode_slice).collect::<Result<_, _>>()?,
+            indexes: None,
         })
     }
 }

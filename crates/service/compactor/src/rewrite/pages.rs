@@ -1,9 +1,10 @@
 //! Reads the indexes and pages of input sections.
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
 use skald_model::{Rows, TimeSet};
 use skald_segment::{Columns, PageRead, RowSource, SectionIndex, SegmentError, plan_streams};
 
@@ -17,6 +18,12 @@ use crate::error::CompactError;
 /// Concurrent reads of inputs: all those of a full fold, in one round trip.
 pub(super) const INPUT_READS_MAX: usize = 64;
 
+/// Slices that are fetched together. Bounds the plans of rows that compress very well.
+const SLICES_MAX: usize = 8;
+
+/// The pages of one input for each of some slices.
+type Plan = Vec<Vec<PageRead>>;
+
 /// Reads the indexes of `inputs`, in order.
 pub(super) async fn read_indexes(reader: &Reader, inputs: &[Input]) -> Result<Vec<Arc<SectionIndex>>, CompactError> {
     let reads: Vec<_> = inputs.iter().map(|input| read_index(reader, input)).collect();
@@ -28,40 +35,78 @@ pub(super) async fn read_index(reader: &Reader, input: &Input) -> Result<Arc<Sec
     SectionIndex::decode(&input.section, &bytes).map(Arc::new).map_err(CompactError::damaged(&input.object))
 }
 
-/// Fetches the pages of `slice` from one input. `only` restricts them to the given streams.
-pub(super) async fn read_pages(
+/// Fetches the pages of the first few `slices` in one round trip: of at least one, and of as many as fit into `bytes_max`.
+/// Returns each slice's source from each input. `only` restricts them to the given streams.
+pub(super) async fn read_slices(
     reader: &Reader,
-    input: &Input,
-    index: &SectionIndex,
-    slice: &Slice,
+    inputs: &[Input],
+    indexes: &[Arc<SectionIndex>],
+    slices: &[Slice],
     only: Option<&[StreamSize]>,
-) -> Result<PagesSource, CompactError> {
+    bytes_max: u64,
+) -> Result<Vec<Vec<PagesSource>>, CompactError> {
+    let mut plans: Vec<Plan> = inputs.iter().map(|_| Plan::default()).collect();
+    let mut sources: Vec<Vec<PagesSource>> = Vec::new();
+    for slice in slices.iter().take(SLICES_MAX) {
+        for (plan, index) in plans.iter_mut().zip(indexes) {
+            plan.push(plan_slice(index, slice, only));
+        }
+        if !sources.is_empty() && plans.iter().map(fetched_bytes).sum::<u64>() > bytes_max {
+            plans.iter_mut().for_each(|plan| plan.truncate(sources.len()));
+            break;
+        }
+        sources.push(Vec::new());
+    }
+    let reads: Vec<_> = inputs.iter().zip(plans).map(|(input, plan)| fetch_plan(reader, input, plan)).collect();
+    let fetched: Vec<_> = stream::iter(reads).buffered(INPUT_READS_MAX).try_collect().await?;
+    for of_input in fetched {
+        sources.iter_mut().zip(of_input).for_each(|(of_slice, source)| of_slice.push(source));
+    }
+    Ok(sources)
+}
+
+/// Bytes that the requests for `plan` return, with the gaps between their ranges.
+fn fetched_bytes(plan: &Plan) -> u64 {
+    let requests = join_ranges(&ranges_of(plan), RANGE_JOIN_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
+    requests.iter().map(|range| range.end - range.start).sum()
+}
+
+fn ranges_of(plan: &Plan) -> Vec<Range<u64>> {
+    plan.iter().flatten().flat_map(|page| page.ranges.iter().cloned()).collect()
+}
+
+fn plan_slice(index: &SectionIndex, slice: &Slice, only: Option<&[StreamSize]>) -> Vec<PageRead> {
     let mut selected = vec![false; index.streams().len()];
     let in_slice = slice.range_in(index.streams(), |stream| &stream.labels);
     for (selected, stream) in selected[in_slice.clone()].iter_mut().zip(&index.streams()[in_slice]) {
         *selected = only.is_none_or(|only| only.binary_search_by(|size| size.labels.cmp(&stream.labels)).is_ok());
     }
     let times = TimeSet::union([(slice.from, slice.to)]);
-    fetch_pages(reader, input, plan_streams(index, &selected, &times, &Columns::ALL).pages).await
+    plan_streams(index, &selected, &times, &Columns::ALL).pages
 }
 
 /// Fetches those `pages` of one input that are not recorded as lost.
 pub(super) async fn fetch_pages(
     reader: &Reader,
     input: &Input,
-    mut pages: Vec<PageRead>,
+    pages: Vec<PageRead>,
 ) -> Result<PagesSource, CompactError> {
-    pages.retain(|page| !input.skipped_pages.contains(&page.page));
-    let ranges: Vec<_> = pages.iter().flat_map(|page| page.ranges.iter().cloned()).collect();
-    let mut fetched = reader.pages(&input.object, &ranges).await?.into_iter();
-    let pages: Vec<_> = pages
-        .into_iter()
-        .map(|page| {
+    Ok(fetch_plan(reader, input, vec![pages]).await?.remove(0))
+}
+
+async fn fetch_plan(reader: &Reader, input: &Input, mut plan: Plan) -> Result<Vec<PagesSource>, CompactError> {
+    plan.iter_mut().for_each(|pages| pages.retain(|page| !input.skipped_pages.contains(&page.page)));
+    let mut fetched = reader.pages(&input.object, &ranges_of(&plan)).await?.into_iter();
+    let mut sources = Vec::new();
+    for planned in plan {
+        let mut pages = Vec::new();
+        for page in planned {
             let bytes: Vec<Bytes> = fetched.by_ref().take(page.ranges.len()).collect();
-            (page, bytes)
-        })
-        .collect();
-    Ok(PagesSource { object: input.object.clone(), pages: pages.into_iter() })
+            pages.push((page, bytes));
+        }
+        sources.push(PagesSource { object: input.object.clone(), pages: pages.into_iter() });
+    }
+    Ok(sources)
 }
 
 /// The rows of one input's pages, decoded one page at a time.

@@ -2,16 +2,17 @@
 //!
 //! An object holds the sections of many tenants in the order in which a job processes them: all pages first, then all
 //! indexes. A job thus reads two regions of each object sequentially, and a request for a few kilobytes also fetches
-//! the bytes that follow.
+//! the bytes that follow. Flushed objects that all fit into the buffers are read with one request each.
 
 use std::{collections::HashMap, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use skald_blob::{BlobError, BlobStore};
-use skald_segment::{SectionEntry, SectionKey, is_worth_adopting};
+use skald_segment::{Level, SectionEntry, SectionKey, is_worth_adopting};
+use tokio::sync::OnceCell;
 
-use super::group::Input;
+use super::group::{Group, Input};
 
 /// Read-ahead budget for all inputs of a job. Part of the job's memory.
 const READ_AHEAD_BYTES: u64 = 32 << 20;
@@ -33,6 +34,16 @@ struct Object {
     /// The data and indexes of large sections with the same key. A merge reads them at once, so each would discard the
     /// bytes that were read ahead for another.
     interleaved: Vec<Range<u64>>,
+    /// Both regions and the bytes between them, if one request reads them all.
+    whole: Option<OnceCell<Bytes>>,
+}
+
+impl Object {
+    fn span(&self) -> Range<u64> {
+        let mut span = self.data.needed.clone();
+        widen(&mut span, &self.index.needed);
+        span
+    }
 }
 
 struct Region {
@@ -47,6 +58,17 @@ impl Region {
 }
 
 impl Reader {
+    /// Creates a reader for a rewrite of `groups`. Their flushed objects are read whole if they have at most `bytes_max`.
+    pub(super) fn of_groups(store: Arc<dyn BlobStore>, groups: &[Group], bytes_max: u64) -> Self {
+        let inputs = groups.iter().flat_map(|group| group.inputs.iter().chain(&group.existing).chain(&group.imported));
+        let mut reader = Self::of(store, inputs.clone());
+        let bytes: u64 = reader.objects.values().map(Object::span).map(|span| span.end - span.start).sum();
+        if bytes <= bytes_max && inputs.into_iter().all(|input| input.section.level == Level::FLUSHED) {
+            reader.objects.values_mut().for_each(|object| object.whole = Some(OnceCell::new()));
+        }
+        reader
+    }
+
     /// Creates a reader for `inputs`.
     pub(super) fn of<'a>(store: Arc<dyn BlobStore>, inputs: impl Iterator<Item = &'a Input>) -> Self {
         let inputs: Vec<&Input> = inputs.collect();
@@ -85,6 +107,7 @@ impl Reader {
                         data: Region::new(data.clone()),
                         index: Region::new(index.clone()),
                         interleaved: Vec::new(),
+                        whole: None,
                     };
                     objects.insert(object.clone(), regions);
                 }
@@ -96,7 +119,7 @@ impl Reader {
 
     /// Reads the index at `range`.
     pub(super) async fn index(&self, object: &Arc<str>, range: &Range<u64>) -> Result<Bytes, BlobError> {
-        if self.objects[object].interleaved.contains(range) {
+        if self.is_partial(object) && self.objects[object].interleaved.contains(range) {
             return self.store.get_range(object, range.clone()).await;
         }
         self.get(object, &self.objects[object].index, range).await
@@ -104,20 +127,22 @@ impl Reader {
 
     /// Reads all `data` of a section.
     pub(super) async fn whole(&self, object: &Arc<str>, data: &Range<u64>) -> Result<Bytes, BlobError> {
-        if data.end - data.start > self.read_ahead {
+        if self.is_partial(object) && data.end - data.start > self.read_ahead {
             return self.store.get_range(object, data.clone()).await;
         }
         self.get(object, &self.objects[object].data, data).await
     }
 
-    /// Reads ascending `ranges` of a section's pages.
+    /// Reads `ranges` of a section's pages.
     pub(super) async fn pages(&self, object: &Arc<str>, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, BlobError> {
-        let Some((first, last)) = ranges.first().zip(ranges.last()) else { return Ok(Vec::new()) };
+        let Some(mut span) = ranges.first().cloned() else { return Ok(Vec::new()) };
         let requested: u64 = ranges.iter().map(|range| range.end - range.start).sum();
-        let span = first.start..last.end;
+        ranges.iter().for_each(|range| widen(&mut span, range));
         let is_interleaved = self.objects[object].interleaved.iter().any(|data| data.contains(&span.start));
         // Reading ahead is also useless for a span that exceeds the buffer or is mostly gaps.
-        if is_interleaved || span.end - span.start > self.read_ahead || requested * 2 < span.end - span.start {
+        let is_useless =
+            is_interleaved || span.end - span.start > self.read_ahead || requested * 2 < span.end - span.start;
+        if is_useless && self.is_partial(object) {
             return self.store.get_ranges(object, ranges).await;
         }
         let bytes = self.get(object, &self.objects[object].data, &span).await?;
@@ -125,7 +150,19 @@ impl Reader {
         Ok(ranges.iter().map(|range| bytes.slice(part(range))).collect())
     }
 
+    fn is_partial(&self, object: &str) -> bool {
+        self.objects[object].whole.is_none()
+    }
+
     async fn get(&self, object: &str, region: &Region, range: &Range<u64>) -> Result<Bytes, BlobError> {
+        let span = self.objects[object].span();
+        if let Some(whole) = &self.objects[object].whole
+            && span.start <= range.start
+            && range.end <= span.end
+        {
+            let bytes = whole.get_or_try_init(|| self.store.get_range(object, span.clone())).await?;
+            return Ok(bytes.slice((range.start - span.start) as usize..(range.end - span.start) as usize));
+        }
         {
             let (start, bytes) = &*region.buffer.lock();
             if range.start >= *start && range.end <= start + bytes.len() as u64 {

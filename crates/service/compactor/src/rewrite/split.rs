@@ -1,6 +1,9 @@
 //! Splits a job into tasks of about the same size: small groups into batches, and large ones into parts. No I/O.
 
+use std::sync::Arc;
+
 use skald_model::Timestamp;
+use skald_segment::SectionIndex;
 
 use super::{
     group::{Group, Input},
@@ -19,6 +22,8 @@ pub(crate) struct Part {
     pub(super) group: Group,
     pub(super) run_id: u128,
     pub(super) slices: Vec<Slice>,
+    /// The indexes of the inputs, if this process has kept them.
+    pub(super) indexes: Option<Vec<Arc<SectionIndex>>>,
 }
 
 /// What a job can be spread over.

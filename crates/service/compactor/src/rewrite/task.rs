@@ -1,8 +1,7 @@
 //! A task: the piece of a job that one core does, with a reader and packs of its own.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use futures::{StreamExt, TryStreamExt, stream};
 use skald_catalog::{Entry, keys};
 use skald_copies::{Identity, Origin};
 use skald_model::{TenantId, Timestamp};
@@ -16,7 +15,7 @@ use super::{
     group::{Group, Input, TargetRun},
     lifetime::Lifetime,
     pack::{PackSettings, Packs, Section},
-    pages::{INPUT_READS_MAX, PagesSource, read_indexes, read_pages},
+    pages::{read_indexes, read_slices},
     reader::Reader,
     rows::{RowCounts, merge_into, merge_to_vec, write_new},
     slices::{self, Slice, StreamSize},
@@ -31,6 +30,9 @@ use crate::{
 
 /// Bytes of lines and metadata merged at once, duplicates included: a few dozen pages.
 const SLICE_RAW_BYTES: u64 = 64 << 20;
+
+/// Memory of a group's indexes up to which its waiting parts keep them.
+const KEPT_INDEX_BYTES_MAX: usize = 16 << 20;
 
 /// Output of a task, or of all tasks of a job.
 #[derive(Default)]
@@ -56,6 +58,7 @@ impl Rewritten {
 /// A task in progress.
 pub(super) struct Task<'a> {
     reader: Reader,
+    fetched_bytes_max: u64,
     packs: Packs,
     rules: &'a Rules,
     limits: LimitsOf,
@@ -65,11 +68,17 @@ pub(super) struct Task<'a> {
 }
 
 impl<'a> Task<'a> {
-    /// Begins a task that reads `groups`, and writes packs whose keys are dated `created`.
-    pub(super) fn new(settings: &PackSettings, groups: &[Group], rules: &'a Rules, created: Timestamp) -> Self {
-        let inputs = groups.iter().flat_map(|group| group.inputs.iter().chain(&group.existing).chain(&group.imported));
+    /// Begins a task that reads `groups`, `fetched_bytes_max` at a time, and writes packs whose keys are dated `created`.
+    pub(super) fn new(
+        settings: &PackSettings,
+        groups: &[Group],
+        fetched_bytes_max: u64,
+        rules: &'a Rules,
+        created: Timestamp,
+    ) -> Self {
         Self {
-            reader: Reader::of(settings.store.clone(), inputs),
+            reader: Reader::of_groups(settings.store.clone(), groups, fetched_bytes_max),
+            fetched_bytes_max,
             packs: Packs::new(settings.clone(), created, Lifetime::of(groups, created)),
             rules,
             limits: settings.limits.clone(),
@@ -100,10 +109,12 @@ impl<'a> Task<'a> {
         let count = capacity.parts(&rest.inputs);
         if count > 1 && !needs_root && group.is_self_contained() {
             let parts = split(&slices::sizes(&rest.indexes), count, SLICE_RAW_BYTES);
+            let index_bytes: usize = rest.indexes.iter().map(|index| index.heap_bytes()).sum();
+            let indexes = (index_bytes <= KEPT_INDEX_BYTES_MAX).then_some(rest.indexes);
             let group = Group::new(group.key.clone(), rest.inputs);
             return Ok(parts
                 .into_iter()
-                .map(|slices| Part { group: group.clone(), run_id: run.run_id, slices })
+                .map(|slices| Part { group: group.clone(), run_id: run.run_id, slices, indexes: indexes.clone() })
                 .collect());
         }
         let visible = Box::pin(self.merge(group, &rest, run, None, visible)).await?;
@@ -117,7 +128,10 @@ impl<'a> Task<'a> {
     pub(super) async fn merge_part(&mut self, part: &Part) -> Result<(), CompactError> {
         let group = &part.group;
         let visible = Visible::new(self.retention(&group.key.tenant), self.rules.now(), Vec::new());
-        let indexes = read_indexes(&self.reader, &group.inputs).await?;
+        let indexes = match &part.indexes {
+            Some(indexes) => indexes.clone(),
+            None => read_indexes(&self.reader, &group.inputs).await?,
+        };
         let indexed = Indexed { inputs: group.inputs.clone(), indexes };
         let run = TargetRun { run_id: part.run_id, late: false };
         Box::pin(self.merge(group, &indexed, run, Some(&part.slices), visible)).await?;
@@ -153,13 +167,17 @@ impl<'a> Task<'a> {
             self.packs.begin(section.clone()).await?;
             // A slice's range of streams can include streams of other classes, which must be skipped.
             let only = (classes.len() > 1).then_some(&streams[..]);
-            for slice in part.map_or_else(|| slices::cut(streams, SLICE_RAW_BYTES), <[Slice]>::to_vec) {
-                let sections = inputs.iter().zip(indexes);
-                let reads: Vec<_> =
-                    sections.map(|(input, index)| read_pages(reader, input, index, &slice, only)).collect();
-                let pages: Vec<PagesSource> = stream::iter(reads).buffered(INPUT_READS_MAX).try_collect().await?;
+            let slices = part.map_or_else(|| slices::cut(streams, SLICE_RAW_BYTES), <[Slice]>::to_vec);
+            let mut fetched = VecDeque::new();
+            for (number, slice) in slices.iter().enumerate() {
+                if fetched.is_empty() {
+                    fetched = read_slices(reader, inputs, indexes, &slices[number..], only, self.fetched_bytes_max)
+                        .await?
+                        .into();
+                }
+                let pages = fetched.pop_front().expect("at least one slice is read");
                 let writer = self.packs.take()?;
-                let retried = if variants::may_have_retries(&overlaps, &slice, streams) { &inputs[..] } else { &[] };
+                let retried = if variants::may_have_retries(&overlaps, slice, streams) { &inputs[..] } else { &[] };
                 let is_merge_enough = retried.is_empty() && group.existing.is_empty() && group.imported.is_empty();
                 let (writer, counts, returned) = if is_merge_enough {
                     blocking(move || merge_into(pages, visible, writer))

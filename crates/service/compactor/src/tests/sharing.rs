@@ -20,7 +20,7 @@ const DAY: i64 = 86_400_000_000_000;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Four ingesters, and compactors of these `protocols`.
-fn rings(protocols: &[u32]) -> Rings {
+pub(super) fn rings(protocols: &[u32]) -> Rings {
     let mut rings = Rings::new();
     for (ring, protocols) in [(COMPACTOR_RING, protocols), (INGESTER_RING, &[PROTOCOL; 4][..])] {
         for (number, &protocol) in protocols.iter().enumerate() {
