@@ -26,12 +26,13 @@ pub type Case = (&'static str, &'static [&'static str]);
 pub type Rendered = (&'static str, Vec<Object>);
 
 /// The test cases: every values file, both modes, and every switch on and off.
-pub const CASES: [Case; 15] = [
+pub const CASES: [Case; 16] = [
     ("defaults", &[]),
     ("minikube", &["-f", "deploy/helm/skald/values-minikube.yaml"]),
     ("production, small", &["-f", "deploy/helm/skald/values-production-s3.yaml"]),
     ("production, medium", &["-f", "deploy/helm/skald/values-production-s3.yaml", "--set", "size=medium"]),
     ("production, large", &["-f", "deploy/helm/skald/values-production-s3.yaml", "--set", "size=large"]),
+    ("production, xlarge", &["-f", "deploy/helm/skald/values-production-s3.yaml", "--set", "size=xlarge"]),
     ("single, on a volume", &["--set", "mode=single,storage.backend=filesystem,authEnabled=false"]),
     (
         "single, on S3, without a gateway",

@@ -1,13 +1,14 @@
 //! Rules and dashboard are well-formed. `running` checks that their metrics exist.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, process::Command};
 
 use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
 use skald_deploy_tests::{
     chart::{Labels, Object, render, selects},
-    promql, read,
+    promql, read, root,
+    tools::output,
 };
 
 /// `spec` of a PrometheusRule, as far as it is used.
@@ -155,6 +156,13 @@ fn alerts_say_what_to_do() -> Result<()> {
     }
     ensure!(seen.len() >= 12, "{} alerts", seen.len());
     Ok(())
+}
+
+#[test]
+fn alerts_fire_when_compactors_fall_behind() -> Result<()> {
+    let mut promtool = Command::new("promtool");
+    promtool.args(["test", "rules", "tests/deploy/alerts.yaml"]).current_dir(root());
+    output(promtool).map(drop)
 }
 
 #[test]

@@ -1,0 +1,26 @@
+# Input of `promtool test rules`. In each test, one cluster falls behind and the other catches up now and then.
+rule_files: [../../deploy/helm/skald/files/rules.yaml]
+evaluation_interval: 5m
+tests:
+  - interval: 5m
+    input_series:
+      - {series: 'skald_compactor_tail_age_seconds{namespace="behind", pod="a"}', values: 0+300x17 0}
+      - {series: 'skald_compactor_tail_age_seconds{namespace="behind", pod="b"}', values: 0+0x18}
+      - {series: 'skald_compactor_tail_age_seconds{namespace="busy", pod="a"}', values: 0+300x14 0+300x3}
+    promql_expr_test:
+      - {expr: &firing 'count by (alertname, namespace) (ALERTS{alertstate="firing"})', eval_time: 75m}
+      - expr: *firing
+        eval_time: 80m
+        exp_samples: [{labels: '{alertname="SkaldCompactionLags", namespace="behind"}', value: 1}]
+      - {expr: *firing, eval_time: 90m}
+  - interval: 5m
+    input_series:
+      - {series: 'skald_compactor_merge_backlog_bytes{namespace="behind", pod="a"}', values: 9+9x37 0}
+      - {series: 'skald_compactor_merge_backlog_bytes{namespace="behind", pod="b"}', values: 0+0x38}
+      - {series: 'skald_compactor_merge_backlog_bytes{namespace="busy", pod="a"}', values: 9+0x22 0 9+0x14}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 175m}
+      - expr: *firing
+        eval_time: 180m
+        exp_samples: [{labels: '{alertname="SkaldMergesLag", namespace="behind"}', value: 1}]
+      - {expr: *firing, eval_time: 190m}
