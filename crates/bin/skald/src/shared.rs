@@ -252,6 +252,7 @@ async fn gossip(config: &Config, server: &Server, identity: &Identity, clock: &C
         join_members: settings.join_members.clone(),
         cluster_label: settings.cluster_label.clone(),
         gossip_interval: (timeout / GOSSIP_ROUNDS_PER_TIMEOUT).min(GOSSIP_INTERVAL_MAX),
+        heartbeat_timeout: timeout,
         encryption: secrets::gossip_encryption(config, server.tls()).await?,
         ..GossipConfig::default()
     };

@@ -22,6 +22,8 @@ pub struct GossipConfig {
     pub cluster_label: String,
     /// Interval between broadcasts of changes. A shorter one spreads them faster and costs more packets.
     pub gossip_interval: Duration,
+    /// Time after which a silent member counts as failed. A long one lets heartbeats spread with fewer packets.
+    pub heartbeat_timeout: Duration,
     /// Interval between full state exchanges with a random peer, which repair lost packets.
     pub pull_push_interval: Duration,
     /// Lifetime of the tombstones of instances that left. It must exceed any partition from which a peer can return.
@@ -62,6 +64,7 @@ impl Default for GossipConfig {
             join_members: Vec::new(),
             cluster_label: String::new(),
             gossip_interval: Duration::from_millis(200),
+            heartbeat_timeout: Duration::from_secs(60),
             // Loki uses 30 s. The state is small here, and a lost packet leaves it stale for this long.
             pull_push_interval: Duration::from_secs(10),
             left_timeout: Duration::from_secs(300),

@@ -34,7 +34,7 @@ impl Gossip {
     /// # Errors
     /// If the port cannot be bound or a setting is invalid. Unreachable members are not an error.
     pub async fn start(config: GossipConfig, clock: Clock) -> Result<Self, GossipError> {
-        let shared = Arc::new(SharedState::new(clock, Some(Outbox::default())));
+        let shared = Arc::new(SharedState::new(clock, Some(Outbox::new(config.heartbeat_timeout))));
         let network = Network::start(config, shared.clone()).await?;
         Ok(Self { shared, network: Some(Arc::new(network)) })
     }

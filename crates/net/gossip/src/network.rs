@@ -99,7 +99,7 @@ impl Network {
         let delegate = CompositeDelegate::new()
             .with_event_delegate(Counter(peers.clone()))
             .with_ping_delegate(Acks(peers.clone()))
-            .with_node_delegate(Exchange { shared: shared.clone(), peers: peers.clone() });
+            .with_node_delegate(Exchange::new(shared.clone(), peers.clone()));
         let list = Memberlist::with_delegate(delegate, transport, options(&config)?)
             .await
             .map_err(|e| GossipError::Start { bind_addr: bind, reason: e.to_string() })?;

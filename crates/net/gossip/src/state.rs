@@ -1,6 +1,6 @@
 //! This process's copy of all rings, shared by the handle and the network.
 
-use crate::outbox::Outbox;
+use crate::outbox::{Change, Outbox, is_heartbeat};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use skald_ring::{ClusterTag, Item, Rings, Sender};
@@ -66,7 +66,12 @@ impl SharedState {
     /// Applies a `change` made by this process.
     pub(crate) fn change(&self, change: impl FnOnce(&mut Rings, u64) -> Rings) {
         self.publish(|state, now_ms| {
+            let before = state.clone();
             let delta = change(state, now_ms);
+            self.queue(
+                &delta,
+                |item| if is_heartbeat(&before, &delta, item) { Change::OwnHeartbeat } else { Change::News },
+            );
             self.authored.lock().extend(delta.items());
             delta
         });
@@ -75,23 +80,27 @@ impl SharedState {
     /// Merges changes made by others.
     pub(crate) fn merge(&self, theirs: &Rings) {
         self.publish(|state, now_ms| {
+            let heartbeats: HashSet<Item> =
+                theirs.items().into_iter().filter(|item| is_heartbeat(state, theirs, item)).collect();
             let delta = state.merge(theirs, now_ms);
+            self.queue(&delta, |item| if heartbeats.contains(item) { Change::Heartbeat } else { Change::News });
             let mut authored = self.authored.lock();
             delta.items().iter().for_each(|item| _ = authored.remove(item));
             delta
         });
     }
 
-    /// Applies `change`, and passes the delta that it returns to subscribers and peers.
+    /// Applies `change`, and wakes subscribers unless the delta that it returns is empty.
     fn publish(&self, change: impl FnOnce(&mut Rings, u64) -> Rings) {
         let now_ms = self.now_ms();
-        self.state.send_if_modified(|state| {
-            let delta = change(Arc::make_mut(state), now_ms);
-            if let Some(outbox) = &self.outbox {
-                outbox.add(&delta);
-            }
-            !delta.is_empty()
-        });
+        self.state.send_if_modified(|state| !change(Arc::make_mut(state), now_ms).is_empty());
+    }
+
+    /// Queues `delta` for peers, if there can be any.
+    fn queue(&self, delta: &Rings, change_of: impl Fn(&Item) -> Change) {
+        if let Some(outbox) = &self.outbox {
+            outbox.add_as(delta, change_of);
+        }
     }
 
     /// Encodes `rings` as a message of this process.

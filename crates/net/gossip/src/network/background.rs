@@ -44,13 +44,16 @@ impl Background {
             let Some(outbox) = &self.shared.outbox else { return std::future::pending().await };
             let before = std::mem::replace(&mut lost, self.peers.packets_are_lost());
             if !lost {
+                ticks.reset_after(self.peers.time_until_loss().max(self.config.gossip_interval));
                 continue;
             }
             if !before {
                 // Changes sent before the loss was detected reached no peer.
                 outbox.add(&self.shared.snapshot());
             }
-            let Some(changes) = outbox.next(&self.shared.snapshot(), FALLBACK_BYTES_MAX, self.peers.count()) else {
+            let state = self.shared.snapshot();
+            let Some(changes) = outbox.next(&state, FALLBACK_BYTES_MAX, self.peers.count(), self.shared.now_ms())
+            else {
                 continue;
             };
             let delivered = send_over_tcp(&self.list, &self.name, self.shared.message(&changes), FALLBACK_PEERS).await;

@@ -58,6 +58,11 @@ impl Peers {
         self.count() > 1 && self.last_ack.lock().elapsed() > ACK_TIMEOUT
     }
 
+    /// The time for which packets will not count as lost, even if no ping is acknowledged.
+    pub(super) fn time_until_loss(&self) -> Duration {
+        ACK_TIMEOUT.saturating_sub(self.last_ack.lock().elapsed())
+    }
+
     /// Whether packets have been lost for longer than a frozen peer can explain.
     pub(super) fn packets_are_blocked(&self) -> bool {
         self.count() > 1 && self.last_ack.lock().elapsed() > BLOCKED_TIMEOUT
@@ -70,8 +75,16 @@ impl Peers {
 
 /// Sends and receives messages and full states.
 pub(super) struct Exchange {
-    pub(super) shared: Arc<SharedState>,
-    pub(super) peers: Arc<Peers>,
+    shared: Arc<SharedState>,
+    peers: Arc<Peers>,
+    /// The most room that memberlist has offered, which is that of an empty packet.
+    empty_packet_bytes: AtomicUsize,
+}
+
+impl Exchange {
+    pub(super) const fn new(shared: Arc<SharedState>, peers: Arc<Peers>) -> Self {
+        Self { shared, peers, empty_packet_bytes: AtomicUsize::new(0) }
+    }
 }
 
 impl NodeDelegate for Exchange {
@@ -89,8 +102,11 @@ impl NodeDelegate for Exchange {
         let room = limit.saturating_sub(framing + 8).min(MESSAGE_BYTES_MAX).saturating_sub(SENDER_BYTES_MAX);
         // Changes that would be lost must not count as sent.
         let outbox = self.shared.outbox.as_ref().filter(|_| !self.peers.packets_are_lost());
+        let is_sent_anyway = limit < self.empty_packet_bytes.fetch_max(limit, Ordering::Relaxed);
+        let now_ms = self.shared.now_ms();
+        let outbox = outbox.filter(|outbox| is_sent_anyway || outbox.is_due(now_ms));
         let size = self.peers.count();
-        let changes = outbox.and_then(|outbox| outbox.next(&self.shared.snapshot(), room, size));
+        let changes = outbox.and_then(|outbox| outbox.next(&self.shared.snapshot(), room, size, now_ms));
         changes.map(|changes| self.shared.message(&changes)).into_iter()
     }
 

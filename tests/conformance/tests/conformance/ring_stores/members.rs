@@ -72,6 +72,7 @@ async fn gossip(seed: Option<&Member>) -> Result<Gossip> {
         bind_addr: ([127, 0, 0, 1], 0).into(),
         join_members: seed.and_then(|seed| seed.gossip.advertise_addr()).iter().map(ToString::to_string).collect(),
         gossip_interval: PERIOD / 8,
+        heartbeat_timeout: TIMEOUT,
         ..GossipConfig::default()
     };
     Ok(Gossip::start(config, Clock::system()).await?)
