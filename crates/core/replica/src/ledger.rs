@@ -3,8 +3,10 @@
 //! A frame leaves the ledger only when its owner names it and its objects, or when this replica has stored it as its
 //! own. Timeouts decide who does the work, and never whether a frame is safe.
 //!
-//! - `entry`: one frame. `index`: the frames that a read needs. `round`: the questions to owners, and their answers.
+//! - `entry`: one frame. `index`: the frames that a read needs. `agenda`: those that a round needs.
+//! - `round`: the questions to owners, and their answers.
 
+mod agenda;
 mod entry;
 mod index;
 mod round;
@@ -125,9 +127,12 @@ impl<T> Ledger<T> {
 
     /// Asks the owners to flush all present frames now.
     pub fn urge(&mut self, now_ms: u64) {
-        for entry in self.entries.values_mut() {
+        let deadline_ms = now_ms.saturating_add(self.patience.urgent_flush_ms);
+        for (frame, entry) in &mut self.entries {
+            self.index.agenda.remove(*frame, entry);
             entry.is_urgent = true;
-            entry.deadline_ms = entry.deadline_ms.min(now_ms.saturating_add(self.patience.urgent_flush_ms));
+            entry.deadline_ms = entry.deadline_ms.min(deadline_ms);
+            self.index.agenda.add(*frame, entry);
         }
     }
 
@@ -138,7 +143,7 @@ impl<T> Ledger<T> {
 
     /// Returns whether any frame still waits for a flush that was asked for.
     pub fn has_urgent(&self) -> bool {
-        self.entries.values().any(|entry| entry.is_urgent)
+        self.index.agenda.urgent > 0
     }
 
     /// Divides the frames of `tenant` into those to return and those to leave to trusted owners.

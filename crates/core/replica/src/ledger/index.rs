@@ -7,32 +7,40 @@ use std::{
 
 use skald_model::TenantId;
 
-use super::entry::{Confirmed, Entry};
+use super::{
+    agenda::Agenda,
+    entry::{Confirmed, Entry},
+};
 use crate::{FrameId, Progress, Trust};
 
 /// Frames by the process that confirmed them, if any, and within that by its count of frames.
 type ByProcess = BTreeMap<Option<u64>, BTreeSet<(u64, FrameId)>>;
 
 #[derive(Debug, Default)]
-pub(super) struct Index(HashMap<TenantId, ByProcess>);
+pub(super) struct Index {
+    tenants: HashMap<TenantId, ByProcess>,
+    pub(super) agenda: Agenda,
+}
 
 impl Index {
     pub(super) fn add<T>(&mut self, frame: FrameId, entry: &Entry<T>) {
+        self.agenda.add(frame, entry);
         let (process, count) = place(entry);
-        let of_tenant = self.0.entry(entry.tenant.clone()).or_default();
+        let of_tenant = self.tenants.entry(entry.tenant.clone()).or_default();
         of_tenant.entry(process).or_default().insert((count, frame));
     }
 
     pub(super) fn remove<T>(&mut self, frame: FrameId, entry: &Entry<T>) {
+        self.agenda.remove(frame, entry);
         let (process, count) = place(entry);
-        let of_tenant = self.0.get_mut(&entry.tenant).expect("every entry is in the index");
+        let of_tenant = self.tenants.get_mut(&entry.tenant).expect("every entry is in the index");
         let frames = of_tenant.get_mut(&process).expect("every entry is in the index");
         frames.remove(&(count, frame));
         if frames.is_empty() {
             of_tenant.remove(&process);
         }
         if of_tenant.is_empty() {
-            self.0.remove(&entry.tenant);
+            self.tenants.remove(&entry.tenant);
         }
     }
 
@@ -47,7 +55,7 @@ impl Index {
     pub(super) fn divide(&self, tenant: &str, trust: &Trust) -> (Vec<FrameId>, Vec<Progress>) {
         let mut served = Vec::new();
         let mut owners = Vec::new();
-        for (process, frames) in self.0.get(tenant).into_iter().flatten() {
+        for (process, frames) in self.tenants.get(tenant).into_iter().flatten() {
             let Some(process) = *process else {
                 served.extend(frames.iter().map(|(_, frame)| *frame));
                 continue;

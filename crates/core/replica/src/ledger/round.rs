@@ -6,6 +6,7 @@ use skald_model::LogPosition;
 
 use super::{
     FRAMES_MAX, Ledger,
+    agenda::OwnerFile,
     entry::{Confirmed, Entry},
 };
 use crate::{Confirmation, FrameId, Question, ReplicaId};
@@ -43,20 +44,23 @@ impl<T: Clone> Ledger<T> {
         if self.entries.len() > FRAMES_MAX / 2 && !self.has_urgent() {
             self.urge(now_ms);
         }
-        self.pass_over(now_ms, |entry| entry.deadline_ms <= now_ms);
+        if self.index.agenda.deadline_ms <= now_ms {
+            self.pass_over(now_ms, |entry| entry.deadline_ms <= now_ms);
+            self.index.agenda.deadline_ms =
+                self.entries.values().map(|entry| entry.deadline_ms).fold(u64::MAX, u64::min);
+        }
         let mut round = Round { questions: BTreeMap::new(), to_take_over: Vec::new() };
-        for (frame, entry) in &self.entries {
-            let Some(owner) = entry.owner() else {
-                round.to_take_over.push(entry.value.clone());
-                continue;
-            };
+        for frame in &self.index.agenda.unconfirmed {
+            let entry = &self.entries[frame];
+            match entry.owner() {
+                Some(owner) => round.questions.entry(owner).or_default().frames.push(*frame),
+                None => round.to_take_over.push(entry.value.clone()),
+            }
+        }
+        for &OwnerFile { owner, file, is_urgent } in self.index.agenda.files.keys() {
             let question = round.questions.entry(owner).or_default();
-            let Some(Confirmed { file, .. }) = entry.confirmed else {
-                question.frames.push(*frame);
-                continue;
-            };
             question.files.insert(file);
-            if entry.is_urgent {
+            if is_urgent {
                 question.flush_file = question.flush_file.max(Some(file));
             }
         }
@@ -111,12 +115,14 @@ impl<T: Clone> Ledger<T> {
     fn pass_over(&mut self, now_ms: u64, applies: impl Fn(&Entry<T>) -> bool) {
         let earliest_deadline_ms = now_ms.saturating_add(self.patience.urgent_flush_ms);
         for (frame, entry) in self.entries.iter_mut().filter(|(_, entry)| applies(entry)) {
-            self.index.set_confirmed(*frame, entry, None);
+            self.index.remove(*frame, entry);
+            entry.confirmed = None;
             entry.owners.pop_front();
             if entry.deadline_ms <= earliest_deadline_ms {
                 entry.deadline_ms = earliest_deadline_ms;
                 entry.is_urgent = true;
             }
+            self.index.add(*frame, entry);
         }
     }
 
