@@ -16,6 +16,7 @@ use prometheus_client::metrics::counter::Counter;
 use skald_ring::{ADDRESSED_PREFIX, CLUSTER_HEADER, Callee, ClusterTag, INCARNATION_HEADER, Incarnation};
 use skald_runtime::Clock;
 use tokio::sync::watch;
+use tower::{Layer, ServiceExt};
 
 use crate::{ApiError, MetricRegistry, Metrics, is_grpc};
 
@@ -64,7 +65,8 @@ impl Addressee {
     /// Checks the calls to a gRPC port.
     pub(crate) fn guard_grpc(&self, router: Router) -> Router {
         // Layers run after routing, so changing the path takes an outer router.
-        self.guard_http(Router::new().fallback_service(router).layer(middleware::map_request(remove_prefix)))
+        let routes = ServiceExt::<Request>::map_request(router.with_state::<()>(()), remove_prefix);
+        Router::new().fallback_service(middleware::from_fn_with_state(self.clone(), check).layer(routes))
     }
 }
 
@@ -96,7 +98,7 @@ fn refusal(request: &HeaderMap) -> Response {
     }
 }
 
-async fn remove_prefix(mut request: Request) -> Request {
+fn remove_prefix(mut request: Request) -> Request {
     if let Some(method) = request.uri().path().strip_prefix(ADDRESSED_PREFIX)
         && let Ok(uri) = format!("/{method}").try_into()
     {

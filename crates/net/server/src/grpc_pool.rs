@@ -21,6 +21,9 @@ pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Receive window of one response: enough for a part of an ingester's rows without waiting for a window update.
 const STREAM_BYTES: u32 = 2 << 20;
 
+/// Largest frame of a response. Each frame costs the sender a write, and the protocol's default is 16 KiB.
+const FRAME_BYTES: u32 = 256 << 10;
+
 /// Receive window of a connection: the protocol's maximum. With less, an unread response could starve the others
 /// while its reader waits for one of them.
 const CONNECTION_BYTES: u32 = i32::MAX as u32;
@@ -72,6 +75,7 @@ impl GrpcPool {
             .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
             .keep_alive_timeout(KEEPALIVE_TIMEOUT)
             .keep_alive_while_idle(true)
+            .max_frame_size(FRAME_BYTES)
             .initial_stream_window_size(STREAM_BYTES)
             .initial_connection_window_size(CONNECTION_BYTES);
         let channel = match self.tls.clone() {

@@ -68,20 +68,21 @@ pub(crate) fn http_router(
     let routing =
         PortRouting { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
     let bodies = BodyMemory { memory: parts.memory.clone(), tenants: Arc::clone(&tenants), prefix: prefix.into() };
-    // The last layer is the outermost: request IDs, then gRPC statuses, metrics, rejections, panics, auth and memory.
-    routes
-        .layer(DefaultBodyLimit::max(FORM_BYTES_MAX))
-        .layer(middleware::from_fn_with_state(bodies, body_memory::external))
-        .layer(middleware::from_fn_with_state(Arc::<str>::from(prefix), long_get::middleware))
-        .layer(Extension(tenants))
-        .layer(middleware::from_fn_with_state(guard, auth::middleware))
-        .layer(middleware::from_fn_with_state(routing, admin_port::middleware))
-        .layer(catch_panic(parts))
-        .layer(Extension(Stopping(parts.lifecycle.stop_token())))
-        .layer(middleware::from_fn_with_state(parts.lifecycle.stop_token(), body_timeout::middleware))
-        .layer(middleware::from_fn_with_state(state, instrument::http))
-        .layer(middleware::from_fn(grpc_error::middleware))
-        .layer(middleware::from_fn(request_id::middleware))
+    // The first layer is the outermost. One call for each would add boxes that every request clones again and again.
+    routes.layer((
+        middleware::from_fn(request_id::middleware),
+        middleware::from_fn(grpc_error::middleware),
+        middleware::from_fn_with_state(state, instrument::http),
+        middleware::from_fn_with_state(parts.lifecycle.stop_token(), body_timeout::middleware),
+        Extension(Stopping(parts.lifecycle.stop_token())),
+        catch_panic(parts),
+        middleware::from_fn_with_state(routing, admin_port::middleware),
+        middleware::from_fn_with_state(guard, auth::middleware),
+        Extension(tenants),
+        middleware::from_fn_with_state(Arc::<str>::from(prefix), long_get::middleware),
+        middleware::from_fn_with_state(bodies, body_memory::external),
+        DefaultBodyLimit::max(FORM_BYTES_MAX),
+    ))
 }
 
 /// Adds the logins, rights, tenants and timeouts of the HTTP port to the gRPC `calls` of external clients.
@@ -89,12 +90,13 @@ pub(crate) fn guard_external(parts: &ServerParts, logins: Option<Arc<Logins>>, c
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
     let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: "".into(), has_page: false };
     let bodies = BodyMemory { memory: parts.memory.clone(), tenants: Arc::clone(&tenants), prefix: "".into() };
-    calls
-        .layer(middleware::from_fn_with_state(bodies, body_memory::external))
-        .layer(Extension(tenants))
-        .layer(middleware::from_fn_with_state(guard, auth::middleware))
-        .layer(middleware::from_fn_with_state(parts.lifecycle.stop_token(), body_timeout::middleware))
-        .layer(middleware::from_fn(grpc_error::middleware))
+    calls.layer((
+        middleware::from_fn(grpc_error::middleware),
+        middleware::from_fn_with_state(parts.lifecycle.stop_token(), body_timeout::middleware),
+        middleware::from_fn_with_state(guard, auth::middleware),
+        Extension(tenants),
+        middleware::from_fn_with_state(bodies, body_memory::external),
+    ))
 }
 
 /// Builds the router of a gRPC port: internal `services`, the `external` calls from [`guard_external`], and middleware.
@@ -104,9 +106,11 @@ pub(crate) fn grpc_router(parts: &Arc<ServerParts>, services: Routes, external: 
         .into_axum_router()
         .layer(middleware::from_fn_with_state(parts.memory.clone(), body_memory::internal))
         .merge(external)
-        .layer(catch_panic(parts))
-        .layer(middleware::from_fn_with_state(state, instrument::grpc))
-        .layer(middleware::from_fn(request_id::middleware))
+        .layer((
+            middleware::from_fn(request_id::middleware),
+            middleware::from_fn_with_state(state, instrument::grpc),
+            catch_panic(parts),
+        ))
 }
 
 type OnPanic = Arc<dyn Fn(Box<dyn Any + Send>) -> axum::response::Response + Send + Sync>;

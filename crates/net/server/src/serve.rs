@@ -41,6 +41,9 @@ const HTTP2_STREAMS_MAX: u32 = 1024;
 /// Number of HTTP/2 streams that can use their whole receive window at once.
 const HTTP2_FULL_STREAMS: u32 = 4;
 
+/// Largest HTTP/2 frame of a request. Each frame costs the client a write, and most compressed pushes fit into this one.
+const HTTP2_FRAME_BYTES: u32 = 64 << 10;
+
 /// Memory of the encoder of a response that is compressed while the client reads it.
 const ENCODER_BYTES: usize = 384 << 10;
 
@@ -53,16 +56,21 @@ pub(crate) struct Switch(Arc<ArcSwap<Router>>);
 
 impl Switch {
     pub(crate) fn new(router: Router) -> Self {
-        Self(Arc::new(ArcSwap::from_pointee(router)))
+        Self(Arc::new(ArcSwap::from_pointee(finished(router))))
     }
 
     pub(crate) fn set(&self, router: Router) {
-        self.0.store(Arc::new(router));
+        self.0.store(Arc::new(finished(router)));
     }
 
     fn current(&self) -> Router {
         Router::clone(&self.0.load())
     }
+}
+
+/// Wraps all handlers in their middleware now. axum would otherwise do that for each request.
+fn finished(router: Router) -> Router {
+    router.with_state(())
 }
 
 /// An open port.
@@ -230,6 +238,7 @@ async fn connection(
         .keep_alive_interval(KEEPALIVE_INTERVAL)
         .keep_alive_timeout(KEEPALIVE_TIMEOUT)
         .max_concurrent_streams(HTTP2_STREAMS_MAX)
+        .max_frame_size(HTTP2_FRAME_BYTES)
         .max_header_list_size(head::NORMALIZED_BYTES_MAX as u32)
         .initial_stream_window_size(window / HTTP2_FULL_STREAMS)
         .initial_connection_window_size(window);

@@ -8,6 +8,7 @@ mod channel;
 mod compactor;
 mod gateway;
 mod ingester;
+mod lookahead;
 mod scheduler;
 mod usage;
 

@@ -15,6 +15,8 @@ use tonic::{
     transport::Channel,
 };
 
+use super::lookahead::Lookahead;
+
 /// A channel whose calls name one process, and fail as unavailable if another one answers.
 #[derive(Clone, Debug)]
 pub struct PeerChannel {
@@ -64,6 +66,7 @@ impl Service<Request<Body>> for PeerChannel {
         if let Some(traffic) = &traffic {
             request = request.map(|body| counted(body, traffic.sent.clone()));
         }
+        request = request.map(|body| Body::new(Lookahead::new(body)));
         let addressed = callee.map_or(Ok(()), |callee| address(&mut request, &callee));
         let call = addressed.map(|()| self.channel.call(request));
         Box::pin(async move {
