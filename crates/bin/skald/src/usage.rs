@@ -16,6 +16,10 @@ const SHORT_INTERVAL: Duration = Duration::from_secs(1);
 const LONG_INTERVAL: Duration = Duration::from_secs(15);
 const SMALL_BYTES_MAX: usize = 128 << 10;
 
+/// A process that is always busy sends at this interval, once it has used up a burst of reports at the short one.
+const BUSY_INTERVAL: Duration = Duration::from_secs(5);
+const BURST_REPORTS: u32 = 15;
+
 /// Long, because a batch counts twice if a slow gateway and the next one both take it.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -55,9 +59,16 @@ impl Reporter {
     /// Returns whether everything was sent in the end.
     async fn run(mut self, shutdown: CancellationToken) -> bool {
         let mut sent_at = Instant::now();
+        // The time at which the reports so far would have ended at the busy interval.
+        let mut paced_at = sent_at;
         while shutdown.run_until_cancelled(sleep(SHORT_INTERVAL)).await.is_some() {
+            let now = Instant::now();
             let is_small = self.meter.memory_bytes() <= SMALL_BYTES_MAX;
-            if is_small || self.meter.is_half_full() || sent_at.elapsed() >= LONG_INTERVAL {
+            let is_prompt = is_small && paced_at <= now + BUSY_INTERVAL * BURST_REPORTS;
+            if is_prompt && self.meter.memory_bytes() > 0 {
+                paced_at = paced_at.max(now) + BUSY_INTERVAL;
+            }
+            if is_prompt || self.meter.is_half_full() || sent_at.elapsed() >= LONG_INTERVAL {
                 self.flush().await;
                 sent_at = Instant::now();
             }
