@@ -9,8 +9,9 @@ use skald_wire::{RpcError, api::IngesterApi, pb};
 use super::plan::Plan;
 use crate::sharding::PlacedBatch;
 
-/// Larger pushes are compressed on the blocking pool. This much takes about 50 µs, not much more than the handoff.
-const INLINE_BYTES_MAX: usize = 16 << 10;
+/// Larger pushes are compressed on the blocking pool. This much takes under half a millisecond. The handoff wakes two
+/// threads, which would add about a third to that.
+const INLINE_BYTES_MAX: usize = 128 << 10;
 
 /// The part of a push that one ingester gets.
 pub(super) struct Request {
