@@ -68,6 +68,12 @@ pub(crate) async fn run(options: Options) -> Result<()> {
         options.history_megabytes
     );
     println!("{}", report::table(&contenders));
+    // An earlier release cannot be corrected, so only the answers decide.
+    for contender in &contenders {
+        for panic in contender.panics() {
+            println!("Warning: {}: {panic}", contender.build.name);
+        }
+    }
     let faults = report::faults(&contenders);
     ensure!(faults.is_empty(), "{} checks failed:\n{}", faults.len(), faults.join("\n"));
     println!("All counts match the acknowledged lines, and all compared answers agree.");

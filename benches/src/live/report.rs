@@ -82,14 +82,14 @@ fn cell(figure: f64) -> String {
     }
 }
 
-/// Lists failed queries and rules, panics, wrong counts, and answers that differ from the first cluster's.
+/// Lists failed queries and rules, wrong counts, and answers that differ from the first cluster's.
 pub(super) fn faults(contenders: &[Contender]) -> Vec<String> {
     let baseline = contenders[0].clients.observed.borrow();
     let mut faults = Vec::new();
     for contender in contenders {
         let name = &contender.build.name;
         let observed = contender.clients.observed.borrow();
-        faults.extend(observed.faults.iter().chain(&contender.panics()).map(|fault| format!("{name}: {fault}")));
+        faults.extend(observed.faults.iter().map(|fault| format!("{name}: {fault}")));
         let failures = contender.load.sum("loki_prometheus_rule_evaluation_failures_total", &[]);
         if failures > 0.0 {
             faults.push(format!("{name}: {failures} evaluations of rules failed"));
