@@ -13,9 +13,9 @@ mod search;
 use skald_model::varint;
 
 use ids::{Found, Seen};
-pub(crate) use join::{join, join_part};
+pub(crate) use join::{Located, join, join_part};
 use numbers::NumberExtractor;
-pub(crate) use search::{may_match, stable_parts};
+pub(crate) use search::{find, fold_case, stable_parts};
 
 /// Markers are bytes below this value that occur in no line of the page. Such control bytes are rare in text.
 const MARKERS_END: u8 = 32;
@@ -275,13 +275,22 @@ mod tests {
         }
 
         #[test]
-        fn search_has_no_false_negatives(lines in lines(), spans in prop::collection::vec((any::<prop::sample::Index>(), 1usize..70), 20)) {
+        fn any_part_is_found_and_restored(lines in lines(), spans in prop::collection::vec((any::<prop::sample::Index>(), 1usize..70), 20)) {
             let mut extractor = Extractor::default();
-            if split(&mut extractor, &lines) != Extracted::None {
-                for (start, len) in spans {
-                    let start = start.index(lines.len());
-                    let needle = &lines[start..lines.len().min(start + len)];
-                    prop_assert!(may_match(&extractor.text, &LineCondition::literal(needle), true), "{needle:?}");
+            let parts = split(&mut extractor, &lines);
+            let numbers = if parts == Extracted::Numbers { &extractor.numbers[..] } else { &[] };
+            for (start, len) in spans.into_iter().filter(|_| parts != Extracted::None) {
+                let start = start.index(lines.len());
+                let span = start..lines.len().min(start + len);
+                let needle = &lines[span.clone()];
+                let located = Located::new(&extractor.text, &extractor.ids, numbers, span.end).unwrap();
+                let mut restored = Vec::new();
+                located.restore(span.clone(), &mut restored).unwrap();
+                prop_assert_eq!(restored, needle);
+                for condition in [LineCondition::literal(needle), LineCondition::literal_in_any_case(needle.to_ascii_uppercase())] {
+                    let Some(hits) = find(&extractor.text, &condition, true, usize::MAX) else { continue };
+                    let mut offsets = hits.into_iter().filter_map(|hit| located.offset_in_lines(hit));
+                    prop_assert!(offsets.any(|offset| span.contains(&offset)), "{needle:?}");
                 }
             }
         }
@@ -289,6 +298,9 @@ mod tests {
         #[test]
         fn hostile_parts_never_panic(text in prop::collection::vec(0u8..4, 0..60), ids in prop::collection::vec(any::<u8>(), 0..60), numbers in prop::collection::vec(0u8..4, 0..60), len in 0usize..200) {
             let _ = join(&text, &ids, &numbers, len);
+            if let Ok(located) = Located::new(&text, &ids, &numbers, len / 4) {
+                let _ = located.restore(len / 8..len / 4, &mut Vec::new());
+            }
         }
     }
 }

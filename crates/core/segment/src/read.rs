@@ -1,6 +1,8 @@
 //! Decodes rows from the bytes of one page.
 
+mod assemble;
 mod columns;
+mod decode;
 mod demoted;
 mod narrow;
 mod summary;
@@ -9,10 +11,9 @@ mod text;
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use skald_model::{Labels, LineCondition, Rows, StreamRun, TimeSet, Timestamp};
+use skald_model::{Labels, TimeSet, Timestamp};
 
 use crate::{
-    append::RowsAppender,
     codec,
     column::{MetadataValues, numbers},
     entry::{SectionKey, is_before},
@@ -22,10 +23,10 @@ use crate::{
 };
 
 pub use columns::ColumnPage;
+pub use decode::Matching;
 pub use demoted::RowTest;
 use demoted::true_ranges;
 pub use summary::PageFeatures;
-use text::TextPage;
 
 const NO_TIMESTAMPS: Fault = Fault::Malformed("no timestamps");
 
@@ -93,74 +94,6 @@ impl PageRead {
     pub fn size(&self) -> (u64, u64) {
         let rows: usize = self.selection.iter().map(|(_, range)| range.len()).sum();
         (rows as u64, (self.line_bytes as f64 * rows as f64 / self.rows.max(1) as f64) as u64)
-    }
-
-    /// Decodes the selected rows, in sorted order. `fetched` holds the bytes of [`PageRead::ranges`], in order. Large
-    /// results share the decompressed buffer.
-    ///
-    /// # Errors
-    /// If the bytes are corrupt, or use an unknown encoding or codec. Other pages of the section are unaffected.
-    pub fn decode(&self, fetched: &[Bytes]) -> Result<Rows, SegmentError> {
-        Ok(self.decode_matching(fetched, &LineCondition::Always)?.unwrap_or_default())
-    }
-
-    /// Like [`PageRead::decode`], but returns `None` if no line of the page can match `condition`. The text of the
-    /// lines usually shows this, and then nothing else is decoded. In a columnar page, individual rows that cannot
-    /// match may be omitted.
-    ///
-    /// # Errors
-    /// As [`PageRead::decode`].
-    pub fn decode_matching(&self, fetched: &[Bytes], condition: &LineCondition) -> Result<Option<Rows>, SegmentError> {
-        if let Some(mut page) = self.open(fetched)? {
-            // A condition cannot be tested on lengths alone.
-            if !self.blank_lines && *condition != LineCondition::Always {
-                page.search(condition)?;
-                if page.selection.is_empty() {
-                    return Ok(None);
-                }
-            }
-            return page.rows().map(Some);
-        }
-        let passing = self.passing(fetched)?;
-        if let Some(passing) = &passing
-            && !self.selection.iter().any(|(_, range)| passing[range.clone()].contains(&true))
-        {
-            return Ok(Some(Rows::default()));
-        }
-        let mut columns = TextPage::default();
-        // The text is decoded first if there is a condition, because it may rule out the page.
-        let first = self.chunk(Column::Lines).filter(|_| *condition != LineCondition::Always);
-        if let Some(text) = first {
-            self.decode_chunk(text, fetched, &mut columns)?;
-            if !columns.may_match(condition) {
-                return Ok(None);
-            }
-        }
-        // Streams share pages, so the rows before the first selected one and after the last are often most of them.
-        let timestamps = self.all_timestamps(fetched)?;
-        let picked = self.selected_ranges(&timestamps, passing.as_deref());
-        let Some(((_, head), (_, tail))) = picked.first().zip(picked.last()) else { return Ok(Some(Rows::default())) };
-        columns.span = head.start..tail.end;
-        for planned in &self.chunks {
-            let is_decoded =
-                planned.chunk.column == Column::Timestamps || first.is_some() && planned.chunk.column == Column::Lines;
-            if !is_decoded {
-                self.decode_chunk(planned, fetched, &mut columns)?;
-            }
-        }
-        let span = columns.finish(timestamps, self.blank_lines).map_err(|fault| self.fail_whole(fault))?;
-        Ok(Some(pick(span, &picked)))
-    }
-
-    /// Decodes one chunk of a page of text into `columns`.
-    fn decode_chunk(
-        &self,
-        planned: &PlannedChunk,
-        fetched: &[Bytes],
-        columns: &mut TextPage,
-    ) -> Result<(), SegmentError> {
-        let raw = self.raw(planned, fetched)?;
-        columns.take(planned, raw, self.rows).map_err(|fault| self.fail(fault, planned))
     }
 
     /// Returns the timestamps of the rows that [`PageRead::decode`] returns, in order, at a fraction of its cost.
@@ -258,24 +191,4 @@ impl PageRead {
         }
         picked
     }
-}
-
-/// Returns the `picked` rows of a page. `span` has the rows from the first of them to the last, and no runs.
-fn pick(span: Rows, picked: &[(&Labels, Range<usize>)]) -> Rows {
-    let first = picked.first().map_or(0, |(_, range)| range.start);
-    if picked.windows(2).any(|pair| pair[0].1.end != pair[1].1.start) {
-        let mut rows = RowsAppender::default();
-        picked.iter().for_each(|(labels, range)| rows.append(labels, &span, range.start - first..range.end - first));
-        return rows.take();
-    }
-    let mut runs: Vec<StreamRun> = Vec::with_capacity(picked.len());
-    for &(labels, ref range) in picked {
-        let end = (range.end - first) as u32;
-        match runs.last_mut() {
-            // Adjacent time ranges split a stream's rows. Join them again.
-            Some(last) if last.labels == *labels => last.end = end,
-            _ => runs.push(StreamRun { labels: labels.clone(), end }),
-        }
-    }
-    Rows { runs, ..span }
 }

@@ -6,7 +6,6 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use skald_segment::PageRead;
 use skald_wire::pb;
 
 /// Cost of one task.
@@ -180,13 +179,6 @@ impl TaskCost {
             "disk" => add(&self.disk_bytes, bytes),
             _ => add(&self.memory_bytes, bytes),
         }
-    }
-
-    /// Counts the rows of a page in which no line matches.
-    pub(crate) fn searched(&self, page: &PageRead) {
-        let (rows, bytes) = page.size();
-        add(&self.rows, rows);
-        add(&self.bytes, bytes);
     }
 
     /// Records the row counts through the stages of `selector`, see [`pb::PipelineRows`].

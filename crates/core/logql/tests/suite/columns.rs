@@ -86,7 +86,7 @@ pub(crate) fn push_stored(
             page.narrow_to_fields(reader.as_mut_slice());
             let fetched = stored.fetch(&page);
             let Some((mut columns, reader)) = page.open(&fetched).unwrap().zip(reader.as_mut()) else {
-                evaluator.push(need.index, &page.decode_matching(&fetched, &condition).unwrap().unwrap_or_default())?;
+                evaluator.push(need.index, &page.decode_matching(&fetched, &condition).unwrap().rows)?;
                 continue;
             };
             columns.selection.retain(|_, timestamp| need.is_in_window(timestamp));
@@ -149,7 +149,7 @@ pub(crate) fn select_stored(stored: &Stored, log: &LogExpr, selective: &Cell<u32
     for page in stored.pages(Timestamp(SECOND), Timestamp(45 * SECOND)) {
         let fetched = stored.fetch(&page);
         let Some((mut columns, reader)) = page.open(&fetched).unwrap().zip(reader.as_mut()) else {
-            batches.extend(page.decode_matching(&fetched, &condition).unwrap());
+            batches.push(page.decode_matching(&fetched, &condition).unwrap().rows);
             continue;
         };
         let before = columns.selection.len();

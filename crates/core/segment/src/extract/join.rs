@@ -2,6 +2,8 @@
 //!
 //! The lengths of pieces are unpredictable, so each is copied at a fixed length, and the next overwrites the excess.
 
+mod located;
+
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -12,6 +14,7 @@ use skald_model::{
 
 use super::{KINDS_DIFFER, MARKERS_END, SHORT, ids};
 use crate::error::Fault;
+pub(crate) use located::Located;
 
 const MISMATCH: Fault = Fault::Malformed("text and what was taken out of it disagree");
 /// Room after the wanted bytes: for the text of a block, the longest identifier, and the excess of a copy.

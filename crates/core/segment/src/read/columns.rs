@@ -1,9 +1,7 @@
 //! Reads a columnar page. Rows are selected first, and lines are restored last, if at all.
 
 use bytes::Bytes;
-use skald_model::{
-    FieldReader, GroupedRows, LineColumn, LineCondition, MetadataCollector, MetadataColumn, Rows, StreamRun,
-};
+use skald_model::{FieldReader, GroupedRows, LineCondition, Rows};
 
 use super::{PageRead, PlannedChunk};
 use crate::{
@@ -78,7 +76,7 @@ impl PageRead {
     }
 }
 
-impl<'a> ColumnPage<'a> {
+impl ColumnPage<'_> {
     /// Deselects rows whose lines cannot match `condition`.
     ///
     /// # Errors
@@ -117,8 +115,8 @@ impl<'a> ColumnPage<'a> {
 
         // Stages see labels and metadata as well as the line, so the rows of a group must agree in all three.
         let rows = self.selection.rows();
-        let mut partition = Partition::of_runs(self.runs(rows).iter().map(|run| run.end as usize));
-        let metadata = self.metadata(|key| reader.reads_metadata(key))?;
+        let mut partition = Partition::of_runs(self.read.runs(rows).iter().map(|run| run.end as usize));
+        let metadata = self.read.metadata(self.fetched, |key| reader.reads_metadata(key))?;
         for (_, values) in &metadata {
             let rows = rows.iter().map(|&row| row as usize);
             match values {
@@ -137,7 +135,7 @@ impl<'a> ColumnPage<'a> {
         let firsts = self.selection.gather(&groups.firsts);
         let lines = self.fields.examples(&firsts, &projection).map_err(|fault| self.fail(fault))?;
         Ok(GroupedRows {
-            examples: self.assemble(&firsts, lines, metadata)?,
+            examples: self.read.assemble(&firsts, lines, metadata)?,
             sizes: groups.sizes,
             timestamps: self.selection.timestamps().to_vec(),
             groups: groups.of_rows,
@@ -160,62 +158,10 @@ impl<'a> ColumnPage<'a> {
             self.fields.lines(&self.selection)
         };
         let lines = lines.map_err(|fault| self.fail(fault))?;
-        let mut rows = self.assemble(&self.selection, lines, self.metadata(|_| true)?)?;
-        if let Some(chunk) = self.read.chunk(Column::Arrivals) {
-            let all = self.read.numbers(chunk, self.fetched)?;
-            rows.arrivals = self.selection.rows().iter().map(|&row| all[row as usize] as u64).collect();
-        }
-        Ok(rows)
+        self.read.whole_rows(self.fetched, &self.selection, lines)
     }
 
     pub(super) fn fail(&self, fault: Fault) -> SegmentError {
         self.read.fail(fault, self.chunk)
-    }
-
-    /// Reads the metadata columns whose keys are `selected`.
-    pub(super) fn metadata(
-        &self,
-        selected: impl Fn(&str) -> bool,
-    ) -> Result<Vec<(&'a PlannedChunk, MetadataValues)>, SegmentError> {
-        let mut columns = Vec::new();
-        for planned in self.read.chunks.iter().filter(|planned| planned.key.as_deref().is_some_and(&selected)) {
-            columns.push((planned, self.read.metadata_values(planned, self.fetched)?));
-        }
-        Ok(columns)
-    }
-
-    /// Returns the stream runs of `rows`.
-    fn runs(&self, rows: &[u32]) -> Vec<StreamRun> {
-        let mut runs: Vec<StreamRun> = Vec::new();
-        for (labels, range) in &self.read.selection {
-            let end = rows.partition_point(|&row| (row as usize) < range.end) as u32;
-            if end > runs.last().map_or(0, |run| run.end) {
-                runs.push(StreamRun { labels: labels.clone(), end });
-            }
-        }
-        runs
-    }
-
-    /// Assembles the rows of `selection`, without arrivals.
-    fn assemble(
-        &self,
-        selection: &Selection,
-        lines: LineColumn,
-        columns: Vec<(&PlannedChunk, MetadataValues)>,
-    ) -> Result<Rows, SegmentError> {
-        let mut metadata = MetadataCollector::default();
-        for (planned, values) in columns {
-            let rows = selection.rows().iter().map(|&row| row as usize);
-            let values = values.gather(rows).map_err(|fault| self.read.fail(fault, planned))?;
-            metadata.push(MetadataColumn { name: planned.key.clone().unwrap_or_default(), values });
-        }
-        let metadata = metadata.finish(selection.len());
-        Ok(Rows {
-            runs: self.runs(selection.rows()),
-            timestamps: selection.timestamps().to_vec(),
-            arrivals: vec![0; selection.len()],
-            lines,
-            metadata: metadata.ok_or_else(|| self.read.fail_whole(Fault::Malformed("a metadata key twice")))?,
-        })
     }
 }

@@ -140,7 +140,7 @@ impl ColumnPage<'_> {
                 by_names.entry(label_names(labels)).or_insert((labels, Vec::new())).1.extend(start..end);
             }
         }
-        let metadata = self.metadata(|_| true)?;
+        let metadata = self.read.metadata(self.fetched, |_| true)?;
         let mut whole = vec![false; self.read.rows];
         for (labels, indexes) in by_names.into_values() {
             let selection = self.selection.gather(&indexes);

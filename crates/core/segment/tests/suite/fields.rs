@@ -79,8 +79,41 @@ fn absent_literals_skip_the_page() {
     let page = plan_streams(&index, &all, &times, &Columns::ALL).pages.remove(0);
     let fetched: Vec<Bytes> = page.ranges.iter().map(|range| cut(&object, range)).collect();
     let found =
-        |text: &str| page.decode_matching(&fetched, &LineCondition::literal(text.as_bytes())).unwrap().is_some();
+        |text: &str| !page.decode_matching(&fetched, &LineCondition::literal(text.as_bytes())).unwrap().rows.is_empty();
     assert!(found(r#""took":0.001,"#) && found("panic: ") && !found("segfault"));
+}
+
+#[test]
+fn a_search_of_text_restores_only_the_lines_that_it_finds() {
+    // In the first, numbers run from the end of one line into the next. The second has nothing to extract.
+    let lines: [fn(u64, &str) -> String; 2] = [
+        |i, state| {
+            format!("{} job {:016x} is {state}\tafter {}", i * 7919 % 613, i.wrapping_mul(0x9e37_79b9_7f4a_7c15), i * i)
+        },
+        |i, state| format!("the job is {state}{}", "!".repeat(i as usize % 9)),
+    ];
+    for line in lines {
+        let mut rows = Vec::new();
+        for (app, first) in [("a", 0), ("b", 1000), ("c", 2000)] {
+            rows.extend(
+                (0..1000).map(|i| row(app, i, 0, &line(first + i as u64, if i % 50 == 0 { "Stuck" } else { "well" }))),
+            );
+        }
+        let object = folded(&[to_rows(&rows)], 1 << 20, false);
+        let index = index(&object, &directory(&object).sections[0]);
+        let times = TimeSet::union([(Timestamp(100), Timestamp(901))]);
+        let page = plan_streams(&index, &[true, false, true], &times, &Columns::ALL).pages.remove(0);
+        let fetched: Vec<Bytes> = page.ranges.iter().map(|range| cut(&object, range)).collect();
+        let (stuck, others): (Vec<_>, Vec<_>) =
+            from_rows(&page.decode(&fetched).unwrap()).into_iter().partition(|row| row.timestamp % 50 == 0);
+
+        for condition in [LineCondition::literal(*b"is Stuck"), LineCondition::literal_in_any_case(*b"sTUCK")] {
+            let found = page.decode_matching(&fetched, &condition).unwrap();
+            assert_eq!(from_rows(&found.rows), stuck);
+            assert_eq!(found.omitted_rows, 2 * (801 - 17));
+            assert_eq!(found.omitted_bytes, others.iter().map(|row| row.line.len() as u64).sum::<u64>());
+        }
+    }
 }
 
 #[test]

@@ -109,7 +109,7 @@ pub(crate) fn read_pages(object: &Bytes, plan: &ReadPlan) -> Vec<Row> {
             let found = page.decode_matching(&fetched, &LineCondition::literal(&*row.line)).unwrap();
             // Lines that cannot match the condition may be omitted.
             let has = |other: &&Row| memchr::memmem::find(&other.line, &row.line).is_some();
-            let found = found.map(|found| from_rows(&found)).unwrap_or_default();
+            let found = from_rows(&found.rows);
             assert!(found.iter().filter(has).eq(rows.iter().filter(has)), "{row:?} is denied");
         }
         assert!(rows.iter().all(|row| (page.span.0.0..=page.span.1.0).contains(&row.timestamp)), "{:?}", page.span);

@@ -56,14 +56,13 @@ impl FetchedPage {
         Self { fetched, page, condition: condition.clone() }
     }
 
-    /// Decodes the selected rows. Returns no rows if no line can match.
+    /// Decodes the selected rows that may match. The others count as processed.
     pub(crate) fn decode(&self, cost: &TaskCost) -> Result<Rows, Failure> {
         let _timer = Timer::start(&cost.times.decode);
-        let Some(rows) = self.page.decode_matching(&self.fetched, &self.condition)? else {
-            cost.searched(&self.page);
-            return Ok(Rows::default());
-        };
-        Ok(rows)
+        let matching = self.page.decode_matching(&self.fetched, &self.condition)?;
+        add(&cost.rows, matching.omitted_rows);
+        add(&cost.bytes, matching.omitted_bytes);
+        Ok(matching.rows)
     }
 }
 

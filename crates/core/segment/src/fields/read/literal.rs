@@ -12,16 +12,13 @@ use super::{
     template::{Step, Template},
 };
 use crate::{
-    extract::stable_parts,
+    extract::{fold_case, stable_parts},
     fields::encoding::{ColumnHead, HeadText},
 };
 
 /// Maximum length of a literal. [`Cuts`] has one bit for each position.
 pub(super) const LITERAL_BYTES_MAX: usize = 127;
 const _: () = assert!(LITERAL_BYTES_MAX < u128::BITS as usize);
-
-/// The Kelvin sign and the long s, the only non-ASCII characters that fold to ASCII letters.
-const ODD_CASES: [&str; 2] = ["\u{212a}", "\u{17f}"];
 
 /// A text to search for.
 pub(super) struct Literal {
@@ -84,11 +81,7 @@ impl Literal {
 
     /// Lowercases `text` if the search ignores case. Returns `None` if case folding would change its length.
     pub(super) fn fold<'t>(&self, text: &'t [u8]) -> Option<Cow<'t, [u8]>> {
-        if !self.case_insensitive {
-            return Some(text.into());
-        }
-        let is_plain = text.is_ascii() || ODD_CASES.iter().all(|odd| memmem::find(text, odd.as_bytes()).is_none());
-        is_plain.then(|| text.to_ascii_lowercase().into())
+        if self.case_insensitive { fold_case(text).map(Cow::Owned) } else { Some(text.into()) }
     }
 
     /// Locates the literal in `template`. Returns `None` if it may be anywhere. `may_hold` tells whether the value

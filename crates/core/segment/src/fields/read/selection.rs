@@ -63,7 +63,7 @@ impl Selection {
     }
 
     /// Keeps the rows for whose numbers `keep` returns true.
-    pub(super) fn retain_rows(&mut self, keep: impl Fn(usize) -> bool) {
+    pub(crate) fn retain_rows(&mut self, keep: impl Fn(usize) -> bool) {
         let mut kept = 0;
         for index in 0..self.len() {
             let row = self.rows[index];

@@ -102,12 +102,9 @@ impl OrderedRead {
             page.narrow(&self.request.horizon.times());
         }
         add(&self.context.attempt.cost.pages_read, 1);
-        let Some(rows) = page.decode_matching(&fetched, &condition)? else {
-            let (rows, bytes) = page.size();
-            self.context.attempt.meter(rows, bytes, 0)?;
-            return Ok(Rows::default());
-        };
-        self.context.attempt.meter_rows(&rows)?;
-        Ok(rows)
+        let matching = page.decode_matching(&fetched, &condition)?;
+        self.context.attempt.meter(matching.omitted_rows, matching.omitted_bytes, 0)?;
+        self.context.attempt.meter_rows(&matching.rows)?;
+        Ok(matching.rows)
     }
 }

@@ -1,0 +1,146 @@
+//! Decodes whole rows, and leaves out lines that a search of the stored page rules out.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use skald_model::{Labels, LineCondition, Rows, StreamRun};
+
+use super::{ColumnPage, PageRead, text::TextPage};
+use crate::{append::RowsAppender, error::SegmentError, fields::Selection, page::Column};
+
+/// The selected rows of a page that may meet a condition.
+#[derive(Debug, Default)]
+pub struct Matching {
+    /// The rows, in sorted order. Not all of them need to meet the condition.
+    pub rows: Rows,
+    /// The number of rows that were searched and left out.
+    pub omitted_rows: u64,
+    /// The bytes of their lines, which may be an estimate.
+    pub omitted_bytes: u64,
+}
+
+impl PageRead {
+    /// Decodes the selected rows, in sorted order. `fetched` holds the bytes of [`PageRead::ranges`], in order. Large
+    /// results share the decompressed buffer.
+    ///
+    /// # Errors
+    /// If the bytes are corrupt, or use an unknown encoding or codec. Other pages of the section are unaffected.
+    pub fn decode(&self, fetched: &[Bytes]) -> Result<Rows, SegmentError> {
+        Ok(self.decode_matching(fetched, &LineCondition::Always)?.rows)
+    }
+
+    /// Like [`PageRead::decode`], but may leave out rows whose lines do not meet `condition`.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn decode_matching(&self, fetched: &[Bytes], condition: &LineCondition) -> Result<Matching, SegmentError> {
+        match self.open(fetched)? {
+            Some(page) => self.decode_columns(page, condition),
+            None => self.decode_text(fetched, condition),
+        }
+    }
+
+    fn decode_columns(&self, mut page: ColumnPage<'_>, condition: &LineCondition) -> Result<Matching, SegmentError> {
+        let selected = page.selection.len();
+        // A condition cannot be tested on lengths alone.
+        if !self.blank_lines {
+            page.search(condition)?;
+        }
+        let omitted_rows = (selected - page.selection.len()) as u64;
+        let omitted_bytes = self.line_bytes * omitted_rows / self.rows.max(1) as u64;
+        Ok(Matching { rows: page.rows()?, omitted_rows, omitted_bytes })
+    }
+
+    fn decode_text(&self, fetched: &[Bytes], condition: &LineCondition) -> Result<Matching, SegmentError> {
+        let passing = self.passing(fetched)?;
+        if let Some(passing) = &passing
+            && !self.selection.iter().any(|(_, range)| passing[range.clone()].contains(&true))
+        {
+            return Ok(Matching::default());
+        }
+
+        // The text is decoded first if there is a condition, because it may rule out the page.
+        let mut page = TextPage::default();
+        let is_search = *condition != LineCondition::Always;
+        self.decode_chunks(fetched, &mut page, |column| is_search && column == Column::Lines)?;
+        let hits = page.find(condition, self.rows);
+        if hits.as_ref().is_some_and(Vec::is_empty) {
+            let (omitted_rows, omitted_bytes) = self.size();
+            return Ok(Matching { rows: Rows::default(), omitted_rows, omitted_bytes });
+        }
+
+        let timestamps = self.all_timestamps(fetched)?;
+        let picked = self.selected_ranges(&timestamps, passing.as_deref());
+        let Some(((_, head), (_, tail))) = picked.first().zip(picked.last()) else { return Ok(Matching::default()) };
+        if let Some(hits) = hits {
+            let ranges: Vec<_> = picked.into_iter().map(|(_, rows)| rows).collect();
+            return self.decode_found(fetched, page, &hits, timestamps, &ranges);
+        }
+
+        // Streams share pages, so the rows before the first selected one and after the last are often most of them.
+        page.span = head.start..tail.end;
+        self.decode_chunks(fetched, &mut page, |column| match column {
+            Column::Timestamps => false,
+            Column::Lines => !is_search,
+            _ => true,
+        })?;
+        let span = page.finish(timestamps, self.blank_lines).map_err(|fault| self.fail_whole(fault))?;
+        Ok(Matching { rows: pick(span, &picked), ..Matching::default() })
+    }
+
+    /// Decodes the rows in `ranges` that have one of the `hits` in the text of `page`.
+    fn decode_found(
+        &self,
+        fetched: &[Bytes],
+        mut page: TextPage,
+        hits: &[usize],
+        timestamps: Vec<i64>,
+        ranges: &[Range<usize>],
+    ) -> Result<Matching, SegmentError> {
+        self.decode_chunks(fetched, &mut page, |column| {
+            matches!(column, Column::LineLengths | Column::Identifiers | Column::Numbers)
+        })?;
+        let mut selection = Selection::of(timestamps, ranges);
+        let selected_rows = selection.len();
+        let selected_bytes: usize = ranges.iter().map(|rows| page.line_bytes(rows.clone())).sum();
+        let lines = page.found_lines(hits, &mut selection).map_err(|fault| self.fail_whole(fault))?;
+        Ok(Matching {
+            omitted_rows: (selected_rows - selection.len()) as u64,
+            omitted_bytes: (selected_bytes - lines.buffer().len()) as u64,
+            rows: if selection.is_empty() { Rows::default() } else { self.whole_rows(fetched, &selection, lines)? },
+        })
+    }
+
+    fn decode_chunks(
+        &self,
+        fetched: &[Bytes],
+        page: &mut TextPage,
+        is_wanted: impl Fn(Column) -> bool,
+    ) -> Result<(), SegmentError> {
+        for planned in self.chunks.iter().filter(|planned| is_wanted(planned.chunk.column)) {
+            let raw = self.raw(planned, fetched)?;
+            page.take(planned, raw, self.rows).map_err(|fault| self.fail(fault, planned))?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the `picked` rows of a page. `span` has the rows from the first of them to the last, and no runs.
+fn pick(span: Rows, picked: &[(&Labels, Range<usize>)]) -> Rows {
+    let first = picked.first().map_or(0, |(_, range)| range.start);
+    if picked.windows(2).any(|pair| pair[0].1.end != pair[1].1.start) {
+        let mut rows = RowsAppender::default();
+        picked.iter().for_each(|(labels, range)| rows.append(labels, &span, range.start - first..range.end - first));
+        return rows.take();
+    }
+    let mut runs: Vec<StreamRun> = Vec::with_capacity(picked.len());
+    for &(labels, ref range) in picked {
+        let end = (range.end - first) as u32;
+        match runs.last_mut() {
+            // Adjacent time ranges split a stream's rows. Join them again.
+            Some(last) if last.labels == *labels => last.end = end,
+            _ => runs.push(StreamRun { labels: labels.clone(), end }),
+        }
+    }
+    Rows { runs, ..span }
+}
