@@ -5,21 +5,31 @@ use std::sync::Arc;
 use bytes::Bytes;
 use skald_model::varint::{self, Reader};
 
-use super::shapes::SectionShapes;
+use super::{encoding::DictionaryLengths, shapes::SectionShapes};
+
+/// Memory of a [`Head`] apart from its bytes, with the lengths of a typical number of dictionaries.
+const HEAD_OVERHEAD_BYTES: usize = 160;
+
+/// The encoded head of a page.
+#[derive(Debug)]
+struct Head {
+    bytes: Bytes,
+    dictionaries: DictionaryLengths,
+}
 
 /// Shapes and page heads of a section. Pages share the shapes, so each is decoded once.
 #[derive(Clone, Debug)]
 pub(crate) struct FieldsDirectory {
     shapes: Arc<SectionShapes>,
     /// One head per columnar page, in page order.
-    heads: Vec<Bytes>,
+    heads: Vec<Arc<Head>>,
 }
 
 /// The shapes and the head needed to read one page.
 #[derive(Clone, Debug)]
 pub(crate) struct PlannedFields {
     shapes: Arc<SectionShapes>,
-    head: Bytes,
+    head: Arc<Head>,
 }
 
 /// The parts of the index that describe a columnar page.
@@ -28,11 +38,19 @@ pub(crate) struct PageFields<'a> {
     /// The shapes of the section.
     pub(crate) shapes: &'a SectionShapes,
     pub(crate) head: &'a [u8],
+    pub(super) dictionaries: Option<&'a DictionaryLengths>,
+}
+
+impl<'a> PageFields<'a> {
+    /// Describes a page that is in no index.
+    pub(crate) fn new(shapes: &'a SectionShapes, head: &'a [u8]) -> Self {
+        Self { shapes, head, dictionaries: None }
+    }
 }
 
 impl PlannedFields {
     pub(crate) fn page(&self) -> PageFields<'_> {
-        PageFields { shapes: &self.shapes, head: &self.head }
+        PageFields { shapes: &self.shapes, head: &self.head.bytes, dictionaries: Some(&self.head.dictionaries) }
     }
 }
 
@@ -64,13 +82,13 @@ impl FieldsDirectory {
 
     /// Returns the approximate heap size.
     pub(crate) fn heap_bytes(&self) -> usize {
-        self.shapes.heap_bytes() + self.heads.iter().map(|head| head.len() + size_of::<Bytes>()).sum::<usize>()
+        self.shapes.heap_bytes() + self.heads.iter().map(|head| head.bytes.len() + HEAD_OVERHEAD_BYTES).sum::<usize>()
     }
 }
 
 /// Returns the next head without copying it. `reader` must be reading `block`.
-fn take_head(reader: &mut Reader<'_>, block: &Bytes) -> Option<Bytes> {
+fn take_head(reader: &mut Reader<'_>, block: &Bytes) -> Option<Arc<Head>> {
     let len = reader.bytes()?.len();
     let end = reader.position();
-    Some(block.slice(end - len..end))
+    Some(Arc::new(Head { bytes: block.slice(end - len..end), dictionaries: DictionaryLengths::default() }))
 }

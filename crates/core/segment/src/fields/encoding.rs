@@ -11,6 +11,7 @@ mod column_head;
 mod decimal;
 mod dictionary;
 mod encode;
+mod entries;
 mod instant;
 mod packed;
 mod payload;
@@ -19,7 +20,7 @@ mod typed;
 pub(super) use column::LoadedColumn;
 pub(super) use column_head::ColumnHead;
 pub(super) use encode::Values;
-pub(super) use payload::{HeadReader, HeadText, PageOutput, Payload, Payloads};
+pub(super) use payload::{DictionaryLengths, HeadReader, HeadText, PageOutput, Payload, Payloads};
 
 /// All rows have the same value.
 pub(super) const CONSTANT: u8 = 0;

@@ -50,8 +50,7 @@ fn store(pages: &[(&[Vec<u8>], &[i64])], codec: Codec) -> Vec<Option<Stored>> {
 
 impl Stored {
     fn open(&self, rows: usize) -> OpenPage<'_> {
-        OpenPage::whole(PageFields { shapes: &self.shapes, head: &self.head }, self.data.clone(), rows, self.line_bytes)
-            .unwrap()
+        OpenPage::whole(PageFields::new(&self.shapes, &self.head), self.data.clone(), rows, self.line_bytes).unwrap()
     }
 
     fn restore(&self, timestamps: &[i64], required: &[Range<usize>]) -> Result<Vec<Vec<u8>>, Fault> {
@@ -276,7 +275,7 @@ proptest! {
             bytes[at] = byte;
         }
         let Some(shapes) = SectionShapes::decode(&mut Reader::new(&shapes)) else { return Ok(()) };
-        let fields = PageFields { shapes: &shapes, head: &head };
+        let fields = PageFields::new(&shapes, &head);
         for line_bytes in [stored.line_bytes, line_bytes.into(), u64::MAX] {
             let Ok(mut page) = OpenPage::whole(fields, stored.data.clone(), lines.len(), line_bytes) else { continue };
             let mut all = Selection::all(timestamps.clone());

@@ -151,7 +151,7 @@ fn put_text<W: Write>(
 
 /// Returns whether the columns restore the page's lines exactly. This ensures that an encoder bug cannot lose data.
 fn round_trips(encoded: &Encoder, shapes: &SectionShapes, page: &RowsAppender) -> bool {
-    let fields = PageFields { shapes, head: &encoded.head };
+    let fields = PageFields::new(shapes, &encoded.head);
     let data = Bytes::copy_from_slice(&encoded.data);
     let all = Selection::all(page.timestamps.clone());
     OpenPage::whole(fields, data, all.len(), page.lines.bytes.len() as u64)

@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::{
     ADDRESSES, CONSTANT, DICTIONARY, IDENTIFIERS, INSTANTS, NUMBERS, TEXTS,
     column::LoadedColumn,
-    dictionary::DICTIONARY_VALUES_MAX,
+    entries::Entries,
     instant::TimeFormat,
     packed,
     payload::{HeadReader, HeadText, Payload, Payloads},
@@ -22,7 +22,7 @@ const MALFORMED: Fault = Fault::Malformed("a column of fields");
 #[derive(Clone, Debug)]
 pub(crate) enum ColumnHead<'a> {
     Constant(HeadText),
-    Dictionary { texts: Vec<HeadText>, codes: Payload<'a> },
+    Dictionary { texts: Entries<'a>, codes: Payload<'a> },
     Numbers { prefix: HeadText, suffix: HeadText, fraction: u8, numbers: Payload<'a> },
     Instants { format: TimeFormat, suffix: HeadText, differences: Payload<'a> },
     Addresses(Payload<'a>),
@@ -34,14 +34,7 @@ impl<'a> ColumnHead<'a> {
     pub(crate) fn take(head: &mut HeadReader<'a>) -> Option<Self> {
         Some(match head.reader.u8()? {
             CONSTANT => Self::Constant(head.text()?),
-            DICTIONARY => {
-                let count = head.reader.count().filter(|&count| (1..=DICTIONARY_VALUES_MAX).contains(&count))?;
-                let mut texts = vec![HeadText::EMPTY; count];
-                for text in &mut texts {
-                    *text = head.text()?;
-                }
-                Self::Dictionary { texts, codes: head.payload()? }
-            }
+            DICTIONARY => Self::Dictionary { texts: Entries::take(head)?, codes: head.payload()? },
             NUMBERS => {
                 let prefix = head.text()?;
                 let suffix = head.text()?;
@@ -162,7 +155,7 @@ impl<'a> ColumnHead<'a> {
                 if codes.len() != count || usize::from(greatest) >= texts.len() {
                     return Err(MALFORMED);
                 }
-                LoadedColumn::Dictionary { texts: texts.clone(), codes }
+                LoadedColumn::Dictionary { texts: texts.to_vec(), codes }
             }
             Self::Numbers { fraction, numbers: all, .. } => {
                 LoadedColumn::Numbers { fraction: *fraction, numbers: load_numbers(payloads, all, count, positions)? }

@@ -3,7 +3,7 @@
 //! The head of a page locates each payload in the page's chunk, so payloads can be read individually. Short ones are
 //! inlined in the head.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::{collections::BTreeMap, ops::Range, sync::OnceLock};
 
 use bytes::Bytes;
 use skald_model::varint::{self, Reader};
@@ -102,16 +102,41 @@ impl HeadText {
     }
 }
 
+/// The encoded length of each dictionary in a head. The first reader records them, so that later ones skip the values.
+#[derive(Debug, Default)]
+pub(crate) struct DictionaryLengths(OnceLock<Box<[u32]>>);
+
 /// Reader for the head of a page. Tracks the offsets of the payloads.
 pub(crate) struct HeadReader<'a> {
+    pub(super) bytes: &'a [u8],
     pub(crate) reader: Reader<'a>,
     /// Offset of the next payload in the chunk.
     at: usize,
+    shared: Option<&'a DictionaryLengths>,
+    /// The lengths of the remaining dictionaries, if an earlier reader has recorded them.
+    known_lengths: &'a [u32],
+    /// Otherwise those of the dictionaries so far.
+    found_lengths: Vec<u32>,
 }
 
 impl<'a> HeadReader<'a> {
-    pub(crate) fn new(head: &'a [u8]) -> Self {
-        Self { reader: Reader::new(head), at: 0 }
+    /// Creates a reader. `shared` must only ever be used with these `bytes`.
+    pub(crate) fn new(bytes: &'a [u8], shared: Option<&'a DictionaryLengths>) -> Self {
+        let known_lengths = shared.and_then(|shared| shared.0.get()).map_or(&[][..], |lengths| lengths);
+        Self { bytes, reader: Reader::new(bytes), at: 0, shared, known_lengths, found_lengths: Vec::new() }
+    }
+
+    /// Skips the `count` values of a dictionary.
+    pub(super) fn skip_texts(&mut self, count: usize) -> Option<()> {
+        if let Some(&len) = self.known_lengths.split_off_first() {
+            return self.reader.take(len as usize).map(drop);
+        }
+        let start = self.reader.position();
+        for _ in 0..count {
+            self.reader.bytes()?;
+        }
+        self.found_lengths.push(u32::try_from(self.reader.position() - start).ok()?);
+        Some(())
     }
 
     #[inline(always)]
@@ -136,6 +161,9 @@ impl<'a> HeadReader<'a> {
 
     /// Returns the total size of the payloads, or `None` if the head has unread bytes.
     pub(crate) fn finish(self) -> Option<usize> {
+        if let Some(shared) = self.shared {
+            shared.0.get_or_init(|| self.found_lengths.into());
+        }
         (self.reader.remaining() == 0).then_some(self.at)
     }
 }

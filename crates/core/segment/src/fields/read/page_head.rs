@@ -27,7 +27,7 @@ pub(super) struct PageHead<'a> {
 impl<'a> PageHead<'a> {
     /// Decodes the head of a page whose payloads take `data_len` bytes.
     pub(super) fn read(fields: PageFields<'a>, data_len: usize) -> Option<Self> {
-        let mut head = HeadReader::new(fields.head);
+        let mut head = HeadReader::new(fields.head, fields.dictionaries);
         let count = head.reader.count().filter(|&count| count <= SHAPES_MAX)?;
         // The head does not name its columns. They are numbered by the keys of its shapes, as the writer did.
         let mut shapes = vec![None];
