@@ -32,7 +32,7 @@ use probe::Probe;
 use crate::{
     error::QueryError,
     stage::{LineFilterExec, unwrap},
-    syntax::ast::Stage,
+    syntax::ast::{Conversion, Stage},
 };
 
 /// The [`FieldReader`] of a query.
@@ -116,6 +116,10 @@ impl FieldReader for FieldQuery {
         unwrap::convert(self.plan.unwrapped.as_ref()?.1, text).ok()
     }
 
+    fn samples_numbers(&self) -> bool {
+        matches!(self.plan.unwrapped, Some((_, Conversion::Number)))
+    }
+
     fn line_tests(&self) -> &[LineTest] {
         &self.plan.line_tests
     }
@@ -129,6 +133,14 @@ impl FieldReader for FieldQuery {
 
     fn test(&mut self, number: usize, value: &[u8]) -> Outcome {
         self.label_tests[number].outcome(&self.plan.label_tests[number], value)
+    }
+
+    fn test_numbers(&self, number: usize, values: &[f64]) -> Option<Vec<Outcome>> {
+        self.plan.label_tests[number].of_numbers(values)
+    }
+
+    fn drops_by_value(&self) -> bool {
+        self.plan.label_tests.iter().any(|test| test.required != 0)
     }
 
     fn exception(&self) -> Option<&LineCondition> {

@@ -176,6 +176,11 @@ pub trait FieldReader {
     /// The sample that the value of a [sampled](ShapeUse::sampled) slot gives; `None`: the value must be compared.
     fn sample(&self, value: &[u8]) -> Option<f64>;
 
+    /// True if the sample of a plain decimal number is that number.
+    fn samples_numbers(&self) -> bool {
+        false
+    }
+
     /// The filters on stored lines. Only the rows that pass all of them are grouped.
     fn line_tests(&self) -> &[LineTest] {
         &[]
@@ -187,6 +192,16 @@ pub trait FieldReader {
     /// The outcome of test `number` for the value of a [tested](ShapeUse::tested) slot.
     fn test(&mut self, _number: usize, _value: &[u8]) -> Outcome {
         Outcome::Unknown
+    }
+
+    /// Like [`FieldReader::test`], for plain decimal numbers; `None`: the test needs their text.
+    fn test_numbers(&self, _number: usize, _values: &[f64]) -> Option<Vec<Outcome>> {
+        None
+    }
+
+    /// True if a test can give [`Outcome::Dropped`].
+    fn drops_by_value(&self) -> bool {
+        false
     }
 
     /// See [`ShapeUse::has_exceptions`].

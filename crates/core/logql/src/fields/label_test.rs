@@ -2,7 +2,12 @@
 
 use skald_model::Outcome;
 
-use crate::{row::Names, stage::LabelFilterExec, syntax::ast::LabelFilter};
+use crate::{
+    matcher::MatchOp,
+    row::Names,
+    stage::{LabelFilterExec, wildcard_bytes_min},
+    syntax::ast::LabelFilter,
+};
 
 /// A class has one bit for each comparison.
 pub(super) const COMPARISONS_MAX: usize = Outcome::CLASSES.ilog2() as usize;
@@ -16,17 +21,52 @@ pub(super) struct LabelTest {
     pub(super) required: u8,
 }
 
+impl LabelTest {
+    /// Returns whether every value passes that is not empty.
+    pub(super) fn only_needs_value(&self) -> bool {
+        self.comparisons.iter().all(passes_any_value)
+    }
+
+    /// Returns the outcome of each number, or `None` if a comparison needs their text.
+    pub(super) fn of_numbers(&self, numbers: &[f64]) -> Option<Vec<Outcome>> {
+        skald_job::spend(numbers.len());
+        let mut passed = vec![0; numbers.len()];
+        for (bit, comparison) in self.comparisons.iter().enumerate() {
+            match comparison {
+                LabelFilter::Number(with) => {
+                    for (passed, number) in passed.iter_mut().zip(numbers) {
+                        *passed |= u8::from(with.op.holds(number, &with.value)) << bit;
+                    }
+                }
+                _ if passes_any_value(comparison) => passed.iter_mut().for_each(|passed| *passed |= 1 << bit),
+                _ => return None,
+            }
+        }
+        Some(passed.into_iter().map(|passed| self.outcome(passed)).collect())
+    }
+
+    /// `passed` has one bit for each comparison that holds.
+    fn outcome(&self, passed: u8) -> Outcome {
+        if passed & self.required == self.required { Outcome::Class(passed) } else { Outcome::Dropped }
+    }
+}
+
+fn passes_any_value(comparison: &LabelFilter) -> bool {
+    let LabelFilter::Matcher(matcher) = comparison else { return false };
+    match matcher.op() {
+        MatchOp::Ne => matcher.value().is_empty(),
+        MatchOp::Re => wildcard_bytes_min(matcher.value()).is_some(),
+        MatchOp::Eq | MatchOp::NotRe => false,
+    }
+}
+
 /// A [`LabelTest`] that is compiled for its first value, because a reader that only plans fetches sees none.
 #[derive(Debug, Default)]
 pub(super) struct LabelTestExec(Option<Result<Vec<LabelFilterExec>, String>>);
 
 impl LabelTestExec {
     pub(super) fn outcome(&mut self, test: &LabelTest, stored: &[u8]) -> Outcome {
-        match self.passed(test, stored) {
-            Some(passed) if passed & test.required != test.required => Outcome::Dropped,
-            Some(passed) => Outcome::Class(passed),
-            None => Outcome::Unknown,
-        }
+        self.passed(test, stored).map_or(Outcome::Unknown, |passed| test.outcome(passed))
     }
 
     /// Returns one bit for each comparison that holds. Errors and escapes are left to the stages.

@@ -15,6 +15,7 @@
 //! - `restore`: restores the lines, or only their lengths.
 //! - `summary`, `sink`: report features and values, for patterns and detected fields.
 
+mod cursor;
 mod filter;
 mod group;
 mod hits;

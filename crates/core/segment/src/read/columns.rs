@@ -95,14 +95,19 @@ impl ColumnPage<'_> {
         condition: &LineCondition,
         reader: &mut dyn FieldReader,
     ) -> Result<GroupedRows, SegmentError> {
-        // Filtering first leaves fewer rows to group, and often none.
+        // The page's labels and metadata keys can rename fields, and so change the slots that the query reads.
+        self.read.begin(reader);
+        // Filtering first leaves fewer rows to group, and often none. Dictionaries are cheaper to test than lines.
+        let mut early = None;
+        if reader.drops_by_value() && !reader.line_tests().is_empty() {
+            let projection = early.insert(self.fields.project(&self.selection, reader));
+            self.fields.test_listed(&mut self.selection, projection, reader).map_err(|fault| self.fail(fault))?;
+        }
         let restored = self.fields.filter(&mut self.selection, reader).map_err(|fault| self.fail(fault))?;
         if self.selection.is_empty() {
             return Ok(GroupedRows { whole_rows: restored.len(), ..GroupedRows::default() });
         }
-        // The page's labels and metadata keys can rename fields, and so change the slots that the query reads.
-        self.read.begin(reader);
-        let mut projection = self.fields.project(&self.selection, reader);
+        let mut projection = early.unwrap_or_else(|| self.fields.project(&self.selection, reader));
         self.fields.find_exceptions(&self.selection, &mut projection, reader).map_err(|fault| self.fail(fault))?;
         let outcomes = self.fields.test(&mut self.selection, &projection, reader).map_err(|fault| self.fail(fault))?;
         self.fields

@@ -127,6 +127,11 @@ impl PlanBuilder {
 
         let mut plan = self.plan;
         plan.label_tests.retain(|test| test.required != 0 || !plan.named.contains(&test.label));
+        // Empty values get a group of their own anyway if the label is unwrapped, or is the only one that is compared.
+        let unwrapped = plan.unwrapped.as_ref().map(|(label, _)| label);
+        let only_named = plan.named.first().filter(|_| plan.named.len() == 1 && plan.all_but.is_none());
+        plan.label_tests
+            .retain(|test| !(test.only_needs_value() && [unwrapped, only_named].contains(&Some(&test.label))));
         plan.line_tests.sort_by_key(|test| !test.is_exact);
         // A filter is sure to test a capture only if no other stage can have set or changed the label.
         let mut stages = plan.stages.iter();

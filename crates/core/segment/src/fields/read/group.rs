@@ -108,6 +108,13 @@ impl OpenPage<'_> {
         reader: &mut dyn FieldReader,
         samples: &mut [f64],
     ) -> Result<Cells, Fault> {
+        if reader.samples_numbers()
+            && let Some(numbers) = self.floats(column, cells, selection)?
+        {
+            let mut numbers = numbers.into_iter();
+            cells.each(selection, |index, _| numbers.next().map(|number| samples[index] = number))?;
+            return Ok(Cells::Some(Vec::new()));
+        }
         let values = self.column(column)?;
         let head = self.head.fields.head;
         let (prefix, suffix) = self.head.columns[column].affixes();

@@ -157,6 +157,48 @@ impl Literal {
                 .any(|cut| value.last() == Some(&literal[cut - 1]) && value.ends_with(&literal[..cut]))
     }
 
+    /// Returns, for each of the values concatenated in `texts`, whether the literal touches it. Returns `None` if it may
+    /// touch any.
+    pub(super) fn touched(&self, texts: &[u8], ends: &[u32], cuts: Cuts) -> Option<Vec<bool>> {
+        assert_eq!(ends.last().map_or(0, |&end| end as usize), texts.len(), "the values fill the texts");
+        let texts = self.fold(texts)?;
+        let mut touched = vec![false; ends.len()];
+        let mut position = 0;
+        let mut from = 0;
+        while let Some(at) = self.finder.find(&texts[from..]) {
+            let start = from + at;
+            position += ends[position..].iter().take_while(|&&end| end as usize <= start).count();
+            let Some(&end) = ends.get(position) else { break };
+            // A match that extends into the next value counts for neither. Any later match in this value would too.
+            touched[position] = start + self.finder.needle().len() <= end as usize;
+            from = end as usize;
+        }
+        // The search cannot see occurrences that lie partly in the text around a value.
+        if !cuts.is_empty() {
+            let (may_begin, may_end) = self.bytes_at(cuts);
+            let mut start = 0;
+            for (touched, &end) in touched.iter_mut().zip(ends) {
+                let value = &texts[start..end as usize];
+                let outer = value.first().zip(value.last());
+                if outer.is_none_or(|(&first, &last)| may_begin[usize::from(first)] | may_end[usize::from(last)]) {
+                    *touched |= self.crosses(value, cuts);
+                }
+                start = end as usize;
+            }
+        }
+        Some(touched)
+    }
+
+    /// Returns for each byte whether a value that begins with it, and one that ends with it, can be crossed.
+    fn bytes_at(&self, cuts: Cuts) -> ([bool; 256], [bool; 256]) {
+        let literal = self.finder.needle();
+        let mut may_begin = [false; 256];
+        let mut may_end = [false; 256];
+        positions(cuts.starts).for_each(|cut| may_begin[usize::from(literal[cut])] = true);
+        positions(cuts.ends).for_each(|cut| may_end[usize::from(literal[cut - 1])] = true);
+        (may_begin, may_end)
+    }
+
     /// Returns, by dictionary code, whether the literal touches the value. Returns `None` if it may touch any.
     pub(super) fn touched_entries(&self, texts: &[HeadText], head: &[u8], cuts: Cuts) -> Option<[bool; 256]> {
         // The values follow each other in the head, so one search usually rules out all of them.

@@ -6,6 +6,7 @@
 use bytes::Bytes;
 
 use super::{
+    cursor::Cursor,
     page_head::{MALFORMED, PageHead},
     selection::Selection,
 };
@@ -190,6 +191,32 @@ impl<'a> OpenPage<'a> {
         })
     }
 
+    /// Returns the value of each cell, if the loaded column has plain decimals that need no printing and parsing.
+    pub(super) fn floats(
+        &self,
+        column: usize,
+        cells: &Cells,
+        selection: &Selection,
+    ) -> Result<Option<Vec<f64>>, Fault> {
+        let LoadedColumn::Numbers { fraction, numbers } = self.column(column)? else { return Ok(None) };
+        // If the digits and the power of ten are exact as floats, their quotient is rounded as a parser would round it.
+        let are_exact = numbers.iter().fold(0, |bits, number| bits | number) < 1 << f64::MANTISSA_DIGITS;
+        if !are_exact || self.head.columns[column].text_len() > 0 {
+            return Ok(None);
+        }
+        let scale = 10u64.pow((*fraction).into()) as f64;
+        let mut floats = Vec::with_capacity(selection.len());
+        cells.each(selection, |_, position| {
+            numbers.get(position).map(|&digits| floats.push(digits as i64 as f64 / scale))
+        })?;
+        Ok(Some(floats))
+    }
+
+    /// Returns a cursor over the columns that it `follows`.
+    pub(super) fn cursor(&self, follows: impl Fn(usize) -> bool) -> Cursor<'_> {
+        Cursor::new(&self.head, &self.codes, follows)
+    }
+
     /// Returns whether every row has a value in the column.
     pub(super) fn is_dense(&self, column: usize) -> bool {
         self.column_rows[column] == self.rows
@@ -225,22 +252,27 @@ impl<'a> OpenPage<'a> {
         Ok(read.map(|(column, list)| (column, list.map_or(Cells::All, Cells::Some))).collect())
     }
 
-    /// Returns the required cells of one column. The loop does not branch on codes, whose order is unpredictable.
-    fn positions_in(&self, column: usize, selection: &Selection, required: &[CodeColumns]) -> Vec<(u32, u32)> {
+    /// Returns the cells of one column in the selected rows whose code `is_required`. These codes must have its key.
+    pub(super) fn cells_in(&self, column: usize, selection: &Selection, is_required: &[bool]) -> Cells {
+        let is_all = self.code_rows.iter().zip(is_required).all(|(&rows, &is_required)| is_required || rows == 0);
+        if is_all { Cells::All } else { Cells::Some(self.positions_in(column, selection, is_required)) }
+    }
+
+    /// The loops do not branch on codes, whose order is unpredictable.
+    fn positions_in(&self, column: usize, selection: &Selection, is_required: &[bool]) -> Vec<(u32, u32)> {
         let has_cell: Vec<bool> = self.head.slot_columns.iter().map(|columns| columns.contains(&column)).collect();
-        let mut is_required = vec![false; has_cell.len()];
-        required.iter().for_each(|of_code| is_required[of_code.code] = of_code.columns.contains(&column));
+        let codes = if self.codes.is_empty() { &vec![self.head.only_code() as u16; self.rows] } else { &self.codes };
+        let mut positions = vec![0; codes.len()];
+        let mut next = 0;
+        for (position, &code) in positions.iter_mut().zip(codes) {
+            *position = next;
+            next += u32::from(has_cell[usize::from(code)]);
+        }
         let mut cells = vec![(0, 0); selection.len()];
         let mut count = 0;
-        let mut position = 0;
-        let mut next_row = 0;
-        for (&row, index) in selection.rows().iter().zip(0..) {
-            position += (next_row..row).map(|skipped| u32::from(has_cell[self.code(skipped)])).sum::<u32>();
-            let code = self.code(row);
-            cells[count] = (index, position);
-            count += usize::from(is_required[code]);
-            position += u32::from(has_cell[code]);
-            next_row = row + 1;
+        for (index, &row) in selection.rows().iter().enumerate() {
+            cells[count] = (index as u32, positions[row as usize]);
+            count += usize::from(is_required[usize::from(codes[row as usize])]);
         }
         cells.truncate(count);
         cells
@@ -251,7 +283,9 @@ impl<'a> OpenPage<'a> {
         // With few columns, a simple pass for each is faster.
         if lists.iter().flatten().count() <= SEPARATE_PASSES_MAX {
             for (column, list) in lists.iter_mut().enumerate().filter(|(_, list)| list.is_some()) {
-                *list = Some(self.positions_in(column, selection, &required));
+                let mut is_required = vec![false; self.code_rows.len()];
+                required.iter().for_each(|of_code| is_required[of_code.code] = of_code.columns.contains(&column));
+                *list = Some(self.positions_in(column, selection, &is_required));
             }
             return;
         }
@@ -260,53 +294,16 @@ impl<'a> OpenPage<'a> {
             columns.retain(|&column| lists[column].is_some());
             by_code[code] = columns;
         }
-        let mut cursor = Cursor::new(self, |column| lists[column].is_some());
+        let mut cursor = self.cursor(|column| lists[column].is_some());
         for (&row, index) in selection.rows().iter().zip(0..) {
             for &column in &by_code[self.code(row)] {
                 cursor.seek(row);
-                let position = cursor.positions[column];
+                let position = cursor.position(column);
                 debug_assert!((position as usize) < self.column_rows[column], "the row has a cell in the column");
                 if let Some(list) = &mut lists[column] {
                     list.push((index, position));
                 }
             }
         }
-    }
-}
-
-/// Tracks the positions of a row's values in some columns. Moves only forward.
-pub(super) struct Cursor<'p> {
-    page: &'p OpenPage<'p>,
-    /// The tracked columns of each code. Empty if no column is tracked.
-    followed: Vec<Vec<usize>>,
-    row: u32,
-    pub(super) positions: Vec<u32>,
-}
-
-impl<'p> Cursor<'p> {
-    pub(super) fn new(page: &'p OpenPage<'p>, follows: impl Fn(usize) -> bool) -> Self {
-        let mut followed = Vec::new();
-        if (0..page.columns.len()).any(&follows) {
-            let by_code = page.head.slot_columns.iter();
-            followed =
-                by_code.map(|columns| columns.iter().copied().filter(|&column| follows(column)).collect()).collect();
-        }
-        Self { page, followed, row: 0, positions: vec![0; page.columns.len()] }
-    }
-
-    /// Moves forward to `row`.
-    #[inline(always)]
-    pub(super) fn seek(&mut self, row: u32) {
-        debug_assert!(row >= self.row, "a cursor moves only forward");
-        if self.followed.is_empty() {
-            return;
-        }
-        // Neighbouring rows often have the same code, and then advance its columns in one step.
-        while let Some(start) = (self.row..row).find(|&next| !self.followed[self.page.code(next)].is_empty()) {
-            let code = self.page.code(start);
-            self.row = (start + 1..row).find(|&next| self.page.code(next) != code).unwrap_or(row);
-            self.followed[code].iter().for_each(|&column| self.positions[column] += self.row - start);
-        }
-        self.row = row;
     }
 }

@@ -21,6 +21,14 @@ const UNTESTED: u8 = UNKNOWN + 1;
 /// Numbers below this are tested only once per page.
 const CACHED_NUMBERS: usize = 1 << 14;
 
+/// The cells that a test runs on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Tested {
+    All,
+    /// Those whose values the head lists. Exceptions are not known yet, so shapes that may have any are left out.
+    Listed,
+}
+
 /// The outcomes by row, for each test whose outcomes differ within a shape.
 pub(crate) struct Outcomes(Vec<Vec<u8>>);
 
@@ -56,25 +64,38 @@ impl OpenPage<'_> {
         projection: &Projection,
         reader: &mut dyn FieldReader,
     ) -> Result<Outcomes, Fault> {
-        let tested = projection.0.iter().flatten().flat_map(|used| &used.tested);
-        let count = tested.map(|tested| tested.test + 1).max().unwrap_or(0);
         let mut outcomes = Vec::new();
-        for test in 0..count {
-            if !selection.is_empty() {
-                outcomes.extend(self.run_test(test, selection, projection, reader)?);
-            }
+        for test in 0..projection.tests() {
+            outcomes.extend(self.run_test(test, Tested::All, selection, projection, reader)?);
         }
         Ok(Outcomes(outcomes))
+    }
+
+    /// Deselects the rows that the tests drop for a constant or for a value in a dictionary.
+    pub(crate) fn test_listed(
+        &mut self,
+        selection: &mut Selection,
+        projection: &Projection,
+        reader: &mut dyn FieldReader,
+    ) -> Result<(), Fault> {
+        for test in 0..projection.tests() {
+            self.run_test(test, Tested::Listed, selection, projection, reader)?;
+        }
+        Ok(())
     }
 
     /// Runs one test. Returns its outcomes by row, unless the head decides.
     fn run_test(
         &mut self,
         test: usize,
+        scope: Tested,
         selection: &mut Selection,
         projection: &Projection,
         reader: &mut dyn FieldReader,
     ) -> Result<Option<Vec<u8>>, Fault> {
+        if selection.is_empty() {
+            return Ok(None);
+        }
         // The outcomes of the values that the head lists. If they are all equal, the column is not loaded.
         let mut listed: Vec<Option<Vec<u8>>> = vec![None; self.columns.len()];
         let mut is_dropped = vec![false; self.code_rows.len()];
@@ -82,7 +103,9 @@ impl OpenPage<'_> {
         for code in self.codes_of(selection) {
             let mut columns = Vec::new();
             let mut slots = projection.0[code].iter().flat_map(|used| &used.tested);
-            if let Some(tested) = slots.find(|tested| tested.test == test) {
+            if let Some(tested) = slots.find(|tested| tested.test == test)
+                && (scope == Tested::All || !projection.has_exceptions(code))
+            {
                 let column = self.head.slot_columns[code][tested.slot];
                 let outcomes = listed[column].get_or_insert_with(|| {
                     let values = self.head.listed(column).into_iter().flatten();
@@ -90,7 +113,8 @@ impl OpenPage<'_> {
                 });
                 match common(outcomes) {
                     Some(outcome) => is_dropped[code] = outcome == DROPPED,
-                    None => columns.push(column),
+                    None if scope == Tested::All || outcomes.contains(&DROPPED) => columns.push(column),
+                    None => {}
                 }
             }
             required.push(CodeColumns { code, columns });
@@ -103,6 +127,16 @@ impl OpenPage<'_> {
         let mut of_rows = None;
         for (column, cells) in self.cells(selection, required)? {
             let of_rows = of_rows.get_or_insert_with(|| vec![UNTESTED; self.rows]);
+            if let Some(numbers) = self.floats(column, &cells, selection)?
+                && let Some(outcomes) = reader.test_numbers(test, &numbers)
+            {
+                let mut outcomes = outcomes.into_iter().map(encode);
+                let rows = selection.rows();
+                cells.each(selection, |index, _| {
+                    outcomes.next().map(|outcome| of_rows[rows[index] as usize] = outcome)
+                })?;
+                continue;
+            }
             let listed = listed[column].take().unwrap_or_default();
             self.test_cells(column, &cells, selection, listed, of_rows, |value| encode(reader.test(test, value)))?;
         }

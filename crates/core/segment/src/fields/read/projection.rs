@@ -47,6 +47,12 @@ impl Projection {
         self.0[code].as_ref().is_none_or(|used| used.reads(slot))
     }
 
+    /// Returns the number of tests, up to the last that has a slot.
+    pub(super) fn tests(&self) -> usize {
+        let tested = self.0.iter().flatten().flat_map(|used| &used.tested);
+        tested.map(|tested| tested.test + 1).max().unwrap_or(0)
+    }
+
     /// Returns whether some lines of `code` may have to be read whole, although others need not.
     pub(super) fn has_exceptions(&self, code: usize) -> bool {
         self.0[code].as_ref().is_some_and(|used| used.has_exceptions)

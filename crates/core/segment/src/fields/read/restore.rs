@@ -3,7 +3,7 @@
 use skald_model::{ColumnBuilder, LineColumn, ShapeUse};
 
 use super::{
-    open::{CodeColumns, Cursor, OpenPage},
+    open::{CodeColumns, OpenPage},
     page_head::MALFORMED,
     projection::Projection,
     selection::Selection,
@@ -111,7 +111,7 @@ impl OpenPage<'_> {
         // Positions need tracking only in columns that some rows lack. In the others they are the row numbers.
         let mut is_tracked = vec![false; self.columns.len()];
         steps.iter().flatten().filter_map(|step| step.sparse).for_each(|column| is_tracked[column] = true);
-        let mut cursor = Cursor::new(self, |column| is_tracked[column]);
+        let mut cursor = self.cursor(|column| is_tracked[column]);
         let head = self.head.fields.head;
         for (&row, &timestamp) in selection.rows().iter().zip(selection.timestamps()) {
             cursor.seek(row);
@@ -120,7 +120,7 @@ impl OpenPage<'_> {
             let written = out.write_growing(bytes_max, |out| {
                 for step in &steps[code] {
                     out.put_first(step.len, step.text)?;
-                    let position = step.sparse.map_or(row, |column| cursor.positions[column]);
+                    let position = step.sparse.map_or(row, |column| cursor.position(column));
                     step.values.write(position as usize, timestamp, head, out)?;
                 }
                 out.put(text, tail.start, tail.end)

@@ -2,6 +2,8 @@
 //!
 //! It searches the texts of shapes, the dictionaries, and the few columns whose type can contain the literal.
 
+use std::cell::LazyCell;
+
 use skald_model::{FieldReader, LineCondition};
 
 use super::{
@@ -172,15 +174,6 @@ impl Search<'_, '_> {
         for (search, column) in searches.iter_mut().zip(&head.columns) {
             *search = search.filter(|search| literal.may_touch(column, head.fields.head, search.cuts));
         }
-        // Most of the others are ruled out by their text, at half the cost of loading them.
-        for (column, search) in searches.iter_mut().enumerate() {
-            if search.is_some_and(|search| search.cuts.is_empty())
-                && self.page.peek_texts(column)?.is_some_and(|texts| !literal.may_be_within(&texts))
-            {
-                *search = None;
-            }
-        }
-        required.iter_mut().for_each(|required| required.columns.retain(|&column| searches[column].is_some()));
 
         // The head often decides for the whole page. Only otherwise are rows visited.
         let mut hits = match Hits::of(required.iter().map(|required| of_code[required.code]).collect()) {
@@ -188,39 +181,62 @@ impl Search<'_, '_> {
             Hits::All(hit) => vec![hit; self.selection.len()],
             Hits::Each(_) => self.selection.rows().iter().map(|&row| of_code[self.page.code(row)]).collect(),
         };
-        for (column, cells) in self.page.cells(self.selection, required)? {
-            let search = searches[column].expect("only searched columns are required");
-            self.mark(self.page.column(column)?, &cells, literal, search, &mut hits)?;
+        let searches = searches.into_iter().enumerate().filter_map(|(column, search)| Some((column, search?)));
+        let (listed, others): (Vec<_>, Vec<_>) = searches.partition(|(column, _)| head.listed(*column).is_some());
+        for &(column, search) in &listed {
+            self.mark(column, &required, literal, search, &mut hits)?;
+        }
+        // Dictionaries are cheap to search, and may have found the literal in all rows of a shape.
+        if !listed.is_empty() && !others.is_empty() {
+            let mut is_open = vec![false; of_code.len()];
+            for (&row, &hit) in self.selection.rows().iter().zip(&hits) {
+                is_open[self.page.code(row)] |= hit != Hit::Yes;
+            }
+            required.retain(|required| is_open[required.code]);
+        }
+        for (column, search) in others {
+            self.mark(column, &required, literal, search, &mut hits)?;
         }
         Ok(Hits::of(hits))
     }
 
-    /// Marks the rows whose value the literal touches.
+    /// Marks the rows whose value in `column` the literal touches.
     fn mark(
-        &self,
-        values: &LoadedColumn,
-        cells: &Cells,
+        &mut self,
+        column: usize,
+        required: &[CodeColumns],
         literal: &Literal,
         ColumnSearch { cuts, if_touched }: ColumnSearch,
         hits: &mut [Hit],
     ) -> Result<(), Fault> {
         assert_eq!(hits.len(), self.selection.len());
+        let mut is_required = vec![false; self.page.code_rows.len()];
+        required.iter().for_each(|required| is_required[required.code] = required.columns.contains(&column));
+        // Most columns of texts are ruled out without their numbers, at half the cost of loading them.
+        if !is_required.contains(&true)
+            || cuts.is_empty() && self.page.peek_texts(column)?.is_some_and(|texts| !literal.may_be_within(&texts))
+        {
+            return Ok(());
+        }
+        self.page.load(column)?;
+        let values = self.page.column(column)?;
         let selection = self.selection;
+        let cells = LazyCell::new(|| self.page.cells_in(column, selection, &is_required));
         let head = self.page.head.fields.head;
         let marked = match values {
             // Each distinct value is tested once.
             LoadedColumn::Dictionary { texts, codes } => literal.touched_entries(texts, head, cuts).map(|touched| {
                 let codes = &codes[..];
-                self.raise(cells, hits, if_touched, |position| {
+                self.raise(&cells, hits, if_touched, |position| {
                     codes.get(position).map(|&code| touched[usize::from(code)])
                 })
             }),
             // One search through the whole column is faster than one for each selected value.
-            LoadedColumn::Texts { ends, texts } => touched(texts, ends, literal, cuts).map(|touched| {
+            LoadedColumn::Texts { ends, texts } => literal.touched(texts, ends, cuts).map(|touched| {
                 if !touched.contains(&true) {
                     return Ok(());
                 }
-                self.raise(cells, hits, if_touched, |position| touched.get(position).copied())
+                self.raise(&cells, hits, if_touched, |position| touched.get(position).copied())
             }),
             // Typed values have no text to search, so the selected ones are printed first.
             _ => {
@@ -233,11 +249,11 @@ impl Search<'_, '_> {
                     ends.push(texts.len() as u32);
                     Some(())
                 })?;
-                let touched = touched(texts.bytes(), &ends, literal, cuts).map(Vec::into_iter);
-                touched.map(|mut touched| self.raise(cells, hits, if_touched, |_| touched.next()))
+                let touched = literal.touched(texts.bytes(), &ends, cuts).map(Vec::into_iter);
+                touched.map(|mut touched| self.raise(&cells, hits, if_touched, |_| touched.next()))
             }
         };
-        marked.unwrap_or_else(|| self.raise(cells, hits, Hit::Maybe, |_| Some(true)))
+        marked.unwrap_or_else(|| self.raise(&cells, hits, Hit::Maybe, |_| Some(true)))
     }
 
     /// Raises to `hit` the rows of the cells at whose positions `is_touched` holds.
@@ -254,31 +270,4 @@ impl Search<'_, '_> {
             Some(())
         })
     }
-}
-
-/// Returns, for each of the values concatenated in `texts`, whether the literal touches it. Returns `None` if it may
-/// touch any.
-fn touched(texts: &[u8], ends: &[u32], literal: &Literal, cuts: Cuts) -> Option<Vec<bool>> {
-    assert_eq!(ends.last().map_or(0, |&end| end as usize), texts.len(), "the values fill the texts");
-    let texts = literal.fold(texts)?;
-    let mut touched = vec![false; ends.len()];
-    let mut position = 0;
-    let mut from = 0;
-    while let Some(at) = literal.finder.find(&texts[from..]) {
-        let start = from + at;
-        position += ends[position..].iter().take_while(|&&end| end as usize <= start).count();
-        let Some(&end) = ends.get(position) else { break };
-        // A match that extends into the next value counts for neither. Any later match in this value would too.
-        touched[position] = start + literal.finder.needle().len() <= end as usize;
-        from = end as usize;
-    }
-    // The search cannot see occurrences that lie partly in the text around a value.
-    if !cuts.is_empty() {
-        let mut start = 0;
-        for (touched, &end) in touched.iter_mut().zip(ends) {
-            *touched |= literal.crosses(&texts[start..end as usize], cuts);
-            start = end as usize;
-        }
-    }
-    Some(touched)
 }
