@@ -4,66 +4,80 @@
 
 use skald_model::{
     Labels,
-    swar::{below, equal, splat},
+    masks::{BLOCK, for_each_block, mask},
 };
 
 const HEX: &[u8; 16] = b"0123456789abcdef";
 
+/// For each byte, whether it is ASCII and needs no escape.
+const IS_PLAIN: [bool; 256] = {
+    let mut table = [false; 256];
+    let mut byte = 0;
+    while byte < 128 {
+        table[byte] = !may_need_escape(byte as u8);
+        byte += 1;
+    }
+    table
+};
+
+/// Branchless, so that loops over it are vectorised.
+#[inline(always)]
+const fn may_need_escape(byte: u8) -> bool {
+    (byte < b' ') | (byte == b'"') | (byte == b'&') | (byte == b'<') | (byte == b'>') | (byte == b'\\') | (byte == 0xe2)
+}
+
 /// Writes a quoted string that is also escaped for HTML. Invalid UTF-8 bytes become U+FFFD.
 pub fn string(out: &mut Vec<u8>, text: &[u8]) {
     out.push(b'"');
-    match std::str::from_utf8(text) {
-        Ok(text) => escaped(out, text),
-        Err(_) => {
-            for chunk in text.utf8_chunks() {
-                escaped(out, chunk.valid());
-                for _ in chunk.invalid() {
-                    out.extend_from_slice(b"\\ufffd");
-                }
+    // Most strings are the names and values of labels.
+    if text.len() < BLOCK && text.iter().all(|&byte| IS_PLAIN[usize::from(byte)]) {
+        out.extend_from_slice(text);
+    } else if let Ok(text) = std::str::from_utf8(text) {
+        escaped(out, text);
+    } else {
+        for chunk in text.utf8_chunks() {
+            escaped(out, chunk.valid());
+            for _ in chunk.invalid() {
+                out.extend_from_slice(b"\\ufffd");
             }
         }
     }
     out.push(b'"');
 }
 
-/// Copies eight bytes at a time, and truncates back to the first byte that needs an escape. Lines are often JSON
-/// themselves, so about one byte in seven does.
+/// Lines are often JSON themselves, so about one byte in seven needs an escape.
 fn escaped(out: &mut Vec<u8>, text: &str) {
     let bytes = text.as_bytes();
     out.reserve(bytes.len());
-    let mut at = 0;
-    while let Some(chunk) = bytes[at..].first_chunk::<8>() {
-        let special = special(u64::from_le_bytes(*chunk));
-        out.extend_from_slice(chunk);
-        if special == 0 {
-            at += chunk.len();
-            continue;
+    let mut done = 0;
+    for_each_block(bytes, b' ', |start, block| {
+        let mut special = mask(block, may_need_escape);
+        while special != 0 {
+            let at = start + special.trailing_zeros() as usize;
+            special &= special - 1;
+            append_first(out, &bytes[done..], at - done);
+            done = at + escape(out, &bytes[at..]);
         }
-        let plain = special.trailing_zeros() as usize / 8;
-        out.truncate(out.len() - chunk.len() + plain);
-        at += plain;
-        at += escape(out, &bytes[at..]);
-    }
-    while at < bytes.len() {
-        at += escape(out, &bytes[at..]);
-    }
+    });
+    out.extend_from_slice(&bytes[done..]);
 }
 
-/// Sets the high bit of each byte that may need an escape. Only the lowest set bit is reliable.
-#[inline]
-fn special(word: u64) -> u64 {
-    below(word, b' ') | either(word, b'"', b'&') | either(word, b'<', b'>') | equal(word, b'\\') | equal(word, 0xe2)
-}
-
-/// Flags two bytes that differ in a single bit, with one comparison.
+/// Appends the first `len` bytes of `text`. Short pieces are copied at a fixed length, which takes no call.
 #[inline(always)]
-fn either(word: u64, first: u8, second: u8) -> u64 {
-    equal(word & !splat(first ^ second), first & second)
+fn append_first(out: &mut Vec<u8>, text: &[u8], len: usize) {
+    match text.first_chunk::<32>() {
+        Some(chunk) if len <= chunk.len() => {
+            let end = out.len() + len;
+            out.extend_from_slice(chunk);
+            out.truncate(end);
+        }
+        _ => out.extend_from_slice(&text[..len]),
+    }
 }
 
 /// Writes the first byte of `text`, or the Unicode separator that starts there, escaped if necessary. Returns the
 /// number of bytes consumed.
-#[inline]
+#[inline(always)]
 fn escape(out: &mut Vec<u8>, text: &[u8]) -> usize {
     match text[0] {
         b @ (b'"' | b'\\') => out.extend_from_slice(&[b'\\', b]),
@@ -122,16 +136,18 @@ pub fn log_entry<'a, P: ExactSizeIterator<Item = (&'a str, &'a str)>>(
     line: &[u8],
     categories: Option<[P; 2]>,
 ) {
-    plain(out, format_args!("[\"{timestamp_ns}\","));
+    out.extend_from_slice(b"[\"");
+    out.extend_from_slice(itoa::Buffer::new().format(timestamp_ns).as_bytes());
+    out.extend_from_slice(b"\",");
     string(out, line);
     if let Some(sets) = categories {
         out.extend_from_slice(b",{");
-        let named = ["structuredMetadata", "parsed"].into_iter().zip(sets).filter(|(_, set)| set.len() > 0);
+        let named = [r#""structuredMetadata":"#, r#""parsed":"#].into_iter().zip(sets).filter(|(_, set)| set.len() > 0);
         for (i, (name, set)) in named.enumerate() {
             if i > 0 {
                 out.push(b',');
             }
-            plain(out, format_args!("\"{name}\":"));
+            out.extend_from_slice(name.as_bytes());
             pairs(out, set);
         }
         out.push(b'}');

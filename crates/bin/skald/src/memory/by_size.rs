@@ -24,6 +24,11 @@ fn is_small(bytes: usize) -> bool {
 // goes back to the allocator that it came from, which gets the caller's guarantees unchanged.
 unsafe impl GlobalAlloc for BySize {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // The entry point without an alignment is faster, and serves nearly all blocks.
+        if is_small(layout.size()) && layout.align() <= align_of::<usize>() {
+            // SAFETY: mimalloc aligns every block to a word at least, and frees and resizes all its blocks alike.
+            return unsafe { libmimalloc_sys::mi_malloc(layout.size()).cast() };
+        }
         // SAFETY: see above.
         unsafe { if is_small(layout.size()) { MiMalloc.alloc(layout) } else { System.alloc(layout) } }
     }

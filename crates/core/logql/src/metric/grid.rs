@@ -133,6 +133,17 @@ impl Grid {
         }
     }
 
+    /// Like [`Grid::locate`], but without a division if the sample is in the bucket after `previous`.
+    #[inline]
+    pub(crate) fn locate_after(&self, previous: Bucket, timestamp: i64) -> Option<Bucket> {
+        let until = previous.until.saturating_add(self.steps.step);
+        let are_even = self.rest == 0 && !self.long() && previous.after < previous.until;
+        if are_even && previous.until < timestamp && timestamp <= until && timestamp < self.bounds().1 {
+            return Some(Bucket { id: previous.id + 1, after: previous.until, until });
+        }
+        self.locate(timestamp)
+    }
+
     /// Returns the bucket of a sample, or `None` if it is in no window.
     #[inline]
     pub(crate) fn locate(&self, timestamp: i64) -> Option<Bucket> {

@@ -72,6 +72,15 @@ impl<B: Bucket> Store<B> {
         &mut self.series[at]
     }
 
+    /// Returns the bucket of a sample, or `None` if it is in no window.
+    #[inline]
+    fn locate(&mut self, timestamp: i64) -> Option<Bounds> {
+        if timestamp <= self.last.after || timestamp > self.last.until {
+            self.last = self.grid.locate_after(self.last, timestamp)?;
+        }
+        Some(self.last)
+    }
+
     fn count(&mut self, series: u32, bucket: usize, samples: u64, sum: u64) {
         debug_assert!(B::COUNTS, "only counts can be added up outside");
         let buckets = self.series(series);
@@ -186,11 +195,7 @@ fn kept_rows<'a>(rows: &'a GroupedRows, kept: &[Option<(u32, f64)>]) -> (Cow<'a,
 impl<B: Bucket> RangeStore for Store<B> {
     #[inline]
     fn add(&mut self, series: u32, timestamp: i64, value: f64) -> usize {
-        if timestamp <= self.last.after || timestamp > self.last.until {
-            let Some(bucket) = self.grid.locate(timestamp) else { return 0 };
-            self.last = bucket;
-        }
-        let id = self.last.id;
+        let Some(Bounds { id, .. }) = self.locate(timestamp) else { return 0 };
         let buckets = self.series(series);
         let before = buckets.bytes();
         let bucket = buckets.at(id);
@@ -201,7 +206,7 @@ impl<B: Bucket> RangeStore for Store<B> {
     }
 
     fn add_sum(&mut self, series: u32, timestamp: i64, samples: u64, sum: u64) -> usize {
-        let Some(bucket) = self.grid.locate(timestamp) else { return 0 };
+        let Some(bucket) = self.locate(timestamp) else { return 0 };
         self.count(series, bucket.id, samples, sum);
         self.grow(0)
     }
@@ -215,7 +220,7 @@ impl<B: Bucket> RangeStore for Store<B> {
         let mut touched = Vec::new();
         let mut start = 0;
         while let Some(first) = selected.get(start) {
-            let Some(bucket) = self.grid.locate(timestamps[*first as usize]) else {
+            let Some(bucket) = self.locate(timestamps[*first as usize]) else {
                 start += 1;
                 continue;
             };
@@ -254,7 +259,7 @@ impl<B: Bucket> RangeStore for Store<B> {
         let (mut counts, mut seen) = (vec![0u32; kept.len()], vec![0u32; kept.len() + 1]);
         let mut row = 0;
         while let Some(&first) = timestamps.get(row) {
-            let Some(bucket) = self.grid.locate(first) else {
+            let Some(bucket) = self.locate(first) else {
                 row += 1;
                 continue;
             };
