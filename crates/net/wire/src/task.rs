@@ -129,6 +129,8 @@ pub enum TooLarge {
     Bytes(u64),
     /// Shards that cover all streams of a metric task. There is only one if its streams cannot be divided.
     Shards(Vec<StreamRange>),
+    /// Shards of a divisible metric task whose pages span so much time that each of its splits would read them again.
+    LongPages(Vec<StreamRange>),
 }
 
 /// Task that lists the matching streams or their labels.
@@ -335,8 +337,15 @@ mod tests {
     fn sizes_of_large_tasks_match_their_messages() {
         let shard = StreamRange { from: Labels::from_pairs([("app", "a")]), to: None };
         for (size, message) in [
-            (TooLarge::Bytes(7), pb::ShardsOutcome { streams: Vec::new(), bytes: 7 }),
-            (TooLarge::Shards(vec![shard.clone()]), pb::ShardsOutcome { streams: vec![(&shard).into()], bytes: 0 }),
+            (TooLarge::Bytes(7), pb::ShardsOutcome { bytes: 7, ..Default::default() }),
+            (
+                TooLarge::Shards(vec![shard.clone()]),
+                pb::ShardsOutcome { streams: vec![(&shard).into()], ..Default::default() },
+            ),
+            (
+                TooLarge::LongPages(vec![shard.clone()]),
+                pb::ShardsOutcome { streams: vec![(&shard).into()], bytes: 0, long_pages: true },
+            ),
         ] {
             assert_eq!(pb::ShardsOutcome::from(size.clone()), message);
             assert_eq!(TooLarge::try_from(message), Ok(size));

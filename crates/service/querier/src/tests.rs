@@ -358,6 +358,25 @@ async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
 }
 
 #[tokio::test]
+async fn large_tasks_tell_whether_their_pages_span_several_splits() {
+    for (gap_ns, is_long) in [(SECOND, false), (1000 * SECOND, true)] {
+        let rows = ["a", "b"].into_iter().flat_map(|app| (0..7).map(move |i| row(app, WINDOW + i * gap_ns, 0, "line")));
+        let world = World::new(&rows.map(|row| (row, vec![Location::Folded])).collect::<Vec<_>>()).await;
+        let task = pb::MetricTask {
+            query: r#"sum(bytes_over_time({app=~".+"} | decolorize [1m]))"#.into(),
+            start_ns: WINDOW,
+            end_ns: WINDOW + 7_200 * SECOND,
+            step_ns: 60 * SECOND,
+            bytes_max: 200,
+            divisible: true,
+            ..Default::default()
+        };
+        let outcome = world.run(Task::Metric(task)).await;
+        assert!(matches!(&outcome, Outcome::Shards(shards) if shards.long_pages == is_long), "{outcome:?}");
+    }
+}
+
+#[tokio::test]
 async fn pruned_pages_do_not_count_towards_task_size() {
     // Each line fills a page.
     let line = |name: &str| format!("{name} has happened; ").repeat(400);

@@ -154,7 +154,7 @@ impl Engine {
         let bytes = match self.log_task(request, task, &mut stats).await? {
             Limited::Complete(entries) => return Ok((vec![entries], stats)),
             Limited::TooLarge(TooLarge::Bytes(bytes)) => bytes,
-            Limited::TooLarge(TooLarge::Shards(_)) => return Err(unexpected_outcome()),
+            Limited::TooLarge(_) => return Err(unexpected_outcome()),
         };
         let length_ns = split.to_ns.saturating_sub(split.from_ns);
         let part_ns = length_ns / i64::try_from(bytes.div_ceil(bytes_max.get())).unwrap_or(i64::MAX).max(1);

@@ -75,21 +75,25 @@ impl Engine {
         Ok(output)
     }
 
+    pub(crate) async fn distribution(&self, task: &MetricTask) -> Result<Distribution, QueryError> {
+        let query = task.query.clone();
+        self.work(move || match skald_logql::parse_allow_empty(&query)? {
+            Expr::Metric(expr) => Ok(Distribution::of(&expr)),
+            Expr::Log(_) => Err(unexpected_outcome()),
+        })
+        .await
+    }
+
     /// Runs a task leaf by leaf. `shards` are those that the querier returned, if any.
-    async fn run_sharded(
+    pub(crate) async fn run_sharded(
         &self,
         request: &RequestContext,
         task: MetricTask,
         shards: Option<Vec<StreamRange>>,
         stats: &mut Stats,
     ) -> Result<pb::MetricOutcome, QueryError> {
-        let query = task.query.clone();
-        let cut = move || match skald_logql::parse_allow_empty(&query)? {
-            Expr::Metric(expr) => Ok(Distribution::of(&expr)),
-            Expr::Log(_) => Err(unexpected_outcome()),
-        };
         let sharded = ShardedQuery {
-            distribution: self.work(cut).await?,
+            distribution: self.distribution(&task).await?,
             params: MetricParams {
                 start: task.start,
                 end: task.end,
@@ -223,7 +227,7 @@ impl Engine {
 /// Returns the shards of a task that cannot be split by time. Queriers never answer such a task with a mere size.
 fn shards_of(size: TooLarge) -> Result<Vec<StreamRange>, QueryError> {
     match size {
-        TooLarge::Shards(shards) => Ok(shards),
+        TooLarge::Shards(shards) | TooLarge::LongPages(shards) => Ok(shards),
         TooLarge::Bytes(_) => Err(unexpected_outcome()),
     }
 }

@@ -1,7 +1,8 @@
 //! Computes consecutive splits of a metric query with as few tasks as the amount of data allows.
 //!
 //! Every task queries the ingesters and reads indexes again. So all splits start as one task. A querier that finds it too
-//! large says by how much before it reads any rows, and the task is divided accordingly.
+//! large says by how much before it reads any rows, and the task is divided accordingly: by time, or by streams if
+//! these are so quiet that one page spans several splits.
 
 use std::num::NonZeroU64;
 
@@ -46,6 +47,13 @@ impl Engine {
                 let combined = MetricTask { divisible: true, bytes_max: Some(bytes_max), ..task.clone() };
                 match self.metric_task_once(request, combined, &mut stats).await? {
                     Limited::Complete(result) => return Ok((vec![(all, result)], stats)),
+                    Limited::TooLarge(TooLarge::LongPages(shards))
+                        if self.distribution(&task).await?.suits_long_ranges() =>
+                    {
+                        let task = MetricTask { bytes_max: request.task_bytes_max(), ..task };
+                        let result = self.run_sharded(request, task, Some(shards), &mut stats).await?;
+                        return Ok((vec![(all, result)], stats));
+                    }
                     Limited::TooLarge(size) => count = part_count(&size),
                 }
             }
@@ -67,7 +75,7 @@ impl Engine {
 fn part_count(size: &TooLarge) -> usize {
     let needed = match size {
         TooLarge::Bytes(bytes) => bytes.div_ceil(INDEXED_BYTES_MAX) as usize,
-        TooLarge::Shards(shards) => shards.len(),
+        TooLarge::Shards(shards) | TooLarge::LongPages(shards) => shards.len(),
     };
     needed.max(2) * 2
 }

@@ -117,7 +117,7 @@ impl Engine {
             match self.tasks.run(request, StreamsTask { divisible: length_ns > WINDOW_NS, ..task.clone() }).await?.0 {
                 Limited::Complete(outcome) => return Ok(outcome),
                 Limited::TooLarge(TooLarge::Bytes(bytes)) => bytes,
-                Limited::TooLarge(TooLarge::Shards(_)) => return Err(unexpected_outcome()),
+                Limited::TooLarge(_) => return Err(unexpected_outcome()),
             };
         let count = bytes.div_ceil(LISTED_BYTES_MAX).max(2) as i64;
         let part_ns = (length_ns / count / WINDOW_NS).max(1) * WINDOW_NS;

@@ -26,7 +26,7 @@ use crate::{
     error::QueryError,
     eval::{MetricParams, MetricResult, Operands, build_result, evaluate, millis, steps_of},
     metric::{ABSENT, StepSeries, Steps, Sum, is_absent},
-    syntax::ast::{MetricExpr, RangeAggregation, RangeOp, VectorOp},
+    syntax::ast::{BinaryOp, MetricExpr, RangeAggregation, RangeOp, Stage, VectorOp},
 };
 
 /// The way the shards' results for one leaf are merged.
@@ -83,6 +83,13 @@ impl Distribution {
     /// Returns the leaves from left to right. A query of only constants has none.
     pub fn leaves(&self) -> &[Leaf] {
         &self.leaves
+    }
+
+    /// Returns whether shards over a long range are a safe replacement for splits by time: their results always merge,
+    /// and are unlikely to have many more series than the query returns.
+    pub fn suits_long_ranges(&self) -> bool {
+        self.leaves.iter().all(|leaf| !matches!(leaf.merge, Merge::Disjoint | Merge::Unsharded))
+            && (returns_all_series(&self.expr) || self.leaves.iter().all(|leaf| aggregates_a_search(&leaf.expr)))
     }
 
     /// Merges the results for leaf number `leaf`, either from all shards or from one task that read all streams. They
@@ -142,6 +149,26 @@ fn collect_leaves(expr: &MetricExpr, leaves: &mut Vec<Leaf>) {
         MetricExpr::LabelReplace(replace) => collect_leaves(&replace.inner, leaves),
         MetricExpr::Range(_) | MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => {}
     }
+}
+
+/// Returns whether only arithmetic and `or` are applied to the leaves.
+fn returns_all_series(expr: &MetricExpr) -> bool {
+    match expr {
+        MetricExpr::Vector(_) => merge_of(expr).is_some(),
+        MetricExpr::Binary(binary) => {
+            let is_filter = binary.op.comparison().is_some() || binary.op.is_set() && binary.op != BinaryOp::Or;
+            !is_filter && returns_all_series(&binary.left) && returns_all_series(&binary.right)
+        }
+        MetricExpr::LabelReplace(replace) => returns_all_series(&replace.inner),
+        MetricExpr::Range(_) | MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => true,
+    }
+}
+
+/// Returns whether a leaf is like `sum by (app) (rate({…} |= "error" [1m]))`, which takes no label from lines.
+fn aggregates_a_search(leaf: &MetricExpr) -> bool {
+    let MetricExpr::Vector(vector) = leaf else { return false };
+    let MetricExpr::Range(range) = &vector.inner else { return false };
+    range.range.selector.stages.iter().all(|stage| matches!(stage, Stage::LineFilter(_)))
 }
 
 /// Returns the merge for `expr`, or `None` if it is not a leaf.

@@ -130,6 +130,7 @@ impl TryFrom<pb::ShardsOutcome> for TooLarge {
         if message.streams.is_empty() {
             return Ok(Self::Bytes(message.bytes));
         }
-        message.streams.iter().map(StreamRange::try_from).collect::<Result<_, _>>().map(Self::Shards)
+        let shards = message.streams.iter().map(StreamRange::try_from).collect::<Result<_, _>>()?;
+        Ok(if message.long_pages { Self::LongPages(shards) } else { Self::Shards(shards) })
     }
 }

@@ -94,8 +94,9 @@ fn survey(task: SurveyTask) -> pb::SurveyTask {
 impl From<TooLarge> for pb::ShardsOutcome {
     fn from(size: TooLarge) -> Self {
         match size {
-            TooLarge::Bytes(bytes) => Self { streams: Vec::new(), bytes },
-            TooLarge::Shards(shards) => Self { streams: shards.iter().map(Into::into).collect(), bytes: 0 },
+            TooLarge::Bytes(bytes) => Self { bytes, ..Self::default() },
+            TooLarge::Shards(shards) => Self { streams: shards.iter().map(Into::into).collect(), ..Self::default() },
+            TooLarge::LongPages(shards) => Self { long_pages: true, ..TooLarge::Shards(shards).into() },
         }
     }
 }

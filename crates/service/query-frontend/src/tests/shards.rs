@@ -9,7 +9,13 @@ fn divided(task: &Task) -> Result<Outcome, RpcError> {
     let middle = Labels::from_pairs([("app", "x")]);
     let first = pb::StreamRange::from(&StreamRange { from: Labels::empty(), to: Some(middle.clone()) });
     let second = pb::StreamRange::from(&StreamRange { from: middle, to: None });
-    let shards = || Ok(Outcome::Shards(pb::ShardsOutcome { streams: vec![first.clone(), second.clone()], bytes: 0 }));
+    let shards = || {
+        Ok(Outcome::Shards(pb::ShardsOutcome {
+            streams: vec![first.clone(), second.clone()],
+            bytes: 0,
+            long_pages: true,
+        }))
+    };
     let (metric, streams) = match task {
         Task::Metric(metric) => (metric, None),
         Task::Leaf(leaf) => (leaf.metric.as_ref().unwrap(), leaf.streams.as_ref()),
@@ -59,6 +65,27 @@ async fn large_queries_are_put_together_from_shards() {
 }
 
 #[tokio::test]
+async fn long_pages_are_sharded_instead_of_split() {
+    let world = World::new(Limits::default(), divided);
+    let table = [
+        ("sum by (app) (rate(X | json [1m])) or vector(0)", true),
+        ("topk(3, sum by (app) (rate(X |= `error` [1m]))) > 1", true),
+        // Over the whole range, the leaves may have too many series.
+        ("count(sum by (user) (rate(X | json [1m])))", false),
+        ("sum by (user) (rate(X | json [1m])) > 1", false),
+        ("quantile_over_time(0.5, X | unwrap n [1m]) by (app)", false),
+    ];
+    for (query, is_sharded) in table {
+        let encoded: String = query.replace('X', "{app=\"x\"}").bytes().map(|byte| format!("%{byte:02x}")).collect();
+        let uri = format!("/loki/api/v1/query_range?query={encoded}&start=0&end=10800&step=600");
+        let (status, body) = world.get(&uri, &[("cache-control", "no-cache")]).await;
+        assert_eq!(status, 200, "{query}: {body}");
+        assert_eq!(world.take_tasks().len() == 3, is_sharded, "{query}");
+        assert!(!is_sharded || body.contains(r#"[[0,"3"],[10800,"3"]]"#), "{query}: {body}");
+    }
+}
+
+#[tokio::test]
 async fn shard_results_stay_within_the_budget() {
     let limits = Limits { max_query_memory: ByteSize(40), ..Limits::default() };
     let world = World::new(limits, divided);
@@ -78,8 +105,8 @@ async fn large_volumes_are_put_together_from_shards() {
 async fn large_listings_are_split_by_time() {
     let world = World::new(Limits::default(), |task| match task {
         Task::Streams(selection) if selection.divisible => Ok(Outcome::Shards(pb::ShardsOutcome {
-            streams: Vec::new(),
             bytes: 3 * skald_wire::task::LISTED_BYTES_MAX,
+            ..Default::default()
         })),
         Task::Streams(selection) => {
             let hours = ((selection.to_ns - selection.from_ns) / HOUR) as u64;

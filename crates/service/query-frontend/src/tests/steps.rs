@@ -104,8 +104,8 @@ async fn tasks_follow_the_amount_of_data() {
             Task::Metric(metric) if metric.divisible && metric.end_ns - metric.start_ns >= hours * HOUR => {
                 let needed = ((metric.end_ns - metric.start_ns) / HOUR / hours + 1) as u64;
                 Ok(Outcome::Shards(pb::ShardsOutcome {
-                    streams: Vec::new(),
                     bytes: needed * skald_wire::task::INDEXED_BYTES_MAX,
+                    ..Default::default()
                 }))
             }
             task => answer(task),

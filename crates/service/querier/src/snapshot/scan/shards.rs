@@ -22,7 +22,7 @@ use crate::{
         context::ReadContext,
         layout::{Layout, MergePlan},
         portions::Portion,
-        prune::{self, SectionSlice},
+        prune::{self, SectionPages, SectionSlice},
         section::Selected,
         stream_size::{Size, share},
     },
@@ -31,6 +31,9 @@ use crate::{
 /// Approximate speedup of reading a few fields of a page over parsing its lines. It enters the decision to split a task
 /// by time, which makes every part read the same pages again.
 const COLUMNS_GAIN: u64 = 32;
+
+/// A task is sharded instead of split by time if the splits would read more than this share of its pages again.
+const REREAD_SHARE_MAX: f64 = 0.1;
 
 /// Cost of a row in bytes apart from its line, for the timestamp and metadata.
 const ROW_BYTES: u64 = 16;
@@ -104,6 +107,9 @@ struct Estimate {
     weights: BTreeMap<Labels, u64>,
     /// Whether shards must not divide a service.
     by_service: bool,
+    /// The cost of reading all pages, and the sum of each one's cost times the nanoseconds that it spans.
+    page_cost: f64,
+    page_cost_ns: f64,
 }
 
 impl Estimate {
@@ -125,12 +131,12 @@ impl Estimate {
         let Some(sizes) = job.await? else { return Ok(self) };
         // Text filters must be fetched, but may exclude nearly all pages.
         let gain = if request.divisible && request.reads_fields() { COLUMNS_GAIN } else { 1 };
-        let passing = passing(context, &plan.layout.sections, gain).await?;
+        let passing = passing(context, &plan.layout.sections).await?;
         let job = context.compute(move |_, _| {
-            for (sizes, (passing, all)) in sizes.into_iter().zip(passing) {
+            for (sizes, section) in sizes.into_iter().zip(passing) {
+                let share = self.add_pages(&section.pages, gain) / section.planned_bytes.max(1) as f64;
                 for (stream, bytes) in sizes {
-                    *self.weights.entry(stream).or_default() +=
-                        (bytes as f64 * passing as f64 / all.max(1) as f64) as u64;
+                    *self.weights.entry(stream).or_default() += (bytes as f64 * share) as u64;
                 }
             }
             Ok(self)
@@ -138,13 +144,38 @@ impl Estimate {
         job.await
     }
 
+    /// Returns the cost of `pages`: their stored bytes, with those of columnar pages divided by `gain`.
+    fn add_pages(&mut self, pages: &[PageRead], gain: u64) -> f64 {
+        let before = self.page_cost;
+        for page in pages {
+            let cost = if page.has_columns() { page.bytes() / gain } else { page.bytes() };
+            let (first, last) = page.span;
+            self.page_cost += cost as f64;
+            self.page_cost_ns += cost as f64 * last.0.abs_diff(first.0) as f64;
+        }
+        self.page_cost - before
+    }
+
+    /// Returns whether `count` splits of the task would read many pages more than once.
+    fn has_long_pages(&self, context: &ReadContext, count: u64) -> bool {
+        let (from, to) = context.scope.range;
+        let interval_ns = context.attempt.limits.split_queries_by_interval.as_nanos();
+        let split_ns = (to.0.abs_diff(from.0) as f64 / count as f64).max(interval_ns as f64);
+        self.page_cost_ns > self.page_cost * split_ns * REREAD_SHARE_MAX
+    }
+
     async fn check(self, context: &Arc<ReadContext>, request: &ScanRequest, bytes_max: u64) -> Result<(), Failure> {
         let total: u64 = self.weights.values().sum();
         if total <= bytes_max {
             return Ok(());
         }
-        let shards =
-            context.compute(move |_, _| Ok(cut(self.weights, total.div_ceil(bytes_max), self.by_service))).await?;
+        let count = total.div_ceil(bytes_max);
+        let has_long_pages = request.divisible && self.has_long_pages(context, count);
+        let shards = context.compute(move |_, _| Ok(cut(self.weights, count, self.by_service))).await?;
+        // With far fewer shards than needed, only a split by time spreads the work.
+        if has_long_pages && shards.len() as u64 * 2 > count {
+            return Err(Failure::TooLarge(TooLarge::LongPages(shards)));
+        }
         // A task that cannot be divided runs whatever its size.
         if request.divisible || shards.len() > 1 { Err(Failure::TooLarge(TooLarge::Shards(shards))) } else { Ok(()) }
     }
@@ -235,15 +266,9 @@ fn sizes(selected: &Selected, times: &TimeSet, has_copies: bool, need: &RangeNee
     sizes.collect()
 }
 
-/// Returns two sizes per section: the stored bytes of the pages that pass the text filters, and of all planned pages.
-/// In the first, columnar pages are divided by `gain`.
-async fn passing(context: &Arc<ReadContext>, sections: &[Selected], gain: u64) -> Result<Vec<(u64, u64)>, Failure> {
+/// Returns the pages of each section that pass the text filters.
+async fn passing(context: &Arc<ReadContext>, sections: &[Selected]) -> Result<Vec<SectionPages>, Failure> {
     let times = TimeSet::union([context.scope.range]);
     let slices = sections.iter().map(|selected| SectionSlice::new(selected, &times)).collect();
-    let passing = prune::passing(context, slices, &Columns::ALL).await?;
-    Ok(passing.iter().map(|section| (read_cost(&section.pages, gain), section.planned_bytes)).collect())
-}
-
-fn read_cost(pages: &[PageRead], gain: u64) -> u64 {
-    pages.iter().map(|page| if page.has_columns() { page.bytes() / gain } else { page.bytes() }).sum()
+    prune::passing(context, slices, &Columns::ALL).await
 }
