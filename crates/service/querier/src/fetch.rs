@@ -5,6 +5,7 @@ mod filter_blocks;
 mod from_ingester;
 mod stripes;
 mod summaries;
+mod whole_sections;
 mod write_only;
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
@@ -28,6 +29,7 @@ pub(crate) use comparisons::{Comparisons, SectionId};
 use filter_blocks::FilterBlocks;
 pub(crate) use from_ingester::Object;
 use summaries::SummaryCache;
+use whole_sections::FetchCounts;
 use write_only::WriteOnly;
 
 /// Ranges of text filters closer than this are fetched together. They are small and delay the first page, so another
@@ -68,6 +70,7 @@ pub(crate) struct Fetcher {
     pub(crate) summaries: SummaryCache,
     /// Stored bytes of the indexes that one task loads at a time.
     pub(crate) portion_bytes: u64,
+    fetch_counts: FetchCounts,
     small_reads: Arc<Semaphore>,
     filter_locks: [Mutex<()>; FILTER_LOCKS],
 }
@@ -103,6 +106,7 @@ impl Fetcher {
             comparisons: Comparisons::new(memory),
             summaries: SummaryCache::new(memory),
             portion_bytes: PORTION_BYTES,
+            fetch_counts: FetchCounts::new(),
             small_reads: Arc::new(Semaphore::new(SMALL_READS_MAX)),
             filter_locks: [const { Mutex::const_new(()) }; FILTER_LOCKS],
         }
@@ -201,12 +205,12 @@ impl Fetcher {
         // An ingester takes all ranges in one request.
         let gap = if object.ingester.is_some() { 0 } else { RANGE_JOIN_GAP_BYTES };
         let requests = join_ranges(&needed, gap, RANGE_JOIN_BYTES_MAX);
-        let fetched = self.read_object(cost, object, &requests).await?;
+        let fetched = self.read_parts(cost, tenant, object, &requests).await?;
         for (i, bytes) in missing.into_iter().zip(slice_joined(&needed, &requests, &fetched)) {
             cost.page_cache.stored(bytes.len() as u64);
             // Copy, because a cached slice would keep the whole buffer alive.
-            let owned =
-                if needed.len() == 1 && object.ingester.is_none() { bytes } else { Bytes::copy_from_slice(&bytes) };
+            let is_whole_buffer = needed.len() == 1 && object.ingester.is_none() && object.unfolded.is_empty();
+            let owned = if is_whole_buffer { bytes } else { Bytes::copy_from_slice(&bytes) };
             cache.put(&keys[i], owned.clone()).await;
             found[i] = Some(owned);
         }
@@ -246,7 +250,7 @@ impl Fetcher {
             }
         }
         let requests = join_ranges(&missing, FILTER_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
-        for (request, bytes) in requests.iter().zip(self.read_object(cost, object, &requests).await?) {
+        for (request, bytes) in requests.iter().zip(self.read_parts(cost, tenant, object, &requests).await?) {
             for block in blocks.of(std::slice::from_ref(request)) {
                 let within = (block.start - request.start) as usize..(block.end - request.start) as usize;
                 // Copy, because a cached slice would keep the whole buffer alive.
@@ -321,7 +325,7 @@ mod tests {
     /// Checks `ranges` of a 1 MB object whose filters start at 1000. Returns the bucket requests and bytes read.
     async fn filters(fetcher: &Fetcher, ranges: &[Range<u64>]) -> (u64, u64) {
         let (cost, tenant) = (TaskCost::default(), TenantId::new("t").unwrap());
-        let stored = Object { name: "o", ingester: None };
+        let stored = Object { name: "o", ingester: None, unfolded: Vec::new() };
         let found = fetcher.filters(&cost, &tenant, &stored, &(1000..1 << 20), ranges).await.unwrap();
         let expect = ranges.iter().map(|range| object().slice(range.start as usize..range.end as usize));
         assert!(found.into_iter().eq(expect), "{ranges:?}");
@@ -347,6 +351,23 @@ mod tests {
         let (fetcher, ranges) = (fetcher().await, [2000..3000, 500_000..500_010]);
         let (first, second) = tokio::join!(filters(&fetcher, &ranges), filters(&fetcher, &ranges));
         assert_eq!((first.0, second), (1, (0, 0)));
+    }
+
+    #[tokio::test]
+    async fn an_unfolded_section_is_fetched_whole_after_several_parts() {
+        let tenant = TenantId::new("t").unwrap();
+        for (unfolded, expected) in [(vec![], (20, 200)), (vec![0..100, 100..900_100], (5, 900_040))] {
+            let fetcher = fetcher().await;
+            let cost = TaskCost::default();
+            let stored = Object { name: "o", ingester: None, unfolded };
+            for start in (1000..=20_000).step_by(1000) {
+                let range = start as u64..start as u64 + 10;
+                let found = fetcher.pages(&cost, &tenant, &stored, &[range]).await.unwrap();
+                assert_eq!(found, [object().slice(start..start + 10)]);
+            }
+            let stats = cost.to_stats();
+            assert_eq!((stats.bucket_requests, stats.fetched_bucket_bytes), expected);
+        }
     }
 
     #[tokio::test]

@@ -40,6 +40,8 @@ pub(crate) struct Attempt {
     pub(super) storage: Storage,
     /// Object and encoded entry of each section in the bucket that the attempt has opened.
     pub(super) opened: Mutex<Vec<(Arc<str>, Bytes)>>,
+    /// See [`Object::unfolded`].
+    pub(super) unfolded: Mutex<HashMap<Arc<str>, Vec<Range<u64>>>>,
     /// Logs of which a view has reported a lost object.
     lost_writers: Mutex<Vec<Writer>>,
     /// The ingester of each object with memory sections.
@@ -90,6 +92,7 @@ impl Attempt {
             workers,
             storage,
             opened: Mutex::default(),
+            unfolded: Mutex::default(),
             lost_writers: Mutex::default(),
             offered: Mutex::default(),
         })
@@ -157,7 +160,8 @@ impl Attempt {
 
     /// Returns the object `name` with the place to read it from.
     pub(super) fn locate<'a>(&self, name: &'a str) -> Object<'a> {
-        Object { name, ingester: self.offered.lock().get(name).cloned() }
+        let unfolded = self.unfolded.lock().get(name).cloned().unwrap_or_default();
+        Object { name, ingester: self.offered.lock().get(name).cloned(), unfolded }
     }
 
     /// See [`Fetcher::pages`].

@@ -166,6 +166,9 @@ async fn load_one(attempt: &Attempt, (reference, entry): Listed, around: Range<u
     if !is_in_memory {
         attempt.opened.lock().push((object.clone(), reference.entry));
     }
+    if reference.unfolded {
+        attempt.unfolded.lock().entry(object.clone()).or_default().push(entry.data.clone());
+    }
     let index = attempt.storage.fetcher.index(&attempt.cost, &attempt.tenant, &located, &entry, around).await?;
     Ok(Section { object, entry, index, unfolded: reference.unfolded, is_in_memory })
 }
