@@ -30,7 +30,7 @@ pub(crate) use limited::limited;
 pub(crate) use query::query;
 use restored::Split;
 pub(crate) use rows::{EncodedParts, select_rows};
-pub(crate) use standby::{snapshot, snapshot_with_times};
+pub(crate) use standby::{StandbyRead, snapshot_with_times};
 
 use crate::{
     flush_file::{FileError, Pages},
@@ -128,7 +128,8 @@ impl Selected {
     /// All selected rows, sorted and deduplicated.
     pub(crate) fn sorted(self, selector: &RowSelector) -> Merge<Source> {
         let mut sources: Vec<Source> = self.files.into_iter().map(Source::File).collect();
-        sources.push(Source::Memory(Box::new(SortedBatches::new(self.streams, selector.from, selector.to))));
+        let batches = SortedBatches::new(self.streams, selector.from, selector.to).joined_up_to(rows::CACHED_BYTES);
+        sources.push(Source::Memory(Box::new(batches)));
         merge(sources)
     }
 }

@@ -19,18 +19,19 @@ use super::{
     filter::Filter,
     limited::limited,
     on_worker,
-    rows::{EncodedParts, select_rows},
+    rows::{CACHED_BYTES, EncodedParts, select_rows},
     select,
+    standby::StandbyRead,
 };
 use crate::{flush_file::FileError, sections::Offer, shared::Shared};
 
 /// Parts buffered ahead of a slow caller. Every stalled query holds this many in memory, and their number is unbounded.
-const PARTS_AHEAD: usize = 2;
+const PARTS_AHEAD: usize = 4;
 /// Maximum number of time ranges in a response, and the largest gap that is merged. This is precise enough to tell late
 /// rows from recent ones.
 const STRETCHES_MAX: usize = 64;
 const GAP_NS: u64 = 60_000_000_000;
-/// Up to this many bytes of batches are answered at once and in one part, which saves changes of threads and messages.
+/// Up to this many bytes of batches are answered at once, which saves changes of threads.
 const SMALL_BYTES: usize = 1 << 20;
 
 type Part = Result<pb::QueryRowsPart, RpcError>;
@@ -43,27 +44,22 @@ pub(crate) async fn query(
     request: pb::QueryRows,
 ) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
     let permit = shared.query_permit().await?;
-    let selection =
-        request.selection.as_ref().ok_or_else(|| RpcError::Invalid("a query without a selection".into()))?;
-    let snapshot = super::standby::snapshot(shared, workers, selection).await?;
-    let mut offer =
-        if request.sections { shared.sections.offer(&snapshot, selection) } else { Offer::of_rows(&snapshot) };
-    let sections = take(&mut offer.sections);
-    let first = pb::QueryRowsPart {
-        need: Some((&snapshot.need).into()),
-        reliance: Some((&snapshot.reliance).into()),
-        sections,
-        ..Default::default()
+    let standby = StandbyRead::begin(shared, selection_of(&request)?)?;
+    let for_job = shared.clone();
+    let (first, begun) = if standby.needs_frames() {
+        let job = on_worker(workers, move |time_slice| {
+            let opened = Opened::new(&for_job, standby, &request)?;
+            Response::begin(&for_job, opened, request, time_slice)
+        });
+        job.await?
+    } else {
+        let opened = Opened::new(shared, standby, &request)?;
+        if !opened.offer.has_rows() {
+            return Ok(stream::iter([Ok(opened.first)]).boxed());
+        }
+        on_worker(workers, move |time_slice| Response::begin(&for_job, opened, request, time_slice)).await?
     };
-    if !offer.has_rows() {
-        return Ok(stream::iter([Ok(first)]).boxed());
-    }
-    let job = on_worker(workers, {
-        let shared = shared.clone();
-        move |time_slice| Response::begin(&shared, &offer, request, time_slice)
-    });
-    let (times, begun) = job.await?;
-    let first = stream::iter([Ok(pb::QueryRowsPart { times, ..first })]);
+    let first = stream::iter([Ok(first)]);
     let response = match begun {
         Begun::Complete(parts) => return Ok(first.chain(stream::iter(parts).map(Ok)).boxed()),
         Begun::Large(response) => *response,
@@ -77,6 +73,33 @@ pub(crate) async fn query(
         }
     });
     Ok(first.chain(ReceiverStream::new(receiver)).boxed())
+}
+
+fn selection_of(request: &pb::QueryRows) -> Result<&pb::Selection, RpcError> {
+    request.selection.as_ref().ok_or_else(|| RpcError::Invalid("a query without a selection".into()))
+}
+
+/// A query that has taken its snapshot.
+struct Opened {
+    /// The first part, still without times.
+    first: pb::QueryRowsPart,
+    offer: Offer,
+}
+
+impl Opened {
+    fn new(shared: &Shared, standby: StandbyRead, request: &pb::QueryRows) -> Result<Self, RpcError> {
+        let selection = selection_of(request)?;
+        let snapshot = standby.snapshot(shared, selection)?;
+        let mut offer =
+            if request.sections { shared.sections.offer(&snapshot, selection) } else { Offer::of_rows(&snapshot) };
+        let first = pb::QueryRowsPart {
+            need: Some((&snapshot.need).into()),
+            reliance: Some((&snapshot.reliance).into()),
+            sections: take(&mut offer.sections),
+            ..Default::default()
+        };
+        Ok(Self { first, offer })
+    }
 }
 
 /// Produces all parts of a response.
@@ -155,34 +178,32 @@ enum Begun {
 }
 
 impl Response {
-    /// Selects the rows of `offer`. Returns times that contain them.
+    /// Selects the rows of `offer`. Returns the first part, with times that contain them.
     fn begin(
         shared: &Shared,
-        offer: &Offer,
+        Opened { mut first, offer }: Opened,
         request: pb::QueryRows,
         time_slice: &TimeSlice,
-    ) -> Result<(Vec<pb::TimeStretch>, Begun), RpcError> {
-        let selection =
-            request.selection.as_ref().ok_or_else(|| RpcError::Invalid("a query without a selection".into()))?;
-        let selector = RowSelector::parse(selection)?.within(request.streams.as_ref())?;
+    ) -> Result<(pb::QueryRowsPart, Begun), RpcError> {
+        let selector = RowSelector::parse(selection_of(&request)?)?.within(request.streams.as_ref())?;
         let filter = Filter::compile(&request.query, Timestamp(shared.clock.now_ns()))?;
-        let selected = select(offer, &selector, &|labels| selector.matches(labels), |memtable, offset, streams| {
+        let selected = select(&offer, &selector, &|labels| selector.matches(labels), |memtable, offset, streams| {
             if request.sections {
                 shared.sections.charge(memtable, &selector.tenant, offset, filter.cost(streams, request.limit > 0));
             }
         });
         let selected = selected.map_err(internal_error)?;
-        let times = times_of(&selected, &selector);
+        first.times = times_of(&selected, &selector);
         let is_small = selected.is_within(SMALL_BYTES);
         let mut response = Self { selector, filter, request, remaining: Remaining::All(selected) };
         if !is_small {
-            return Ok((times, Begun::Large(Box::new(response))));
+            return Ok((first, Begun::Large(Box::new(response))));
         }
         let mut parts = Vec::new();
         while let Some(part) = response.next_part(&|| time_slice.check().is_err())? {
             parts.push(part);
         }
-        Ok((times, Begun::Complete(parts)))
+        Ok((first, Begun::Complete(parts)))
     }
 
     /// Produces parts until the response is complete or the channel is full. In the latter case, returns the unsent
@@ -224,20 +245,26 @@ impl Response {
         Ok(Remaining::Sorted(EncodedParts::new(self.content(rows)), None))
     }
 
-    /// Reads about [`SMALL_BYTES`] from `source`, and joins the rows that match.
+    /// Reads about [`SMALL_BYTES`] from `source`, or until [`CACHED_BYTES`] match, and joins the rows that do.
     fn read_on(&mut self, mut source: Box<Merge<Source>>) -> Result<Remaining, RpcError> {
         let mut scratch = Vec::new();
         let mut matching = Vec::new();
         let mut bytes = 0;
-        while bytes < SMALL_BYTES
-            && let Some(rows) = source.next().map_err(internal_error)?
-        {
+        let mut matching_bytes = 0;
+        let mut has_more = true;
+        while bytes < SMALL_BYTES && matching_bytes < CACHED_BYTES {
+            let Some(rows) = source.next().map_err(internal_error)? else {
+                has_more = false;
+                break;
+            };
             bytes += rows.raw_bytes() as usize + rows.len() * size_of::<Timestamp>();
             let rows = select_rows(rows, &self.selector.matchers, self.filter.pipeline.as_mut(), &mut scratch)?;
-            matching.push(self.content(rows));
+            let rows = self.content(rows);
+            matching_bytes += rows.raw_bytes() as usize;
+            matching.push(rows);
         }
         let ready = EncodedParts::new(matching.into_iter().collect());
-        Ok(Remaining::Sorted(ready, (bytes >= SMALL_BYTES).then_some(source)))
+        Ok(Remaining::Sorted(ready, has_more.then_some(source)))
     }
 
     /// Reduces `rows` to the requested columns.

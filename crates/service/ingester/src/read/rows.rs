@@ -6,7 +6,9 @@ use skald_model::Rows;
 use skald_wire::RpcError;
 
 /// Target size of the lines and metadata in one part. The receiver decodes each part as a whole.
-const PART_BYTES: usize = 1 << 20;
+const PART_BYTES: usize = 512 << 10;
+/// This many bytes of rows stay in a core's cache while they are joined, filtered and encoded.
+pub(super) const CACHED_BYTES: usize = 256 << 10;
 /// Maximum number of rows in one part.
 const PART_ROWS: usize = 1 << 16;
 

@@ -3,47 +3,53 @@
 //! A frame moves from the ledger to the kept files, and from either into a memtable. It arrives in the new place before
 //! it leaves the old one, so a read that visits the three in this order finds it.
 
-use std::sync::Arc;
-
-use skald_model::{StreamBatch, TenantId, Timestamp};
+use skald_model::{StreamBatch, TenantId, Timestamp, Writer};
 use skald_replica::Progress;
-use skald_server::Workers;
 use skald_wire::{RpcError, StandbyRequest, pb};
 
-use super::on_worker;
 use crate::{shared::Shared, standby::StandbyFrame, tables::Snapshot};
 
-/// Takes a snapshot that is complete for `selection`.
-pub(crate) async fn snapshot(
-    shared: &Arc<Shared>,
-    workers: &Workers,
-    selection: &pb::Selection,
-) -> Result<Snapshot, RpcError> {
-    let StandbyRequest { trust, lost_writers } = selection.standby.as_ref().try_into()?;
-    let from = Timestamp(selection.from_ns);
-    let to = Timestamp(selection.to_ns);
-    let (frames, owners) = shared.standby.serve(&selection.tenant, &trust, from, to);
-    if frames.is_empty() && lost_writers.is_empty() {
-        return Ok(of_tables(shared, owners));
+/// A read that has visited the ledger.
+pub(crate) struct StandbyRead {
+    frames: Vec<StandbyFrame>,
+    owners: Vec<Progress>,
+    lost_writers: Vec<Writer>,
+}
+
+impl StandbyRead {
+    pub(crate) fn begin(shared: &Shared, selection: &pb::Selection) -> Result<Self, RpcError> {
+        let StandbyRequest { trust, lost_writers } = selection.standby.as_ref().try_into()?;
+        let (frames, owners) =
+            shared.standby.serve(&selection.tenant, &trust, Timestamp(selection.from_ns), Timestamp(selection.to_ns));
+        Ok(Self { frames, owners, lost_writers })
     }
-    let tenant = TenantId::new(&selection.tenant).map_err(|error| RpcError::Invalid(error.to_string()))?;
-    let shared = shared.clone();
-    let job = on_worker(workers, move |_| {
-        let mut batches = decode(&shared, frames)?;
-        if !lost_writers.is_empty() {
-            shared.kept.read_lost(&lost_writers, tenant.as_str(), from, to, &mut |frame| {
+
+    pub(crate) fn needs_frames(&self) -> bool {
+        !self.frames.is_empty() || !self.lost_writers.is_empty()
+    }
+
+    /// Takes a snapshot that is complete for `selection`. Blocking and CPU-bound if the read [`Self::needs_frames`].
+    pub(crate) fn snapshot(self, shared: &Shared, selection: &pb::Selection) -> Result<Snapshot, RpcError> {
+        if !self.needs_frames() {
+            return Ok(of_tables(shared, self.owners));
+        }
+        let tenant = TenantId::new(&selection.tenant).map_err(|error| RpcError::Invalid(error.to_string()))?;
+        let mut batches = decode(shared, self.frames)?;
+        if !self.lost_writers.is_empty() {
+            let from = Timestamp(selection.from_ns);
+            let to = Timestamp(selection.to_ns);
+            shared.kept.read_lost(&self.lost_writers, tenant.as_str(), from, to, &mut |frame| {
                 batches.extend_from_slice(&shared.standby.decoded.batches(frame.id(), || Ok(frame))?);
                 Ok(())
             })?;
         }
-        let snapshot = of_tables(&shared, owners);
+        let snapshot = of_tables(shared, self.owners);
         snapshot.standby.insert(&tenant, batches, 0);
         Ok(snapshot)
-    });
-    job.await
+    }
 }
 
-/// Like [`snapshot`], but returns only the times of the standby frames, which takes no I/O.
+/// Like [`StandbyRead::snapshot`], but returns only the times of the standby frames, which takes no I/O.
 pub(crate) fn snapshot_with_times(
     shared: &Shared,
     request: &pb::BoundsRequest,

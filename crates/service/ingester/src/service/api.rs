@@ -41,8 +41,10 @@ impl IngesterApi for Ingester {
 
     async fn streams(&self, request: pb::Selection) -> Result<pb::StreamsResponse, RpcError> {
         let _permit = self.shared.query_permit().await?;
-        let snapshot = read::snapshot(&self.shared, &self.workers, &request).await?;
+        let standby = read::StandbyRead::begin(&self.shared, &request)?;
+        let shared = self.shared.clone();
         let find = move |_: &TimeSlice| {
+            let snapshot = standby.snapshot(&shared, &request)?;
             let selector = RowSelector::parse(&request)?;
             let found = match &request.labels {
                 Some(labels) => read::labels(&snapshot, selector, labels),
