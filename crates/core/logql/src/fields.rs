@@ -8,6 +8,7 @@
 //! - `marks`, `probe`: the slots that `json` and `logfmt` turn into used labels.
 //! - `captures`: the same for `pattern`.
 //! - `shape_regex`, `regex_groups`: the same for `regexp`.
+//! - `reach`: the slots that line filters with regular expressions read.
 //! - `excerpt`: a shape without the keys that the query ignores.
 
 mod captures;
@@ -16,6 +17,7 @@ mod label_test;
 mod marks;
 mod plan;
 mod probe;
+mod reach;
 mod regex_groups;
 mod shape_regex;
 
@@ -122,6 +124,10 @@ impl FieldReader for FieldQuery {
 
     fn line_tests(&self) -> &[LineTest] {
         &self.plan.line_tests
+    }
+
+    fn filtered_slots(&self, shape: &dyn LineShape) -> Option<Vec<usize>> {
+        self.plan.reach.as_ref().map(|reach| reach.slots(shape))
     }
 
     fn filter_lines(&mut self, lines: &LineColumn, rows: &mut Vec<u32>) {

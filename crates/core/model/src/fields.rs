@@ -186,6 +186,12 @@ pub trait FieldReader {
         &[]
     }
 
+    /// The ascending slots whose values can decide those filters; `None`: any can. The lines that are passed to
+    /// [`FieldReader::filter_lines`] may have placeholders in the others.
+    fn filtered_slots(&self, _shape: &dyn LineShape) -> Option<Vec<usize>> {
+        None
+    }
+
     /// Keeps the ascending `rows` whose `lines` pass all those filters. Called for rows that the tests leave undecided.
     fn filter_lines(&mut self, _lines: &LineColumn, _rows: &mut Vec<u32>) {}
 

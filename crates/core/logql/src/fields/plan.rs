@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use skald_model::{LineCondition, LineTest, ShapeUse, TestedSlot};
 
-use super::{label_test::LabelTest, shape_regex::ShapeRegex};
+use super::{label_test::LabelTest, reach::Reach, shape_regex::ShapeRegex};
 use crate::{
     label_names,
     syntax::{
@@ -35,6 +35,7 @@ pub struct FieldPlan {
     /// The filters on stored lines, and their tests with the exact ones first.
     pub(super) line_filters: Vec<LineFilter>,
     pub(super) line_tests: Vec<LineTest>,
+    pub(super) reach: Option<Reach>,
     /// All other stages.
     stages: Vec<Stage>,
     /// The `json` and `logfmt` stages that parse stored lines.

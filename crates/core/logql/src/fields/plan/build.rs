@@ -11,6 +11,7 @@ use crate::{
     analysis::{value_prefixes, with_filters_first},
     fields::{
         label_test::{COMPARISONS_MAX, LabelTest},
+        reach::Reach,
         shape_regex::ShapeRegex,
     },
     label_names,
@@ -133,6 +134,7 @@ impl PlanBuilder {
         plan.label_tests
             .retain(|test| !(test.only_needs_value() && [unwrapped, only_named].contains(&Some(&test.label))));
         plan.line_tests.sort_by_key(|test| !test.is_exact);
+        plan.reach = Reach::of(&plan.line_filters);
         // A filter is sure to test a capture only if no other stage can have set or changed the label.
         let mut stages = plan.stages.iter();
         if is_only_parser && let Some(Stage::Pattern(_)) = stages.next() {

@@ -146,10 +146,26 @@ fn regexp(choices: &mut Choices<'_>) -> String {
     regexp
 }
 
+/// Generates a regular expression for a piece of a line, with classes in place of its start or its end.
+fn loose_piece(choices: &mut Choices<'_>, rows: &Rows) -> String {
+    let piece: Vec<char> = piece(choices, rows).chars().collect();
+    let start = choices.below(piece.len() + 1);
+    let literal = start..start + 1 + choices.below(4);
+    let digit = choices.pick(&[r"\d", "[1-9]", "[0-9.]+", r"\S"]);
+    let parts = piece.iter().enumerate().map(|(at, &character)| match regex::escape(&character.to_string()) {
+        text if literal.contains(&at) => text,
+        _ if character.is_ascii_digit() => digit.to_owned(),
+        text => format!("[{text}Q-X]"),
+    });
+    let middle: String = parts.collect();
+    [choices.pick(&["", "", r"\b", "[1-9].*"]), &middle, choices.pick(&["", "", r"\b", "[^0]", ".*[1-9]$"])].concat()
+}
+
 /// Generates a log query over `rows`.
 pub(crate) fn log(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> String {
     let mut query = "{app=~\".+\"}".to_owned();
-    query += &match choices.below(10) {
+    query += &match choices.below(13) {
+        10.. => format!(" {} {}", choices.pick(&["|~", "!~"]), quote(&loose_piece(choices, rows))),
         5 | 6 => format!(" {} {}", choices.pick(&["|=", "!="]), quote(&piece(choices, rows))),
         7 => format!(" |= {} or {}", quote(&piece(choices, rows)), quote(&piece(choices, rows))),
         8 => format!(

@@ -33,7 +33,11 @@ impl OpenPage<'_> {
         undecided.retain_rows(|row| is_undecided[row]);
         if !undecided.is_empty() {
             let mut passed: Vec<u32> = (0..undecided.len() as u32).collect();
-            reader.filter_lines(&self.lines(&undecided)?, &mut passed);
+            let lines = match self.project_filters(&undecided, reader) {
+                Some(projection) => self.examples(&undecided, &projection)?,
+                None => self.lines(&undecided)?,
+            };
+            reader.filter_lines(&lines, &mut passed);
             let mut has_failed = is_undecided;
             passed.iter().for_each(|&index| has_failed[undecided.rows()[index as usize] as usize] = false);
             selection.retain_rows(|row| !has_failed[row]);

@@ -31,13 +31,17 @@ const SHORT_EXCERPT_SLOTS: usize = 4;
 pub(crate) struct Projection(pub(super) Vec<Option<Arc<ShapeUse>>>);
 
 impl Projection {
-    /// Asks `reader` about the shapes of the ascending `codes`. All others count as read whole.
-    fn new(head: &PageHead<'_>, codes: impl IntoIterator<Item = usize>, reader: &mut dyn FieldReader) -> Self {
+    /// Calls `use_of` with the shapes of the ascending `codes`. All others count as read whole.
+    fn new(
+        head: &PageHead<'_>,
+        codes: impl IntoIterator<Item = usize>,
+        mut use_of: impl FnMut(&dyn LineShape) -> Option<Arc<ShapeUse>>,
+    ) -> Self {
         let searched = RefCell::default();
         let mut uses = vec![None; head.shapes.len()];
         for code in codes {
             let Some(shape) = head.shape(code) else { continue };
-            uses[code] = reader.uses(&PageShape { head, code, shape, template: OnceCell::new(), searched: &searched });
+            uses[code] = use_of(&PageShape { head, code, shape, template: OnceCell::new(), searched: &searched });
         }
         debug_assert!(uses.iter().flatten().all(|used| used.compared.is_sorted()), "`reads` searches these slots");
         Self(uses)
@@ -68,7 +72,15 @@ impl Projection {
 impl OpenPage<'_> {
     /// Returns the slots that `reader` reads in the selected rows.
     pub(crate) fn project(&self, selection: &Selection, reader: &mut dyn FieldReader) -> Projection {
-        Projection::new(&self.head, self.codes_of(selection), reader)
+        Projection::new(&self.head, self.codes_of(selection), |shape| reader.uses(shape))
+    }
+
+    /// Returns the slots that the line filters of `reader` read in the selected rows, or `None` if that is all.
+    pub(super) fn project_filters(&self, selection: &Selection, reader: &dyn FieldReader) -> Option<Projection> {
+        let projection = Projection::new(&self.head, self.codes_of(selection), |shape| {
+            Some(Arc::new(ShapeUse { compared: reader.filtered_slots(shape)?, ..ShapeUse::default() }))
+        });
+        projection.0.iter().any(Option::is_some).then_some(projection)
     }
 }
 
@@ -81,7 +93,7 @@ impl PageFields<'_> {
         }
         Reader::new(self.head).count().filter(|&shapes| shapes <= PLANNED_SHAPES_MAX)?;
         let head = PageHead::read(self, data_len)?;
-        let projection = Projection::new(&head, 0..head.shapes.len(), reader);
+        let projection = Projection::new(&head, 0..head.shapes.len(), |shape| reader.uses(shape));
         if (0..head.shapes.len()).any(|code| projection.has_exceptions(code)) {
             return None;
         }

@@ -120,12 +120,12 @@ impl Fetching {
     where
         F: Future<Output = Result<(), Failure>> + Send + 'static,
     {
-        let (sender, receiver) = mpsc::channel(MESSAGES_AHEAD);
-        let task = task(self.context.clone(), sender.clone());
+        // The last message has a slot of its own, or the worker would have to wake every task for it.
+        let (sender, receiver) = mpsc::channel(MESSAGES_AHEAD + 1);
+        let last = sender.clone().try_reserve_owned().expect("a new channel has room");
+        let task = task(self.context.clone(), sender);
         self.tasks.spawn(async move {
-            let last = task.await.map(|()| Message::End);
-            // If the receiver was dropped, the result no longer matters.
-            let _ = sender.send(last).await;
+            last.send(task.await.map(|()| Message::End));
         });
         receiver
     }

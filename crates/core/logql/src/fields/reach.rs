@@ -1,0 +1,146 @@
+//! The slots of a shape that a match of a line filter can reach.
+//!
+//! Every match of `" 5\d\d ` has the literal `" 5`, with only digits and spaces after it. So it lies between an
+//! occurrence of that literal and the next other byte in the text of the shape. In an access log, that leaves out the
+//! URL, the referrer and the user agent, whose columns are the costly ones.
+
+use memchr::memmem;
+use regex_syntax::hir::{Class, Hir, HirKind};
+use skald_go_compat::regex_dialect::tree;
+use skald_model::{ExampleLine, LineShape};
+
+use crate::syntax::ast::{LineFilter, LineFilterOp, LineFilterText};
+
+/// Limits on the work per shape and page.
+const FILTERS_MAX: usize = 4;
+const ANCHORS_MAX: usize = 3;
+
+/// For each byte, whether it may occur.
+type Alphabet = [bool; 256];
+
+/// The anchors of each line filter of a query.
+#[derive(Debug)]
+pub(super) struct Reach(Vec<Vec<Anchor>>);
+
+/// A literal that every match has, and the bytes on either side of it.
+#[derive(Debug)]
+struct Anchor {
+    literal: Box<[u8]>,
+    /// `None` if the expression begins with the literal.
+    before: Option<Alphabet>,
+    /// `None` if it ends with it.
+    after: Option<Alphabet>,
+}
+
+impl Reach {
+    /// Returns `None` if a filter has no anchor.
+    pub(super) fn of(filters: &[LineFilter]) -> Option<Self> {
+        if filters.len() > FILTERS_MAX {
+            return None;
+        }
+        filters.iter().map(anchors).collect::<Option<_>>().map(Self)
+    }
+
+    /// Returns the ascending slots that can affect a match in a line of `shape`.
+    pub(super) fn slots(&self, shape: &dyn LineShape) -> Vec<usize> {
+        let line = shape.example();
+        let mut slots = Vec::new();
+        for anchors in &self.0 {
+            let reached: Vec<Vec<bool>> = anchors.iter().map(|anchor| anchor.reached(shape, &line)).collect();
+            let by_all = (0..line.values.len()).filter(|&at| reached.iter().all(|is_reached| is_reached[at]));
+            slots.extend(by_all.map(|at| line.values[at].slot));
+        }
+        slots.sort_unstable();
+        slots.dedup();
+        slots
+    }
+}
+
+impl Anchor {
+    /// Returns for each value of `line` whether a match can reach it.
+    fn reached(&self, shape: &dyn LineShape, line: &ExampleLine) -> Vec<bool> {
+        skald_job::spend(line.text.len());
+        let touching = shape.slots_touching(&self.literal, false);
+        let is_touched: Vec<bool> =
+            line.values.iter().map(|value| touching.binary_search(&value.slot).is_ok()).collect();
+        let forward = self.after.as_ref().map(|after| self.forward(after, line, &is_touched));
+        let backward = self.before.as_ref().map(|before| self.backward(before, line, &is_touched));
+        let mut is_reached = is_touched;
+        for side in forward.into_iter().chain(backward) {
+            is_reached.iter_mut().zip(side).for_each(|(is_reached, from_side)| *is_reached |= from_side);
+        }
+        is_reached
+    }
+
+    fn forward(&self, alphabet: &Alphabet, line: &ExampleLine, is_touched: &[bool]) -> Vec<bool> {
+        let mut is_reached = is_touched.to_vec();
+        for at in 0..is_reached.len() {
+            let text = text_before(line, at);
+            // A literal that touches a value may go on into the text next to it.
+            let skipped = if at > 0 && is_touched[at - 1] { self.literal.len() - 1 } else { 0 };
+            let is_crossed = at > 0 && is_reached[at - 1] && includes(alphabet, text.iter().skip(skipped));
+            is_reached[at] |= is_crossed || memmem::find(text, &self.literal).is_some();
+        }
+        is_reached
+    }
+
+    fn backward(&self, alphabet: &Alphabet, line: &ExampleLine, is_touched: &[bool]) -> Vec<bool> {
+        let mut is_reached = is_touched.to_vec();
+        for at in (0..is_reached.len()).rev() {
+            let text = text_before(line, at + 1);
+            let skipped = if is_touched.get(at + 1) == Some(&true) { self.literal.len() - 1 } else { 0 };
+            let is_crossed =
+                is_reached.get(at + 1) == Some(&true) && includes(alphabet, text.iter().rev().skip(skipped));
+            is_reached[at] |= is_crossed || memmem::find(text, &self.literal).is_some();
+        }
+        is_reached
+    }
+}
+
+/// Returns the text before value `at`, or after the last value.
+fn text_before(line: &ExampleLine, at: usize) -> &[u8] {
+    let start = at.checked_sub(1).map_or(0, |previous| line.values[previous].varying.end);
+    &line.text[start..line.values.get(at).map_or(line.text.len(), |value| value.varying.start)]
+}
+
+fn includes<'t>(alphabet: &Alphabet, mut text: impl Iterator<Item = &'t u8>) -> bool {
+    text.all(|&byte| alphabet[usize::from(byte)])
+}
+
+fn anchors(filter: &LineFilter) -> Option<Vec<Anchor>> {
+    let [LineFilterText::Text(text)] = &filter.alternatives[..] else { return None };
+    let tree = match filter.op {
+        LineFilterOp::Contains | LineFilterOp::NotContains => Hir::literal(text.as_bytes()),
+        LineFilterOp::Regex | LineFilterOp::NotRegex => tree(text)?,
+        LineFilterOp::Pattern | LineFilterOp::NotPattern => return None,
+    };
+    let parts = match tree.kind() {
+        HirKind::Concat(parts) => &parts[..],
+        _ => std::slice::from_ref(&tree),
+    };
+    let anchors = parts.iter().enumerate().filter_map(|(at, part)| {
+        let HirKind::Literal(literal) = part.kind() else { return None };
+        Some(Anchor { literal: literal.0.clone(), before: alphabet(&parts[..at]), after: alphabet(&parts[at + 1..]) })
+    });
+    let anchors: Vec<Anchor> = anchors.take(ANCHORS_MAX).collect();
+    (!anchors.is_empty()).then_some(anchors)
+}
+
+/// Returns the bytes that `parts` may match, or `None` without parts. All bytes beyond ASCII are included.
+fn alphabet(parts: &[Hir]) -> Option<Alphabet> {
+    let mut alphabet: Alphabet = std::array::from_fn(|byte| byte > 0x7f);
+    let mut pending: Vec<&Hir> = parts.iter().collect();
+    while let Some(part) = pending.pop() {
+        match part.kind() {
+            HirKind::Literal(literal) => literal.0.iter().for_each(|&byte| alphabet[usize::from(byte)] = true),
+            HirKind::Class(Class::Unicode(class)) => {
+                for range in class.iter().take_while(|range| range.start().is_ascii()) {
+                    alphabet[range.start() as usize..=(range.end() as usize).min(0x7f)].fill(true);
+                }
+            }
+            HirKind::Class(Class::Bytes(_)) => alphabet.fill(true),
+            other => pending.extend(other.subs()),
+        }
+    }
+    (!parts.is_empty()).then_some(alphabet)
+}
