@@ -75,6 +75,11 @@ impl<'a> Shape<'a> {
         self.slots.iter().any(|slot| slot.ending == Ending::Object)
     }
 
+    /// Returns whether the lines quote an HTTP request.
+    pub(super) fn has_request_line(&self) -> bool {
+        self.slots.iter().any(|slot| slot.ending == Ending::Token)
+    }
+
     /// Returns the text after the last value.
     pub(super) fn after(&self) -> &'a [u8] {
         &self.text[self.tail.0 as usize..self.tail.1 as usize]

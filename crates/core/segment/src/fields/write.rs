@@ -48,7 +48,7 @@ pub(crate) struct Encoder {
     /// The rows and columns of the current page.
     rows: RowsByShape,
     columns: Vec<PageColumn>,
-    /// Plain-text formats whose columns turned out to be mostly text, as in access logs. They are not tried again.
+    /// Plain-text formats whose columns turned out to be mostly text. They are not tried again.
     declined: Vec<u64>,
     /// The page's head, which is stored in the index.
     pub(crate) head: Vec<u8>,
@@ -119,6 +119,11 @@ impl Encoder {
 
         // Typed columns always save space. Text columns lose their surrounding context, so they may not.
         if text_bytes * 2 <= self.data.len() {
+            return Ok(true);
+        }
+        // Access logs are queried by their fields, and their texts are long enough to need little context.
+        let is_access_log = section.get(kept[0].in_section).is_some_and(|shape| shape.has_request_line());
+        if is_access_log && text_bytes * 4 <= self.data.len() * 3 {
             return Ok(true);
         }
         if let Some(format) = format {
