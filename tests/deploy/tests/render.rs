@@ -1,6 +1,6 @@
 //! Every case of values is valid for helm and for Kubernetes, and invalid values are rejected.
 
-use std::path::PathBuf;
+use std::{collections::HashSet, path::PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use skald_deploy_tests::{
@@ -17,11 +17,14 @@ const OPERATOR_KINDS: [&str; 3] = ["ServiceMonitor", "PrometheusRule", "Certific
 fn validate(rendered: &[Rendered], version: Option<&str>) -> Result<()> {
     let folder = tempfile::tempdir().context("a folder")?;
     let mut files: Vec<PathBuf> = Vec::new();
+    // The validator is slow, and most objects are the same in several cases.
+    let mut seen = HashSet::new();
     for (number, (name, objects)) in rendered.iter().enumerate() {
         ensure!(objects.len() > 5, "{name}: {} objects", objects.len());
         // JSON is YAML, too.
         let core = objects.iter().filter(|object| !OPERATOR_KINDS.contains(&object.kind()));
-        let text: String = core.map(|object| format!("---\n{}\n", object.0)).collect();
+        let documents = core.map(|object| format!("---\n{}\n", object.0));
+        let text: String = documents.filter(|document| seen.insert(document.clone())).collect();
         let file = folder.path().join(format!("{number}.yaml"));
         std::fs::write(&file, text).context("a file")?;
         files.push(file);

@@ -87,11 +87,15 @@ async fn push(distributor: &Arc<Distributor>, body: String) -> (u16, String, boo
 }
 
 async fn push_to(distributor: &Arc<Distributor>, path: &str, body: String) -> (u16, String, bool) {
+    push_through(distributor.router(), path, body).await
+}
+
+async fn push_through(router: axum::Router, path: &str, body: String) -> (u16, String, bool) {
     let request = Request::post(path)
         .header("X-Scope-OrgID", "t")
         .header(header::CONTENT_TYPE, "application/json")
         .body(Body::from(body));
-    let response = distributor.router().oneshot(request.expect("valid")).await.expect("never fails");
+    let response = router.oneshot(request.expect("valid")).await.expect("never fails");
     let (status, retry) = (response.status().as_u16(), response.headers().contains_key(header::RETRY_AFTER));
     let text = response.into_body().collect().await.expect("in memory").to_bytes();
     (status, String::from_utf8_lossy(&text).into_owned(), retry)

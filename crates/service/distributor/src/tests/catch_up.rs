@@ -12,7 +12,7 @@ use skald_model::{TenantId, Timestamp};
 use skald_runtime::{Clock, InlineBlocking};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{NOW, World, assert_metrics, limits, push, stored_rows, stream_body};
+use super::{NOW, World, assert_metrics, limits, push, push_through, stored_rows, stream_body};
 use crate::{Distributor, Sender, fakes::Behaviour};
 
 const SECOND: i64 = 1_000_000_000;
@@ -45,11 +45,12 @@ struct Outcome {
 /// Sends a batch for each timestamp once it is past, with Promtail's retries: ten attempts, from half a second apart.
 async fn agent(distributor: &Arc<Distributor>, name: String, timestamps: impl Iterator<Item = i64>) -> Outcome {
     let mut outcome = Outcome::default();
+    let router = distributor.router();
     'batches: for timestamp in timestamps {
         sleep(Duration::from_nanos((timestamp - distributor.pipeline.clock.now_ns()).max(0) as u64)).await;
         for attempt in 0..10 {
             let sent = Instant::now();
-            let (status, ..) = push(distributor, batch(&name, timestamp)).await;
+            let (status, ..) = push_through(router.clone(), "/loki/api/v1/push", batch(&name, timestamp)).await;
             outcome.slowest = outcome.slowest.max(sent.elapsed());
             if status == 204 {
                 continue 'batches;

@@ -159,8 +159,11 @@ impl Shard {
                     read += input.section.stored_bytes * self.count(&group.key.tenant);
                 }
             }
+            // Entries are many, and comparing their windows is much faster than hashing their objects.
+            let inputs = job.groups.iter().flat_map(|group| &group.inputs);
+            let oldest = inputs.map(|input| input.section.key.window_start.0).min().unwrap();
             let replaced: HashSet<_> = job.groups.iter().flat_map(|g| &g.inputs).map(|e| e.object.clone()).collect();
-            self.entries.retain(|entry| !replaced.contains(&entry.object));
+            self.entries.retain(|entry| entry.section.key.window_start.0 < oldest || !replaced.contains(&entry.object));
             for group in job.groups {
                 self.names += 1;
                 let bytes = group.inputs.iter().map(|entry| entry.section.stored_bytes).sum();
