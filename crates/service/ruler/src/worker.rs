@@ -13,6 +13,9 @@ use tokio::{sync::Notify, time::sleep};
 use crate::{evaluate::Evaluated, group::Group, notify::WireAlert, shared::Shared};
 use batch::Batch;
 
+/// All groups poll at multiples of this time, so that idle ones wake the process together.
+const SHARED_POLL_NS: i64 = 1_000_000_000;
+
 /// Runs `group` until the future is dropped. The next task repeats the evaluations whose samples were not yet queued.
 pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>) {
     let alerts_changed = Notify::new();
@@ -49,9 +52,10 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>) {
             let state = group.history.lock().state(now);
             writing.push(std::mem::take(&mut batch).write(&group, &shared, state, &alerts_changed));
         }
+        let poll_at = actions.poll_at.min(now - now.rem_euclid(SHARED_POLL_NS) + SHARED_POLL_NS);
         // All branches are cancel-safe.
         tokio::select! {
-            () = sleep(Duration::from_nanos(actions.poll_at.abs_diff(now))) => {}
+            () = sleep(Duration::from_nanos(poll_at.abs_diff(now))) => {}
             Some(evaluated) = evaluations.next() => {
                 finish(&group, &shared, evaluated, &mut batch);
                 while let Some(Some(evaluated)) = evaluations.next().now_or_never() {
