@@ -117,6 +117,24 @@ fn a_search_of_text_restores_only_the_lines_that_it_finds() {
 }
 
 #[test]
+fn access_logs_get_columns_with_more_text_than_other_formats() {
+    // The address takes 4 bytes, and 12 random letters take about 7.
+    for (protocol, letters, has_columns) in [("HTTP/1.1", 12, true), ("HTTP/1.1", 60, false), ("other", 12, false)] {
+        let rows = (0..2000).map(|i| {
+            let random = |salt: i64| xxhash_rust::xxh3::xxh3_64(&(i * 100 + salt).to_le_bytes());
+            let address = std::net::Ipv4Addr::from(random(0) as u32);
+            let path: String = (1..=letters).map(|salt| char::from(b'g' + (random(salt) % 20) as u8)).collect();
+            row("a", i, 0, &format!(r#"{address} - - "GET /{path} {protocol}" 200"#))
+        });
+        let object = folded(&[to_rows(&rows.collect::<Vec<_>>())], 1 << 20, true);
+        let index = index(&object, &directory(&object).sections[0]);
+        let times = TimeSet::union([(Timestamp::MIN, Timestamp::MAX)]);
+        let page = plan_streams(&index, &[true], &times, &Columns::ALL).pages.remove(0);
+        assert_eq!(page.has_columns(), has_columns, "{protocol} {letters}");
+    }
+}
+
+#[test]
 fn prose_does_not_share_a_page_with_structured_lines() {
     let verbs = ["paid", "lost", "sent", "held", "split", "moved", "closed", "found", "left", "kept", "sold"];
     let mut rows = Vec::new();
