@@ -11,7 +11,7 @@ use skald_model::{CommitVector, Timestamp};
 
 use crate::jobs::{Context, FlawSearch, find_incomplete};
 
-/// What to read.
+/// The reads before a fold is planned.
 pub(crate) struct Survey {
     /// The heads seen in gossip.
     pub(crate) heads: CommitVector,
@@ -67,7 +67,7 @@ impl Survey {
     }
 }
 
-/// Whether the logs above `known` include those above `newest`.
+/// Returns whether the logs above `known` include those above `newest`.
 fn continues(newest: &Root, known: &Root) -> bool {
     let has_new_writer = newest.consumed.iter().any(|(writer, _)| known.consumed.get(writer) == 0);
     !newest.is_stand_in() && !has_new_writer && newest.consumed.covers(&known.consumed)

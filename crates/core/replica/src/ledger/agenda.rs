@@ -1,4 +1,4 @@
-//! What a round asks about, kept up to date so that it need not visit the many confirmed frames.
+//! The frames and files of the next round, kept up to date so that it need not visit the many confirmed frames.
 
 use std::collections::{BTreeMap, BTreeSet};
 
