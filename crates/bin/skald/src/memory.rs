@@ -8,6 +8,7 @@ mod limit;
 mod metrics;
 mod pace;
 mod pressure;
+mod recent_blocks;
 mod resident;
 mod trim_policy;
 
