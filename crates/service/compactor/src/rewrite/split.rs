@@ -7,14 +7,20 @@ use skald_segment::SectionIndex;
 
 use super::{
     group::{Group, Input},
-    slices::{Slice, StreamSize, cut_stream},
+    slices::{Slice, StreamSize, cut_by_time},
 };
 
 /// Parts of one group. Those of the largest job still fill a pack each.
 const PARTS_MAX: u64 = 32;
 
-/// A stream is cut by time if it takes more than one part in this many of a slice. That bounds the imbalance of parts.
+/// A stream that spans parts is cut by time into pieces of at most this part of one. That bounds their imbalance.
+const PIECES_PER_PART: u64 = 32;
+/// A stream that is larger than a slice is cut into pieces of at most this part of one.
 const PIECES_PER_SLICE: u64 = 8;
+
+/// A stored byte costs a merge as much as this many bytes of lines. Most of the work is on the values that vary, and
+/// those are what takes space.
+const STORED_BYTE_COST: u64 = 32;
 
 /// Consecutive slices of a group. Its parts have no row in common, so their outputs form one run.
 #[derive(Clone, Debug)]
@@ -66,33 +72,44 @@ pub(super) fn raw_bytes(inputs: &[Input]) -> u64 {
     inputs.iter().map(|input| input.section.raw_bytes).sum()
 }
 
-/// Cuts `streams` into at most `count` parts, each of slices of at most about `slice_bytes`.
+/// Cuts `streams` into at most `count` parts of about equal cost, each of slices of at most about `slice_bytes`.
+///
+/// Each slice decodes the pages at its ends once more, in every input. So streams stay whole where they can.
 pub(super) fn split(streams: &[StreamSize], count: u64, slice_bytes: u64) -> Vec<Vec<Slice>> {
-    let total = streams.iter().map(|stream| stream.raw_bytes).sum::<u64>() + 1;
-    let slices_per_part = total.div_ceil(count * (slice_bytes - slice_bytes / PIECES_PER_SLICE));
-    let target = total.div_ceil(count * slices_per_part);
+    let part_cost = streams.iter().map(cost).sum::<u64>() / count + 1;
     let mut parts: Vec<Vec<Slice>> = vec![Vec::new(); count as usize];
-    let mut before = 0;
-    let mut last_number = 0;
+    let mut cost_before = 0;
+    let mut last_slice_bytes = 0;
     for stream in streams {
-        // A stream of empty lines still has rows.
-        let pieces =
-            cut_stream(&StreamSize { raw_bytes: stream.raw_bytes.max(1), ..stream.clone() }, target / PIECES_PER_SLICE);
-        let bytes = stream.raw_bytes / pieces.len() as u64;
+        let cost = cost(stream);
+        let spans_parts = cost_before / part_cost != (cost_before + cost) / part_cost;
+        let for_parts = if spans_parts { (cost * PIECES_PER_PART).div_ceil(part_cost) } else { 1 };
+        let is_large = stream.raw_bytes > slice_bytes;
+        let for_slices = if is_large { (stream.raw_bytes * PIECES_PER_SLICE).div_ceil(slice_bytes) } else { 1 };
+        let pieces = cut_by_time(stream, for_parts.max(for_slices));
+        let piece_cost = cost / pieces.len() as u64;
+        let piece_bytes = stream.raw_bytes / pieces.len() as u64;
         for piece in pieces {
-            let number = (before + bytes / 2) / target;
-            let slices = &mut parts[(number / slices_per_part) as usize];
-            match slices.last_mut().filter(|_| number == last_number) {
+            let slices = &mut parts[((cost_before + piece_cost / 2) / part_cost) as usize];
+            match slices.last_mut().filter(|_| last_slice_bytes + piece_bytes <= slice_bytes) {
                 Some(slice) if slice.last == piece.first => slice.to = piece.to,
                 Some(slice) if has_all_times(slice) && has_all_times(&piece) => slice.last = piece.last,
-                _ => slices.push(piece),
+                _ => {
+                    slices.push(piece);
+                    last_slice_bytes = 0;
+                }
             }
-            before += bytes;
-            last_number = number;
+            cost_before += piece_cost;
+            last_slice_bytes += piece_bytes;
         }
     }
     parts.retain(|slices| !slices.is_empty());
     parts
+}
+
+/// Estimates the work of merging a stream. A stream of empty lines still has rows.
+fn cost(stream: &StreamSize) -> u64 {
+    1 + stream.raw_bytes + STORED_BYTE_COST * stream.stored_bytes
 }
 
 fn has_all_times(slice: &Slice) -> bool {
@@ -116,7 +133,13 @@ mod tests {
                 let rows: i64 = if number % 9 == 0 { 2000 } else { random.random_range(1..100) };
                 let labels = Labels::from_pairs([("app", format!("{number:02}").as_str())]);
                 let raw_bytes = if number == 5 { 0 } else { rows as u64 };
-                streams.push(StreamSize { labels, raw_bytes, tmin: Timestamp(0), tmax: Timestamp(rows - 1) });
+                streams.push(StreamSize {
+                    labels,
+                    raw_bytes,
+                    stored_bytes: 0,
+                    tmin: Timestamp(0),
+                    tmax: Timestamp(rows - 1),
+                });
             }
             let count = random.random_range(2..6);
             let mean = streams.iter().map(|stream| stream.raw_bytes).sum::<u64>() / count;
@@ -136,5 +159,32 @@ mod tests {
                 streams.iter().enumerate().flat_map(|(number, stream)| (0..=stream.tmax.0).map(move |at| (number, at)));
             assert!(rows.into_iter().eq(all), "seed {seed}");
         }
+    }
+
+    fn streams(sizes: impl IntoIterator<Item = (u64, u64)>) -> Vec<StreamSize> {
+        let stream = |((raw_bytes, stored_bytes), number): ((u64, u64), u32)| StreamSize {
+            labels: Labels::from_pairs([("app", format!("{number:03}").as_str())]),
+            raw_bytes,
+            stored_bytes,
+            tmin: Timestamp(0),
+            tmax: Timestamp(1000),
+        };
+        sizes.into_iter().zip(0..).map(stream).collect()
+    }
+
+    #[test]
+    fn lines_that_compress_badly_make_smaller_parts() {
+        // 100 streams cost as much as the 20 after them.
+        let streams = streams((0..120).map(|number| (3200, if number < 100 { 0 } else { 400 })));
+        let parts = split(&streams, 2, u64::MAX / 16);
+        let ends: Vec<_> = parts.iter().map(|part| part.last().unwrap().last.get("app").unwrap()).collect();
+        assert!(["099", "100"].contains(&ends[0]) && ends[1] == "119", "{ends:?}");
+    }
+
+    #[test]
+    fn streams_share_slices_up_to_their_limit() {
+        let parts = split(&streams([(300, 30); 40]), 2, 1000);
+        // Seven for the 20 streams of a part, and one for each stream that is cut.
+        assert!(parts.iter().all(|slices| (7..=9).contains(&slices.len())), "{parts:?}");
     }
 }
