@@ -85,7 +85,7 @@ pub fn read_go(text: &str) -> Result<i64, String> {
         if whole.is_empty() && fraction.is_empty() {
             return Err(invalid());
         }
-        let unit_len = rest.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(rest.len());
+        let unit_len = rest.bytes().take_while(|byte| !byte.is_ascii_digit() && *byte != b'.').count();
         let unit = match &rest[..unit_len] {
             "" => return Err(format!("time: missing unit in duration {}", quoted())),
             "ns" => 1,
@@ -105,9 +105,12 @@ pub fn read_go(text: &str) -> Result<i64, String> {
         if !fraction.is_empty() {
             // Eighteen digits exceed nanosecond precision even for hours.
             let digits = &fraction[..fraction.len().min(18)];
-            let scale = 10f64.powi(digits.len() as i32);
-            let part = digits.parse::<u64>().map_err(|_| invalid())? as f64 * (unit as f64 / scale);
-            total += part as i128;
+            let (number, scale) = digits
+                .bytes()
+                .fold((0i64, 1i64), |(number, scale), digit| (number * 10 + i64::from(digit - b'0'), scale * 10));
+            // Less than one unit, so it fits `i64`, to which floats convert much faster.
+            let part = number as f64 * (unit as f64 / scale as f64);
+            total += i128::from(part as i64);
         }
         if total > i128::from(i64::MAX) + 1 {
             return Err(invalid());
