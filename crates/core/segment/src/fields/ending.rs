@@ -5,6 +5,7 @@
 
 mod nested;
 
+pub(super) use nested::member_end;
 use skald_model::{
     LineKind, json,
     swar::{self, below, equal},
@@ -21,13 +22,13 @@ pub(super) enum Ending {
     Bare,
     /// An unquoted `logfmt` value, which ends at a space or at the end of the line.
     Word,
-    /// A word with a digit, which ends at punctuation or a space.
+    /// A word of plain text, which ends at punctuation or a space. It has a digit, unless a format says that it varies.
     Digits,
     /// A quoted part of plain text that is not empty, and has no escape, no line break and no space at either end.
     Phrase,
-    /// A quoted part of plain text that is not empty. It is written only if no other ending fits.
+    /// A quoted part of plain text that is not empty and fits no other ending, or the spaces that pad a word.
     OddPhrase,
-    /// A part of a quoted HTTP request line. It ends at a space or a quote, and has no escapes.
+    /// A part of a quoted HTTP request line, or a varying word without a digit. It has no spaces, quotes or escapes.
     Token,
     /// A string in JSON that is itself the content of a JSON string. It ends at an escaped quote.
     Nested,
@@ -42,6 +43,7 @@ const AFTER_BARE: u8 = 2;
 /// Class of spaces and control characters.
 const CONTROL: u8 = 4;
 const DIGIT: u8 = 8;
+const BACKSLASH: u8 = 16;
 
 const CLASSES: [u8; 256] = {
     const fn mark(mut table: [u8; 256], bytes: &[u8], class: u8) -> [u8; 256] {
@@ -55,6 +57,7 @@ const CLASSES: [u8; 256] = {
     let mut table = mark([0; 256], b" \t=,;()[]{}|\"'<>", BETWEEN);
     table = mark(table, b",}] \t\r\n", AFTER_BARE);
     table = mark(table, b"0123456789", DIGIT);
+    table = mark(table, b"\\", BACKSLASH);
     let mut byte = 0;
     while byte <= 32 {
         table[byte] |= CONTROL;
@@ -75,6 +78,28 @@ pub(super) fn is_between(byte: u8) -> bool {
 /// Returns whether `byte` is a space or a control character.
 pub(super) fn is_control(byte: u8) -> bool {
     class(byte) & CONTROL != 0
+}
+
+/// The kind of a word of plain text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum WordKind {
+    Digits,
+    /// It has no digit, and is a valid [`Ending::Token`].
+    Plain,
+    /// It has no digit, but a control character or a backslash.
+    Odd,
+}
+
+/// Returns the end and the kind of the word of plain text that begins at `start`.
+#[inline(always)]
+pub(super) fn word(line: &[u8], start: usize) -> (usize, WordKind) {
+    let (end, seen) = until(line, start, BETWEEN);
+    let kind = match seen {
+        _ if seen & DIGIT != 0 => WordKind::Digits,
+        _ if seen & (CONTROL | BACKSLASH) != 0 => WordKind::Odd,
+        _ => WordKind::Plain,
+    };
+    (end, kind)
 }
 
 impl Ending {
@@ -140,8 +165,8 @@ impl Ending {
                 (end > start && matches!(line.get(end), None | Some(b' '))).then_some(end)
             }
             Self::Digits => {
-                let (end, seen) = until(line, start, BETWEEN);
-                (seen & DIGIT != 0).then_some(end)
+                let (end, kind) = word(line, start);
+                (kind == WordKind::Digits).then_some(end)
             }
             Self::Phrase | Self::OddPhrase => phrase(line, start).filter(|found| found.0 == self).map(|found| found.1),
             Self::Token => {

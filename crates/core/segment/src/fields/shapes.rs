@@ -77,7 +77,7 @@ impl<'a> Shape<'a> {
 
     /// Returns whether the lines quote an HTTP request.
     pub(super) fn has_request_line(&self) -> bool {
-        self.slots.iter().any(|slot| slot.ending == Ending::Token)
+        (0..self.slots.len()).any(|slot| self.slots[slot].ending == Ending::Token && self.before(slot).ends_with(b"\""))
     }
 
     /// Returns the text after the last value.
@@ -202,11 +202,12 @@ impl SectionShapes {
         text.len() + size_of_val(&**slots) + size_of_val(&**entries) + size_of_val(&*self.keys) + entries.len() * 8
     }
 
-    /// Adds shape `number` of a page. Returns its number in the section, or `None` if the section is full.
-    pub(super) fn adopt(&mut self, page: &Shapes, number: usize) -> Option<usize> {
+    /// Adds shape `number` of a page. Returns its number in the section, or `None` if the section is full. Only
+    /// shapes of the same `family` share columns.
+    pub(super) fn adopt(&mut self, page: &Shapes, number: usize, family: u64) -> Option<usize> {
         let (adopted, is_new) = self.shapes.number(page.written(number))?;
         if is_new {
-            for key in keys(&self.shapes.get(adopted)?) {
+            for key in keys(&self.shapes.get(adopted)?, family) {
                 let next = self.numbers.len() as u32;
                 self.keys.push(*self.numbers.entry(key).or_insert(next));
             }
@@ -241,10 +242,11 @@ impl SectionShapes {
 }
 
 /// Returns the column identity of each slot: the key before the value, and the count of earlier occurrences of that key
-/// in the line. In plain text, it is the slot number and the text before the value.
-fn keys(shape: &Shape<'_>) -> Vec<Vec<u8>> {
-    let mut seen: HashMap<&[u8], u64, BuildSliceHasher> = HashMap::default();
+/// in the line. In plain text, it is the text before the value, and the number of gaps between words up to there.
+fn keys(shape: &Shape<'_>, family: u64) -> Vec<Vec<u8>> {
+    let mut seen: HashMap<(usize, &[u8]), u64> = HashMap::new();
     let mut keys = Vec::with_capacity(shape.slots.len());
+    let mut gaps = 0;
     for slot in 0..shape.slots.len() {
         // The text before the last separator belongs to the previous value, which differs between shapes.
         let before = shape.before(slot);
@@ -254,14 +256,21 @@ fn keys(shape: &Shape<'_>) -> Vec<Vec<u8>> {
             LineKind::Text => None,
         };
         let own = before[from.map_or(0, |from| from + 1)..].trim_ascii();
+        // A word may be a value in one shape and text in another, so the numbers of their slots do not line up.
+        if shape.kind == LineKind::Text {
+            gaps += before.chunk_by(u8::eq).filter(|run| run[0] == b' ').count();
+        }
         // A column has at most one cell per row, so each repeat of a key needs its own column.
-        let same = seen.entry(own).or_default();
-        let nth = if shape.kind == LineKind::Text { slot as u64 } else { *same };
-        *same += 1;
-        let mut key = vec![shape.kind as u8, u8::from(shape.slots[slot].ending == Ending::Object)];
-        varint::put_u64(&mut key, nth);
+        let repeats = seen.entry((gaps, own)).or_default();
+        // Objects and words would keep the strings and numbers of other shapes from getting their own encodings.
+        let is_apart = matches!(shape.slots[slot].ending, Ending::Object | Ending::Token);
+        let mut key = vec![shape.kind as u8, u8::from(is_apart)];
+        varint::put_u64(&mut key, family);
+        varint::put_u64(&mut key, gaps as u64);
+        varint::put_u64(&mut key, *repeats);
         key.extend_from_slice(own);
         keys.push(key);
+        *repeats += 1;
     }
     keys
 }

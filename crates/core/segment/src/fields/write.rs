@@ -2,6 +2,7 @@
 //!
 //! - `sample`: tells prose from structured lines, before any work is spent on columns.
 //! - `parse`, `shape`: find the values and the shape of a line.
+//! - `layout`, `formats`: find the words that vary in plain text, and make them values too.
 //! - `detail`: makes irregular JSON objects single values.
 //! - `matcher`: finds the values faster if the shape is known.
 //! - `by_shape`: sorts the rows of a page by shape, and keeps the shapes that are frequent enough.
@@ -11,6 +12,8 @@
 mod by_shape;
 mod columns;
 mod detail;
+mod formats;
+mod layout;
 mod matcher;
 mod parse;
 mod sample;
@@ -34,13 +37,17 @@ use crate::{
 };
 use by_shape::{KeptShape, RowsByShape, line};
 use columns::PageColumn;
-use parse::parse;
+use formats::Formats;
+use layout::family;
+use parse::{Kind, parse};
 use sample::{Sampled, sample};
 #[cfg(test)]
 pub(super) use shape::shape_of;
 
 /// Maximum number of plain-text formats remembered as unsuitable for columns.
 const DECLINED_MAX: usize = 256;
+/// Bytes of lines from which a page ends before the plain text of another program. Smaller ones compress worse.
+const TEXT_PAGE_BYTES: usize = 128 << 10;
 
 /// Encodes pages as columns. Reuses its buffers between pages.
 #[derive(Debug, Default)]
@@ -72,18 +79,24 @@ impl Encoder {
         assert_eq!(timestamps.len(), rows, "every line has a timestamp");
 
         // A few lines are enough to rule out prose, so that it is not parsed in vain.
-        let format = match sample(rows, |row| line(lines, row)) {
-            Sampled::Keyed => None,
-            Sampled::Formatted(format) if !self.declined.contains(&format) => Some(format),
-            Sampled::Formatted(_) | Sampled::Prose => return Ok(false),
+        let (format, formats) = match sample(rows, |row| line(lines, row)) {
+            Sampled::Keyed => (None, None),
+            Sampled::Formatted(format) => (Some(format), None),
+            Sampled::Varied => {
+                let Some(formats) = Formats::learn(rows, |row| line(lines, row)) else { return Ok(false) };
+                (Some(formats.hash()), Some(formats))
+            }
         };
+        if format.is_some_and(|format| self.declined.contains(&format)) {
+            return Ok(false);
+        }
         // Readers reject columns that expand beyond this size.
         if lines.bytes.len() > EXPANDED_BYTES_MAX {
             return Ok(false);
         }
 
         // The sample can be wrong, so the test is repeated once every line has its shape.
-        self.rows.sort(lines);
+        self.rows.sort(lines, formats);
         if !self.rows.is_structured(rows) {
             return Ok(false);
         }
@@ -138,21 +151,24 @@ impl Encoder {
     }
 }
 
-/// Returns whether a sample of `lines` looks fit for columns.
+/// Returns whether a sample of `lines` has keys, or few shapes.
 pub(crate) fn is_structured(lines: &ColumnBuilder) -> bool {
-    sample(lines.ends.len(), |row| line(lines, row)) != Sampled::Prose
+    sample(lines.ends.len(), |row| line(lines, row)) != Sampled::Varied
 }
 
-/// Returns whether `lines` and the `next` ones should not share a page: one part has keys, and the other is prose that
-/// would keep it from getting columns.
+/// Returns whether `lines` and the `next` ones should not share a page, because one part may be prose that would keep the
+/// other from getting columns.
 pub(crate) fn formats_clash(lines: &ColumnBuilder, next: &LineColumn, rows: Range<usize>) -> bool {
     let Some(last) = lines.ends.len().checked_sub(1) else { return false };
     // Two lines usually show that the format goes on.
+    let (last, first) = (line(lines, last), next.get(rows.start));
     let mut found = Vec::new();
-    if parse(line(lines, last), &mut found) == parse(next.get(rows.start), &mut found) {
-        return false;
+    let kind = parse(last, &mut found);
+    if kind == parse(first, &mut found) {
+        // Each program has formats of its own, and a page has room for few.
+        return kind == Kind::Text && lines.bytes.len() >= TEXT_PAGE_BYTES && family(last) != family(first);
     }
-    is_structured(lines) == (sample(rows.len(), |row| next.get(rows.start + row)) == Sampled::Prose)
+    is_structured(lines) == (sample(rows.len(), |row| next.get(rows.start + row)) == Sampled::Varied)
 }
 
 /// Writes the start of a page's head: its shapes, and the code of each of its `rows`.

@@ -136,17 +136,31 @@ fn access_logs_get_columns_with_more_text_than_other_formats() {
 
 #[test]
 fn prose_does_not_share_a_page_with_structured_lines() {
-    let verbs = ["paid", "lost", "sent", "held", "split", "moved", "closed", "found", "left", "kept", "sold"];
     let mut rows = Vec::new();
     for app in ["a", "b", "c"] {
         rows.extend((0..1009).map(|i| match app {
-            "b" => row(app, i, 0, &format!("order {i} was {}", verbs[i as usize % verbs.len()])),
+            "b" => row(app, i, 0, &format!("order {i} was sent{}", ", again".repeat(i as usize % 59))),
             _ => row(app, i, 0, &format!(r#"{{"order":{i},"total":{}}}"#, i * i % 977)),
         }));
     }
     let object = folded(&[to_rows(&rows)], 1 << 20, true);
     assert_eq!(columnar_pages(&object), 2);
     assert_eq!(read_all(&object), rows);
+}
+
+#[test]
+fn a_large_page_ends_before_the_text_of_another_program() {
+    let mut rows = Vec::new();
+    for app in ["a", "b", "c"] {
+        rows.extend((0..4000).map(|i| match app {
+            "c" => row(app, i, 0, &format!("[{i}] the job has taken {} ms", i % 977)),
+            _ => row(app, i, 0, &format!("{i} - the order {} is paid in full", i * i % 977)),
+        }));
+    }
+    let object = folded(&[to_rows(&rows)], 1 << 20, true);
+    let index = index(&object, &directory(&object).sections[0]);
+    assert_eq!(index.pages().iter().map(|page| page.rows).collect::<Vec<_>>(), [8000, 4000]);
+    assert_eq!(columnar_pages(&object), 2);
 }
 
 #[test]

@@ -47,7 +47,8 @@ fn list_end(
     }
 }
 
-fn member_end(line: &[u8], start: usize) -> Option<usize> {
+/// Returns the end of the member of such an object whose key begins at `start`.
+pub(in crate::fields) fn member_end(line: &[u8], start: usize) -> Option<usize> {
     let key = json::string_end(line, after(line, start, b'"')?).filter(|key| !key.has_escapes)?;
     let value = whitespace_end(line, after(line, key.quote + 1, b':')?);
     list_end(line, value, *b"[]", scalar_end).or_else(|| scalar_end(line, value))

@@ -24,7 +24,7 @@ fn shapes_share_the_columns_of_their_keys() {
     ];
     let keys = lines.map(|line| {
         let (number, _) = page.number(&shape_of(line)).unwrap();
-        let adopted = section.adopt(&page, number).unwrap();
+        let adopted = section.adopt(&page, number, 0).unwrap();
         section.keys(adopted).to_vec()
     });
     let expect: [&[u32]; 6] = [&[0, 1, 2, 3], &[2, 3, 0], &[4, 5, 6], &[5, 4], &[7, 8], &[7]];
@@ -36,6 +36,19 @@ fn shapes_share_the_columns_of_their_keys() {
     for len in 0..out.len() {
         assert!(SectionShapes::decode(&mut Reader::new(&out[..len])).is_none(), "cut at {len}");
     }
+}
+
+#[test]
+fn text_shares_columns_by_the_place_of_a_word_within_its_family() {
+    let (mut page, mut section) = (Shapes::default(), SectionShapes::default());
+    let lines = [("1 INFO x (2) 3", 0), ("1 7 x (2) 3", 0), ("1 WARN   x (2) 3", 0), ("1 - x (2) 3", 1)];
+    let keys = lines.map(|(line, family)| {
+        let (number, _) = page.number(&shape_of(line)).unwrap();
+        let adopted = section.adopt(&page, number, family).unwrap();
+        section.keys(adopted).to_vec()
+    });
+    let expect: [&[u32]; 4] = [&[0, 1, 2], &[0, 3, 4, 2], &[0, 5, 2], &[6, 7, 8]];
+    assert_eq!(keys, expect.map(<[u32]>::to_vec));
 }
 
 #[test]

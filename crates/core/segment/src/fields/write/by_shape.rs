@@ -4,6 +4,8 @@ use skald_model::ColumnBuilder;
 
 use super::{
     detail::Detail,
+    formats::{FORMATS_MAX, Formats},
+    layout::family,
     matcher::Matcher,
     parse::{Found, Kind, parse_in},
     shape::write_shape,
@@ -19,12 +21,14 @@ const RECENT: usize = 4;
 const LINE_BYTES_MAX: usize = 64 << 10;
 const VALUES_MAX: usize = 512;
 /// Number of the most frequent plain-text shapes that count as structured.
-const TEXT_SHAPES: usize = 30;
+const TEXT_SHAPES: usize = FORMATS_MAX;
 
 /// The rows of one shape, and the byte ranges of their values, row by row.
 #[derive(Debug)]
 pub(super) struct Members {
     matcher: Matcher,
+    /// In plain text, the first word of one program is a time and that of another an address. They share no column.
+    family: u64,
     pub(super) rows: Vec<u32>,
     values: Vec<(u32, u32)>,
 }
@@ -54,14 +58,18 @@ pub(super) struct RowsByShape {
     pub(super) members: Vec<Members>,
     /// Rows that are kept as whole lines, ascending.
     pub(super) whole: Vec<u32>,
+    /// The formats of the page, if its plain text needs them, and the shape of each that a line has had.
+    formats: Option<Formats>,
+    format_shapes: Vec<Option<usize>>,
     /// Buffers for the values and the shape of one line.
     found: Vec<Found>,
     written: Vec<u8>,
 }
 
 impl RowsByShape {
-    /// Finds the shape and the values of every line.
-    pub(super) fn sort(&mut self, lines: &ColumnBuilder) {
+    /// Finds the shape and the values of every line. With `formats`, plain text that has none of them is kept whole.
+    pub(super) fn sort(&mut self, lines: &ColumnBuilder, formats: Option<Formats>) {
+        self.formats = formats;
         self.sort_in(&Detail::Full, lines);
         if let Some(detail) = Detail::reduced(&self.shapes, lines.ends.len()) {
             self.sort_in(&detail, lines);
@@ -72,6 +80,7 @@ impl RowsByShape {
         self.shapes.clear();
         self.members.clear();
         self.whole.clear();
+        self.format_shapes = vec![None; FORMATS_MAX];
         // One test of the whole page usually saves validating each line.
         let is_ascii = lines.bytes.is_ascii();
         let mut recent = [usize::MAX; RECENT];
@@ -91,6 +100,15 @@ impl RowsByShape {
 
     /// Finds the shape of `line`, which begins at offset `start`, and adds the line's values to that shape.
     fn shape_of(&mut self, detail: &Detail, line: &[u8], start: u32, recent: &mut [usize; RECENT]) -> Option<usize> {
+        if let Some(formats) = &mut self.formats
+            && !line.starts_with(b"{")
+            && let Some(format) = formats.find(line, &mut self.found)
+        {
+            let number = self.format_shapes[format].or_else(|| self.add_shape(Kind::Text, line))?;
+            self.format_shapes[format] = Some(number);
+            self.add_values(number, start);
+            return Some(number);
+        }
         // Neighbouring lines mostly share a few shapes, and matching is several times faster than parsing.
         for rank in 0..RECENT {
             let number = recent[rank];
@@ -103,9 +121,18 @@ impl RowsByShape {
         }
         // The shape is new, or was not used recently. Only parsing can tell which.
         let kind = parse_in(detail, line, &mut self.found);
-        if self.found.len() > VALUES_MAX {
+        if self.found.len() > VALUES_MAX || kind == Kind::Text && self.formats.is_some() {
             return None;
         }
+        let number = self.add_shape(kind, line)?;
+        self.add_values(number, start);
+        recent.rotate_right(1);
+        recent[0] = number;
+        Some(number)
+    }
+
+    /// Returns the number of the shape that `line` has without the values just found, and adds it if it is new.
+    fn add_shape(&mut self, kind: Kind, line: &[u8]) -> Option<usize> {
         write_shape(kind, line, &self.found, &mut self.written);
         if self.shapes.len() == SHAPES_MAX {
             return None;
@@ -114,13 +141,16 @@ impl RowsByShape {
         if is_new {
             assert_eq!(number, self.members.len(), "shapes and their members have the same numbers");
             let matcher = Matcher::new(&self.shapes.get(number)?);
-            self.members.push(Members { matcher, rows: Vec::new(), values: Vec::new() });
+            let family = if kind == Kind::Text { family(line) } else { 0 };
+            self.members.push(Members { matcher, family, rows: Vec::new(), values: Vec::new() });
         }
-        let values = self.found.iter().map(|value| (value.start as u32 + start, value.end as u32 + start));
-        self.members[number].values.extend(values);
-        recent.rotate_right(1);
-        recent[0] = number;
         Some(number)
+    }
+
+    /// Adds the values just found, in the line at offset `start`, to a shape.
+    fn add_values(&mut self, shape: usize, start: u32) {
+        let values = self.found.iter().map(|value| (value.start as u32 + start, value.end as u32 + start));
+        self.members[shape].values.extend(values);
     }
 
     /// Returns whether nearly all `rows` are JSON, `logfmt`, or of a few other shapes.
@@ -147,10 +177,10 @@ impl RowsByShape {
         let mut kept = Vec::new();
         let mut kept_rows = 0;
         for in_page in order {
-            let rows = &self.members[in_page].rows;
+            let Members { rows, family, .. } = &self.members[in_page];
             let is_worth_it =
                 self.shapes.get(in_page).is_some_and(|shape| rows.len() >= rows_min(shape.kind, page_rows));
-            if is_worth_it && let Some(in_section) = section.adopt(&self.shapes, in_page) {
+            if is_worth_it && let Some(in_section) = section.adopt(&self.shapes, in_page, *family) {
                 kept.push(KeptShape { in_page, in_section });
                 kept_rows += rows.len();
             } else {

@@ -189,7 +189,7 @@ fn pair_value(line: &[u8], start: usize, found: &mut Vec<Found>) -> Option<usize
 }
 
 /// Adds the quoted text that begins at `start`. The method, target and protocol of a request are separate values.
-fn add_phrase(line: &[u8], mut start: usize, found: &mut Vec<Found>) {
+pub(super) fn add_phrase(line: &[u8], mut start: usize, found: &mut Vec<Found>) {
     match phrase(line, start) {
         Some((Ending::Token, end)) => {
             for token in line[start..end].split(|&byte| byte == b' ') {

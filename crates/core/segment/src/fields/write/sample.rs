@@ -21,7 +21,8 @@ pub(super) enum Sampled {
     Keyed,
     /// Text in a fixed format, with the hash of its most frequent shape.
     Formatted(u64),
-    Prose,
+    /// Text of many shapes: prose, or formats with words that vary.
+    Varied,
 }
 
 /// Samples a page of `rows` lines.
@@ -42,7 +43,7 @@ pub(super) fn sample<'l>(rows: usize, line: impl Fn(usize) -> &'l [u8]) -> Sampl
     shapes.sort_by_key(|lines| std::cmp::Reverse(lines.len()));
     let others: usize = shapes.iter().skip(TEXT_SHAPES).map(|lines| lines.len()).sum();
     match shapes.first() {
-        _ if others * 16 > lines => Sampled::Prose,
+        _ if others * 16 > lines => Sampled::Varied,
         Some(most) if hashes.len() * 2 > lines => Sampled::Formatted(most[0]),
         _ => Sampled::Keyed,
     }
@@ -53,10 +54,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_of_many_shapes_is_prose() {
+    fn text_of_many_shapes_is_varied() {
         let of = |lines: &[&str]| sample(1009, |row| lines[row % lines.len()].as_bytes());
         assert_eq!(of(&["a=1 b=2", "{\"a\":1}", "b=1 c=2", "took 5"]), Sampled::Keyed);
         assert!(matches!(of(&["took 5", "took 77", "[1] \"x\"", "a=1 b=2"]), Sampled::Formatted(_)));
-        assert_eq!(of(&["took 5", "moved 5", "lost 5", "found 5", "gone"]), Sampled::Prose);
+        assert_eq!(of(&["took 5", "moved 5", "lost 5", "found 5", "gone"]), Sampled::Varied);
     }
 }
