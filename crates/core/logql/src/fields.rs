@@ -7,8 +7,8 @@
 //! - `label_test`: the filters on one label, which storage applies to a column before it groups rows.
 //! - `marks`, `probe`: the slots that `json` and `logfmt` turn into used labels.
 //! - `captures`: the same for `pattern`.
-//! - `shape_regex`, `regex_groups`: the same for `regexp`.
-//! - `reach`: the slots that line filters with regular expressions read.
+//! - `regexp_forms`, `shape_regex`, `regex_groups`: the same for `regexp`.
+//! - `reach`: the slots that the matches of a regular expression or of `|>` can reach.
 //! - `excerpt`: a shape without the keys that the query ignores.
 
 mod captures;
@@ -19,6 +19,7 @@ mod plan;
 mod probe;
 mod reach;
 mod regex_groups;
+mod regexp_forms;
 mod shape_regex;
 
 use std::sync::Arc;
@@ -33,6 +34,7 @@ use probe::Probe;
 
 use crate::{
     error::QueryError,
+    row::label_hash,
     stage::{LineFilterExec, unwrap},
     syntax::ast::{Conversion, Stage},
 };
@@ -68,17 +70,17 @@ impl FieldQuery {
 }
 
 impl FieldReader for FieldQuery {
-    fn begin_page(&mut self, is_taken: &dyn Fn(&str) -> bool) {
+    fn begin_page(&mut self, names: &[&str]) {
         // Cached roles depend on the taken names. These rarely change, so they are compared before they are copied.
-        let taken = self.plan.renamable().filter(|name| is_taken(name));
+        let taken = names.iter().copied().filter(|name| self.plan.is_renamable(name));
         if !taken.clone().eq(&self.taken) {
             self.taken = taken.map(str::to_owned).collect();
             self.probe.clear_cache();
         }
     }
 
-    fn reads_metadata(&self, key: &str) -> bool {
-        self.plan.role(key, &self.taken).is_some()
+    fn reads_label(&self, name: &str) -> bool {
+        self.plan.role(name, &self.taken).is_some()
     }
 
     fn reads_lengths(&self) -> bool {
@@ -120,6 +122,10 @@ impl FieldReader for FieldQuery {
 
     fn samples_numbers(&self) -> bool {
         matches!(self.plan.unwrapped, Some((_, Conversion::Number)))
+    }
+
+    fn digest(&self, name_hash: u64, value: &[u8]) -> u128 {
+        label_hash(name_hash, value)
     }
 
     fn line_tests(&self) -> &[LineTest] {

@@ -12,7 +12,7 @@ mod view;
 use skald_job::Reservation;
 
 pub(crate) use labels::RowLabels;
-pub(crate) use names::{ERROR, ERROR_DETAILS, NameId, Names};
+pub(crate) use names::{ERROR, ERROR_DETAILS, NameId, Names, label_hash};
 pub(crate) use view::StreamView;
 
 /// The line of a row, which some stages replace.

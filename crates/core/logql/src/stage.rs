@@ -19,7 +19,7 @@ mod line_text;
 mod logfmt;
 mod many_texts;
 mod needed;
-mod path;
+pub(crate) mod path;
 mod pattern;
 mod pattern_filter;
 mod prefilter;

@@ -94,6 +94,10 @@ pub struct ShapeUse {
     pub sampled: Option<usize>,
     /// Slots that label filters test. They may be compared or sampled as well.
     pub tested: Vec<TestedSlot>,
+    /// Slots that only enter the row's [digest](GroupedRows::digests). They require an excerpt, which lacks them.
+    pub hashed: Vec<HashedSlot>,
+    /// Compared slots with objects of which only some members matter. Example lines may lack the others.
+    pub members: Vec<Members>,
     /// The form of example lines, if they need not have the whole shape.
     pub excerpt: Option<Excerpt>,
     /// True if lines that meet [`FieldReader::exception`] must be read whole.
@@ -106,6 +110,7 @@ impl ShapeUse {
         self.sampled == Some(slot)
             || self.compared.binary_search(&slot).is_ok()
             || self.tested.iter().any(|tested| tested.slot == slot)
+            || self.hashed.iter().any(|hashed| hashed.slot == slot)
     }
 }
 
@@ -116,6 +121,24 @@ pub struct TestedSlot {
     pub slot: usize,
     /// The number of the test. A shape has at most one slot for each.
     pub test: usize,
+}
+
+/// A slot whose values are passed to [`FieldReader::digest`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HashedSlot {
+    /// The slot.
+    pub slot: usize,
+    /// A hash of the name of its label.
+    pub name_hash: u64,
+}
+
+/// The members that a query reads in the [objects](LineShape::is_object) of a slot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Members {
+    /// The slot.
+    pub slot: usize,
+    /// Their distinct keys. Each begins with a letter, a digit or `_`, and has no quote or backslash.
+    pub keys: Vec<String>,
 }
 
 /// The result of the filters on one label, for one value.
@@ -161,11 +184,11 @@ pub struct LineTest {
 
 /// The interface of a query towards storage.
 pub trait FieldReader {
-    /// Starts a page. `is_taken` reports whether a name is a label of its streams or a metadata key of its rows.
-    fn begin_page(&mut self, is_taken: &dyn Fn(&str) -> bool);
+    /// Starts a page. `names` are the labels of its streams and the metadata keys of its rows, sorted and distinct.
+    fn begin_page(&mut self, names: &[&str]);
 
-    /// True when the rows of a group must agree in the metadata under `key`.
-    fn reads_metadata(&self, key: &str) -> bool;
+    /// True when the rows of a group must agree in the stream label and the metadata with this `name`.
+    fn reads_label(&self, name: &str) -> bool;
 
     /// True when the sample of a row is the length of its line.
     fn reads_lengths(&self) -> bool;
@@ -179,6 +202,11 @@ pub trait FieldReader {
     /// True if the sample of a plain decimal number is that number.
     fn samples_numbers(&self) -> bool {
         false
+    }
+
+    /// The hash of the label that a [hashed](ShapeUse::hashed) slot gives. Escapes in `value` are resolved.
+    fn digest(&self, _name_hash: u64, _value: &[u8]) -> u128 {
+        0
     }
 
     /// The filters on stored lines. Only the rows that pass all of them are grouped.
@@ -242,7 +270,7 @@ impl SampleCache {
     }
 }
 
-/// Rows in groups that a query distinguishes only by timestamp and sample.
+/// Rows in groups that a query distinguishes only by timestamp, sample and digest. A group may span streams.
 #[derive(Clone, Debug, Default)]
 pub struct GroupedRows {
     /// One row a group, with the metadata that is read. Its line is an [`Excerpt`], or has placeholders in the slots
@@ -256,6 +284,16 @@ pub struct GroupedRows {
     pub groups: Vec<u32>,
     /// The sample of each row. If it is NaN or the list is empty, the example's sample applies.
     pub samples: Vec<f64>,
+    /// For each row, the wrapping sum of the [hashes](FieldReader::digest) of its hashed slots. Empty if there are none.
+    pub digests: Vec<u128>,
     /// The number of rows whose whole lines were read, including those that were then deselected.
     pub whole_rows: usize,
+}
+
+impl GroupedRows {
+    /// Returns the sample of a row, unless it is that of its example.
+    #[inline]
+    pub fn sample(&self, row: usize) -> Option<f64> {
+        self.samples.get(row).copied().filter(|sample| !sample.is_nan())
+    }
 }

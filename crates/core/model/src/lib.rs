@@ -54,8 +54,8 @@ pub use batch::{BatchEncoder, BatchError, BatchId, StreamBatch, StreamBatchBuild
 pub use commit::{CommitVector, LogPosition, Writer};
 pub use condition::LineCondition;
 pub use fields::{
-    ExampleLine, ExampleValue, Excerpt, FieldReader, GroupedRows, LineKind, LineShape, LineTest, Outcome, SampleCache,
-    ShapeUse, TestedSlot,
+    ExampleLine, ExampleValue, Excerpt, FieldReader, GroupedRows, HashedSlot, LineKind, LineShape, LineTest, Members,
+    Outcome, SampleCache, ShapeUse, TestedSlot,
 };
 pub use hyper_log_log::{HyperLogLog, SizedHyperLogLog};
 pub use label_texts::LabelTexts;

@@ -109,11 +109,11 @@ impl Compiled {
 }
 
 impl FieldReader for PatternSet {
-    fn begin_page(&mut self, _: &dyn Fn(&str) -> bool) {
+    fn begin_page(&mut self, _: &[&str]) {
         self.searches = 0;
     }
 
-    fn reads_metadata(&self, _: &str) -> bool {
+    fn reads_label(&self, _: &str) -> bool {
         false
     }
 

@@ -2,18 +2,17 @@
 //!
 //! In `avg by (route) (avg_over_time(… | json | unwrap …))`, lines that agree in all labels count as one series, but
 //! only `route` reaches the result. The hash has 128 bits and is a sum over the labels, so they need not be sorted or
-//! copied.
+//! copied, and storage can add up those of a row straight from its columns.
 
 use hashbrown::{HashMap, hash_map::Entry};
 use skald_go_compat::text::text;
 use skald_model::{Labels, LabelsBuilder};
-use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use crate::{
     budget::Account,
     error::QueryError,
     label_names,
-    row::{NameId, Names, RowLabels, StreamView},
+    row::{NameId, Names, RowLabels, StreamView, label_hash},
 };
 
 /// Overhead of a series or a group in the maps and lists, excluding labels and buckets.
@@ -24,16 +23,32 @@ const ENTRY_BYTES: usize = 160;
 pub(super) struct HashedSeries {
     /// The labels that series keep.
     kept: Vec<(NameId, String)>,
-    /// The number and the kept labels of each series, by the hash of all its labels.
-    series: HashMap<u128, (u32, Labels), rapidhash::fast::RandomState>,
-    /// The distinct sets of kept labels, by their hash.
-    groups: HashMap<u128, Labels, rapidhash::fast::RandomState>,
+    /// The number of each series, by the hash of all its labels.
+    numbers: HashMap<u128, u32, rapidhash::fast::RandomState>,
+    series: Vec<Series>,
+    /// The number of each distinct set of kept labels, by its hash.
+    group_numbers: HashMap<u128, u32, rapidhash::fast::RandomState>,
+    groups: Vec<Labels>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Series {
+    hash: u128,
+    number: u32,
+    /// The number of its kept labels.
+    group: u32,
 }
 
 impl HashedSeries {
     pub(super) fn new(kept: &[String], names: &mut Names) -> Self {
         let kept = kept.iter().map(|label| (names.id(label), label.clone())).collect();
-        Self { kept, series: HashMap::default(), groups: HashMap::default() }
+        Self {
+            kept,
+            numbers: HashMap::default(),
+            series: Vec::new(),
+            group_numbers: HashMap::default(),
+            groups: Vec::new(),
+        }
     }
 
     /// Returns whether [`HashedSeries::number_of_row`] suits the rows of `view`. Renamed metadata does not, because it
@@ -68,44 +83,65 @@ impl HashedSeries {
         self.number(hash, |_, name| labels.get(name).unwrap_or_default().as_bytes(), account)
     }
 
+    /// Returns the number of the series that has the labels of series `base`, and further ones whose hashes add up to
+    /// `digest`. None of those may be kept.
+    pub(super) fn number_of_digest(
+        &mut self,
+        base: u32,
+        digest: u128,
+        account: &mut Account,
+    ) -> Result<u32, QueryError> {
+        let Series { hash, group, .. } = self.series[base as usize];
+        self.number_in(hash.wrapping_add(digest), group, account)
+    }
+
     fn number<'a>(
         &mut self,
         hash: u128,
         value_of: impl Fn(NameId, &str) -> &'a [u8],
         account: &mut Account,
     ) -> Result<u32, QueryError> {
-        let number = self.series.len() as u32;
-        let series = match self.series.entry(hash) {
-            Entry::Occupied(series) => return Ok(series.get().0),
-            Entry::Vacant(series) => series,
-        };
+        if let Some(&number) = self.numbers.get(&hash) {
+            return Ok(number);
+        }
         skald_job::spend(self.kept.len());
-        account.add(ENTRY_BYTES)?;
-        let group = self.kept.iter().fold(0, |hash, (id, name)| add(hash, Names::hash_of(name), value_of(*id, name)));
-        let labels = match self.groups.entry(group) {
-            Entry::Occupied(group) => group.get().clone(),
+        let kept = self.kept.iter().fold(0, |hash, (id, name)| add(hash, Names::hash_of(name), value_of(*id, name)));
+        let group = match self.group_numbers.entry(kept) {
+            Entry::Occupied(group) => *group.get(),
             Entry::Vacant(group) => {
                 let mut builder = LabelsBuilder::new();
                 self.kept.iter().for_each(|(id, name)| builder.push(name, &text(value_of(*id, name))));
                 let labels = builder.build();
                 account.add(ENTRY_BYTES + labels.heap_bytes())?;
-                group.insert(labels).clone()
+                self.groups.push(labels);
+                *group.insert(self.groups.len() as u32 - 1)
             }
         };
-        series.insert((number, labels));
-        Ok(number)
+        self.number_in(hash, group, account)
+    }
+
+    /// Returns the number of the series with this hash, and adds it to `group` if it is new.
+    fn number_in(&mut self, hash: u128, group: u32, account: &mut Account) -> Result<u32, QueryError> {
+        match self.numbers.entry(hash) {
+            Entry::Occupied(known) => Ok(*known.get()),
+            Entry::Vacant(new) => {
+                account.add(ENTRY_BYTES)?;
+                let number = self.series.len() as u32;
+                self.series.push(Series { hash, number, group });
+                Ok(*new.insert(number))
+            }
+        }
     }
 
     /// Returns the number and the kept labels of each series, in the order of their hashes.
-    pub(super) fn into_sorted(self) -> Vec<(u32, Labels)> {
-        let mut series: Vec<_> = self.series.into_iter().collect();
-        series.sort_unstable_by_key(|(hash, _)| *hash);
-        series.into_iter().map(|(_, series)| series).collect()
+    pub(super) fn into_sorted(mut self) -> Vec<(u32, Labels)> {
+        self.series.sort_unstable_by_key(|series| series.hash);
+        self.series.iter().map(|series| (series.number, self.groups[series.group as usize].clone())).collect()
     }
 }
 
-/// Adds a label to a hash. An empty label is the same as none.
+/// Adds a label to a hash.
 #[inline]
 fn add(hash: u128, name_hash: u64, value: &[u8]) -> u128 {
-    if value.is_empty() { hash } else { hash.wrapping_add(xxh3_128_with_seed(value, name_hash)) }
+    hash.wrapping_add(label_hash(name_hash, value))
 }

@@ -123,11 +123,15 @@ impl RangeState {
         if let (SampleKind::Unwrapped(unwrap), Keying::Without(labels)) = (&kind, &mut keying) {
             labels.push(unwrap.label);
         }
+        let fields = match pushdown {
+            Pushdown::Labels(kept) => FieldPlan::of_hashed_aggregation(&simple, kept),
+            _ => FieldPlan::of_aggregation(&simple, grouping),
+        };
         Ok(Self {
             keeps_errors: matches!(&keying, Keying::By(labels) if labels.contains(&ERROR)),
             program: Program::compile(&simple.range.selector, names, needed, now)?,
             keying,
-            fields: FieldPlan::of_aggregation(&simple, grouping).map(Arc::new),
+            fields: fields.map(Arc::new),
             selector: simple.range.selector,
             kind,
             grid,

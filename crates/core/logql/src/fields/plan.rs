@@ -4,11 +4,13 @@ mod build;
 
 use std::collections::BTreeSet;
 
-use skald_model::{LineCondition, LineTest, ShapeUse, TestedSlot};
+use skald_model::{HashedSlot, LineCondition, LineTest, ShapeUse, TestedSlot};
 
-use super::{label_test::LabelTest, reach::Reach, shape_regex::ShapeRegex};
+use super::{label_test::LabelTest, reach::Reach, regexp_forms::RegexpForms};
 use crate::{
     label_names,
+    row::Names,
+    stage::path::{self, Step},
     syntax::{
         ast::{Conversion, Grouping, LineFilter, LogExpr, RangeAggregation, Stage},
         pattern::PatternToken,
@@ -21,6 +23,8 @@ use build::PlanBuilder;
 pub(super) enum Role {
     /// Its exact value matters, for example to the series of a row.
     Compared,
+    /// It only tells series apart, for which its hash is enough.
+    Hashed,
     /// It provides the sample value, and filters may test it.
     Sampled,
     /// Only filters read it.
@@ -41,7 +45,7 @@ pub struct FieldPlan {
     /// The `json` and `logfmt` stages that parse stored lines.
     pub(super) parsers: Vec<Stage>,
     pub(super) patterns: Vec<Vec<PatternToken>>,
-    pub(super) regexes: Vec<ShapeRegex>,
+    pub(super) regexes: Vec<RegexpForms>,
     /// The label that `line_format` makes the line, as in `json | line_format "{{.log}}" | json`, and the `json` stages
     /// that follow. Set only if nothing else reads that line.
     pub(super) inner_label: Option<String>,
@@ -57,6 +61,8 @@ pub struct FieldPlan {
     named: BTreeSet<String>,
     /// If set, all labels except these identify a series.
     all_but: Option<BTreeSet<String>>,
+    /// Whether those among them that nothing else reads are hashed.
+    hashes: bool,
     pub(super) unwrapped: Option<(String, Conversion)>,
     pub(super) reads_lengths: bool,
 }
@@ -71,6 +77,15 @@ impl FieldPlan {
     pub(crate) fn of_aggregation(aggregation: &RangeAggregation, grouping: Option<&Grouping>) -> Option<Self> {
         let mut builder = PlanBuilder::of(&aggregation.range.selector)?;
         builder.add_aggregation(aggregation, grouping)?;
+        Some(builder.finish())
+    }
+
+    /// Returns the plan for a range aggregation whose series are told apart by a hash of all their labels, and keep only
+    /// those in `kept`.
+    pub(crate) fn of_hashed_aggregation(aggregation: &RangeAggregation, kept: &[String]) -> Option<Self> {
+        let mut builder = PlanBuilder::of(&aggregation.range.selector)?;
+        builder.add_aggregation(aggregation, None)?;
+        builder.hash_all_but(kept);
         Some(builder.finish())
     }
 
@@ -99,12 +114,15 @@ impl FieldPlan {
         if self.unwrapped.as_ref().is_some_and(|(label, _)| label == name) {
             return Some(Role::Sampled);
         }
-        // The same applies to a field whose name the pipeline itself may have taken.
-        if self.all_but.as_ref().is_some_and(|removed| !removed.contains(name) || label_names::may_be_generated(name)) {
-            return Some(Role::Compared);
-        }
-        if self.label_tests.iter().any(|test| test.label == name) {
-            return Some(Role::Tested);
+        let is_tested = self.label_tests.iter().any(|test| test.label == name);
+        match &self.all_but {
+            // The same applies to a field whose name the pipeline itself may have taken.
+            Some(_) if label_names::may_be_generated(name) => return Some(Role::Compared),
+            Some(removed) if !removed.contains(name) => {
+                return Some(if self.hashes && !is_tested { Role::Hashed } else { Role::Compared });
+            }
+            _ if is_tested => return Some(Role::Tested),
+            _ => {}
         }
         (self.inner_label.as_deref() == Some(name)).then_some(Role::Line)
     }
@@ -113,6 +131,7 @@ impl FieldPlan {
     pub(super) fn use_slot(&self, slot: usize, name: &str, taken: &[String], used: &mut ShapeUse) {
         match self.role(name, taken) {
             Some(Role::Compared | Role::Line) => used.compared.push(slot),
+            Some(Role::Hashed) => used.hashed.push(HashedSlot { slot, name_hash: Names::hash_of(name) }),
             Some(Role::Sampled) => used.sampled = Some(slot),
             Some(Role::Tested) | None => {}
         }
@@ -122,8 +141,13 @@ impl FieldPlan {
         }
     }
 
-    /// Returns the names whose role changes if a stream or its metadata has them.
-    pub(super) fn renamable(&self) -> impl Iterator<Item = &str> + Clone {
+    /// Returns whether the role of `name` changes if a stream or its metadata has it.
+    pub(super) fn is_renamable(&self, name: &str) -> bool {
+        self.hashes || self.renamable().any(|renamable| renamable == name)
+    }
+
+    /// Returns such names, apart from the hashed ones.
+    fn renamable(&self) -> impl Iterator<Item = &str> + Clone {
         let unwrapped = self.unwrapped.iter().map(|(label, _)| label);
         let filtered = self.prefixes.iter().map(|(label, _)| label);
         let tested = self.label_tests.iter().map(|test| &test.label);
@@ -144,5 +168,33 @@ impl FieldPlan {
         });
         paths.any(|path| path.source.contains(key) || path.source.contains('\\'))
             || self.labels().is_none_or(|labels| labels.iter().any(|label| label.contains(key)))
+    }
+
+    /// Returns the keys that paths select in the JSON object under `key`, or `None` if the query may read any.
+    pub(super) fn members_read(&self, key: &str) -> Option<Vec<String>> {
+        if self.reads_lengths || self.inner_label.is_some() || self.text_parsers() > 0 {
+            return None;
+        }
+        let mut members = Vec::new();
+        for parser in &self.parsers {
+            let Stage::Json(extractions) = parser else { return None };
+            // Without paths, the parser reads all keys.
+            extractions.first()?;
+            for extraction in extractions {
+                for pair in path::parse(&extraction.source).ok()?.windows(2) {
+                    match pair {
+                        [Step::Field(outer), Step::Field(member)] if outer == key => members.push(member.clone()),
+                        _ => {}
+                    }
+                }
+            }
+        }
+        members.sort_unstable();
+        members.dedup();
+        let is_plain = |member: &String| {
+            member.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_')
+                && !member.contains(['"', '\\'])
+        };
+        members.iter().all(is_plain).then_some(members)
     }
 }

@@ -8,7 +8,7 @@
 use std::{convert::Infallible, sync::Arc};
 
 use hashbrown::HashMap;
-use skald_model::{Excerpt, Labels, LineKind, LineShape, RowsBuilder, ShapeUse, Timestamp};
+use skald_model::{Excerpt, Labels, LineKind, LineShape, Members, RowsBuilder, ShapeUse, Timestamp};
 
 use super::{
     excerpt::excerpt,
@@ -103,7 +103,8 @@ impl Probe {
             self.clear_cache();
         }
         let used = self.probe(plan, taken, shape).map(Arc::new);
-        self.cached_bytes += 2 * id.len() + SLOT_BYTES * (1 + used.as_ref().map_or(0, |used| used.compared.len()));
+        let slots = used.as_ref().map_or(0, |used| used.compared.len() + used.hashed.len());
+        self.cached_bytes += 2 * id.len() + SLOT_BYTES * (1 + slots);
         self.uses.insert(id.into(), used.clone());
         used
     }
@@ -127,7 +128,7 @@ impl Probe {
         }
 
         // A slot matters if its mark turns up in a used label.
-        let parsed = self.parse(plan, taken, kind, &line.text);
+        let mut parsed = self.parse(plan, taken, kind, &line.text);
         let occurrences = parsed.slots(shape);
         // An invalid escape hides a pair, and a duplicate key may then replace it. Such lines are read whole.
         if kind == LineKind::Logfmt && occurrences.iter().any(|&slot| shape.is_quoted(slot)) {
@@ -139,12 +140,16 @@ impl Probe {
         let objects = (0..shape.slots()).filter(|&slot| shape.is_object(slot));
         let mut read: Vec<usize> = objects.filter(|&slot| plan.may_look_into(line.object_key(slot))).collect();
         let is_partial = parsed.is_partial || !read.is_empty();
+        // The mark of an object is in a label if a path selects all of it.
+        let entered = read.iter().filter(|slot| occurrences.binary_search(slot).is_err());
+        let members =
+            entered.filter_map(|&slot| Some(Members { slot, keys: plan.members_read(line.object_key(slot))? }));
+        let mut used = ShapeUse { members: members.collect(), ..ShapeUse::default() };
         read.extend(&occurrences);
         read.sort_unstable();
         read.dedup();
 
         // A slot need not be compared if it is the only source of one label, and is part of no other.
-        let mut used = ShapeUse::default();
         for &slot in &read {
             let is_once = !is_partial && occurrences.iter().filter(|&&other| other == slot).count() == 1;
             let label = parsed.labels.iter().find(|label| is_once && only_slot(&label.value) == Some(slot));
@@ -161,8 +166,16 @@ impl Probe {
         if plan.text_parsers() == 0 && !parsed.has_error && !keeps_empty {
             // A path gives an empty label for `null` and for a missing key, but only the first replaces a value.
             let keeps_nulls = parsed.labels.iter().any(|label| label.value.is_empty());
+            // Hashed slots are left out, and so must their labels be.
+            let is_hashed = |slot: usize| used.hashed.binary_search_by_key(&slot, |hashed| hashed.slot).is_ok();
+            read.retain(|&slot| !is_hashed(slot));
+            parsed.labels.retain(|label| !only_slot(&label.value).is_some_and(is_hashed));
             let excerpt = excerpt(kind, &line, &read, keeps_nulls);
             used.excerpt = excerpt.filter(|excerpt| self.parse(plan, taken, kind, &line.fill(excerpt)) == parsed);
+        }
+        if used.excerpt.is_none() {
+            used.compared.extend(used.hashed.drain(..).map(|hashed| hashed.slot));
+            used.compared.sort_unstable();
         }
         // Without an excerpt, a placeholder could be an exception.
         (used.excerpt.is_some() || !used.has_exceptions).then_some(used)

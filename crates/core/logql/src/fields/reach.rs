@@ -1,26 +1,41 @@
-//! The slots of a shape that a match of a line filter can reach.
+//! The slots of a shape that a match of a line filter or a `regexp` can reach.
 //!
 //! Every match of `" 5\d\d ` has the literal `" 5`, with only digits and spaces after it. So it lies between an
 //! occurrence of that literal and the next other byte in the text of the shape. In an access log, that leaves out the
 //! URL, the referrer and the user agent, whose columns are the costly ones.
+
+use std::cmp::Reverse;
 
 use memchr::memmem;
 use regex_syntax::hir::{Class, Hir, HirKind};
 use skald_go_compat::regex_dialect::tree;
 use skald_model::{ExampleLine, LineShape};
 
-use crate::syntax::ast::{LineFilter, LineFilterOp, LineFilterText};
+use crate::syntax::{
+    ast::{LineFilter, LineFilterOp, LineFilterText},
+    pattern::{PatternToken, tokens},
+};
 
 /// Limits on the work per shape and page.
 const FILTERS_MAX: usize = 4;
 const ANCHORS_MAX: usize = 3;
+const LITERALS_MAX: usize = 16;
 
 /// For each byte, whether it may occur.
 type Alphabet = [bool; 256];
 
-/// The anchors of each line filter of a query.
+/// The line filters of a query, or one regular expression.
 #[derive(Debug)]
-pub(super) struct Reach(Vec<Vec<Anchor>>);
+pub(super) struct Reach(Vec<Matches>);
+
+/// The parts of a line that decide one test.
+#[derive(Debug)]
+enum Matches {
+    /// Those that a match can reach from every one of its anchors.
+    Around(Vec<Anchor>),
+    /// The occurrences of the literals of a `|>` pattern, and whether the gaps between them are empty.
+    Literals(Vec<Vec<u8>>),
+}
 
 /// A literal that every match has, and the bytes on either side of it.
 #[derive(Debug)]
@@ -38,17 +53,31 @@ impl Reach {
         if filters.len() > FILTERS_MAX {
             return None;
         }
-        filters.iter().map(anchors).collect::<Option<_>>().map(Self)
+        filters.iter().map(Matches::of_filter).collect::<Option<_>>().map(Self)
+    }
+
+    /// Returns `None` if the expression has no anchor.
+    pub(super) fn of_expression(tree: &Hir) -> Option<Self> {
+        Some(Self(vec![Matches::of_expression(tree)?]))
     }
 
     /// Returns the ascending slots that can affect a match in a line of `shape`.
     pub(super) fn slots(&self, shape: &dyn LineShape) -> Vec<usize> {
         let line = shape.example();
         let mut slots = Vec::new();
-        for anchors in &self.0 {
-            let reached: Vec<Vec<bool>> = anchors.iter().map(|anchor| anchor.reached(shape, &line)).collect();
-            let by_all = (0..line.values.len()).filter(|&at| reached.iter().all(|is_reached| is_reached[at]));
-            slots.extend(by_all.map(|at| line.values[at].slot));
+        for matches in &self.0 {
+            match matches {
+                Matches::Around(anchors) => {
+                    let reached: Vec<Vec<bool>> = anchors.iter().map(|anchor| anchor.reached(shape, &line)).collect();
+                    let by_all = (0..line.values.len()).filter(|&at| reached.iter().all(|is_reached| is_reached[at]));
+                    slots.extend(by_all.map(|at| line.values[at].slot));
+                }
+                Matches::Literals(literals) => {
+                    skald_job::spend(literals.len() * line.text.len());
+                    slots.extend(literals.iter().flat_map(|literal| shape.slots_touching(literal, false)));
+                    slots.extend(line.values.iter().map(|value| value.slot).filter(|&slot| shape.may_be_empty(slot)));
+                }
+            }
         }
         slots.sort_unstable();
         slots.dedup();
@@ -107,29 +136,56 @@ fn includes<'t>(alphabet: &Alphabet, mut text: impl Iterator<Item = &'t u8>) -> 
     text.all(|&byte| alphabet[usize::from(byte)])
 }
 
-fn anchors(filter: &LineFilter) -> Option<Vec<Anchor>> {
-    let [LineFilterText::Text(text)] = &filter.alternatives[..] else { return None };
-    let tree = match filter.op {
-        LineFilterOp::Contains | LineFilterOp::NotContains => Hir::literal(text.as_bytes()),
-        LineFilterOp::Regex | LineFilterOp::NotRegex => tree(text)?,
-        LineFilterOp::Pattern | LineFilterOp::NotPattern => return None,
-    };
-    let parts = match tree.kind() {
-        HirKind::Concat(parts) => &parts[..],
-        _ => std::slice::from_ref(&tree),
-    };
-    let anchors = parts.iter().enumerate().filter_map(|(at, part)| {
-        let HirKind::Literal(literal) = part.kind() else { return None };
-        Some(Anchor { literal: literal.0.clone(), before: alphabet(&parts[..at]), after: alphabet(&parts[at + 1..]) })
-    });
-    let anchors: Vec<Anchor> = anchors.take(ANCHORS_MAX).collect();
-    (!anchors.is_empty()).then_some(anchors)
+impl Matches {
+    fn of_filter(filter: &LineFilter) -> Option<Self> {
+        let [LineFilterText::Text(text)] = &filter.alternatives[..] else { return None };
+        match filter.op {
+            LineFilterOp::Contains | LineFilterOp::NotContains => Self::of_expression(&Hir::literal(text.as_bytes())),
+            LineFilterOp::Regex | LineFilterOp::NotRegex => Self::of_expression(&tree(text)?),
+            LineFilterOp::Pattern | LineFilterOp::NotPattern => {
+                let literals = tokens(text).ok()?.into_iter().filter_map(|token| match token {
+                    PatternToken::Literal(literal) => Some(literal),
+                    PatternToken::Capture(_) => None,
+                });
+                let literals: Vec<Vec<u8>> = literals.collect();
+                (literals.len() <= LITERALS_MAX).then_some(Self::Literals(literals))
+            }
+        }
+    }
+
+    fn of_expression(tree: &Hir) -> Option<Self> {
+        let mut parts = Vec::new();
+        add_in_sequence(tree, &mut parts);
+        let literals = parts.iter().enumerate().filter_map(|(at, part)| match part.kind() {
+            HirKind::Literal(literal) => Some((at, &literal.0)),
+            _ => None,
+        });
+        // Long literals touch the fewest values.
+        let mut literals: Vec<_> = literals.collect();
+        literals.sort_by_key(|(_, literal)| Reverse(literal.len()));
+        let anchors = literals.into_iter().take(ANCHORS_MAX).map(|(at, literal)| Anchor {
+            literal: literal.clone(),
+            before: alphabet(&parts[..at]),
+            after: alphabet(&parts[at + 1..]),
+        });
+        let anchors: Vec<Anchor> = anchors.collect();
+        (!anchors.is_empty()).then_some(Self::Around(anchors))
+    }
+}
+
+/// Adds the parts of `tree` that every match passes through, in their order.
+fn add_in_sequence<'t>(tree: &'t Hir, parts: &mut Vec<&'t Hir>) {
+    match tree.kind() {
+        HirKind::Concat(subs) => subs.iter().for_each(|sub| add_in_sequence(sub, parts)),
+        HirKind::Capture(group) => add_in_sequence(&group.sub, parts),
+        _ => parts.push(tree),
+    }
 }
 
 /// Returns the bytes that `parts` may match, or `None` without parts. All bytes beyond ASCII are included.
-fn alphabet(parts: &[Hir]) -> Option<Alphabet> {
+fn alphabet(parts: &[&Hir]) -> Option<Alphabet> {
     let mut alphabet: Alphabet = std::array::from_fn(|byte| byte > 0x7f);
-    let mut pending: Vec<&Hir> = parts.iter().collect();
+    let mut pending: Vec<&Hir> = parts.to_vec();
     while let Some(part) = pending.pop() {
         match part.kind() {
             HirKind::Literal(literal) => literal.0.iter().for_each(|&byte| alphabet[usize::from(byte)] = true),

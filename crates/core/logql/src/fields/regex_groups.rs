@@ -1,4 +1,4 @@
-//! The slots of a shape of plain text that a `regexp` turns into used labels.
+//! The slots of a shape that a `regexp` turns into used labels.
 //!
 //! If the match depends on a slot with few values, such as an HTTP method, each of them is tried in turn.
 
@@ -8,6 +8,7 @@ use skald_model::{ExampleLine, LineKind, LineShape, ShapeUse};
 
 use super::{
     plan::FieldPlan,
+    regexp_forms::RegexpForms,
     shape_regex::{CharSet, ShapeRegex, Symbol, Undecided},
 };
 
@@ -22,8 +23,23 @@ struct Group {
     places: BTreeSet<(usize, usize)>,
 }
 
-/// Adds the slots that `regex` reads to `used`. Returns `None` if it needs whole lines.
+/// Adds the slots that `regexp` reads to `used`. Returns `None` if it needs whole lines.
 pub(super) fn add(
+    regexp: &RegexpForms,
+    plan: &FieldPlan,
+    taken: &[String],
+    shape: &dyn LineShape,
+    used: &mut ShapeUse,
+) -> Option<()> {
+    let by_types = regexp.by_types.as_ref().and_then(|regex| add_groups(regex, plan, taken, shape, used));
+    if by_types.is_none() {
+        used.compared.extend(regexp.reach.as_ref()?.slots(shape));
+    }
+    Some(())
+}
+
+/// Adds only the slots within the used groups. Returns `None` if the types of the values do not decide the match.
+fn add_groups(
     regex: &ShapeRegex,
     plan: &FieldPlan,
     taken: &[String],
@@ -59,7 +75,7 @@ fn find_groups(
     compared: &mut Vec<usize>,
 ) -> Option<Vec<Group>> {
     let mut groups = vec![Group::default(); regex.groups.len()];
-    let mut pending = vec![symbols(shape, example)?];
+    let mut pending = vec![symbols(regex, shape, example)?];
     while let Some(line) = pending.pop() {
         match regex.find(&line, steps) {
             Ok(bounds) => {
@@ -88,13 +104,15 @@ fn find_groups(
 }
 
 /// Returns the symbols of a shape's lines, or `None` if its own text is not ASCII.
-fn symbols(shape: &dyn LineShape, example: &ExampleLine) -> Option<Vec<Symbol>> {
+fn symbols(regex: &ShapeRegex, shape: &dyn LineShape, example: &ExampleLine) -> Option<Vec<Symbol>> {
+    let touched = regex.prefix().map(|literal| shape.slots_touching(literal, false));
     let mut symbols = Vec::with_capacity(example.text.len());
     let mut done = 0;
     for value in &example.values {
         add_characters(&example.text, done..value.varying.start, &mut symbols)?;
         let chars = CharSet::of_alphabet(&shape.alphabet(value.slot));
-        symbols.push(Symbol { chars, slot: Some(value.slot), offset: value.varying.start });
+        let may_begin_match = touched.as_ref().is_none_or(|slots| slots.binary_search(&value.slot).is_ok());
+        symbols.push(Symbol { chars, slot: Some(value.slot), offset: value.varying.start, may_begin_match });
         done = value.varying.end;
     }
     add_characters(&example.text, done..example.text.len(), &mut symbols)?;
@@ -109,5 +127,5 @@ fn add_characters(text: &[u8], range: Range<usize>, symbols: &mut Vec<Symbol>) -
 }
 
 fn character(byte: u8, offset: usize) -> Option<Symbol> {
-    Some(Symbol { chars: CharSet::of_byte(byte)?, slot: None, offset })
+    Some(Symbol { chars: CharSet::of_byte(byte)?, slot: None, offset, may_begin_match: true })
 }

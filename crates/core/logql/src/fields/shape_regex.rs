@@ -5,7 +5,7 @@
 
 use regex_syntax::hir::{Hir, HirKind};
 
-use crate::stage::regexp::program::{Instruction, Run, compile};
+use crate::stage::regexp::program::{Instruction, Run, compile, prefix};
 
 /// A set of ASCII characters, and either all other characters or none.
 #[derive(Clone, Copy, Debug)]
@@ -15,8 +15,6 @@ pub(super) struct CharSet {
 }
 
 impl CharSet {
-    const ALL: Self = Self { ascii: u128::MAX, others: true };
-
     pub(super) fn of_byte(byte: u8) -> Option<Self> {
         byte.is_ascii().then(|| Self { ascii: 1 << byte, others: false })
     }
@@ -47,6 +45,8 @@ pub(super) struct Symbol {
     pub(super) slot: Option<usize>,
     /// The position in the shape's example line.
     pub(super) offset: usize,
+    /// False for a value in which no match begins.
+    pub(super) may_begin_match: bool,
 }
 
 /// The reason why a match is not the same for all lines.
@@ -81,8 +81,18 @@ impl ShapeRegex {
     pub(super) fn find(&self, symbols: &[Symbol], steps: &mut usize) -> Result<Option<Vec<usize>>, Undecided> {
         let bounds = vec![0; self.groups.last().map_or(0, |(number, _)| 2 * number + 2)];
         let mut search = Search { regex: self, symbols, steps, bounds };
-        // A match may begin anywhere, and the earliest wins.
-        Ok(search.repeat(CharSet::ALL, 0, false, 0, 0)?.then_some(search.bounds))
+        // The earliest match wins. A failure at the start of a value is a failure anywhere in it.
+        for at in (0..=symbols.len()).filter(|&at| symbols.get(at).is_none_or(|symbol| symbol.may_begin_match)) {
+            if search.run(0, at)? {
+                return Ok(Some(search.bounds));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the literal with which every match begins.
+    pub(super) fn prefix(&self) -> Option<&[u8]> {
+        prefix(&self.program)
     }
 }
 

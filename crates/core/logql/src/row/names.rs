@@ -5,7 +5,7 @@ use std::sync::Arc;
 use hashbrown::HashMap;
 use skald_go_compat::text::text;
 use skald_job::Reservation;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
 use crate::label_names::{self, ERROR_DETAILS_NAME, ERROR_NAME};
 
@@ -167,6 +167,13 @@ impl Names {
 /// Returns whether `name` is reserved for stage errors. Such names hide a row's own labels.
 pub(super) fn is_error(name: NameId) -> bool {
     name == ERROR || name == ERROR_DETAILS
+}
+
+/// Returns the hash of a label, given [`Names::hash_of`] its name. The hash of a set of labels is the wrapping sum of
+/// theirs. An empty label is the same as none.
+#[inline]
+pub(crate) fn label_hash(name_hash: u64, value: &[u8]) -> u128 {
+    if value.is_empty() { 0 } else { xxh3_128_with_seed(value, name_hash) }
 }
 
 #[cfg(test)]

@@ -44,12 +44,13 @@ impl<'a> Scanner<'a> {
     }
 
     /// Reads a string and returns the text between its quotes, still escaped.
+    #[inline(always)]
     pub(super) fn string(&mut self) -> Result<&'a [u8], &'static str> {
         self.string_with_escapes().map(|(text, _)| text)
     }
 
     /// Like [`Self::string`], and also returns whether the string has escapes.
-    #[inline]
+    #[inline(always)]
     pub(super) fn string_with_escapes(&mut self) -> Result<(&'a [u8], bool), &'static str> {
         if self.accept(b'"') { self.rest_of_string() } else { Err(MALFORMED) }
     }
@@ -87,7 +88,8 @@ impl<'a> Scanner<'a> {
                     match self.bytes.get(self.at) {
                         None => return Err(cut),
                         Some(b'"') => {
-                            self.string()?;
+                            self.at += 1;
+                            self.rest_of_string()?;
                             continue;
                         }
                         Some(b'{' | b'[') => depth += 1,

@@ -5,7 +5,7 @@ const STEPS_MAX: usize = 128;
 
 /// One step into a JSON value.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Step {
+pub(crate) enum Step {
     Field(String),
     Index(usize),
 }
@@ -49,7 +49,7 @@ impl Token {
 ///
 /// # Errors
 /// The first syntax error.
-pub(super) fn parse(text: &str) -> Result<Vec<Step>, String> {
+pub(crate) fn parse(text: &str) -> Result<Vec<Step>, String> {
     let mut rest = text;
     let mut steps = Vec::new();
     match token(&mut rest) {

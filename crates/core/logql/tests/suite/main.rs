@@ -14,4 +14,5 @@ mod pushdown;
 mod raw_bytes;
 mod reference;
 mod round_trip;
+mod savings;
 mod shards;

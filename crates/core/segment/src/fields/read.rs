@@ -12,15 +12,19 @@
 //! - `search`, `hits`: find the rows that contain a text.
 //! - `filter`, `outcomes`: deselect the rows that line filters and label filters drop.
 //! - `group`, `partition`: group the rows by the values that a query reads.
+//! - `members`: cuts objects down to the members that a query reads.
+//! - `digest`: hashes the values that only tell series apart.
 //! - `restore`: restores the lines, or only their lengths.
 //! - `summary`, `sink`: report features and values, for patterns and detected fields.
 
 mod cursor;
+mod digest;
 mod filter;
 mod group;
 mod hits;
 mod listed;
 mod literal;
+mod members;
 mod open;
 mod outcomes;
 mod page_head;

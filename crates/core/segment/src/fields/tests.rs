@@ -183,6 +183,21 @@ fn prose_keeps_its_encoding() {
 }
 
 #[test]
+fn text_whose_words_vary_has_few_shapes() {
+    let hash = |row: usize, salt: u64| xxhash_rust::xxh3::xxh3_64_with_seed(&row.to_le_bytes(), salt) as usize;
+    let word = |row: usize, salt: u64| ["cart", "search", "mail", "db", "accounts"][hash(row, salt) % 5];
+    let line = |row: usize| match hash(row, 0) % 50 {
+        0 => format!("{row} panic{}", "\n  at main (a.rs:1)".repeat(20 + row % 7)),
+        1..20 => format!("{row} [{}] {:9} sent to {} in {} ms", word(row, 1), word(row, 2), word(row, 3), row % 97),
+        _ => format!("{row} [{}] {:9} sent to {} for user {}", word(row, 1), word(row, 2), word(row, 3), row % 89),
+    };
+    let lines = bytes((0..5000).map(line));
+    let stored = check(&lines, &times(5000)).expect("worth it");
+    assert_eq!(stored.shapes.len(), 2);
+    assert!((stored.head.len() + stored.data.len()) * 2 < plain(&lines));
+}
+
+#[test]
 fn every_codec_and_several_pages_are_restored() {
     let page = |from: usize| bytes((from..from + 300).map(|row| format!(r#"{{"a":{row},"b":"text {}"}}"#, row * row)));
     let (first, second, timestamps) = (page(0), page(700), times(300));
@@ -222,7 +237,8 @@ fn form() -> impl Strategy<Value = String> {
     let logfmt_value = prop::sample::select(vec!["#", "\"#\"", "", "\"\"", "#ms", "x"]);
     let logfmt = prop::collection::vec((key, logfmt_value), 2..7)
         .prop_map(|pairs| pairs.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" "));
-    let text = prop::sample::select(vec!["took # of #", "[#] \"#\" (#)", "#", "I0614 # main.go:#] # done"]);
+    let text =
+        prop::sample::select(vec!["took # of #", "[#] \"#\" (#)", "#", "I0614 # main.go:#] # done", "1 #  # 2 #"]);
     prop_oneof![3 => json, 3 => logfmt, 1 => text.prop_map(str::to_owned)]
 }
 

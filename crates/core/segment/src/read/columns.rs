@@ -1,7 +1,8 @@
 //! Reads a columnar page. Rows are selected first, and lines are restored last, if at all.
 
 use bytes::Bytes;
-use skald_model::{FieldReader, GroupedRows, LineCondition, Rows};
+use hashbrown::HashMap;
+use skald_model::{FieldReader, GroupedRows, LineCondition, Rows, StreamRun};
 
 use super::{PageRead, PlannedChunk};
 use crate::{
@@ -85,7 +86,7 @@ impl ColumnPage<'_> {
         self.fields.search(&mut self.selection, condition).map_err(|fault| self.fail(fault))
     }
 
-    /// Groups the selected rows by stream and by the fields and metadata that `reader` reads. All rows that fail its
+    /// Groups the selected rows by the labels, fields and metadata that `reader` reads. All rows that fail its
     /// line filters are deselected first, and many that fail its label filters. Its query must imply `condition`.
     ///
     /// # Errors
@@ -96,7 +97,8 @@ impl ColumnPage<'_> {
         reader: &mut dyn FieldReader,
     ) -> Result<GroupedRows, SegmentError> {
         // The page's labels and metadata keys can rename fields, and so change the slots that the query reads.
-        self.read.begin(reader);
+        let mut names = self.read.names();
+        reader.begin_page(&names);
         // Filtering first leaves fewer rows to group, and often none. Dictionaries are cheaper to test than lines.
         let mut early = None;
         if reader.drops_by_value() && !reader.line_tests().is_empty() {
@@ -120,8 +122,9 @@ impl ColumnPage<'_> {
 
         // Stages see labels and metadata as well as the line, so the rows of a group must agree in all three.
         let rows = self.selection.rows();
-        let mut partition = Partition::of_runs(self.read.runs(rows).iter().map(|run| run.end as usize));
-        let metadata = self.read.metadata(self.fetched, |key| reader.reads_metadata(key))?;
+        names.retain(|name| reader.reads_label(name));
+        let mut partition = by_labels(&self.read.runs(rows), &names);
+        let metadata = self.read.metadata(self.fetched, |key| names.binary_search(&key).is_ok())?;
         for (_, values) in &metadata {
             let rows = rows.iter().map(|&row| row as usize);
             match values {
@@ -131,20 +134,25 @@ impl ColumnPage<'_> {
                 MetadataValues::Plain(plain) => partition.split(rows.map(|row| plain.get(row)).enumerate()),
             }
         }
+        let mut cut = self.fields.cut_objects(&self.selection, &projection).map_err(|fault| self.fail(fault))?;
+        self.fields.swap_columns(&mut cut);
         let samples = self.fields.split(&self.selection, &projection, reader, &mut partition);
         let samples = samples.map_err(|fault| self.fail(fault))?;
         outcomes.split(&self.selection, &mut partition);
         let groups = partition.finish();
+        let digests = self.fields.digests(&self.selection, &projection, reader).map_err(|fault| self.fail(fault))?;
 
         // Any row can stand for its group, so only the first of each is restored.
         let firsts = self.selection.gather(&groups.firsts);
         let lines = self.fields.examples(&firsts, &projection).map_err(|fault| self.fail(fault))?;
+        self.fields.swap_columns(&mut cut);
         Ok(GroupedRows {
             examples: self.read.assemble(&firsts, lines, metadata)?,
             sizes: groups.sizes,
             timestamps: self.selection.timestamps().to_vec(),
             groups: groups.of_rows,
             samples,
+            digests,
             whole_rows,
         })
     }
@@ -169,4 +177,14 @@ impl ColumnPage<'_> {
     pub(super) fn fail(&self, fault: Fault) -> SegmentError {
         self.read.fail(fault, self.chunk)
     }
+}
+
+/// Groups the rows of the streams that agree in the labels with the sorted `names`.
+fn by_labels(runs: &[StreamRun], names: &[&str]) -> Partition {
+    let mut groups = HashMap::new();
+    Partition::of_runs(runs.iter().map(|run| {
+        let read: Vec<_> = run.labels.iter().filter(|(name, _)| names.binary_search(name).is_ok()).collect();
+        let next = groups.len() as u32;
+        (run.end as usize, *groups.entry(read).or_insert(next))
+    }))
 }

@@ -29,15 +29,15 @@ impl PageRead {
         let fields = self.fields.as_ref()?;
         let chunk = self.chunk(Column::Fields)?;
         let mut ranges = Vec::new();
+        let names = self.names();
         for reader in readers {
-            self.begin(reader);
+            reader.begin_page(&names);
             let payloads = fields.page().payloads_read(chunk.chunk.stored_len as usize, reader)?;
             ranges.extend(
                 payloads.iter().map(|range| chunk.offset + range.start as u64..chunk.offset + range.end as u64),
             );
             for planned in &self.chunks {
-                let is_read =
-                    planned.key.as_deref().is_some_and(|key| reader.reads_metadata(key) || self.is_tested(key));
+                let is_read = planned.key.as_deref().is_some_and(|key| reader.reads_label(key) || self.is_tested(key));
                 if is_read || planned.chunk.column == Column::Timestamps {
                     ranges.push(planned.offset..planned.offset + planned.chunk.stored_len);
                 }
@@ -46,11 +46,22 @@ impl PageRead {
         Some(ranges)
     }
 
-    /// Starts the page in `reader`, passing a test for the names of its labels and metadata.
-    pub(super) fn begin(&self, reader: &mut dyn FieldReader) {
-        reader.begin_page(&|name| {
-            self.chunks.iter().any(|planned| planned.key.as_deref() == Some(name))
-                || self.selection.iter().any(|(labels, _)| labels.get(name).is_some())
-        });
+    /// Returns the names of the selected streams' labels and of the planned metadata, sorted and distinct.
+    pub(super) fn names(&self) -> Vec<&str> {
+        let mut names: Vec<&str> = self.chunks.iter().filter_map(|planned| planned.key.as_deref()).collect();
+        let mut previous = 0..0;
+        for (labels, _) in &self.selection {
+            let start = names.len();
+            names.extend(labels.iter().map(|(name, _)| name));
+            // Neighbouring streams mostly have the same names, which need not be sorted again and again.
+            if names[previous.clone()] == names[start..] {
+                names.truncate(start);
+            } else {
+                previous = start..names.len();
+            }
+        }
+        names.sort_unstable();
+        names.dedup();
+        names
     }
 }

@@ -213,10 +213,10 @@ proptest! {
 struct ByStatus;
 
 impl FieldReader for ByStatus {
-    fn begin_page(&mut self, _: &dyn Fn(&str) -> bool) {}
+    fn begin_page(&mut self, _: &[&str]) {}
 
-    fn reads_metadata(&self, _: &str) -> bool {
-        false
+    fn reads_label(&self, name: &str) -> bool {
+        name == "app"
     }
 
     fn reads_lengths(&self) -> bool {

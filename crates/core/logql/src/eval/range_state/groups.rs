@@ -7,7 +7,7 @@ use crate::{
     error::QueryError,
     eval::{
         RowCounts,
-        series::{Keying, append_to_identity},
+        series::{Keying, SeriesTable, append_to_identity},
     },
     pipeline::runs,
 };
@@ -78,10 +78,27 @@ impl RangeState {
         if kept.iter().all(Option::is_none) {
             return Ok(());
         }
+        if !rows.digests.is_empty() {
+            return self.add_by_digest(rows, &kept);
+        }
         let grown = match self.kind {
             SampleKind::Line => self.store.count_groups(rows, &kept),
             SampleKind::LineBytes | SampleKind::Unwrapped(_) => self.store.add_groups(rows, &kept),
         };
         self.account.add(grown)
+    }
+
+    /// Adds the rows of the groups that have a series and a value in `kept`. A row's digest completes that series.
+    fn add_by_digest(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> Result<(), QueryError> {
+        let SeriesTable::Hashed(series) = &mut self.series else {
+            return Err(QueryError::Internal("only hashed series take digests".to_owned()));
+        };
+        skald_job::spend(rows.digests.len());
+        for (row, (&group, &digest)) in rows.groups.iter().zip(&rows.digests).enumerate() {
+            let Some((base, value)) = kept[group as usize] else { continue };
+            let number = series.number_of_digest(base, digest, &mut self.account)?;
+            self.account.add(self.store.add(number, rows.timestamps[row], rows.sample(row).unwrap_or(value)))?;
+        }
+        Ok(())
     }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use skald_go_compat::regex_dialect::tree;
 use skald_model::{LineCondition, LineTest};
 use skald_template::{LabelId, Template};
 
@@ -12,7 +11,7 @@ use crate::{
     fields::{
         label_test::{COMPARISONS_MAX, LabelTest},
         reach::Reach,
-        shape_regex::ShapeRegex,
+        regexp_forms::RegexpForms,
     },
     label_names,
     required::{decided_by, found_by},
@@ -112,6 +111,17 @@ impl PlanBuilder {
         Some(())
     }
 
+    /// Has storage hash the labels that nothing reads and that are not `kept`.
+    pub(super) fn hash_all_but(&mut self, kept: &[String]) {
+        kept.iter().for_each(|label| self.name(label));
+        // Example lines lack the hashed labels, so a second parser could set them. Paths unescape in their own way.
+        let is_plain = match &self.plan.parsers[..] {
+            [Stage::Json(extractions) | Stage::Logfmt { extractions, .. }] => extractions.is_empty(),
+            _ => false,
+        };
+        self.plan.hashes = is_plain && self.plan.text_parsers() == 0 && !self.reads_formatted;
+    }
+
     pub(super) fn finish(mut self) -> FieldPlan {
         let has_other_role =
             self.plan.inner_label.as_ref().is_some_and(|label| self.plan.role(label, &[]) != Some(Role::Line));
@@ -180,7 +190,7 @@ impl PlanBuilder {
         match (stage, self.line) {
             (Stage::Json(_) | Stage::Logfmt { .. }, Line::Stored) => self.plan.parsers.push(stage.clone()),
             (Stage::Pattern(pattern), Line::Stored) => self.plan.patterns.push(pattern::tokens(pattern).ok()?),
-            (Stage::Regexp(pattern), Line::Stored) => self.plan.regexes.push(ShapeRegex::new(&tree(pattern)?)?),
+            (Stage::Regexp(pattern), Line::Stored) => self.plan.regexes.push(RegexpForms::of(pattern)?),
             (Stage::Json(_), _) if self.plan.inner_label.is_some() => {
                 self.reads_formatted = true;
                 self.plan.inner_parsers.push(stage.clone());

@@ -30,8 +30,7 @@ pub(crate) trait RangeStore: Send + std::fmt::Debug {
         let mut grown = 0;
         for (row, (&timestamp, &group)) in rows.timestamps.iter().zip(&rows.groups).enumerate() {
             if let Some((series, value)) = kept[group as usize] {
-                let own = rows.samples.get(row).copied().filter(|sample| !sample.is_nan());
-                grown += self.add(series, timestamp, own.unwrap_or(value));
+                grown += self.add(series, timestamp, rows.sample(row).unwrap_or(value));
             }
         }
         grown

@@ -9,7 +9,7 @@ use std::ops::Range;
 use memchr::memmem;
 use skald_go_compat::regex_dialect::tree;
 
-use super::program::{Instruction, Run, compile};
+use super::program::{Instruction, Run, compile, first_test, prefix};
 
 /// Work after which a search gives up, for each byte of the line and in addition to that.
 const STEPS_PER_BYTE: usize = 8;
@@ -26,8 +26,8 @@ pub(super) struct GaveUp;
 #[derive(Clone, Debug)]
 pub(super) struct Backtracker {
     program: Vec<Instruction>,
-    /// The literal with which every match begins.
-    prefix: Option<memmem::Finder<'static>>,
+    /// The literal with which every match begins, or which follows the run with which it begins.
+    anchor: Option<memmem::Finder<'static>>,
     slots: Vec<usize>,
     pause_lines: usize,
 }
@@ -37,11 +37,9 @@ impl Backtracker {
     pub(super) fn new(pattern: &str, groups: usize) -> Option<Self> {
         let mut program = Vec::new();
         compile(&tree(pattern)?, &mut program)?;
-        let prefix = match first_test(&program) {
-            Some(Instruction::Literal(literal)) => Some(memmem::Finder::new(&**literal).into_owned()),
-            _ => None,
-        };
-        Some(Self { program, prefix, slots: vec![0; 2 * groups], pause_lines: 0 })
+        let after_run = leading_run(&program).map_or(&program[..], |(_, rest)| rest);
+        let anchor = prefix(after_run).map(|literal| memmem::Finder::new(literal).into_owned());
+        Some(Self { program, anchor, slots: vec![0; 2 * groups], pause_lines: 0 })
     }
 
     /// Returns whether `line` has a match.
@@ -53,7 +51,7 @@ impl Backtracker {
         self.slots.fill(0);
         let steps_left = STEPS_MIN + STEPS_PER_BYTE * line.len();
         let mut search = Search { program: &self.program, line, slots: &mut self.slots, steps_left };
-        let found = search.leftmost(self.prefix.as_ref());
+        let found = search.leftmost(self.anchor.as_ref());
         skald_job::spend(steps_left - search.steps_left);
         if found.is_err() {
             self.pause_lines = PAUSE_LINES;
@@ -67,9 +65,13 @@ impl Backtracker {
     }
 }
 
-/// Returns the first instruction that does more than record a position.
-fn first_test(program: &[Instruction]) -> Option<&Instruction> {
-    program.iter().find(|instruction| !matches!(instruction, Instruction::Save(_)))
+/// Returns the run with which every match begins, and the instructions after it.
+fn leading_run(program: &[Instruction]) -> Option<(&Run, &[Instruction])> {
+    match program {
+        [Instruction::Save(_), rest @ ..] => leading_run(rest),
+        [Instruction::Run(run), rest @ ..] => Some((run, rest)),
+        _ => None,
+    }
 }
 
 struct Search<'a> {
@@ -80,12 +82,15 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    fn leftmost(&mut self, prefix: Option<&memmem::Finder<'_>>) -> Result<bool, GaveUp> {
+    fn leftmost(&mut self, anchor: Option<&memmem::Finder<'_>>) -> Result<bool, GaveUp> {
         let mut start = 0;
         while start <= self.line.len() {
-            if let Some(prefix) = prefix {
-                let Some(skipped) = prefix.find(&self.line[start..]) else { break };
-                start += skipped;
+            if let Some(anchor) = anchor {
+                let Some(distance) = anchor.find(&self.line[start..]) else { break };
+                let before = &self.line[start..start + distance];
+                let in_run = leading_run(self.program).map_or(0, |(run, _)| run.longest_at_end(before));
+                self.spend(in_run)?;
+                start += distance - in_run;
             }
             if self.matches(0, start)? {
                 return Ok(true);
@@ -139,10 +144,7 @@ impl Search<'_> {
         let line = self.line;
         let longest = run.longest(&line[at..]);
         self.spend(longest / 2)?;
-        let follower = match first_test(&self.program[next..]) {
-            Some(Instruction::Literal(literal)) => literal.first().copied(),
-            _ => None,
-        };
+        let follower = prefix(&self.program[next..]).and_then(|literal| literal.first().copied());
         let mut ends =
             (at + run.min..at + longest + 1).filter(|&end| follower.is_none() || line.get(end).copied() == follower);
         while let Some(end) = if run.is_greedy { ends.next_back() } else { ends.next() } {

@@ -57,6 +57,11 @@ impl Run {
         };
         stop.unwrap_or(text.len())
     }
+
+    /// Returns the length of the longest run at the end of `text`.
+    pub(crate) fn longest_at_end(&self, text: &[u8]) -> usize {
+        text.iter().rev().take(self.max).take_while(|&&byte| self.members[usize::from(byte) % ASCII]).count()
+    }
 }
 
 fn has_others(tree: &Hir) -> Option<bool> {
@@ -85,6 +90,19 @@ pub(crate) fn compile(tree: &Hir, program: &mut Vec<Instruction>) -> Option<()> 
         HirKind::Alternation(parts) => alternate(parts, program)?,
     }
     (program.len() <= INSTRUCTIONS_MAX).then_some(())
+}
+
+/// Returns the first instruction that does more than record a position.
+pub(crate) fn first_test(program: &[Instruction]) -> Option<&Instruction> {
+    program.iter().find(|instruction| !matches!(instruction, Instruction::Save(_)))
+}
+
+/// Returns the literal with which every match of `program` begins.
+pub(crate) fn prefix(program: &[Instruction]) -> Option<&[u8]> {
+    match first_test(program)? {
+        Instruction::Literal(literal) => Some(literal),
+        _ => None,
+    }
 }
 
 fn repeat(repetition: &Repetition, program: &mut Vec<Instruction>) -> Option<()> {

@@ -25,7 +25,9 @@ fn form(choices: &mut Choices<'_>, syntax: usize) -> String {
         "0,\"o\":{\"n\":\"#\"}",
     ];
     const LOGFMT: [&str; 6] = ["#", "\"#\"", "\"#\"", "#", "", "\"\""];
-    const TEXT: [&str; 6] = [
+    const TEXT: [&str; 8] = [
+        "#0 [#1]   #3 by ana@#2 in #0 ms",
+        "at #2 #1 #1 user #3, n=#0 7 of 9",
         "#2 \"#1 #3 HTTP/1.1\" #0",
         "took #0 of #2",
         "[#1] \"#3\" (#0)",
@@ -139,7 +141,7 @@ fn regexp(choices: &mut Choices<'_>) -> String {
     const GROUPS: [&str; 10] =
         [r"\S+", r"\d+", "[^\"]*", ".*", ".+?", r"\w*", r"\d{1,3}", "info|err|200", r"[^ \]]+?", "7?"];
     const BETWEEN: [&str; 8] = [" ", " ", "\"", " \"", r"\W+", ".*? ", "", "(?: |$)"];
-    let mut regexp = choices.pick(&["", "^", " ", "\""]).to_owned();
+    let mut regexp = choices.pick(&["", "^", " ", "\"", "n=", r#""n":"?"#, r"\b(?:took|by) "]).to_owned();
     for name in ["n", "level", "dur"].into_iter().take(1 + choices.below(3)) {
         regexp += &format!("(?P<{name}>{}){}", choices.pick(&GROUPS), choices.pick(&BETWEEN));
     }
@@ -187,6 +189,7 @@ pub(crate) fn log(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> Stri
             format!(" | pattern {}", quote(&pattern(choices, rows, &captures)))
         }
         3 => " | json | logfmt | drop __error__, __error_details__".to_owned(),
+        _ if choices.once_in(2) => format!(" | regexp {}", quote(&regexp(choices))),
         _ => String::new(),
     };
     for _ in 0..choices.below(3) {
@@ -219,7 +222,9 @@ pub(crate) fn metric(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> S
     let (range, errors) = (choices.pick(&["20s", "3s"]), choices.pick(&["| __error__=\"\"", ""]));
     let log = log(choices, rows, syntax);
     let unwrap = format!("| unwrap {} {errors} [{range}]", choices.pick(&["n", "n", "duration(n)", "bytes(level)"]));
-    match choices.below(6) {
+    match choices.below(8) {
+        6 => format!("{} {grouping} (count_over_time({log} {errors} [{range}]))", choices.pick(&["count", "max"])),
+        7 => format!("count {grouping} (max_over_time({log} {unwrap}))"),
         0 => format!("topk(2, sum {grouping} (rate({log} {errors} [{range}])))"),
         1 | 2 => format!("sum {grouping} ({}_over_time({log} {errors} [{range}]))", choices.pick(&["count", "bytes"])),
         3 => format!(

@@ -10,7 +10,11 @@ use super::{
     projection::Projection,
     selection::Selection,
 };
-use crate::{buffer::OutputBuffer, error::Fault, fields::encoding::LoadedColumn};
+use crate::{
+    buffer::OutputBuffer,
+    error::Fault,
+    fields::{encoding::LoadedColumn, ending::Ending},
+};
 
 impl OpenPage<'_> {
     /// Splits the groups of the selected rows by shape and by compared values. Returns the samples of the rows.
@@ -26,15 +30,18 @@ impl OpenPage<'_> {
         // One line will stand for each group, so its rows must agree in everything that the query compares.
         let codes = self.codes_of(selection);
         self.split_by_shape(selection, &codes, projection, partition);
-        let compared = self.varying(&codes, projection, |used| &used.compared);
+        // A line that the query reads whole can stand only for itself. So can one of which it reads a whole
+        // object: an object is one value because hardly two are alike.
+        let mut is_alone = vec![false; projection.0.len()];
+        codes.iter().for_each(|&code| is_alone[code] = self.reads_whole_or_object(code, projection));
+        let mut compared = self.varying(&codes, projection, |used| &used.compared);
+        compared.iter_mut().filter(|of_code| is_alone[of_code.code]).for_each(|of_code| of_code.columns.clear());
         for (column, cells) in self.cells(selection, compared)? {
             split_by_value(self.column(column)?, &cells, selection, partition)?;
         }
-
-        // A line that the query reads whole can stand only for itself.
-        if codes.iter().any(|&code| projection.0[code].is_none()) {
+        if is_alone.contains(&true) {
             let rows = selection.rows();
-            partition.isolate((0..rows.len()).filter(|&index| projection.0[self.code(rows[index])].is_none()));
+            partition.isolate((0..rows.len()).filter(|&index| is_alone[self.code(rows[index])]));
         }
 
         // Samples travel beside the groups. Splitting by them would leave about one row in each.
@@ -50,6 +57,16 @@ impl OpenPage<'_> {
             split_by_value(self.column(column)?, &unconverted, selection, partition)?;
         }
         Ok(samples)
+    }
+
+    fn reads_whole_or_object(&self, code: usize, projection: &Projection) -> bool {
+        let Some((used, shape)) = projection.0[code].as_ref().zip(self.head.shape(code)) else { return true };
+        used.compared.iter().any(|&slot| {
+            let is_cut = used.members.iter().any(|members| members.slot == slot);
+            shape.slots[slot].ending == Ending::Object
+                && !is_cut
+                && self.head.listed(self.head.slot_columns[code][slot]).is_none()
+        })
     }
 
     /// Returns each code with the non-constant columns of its `slots`.

@@ -262,14 +262,24 @@ impl<'a> OpenPage<'a> {
     fn positions_in(&self, column: usize, selection: &Selection, is_required: &[bool]) -> Vec<(u32, u32)> {
         let has_cell: Vec<bool> = self.head.slot_columns.iter().map(|columns| columns.contains(&column)).collect();
         let codes = if self.codes.is_empty() { &vec![self.head.only_code() as u16; self.rows] } else { &self.codes };
-        let mut positions = vec![0; codes.len()];
+        let mut cells = vec![(0, 0); selection.len()];
+        let mut count = 0;
         let mut next = 0;
+        if selection.len() == self.rows {
+            for (&code, row) in codes.iter().zip(0..) {
+                cells[count] = (row, next);
+                count += usize::from(is_required[usize::from(code)]);
+                next += u32::from(has_cell[usize::from(code)]);
+            }
+            cells.truncate(count);
+            return cells;
+        }
+
+        let mut positions = vec![0; codes.len()];
         for (position, &code) in positions.iter_mut().zip(codes) {
             *position = next;
             next += u32::from(has_cell[usize::from(code)]);
         }
-        let mut cells = vec![(0, 0); selection.len()];
-        let mut count = 0;
         for (index, &row) in selection.rows().iter().enumerate() {
             cells[count] = (index as u32, positions[row as usize]);
             count += usize::from(is_required[usize::from(codes[row as usize])]);

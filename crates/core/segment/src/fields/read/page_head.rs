@@ -96,6 +96,12 @@ impl<'a> PageHead<'a> {
         !self.slot_columns[WHOLE_LINE].is_empty()
     }
 
+    /// Returns false if the ending or the type of a slot rules out that its value has `byte`, or is empty.
+    pub(super) fn may_hold(&self, code: usize, slot: usize, byte: u8) -> bool {
+        let fits_ending = self.shape(code).is_none_or(|shape| shape.slots[slot].ending.allows(&[byte], false, false));
+        fits_ending && self.columns[self.slot_columns[code][slot]].may_print(&[byte])
+    }
+
     /// Returns the shape of rows with this code, or `None` for whole lines.
     pub(super) fn shape(&self, code: usize) -> Option<Shape<'a>> {
         self.fields.shapes.get(self.shapes[code]?)

@@ -25,14 +25,14 @@ pub(crate) struct Groups {
 }
 
 impl Partition {
-    /// Creates one group per run of a stream's rows, given the ends of the runs.
-    pub(crate) fn of_runs(ends: impl Iterator<Item = usize>) -> Self {
+    /// Creates a partition from runs of rows, each given by its end and its group.
+    pub(crate) fn of_runs(runs: impl Iterator<Item = (usize, u32)>) -> Self {
         let mut groups = Vec::new();
         let mut count = 0;
-        for end in ends {
+        for (end, group) in runs {
             debug_assert!(end >= groups.len(), "runs are in row order");
-            groups.resize(end, count as u32);
-            count += 1;
+            groups.resize(end, group);
+            count = count.max(group as usize + 1);
         }
         Self { groups, count, is_finest: false }
     }
@@ -117,7 +117,7 @@ mod tests {
     #[test]
     fn rows_stay_together_while_all_keys_agree() {
         for bound in [3, COMPUTED_MAX] {
-            let mut partition = Partition::of_runs([5, 8].into_iter());
+            let mut partition = Partition::of_runs([(5, 0), (8, 1)].into_iter());
             partition.split_all(bound, [2, 0, 2, 2, 0, 2, 2, 2].into_iter());
             partition.split([(0, "a"), (3, "a")].into_iter());
             partition.isolate([6].into_iter());

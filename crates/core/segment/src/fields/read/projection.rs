@@ -13,7 +13,7 @@ use super::{
     open::OpenPage,
     page_head::PageHead,
     selection::Selection,
-    template::Template,
+    template::{Step, Template},
 };
 use crate::fields::{
     directory::PageFields,
@@ -196,9 +196,10 @@ impl LineShape for PageShape<'_> {
         });
         let LiteralCache { literal, results, .. } = &mut searched[cached];
         let template = self.template();
+        let may_hold = |step: &Step, byte| self.head.may_hold(self.code, step.slot, byte);
         // If the literal cannot be located, any value may matter.
         let Some((literal, placement)) =
-            literal.as_ref().and_then(|literal| Some((literal, literal.placement(template, |_, _| true)?)))
+            literal.as_ref().and_then(|literal| Some((literal, literal.placement(template, may_hold)?)))
         else {
             return template.steps.iter().map(|step| step.slot).collect();
         };
@@ -229,15 +230,17 @@ impl LineShape for PageShape<'_> {
             values.into_iter().flatten().for_each(|&byte| alphabet[usize::from(byte)] = true);
             return alphabet;
         }
-        let column = &self.head.columns[self.head.slot_columns[self.code][slot]];
-        let ending = self.shape.slots[slot].ending;
-        std::array::from_fn(|byte| column.may_print(&[byte as u8]) && ending.allows(&[byte as u8], false, false))
+        // No ending or type tells the bytes beyond ASCII apart.
+        let mut alphabet = [self.head.may_hold(self.code, slot, u8::MAX); 256];
+        (0..=0x7f).for_each(|byte| alphabet[usize::from(byte)] = self.head.may_hold(self.code, slot, byte));
+        alphabet
     }
 
     fn may_be_empty(&self, slot: usize) -> bool {
         match &self.head.columns[self.head.slot_columns[self.code][slot]] {
             ColumnHead::Dictionary { texts, .. } => texts.iter().any(|text| text.len() == 0),
-            column => matches!(column, ColumnHead::Texts { .. }),
+            // In other lines, an empty value is part of the shape.
+            column => self.shape.kind == LineKind::Json && matches!(column, ColumnHead::Texts { .. }),
         }
     }
 }

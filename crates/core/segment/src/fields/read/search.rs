@@ -12,7 +12,7 @@ use super::{
     open::{Cells, CodeColumns, OpenPage},
     projection::Projection,
     selection::Selection,
-    template::Template,
+    template::{Step, Template},
 };
 use crate::{buffer::OutputBuffer, error::Fault, fields::encoding::LoadedColumn};
 
@@ -145,11 +145,8 @@ impl Search<'_, '_> {
         let mut required = Vec::with_capacity(self.templates.len());
         for (code, template) in &self.templates {
             let mut columns = Vec::new();
-            let placement = template.as_ref().and_then(|template| {
-                literal.placement(template, |step, byte| {
-                    head.shape(*code).is_none_or(|shape| shape.slots[step.slot].ending.allows(&[byte], false, false))
-                })
-            });
+            let may_hold = |step: &Step, byte| head.may_hold(*code, step.slot, byte);
+            let placement = template.as_ref().and_then(|template| literal.placement(template, may_hold));
             match template.as_ref().zip(placement) {
                 None => of_code[*code] = Hit::Maybe,
                 Some((_, placement)) if placement.in_text => of_code[*code] = Hit::Yes,
