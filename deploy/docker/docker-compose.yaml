@@ -6,7 +6,7 @@ name: skald
 
 services:
   skald:
-    image: skald:0.5.0
+    image: skald:0.6.0
     build:
       context: ../..
       dockerfile: deploy/docker/Dockerfile
