@@ -4,7 +4,7 @@
 //! - `parse`, `shape`: find the values and the shape of a line.
 //! - `layout`, `formats`: find the words that vary in plain text, and make them values too.
 //! - `detail`: makes irregular JSON objects single values.
-//! - `matcher`: finds the values faster if the shape is known.
+//! - `matcher`, `format_tree`: find the values faster if the shape or the formats are known.
 //! - `by_shape`: sorts the rows of a page by shape, and keeps the shapes that are frequent enough.
 //! - `columns`: gathers the values of each key from all shapes.
 //! - `sketch`: adds the values of an encoded page to the sketches of its section.
@@ -12,6 +12,7 @@
 mod by_shape;
 mod columns;
 mod detail;
+mod format_tree;
 mod formats;
 mod layout;
 mod matcher;
@@ -84,7 +85,7 @@ impl Encoder {
             Sampled::Formatted(format) => (Some(format), None),
             Sampled::Varied => {
                 let Some(formats) = Formats::learn(rows, |row| line(lines, row)) else { return Ok(false) };
-                (Some(formats.hash()), Some(formats))
+                (Some(formats.hash), Some(formats))
             }
         };
         if format.is_some_and(|format| self.declined.contains(&format)) {

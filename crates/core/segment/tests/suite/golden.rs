@@ -156,3 +156,19 @@ fn only_a_marked_section_counts_as_verbatim() {
         assert_eq!(index(&object, &directory(&object).sections[0]).is_verbatim(), expect);
     }
 }
+
+/// Plain text with a varying word, padding, and a user that has a digit only in some lines.
+fn worded_line(number: usize) -> String {
+    let logger = ["cart", "search", "mail", "accounts", "db"][number % 5];
+    let user = ["ana", "root", "u7"][number % 3];
+    format!("{number} {logger:12} sent the order of {user} in {} ms", number * number % 977)
+}
+
+#[test]
+fn stored_columns_of_words_can_be_read() {
+    let object = Bytes::from_static(include_bytes!("../samples/words.seg"));
+    assert_eq!(verify(&object).faults, []);
+    let index = index(&object, &directory(&object).sections[0]);
+    assert!(index.pages()[0].chunks.iter().any(|chunk| chunk.column == Column::Fields));
+    assert!(read_all(&object).into_iter().map(|row| row.line).eq((0..600).map(|n| worded_line(n).into_bytes())));
+}

@@ -100,7 +100,7 @@ impl RowsByShape {
 
     /// Finds the shape of `line`, which begins at offset `start`, and adds the line's values to that shape.
     fn shape_of(&mut self, detail: &Detail, line: &[u8], start: u32, recent: &mut [usize; RECENT]) -> Option<usize> {
-        if let Some(formats) = &mut self.formats
+        if let Some(formats) = &self.formats
             && !line.starts_with(b"{")
             && let Some(format) = formats.find(line, &mut self.found)
         {

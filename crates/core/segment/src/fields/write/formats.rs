@@ -7,10 +7,10 @@
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
+    format_tree::{FormatTree, Varying},
     layout::{CutLine, Token, TokenKind},
     parse::{Found, Kind, parse},
 };
-use crate::fields::ending::Ending;
 
 /// Number of lines to learn from. A format that none of them has is rare enough to be kept as whole lines.
 const SAMPLED_LINES: usize = 256;
@@ -28,26 +28,22 @@ const VARYING_WORDS_MAX: usize = 12;
 enum Seen {
     /// Always this word without a digit, or this padding.
     Fixed(Box<[u8]>),
-    /// Any of one kind.
-    Any(TokenKind),
-    /// Words with and without digits, such as the names of users.
-    Mixed,
+    Varying(Varying),
 }
 
 impl Seen {
     fn of(token: &Token, line: &[u8]) -> Self {
         match token.kind {
             TokenKind::Plain | TokenKind::Padding => Self::Fixed(line[token.bytes.clone()].into()),
-            kind => Self::Any(kind),
+            kind => Self::Varying(Varying::Any(kind)),
         }
     }
 
-    #[inline]
     fn includes(&self, token: &Token, line: &[u8]) -> bool {
         match self {
             Self::Fixed(text) => **text == line[token.bytes.clone()],
-            Self::Any(kind) => *kind == token.kind,
-            Self::Mixed => true,
+            Self::Varying(Varying::Any(kind)) => *kind == token.kind,
+            Self::Varying(Varying::Mixed) => true,
         }
     }
 
@@ -55,34 +51,23 @@ impl Seen {
     fn with(&self, token: &Token, line: &[u8]) -> Self {
         match self {
             _ if self.includes(token, line) => self.clone(),
-            Self::Fixed(_) if token.kind != TokenKind::Digits => Self::Any(token.kind),
-            _ => Self::Mixed,
+            Self::Fixed(_) if token.kind != TokenKind::Digits => Self::Varying(Varying::Any(token.kind)),
+            _ => Self::Varying(Varying::Mixed),
         }
-    }
-
-    /// Returns the ending of the token's slot, or `None` if it is part of the shape.
-    fn ending(&self) -> Option<Ending> {
-        Some(match self {
-            Self::Fixed(_) => return None,
-            // An ending of their own keeps words out of the columns of numbers.
-            Self::Any(TokenKind::Plain) => Ending::Token,
-            Self::Any(TokenKind::Digits) | Self::Mixed => Ending::Digits,
-            Self::Any(TokenKind::Padding) => Ending::OddPhrase,
-            Self::Any(TokenKind::Quoted(ending)) => *ending,
-        })
     }
 }
 
 #[derive(Debug)]
-struct Format {
+struct Format<'l> {
+    /// Its first line, and the tokens of that.
+    example: (&'l [u8], Vec<Token>),
     layout: Vec<u8>,
     tokens: Vec<Seen>,
     /// The number of sampled lines that have it.
     lines: usize,
 }
 
-impl Format {
-    #[inline]
+impl Format<'_> {
     fn includes(&self, cut: &CutLine, line: &[u8]) -> bool {
         self.layout == cut.layout && self.tokens.iter().zip(&cut.tokens).all(|(seen, token)| seen.includes(token, line))
     }
@@ -95,46 +80,40 @@ impl Format {
         let wider: Vec<Seen> =
             self.tokens.iter().zip(&cut.tokens).map(|(seen, token)| seen.with(token, line)).collect();
         // Where words and numbers trade places, the lines are different messages.
-        let mixed = wider.iter().filter(|&seen| *seen == Seen::Mixed).count();
-        let words = wider.iter().filter(|&seen| *seen == Seen::Any(TokenKind::Plain)).count();
+        let count = |varying| wider.iter().filter(|&seen| *seen == Seen::Varying(varying)).count();
+        let mixed = count(Varying::Mixed);
+        let words = count(Varying::Any(TokenKind::Plain));
         let is_tight = mixed <= 1 && words <= VARYING_WORDS_MAX.min(wider.len() / 2);
         if is_tight {
             self.tokens = wider;
         }
         is_tight
     }
+
+    fn add_to(&self, tree: &mut FormatTree, number: usize) {
+        let (line, tokens) = &self.example;
+        let mut slots = Vec::new();
+        let mut done = 0;
+        for (seen, token) in self.tokens.iter().zip(tokens) {
+            if let Seen::Varying(varying) = *seen {
+                slots.push((&line[done..token.bytes.start], varying));
+                done = token.bytes.end;
+            }
+        }
+        tree.add(number, &slots, &line[done..]);
+    }
 }
 
-/// The formats of a page's plain text, the most frequent first.
-#[derive(Debug, Default)]
-pub(super) struct Formats {
-    formats: Vec<Format>,
+/// The formats of the lines sampled so far.
+#[derive(Default)]
+struct Learner<'l> {
+    formats: Vec<Format<'l>>,
     cut: CutLine,
 }
 
-impl Formats {
-    /// Learns the formats of a page of `rows` lines. Returns `None` if its plain text is prose.
-    pub(super) fn learn<'l>(rows: usize, line: impl Fn(usize) -> &'l [u8]) -> Option<Self> {
-        let lines = rows.min(SAMPLED_LINES);
-        let mut learnt = Self::default();
-        let mut found = Vec::new();
-        let mut surprises = 0;
-        // Each half of the sample is spread over the whole page, and so over all its streams.
-        for at in (0..lines).step_by(2).chain((1..lines).step_by(2)) {
-            let line = line(at * rows / lines);
-            let is_expected = parse(line, &mut found) != Kind::Text || learnt.add(line);
-            // The second half of the sample predicts how well the formats fit the other lines.
-            surprises += usize::from(!is_expected && at % 2 == 1);
-            if learnt.formats.len() > FORMATS_MAX || surprises * SURPRISES_DIVISOR > lines / 2 {
-                return None;
-            }
-        }
-        learnt.formats.sort_by_key(|format| std::cmp::Reverse(format.lines));
-        (!learnt.formats.is_empty()).then_some(learnt)
-    }
-
+impl<'l> Learner<'l> {
     /// Adds a line to its format, or to a wider or a new one. Returns whether it had one.
-    fn add(&mut self, line: &[u8]) -> bool {
+    fn add(&mut self, line: &'l [u8]) -> bool {
         let Self { formats, cut } = self;
         if !cut.cut(line, TOKENS_MAX) {
             return false;
@@ -144,30 +123,50 @@ impl Formats {
             Some(number) => formats[number].lines += 1,
             None => {
                 let tokens = cut.tokens.iter().map(|token| Seen::of(token, line)).collect();
-                formats.push(Format { layout: cut.layout.clone(), tokens, lines: 1 });
+                let example = (line, cut.tokens.clone());
+                formats.push(Format { example, layout: cut.layout.clone(), tokens, lines: 1 });
             }
         }
         known.is_some()
     }
+}
 
-    /// Returns a hash that other pages of the same program are likely to have too.
-    pub(super) fn hash(&self) -> u64 {
-        self.formats.first().map_or(0, |most| xxh3_64(&most.layout))
+/// The formats of a page's plain text, numbered by frequency.
+#[derive(Debug)]
+pub(super) struct Formats {
+    tree: FormatTree,
+    /// A hash that other pages of the same program are likely to have too.
+    pub(super) hash: u64,
+}
+
+impl Formats {
+    /// Learns the formats of a page of `rows` lines. Returns `None` if its plain text is prose.
+    pub(super) fn learn<'l>(rows: usize, line: impl Fn(usize) -> &'l [u8]) -> Option<Self> {
+        let lines = rows.min(SAMPLED_LINES);
+        let mut learner = Learner::default();
+        let mut found = Vec::new();
+        let mut surprises = 0;
+        // Each half of the sample is spread over the whole page, and so over all its streams.
+        for at in (0..lines).step_by(2).chain((1..lines).step_by(2)) {
+            let line = line(at * rows / lines);
+            let is_expected = parse(line, &mut found) != Kind::Text || learner.add(line);
+            // The second half of the sample predicts how well the formats fit the other lines.
+            surprises += usize::from(!is_expected && at % 2 == 1);
+            if learner.formats.len() > FORMATS_MAX || surprises * SURPRISES_DIVISOR > lines / 2 {
+                return None;
+            }
+        }
+        let mut formats = learner.formats;
+        formats.sort_by_key(|format| std::cmp::Reverse(format.lines));
+        let mut tree = FormatTree::default();
+        formats.iter().enumerate().for_each(|(number, format)| format.add_to(&mut tree, number));
+        Some(Self { tree, hash: xxh3_64(&formats.first()?.layout) })
     }
 
     /// Returns the number of the format that `line` has, and writes its values to `found`.
-    #[inline]
-    pub(super) fn find(&mut self, line: &[u8], found: &mut Vec<Found>) -> Option<usize> {
-        let Self { formats, cut } = self;
-        if !cut.cut(line, TOKENS_MAX) {
-            return None;
-        }
-        let number = formats.iter().position(|format| format.includes(cut, line))?;
+    pub(super) fn find(&self, line: &[u8], found: &mut Vec<Found>) -> Option<usize> {
         found.clear();
-        for (seen, Token { bytes, .. }) in formats[number].tokens.iter().zip(&cut.tokens) {
-            found.extend(seen.ending().map(|ending| Found { start: bytes.start, end: bytes.end, ending }));
-        }
-        Some(number)
+        self.tree.find(line, 0, found)
     }
 }
 
@@ -179,7 +178,7 @@ mod tests {
     /// Returns the shapes of the lines with `_` for each slot, or `None` for prose.
     fn shapes(line: impl Fn(usize) -> String) -> Option<Vec<String>> {
         let lines: Vec<String> = (0..1009).map(line).collect();
-        let mut formats = Formats::learn(lines.len(), |row| lines[row].as_bytes())?;
+        let formats = Formats::learn(lines.len(), |row| lines[row].as_bytes())?;
         let (mut found, mut written) = (Vec::new(), Vec::new());
         let mut shapes = Vec::new();
         for line in &lines {

@@ -66,7 +66,6 @@ impl CutLine {
         true
     }
 
-    #[inline(always)]
     fn add_spaces(&mut self, line: &[u8], start: usize) -> usize {
         self.layout.push(b' ');
         let padding = line[start + 1..].iter().take_while(|&&byte| byte == b' ').count();
@@ -90,7 +89,6 @@ impl CutLine {
         end + 1
     }
 
-    #[inline(always)]
     fn add_word(&mut self, line: &[u8], start: usize) -> usize {
         let (end, kind) = word(line, start);
         match kind {
@@ -102,7 +100,6 @@ impl CutLine {
         end
     }
 
-    #[inline(always)]
     fn add(&mut self, bytes: Range<usize>, kind: TokenKind, in_layout: u8) {
         self.tokens.push(Token { bytes, kind });
         self.layout.push(in_layout);

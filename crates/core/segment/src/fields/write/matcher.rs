@@ -19,16 +19,23 @@ pub(super) struct Matcher {
 /// The text before a value, and the value's ending.
 #[derive(Debug)]
 struct Step {
+    text: Literal,
+    ending: Ending,
+}
+
+/// A text, prepared for comparisons.
+#[derive(Debug)]
+pub(super) struct Literal {
     text: Box<[u8]>,
     /// The first bytes of `text`, and a mask of the bits that they fill.
     prefix: u128,
     mask: u128,
-    ending: Ending,
 }
 
 impl Matcher {
     pub(super) fn new(shape: &Shape<'_>) -> Self {
-        let steps = shape.slots.iter().enumerate().map(|(at, slot)| Step::new(shape.before(at), slot.ending));
+        let slots = shape.slots.iter().enumerate();
+        let steps = slots.map(|(at, slot)| Step { text: Literal::new(shape.before(at)), ending: slot.ending });
         Self { steps: steps.collect(), tail: shape.after().into() }
     }
 
@@ -50,10 +57,10 @@ impl Matcher {
         debug_assert_eq!(values.len(), self.steps.len());
         let mut at = 0;
         for (step, value) in self.steps.iter().zip(values) {
-            if !step.begins(line.get(at..)?) {
+            if !step.text.begins(line.get(at..)?) {
                 return None;
             }
-            let start = at + step.text.len();
+            let start = at + step.text.bytes().len();
             // Such a line has a more detailed shape of its own.
             if begins_nested(line, start) && step.ending == Ending::Quoted {
                 return None;
@@ -66,19 +73,24 @@ impl Matcher {
     }
 }
 
-impl Step {
-    fn new(text: &[u8], ending: Ending) -> Self {
+impl Literal {
+    pub(super) fn new(text: &[u8]) -> Self {
         let mut prefix = [0; PREFIX_BYTES];
         let mut mask = [0; PREFIX_BYTES];
         let len = text.len().min(PREFIX_BYTES);
         prefix[..len].copy_from_slice(&text[..len]);
         mask[..len].fill(u8::MAX);
-        Self { text: text.into(), prefix: u128::from_le_bytes(prefix), mask: u128::from_le_bytes(mask), ending }
+        Self { text: text.into(), prefix: u128::from_le_bytes(prefix), mask: u128::from_le_bytes(mask) }
     }
 
-    /// Returns whether `rest` begins with the step's text.
     #[inline(always)]
-    fn begins(&self, rest: &[u8]) -> bool {
+    pub(super) fn bytes(&self) -> &[u8] {
+        &self.text
+    }
+
+    /// Returns whether `rest` begins with the text.
+    #[inline(always)]
+    pub(super) fn begins(&self, rest: &[u8]) -> bool {
         match rest.first_chunk() {
             Some(prefix) if self.text.len() <= PREFIX_BYTES => u128::from_le_bytes(*prefix) & self.mask == self.prefix,
             _ => rest.starts_with(&self.text),

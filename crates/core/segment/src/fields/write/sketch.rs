@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use skald_model::ColumnBuilder;
+use skald_model::{ColumnBuilder, LineKind};
 
 use super::{
     Encoder,
@@ -21,6 +21,10 @@ impl Encoder {
     pub(crate) fn sketch(&self, lines: &ColumnBuilder, sketches: &mut SketchWriter) {
         for column in self.columns.iter().filter(|column| !matches!(column.encoding, CONSTANT | DICTIONARY)) {
             let sketch = sketches.sketch(SketchKey::Field(column.key));
+            if !column.slots.iter().any(|slot| self.has_keys(slot.shape)) {
+                sketch.is_incomplete = true;
+                continue;
+            }
             for &ShapeSlot { shape, slot } in &column.slots {
                 let mut values = self.rows.members[shape].slot(slot).map(|range| text(lines, range)).peekable();
                 let is_quoted = self.rows.shapes.get(shape).is_some_and(|shape| shape.is_quoted(slot));
@@ -36,6 +40,12 @@ impl Encoder {
                 }
             }
         }
+    }
+
+    /// Returns whether the values of a shape may be detected as fields. No other values need a sketch.
+    fn has_keys(&self, shape: usize) -> bool {
+        let Some(shape) = self.rows.shapes.get(shape) else { return false };
+        shape.kind != LineKind::Text || (0..shape.slots.len()).any(|slot| shape.before(slot).contains(&b'='))
     }
 }
 
