@@ -96,6 +96,15 @@ fn heads_and_sketches_have_all_values() {
     check_requests(&folded((0..30_000).map(request), 64 << 10), 30_000);
 }
 
+#[test]
+fn plain_text_has_sketches_only_if_it_has_keys() {
+    for (before, has_sketches) in [("id=", true), ("id ", false)] {
+        let line = |i: usize| format!("request {i} has the {before}{}", identifier(i));
+        let object = folded((0..30_000).map(|i| row("a", i as i64, 0, &line(i))), 1 << 20);
+        assert_eq!(sketches_chunk(&object).is_some(), has_sketches, "{before}");
+    }
+}
+
 /// The sample was written by commit `e54d227`.
 #[test]
 fn stored_sketches_can_be_read() {
