@@ -75,10 +75,10 @@ fn broken_variants_are_caught() {
     let only = std::env::var("SKALD_SIM_VARIANT").unwrap_or_default();
     let mut unnoticed = Vec::new();
     for variant in Variant::BROKEN.into_iter().filter(|variant| format!("{variant:?}").starts_with(&only)) {
-        // A leaver's last rows are missed in one history of sixteen, and deleted rows are shown in one of ten. Every
-        // other variant is caught in one of four.
+        // A leaver's last rows are missed in one history of sixteen, an old view misleads in one of twelve, and deleted
+        // rows are shown in one of ten. Every other variant is caught in one of four.
         let rarity = match variant {
-            Variant::DropLeaversHead => 4,
+            Variant::DropLeaversHead | Variant::StepFromOldView => 4,
             Variant::ShowDeleted => 2,
             _ => 1,
         };
