@@ -61,7 +61,7 @@ pub struct FieldPlan {
     named: BTreeSet<String>,
     /// If set, all labels except these identify a series.
     all_but: Option<BTreeSet<String>>,
-    /// Whether those among them that nothing else reads are hashed.
+    /// True if labels that only identify a series are hashed in their columns.
     hashes: bool,
     pub(super) unwrapped: Option<(String, Conversion)>,
     pub(super) reads_lengths: bool,

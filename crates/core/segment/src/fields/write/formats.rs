@@ -79,7 +79,7 @@ impl Format<'_> {
         }
         let wider: Vec<Seen> =
             self.tokens.iter().zip(&cut.tokens).map(|(seen, token)| seen.with(token, line)).collect();
-        // Where words and numbers trade places, the lines are different messages.
+        // Lines that swap words and numbers in several places are different messages.
         let count = |varying| wider.iter().filter(|&seen| *seen == Seen::Varying(varying)).count();
         let mixed = count(Varying::Mixed);
         let words = count(Varying::Any(TokenKind::Plain));
