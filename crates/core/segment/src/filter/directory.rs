@@ -97,11 +97,6 @@ impl Stripes {
         self.crcs.len() as u64
     }
 
-    /// Returns the groups of a table of `size` that are in stripe `number`.
-    pub(super) fn groups(&self, size: TableSize, number: u64) -> Range<u64> {
-        first_group(size, number, self.count())..first_group(size, number + 1, self.count())
-    }
-
     /// Returns the stripe that contains `group` of a table of `size`.
     pub(super) fn containing(&self, size: TableSize, group: u32) -> u64 {
         ((u64::from(group) + 1) * self.count() - 1) / u64::from(size.groups)
@@ -126,9 +121,29 @@ impl Stripes {
     }
 }
 
-/// Returns the first group of a table of `size` in stripe `number` of `count`.
-pub(super) fn first_group(size: TableSize, number: u64, count: u64) -> u64 {
-    u64::from(size.groups) * number / count
+/// The part of every table that one stripe holds, as fixed-point fractions. A lookup computes it for each page of each
+/// stripe that it reads, where divisions would take most of its time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StripeShare {
+    start: u64,
+    end: u64,
+}
+
+impl StripeShare {
+    /// With this precision, the error of rounding up is less than one part in `count`, so the results are exact.
+    const FRACTION_BITS: u32 = GROUPS_MAX.ilog2() + 2 * STRIPES_MAX.ilog2();
+
+    /// The share of stripe `number` of `count`.
+    pub(super) fn new(number: u64, count: u64) -> Self {
+        let width = (1u64 << Self::FRACTION_BITS).div_ceil(count);
+        Self { start: number * width, end: (number + 1) * width }
+    }
+
+    /// Returns the groups of a table of `size` that are in the stripe.
+    pub(super) fn groups(self, size: TableSize) -> Range<u64> {
+        let group_at = |fraction| (u64::from(size.groups) * fraction) >> Self::FRACTION_BITS;
+        group_at(self.start)..group_at(self.end)
+    }
 }
 
 /// Text filters of one section.
@@ -302,4 +317,22 @@ fn decode(reader: &mut Reader<'_>) -> Option<FilterDirectory> {
     let words = Stripes::decode(reader, 0, word_bytes)?;
     let ids = Stripes::decode(reader, word_bytes, id_bytes)?;
     (reader.remaining() == 0).then_some(FilterDirectory { offset, pages, words, ids, ..FilterDirectory::default() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shares_of_stripes_are_those_of_exact_division() {
+        for count in [1, 2, 3, 7, 512, 1000, 1023, STRIPES_MAX as u64] {
+            for groups in [0, 2, 3, 1023, 1025, 999_983, GROUPS_MAX - 1, GROUPS_MAX] {
+                let group_at = |number| u64::from(groups) * number / count;
+                for number in 0..count {
+                    let found = StripeShare::new(number, count).groups(TableSize { bits: 1, groups });
+                    assert_eq!(found, group_at(number)..group_at(number + 1), "{groups} groups, {number} of {count}");
+                }
+            }
+        }
+    }
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use skald_model::LineCondition;
 
 use super::{
-    directory::{FilterDirectory, Stripes, Table},
+    directory::{FilterDirectory, StripeShare, Stripes, Table},
     needles::{KeyTest, Selectivity},
     ribbon::{Position, TableSize},
     values,
@@ -174,10 +174,11 @@ impl FilterPlan {
         for stripe in planned {
             let number = stripe.number as usize;
             let len = (stripes.bounds[number + 1] - stripes.bounds[number]) as usize;
-            let bytes = fetched.get(stripe.range).and_then(|b| b.get(stripe.at..stripe.at + len));
+            let bytes = fetched.get(stripe.range).filter(|range| stripe.at + len <= range.len());
+            let bytes = bytes.map(|range| range.slice(stripe.at..stripe.at + len));
             let checked = match bytes {
                 None => Err(Fault::Malformed("fewer bytes than planned")),
-                Some(bytes) if crc32fast::hash(bytes) != stripes.crcs[number] => Err(Fault::Checksum),
+                Some(bytes) if crc32fast::hash(&bytes) != stripes.crcs[number] => Err(Fault::Checksum),
                 Some(bytes) => self.open_stripe(table, stripe.number, bytes),
             };
             match checked {
@@ -188,20 +189,21 @@ impl FilterPlan {
         open
     }
 
-    fn open_stripe(&self, table: Table, number: u64, bytes: &[u8]) -> Result<OpenStripe, Fault> {
-        let stripes = self.directory.table(table);
-        let mut pages = Vec::with_capacity(self.directory.pages.len());
-        let mut at = 0u64;
-        for page in &self.directory.pages {
+    fn open_stripe(&self, table: Table, number: u64, bytes: Bytes) -> Result<OpenStripe, Fault> {
+        let share = StripeShare::new(number, self.directory.table(table).count());
+        let mut end = 0u64;
+        let offsets = self.directory.pages.iter().map(|page| {
             let size = table.of(page);
-            let groups = stripes.groups(size, number);
-            pages.push((groups.start as u32, at as usize));
-            at += (groups.end - groups.start) * size.group_bytes();
-        }
-        if at != bytes.len() as u64 {
+            let groups = share.groups(size);
+            let start = end;
+            end += (groups.end - groups.start) * size.group_bytes();
+            start as usize
+        });
+        let offsets = offsets.collect();
+        if end != bytes.len() as u64 {
             return Err(Fault::Malformed("a stripe and its tables disagree"));
         }
-        Ok(OpenStripe { words: bytes.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word)).collect(), pages })
+        Ok(OpenStripe { bytes, share, offsets })
     }
 }
 
@@ -224,9 +226,10 @@ struct OpenTable {
 
 #[derive(Clone)]
 struct OpenStripe {
-    words: Vec<u64>,
-    /// For each page, its first group in the stripe and that group's byte offset.
-    pages: Vec<(u32, usize)>,
+    bytes: Bytes,
+    share: StripeShare,
+    /// For each page, the byte offset of its first group in the stripe.
+    offsets: Vec<usize>,
 }
 
 impl OpenTable {
@@ -240,16 +243,17 @@ impl OpenTable {
         let stripes = directory.table(self.table);
         let Some(first) = self.group(stripes, page, size, position.group) else { return true };
         let Some(second) = self.group(stripes, page, size, position.group + 1) else { return true };
-        position.contains(size.bits, |i| if i < first.len() { first[i] } else { second[i - first.len()] })
+        let word = |i: usize| if i < first.len() { first[i] } else { second[i - first.len()] };
+        position.contains(size.bits, |i| u64::from_le_bytes(word(i)))
     }
 
-    /// Returns one group of the table of `page`, or `None` if its stripe is not available.
+    /// Returns the words of one group of the table of `page`, or `None` if its stripe is not available.
     #[inline]
-    fn group(&self, stripes: &Stripes, page: u32, size: TableSize, group: u32) -> Option<&[u64]> {
+    fn group(&self, stripes: &Stripes, page: u32, size: TableSize, group: u32) -> Option<&[[u8; 8]]> {
         let stripe = self.stripes[stripes.containing(size, group) as usize].as_ref()?;
-        let (first, at) = stripe.pages[page as usize];
-        let word = at / 8 + (group - first) as usize * usize::from(size.bits);
-        stripe.words.get(word..word + usize::from(size.bits))
+        let groups_before = u64::from(group) - stripe.share.groups(size).start;
+        let at = stripe.offsets[page as usize] + (groups_before * size.group_bytes()) as usize;
+        Some(stripe.bytes.get(at..at + size.group_bytes() as usize)?.as_chunks().0)
     }
 }
 

@@ -262,7 +262,9 @@ fn stripes_hold_every_group_once() {
             let size = table.of(page);
             for group in 0..size.groups {
                 let holder = stripes.containing(size, group);
-                let holders = (0..stripes.count()).filter(|&n| stripes.groups(size, n).contains(&u64::from(group)));
+                let holders = (0..stripes.count()).filter(|&n| {
+                    super::directory::StripeShare::new(n, stripes.count()).groups(size).contains(&u64::from(group))
+                });
                 assert!(holders.eq([holder]), "group {group}");
             }
         }

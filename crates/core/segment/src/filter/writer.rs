@@ -5,7 +5,7 @@ use skald_model::ColumnBuilder;
 use super::{
     TextFilters,
     blocks::{Lanes, PageSink, Portable},
-    directory::{FilterDirectory, PageTables, STRIPES_MAX, Stripes, Table, first_group},
+    directory::{FilterDirectory, PageTables, STRIPES_MAX, StripeShare, Stripes, Table},
     ribbon::{Builder, PLANES_MAX, VALUE_PLANES},
     scan::Scanner,
     values::ValueKeys,
@@ -156,10 +156,11 @@ fn stripe(
     let mut out = Vec::with_capacity(tables.len() / count as usize * 2);
     for number in 0..count {
         out.clear();
+        let share = StripeShare::new(number, count);
         let mut base = 0;
         for page in pages {
             let size = table.of(page);
-            let groups = first_group(size, number, count)..first_group(size, number + 1, count);
+            let groups = share.groups(size);
             let from = base + (groups.start * size.group_bytes()) as usize;
             let to = base + (groups.end * size.group_bytes()) as usize;
             out.extend_from_slice(&tables[from..to]);
