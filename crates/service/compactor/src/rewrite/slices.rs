@@ -7,7 +7,7 @@
 use std::{ops::Range, sync::Arc};
 
 use skald_model::{Labels, Timestamp};
-use skald_segment::{PageMeta, SectionIndex};
+use skald_segment::SectionIndex;
 
 /// Rows of the streams `first..=last` in `from..to`. A `to` of [`Timestamp::MAX`] means unbounded.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,8 +31,6 @@ impl Slice {
 pub(super) struct StreamSize {
     pub(super) labels: Labels,
     pub(super) raw_bytes: u64,
-    /// Its share of the stored pages, by its rows.
-    pub(super) stored_bytes: u64,
     pub(super) tmin: Timestamp,
     pub(super) tmax: Timestamp,
 }
@@ -43,10 +41,9 @@ pub(super) fn sizes(indexes: &[Arc<SectionIndex>]) -> Vec<StreamSize> {
     for index in indexes {
         let rows: u64 = index.streams().iter().map(|stream| stream.rows).sum();
         let table_bytes_per_row = index.page_table_bytes() as u64 / rows.max(1);
-        sizes.extend(index.streams().iter().zip(stored_bytes(index)).map(|(stream, stored_bytes)| StreamSize {
+        sizes.extend(index.streams().iter().map(|stream| StreamSize {
             labels: stream.labels.clone(),
             raw_bytes: stream.raw_bytes + stream.rows * table_bytes_per_row,
-            stored_bytes,
             tmin: stream.tmin,
             tmax: stream.tmax,
         }));
@@ -57,35 +54,11 @@ pub(super) fn sizes(indexes: &[Arc<SectionIndex>]) -> Vec<StreamSize> {
         let same = duplicate.labels == kept.labels;
         if same {
             kept.raw_bytes += duplicate.raw_bytes;
-            kept.stored_bytes += duplicate.stored_bytes;
             kept.tmin = kept.tmin.min(duplicate.tmin);
             kept.tmax = kept.tmax.max(duplicate.tmax);
         }
         same
     });
-    sizes
-}
-
-/// Returns the stored bytes of each stream of a section. The rows of a page count alike.
-fn stored_bytes(index: &SectionIndex) -> Vec<u64> {
-    let mut pages = index.pages().iter().peekable();
-    // The bytes of the pages that end within the streams so far, and of these streams.
-    let mut of_pages = 0;
-    let mut of_streams = 0;
-    let mut rows = 0;
-    let mut sizes = Vec::with_capacity(index.streams().len());
-    let page_bytes = |page: &PageMeta| page.chunks.iter().map(|chunk| chunk.stored_len).sum::<u64>();
-    for stream in index.streams() {
-        rows += stream.rows;
-        while let Some(page) = pages.next_if(|page| page.first_row + u64::from(page.rows) <= rows) {
-            of_pages += page_bytes(page);
-        }
-        let of_open_page = pages
-            .peek()
-            .map_or(0, |page| page_bytes(page) * rows.saturating_sub(page.first_row) / u64::from(page.rows).max(1));
-        sizes.push(of_pages + of_open_page - of_streams);
-        of_streams = of_pages + of_open_page;
-    }
     sizes
 }
 
@@ -158,7 +131,6 @@ mod tests {
                     StreamSize {
                         labels: Labels::from_pairs([("app", words[0])]),
                         raw_bytes: number(1) as u64,
-                        stored_bytes: 0,
                         tmin: Timestamp(number(2)),
                         tmax: Timestamp(number(3)),
                     }

@@ -18,10 +18,6 @@ const PIECES_PER_PART: u64 = 32;
 /// A stream that is larger than a slice is cut into pieces of at most this part of one.
 const PIECES_PER_SLICE: u64 = 8;
 
-/// A stored byte costs a merge as much as this many bytes of lines. Most of the work is on the values that vary, and
-/// those are what takes space.
-const STORED_BYTE_COST: u64 = 32;
-
 /// Consecutive slices of a group. Its parts have no row in common, so their outputs form one run.
 #[derive(Clone, Debug)]
 pub(crate) struct Part {
@@ -107,9 +103,10 @@ pub(super) fn split(streams: &[StreamSize], count: u64, slice_bytes: u64) -> Vec
     parts
 }
 
-/// Estimates the work of merging a stream. A stream of empty lines still has rows.
+/// Estimates the work of merging a stream, which follows the bytes of its lines more closely than their stored size or
+/// number. A stream of empty lines still has rows.
 fn cost(stream: &StreamSize) -> u64 {
-    1 + stream.raw_bytes + STORED_BYTE_COST * stream.stored_bytes
+    1 + stream.raw_bytes
 }
 
 fn has_all_times(slice: &Slice) -> bool {
@@ -133,13 +130,7 @@ mod tests {
                 let rows: i64 = if number % 9 == 0 { 2000 } else { random.random_range(1..100) };
                 let labels = Labels::from_pairs([("app", format!("{number:02}").as_str())]);
                 let raw_bytes = if number == 5 { 0 } else { rows as u64 };
-                streams.push(StreamSize {
-                    labels,
-                    raw_bytes,
-                    stored_bytes: 0,
-                    tmin: Timestamp(0),
-                    tmax: Timestamp(rows - 1),
-                });
+                streams.push(StreamSize { labels, raw_bytes, tmin: Timestamp(0), tmax: Timestamp(rows - 1) });
             }
             let count = random.random_range(2..6);
             let mean = streams.iter().map(|stream| stream.raw_bytes).sum::<u64>() / count;
@@ -161,29 +152,15 @@ mod tests {
         }
     }
 
-    fn streams(sizes: impl IntoIterator<Item = (u64, u64)>) -> Vec<StreamSize> {
-        let stream = |((raw_bytes, stored_bytes), number): ((u64, u64), u32)| StreamSize {
+    #[test]
+    fn streams_share_slices_up_to_their_limit() {
+        let stream = |number: u32| StreamSize {
             labels: Labels::from_pairs([("app", format!("{number:03}").as_str())]),
-            raw_bytes,
-            stored_bytes,
+            raw_bytes: 300,
             tmin: Timestamp(0),
             tmax: Timestamp(1000),
         };
-        sizes.into_iter().zip(0..).map(stream).collect()
-    }
-
-    #[test]
-    fn lines_that_compress_badly_make_smaller_parts() {
-        // 100 streams cost as much as the 20 after them.
-        let streams = streams((0..120).map(|number| (3200, if number < 100 { 0 } else { 400 })));
-        let parts = split(&streams, 2, u64::MAX / 16);
-        let ends: Vec<_> = parts.iter().map(|part| part.last().unwrap().last.get("app").unwrap()).collect();
-        assert!(["099", "100"].contains(&ends[0]) && ends[1] == "119", "{ends:?}");
-    }
-
-    #[test]
-    fn streams_share_slices_up_to_their_limit() {
-        let parts = split(&streams([(300, 30); 40]), 2, 1000);
+        let parts = split(&(0..40).map(stream).collect::<Vec<_>>(), 2, 1000);
         // Seven for the 20 streams of a part, and one for each stream that is cut.
         assert!(parts.iter().all(|slices| (7..=9).contains(&slices.len())), "{parts:?}");
     }
