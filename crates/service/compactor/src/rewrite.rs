@@ -29,7 +29,7 @@ mod stored;
 mod task;
 mod variants;
 
-use std::{slice, sync::Arc, time::Duration};
+use std::{iter::repeat_n, slice, sync::Arc, time::Duration};
 
 use futures::future::try_join_all;
 use skald_catalog::Catalog;
@@ -45,7 +45,7 @@ pub(crate) use self::{
 };
 use self::{
     pack::PackSettings,
-    split::{Capacity, raw_bytes},
+    split::{Capacity, deal, raw_bytes},
     task::{Rewritten, Task, row_count},
 };
 use crate::{
@@ -76,6 +76,8 @@ pub(crate) struct Rewriter {
     memory: Memory,
     tasks_max: usize,
     turns: Arc<Semaphore>,
+    /// Parts that have passed their turn on, and wait for their last uploads. The limit bounds the packs on the disk.
+    uploading: Arc<Semaphore>,
     part_bytes: u64,
     peer_timeout: Duration,
 }
@@ -99,12 +101,12 @@ impl Rewriter {
         };
         let fitting = usize::try_from(memory.limit() / LANE_MEMORY_DIVISOR / TASK_BYTES).unwrap_or(usize::MAX);
         let tasks_max = config.cores.min(fitting).max(1);
-        let turns = Arc::new(Semaphore::new(tasks_max));
         Self {
             settings,
             memory,
             tasks_max,
-            turns,
+            turns: Arc::new(Semaphore::new(tasks_max)),
+            uploading: Arc::new(Semaphore::new(tasks_max)),
             part_bytes: config.part_bytes.max(1),
             peer_timeout: config.peer_timeout,
         }
@@ -112,7 +114,8 @@ impl Rewriter {
 
     /// A rewriter whose tasks do not wait for those of this one.
     pub(crate) fn with_own_turns(&self) -> Self {
-        Self { turns: Arc::new(Semaphore::new(self.tasks_max)), ..self.clone() }
+        let limit = || Arc::new(Semaphore::new(self.tasks_max));
+        Self { turns: limit(), uploading: limit(), ..self.clone() }
     }
 
     /// The number of tasks that the cores and the memory allow at a time.
@@ -181,12 +184,16 @@ impl Rewriter {
         rules: &Rules,
         created: Timestamp,
     ) -> Result<Rewritten, CompactError> {
-        let _turn = self.turns.acquire().await;
-        let _memory = self.reserve_memory().await;
+        let turn = self.turns.acquire().await;
+        let memory = self.reserve_memory().await;
         let mut task =
             Task::new(&self.settings, slice::from_ref(&part.group), self.fetched_bytes_max(), rules, created);
         task.merge_part(part).await?;
-        task.finish().await
+        let (written, uploads) = task.finish().await?;
+        let _uploading = self.uploading.acquire().await;
+        drop((turn, memory));
+        uploads.finish().await?;
+        Ok(written)
     }
 
     /// Returns the output, and the parts of the groups that were too large.
@@ -204,10 +211,12 @@ impl Rewriter {
         for group in &groups {
             parts.extend(task.rewrite_group(group, capacity).await?);
         }
-        Ok((task.finish().await?, parts))
+        let (written, uploads) = task.finish().await?;
+        uploads.finish().await?;
+        Ok((written, parts))
     }
 
-    /// Deals `parts` out to this compactor and the `helpers` in turn, and checks that every row is accounted for.
+    /// Deals `parts` out to this compactor and the `helpers`, and checks that every row is accounted for.
     async fn merge_parts(
         &self,
         parts: &[Part],
@@ -215,15 +224,16 @@ impl Rewriter {
         created: Timestamp,
         helpers: &[Arc<dyn CompactorApi>],
     ) -> Result<Rewritten, CompactError> {
+        let runs = || parts.chunk_by(|a, b| a.run_id == b.run_id);
+        let sizes = runs().flat_map(|run| repeat_n(raw_bytes(&run[0].group.inputs) / run.len() as u64, run.len()));
         let mut tasks = Vec::new();
-        for (number, part) in parts.iter().enumerate() {
-            let helper = (number % (helpers.len() + 1)).checked_sub(1).map(|index| helpers[index].clone());
+        for (part, compactor) in parts.iter().zip(deal(sizes, helpers.len() + 1)) {
+            let helper = compactor.checked_sub(1).map(|index| helpers[index].clone());
             tasks.push(self.merge_with_help(part, rules, created, helper));
         }
         let mut output = Rewritten::default();
         try_join_all(tasks).await?.into_iter().for_each(|written| output.add(written));
-        let expected: u64 =
-            parts.chunk_by(|a, b| a.run_id == b.run_id).map(|run| row_count(&run[0].group.inputs)).sum();
+        let expected: u64 = runs().map(|run| row_count(&run[0].group.inputs)).sum();
         let written: u64 = output.entries.iter().map(|entry| entry.section.rows).sum();
         let found = written + output.rows.duplicates + output.rows.dropped;
         if found == expected { Ok(output) } else { Err(CompactError::Incomplete { found, expected }) }

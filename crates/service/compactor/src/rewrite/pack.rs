@@ -72,7 +72,27 @@ pub(super) struct Packs {
     section: Option<Section>,
     entries: Vec<Entry>,
     bytes: u64,
-    uploads: VecDeque<AbortOnDropHandle<Result<(), BlobError>>>,
+    uploads: Uploads,
+}
+
+/// The running uploads of packs, oldest first. Dropping them cancels them.
+#[derive(Default)]
+#[must_use]
+pub(super) struct Uploads(VecDeque<AbortOnDropHandle<Result<(), BlobError>>>);
+
+impl Uploads {
+    pub(super) async fn finish(mut self) -> Result<(), CompactError> {
+        self.wait_until_at_most(0).await
+    }
+
+    async fn wait_until_at_most(&mut self, left: usize) -> Result<(), CompactError> {
+        while self.0.len() > left
+            && let Some(upload) = self.0.pop_front()
+        {
+            upload.await.map_err(|error| CompactError::from_blocking(error.into()))??;
+        }
+        Ok(())
+    }
 }
 
 impl Packs {
@@ -85,7 +105,7 @@ impl Packs {
             section: None,
             entries: Vec::new(),
             bytes: 0,
-            uploads: VecDeque::new(),
+            uploads: Uploads::default(),
         }
     }
 
@@ -151,13 +171,12 @@ impl Packs {
         self.close(writer).await
     }
 
-    /// Uploads the open pack. Returns the entries of all sections and the total size of all packs.
-    pub(super) async fn finish(mut self) -> Result<(Vec<Entry>, u64), CompactError> {
+    /// Closes the open pack. Returns the entries of all sections, the total size of all packs, and the running uploads.
+    pub(super) async fn finish(mut self) -> Result<(Vec<Entry>, u64, Uploads), CompactError> {
         if let Some(writer) = self.open.take() {
             self.close(writer).await?;
         }
-        self.await_uploads(0).await?;
-        Ok((self.entries, self.bytes))
+        Ok((self.entries, self.bytes, self.uploads))
     }
 
     fn codec(&self, key: &SectionKey) -> Codec {
@@ -176,19 +195,9 @@ impl Packs {
         if matches!(body, Body::Memory(_)) {
             return Ok(body.upload(&*store, &object, lifetime).await?);
         }
-        self.await_uploads(UPLOADS_MAX - 1).await?;
+        self.uploads.wait_until_at_most(UPLOADS_MAX - 1).await?;
         let upload = tokio::spawn(async move { body.upload(&*store, &object, lifetime).await });
-        self.uploads.push_back(AbortOnDropHandle::new(upload));
-        Ok(())
-    }
-
-    /// Waits until at most `left` uploads are unfinished.
-    async fn await_uploads(&mut self, left: usize) -> Result<(), CompactError> {
-        while self.uploads.len() > left
-            && let Some(upload) = self.uploads.pop_front()
-        {
-            upload.await.map_err(|error| CompactError::from_blocking(error.into()))??;
-        }
+        self.uploads.0.push_back(AbortOnDropHandle::new(upload));
         Ok(())
     }
 

@@ -7,11 +7,15 @@ use skald_segment::SectionIndex;
 
 use super::{
     group::{Group, Input},
+    pack::PACK_BYTES,
     slices::{Slice, StreamSize, cut_by_time},
 };
 
-/// Parts of one group. Those of the largest job still fill a pack each.
-const PARTS_MAX: u64 = 32;
+/// Cores that one job is spread over. Each has at least a pack to fill in the largest job.
+const CORES_MAX: u64 = 32;
+
+/// Every part reads the indexes of all inputs, so a group is cut further only into parts this many times their size.
+const PART_PER_INDEXES_MIN: u64 = 8;
 
 /// A stream that spans parts is cut by time into pieces of at most this part of one. That bounds their imbalance.
 const PIECES_PER_PART: u64 = 32;
@@ -55,13 +59,45 @@ impl Capacity {
         batches
     }
 
-    /// The number of parts for a merge of `inputs`: their share of all cores, and the same number for each compactor.
+    /// The number of parts for a merge of `inputs`.
     pub(super) fn parts(self, inputs: &[Input]) -> u64 {
-        let bytes = raw_bytes(inputs);
-        let share = ((self.compactors * self.cores).min(PARTS_MAX) * bytes).div_ceil(self.job_bytes.max(1)).max(1);
+        let stored_bytes: u64 = inputs.iter().map(|input| input.section.stored_bytes).sum();
+        let index_bytes: u64 = inputs.iter().map(|input| input.section.index.end - input.section.index.start).sum();
+        let packs = stored_bytes.div_ceil(PACK_BYTES.max(PART_PER_INDEXES_MIN * index_bytes));
+        self.parts_for(raw_bytes(inputs), packs)
+    }
+
+    /// The number of parts for `bytes` of lines that fill so many `packs`.
+    ///
+    /// Several compactors get parts of at most one pack. That adds few sections, and gives each compactor the same number
+    /// of parts, from all over the range of streams.
+    fn parts_for(self, bytes: u64, packs: u64) -> u64 {
+        let cores = self.cores_for(bytes);
+        if self.compactors == 1 {
+            return cores;
+        }
+        let step = if packs < self.compactors { cores } else { cores.next_multiple_of(self.compactors) };
+        packs.max(1).next_multiple_of(step)
+    }
+
+    /// The share of all cores for `bytes` of the job's lines, with the same number in each compactor.
+    fn cores_for(self, bytes: u64) -> u64 {
+        let share = ((self.compactors * self.cores).min(CORES_MAX) * bytes).div_ceil(self.job_bytes.max(1)).max(1);
         let compactors = (bytes / self.part_bytes).clamp(1, self.compactors.min(share));
         compactors * (bytes / compactors / (2 * self.part_bytes)).clamp(1, share / compactors)
     }
+}
+
+/// Gives each of the parts with these `sizes` to the compactor that has the least so far. Returns their numbers.
+pub(super) fn deal(sizes: impl Iterator<Item = u64>, compactors: usize) -> Vec<usize> {
+    let mut loads = vec![0; compactors];
+    let mut dealt = Vec::new();
+    for size in sizes {
+        let least = (0..compactors).min_by_key(|&number| loads[number]).unwrap_or(0);
+        loads[least] += size;
+        dealt.push(least);
+    }
+    dealt
 }
 
 pub(super) fn raw_bytes(inputs: &[Input]) -> u64 {
@@ -150,6 +186,33 @@ mod tests {
                 streams.iter().enumerate().flat_map(|(number, stream)| (0..=stream.tmax.0).map(move |at| (number, at)));
             assert!(rows.into_iter().eq(all), "seed {seed}");
         }
+    }
+
+    #[test]
+    fn a_group_gets_a_part_for_each_of_its_cores_and_packs() {
+        // compactors, MB of lines in the job and in the group, packs of the group, parts
+        let cases = [
+            (1, 3000, 3000, 10, 2),
+            (4, 20, 20, 1, 1),
+            (4, 70, 70, 1, 2),
+            (4, 2000, 2000, 6, 8),
+            (4, 3000, 3000, 10, 16),
+            (4, 6000, 2000, 6, 8),
+            (4, 15_000, 3000, 10, 12),
+            (4, 15_000, 300, 1, 1),
+            (4, 15_000, 600, 2, 2),
+            (40, 15_000, 15_000, 43, 80),
+        ];
+        for (compactors, job, group, packs, parts) in cases {
+            let capacity = Capacity { compactors, cores: 2, part_bytes: 32, job_bytes: job };
+            assert_eq!(capacity.parts_for(group, packs), parts, "{compactors} compactors, {group} of {job} MB");
+        }
+    }
+
+    #[test]
+    fn equal_parts_go_round_and_small_ones_fill_up() {
+        assert_eq!(deal([5; 7].into_iter(), 3), [0, 1, 2, 0, 1, 2, 0]);
+        assert_eq!(deal([9, 3, 3, 3, 1].into_iter(), 2), [0, 1, 1, 1, 0]);
     }
 
     #[test]

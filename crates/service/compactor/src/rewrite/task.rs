@@ -14,7 +14,7 @@ use super::{
     copies::Indexed,
     group::{Group, Input, TargetRun},
     lifetime::Lifetime,
-    pack::{PackSettings, Packs, Section},
+    pack::{PackSettings, Packs, Section, Uploads},
     pages::{read_indexes, read_slices},
     reader::Reader,
     rows::{RowCounts, merge_into, merge_to_vec, write_new},
@@ -138,14 +138,14 @@ impl<'a> Task<'a> {
         Ok(())
     }
 
-    /// Waits for the uploads.
-    pub(super) async fn finish(self) -> Result<Rewritten, CompactError> {
-        let (mut entries, bytes) = Box::pin(self.packs.finish()).await?;
+    /// Returns the output, which may be committed once the uploads have finished.
+    pub(super) async fn finish(self) -> Result<(Rewritten, Uploads), CompactError> {
+        let (mut entries, bytes, uploads) = Box::pin(self.packs.finish()).await?;
         for entry in &mut entries {
             let retention = self.retentions.get(entry.tenant());
             entry.keep = retention.map(|retention| self.rules.class_of(&entry.section, retention));
         }
-        Ok(Rewritten { entries, bytes, rows: self.rows, removed: self.removed })
+        Ok((Rewritten { entries, bytes, rows: self.rows, removed: self.removed }, uploads))
     }
 
     /// Merges these inputs of `group` into `run`, in one section per retention class. With `part`, takes only those slices.

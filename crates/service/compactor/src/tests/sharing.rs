@@ -1,17 +1,28 @@
 //! Several compactors, and several lanes in each.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 
 use prometheus_client::{encoding::text::encode, registry::Registry};
+use rand::{Rng, SeedableRng, rngs::StdRng};
 use skald_blob::Operation;
 use skald_catalog::GRACE;
-use skald_model::Writer;
+use skald_model::{Labels, RowsBuilder, Timestamp, Writer};
 use skald_ring::{COMPACTOR_RING, INGESTER_RING, Instance, PROTOCOL, RingConfig, RingView, Rings, State};
-use tokio::{sync::Semaphore, time::sleep};
+use tokio::{
+    sync::{Barrier, Semaphore},
+    time::{sleep, timeout},
+};
 
 use super::{
     cluster::{Line, NOW_MS},
     deletion::delete_api,
+    imported::key,
     site::{ROOTS, Site},
 };
 use crate::{Compactor, division::Division};
@@ -144,6 +155,49 @@ async fn the_share_of_a_dead_compactor_is_taken_over() {
         assert_eq!(team.site.rows().await, team.site.written, "without {dead}");
         assert!(team.site.verify().await.overlaps.is_empty());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_part_that_waits_for_its_upload_leaves_its_core_to_the_next() {
+    let mut site = Site::new();
+    let spool = tempfile::tempdir().unwrap();
+    site.cluster.config.directory = Some(spool.path().into());
+    site.cluster.config.part_bytes = 1 << 20;
+    site.cluster.rings.send_replace(Arc::new(rings(&[PROTOCOL; 2])));
+    let [owner, helper] = ["m0", "m1"].map(|id| site.cluster.start(id, false, &mut Registry::default()));
+    helper.shutdown().await;
+    flush_noise(&site, 1).await;
+    owner.run_now().await.unwrap();
+    flush_noise(&site, 2).await;
+
+    // The first pack is that of the fold. Those of the two parts pass only together.
+    let packs = Arc::new(AtomicUsize::new(0));
+    let barrier = Arc::new(Barrier::new(2));
+    let counted = packs.clone();
+    site.store.set_hook(move |operation, key| {
+        let is_pack = operation == Operation::Create && key.starts_with("seg/");
+        let barrier = (is_pack && counted.fetch_add(1, Ordering::Relaxed) > 0).then(|| barrier.clone());
+        Box::pin(async move {
+            if let Some(barrier) = barrier {
+                barrier.wait().await;
+            }
+        })
+    });
+    let summary = timeout(Duration::from_secs(60), owner.run_now()).await.unwrap().unwrap();
+    assert_eq!((summary.merges, packs.load(Ordering::Relaxed)), (1, 3));
+    assert_eq!(site.rows().await.len(), 4);
+}
+
+/// Flushes two streams that are too large and random for their packs to stay in memory.
+async fn flush_noise(site: &Site, seq: u64) {
+    let mut random = StdRng::seed_from_u64(seq);
+    let mut rows = RowsBuilder::new();
+    for app in ["a", "b"] {
+        let mut noise = vec![0; 1 << 20];
+        random.fill_bytes(&mut noise);
+        rows.push(&Labels::from_pairs([("app", app)]), Timestamp(seq as i64), 1, b"line", [("noise", &noise[..])]);
+    }
+    site.cluster.flush_rows("m0", seq, [(key(), rows.finish())]).await;
 }
 
 #[tokio::test(start_paused = true)]
