@@ -103,18 +103,20 @@ impl Lanes {
         let mut total = FoldSummary::default();
         let peers = self.notifier.division().peers;
         if !peers.is_empty() {
-            let calls: Vec<_> = peers.iter().map(|peer| self.ask(peer, folds)).collect();
+            let request = pb::RunShareRequest { folds, generation: self.announcer.newest() };
+            let calls: Vec<_> = peers.iter().map(|peer| self.ask(peer, request)).collect();
             let (own, others) = join(worker.run_now(Scope::Share), join_all(calls)).await;
             others.into_iter().flatten().chain(own).for_each(|summary| total.add(&summary));
+            self.context.state.expect(total.generation).await;
         }
         total.add(&worker.run_now(Scope::All).await?);
         Ok(total)
     }
 
     /// Has `peer` run its share. Returns `None` if it fails.
-    async fn ask(&self, peer: &Instance, folds: bool) -> Option<FoldSummary> {
+    async fn ask(&self, peer: &Instance, request: pb::RunShareRequest) -> Option<FoldSummary> {
         let client = (self.context.compactors)(peer);
-        let response = timeout(self.context.config.peer_timeout, client.run_share(pb::RunShareRequest { folds })).await;
+        let response = timeout(self.context.config.peer_timeout, client.run_share(request)).await;
         let response = response
             .ok()?
             .inspect_err(|error| tracing::info!(peer = peer.id, %error, "a compactor did not run its share"));
@@ -139,6 +141,7 @@ impl CompactorApi for Lanes {
     }
 
     async fn run_share(&self, request: pb::RunShareRequest) -> Result<pb::RunShareResponse, RpcError> {
+        self.context.state.expect(request.generation).await;
         let worker = if request.folds { &self.fold } else { &self.merge };
         let summary = worker.run_now(Scope::Share).await.map_err(rpc_error)?;
         Ok(pb::RunShareResponse { summary: serde_json::to_vec(&summary).map_err(rpc_error)?.into() })

@@ -74,9 +74,14 @@ impl Announcer {
         self.newest.send_modify(|newest| *newest = generation.max(*newest));
     }
 
+    /// The newest generation that any lane has raised.
+    pub(crate) fn newest(&self) -> u64 {
+        *self.newest.borrow()
+    }
+
     /// Waits until the gateways have responded to all generations raised so far.
     pub(crate) async fn flush(&self) {
-        let newest = *self.newest.borrow();
+        let newest = self.newest();
         // This cannot fail, because `self` is a sender.
         let _ = self.announced.subscribe().wait_for(|&announced| announced >= newest).await;
     }

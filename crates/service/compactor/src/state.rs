@@ -218,6 +218,11 @@ impl CatalogState {
         Ok(content)
     }
 
+    /// Saves the next refresh of any lane a round trip, if another compactor has seen the root of `generation`.
+    pub(crate) async fn expect(&self, generation: u64) {
+        self.cursor.lock().await.expect(generation);
+    }
+
     /// Reads the newest root without borrowing the state, which has it after [`catch_up`](Self::catch_up).
     pub(crate) fn poll(&self) -> impl Future<Output = Result<(), CatalogError>> + use<> {
         let cursor = self.cursor.clone();

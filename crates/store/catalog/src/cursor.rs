@@ -44,13 +44,15 @@ pub struct RootCursor {
     confirmed_at: Option<Duration>,
     /// Generation of the copy at that time.
     hint: u64,
+    /// A generation that another process has seen, until the next refresh.
+    expected: u64,
 }
 
 impl RootCursor {
     /// Creates a cursor at the genesis. Superseded roots are kept for `grace`.
     pub fn new(catalog: Catalog, clock: MonotonicClock, grace: Duration) -> Self {
         let content = Arc::new(Content::genesis(catalog.shard()));
-        Self { catalog, clock, grace, content, confirmed_at: None, hint: 0 }
+        Self { catalog, clock, grace, content, confirmed_at: None, hint: 0, expected: 0 }
     }
 
     /// The newest content seen.
@@ -76,6 +78,11 @@ impl RootCursor {
         }
     }
 
+    /// Lets the next refresh read all roots up to `generation` at once. It costs only requests if that does not exist.
+    pub fn expect(&mut self, generation: u64) {
+        self.expected = self.expected.max(generation);
+    }
+
     /// Makes the next refresh list the roots.
     pub fn distrust(&mut self) {
         self.confirmed_at = None;
@@ -96,6 +103,7 @@ impl RootCursor {
     /// As [`refresh`](Self::refresh).
     pub fn refresh_through(&mut self, expected: u64) -> BoxFuture<'_, Result<&Arc<Content>, CatalogError>> {
         Box::pin(async move {
+            let expected = expected.max(std::mem::take(&mut self.expected));
             let (hint, first) =
                 join(self.catalog.generation_hint(), self.read_steps(self.content.root(), expected)).await;
             let hint = hint?;

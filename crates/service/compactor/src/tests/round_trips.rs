@@ -61,5 +61,5 @@ async fn a_fold_takes_six_round_trips_and_so_does_a_merge() {
 async fn four_compactors_that_commit_at_once_take_short_turns() {
     // The winner of each turn varies, and with it the number of roots that the others have to read.
     let counts = round_trips(4).await;
-    assert!(counts.iter().zip([22, 29, 7]).all(|(&count, limit)| count <= limit), "{counts:?}");
+    assert!(counts.iter().zip([20, 26, 7]).all(|(&count, limit)| count <= limit), "{counts:?}");
 }

@@ -17,6 +17,9 @@ use crate::{
 /// Commit attempts when others commit concurrently. An attempt is quick; the work before it may have taken minutes.
 pub const COMMITS_MAX: usize = 64;
 
+/// Further commits that a lost attempt reckons with. Requesting their roots at once is cheaper than another round trip.
+const RIVALS: u64 = 2;
+
 impl RootCursor {
     /// Commits `change` on the newest root, as long as it `fits` there. `stamp` gives each attempt its id and time.
     /// Returns `false` if it no longer fits or the attempts run out.
@@ -55,8 +58,9 @@ impl RootCursor {
         let catalog = self.catalog.clone();
         let (root, offer) = catalog.offer(root, &self.content, Some(hint)).await?;
         let is_contested = !matches!(offer, Offer::Created(_));
-        let refresh =
-            async { if is_contested { self.refresh_through(root.generation).await.map(drop) } else { Ok(()) } };
+        let refresh = async {
+            if is_contested { self.refresh_through(root.generation + RIVALS).await.map(drop) } else { Ok(()) }
+        };
         let (has_won, refreshed) = join(catalog.has_won(&root, offer), refresh).await;
         if !has_won? {
             return refreshed.map(|()| false);
