@@ -1,12 +1,12 @@
 # Skald's image. `skald` runs any role (-target=…), and `skaldctl` serves as client and health check.
 # It has no shell or package manager, runs as user 10001, and writes only to /var/lib/skald and /tmp.
 #
-#   docker build -f deploy/docker/Dockerfile -t skald:0.6.0 .
+#   docker build -f deploy/docker/Dockerfile -t skald:0.6.1 .
 #
 # The build is reproducible: versions are locked, the programs contain no path of the build machine, and
 # timestamps come from SOURCE_DATE_EPOCH. This command builds the same image every time, byte for byte:
 #
-#   docker build -f deploy/docker/Dockerfile -t skald:0.6.0 --provenance=false \
+#   docker build -f deploy/docker/Dockerfile -t skald:0.6.1 --provenance=false \
 #     --build-arg SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) .
 
 # Pin both as name@sha256:… to keep the build reproducible over time.

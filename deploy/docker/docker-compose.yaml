@@ -6,7 +6,7 @@ name: skald
 
 services:
   skald:
-    image: skald:0.6.0
+    image: skald:0.6.1
     build:
       context: ../..
       dockerfile: deploy/docker/Dockerfile

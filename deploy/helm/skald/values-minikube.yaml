@@ -1,7 +1,7 @@
 # A single node without high availability: three ingesters, one of every other component, MinIO and Redis.
 #
 #   minikube start --cpus 4 --memory 6g
-#   eval $(minikube docker-env) && docker build -f deploy/docker/Dockerfile -t skald:0.6.0 .
+#   eval $(minikube docker-env) && docker build -f deploy/docker/Dockerfile -t skald:0.6.1 .
 #   helm install skald deploy/helm/skald -f deploy/helm/skald/values-minikube.yaml
 authEnabled: false
 minio: {enabled: true, volume: {size: 5Gi}}
