@@ -2,13 +2,13 @@
 //!
 //! The first step plans the byte ranges to fetch. The second uses those bytes to find the pages that can match.
 
-use std::{ops::Range, sync::Arc};
+use std::{cell::OnceCell, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use skald_model::LineCondition;
 
 use super::{
-    directory::{FilterDirectory, StripeShare, Stripes, Table},
+    directory::{FilterDirectory, StripeShare, Table},
     needles::{KeyTest, Selectivity},
     ribbon::{Position, TableSize},
     values,
@@ -124,6 +124,12 @@ impl FilterPlan {
             self.open(Table::Values, &self.values, fetched, &mut faults),
         ];
         let passes = self.pages.iter().map(|&page| can_pass(&self.test, &tables, &self.directory, page)).collect();
+        for open in &tables {
+            for (number, offset) in open.malformed() {
+                let fault = Fault::Malformed("a stripe and its tables disagree");
+                faults.push(fault.within(&self.section, open.table.stripe_name(number), offset));
+            }
+        }
         FilterResult { passes, faults }
     }
 
@@ -179,7 +185,12 @@ impl FilterPlan {
             let checked = match bytes {
                 None => Err(Fault::Malformed("fewer bytes than planned")),
                 Some(bytes) if crc32fast::hash(&bytes) != stripes.crcs[number] => Err(Fault::Checksum),
-                Some(bytes) => self.open_stripe(table, stripe.number, bytes),
+                Some(bytes) => Ok(OpenStripe {
+                    bytes,
+                    offset: stripe.offset,
+                    share: StripeShare::new(stripe.number, stripes.count()),
+                    page_starts: OnceCell::new(),
+                }),
             };
             match checked {
                 Ok(stripe) => open.stripes[number] = Some(stripe),
@@ -187,23 +198,6 @@ impl FilterPlan {
             }
         }
         open
-    }
-
-    fn open_stripe(&self, table: Table, number: u64, bytes: Bytes) -> Result<OpenStripe, Fault> {
-        let share = StripeShare::new(number, self.directory.table(table).count());
-        let mut end = 0u64;
-        let offsets = self.directory.pages.iter().map(|page| {
-            let size = table.of(page);
-            let groups = share.groups(size);
-            let start = end;
-            end += (groups.end - groups.start) * size.group_bytes();
-            start as usize
-        });
-        let offsets = offsets.collect();
-        if end != bytes.len() as u64 {
-            return Err(Fault::Malformed("a stripe and its tables disagree"));
-        }
-        Ok(OpenStripe { bytes, share, offsets })
     }
 }
 
@@ -227,9 +221,27 @@ struct OpenTable {
 #[derive(Clone)]
 struct OpenStripe {
     bytes: Bytes,
+    /// Offset of the stripe in the object.
+    offset: u64,
     share: StripeShare,
-    /// For each page, the byte offset of its first group in the stripe.
-    offsets: Vec<usize>,
+    /// The result of [`OpenStripe::find_page_starts`]. Most pages fail at their first keys, so most stripes never need it.
+    page_starts: OnceCell<Option<Vec<usize>>>,
+}
+
+impl OpenStripe {
+    /// Returns where the groups of each page begin, or `None` if they do not add up to the stripe.
+    fn find_page_starts(&self, directory: &FilterDirectory, table: Table) -> Option<Vec<usize>> {
+        let mut end = 0u64;
+        let starts = directory.pages.iter().map(|page| {
+            let size = table.of(page);
+            let groups = self.share.groups(size);
+            let start = end;
+            end += (groups.end - groups.start) * size.group_bytes();
+            start as usize
+        });
+        let starts = starts.collect();
+        (end == self.bytes.len() as u64).then_some(starts)
+    }
 }
 
 impl OpenTable {
@@ -240,20 +252,29 @@ impl OpenTable {
             return size.bits == 0;
         }
         let position: Position = size.position(key, self.table.key_bits());
-        let stripes = directory.table(self.table);
-        let Some(first) = self.group(stripes, page, size, position.group) else { return true };
-        let Some(second) = self.group(stripes, page, size, position.group + 1) else { return true };
+        let Some(first) = self.group(directory, page, size, position.group) else { return true };
+        let Some(second) = self.group(directory, page, size, position.group + 1) else { return true };
         let word = |i: usize| if i < first.len() { first[i] } else { second[i - first.len()] };
         position.contains(size.bits, |i| u64::from_le_bytes(word(i)))
     }
 
     /// Returns the words of one group of the table of `page`, or `None` if its stripe is not available.
     #[inline]
-    fn group(&self, stripes: &Stripes, page: u32, size: TableSize, group: u32) -> Option<&[[u8; 8]]> {
-        let stripe = self.stripes[stripes.containing(size, group) as usize].as_ref()?;
+    fn group(&self, directory: &FilterDirectory, page: u32, size: TableSize, group: u32) -> Option<&[[u8; 8]]> {
+        let number = directory.table(self.table).containing(size, group);
+        let stripe = self.stripes[number as usize].as_ref()?;
+        let page_starts = stripe.page_starts.get_or_init(|| stripe.find_page_starts(directory, self.table)).as_ref()?;
         let groups_before = u64::from(group) - stripe.share.groups(size).start;
-        let at = stripe.offsets[page as usize] + (groups_before * size.group_bytes()) as usize;
+        let at = page_starts[page as usize] + (groups_before * size.group_bytes()) as usize;
         Some(stripe.bytes.get(at..at + size.group_bytes() as usize)?.as_chunks().0)
+    }
+
+    /// Returns the number and offset of each stripe that a lookup has found to be malformed.
+    fn malformed(&self) -> impl Iterator<Item = (usize, u64)> {
+        self.stripes.iter().enumerate().filter_map(|(number, stripe)| {
+            let stripe = stripe.as_ref()?;
+            (stripe.page_starts.get() == Some(&None)).then_some((number, stripe.offset))
+        })
     }
 }
 
