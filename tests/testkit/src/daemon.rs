@@ -8,7 +8,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use tokio::net::TcpStream;
 
-use crate::wait::Wait;
+use crate::{signal, wait::Wait};
 
 /// A server process; dropping it kills it.
 pub struct Daemon {
@@ -51,12 +51,12 @@ impl Daemon {
 
     /// Suspends the server with SIGSTOP. Its connections stay open and silent.
     pub fn pause(&self) -> Result<()> {
-        self.signal("-STOP")
+        signal::suspend(self.pid()?)
     }
 
     /// Resumes the server with SIGCONT.
     pub fn resume(&self) -> Result<()> {
-        self.signal("-CONT")
+        signal::send(self.pid()?, "CONT")
     }
 
     /// The listen address.
@@ -64,10 +64,8 @@ impl Daemon {
         self.address
     }
 
-    fn signal(&self, signal: &str) -> Result<()> {
-        let pid = self.child.as_ref().context("the server does not run")?.id();
-        ensure!(Command::new("kill").args([signal, &pid.to_string()]).status()?.success(), "kill {signal} {pid}");
-        Ok(())
+    fn pid(&self) -> Result<u32> {
+        Ok(self.child.as_ref().context("the server does not run")?.id())
     }
 }
 

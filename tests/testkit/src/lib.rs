@@ -19,6 +19,7 @@ mod memcached;
 mod minio;
 pub mod ring_stores;
 pub mod s3;
+mod signal;
 mod wait;
 
 pub use access::Access;

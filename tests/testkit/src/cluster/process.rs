@@ -13,7 +13,7 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 
 use super::{Service, volume::Volume};
-use crate::Access;
+use crate::{Access, signal};
 
 /// Timeout from SIGTERM to exit, longer than all waits of a graceful shutdown combined.
 const STOP_TIMEOUT: Duration = Duration::from_secs(180);
@@ -223,7 +223,7 @@ impl Process {
 
     /// Suspends the process with SIGSTOP.
     pub fn pause(&self) -> Result<()> {
-        self.signal("STOP")
+        signal::suspend(self.running_pid()?)
     }
 
     /// Resumes the process with SIGCONT.
@@ -241,11 +241,12 @@ impl Process {
         self.volume.as_ref().context("it has no volume of its own")?.free()
     }
 
-    fn signal(&self, signal: &str) -> Result<()> {
-        let pid = self.pid().with_context(|| format!("{} does not run", self.name))?;
-        let status = Command::new("kill").args([format!("-{signal}"), pid.to_string()]).status().context("kill")?;
-        ensure!(status.success(), "signal {signal} to {}", self.name);
-        Ok(())
+    fn signal(&self, name: &str) -> Result<()> {
+        signal::send(self.running_pid()?, name)
+    }
+
+    fn running_pid(&self) -> Result<u32> {
+        self.pid().with_context(|| format!("{} does not run", self.name))
     }
 
     /// Returns whether the HTTP port accepts connections.
