@@ -32,7 +32,7 @@ pub(crate) fn suspend(pid: u32) -> Result<()> {
     Ok(())
 }
 
-/// Whether any thread has not stopped yet. Always `false` on a system without `/proc`.
+/// Checks the thread states in `/proc`. Always `false` on a system without it.
 fn has_active_thread(pid: u32) -> bool {
     let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
     let mut stats = threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
