@@ -22,6 +22,7 @@ mod memory;
 mod memory_sections;
 mod overload;
 mod reading;
+mod replacement;
 mod results_cache;
 mod retention_size;
 mod ring_stores;

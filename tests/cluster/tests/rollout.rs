@@ -1,5 +1,5 @@
 //! Replays the signals of a Kubernetes rollout and scale-down, with the chart's settings. Ingesters keep their ring
-//! entry and their log on shutdown (`unregister_on_shutdown: false`). They leave permanently only after
+//! entry on shutdown (`unregister_on_shutdown: false`). They leave permanently only after
 //! `prepare_shutdown`.
 
 use std::time::Duration;

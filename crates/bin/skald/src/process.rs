@@ -22,13 +22,23 @@ pub struct Process {
     /// The distributor, once a role has created it. Its type is erased, so that the programs of other roles do not link
     /// it.
     pub(crate) distributor: Option<Arc<dyn Any + Send + Sync>>,
+    /// Steps that run once the routes are served.
+    pub(crate) when_serving: Vec<Box<dyn FnOnce() + Send + Sync>>,
     roles: Vec<Role>,
 }
 
 impl Process {
     /// A process for `roles`, none of which has been added yet.
     pub(crate) fn new(shared: Shared, lifecycle: Lifecycle, metrics: Metrics, roles: Vec<Role>) -> Self {
-        Self { shared: Arc::new(shared), mount: Mount::default(), lifecycle, metrics, distributor: None, roles }
+        Self {
+            shared: Arc::new(shared),
+            mount: Mount::default(),
+            lifecycle,
+            metrics,
+            distributor: None,
+            when_serving: Vec::new(),
+            roles,
+        }
     }
 
     /// Returns true if `role` is configured for this process, even before it has started.

@@ -50,9 +50,10 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
     }
     pages::add(&mut process);
     api::add(&mut process);
-    let Process { shared, mount, .. } = process;
+    let Process { shared, mount, when_serving, .. } = process;
     let has_page = mount.home.is_some();
     server.mount(mount).await;
+    when_serving.into_iter().for_each(|step| step());
     if loaded.file.is_none() {
         banner::print(&config, server.http_addr(), server.grpc_addr(), has_page);
     }

@@ -136,6 +136,18 @@ impl<T> Ledger<T> {
         }
     }
 
+    /// Has all frames confirmed again, which shows whose owners are still there.
+    pub fn doubt(&mut self) {
+        for (frame, entry) in &mut self.entries {
+            self.index.set_confirmed(*frame, entry, None);
+        }
+    }
+
+    /// The values of the frames that no owner is known to have.
+    pub fn unconfirmed(&self) -> impl Iterator<Item = &T> {
+        self.index.agenda.unconfirmed.iter().map(|frame| &self.entries[frame].value)
+    }
+
     /// Returns whether `frame` waits for a flush that was asked for.
     pub fn is_urgent(&self, frame: FrameId) -> bool {
         self.entries.get(&frame).is_some_and(|entry| entry.is_urgent)

@@ -45,7 +45,7 @@ pub fn auto_forget(state: &Rings, ring: &str, now_ms: u64, rule: &AutoForget) ->
         _ if now_ms.saturating_sub(r.seen_ms) > timeout_ms => true,
         _ => r.instance.unresolved_loss(registered().map(|other| &*other.instance), timeout_ms).is_some(),
     });
-    let missing = forgotten.count() + absent.filter(|r| r.instance.writer.is_some()).count();
+    let missing = forgotten.chain(absent).filter(|r| r.instance.writer.is_some() && !r.instance.is_new()).count();
     let may_forget_logs = missing <= rule.replication_factor / 2;
     let silent = registered().filter(|r| now_ms.saturating_sub(r.seen_ms) > silent_ms);
     silent.filter(|r| may_forget_logs || r.instance.writer.is_none()).map(|r| r.instance.id.clone()).collect()

@@ -124,6 +124,9 @@ pub struct Instance {
     pub version: String,
     /// The internal protocol version it speaks, for rolling upgrades.
     pub protocol: u32,
+    /// True while it has no unflushed rows and takes none: during its first start, and after a stop that flushed all.
+    /// Versions up to 0.6 do not say.
+    pub holds_nothing: bool,
 }
 
 /// A period in which a member accepted rows that were only in its log. Both ends are in ms since the epoch by its
@@ -199,6 +202,7 @@ impl Instance {
             login: None,
             version: String::new(),
             protocol: 0,
+            holds_nothing: false,
         }
     }
 

@@ -1,7 +1,8 @@
 //! The decision whether the ingesters' responses to one read contain every acknowledged row.
 //!
 //! A *witness* is a member that responded and still has all rows that it acknowledged. A read is complete if every
-//! write quorum contains a witness, or if all members responded and so no further copy can exist.
+//! write quorum contains a witness, or if all members responded and so no further copy can exist. A new member is in no
+//! write quorum yet, so it does not count.
 
 use crate::{Member, Progress, ReadSet, ReadTracker, State};
 use skald_model::Writer;
@@ -56,10 +57,14 @@ impl Replica {
         let doubt = match member.instance.state {
             _ if member.lost_rows => Some("with the disk of"),
             // It answers only after its replay, and this record is too old to show what the replay found.
-            State::Pending => Some("in the restart of"),
+            State::Pending if !member.instance.is_new() => Some("in the restart of"),
             _ => None,
         };
         Self { member: member.clone(), response: Response::Outstanding, doubt }
+    }
+
+    fn counts(&self) -> bool {
+        !self.member.instance.is_new() || self.doubt.is_some()
     }
 
     fn has_written(&self, writer: &Writer) -> bool {
@@ -97,6 +102,11 @@ impl ReadQuorum {
         self.holds_without(|replica| replica.response != Response::Answered)
     }
 
+    /// True if the read is complete even without the answer of the member `id`.
+    pub fn is_certain_without(&self, id: &str) -> bool {
+        self.holds_without(|replica| replica.response != Response::Answered || replica.member.instance.id == id)
+    }
+
     /// True if no further response can complete the read.
     pub fn is_lost(&self) -> bool {
         !self.holds_without(|replica| matches!(replica.response, Response::Failed(_)))
@@ -130,7 +140,7 @@ impl ReadQuorum {
 
     fn holds_without(&self, is_silent: impl Fn(&Replica) -> bool) -> bool {
         let mut tracker = ReadTracker::new(self.replicas.len(), self.tolerated, self.by_zone);
-        for replica in &self.replicas {
+        for replica in self.replicas.iter().filter(|replica| replica.counts()) {
             let zone = &replica.member.instance.zone;
             if is_silent(replica) {
                 tracker.failure(zone);
@@ -148,7 +158,7 @@ impl ReadQuorum {
     fn describe_silent(&self) -> String {
         let is_lost = self.is_lost();
         let mut silent = Vec::new();
-        for Replica { member, response, .. } in &self.replicas {
+        for Replica { member, response, .. } in self.replicas.iter().filter(|replica| replica.counts()) {
             let reason = match response {
                 Response::Answered => continue,
                 _ if !member.healthy => "no heartbeat",

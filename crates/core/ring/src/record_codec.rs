@@ -18,6 +18,9 @@ const FLAG_FLUSHED: u8 = 32;
 const FLAG_LOST: u8 = 64;
 const FLAG_LOGIN: u8 = 128;
 
+/// In the second byte of flags.
+const FLAG_HOLDS_NOTHING: u8 = 1;
+
 /// Encodes one record, without a length prefix.
 pub(crate) fn encode_record(ring: &str, instance: &Instance) -> Vec<u8> {
     let mut out = Vec::with_capacity(160);
@@ -62,6 +65,10 @@ pub(crate) fn encode_record(ring: &str, instance: &Instance) -> Vec<u8> {
     }
     out.extend(instance.login.iter().flatten());
     put_u64(&mut out, instance.wal_position);
+    let more_flags = flag(instance.holds_nothing, FLAG_HOLDS_NOTHING);
+    if more_flags != 0 {
+        out.push(more_flags);
+    }
     out
 }
 
@@ -91,6 +98,7 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Option<(&str, Instance)> {
     let login = if flags & FLAG_LOGIN != 0 { Some(reader.take(32)?.try_into().ok()?) } else { None };
     // Older versions end the record here, also when they pass on a newer one.
     let wal_position = if reader.remaining() > 0 { reader.u64()? } else { 0 };
+    let more_flags = reader.u8().unwrap_or(0);
     let instance = Instance {
         id,
         incarnation,
@@ -114,6 +122,7 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Option<(&str, Instance)> {
         login,
         version: version.to_owned(),
         protocol,
+        holds_nothing: more_flags & FLAG_HOLDS_NOTHING != 0,
     };
     (stamp <= STAMP_MAX && instance.validate(ring).is_ok()).then_some((ring, instance))
 }

@@ -28,6 +28,7 @@ impl Instance {
             earlier: None,
             flushed_ms: 0,
             wal_position: 0,
+            holds_nothing: false,
             ..self.clone()
         }
     }

@@ -113,7 +113,9 @@ impl RingView {
         let mut leaving = CommitVector::new();
         for record in state.records(ring) {
             let instance = &record.instance;
-            if let (State::Leaving | State::Left, Some(writer)) = (instance.state, &instance.writer) {
+            // Reads do without a new member, which may have left with this log before.
+            let may_not_report = matches!(instance.state, State::Leaving | State::Left) || instance.is_new();
+            if may_not_report && let Some(writer) = &instance.writer {
                 leaving.raise(writer, instance.last_seq);
             }
             if let Some(LogPosition { writer, seq }) = &instance.earlier {

@@ -67,6 +67,8 @@ impl Lifecycler {
         record.zone.clone_from(&config.zone);
         record.version.clone_from(&config.version);
         record.protocol = skald_ring::PROTOCOL;
+        record.holds_nothing =
+            config.starts_empty && previous.is_none_or(|previous| previous.is_new() || previous.has_departed());
         if let Some(previous) = previous {
             record.writer.clone_from(&previous.writer);
             (record.last_seq, record.earlier) = (previous.last_seq, previous.earlier.clone());
@@ -121,6 +123,7 @@ impl Lifecycler {
         self.change(|record, _| record.state = State::Joining);
         self.change(|record, now_ms| {
             record.state = State::Active;
+            record.holds_nothing = false;
             if record.registered_ms == 0 {
                 record.registered_ms = now_ms;
             }
@@ -148,8 +151,11 @@ impl Lifecycler {
 
     /// Records that all rows accepted before `flushed_ms` are in the bucket. The next heartbeat publishes it.
     pub fn set_flushed(&self, flushed_ms: u64) {
+        let now_ms = self.registration.gossip.now_ms();
         let mut record = self.registration.record.lock();
-        record.flushed_ms = record.flushed_ms.max(flushed_ms);
+        // A time from before the clock was set back would claim rows that are still to come.
+        let claims = [record.flushed_ms, flushed_ms].into_iter().filter(|claim_ms| *claim_ms <= now_ms);
+        record.flushed_ms = claims.max().unwrap_or(0);
     }
 
     /// Records the progress of the WAL. The next heartbeat publishes it.
@@ -207,6 +213,8 @@ impl Lifecycler {
             // An error is a panic of the task, which tokio has already reported.
             let _ = heartbeat_task.await;
         }
+        self.registration.record.lock().holds_nothing =
+            self.registration.config.writer.is_some() && !self.holds_rows.load(Relaxed);
         self.leaving(last_seq);
         let enrolment = self.enrolment.lock().take();
         if let Some(enrolment) = enrolment {

@@ -29,6 +29,8 @@ const ROUND_MIN: Duration = Duration::from_millis(50);
 const ROUND_PER_OWNER: Duration = Duration::from_millis(10);
 /// Time between questions that only ask for commits.
 const COMMIT_POLL: Duration = Duration::from_secs(2);
+/// Time within which a standby asks each of its owners.
+pub(crate) const ASKED_WITHIN: Duration = COMMIT_POLL.saturating_add(ROUND);
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 const TAKEOVER_RETRY: Duration = Duration::from_secs(2);
 

@@ -11,7 +11,7 @@ use axum::{
 };
 use serde::Deserialize;
 
-use crate::service::{Ingester, StopOptions};
+use crate::service::{FinalFlush, Ingester, StopOptions};
 
 impl Ingester {
     /// The public HTTP routes.
@@ -50,7 +50,8 @@ async fn shutdown(State(ingester): State<Arc<Ingester>>, Query(params): Query<Sh
     if ingester.is_stopping() {
         return (StatusCode::SERVICE_UNAVAILABLE, "ingester is not running\n").into_response();
     }
-    let options = StopOptions { flush: params.flush, delete_token: params.delete_ring_tokens };
+    let flush = if params.flush { FinalFlush::All } else { FinalFlush::Nothing };
+    let options = StopOptions { flush, delete_token: params.delete_ring_tokens };
     // A separate task, so that a client disconnect cannot leave the ingester half stopped.
     let stopping = tokio::spawn(async move {
         ingester.stop(options).await;

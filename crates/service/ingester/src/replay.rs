@@ -6,7 +6,7 @@
 
 mod push;
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering::Relaxed};
 
 use skald_memtable::Memtable;
 use skald_model::Timestamp;
@@ -141,6 +141,8 @@ pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result
             let active = job.tables.active();
             replay_file(&dir, file, Some(&active), &job.integrity, &mut |push| {
                 push.restore(&job);
+                // The age of the memtable starts anew, so a process that is killed often would never flush it.
+                job.must_freeze.fetch_or(push.is_overdue(&job), Relaxed);
                 job.pushes.add(&push.tenant, &push.id);
                 push.owned.iter().for_each(|frame| job.tables.receipts().stored(*frame, file));
             })

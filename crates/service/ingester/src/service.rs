@@ -19,13 +19,14 @@ use std::sync::{
 
 use parking_lot::Mutex;
 use skald_gossip::{Gossip, Lifecycler};
+use skald_ring::{INGESTER_RING, State};
 use skald_server::Workers;
 use skald_wire::{RpcError, api::IngesterApi, pb};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 pub use inspect::ForeignVolume;
-pub(crate) use shutdown::StopOptions;
+pub(crate) use shutdown::{FinalFlush, StopOptions};
 pub use start::{IngesterError, IngesterParts};
 
 use crate::{gateways::Gateways, settings::DiskUsage, shared::Shared};
@@ -48,10 +49,37 @@ pub struct Ingester {
 }
 
 impl Ingester {
-    /// Shuts down as configured: either flushes and leaves the ring, or keeps unflushed rows in the WAL. Returns when
+    /// Moves to ACTIVE, after [`Ingester::start_pending`].
+    pub fn activate(&self) {
+        self.lifecycler.activate();
+    }
+
+    /// Checks that the next ingester or zone may be replaced.
+    ///
+    /// # Errors
+    /// The reason why not, for `/ready`.
+    pub fn readiness(&self) -> Result<(), String> {
+        let record = self.lifecycler.record();
+        if record.state == State::Pending {
+            return Err("Ingester not ready: it has not joined the ring yet".to_owned());
+        }
+        let ring = self.gossip.view(INGESTER_RING, &self.shared.ring);
+        let holders = ring.last_copy_holders(&record.id);
+        if holders.is_empty() {
+            return Ok(());
+        }
+        Err(format!(
+            "Ingester not ready: it has lost unflushed lines, and waits for {} to flush their copies. That takes about \
+             common.ring.heartbeat_timeout, provided that they reach the bucket",
+            holders.join(", ")
+        ))
+    }
+
+    /// Shuts down as configured: either flushes all rows and leaves the ring, or flushes its own and stays. Returns when
     /// the ingester has stopped, even if another caller started the shutdown.
     pub async fn shutdown(&self) {
-        let flush = self.shared.settings.unregister_on_shutdown || self.is_prepared();
+        let leaves = self.shared.settings.unregister_on_shutdown || self.is_prepared();
+        let flush = if leaves { FinalFlush::All } else { FinalFlush::Own };
         self.stop(StopOptions { flush, delete_token: false }).await;
     }
 

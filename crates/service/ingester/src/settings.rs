@@ -89,8 +89,8 @@ pub struct Settings {
     /// Interval for checking memtable age, disk usage and idle streams, and for syncing the WAL in
     /// [`SyncMode::Interval`].
     pub tick: Duration,
-    /// If true, shutdown flushes all rows and leaves the ring. If false, the rows stay in the WAL and the instance
-    /// stays in the ring.
+    /// If true, shutdown flushes all rows and leaves the ring. If false, it flushes the rows that no other ingester is
+    /// going to, and the instance stays in the ring.
     pub unregister_on_shutdown: bool,
     /// Timeout at shutdown for each commit, and again for the gateways. Rows that are not flushed in time stay in
     /// the WAL.

@@ -46,7 +46,7 @@ pub(crate) struct Shared {
     pub(crate) dir: Arc<WalDir>,
     pub(crate) integrity: Arc<Integrity>,
     pub(crate) standby: Standby,
-    /// Set when frames that a flush waits for have entered the active memtable.
+    /// Set when overdue rows, or frames that a flush waits for, have entered the active memtable.
     pub(crate) must_freeze: AtomicBool,
     pub(crate) kept: Kept,
     pub(crate) pushes: RecentPushes,

@@ -17,7 +17,7 @@ use skald_replica::{Frame, FrameId, Ledger, Patience, Progress, ReplicaId, Trust
 use skald_wal::Location;
 use tokio::{
     sync::{Notify, watch},
-    time::Instant,
+    time::{Instant, timeout},
 };
 
 use self::decoded::DecodedFrames;
@@ -106,6 +106,15 @@ impl Standby {
     pub(crate) fn urge(&self) {
         self.update(Ledger::urge);
         self.wants_round.notify_one();
+    }
+
+    /// Returns the frames that no owner confirms anew within `wait`.
+    pub(crate) async fn without_owner(&self, wait: Duration) -> Vec<StandbyFrame> {
+        self.update(|ledger, _| ledger.doubt());
+        self.wants_round.notify_one();
+        // The ledger has the outcome in either case.
+        let _ = timeout(wait, self.wait_until(|ledger| ledger.unconfirmed().next().is_none())).await;
+        self.ledger.lock().unconfirmed().cloned().collect()
     }
 
     /// Waits until a flush depends on the owners' answers, or reads have spent more on frames than a round costs.

@@ -10,6 +10,7 @@ mod kept;
 mod limits;
 mod operate;
 mod reads;
+mod replacement;
 mod replicas;
 mod sections;
 mod standby;
@@ -51,6 +52,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     BucketKind, DiskSpace, Ingester, IngesterError, IngesterParts, Origin, Settings,
+    service::{FinalFlush, StopOptions},
     tables::{Backing, Tables},
 };
 
@@ -89,6 +91,7 @@ struct World {
     origin: Origin,
     replication_factor: usize,
     probe_interval: Duration,
+    heartbeat_period: Duration,
     /// Whether other processes keep the ring's state during a restart.
     keeps_ring: bool,
     /// The ring and the network, if there are other ingesters.
@@ -103,7 +106,8 @@ impl World {
             temp: tempfile::tempdir().unwrap(),
             store: Arc::new(FaultStore::new(memory.clone(), seed)),
             memory,
-            now_ns: Arc::new(AtomicI64::new(1_000_000_000_000)),
+            // Less than the age of a memtable after the arrival numbers of the tests.
+            now_ns: Arc::new(AtomicI64::new(30_000_000_000)),
             disk_space: Arc::new(Mutex::new(DiskSpace { used: 0.1, free_bytes: 999 })),
             limits: Limits { max_global_streams_per_user: 0, ..Limits::default() },
             memtable_bytes: 64 << 20,
@@ -124,6 +128,7 @@ impl World {
             origin: Origin::default(),
             replication_factor: 1,
             probe_interval: Duration::from_secs(3600),
+            heartbeat_period: Duration::from_secs(5),
             keeps_ring: false,
             peers: None,
         }
@@ -134,6 +139,10 @@ impl World {
     }
 
     async fn try_start(&self) -> Result<Arc<Ingester>, IngesterError> {
+        self.try_start_pending().await.inspect(|ingester| ingester.activate())
+    }
+
+    async fn try_start_pending(&self) -> Result<Arc<Ingester>, IngesterError> {
         let incarnation = self.incarnations.fetch_add(1, Relaxed);
         let settings = Settings {
             wal_dir: PathBuf::from(WAL_DIR),
@@ -170,7 +179,7 @@ impl World {
         }
         let gateways = self.gateways.clone();
         let mut registry = Registry::default();
-        let started = Ingester::start(IngesterParts {
+        let started = Ingester::start_pending(IngesterParts {
             settings,
             disk: Arc::new(self.disk.clone()),
             flush_disk: self.flush_disk.clone(),
@@ -180,6 +189,7 @@ impl World {
             gossip,
             lifecycler: LifecyclerConfig {
                 join_wait: Duration::ZERO,
+                heartbeat_period: self.heartbeat_period,
                 unregister_on_shutdown: self.unregister,
                 ..LifecyclerConfig::new(INGESTER_RING, self.id, "127.0.0.1:9095")
             },
@@ -199,7 +209,13 @@ impl World {
         started
     }
 
-    /// A world whose ingesters keep their rows in the WAL when they stop.
+    /// Stops `ingester`. Unless it leaves the ring, its rows stay in the WAL.
+    async fn stop(&self, ingester: &Ingester) {
+        let flush = if self.unregister { FinalFlush::All } else { FinalFlush::Nothing };
+        ingester.stop(StopOptions { flush, delete_token: false }).await;
+    }
+
+    /// A world in which [`World::stop`] leaves the rows in the WAL.
     fn without_final_flush() -> World {
         World { unregister: false, ..World::new(1) }
     }

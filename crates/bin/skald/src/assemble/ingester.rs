@@ -20,7 +20,7 @@ use skald_disk::RealDisk;
 use skald_gossip::LifecyclerConfig;
 use skald_ingester::{BucketKind, Ingester, IngesterParts, Origin, Settings, disk_usage_of};
 use skald_ring::{INDEX_GATEWAY_RING, INGESTER_RING};
-use skald_server::{ApiError, Tenant};
+use skald_server::{ApiError, Lifecycle, Tenant};
 use skald_wire::{
     RpcError,
     api::{IngesterApi, ingester_server},
@@ -73,7 +73,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         terminate: terminate.clone(),
         registry: &mut registry,
     };
-    let ingester = Ingester::start(parts).await?;
+    let ingester = Ingester::start_pending(parts).await?;
     instance_name::stop_when_displaced(process, Arc::clone(&ingester), displaced);
     process.metrics.adopt(registry);
     let api: Arc<dyn IngesterApi> = ingester.clone();
@@ -89,9 +89,10 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             lifecycle.request_stop();
         }
     });
-    // A lone ingester has no peers that need to see it return.
-    if !shared.config.is_standalone() {
-        delay_readiness(process, shared.heartbeat_period() * SETTLED_HEARTBEATS);
+    match shared.config.is_standalone() {
+        // A lone ingester has no peers that call it, or need to see it return.
+        true => ingester.activate(),
+        false => join_when_serving(process, Arc::clone(&ingester)),
     }
     process.lifecycle.add_drain_step("ingester", move || async move { ingester.shutdown().await });
     Ok(())
@@ -131,10 +132,22 @@ async fn flush_tenant(
     }
 }
 
+/// Activates the ingester once the process takes calls, because peers count on it from then on.
+fn join_when_serving(process: &mut Process, ingester: Arc<Ingester>) {
+    let lifecycle = process.lifecycle.clone();
+    let delay = process.shared.heartbeat_period() * SETTLED_HEARTBEATS;
+    let checked = Arc::clone(&ingester);
+    lifecycle.add_ready_check(move || checked.readiness());
+    process.when_serving.push(Box::new(move || {
+        delay_readiness(&lifecycle, delay);
+        ingester.activate();
+    }));
+}
+
 /// Delays readiness by `duration`, so that a rolling update waits until the other processes see this ingester again.
-fn delay_readiness(process: &Process, duration: Duration) {
+fn delay_readiness(lifecycle: &Lifecycle, duration: Duration) {
     let since = Instant::now();
-    process.lifecycle.add_ready_check(move || match since.elapsed() < duration {
+    lifecycle.add_ready_check(move || match since.elapsed() < duration {
         true => Err(format!("Ingester not ready: waiting for {duration:?} after being ready")),
         false => Ok(()),
     });

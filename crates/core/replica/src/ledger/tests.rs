@@ -99,3 +99,16 @@ fn a_full_ledger_asks_for_flushes_and_takes_no_more() {
     ledger.round(0);
     assert!(ledger.has_urgent());
 }
+
+#[test]
+fn doubted_frames_are_unconfirmed_until_their_owner_answers() {
+    let mut ledger = ledger(2);
+    let mut owner = Receipts::new(7);
+    owner.stored(FrameId(0), 1);
+    ask(&mut ledger, &owner, 0);
+    assert!(ledger.unconfirmed().eq(&[1]));
+    ledger.doubt();
+    assert!(ledger.unconfirmed().eq(&[0, 1]));
+    ask(&mut ledger, &owner, 0);
+    assert!(ledger.unconfirmed().eq(&[1]));
+}

@@ -25,6 +25,12 @@ fn returning_with_another_log_loses_unflushed_rows() {
         ("forgotten and sealed", Instance { sealed: true, ..forgotten.clone() }, "new", None),
         ("left in order", Instance { forgotten: false, ..forgotten }, "new", None),
         ("a departure that was not finished", Instance { state: State::Leaving, ..known.clone() }, "new", lost),
+        (
+            "it stopped with all rows flushed",
+            Instance { state: State::Leaving, holds_nothing: true, ..known.clone() },
+            "new",
+            None,
+        ),
         ("it never took rows", Instance { registered_ms: 0, ..known.clone() }, "new", None),
         ("it had no log", Instance { writer: None, ..known.clone() }, "new", None),
         ("once before", Instance { lost: Some(earlier), ..known.clone() }, "old", Some(earlier)),
@@ -81,5 +87,24 @@ fn a_lost_log_counts_until_nobody_can_have_the_last_copies() {
             rings.forget("r", "b", 100_000);
             assert!(!RingView::new(&rings, "r", 100_000, &config).members()[0].lost_rows, "{what}");
         }
+    }
+}
+
+#[test]
+fn only_running_members_are_named_as_holders_of_last_copies() {
+    let heartbeat_timeout = Duration::from_millis(TIMEOUT_MS);
+    let cases: [(&str, _, _, usize, &[&str]); 6] = [
+        ("none has flushed", (100, 55), (100, 61), 3, &["b", "c"]),
+        ("one has flushed", (100, 62), (100, 61), 3, &["c"]),
+        ("all have flushed", (100, 62), (100, 62), 3, &[]),
+        ("one is dead", (80, 55), (100, 61), 3, &["c"]),
+        ("one is dead, and the other has flushed", (80, 55), (100, 62), 3, &[]),
+        ("there are no copies", (100, 55), (100, 55), 1, &[]),
+    ];
+    for (what, b, c, replication_factor, holders) in cases {
+        let config = RingConfig { heartbeat_timeout, replication_factor, ..RingConfig::default() };
+        let view = RingView::new(&state(b, c), "r", 100_000, &config);
+        assert_eq!(view.last_copy_holders("a"), holders, "{what}");
+        assert!(view.last_copy_holders("c").is_empty(), "{what}");
     }
 }

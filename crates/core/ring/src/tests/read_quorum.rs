@@ -5,7 +5,8 @@ use crate::{ReadQuorum, Rings, State};
 use skald_model::Writer;
 
 /// One letter per member: `+` answers, `-` fails and `?` is slow. The others answer, but `w` has lost a part of its
-/// WAL, `o` a flushed object, and `p` is PENDING. `O` has lost an object and fails.
+/// WAL, `o` a flushed object, and `p` is PENDING. `O` has lost an object and fails. `N` is new and fails, and `P`
+/// is PENDING without being new, and fails.
 fn quorum(members: &[u8], by_zone: bool) -> ReadQuorum {
     let mut rings = Rings::new();
     for (n, letter) in members.iter().enumerate() {
@@ -14,6 +15,11 @@ fn quorum(members: &[u8], by_zone: bool) -> ReadQuorum {
         match letter {
             b'w' => instance.lose_rows(1000),
             b'p' => instance.state = State::Pending,
+            b'N' | b'P' => {
+                instance.state = State::Pending;
+                instance.registered_ms = 0;
+                instance.holds_nothing = *letter == b'N';
+            }
             _ => {}
         }
         rings.update("r", instance, 1000).unwrap();
@@ -23,7 +29,7 @@ fn quorum(members: &[u8], by_zone: bool) -> ReadQuorum {
         let id = format!("i{n}");
         match letter {
             b'?' => {}
-            b'-' | b'O' => quorum.failed(&id, "down"),
+            b'-' | b'O' | b'N' | b'P' => quorum.failed(&id, "down"),
             _ => quorum.answered(&id),
         }
         if b"oO".contains(letter) {
@@ -70,5 +76,25 @@ fn the_error_names_those_that_are_missing() {
         let error = quorum.check().unwrap_err().to_string();
         assert!(error.contains(text), "{error}");
         assert_eq!(quorum.is_lost(), is_lost, "{members}");
+    }
+}
+
+#[test]
+fn new_members_neither_fail_nor_complete_a_read() {
+    for (members, complete) in
+        [("+++NNN", true), ("++-NNN", true), ("w++NNN", true), ("+--NNN", false), ("w+-NNN", false), ("+++PPN", false)]
+    {
+        for by_zone in [false, true] {
+            let checked = quorum(members.as_bytes(), by_zone).check();
+            assert_eq!(checked.is_ok(), complete, "{members} {by_zone}");
+            assert!(checked.err().is_none_or(|error| !error.to_string().contains("i5")), "{members}");
+        }
+    }
+}
+
+#[test]
+fn an_answer_can_be_spared_only_if_the_others_are_witnesses() {
+    for (members, can_be_spared) in [("+++", true), ("++?", false), ("++w", false), ("w++", true)] {
+        assert_eq!(quorum(members.as_bytes(), false).is_certain_without("i0"), can_be_spared, "{members}");
     }
 }

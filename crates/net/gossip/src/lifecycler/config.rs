@@ -27,6 +27,8 @@ pub struct LifecyclerConfig {
     pub version: String,
     /// The log it writes, if it writes one.
     pub writer: Option<Writer>,
+    /// True if its volume has no unflushed rows. Unless the ring knows it with such rows, it is then new.
+    pub starts_empty: bool,
     /// Interval between heartbeats. Must be well below the ring's heartbeat timeout.
     pub heartbeat_period: Duration,
     /// File that stores the token. If `None`, the token is derived from the id.
@@ -58,6 +60,7 @@ impl LifecyclerConfig {
             zone: String::new(),
             version: String::new(),
             writer: None,
+            starts_empty: false,
             heartbeat_period: Duration::from_secs(5),
             tokens_file: None,
             join_wait: Duration::from_secs(2),

@@ -6,7 +6,7 @@
 use super::LifecyclerConfig;
 use crate::Gossip;
 use parking_lot::Mutex;
-use skald_ring::{AutoForget, Instance, Rival, State, auto_forget};
+use skald_ring::{AutoForget, Instance, LostLog, Rival, State, auto_forget};
 use std::{
     sync::{
         Arc,
@@ -44,6 +44,7 @@ impl Registration {
     pub(super) fn write(&self, change: impl FnOnce(&mut Instance, u64)) {
         let mut record = self.record.lock();
         change(&mut record, self.gossip.now_ms());
+        self.bound_loss(&mut record);
         if let Some(rival) = self.rival(&record) {
             record.lose_rows(self.gossip.now_ms());
             if rival == Rival::Older && self.overruled.fetch_add(1, Relaxed) + 1 >= OVERRULED_MAX {
@@ -56,6 +57,20 @@ impl Registration {
         }
         if let Err(error) = self.gossip.update(&self.config.ring, record.clone()) {
             tracing::error!(%error, id = %record.id, "the instance's ring record was not written");
+        }
+    }
+
+    /// Moves the end of a loss back to the latest time that any member's clock shows. If a wrong clock has dated it, the
+    /// others could otherwise not flush beyond it, and the instance would stay unready.
+    fn bound_loss(&self, own: &mut Instance) {
+        let now_ms = self.gossip.now_ms();
+        let Some(lost) = own.lost.as_mut().filter(|lost| lost.ended_ms > now_ms) else { return };
+        let rings = self.gossip.snapshot();
+        let members = rings.records(&self.config.ring).map(|record| &record.instance);
+        let others = members.filter(|other| other.id != self.config.id && other.state != State::Left);
+        let latest_ms = others.map(|other| other.heartbeat_ms).fold(now_ms, u64::max);
+        if lost.ended_ms > latest_ms {
+            *lost = LostLog { flushed_ms: 0, ended_ms: latest_ms };
         }
     }
 

@@ -189,3 +189,48 @@ async fn silent_members_are_forgotten_only_after_enough_uptime() {
     .await;
     assert_eq!(lifecycler.state(), State::Pending);
 }
+
+#[tokio::test]
+async fn an_empty_instance_is_new_unless_the_ring_knows_it_with_rows() {
+    for (before, starts_empty, is_new) in [
+        ("nothing", true, true),
+        ("nothing", false, false),
+        ("a start that crashed", true, true),
+        ("a departure", true, true),
+        ("a crash", true, false),
+        ("a forgotten crash", true, false),
+    ] {
+        let gossip = Gossip::in_process(manual_clock(1000).1);
+        if before != "nothing" {
+            let config = LifecyclerConfig { writer: Writer::new("old"), starts_empty: true, ..config("a") };
+            let earlier = Lifecycler::start(gossip.clone(), config).await.unwrap();
+            if before != "a start that crashed" {
+                earlier.activate();
+            }
+            match before {
+                "a departure" => earlier.leave(0).await,
+                "a forgotten crash" => assert!(gossip.forget("r", "a")),
+                _ => {}
+            }
+        }
+        let config = LifecyclerConfig { writer: Writer::new("new"), starts_empty, ..config("a") };
+        let lifecycler = Lifecycler::start(gossip, config).await.unwrap();
+        assert_eq!(lifecycler.record().is_new(), is_new, "{before} {starts_empty}");
+        lifecycler.activate();
+        assert!(!lifecycler.record().holds_nothing);
+    }
+}
+
+#[tokio::test]
+async fn the_times_of_a_clock_that_was_ahead_do_not_last() {
+    let (time, clock) = manual_clock(900_000);
+    let config = LifecyclerConfig { writer: Writer::new("w"), ..config("a") };
+    let lifecycler = Lifecycler::start(Gossip::in_process(clock), config).await.unwrap();
+    lifecycler.set_flushed(900_000);
+    lifecycler.report_lost_rows();
+    time.store(5000, Ordering::Relaxed);
+    lifecycler.set_flushed(4000);
+    lifecycler.activate();
+    let record = lifecycler.record();
+    assert_eq!((record.flushed_ms, record.lost.unwrap().ended_ms), (4000, 5000));
+}

@@ -1,5 +1,7 @@
 //! One record of the WAL, decoded.
 
+use std::time::Duration;
+
 use skald_model::{BatchId, StreamBatch, TenantId};
 use skald_replica::{Frame, FrameId};
 use skald_wal::{Location, record::Record};
@@ -32,6 +34,14 @@ impl ReplayedPush {
             batches.extend(of_frame);
         }
         Self { tenant: record.tenant, id: record.id, batches, owned, standby, location, errors }
+    }
+
+    /// True if rows for the memtable arrived at least its maximum age ago. Arrival numbers follow the clock.
+    pub(super) fn is_overdue(&self, shared: &Shared) -> bool {
+        let now_ns = shared.clock.now_ns().unsigned_abs();
+        let mut ages =
+            self.batches.iter().map(|batch| Duration::from_nanos(now_ns.saturating_sub(batch.arrival_base())));
+        ages.any(|age| age >= shared.settings.memtable_age)
     }
 
     /// Restores the active streams and the ledger.

@@ -1,6 +1,9 @@
 //! Periodic maintenance: checks the age of the memtable, the size of the ring, disk usage and idle streams.
 
-use std::sync::{Arc, atomic::Ordering::Relaxed};
+use std::{
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
 
 use skald_ring::INGESTER_RING;
 use skald_runtime::blocking;
@@ -18,9 +21,7 @@ impl Ingester {
         let mut ticks = tokio::time::interval(self.shared.settings.tick);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut count = 0u32;
-        let started_ns = self.shared.clock.now_ns();
-        // A replayed memtable carries the time of the replay, but its rows may have arrived at any earlier time.
-        let arrived_ms = |first_ns: i64| if first_ns <= started_ns { 0 } else { millis(first_ns) };
+        let mut started_ns = self.shared.clock.now_ns();
         loop {
             tokio::select! {
                 () = self.stop.cancelled() => return,
@@ -28,6 +29,10 @@ impl Ingester {
             }
             self.refresh_status().await;
             let now_ns = self.shared.clock.now_ns();
+            started_ns = started_ns.min(now_ns);
+            // Rows may have arrived at any earlier time if they carry that of the replay, or of a clock that was ahead.
+            let arrived_ms =
+                move |first_ns: i64| if first_ns <= started_ns || first_ns > now_ns { 0 } else { millis(first_ns) };
             self.shared.standby.decoded.sweep();
             let standby_since_ms = self.shared.standby.uncovered().since_ns.map(arrived_ms);
             if standby_since_ms.is_some_and(|since_ms| self.may_be_last_replica(since_ms, millis(now_ns))) {
@@ -35,8 +40,7 @@ impl Ingester {
             }
             let must_freeze = self.shared.must_freeze.swap(false, Relaxed);
             if let Some(first_ns) = self.shared.tables.active().first_insert_ns() {
-                let age = i64::try_from(self.shared.settings.memtable_age.as_nanos()).unwrap_or(i64::MAX);
-                let old = now_ns.saturating_sub(first_ns) >= age;
+                let old = Duration::from_nanos(now_ns.abs_diff(first_ns)) >= self.shared.settings.memtable_age;
                 if old || must_freeze || self.may_be_last_replica(arrived_ms(first_ns), millis(now_ns)) {
                     self.shared.freeze().await;
                 }

@@ -1,22 +1,36 @@
 //! Shutdown: reject new pushes and wait for those in flight, flush, leave the ring with the final log position, and
 //! close the WAL. Rows that cannot be flushed stay in the WAL for the next startup.
 
-use std::{io, pin::pin, sync::atomic::Ordering::Relaxed, time::Duration};
+use std::{io, pin::pin, sync::atomic::Ordering::Relaxed};
 
 use skald_model::LogPosition;
 use skald_ring::INGESTER_RING;
 use skald_runtime::blocking;
 use skald_wire::RpcError;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::Ingester;
-use crate::{gateways, integrity::Check, keeper, takeover};
+use crate::{confirm::ASKED_WITHIN, gateways, integrity::Check, keeper, takeover};
+
+/// Bound on the flush of an ingester that stays in the ring, as a multiple of the wait for one commit. The chart and the
+/// systemd unit allow for the resulting two minutes.
+const OWN_FLUSH_WAITS_MAX: u32 = 6;
+
+/// The rows that a shutdown flushes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FinalFlush {
+    /// All stay in the WAL.
+    Nothing,
+    /// Those that no running ingester owns. The instance is expected back, but maybe without its volume.
+    Own,
+    /// Also its copies of the rows of other owners, because it leaves the ring.
+    All,
+}
 
 /// Options of a shutdown.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StopOptions {
-    /// Flush all rows and leave the ring. If false, the rows stay in the WAL.
-    pub(crate) flush: bool,
+    pub(crate) flush: FinalFlush,
     /// Delete the token file, so that the next startup takes a new position in the ring.
     pub(crate) delete_token: bool,
 }
@@ -48,9 +62,28 @@ impl Ingester {
         Ok(())
     }
 
-    /// Gives up after `wait` without a commit. Kept frames can amount to many memtables, so no fixed time would do.
-    async fn flush_while_it_progresses(&self, wait: Duration) -> Result<(), RpcError> {
-        let mut flushing = pin!(self.flush_for_good());
+    /// Flushes the memtables, and the standby frames whose owners do not answer or lack them.
+    async fn flush_own(&self) -> Result<(), RpcError> {
+        let shared = &self.shared;
+        let commits = shared.metrics.flushes.get();
+        shared.freeze().await;
+        let frames = shared.standby.without_owner(ASKED_WITHIN).await;
+        let taken_over = takeover::take_over(shared, frames).await;
+        shared.freeze().await;
+        shared.tables.wait_until(|tables| tables.frozen().is_empty()).await;
+        let has_standbys = shared.ring.replication_factor > 1 && shared.healthy.load(Relaxed) > 0;
+        if has_standbys && shared.metrics.flushes.get() > commits {
+            // Receipts end with the process. A standby that misses these commits has their rows flushed again.
+            sleep(ASKED_WITHIN).await;
+        }
+        taken_over
+    }
+
+    /// Runs `flush`, and gives up after a `shutdown_wait` without a commit. A backlog or kept frames can amount to many
+    /// memtables, so no fixed time would do.
+    async fn while_it_progresses(&self, flush: impl Future<Output = Result<(), RpcError>>) -> Result<(), RpcError> {
+        let wait = self.shared.settings.shutdown_wait;
+        let mut flushing = pin!(flush);
         loop {
             let commits = self.shared.metrics.flushes.get();
             match timeout(wait, &mut flushing).await {
@@ -58,6 +91,18 @@ impl Ingester {
                 Err(_) if self.shared.metrics.flushes.get() > commits => {}
                 Err(_) => return Err(RpcError::Deadline(format!("no commit within {wait:?}"))),
             }
+        }
+    }
+
+    async fn final_flush(&self, rows: FinalFlush) -> Result<(), RpcError> {
+        match rows {
+            FinalFlush::Nothing => Ok(()),
+            FinalFlush::Own => {
+                let limit = self.shared.settings.shutdown_wait * OWN_FLUSH_WAITS_MAX;
+                let flushed = timeout(limit, self.while_it_progresses(self.flush_own())).await;
+                flushed.map_err(|_| RpcError::Deadline(format!("not finished within {limit:?}")))?
+            }
+            FinalFlush::All => self.while_it_progresses(self.flush_for_good()).await,
         }
     }
 
@@ -75,9 +120,9 @@ impl Ingester {
         }
         let is_foreign = self.shared.integrity.check() == Check::Failed;
         let mut flushed = !is_foreign;
-        if options.flush && !is_foreign {
+        if options.flush != FinalFlush::Nothing && !is_foreign {
             self.lifecycler.leaving(self.shared.dir.manifest().committed);
-            if let Err(error) = self.flush_while_it_progresses(wait).await {
+            if let Err(error) = self.final_flush(options.flush).await {
                 flushed = false;
                 tracing::error!(
                     %error,
@@ -95,7 +140,7 @@ impl Ingester {
             // The LEFT state would claim that all rows are in the bucket.
             self.lifecycler.stay_registered_on_leave();
         }
-        if flushed && options.flush {
+        if flushed && options.flush == FinalFlush::All {
             self.lifecycler.leaving(end.seq);
             if end.seq > 0 && timeout(wait, gateways::wait_until_seen(&self.gateways, &end)).await.is_err() {
                 tracing::warn!(seq = end.seq, "stops before an index gateway has confirmed the last flush");

@@ -107,6 +107,16 @@ impl Ingester {
     /// If the data directory is locked, cannot be read or written, or is of another cluster or a newer release, or if
     /// the ring rejects the instance.
     pub async fn start(parts: IngesterParts<'_>) -> Result<Arc<Self>, IngesterError> {
+        let ingester = Self::start_pending(parts).await?;
+        ingester.activate();
+        Ok(ingester)
+    }
+
+    /// Like [`Ingester::start`], but stays PENDING until [`Ingester::activate`], for a caller that does not serve yet.
+    ///
+    /// # Errors
+    /// Those of [`Ingester::start`].
+    pub async fn start_pending(parts: IngesterParts<'_>) -> Result<Arc<Self>, IngesterError> {
         let catalog = Catalog::new(parts.store.clone(), SHARD_ZERO);
         let mut log = log_writer(&parts, catalog.clone());
         let roots = Roots::new(catalog.clone(), parts.monotonic.clone(), parts.gossip.clone());
@@ -116,7 +126,8 @@ impl Ingester {
 
         let metrics = Metrics::register(parts.registry);
         let tokens_file = parts.lifecycler.tokens_file.clone();
-        let config = LifecyclerConfig { writer: Some(accepted.volume.writer.clone()), ..parts.lifecycler };
+        let writer = Some(accepted.volume.writer.clone());
+        let config = LifecyclerConfig { writer, starts_empty: is_empty(&recovered), ..parts.lifecycler };
         let lifecycler = Arc::new(Lifecycler::start(parts.gossip.clone(), config).await?);
         let has_replicas = parts.ring.replication_factor > 1;
         let integrity =
@@ -195,7 +206,6 @@ impl Ingester {
         ingester.tasks.lock().push(tokio::spawn(confirmer.run(ingester.stop.clone())));
         let keeper = Keeper { shared, roots, disk_usage: ingester.disk_usage.clone() };
         ingester.tasks.lock().push(tokio::spawn(keeper.run(ingester.stop.clone())));
-        ingester.lifecycler.activate();
         Ok(ingester)
     }
 
@@ -258,6 +268,12 @@ async fn compare_origin(flusher: &Flusher, accepted: &Accepted, origin: Origin) 
     if let Err(error) = blocking(move || dir.set_origin(&origin)).await.expect("writing the origin does not panic") {
         tracing::warn!(%error, "the next start may need the bucket to check the volume");
     }
+}
+
+/// True if the WAL has no rows, and shows no sign of having lost any.
+fn is_empty(recovered: &Recovered) -> bool {
+    let Recovered { frozen, active, kept, damage, .. } = recovered;
+    frozen.is_empty() && active.is_empty() && kept.is_empty() && damage.is_empty()
 }
 
 fn log_writer(parts: &IngesterParts<'_>, catalog: Catalog) -> LogWriter {

@@ -14,7 +14,7 @@ async fn edited(edit: Edit) -> World {
     for number in 1..=3 {
         push(&ingester, number).await.unwrap();
     }
-    ingester.shutdown().await;
+    world.stop(&ingester).await;
     let mut files = world.volume();
     edit(&mut files);
     world.mount(&files);
@@ -66,7 +66,7 @@ async fn a_torn_write_is_no_loss() {
 async fn a_loss_without_replicas_fails_reads_until_it_is_on_record() {
     let world = edited(|files| _ = file(files, ".wal").pop()).await;
     world.store.reject_next(u64::MAX);
-    world.start().await.shutdown().await;
+    world.stop(&*world.start().await).await;
     let ingester = world.start().await;
     assert!(query(&ingester, all()).await.unwrap_err().to_string().contains("the file is cut short"));
     world.store.reject_next(0);

@@ -151,7 +151,7 @@ async fn shutdown_on_a_full_disk_loses_nothing() {
     world.unregister = false;
     let ingester = world.start().await;
     let rows = fill(&world, &ingester, &flushes, 3).await;
-    ingester.shutdown().await;
+    world.stop(&ingester).await;
     drop(ingester);
     world.disk.crash(skald_disk::Loss::Everything);
     let restarted = world.start().await;

@@ -189,7 +189,7 @@ async fn a_divided_memtable_survives_a_restart_and_a_sealed_log() {
         });
         world.store.reject_next(0);
         second.notified().await;
-        ingester.shutdown().await;
+        world.stop(&ingester).await;
         drop(ingester);
         world.disk.crash(skald_disk::Loss::Everything);
 
@@ -265,4 +265,23 @@ async fn a_sealed_log_with_spilled_memtables_loses_nothing() {
     ingester.flush().await;
     let stored = world.bucket_rows().await;
     assert_eq!((stored.len(), stored.into_iter().collect::<BTreeSet<_>>()), (20, rows));
+}
+
+#[tokio::test]
+async fn neither_a_restart_nor_a_clock_that_was_ahead_makes_a_memtable_young() {
+    for restarts in [true, false] {
+        let world = World::without_final_flush();
+        let right_ns = world.now_ns.fetch_add(if restarts { 0 } else { 3_600_000_000_000 }, Relaxed);
+        let mut ingester = world.start().await;
+        let row = push(&ingester, 1).await.unwrap();
+        if restarts {
+            world.stop(&ingester).await;
+            world.now_ns.fetch_add(61_000_000_000, Relaxed);
+            ingester = world.start().await;
+        } else {
+            world.now_ns.store(right_ns, Relaxed);
+        }
+        ingester.shared().tables.wait_until(Tables::is_empty).await;
+        assert_eq!(world.bucket_rows().await, [row], "{restarts}");
+    }
 }

@@ -42,7 +42,7 @@ async fn streams_in_the_log_count_after_a_restart() {
     push(&ingester, 1).await.unwrap();
     ingester.freeze().await;
     push(&ingester, 2).await.unwrap();
-    ingester.shutdown().await;
+    world.stop(&ingester).await;
     drop(ingester);
     let restarted = world.start().await;
     assert!(world.metrics().contains("loki_ingester_memory_streams{tenant=\"t\"} 2\n"));

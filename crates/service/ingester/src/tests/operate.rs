@@ -92,12 +92,12 @@ async fn a_stop_waits_until_a_gateway_has_seen_the_end_of_the_log() {
 }
 
 #[tokio::test]
-async fn an_ingester_that_stays_registered_keeps_its_rows_in_the_wal() {
+async fn an_ingester_that_stops_without_a_flush_keeps_its_rows_in_the_wal() {
     let mut world = World::new(1);
     world.unregister = false;
     let ingester = world.start().await;
     let row = push(&ingester, 1).await.unwrap();
-    ingester.shutdown().await;
+    world.stop(&ingester).await;
     assert_eq!(record(&world).0, State::Leaving);
     assert!(world.bucket_keys().await.is_empty());
     drop(ingester);
@@ -216,7 +216,7 @@ async fn a_long_log_is_replayed_in_little_memory() {
         ingester.push(push_of(number, vec![batch("a", number, &lines)])).await.unwrap();
         total += 1;
     }
-    ingester.shutdown().await;
+    world.stop(&ingester).await;
     drop(ingester);
     world.memtable_bytes = 1 << 20;
     world.frozen_bytes_max = 1 << 20;

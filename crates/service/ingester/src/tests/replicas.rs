@@ -68,7 +68,13 @@ impl Trio {
 
     pub(super) async fn stop(&self, number: usize) {
         let ingester = self.peers.reachable.lock().remove(IDS[number]).unwrap();
-        ingester.shutdown().await;
+        self.worlds[number].stop(&ingester).await;
+    }
+
+    /// Shuts an ingester down as a signal does. The others reach it until it has stopped.
+    pub(super) async fn terminate(&self, number: usize) {
+        self.ingester(number).shutdown().await;
+        self.stop(number).await;
     }
 
     /// Pushes a frame that the first ingester owns to the ingesters `to`. It has a row for each of `apps`.

@@ -39,7 +39,7 @@ async fn an_older_volume_flushes_into_a_new_log() {
             let snapshot = world.volume();
             world.store.reject_next(0);
             flush_each(&ingester, 2..=3).await;
-            ingester.shutdown().await;
+            world.stop(&ingester).await;
             if objects != "present" {
                 let change = Change { consumed: [(old.clone(), 3)].into_iter().collect(), ..Change::default() };
                 let catalog = Catalog::new(world.memory.clone(), SHARD_ZERO);
@@ -73,7 +73,7 @@ async fn the_ring_shows_a_volume_that_lacks_unflushed_rows() {
         push(&ingester, 1).await.unwrap();
         let snapshot = if is_empty { Files::new() } else { world.volume() };
         push(&ingester, 2).await.unwrap();
-        ingester.shutdown().await;
+        world.stop(&ingester).await;
         world.mount(&snapshot);
         assert_ne!(writer(&*world.start().await), writer(&ingester));
         assert!(!world.is_witness());
@@ -88,7 +88,7 @@ async fn a_cold_start_doubts_a_volume_that_may_lack_unflushed_rows() {
         let mut world = World::without_final_flush();
         let ingester = world.start().await;
         push(&ingester, 1).await.unwrap();
-        ingester.shutdown().await;
+        world.stop(&ingester).await;
         let key = keys::head_key(&writer(&ingester));
         let mut head = HeadRecord::decode(&world.memory.get(&key).await.unwrap()).unwrap();
         head.wal_position = ingester.shared().dir.position() + lead;
@@ -121,7 +121,7 @@ async fn what_a_restored_bucket_lacks_is_a_gap() {
         world.memory.delete(&world.bucket_keys().await[1..]).await.unwrap();
         match noticed_by {
             "start" => {
-                ingester.shutdown().await;
+                world.stop(&ingester).await;
                 ingester = world.start().await;
             }
             "flush" => ingester.flush().await,
@@ -171,7 +171,7 @@ async fn with_foreign_volume() -> World {
     let other = World { incarnations: AtomicU64::new(100), ..World::without_final_flush() };
     let ingester = other.start().await;
     push(&ingester, 1).await.unwrap();
-    ingester.shutdown().await;
+    other.stop(&ingester).await;
     let mut world = World::new(1);
     world.start().await.shutdown().await;
     world.mount(&other.volume());
