@@ -2,7 +2,7 @@
 //!
 //! Each ingester gets one request with all the batches that it replicates, and all replicas get the same bytes. The
 //! push ends as soon as every stream has reached its quorum, or one has lost it. The remaining requests continue in the
-//! background, limited by [`BACKGROUND_BYTES_MAX`] and by their timeout.
+//! background, limited by `stragglers` and by their timeout.
 //!
 //! Nothing is rolled back if the client disconnects. The push may be stored without an acknowledgement, and the rows of
 //! its retry are then duplicates.
@@ -12,8 +12,9 @@
 mod failures;
 mod plan;
 mod request;
+mod stragglers;
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use skald_model::{BatchId, TenantId};
 use skald_replica::ReplicaId;
@@ -29,9 +30,10 @@ use crate::{metrics::Metrics, sharding::PlacedBatch};
 use failures::Failures;
 use plan::{Assignment, Plan};
 use request::{Content, Request};
+use stragglers::Stragglers;
 
-/// Limit on the bytes in flight to ingesters, counted once per replica. A slow replica holds its share until its
-/// request times out. At the limit, pushes wait and then fail with 503.
+/// Limit on the bytes in flight to ingesters, counted once per replica. At the limit, pushes wait and then fail with
+/// 503. Half of it is kept for the requests that pushes wait for.
 const BACKGROUND_BYTES_MAX: usize = 512 << 20;
 
 /// Time that a push waits for its share of [`BACKGROUND_BYTES_MAX`].
@@ -58,6 +60,7 @@ pub(crate) struct Replicator {
     timeout: Duration,
     distributor: String,
     budget: Arc<Semaphore>,
+    stragglers: Arc<Stragglers>,
     metrics: Arc<Metrics>,
 }
 
@@ -82,6 +85,7 @@ impl Replicator {
             timeout,
             distributor,
             budget: Arc::new(Semaphore::new(BACKGROUND_BYTES_MAX)),
+            stragglers: Arc::new(Stragglers::new(BACKGROUND_BYTES_MAX / 2)),
             metrics,
         }
     }
@@ -148,16 +152,26 @@ impl Replicator {
         let metrics = Arc::clone(&self.metrics);
         let failures = Arc::clone(&self.failures);
         let instance = Arc::clone(&assignment.instance);
+        let stragglers = Arc::clone(&self.stragglers);
         tokio::spawn(skald_server::in_current_request(async move {
-            let outcome = match tokio::time::timeout(timeout, request.send(&*client)).await {
-                Ok(outcome) => outcome,
-                Err(_) => {
-                    Err(RpcError::Deadline(format!("ingester {} did not answer within {timeout:?}", instance.id)))
-                }
+            let replica = ReplicaId::of(&instance.id);
+            let mut call = pin!(async {
+                let outcome = tokio::time::timeout(timeout, request.send(&*client)).await;
+                let late =
+                    |_| RpcError::Deadline(format!("ingester {} did not answer within {timeout:?}", instance.id));
+                outcome.map_err(late)?
+            });
+            let outcome = tokio::select! {
+                biased;
+                outcome = &mut call => outcome,
+                // The receiver is dropped once the outcome of the push is decided.
+                () = responses.closed() => match stragglers.admit(replica, permit.num_permits()) {
+                    Some(_admitted) => call.await,
+                    None => Err(RpcError::Deadline(format!("ingester {} is too far behind", instance.id))),
+                },
             };
             metrics.append(&instance.addr, outcome.as_ref().err());
-            failures.record(ReplicaId::of(&instance.id), outcome.as_ref().err());
-            // The receiver is dropped once the outcome of the push is decided.
+            failures.record(replica, outcome.as_ref().err());
             let _ = responses.send(Response { assignment: index, outcome }).await;
             drop(permit);
         }));

@@ -58,6 +58,24 @@ fn a_quorum_of_each_stream_decides() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_hung_ingester_does_not_use_up_the_bytes_in_flight() {
+    let (clients, stored) = ingesters([Behaviour::Store, Behaviour::Silent, Behaviour::Store]);
+    let metrics = Arc::new(Metrics::register(&mut Registry::default(), 3));
+    let replicator = Replicator::new(clients, Arc::new(|| false), Duration::from_secs(5), "d".into(), metrics);
+    let tenant = TenantId::new("t").unwrap();
+    let mut builder = StreamBatchBuilder::with_capacity(8);
+    builder.push(Timestamp(1), &vec![b'x'; 1 << 20], []);
+    let batch = builder.finish(&Labels::from_pairs([("app", "a")]), 1).unwrap();
+    let pushes = 2 * (BACKGROUND_BYTES_MAX >> 20);
+    let start = tokio::time::Instant::now();
+    for number in 0..pushes {
+        let batches = vec![PlacedBatch { token: 1, batch: batch.clone() }];
+        assert_eq!(replicator.replicate(&ring(3), &tenant, number as u64, batches).await, Ok(()));
+    }
+    assert_eq!((start.elapsed(), stored.lock().len()), (Duration::ZERO, 2 * pushes));
+}
+
 #[test]
 fn replicas_get_the_same_bytes() {
     let (_, mut stored) = run([Behaviour::Store; 3], false);
