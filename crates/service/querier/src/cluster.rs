@@ -10,7 +10,10 @@ use skald_runtime::Clock;
 use skald_wire::api::{ClientFactory, GatewayApi, IngesterApi};
 use tokio::sync::watch;
 
-use crate::tenant_lists::{Holding, TenantLists};
+use crate::{
+    laggards::Laggards,
+    tenant_lists::{Holding, TenantLists},
+};
 
 /// The querier's view of the other services.
 pub struct Cluster {
@@ -25,6 +28,8 @@ pub struct Cluster {
     pub zone: String,
     /// Starts empty.
     pub tenant_lists: TenantLists,
+    /// Starts empty.
+    pub laggards: Laggards,
     /// Factory for ingester clients.
     pub ingesters: ClientFactory<dyn IngesterApi>,
     /// Factory for index gateway clients.
@@ -33,6 +38,16 @@ pub struct Cluster {
     pub limits: LimitsHandle,
     /// The wall clock.
     pub clock: Clock,
+}
+
+/// The ingesters that a read asks.
+pub(crate) struct Targets {
+    /// Those that may have rows of the tenant.
+    pub(crate) set: ReadSet,
+    /// Ids of the members that are outside its shard, and in `set` only for lack of a current list of their tenants.
+    pub(crate) bystanders: Vec<String>,
+    /// Log positions that cover its rows from all others.
+    pub(crate) need: CommitVector,
 }
 
 impl Cluster {
@@ -55,15 +70,16 @@ impl Cluster {
         self.ingester_ring().shuffle_shard_with_lookback(tenant.as_str(), size, self.lookback, self.now_ms()).read_set()
     }
 
-    /// Returns the ingesters that may have rows of `tenant`, and log positions that cover its rows from all others.
+    /// Returns the ingesters that may have rows of `tenant`.
     /// `wants_kept` includes those that may keep frames of flushed rows, which their lists do not show.
-    pub(crate) async fn read_set(&self, tenant: &TenantId, wants_kept: bool) -> (ReadSet, CommitVector) {
+    pub(crate) async fn read_set(&self, tenant: &TenantId, wants_kept: bool) -> Targets {
         let view = self.ingester_ring();
         let mut need = view.leaving_positions().clone();
         let mut set = view.shuffle_shard(tenant.as_str(), self.shard_size(tenant)).read_set();
         let others: Vec<&Member> = view.members().iter().filter(|member| !includes(&set, member)).collect();
+        let mut bystanders = Vec::new();
         if others.is_empty() {
-            return (set, need);
+            return Targets { set, bystanders, need };
         }
         let recent = self.recent_shard(tenant);
         let key = tenant_key(tenant.as_str());
@@ -75,10 +91,14 @@ impl Cluster {
                 Holding::Nothing(flushed) if !wants_kept && !member.lost_rows => need.merge(&flushed),
                 // Otherwise any two dead ingesters would fail the queries of all tenants.
                 Holding::Unknown if !member.healthy && !includes(&recent, member) => {}
+                Holding::Unknown => {
+                    bystanders.push(member.instance.id.clone());
+                    set.members.push(member.clone());
+                }
                 _ => set.members.push(member.clone()),
             }
         }
-        (set, need)
+        Targets { set, bystanders, need }
     }
 
     /// Returns the index gateways in the order in which to try them. Any gateway can serve any request, so the current

@@ -10,7 +10,7 @@
 //!
 //! `cpu` moves work to the query workers. `cost` has the statistics of one task, and `prometheus` those of the process.
 //!
-//! `tail` serves live tails.
+//! `laggards` and `responder` keep a slow or hung ingester from delaying reads. `tail` serves live tails.
 //!
 //! Invariants:
 //!
@@ -27,7 +27,9 @@ mod error;
 mod exec;
 mod executor;
 mod fetch;
+mod laggards;
 mod prometheus;
+mod responder;
 mod service;
 mod snapshot;
 mod tail;
@@ -37,6 +39,7 @@ mod tests;
 mod worker;
 
 pub use cluster::Cluster;
+pub use laggards::Laggards;
 pub use service::{Querier, QuerierParts};
 pub use tenant_lists::TenantLists;
 pub use worker::Schedulers;

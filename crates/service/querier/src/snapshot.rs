@@ -127,10 +127,9 @@ impl<Q: IngesterQuery> Snapshot<Q> {
             if view.deletions != *attempt.storage.deletions {
                 return Err(Failure::Deleted(view.deletions));
             }
-            // The other replicas of a lost object's rows may still be in the memory of an ingester that is silent.
+            // The other replicas of a lost object's rows may be in the memory of an ingester that was not waited for.
+            // Standbys keep theirs on disk, and return them only on request.
             let lost: Vec<Writer> = view.lost_replicas.iter().filter_map(|id| Writer::new(id)).collect();
-            responses.discount(&lost)?;
-            // Standbys keep their replicas on disk, and return them only on request.
             if lost.iter().any(|writer| !requested.contains(writer)) {
                 attempt.add_lost_writers(&lost);
                 continue;

@@ -11,6 +11,7 @@ mod fakes;
 mod fields;
 mod hidden;
 mod imports;
+mod laggards;
 mod latest;
 mod live;
 mod memory_sections;

@@ -177,6 +177,7 @@ impl Start {
                 ring: environment.ring,
                 zone: String::new(),
                 tenant_lists: Default::default(),
+                laggards: Default::default(),
                 lookback: Duration::from_secs(3600),
                 ingesters: environment.network.ingester_clients(),
                 gateways: environment.network.gateway_clients(),

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
-use skald_querier::{Cluster, Querier, QuerierParts, TenantLists};
+use skald_querier::{Cluster, Laggards, Querier, QuerierParts, TenantLists};
 use tokio_util::sync::CancellationToken;
 
 use crate::{process::Process, schedulers};
@@ -21,6 +21,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         lookback: config.ingester.memtable_age.0 + LOOKBACK_MARGIN,
         zone: config.ingester.lifecycler.availability_zone.clone(),
         tenant_lists: TenantLists::default(),
+        laggards: Laggards::default(),
         ingesters: shared.peers.ingesters(),
         gateways: shared.peers.gateways(),
         limits: shared.limits.clone(),

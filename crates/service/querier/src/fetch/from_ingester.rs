@@ -3,9 +3,9 @@
 use std::{ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use skald_wire::{api::IngesterApi, pb};
+use skald_wire::pb;
 
-use crate::error::Failure;
+use crate::{error::Failure, responder::Responder};
 
 /// An ingester only copies bytes, so a slower one has probably failed.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct Object<'a> {
     pub(crate) name: &'a str,
     /// The ingester that has the object, or `None` if it is in the bucket.
-    pub(crate) ingester: Option<Arc<dyn IngesterApi>>,
+    pub(crate) ingester: Option<Arc<Responder>>,
     /// The range of the pages of each unfolded section that the task has opened.
     pub(crate) unfolded: Vec<Range<u64>>,
 }
@@ -24,7 +24,7 @@ pub(crate) struct Object<'a> {
 ///
 /// # Errors
 /// Always [`Failure::SectionGone`]. If the ingester has failed, the next attempt finds that out.
-pub(super) async fn read(ingester: &dyn IngesterApi, name: &str, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, Failure> {
+pub(super) async fn read(ingester: &Responder, name: &str, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, Failure> {
     let requested = ranges.iter().map(|range| pb::ByteRange { start: range.start, end: range.end }).collect();
     let request = pb::SectionRanges { object: name.to_owned(), ranges: requested };
     let response = tokio::time::timeout(TIMEOUT, ingester.read_section(request)).await;

@@ -14,7 +14,7 @@ use skald_model::{Rows, Stretch, TenantId, Timestamp, Writer};
 use skald_retention::{Deletion, Retention, Visible};
 use skald_segment::{PageRead, Selection};
 use skald_server::Workers;
-use skald_wire::{api::IngesterApi, pb};
+use skald_wire::pb;
 
 use super::variants::KnownOverlaps;
 use crate::{
@@ -23,6 +23,7 @@ use crate::{
     cpu::Compute,
     error::Failure,
     fetch::{Fetcher, Object},
+    responder::Responder,
 };
 
 /// Context of one attempt at a task.
@@ -45,7 +46,7 @@ pub(crate) struct Attempt {
     /// Logs of which a view has reported a lost object.
     lost_writers: Mutex<Vec<Writer>>,
     /// The ingester of each object with memory sections.
-    pub(super) offered: Mutex<HashMap<String, Arc<dyn IngesterApi>>>,
+    pub(super) offered: Mutex<HashMap<String, Arc<Responder>>>,
 }
 
 /// Access to a tenant's rows, and the rules that hide some of them.

@@ -13,7 +13,7 @@ use super::{
     attempt::Attempt,
     duplicates::times_of,
     feed::Content,
-    ingesters::{self, ByIngester, IngesterRows, Responses, decode_message},
+    ingesters::{self, ByIngester, IngesterRows, OfferedSection, Responses, decode_message},
     scope::Scope,
 };
 use crate::error::Failure;
@@ -56,7 +56,7 @@ pub(crate) trait IngesterQuery: Send + Sync {
     ) -> impl Future<Output = Result<Responses<Self::Response>, Failure>> + Send;
 
     /// Takes the memory sections that a response offers.
-    fn take_sections(_response: &mut Self::Response) -> Vec<pb::MemorySection> {
+    fn take_sections(_response: &mut Self::Response) -> Vec<OfferedSection> {
         Vec::new()
     }
 
@@ -130,7 +130,7 @@ impl IngesterQuery for AllRows {
         ingesters::rows(attempt, &request).await
     }
 
-    fn take_sections(response: &mut IngesterRows) -> Vec<pb::MemorySection> {
+    fn take_sections(response: &mut IngesterRows) -> Vec<OfferedSection> {
         response.take_sections()
     }
 
@@ -189,7 +189,7 @@ impl IngesterQuery for FirstRows {
         ingesters::rows(attempt, &request).await
     }
 
-    fn take_sections(response: &mut IngesterRows) -> Vec<pb::MemorySection> {
+    fn take_sections(response: &mut IngesterRows) -> Vec<OfferedSection> {
         response.take_sections()
     }
 

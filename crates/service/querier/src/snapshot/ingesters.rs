@@ -1,11 +1,12 @@
 //! Calls to all ingesters that may have rows of a tenant, and the quorum of their responses.
 
+mod calls;
 mod rounds;
 
 use std::{future::Future, sync::Arc};
 
 use futures::{Stream, StreamExt};
-use skald_model::{CommitVector, Rows, TimeSet, Timestamp, Writer};
+use skald_model::{CommitVector, Rows, TimeSet, Timestamp};
 use skald_ring::{Instance, ReadQuorum};
 use skald_wire::{
     RpcError,
@@ -16,8 +17,10 @@ use skald_wire::{
 use self::rounds::Reply;
 use super::attempt::{Attempt, Storage};
 use crate::{
+    cluster::Targets,
     cost::{TaskCost, Timer, add},
     error::Failure,
+    responder::Responder,
 };
 
 /// One value for each ingester, ordered by id.
@@ -32,18 +35,8 @@ pub(crate) struct Responses<T> {
     asked: usize,
 }
 
-impl<T> Responses<T> {
-    /// Checks the quorum without the ingesters whose logs, those of `writers`, have lost a flushed object.
-    ///
-    /// # Errors
-    /// If a silent ingester may hold the last copy of a row.
-    pub(crate) fn discount<'w>(&mut self, writers: impl IntoIterator<Item = &'w Writer>) -> Result<(), Failure> {
-        for writer in writers {
-            self.quorum.discount(writer);
-        }
-        self.quorum.check().map_err(|error| Failure::internal(error.to_string()))
-    }
-}
+/// A memory section, and the ingester that has it.
+pub(crate) type OfferedSection = (pb::MemorySection, Arc<Responder>);
 
 /// Rows of one ingester: its first message and the stream of the remaining ones.
 pub(crate) struct IngesterRows {
@@ -51,12 +44,14 @@ pub(crate) struct IngesterRows {
     /// Time ranges that contain all of its rows.
     pub(crate) times: TimeSet,
     rest: RpcStream<pb::QueryRowsPart>,
+    responder: Arc<Responder>,
 }
 
 impl IngesterRows {
     /// Takes the memory sections, which have the rows that the ingester does not send.
-    pub(super) fn take_sections(&mut self) -> Vec<pb::MemorySection> {
-        std::mem::take(&mut self.first.sections)
+    pub(super) fn take_sections(&mut self) -> Vec<OfferedSection> {
+        let sections = std::mem::take(&mut self.first.sections);
+        sections.into_iter().map(|section| (section, self.responder.clone())).collect()
     }
 
     /// Returns whether the ingester has no rows. Reads messages until the first row or the end of the stream.
@@ -109,11 +104,12 @@ where
         return Err(Failure::internal("the querier has not read the list of ingesters from the bucket yet"));
     }
     // `need` starts with the positions of ingesters that have left or are not asked, since nobody else reports those.
-    let (set, mut need) = cluster.read_set(tenant, !attempt.lost_writers().is_empty()).await;
+    let Targets { set, bystanders, mut need } = cluster.read_set(tenant, !attempt.lost_writers().is_empty()).await;
     if set.members.is_empty() {
         return Err(Failure::internal("empty ring: no ingester is registered"));
     }
-    let (replies, quorum) = rounds::run(attempt, &set, &call).await?;
+    let (replies, quorum) = rounds::run(attempt, &set, &bystanders, &call).await?;
+    quorum.check().map_err(|error| Failure::internal(error.to_string()))?;
     let mut by_ingester = Vec::with_capacity(replies.len());
     for (instance, reply) in replies {
         need.merge(&reply.need);
@@ -121,26 +117,36 @@ where
     }
     // A merge breaks ties by the order of its inputs, which must not depend on who responded first.
     by_ingester.sort_by(|a, b| a.0.id.cmp(&b.0.id));
-    let mut responses = Responses { by_ingester, need, quorum, asked: set.members.len() };
-    responses.discount([])?;
-    add(&cost.ingesters, responses.by_ingester.len() as u64);
-    Ok(responses)
+    add(&cost.ingesters, by_ingester.len() as u64);
+    Ok(Responses { by_ingester, need, quorum, asked: set.members.len() })
 }
 
 /// Requests the rows in memory.
 pub(super) async fn rows(attempt: &Attempt, request: &pb::QueryRows) -> Result<Responses<IngesterRows>, Failure> {
-    call_all(attempt, |api, standby| {
+    let calls = call_all(attempt, |api, standby| {
         let mut request = request.clone();
         request.selection.get_or_insert_default().standby = Some(standby);
         async move {
             let mut rest = api.query(request).await?;
             let first = rest.next().await;
             let mut first = first.ok_or_else(|| RpcError::Internal("an ingester answered nothing".into()))??;
-            let times = TimeSet::union(first.times.iter().map(|t| (Timestamp(t.from_ns), Timestamp(t.to_ns))));
-            Reply::new(first.need.take(), first.reliance.take(), IngesterRows { first, times, rest })
+            Reply::new(first.need.take(), first.reliance.take(), (api, first, rest))
         }
-    })
-    .await
+    });
+    let Responses { by_ingester: begun, need, quorum, asked } = calls.await?;
+    let mut by_ingester = Vec::with_capacity(begun.len());
+    for (instance, (client, first, rest)) in begun {
+        let responder = Arc::new(Responder {
+            instance: instance.clone(),
+            client,
+            laggards: attempt.storage.cluster.laggards.clone(),
+            can_be_spared: quorum.is_certain_without(&instance.id),
+        });
+        let times = TimeSet::union(first.times.iter().map(|t| (Timestamp(t.from_ns), Timestamp(t.to_ns))));
+        let rest = responder.clone().watch(rest);
+        by_ingester.push((instance, IngesterRows { first, times, rest, responder }));
+    }
+    Ok(Responses { by_ingester, need, quorum, asked })
 }
 
 /// Requests the streams in memory, or their labels if the selection says so.

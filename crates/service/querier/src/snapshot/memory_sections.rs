@@ -21,14 +21,14 @@ pub(super) fn add<Q: IngesterQuery>(
     // The run id of a flushed section is the id of its flush.
     let flushed = listed.iter().filter(|(reference, _)| is_intact && reference.unfolded);
     let flush_ids: HashSet<[u8; 16]> = flushed.map(|(_, entry)| entry.run_id.to_le_bytes()).collect();
-    for (instance, response) in responses {
-        for pb::MemorySection { object, entry, flush_id } in Q::take_sections(response) {
+    for (_, response) in responses {
+        for (pb::MemorySection { object, entry, flush_id }, ingester) in Q::take_sections(response) {
             if flush_ids.contains(&flush_id[..]) {
                 continue;
             }
             // An ingester of a later release may write sections that this one cannot read.
             let decoded = SectionEntry::decode(&entry).map_err(|error| Failure::SectionGone(error.to_string()))?;
-            attempt.offered.lock().insert(object.clone(), (attempt.storage.cluster.ingesters)(instance));
+            attempt.offered.lock().insert(object.clone(), ingester);
             listed.push((pb::SectionRef { object, entry, unfolded: true }, decoded));
         }
     }

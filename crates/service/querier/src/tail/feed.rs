@@ -2,12 +2,13 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use futures::StreamExt;
+use futures::{StreamExt, stream::FuturesUnordered};
 use skald_memory::Memory;
 use skald_model::{Rows, TenantId};
 use skald_ring::{Member, ReadSet, ReadTracker};
 use skald_runtime::Clock;
 use skald_wire::pb;
+use tokio::time::timeout_at;
 use tokio_stream::{StreamMap, wrappers::ReceiverStream};
 
 use super::{
@@ -59,13 +60,36 @@ impl Feed {
             coverage,
         };
         feed.connect(|member| member.healthy);
-        for (id, link) in feed.links.iter_mut() {
-            if let Some(Event::Connected) = link.next().await {
-                feed.coverage.connected(id, now_ns);
-            }
-        }
+        feed.await_links(now_ns).await;
         feed.coverage.restart(now_ns);
         feed
+    }
+
+    /// Waits until the new links are connected or have failed. Laggards that a quorum can spare connect later.
+    async fn await_links(&mut self, now_ns: i64) {
+        let laggards = &self.cluster.laggards;
+        let mut quorum = self.set.quorum();
+        let mut waiting: Vec<&Member> = self.set.members.iter().filter(|member| member.healthy).collect();
+        let mut first_events = FuturesUnordered::new();
+        for (id, link) in self.links.iter_mut() {
+            first_events.push(async move { (id.clone(), link.next().await) });
+        }
+        loop {
+            let is_certain = quorum.is_certain();
+            let deadline = waiting.iter().filter(|_| is_certain).map(|member| laggards.begin_wait(member)).max();
+            let next = match deadline {
+                Some(deadline) => timeout_at(deadline, first_events.next()).await.unwrap_or(None),
+                None => first_events.next().await,
+            };
+            let Some((id, event)) = next else { break };
+            for member in waiting.extract_if(.., |member| member.instance.id == id) {
+                laggards.end_wait(&member.instance);
+            }
+            if let Some(Event::Connected) = event {
+                quorum.answered(&id);
+                self.coverage.connected(&id, now_ns);
+            }
+        }
     }
 
     /// Returns the time before which every acknowledged row has been in an [`Update`], itself or as a missed one.

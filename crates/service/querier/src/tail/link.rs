@@ -11,7 +11,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::span::Span;
 
-/// Timeout for opening the stream. A tail's start waits this long for a hanging ingester.
+/// Timeout for opening the stream. A tail's start waits this long for a hanging ingester that its quorum needs.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Number of queued events. Under backpressure the ingester drops rows, and the tail reads them from storage.

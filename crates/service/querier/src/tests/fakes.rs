@@ -178,6 +178,24 @@ impl World {
         *self.ingesters[ingester].mode.lock() = Mode::Hangs;
     }
 
+    pub(super) fn slow_down(&self, ingester: usize, delay: Duration) {
+        *self.ingesters[ingester].mode.lock() = Mode::Slow(delay);
+    }
+
+    pub(super) fn hang_after_first_message(&self, ingester: usize) {
+        *self.ingesters[ingester].mode.lock() = Mode::HangsMidway;
+    }
+
+    pub(super) fn pause_after_first_message(&self, ingester: usize, pause: Duration) {
+        *self.ingesters[ingester].mode.lock() = Mode::PausesMidway(pause);
+    }
+
+    /// Adds an ingester without rows, and starts the querier anew.
+    pub(super) fn add_ingester(&mut self) {
+        self.ingesters.push(Arc::new(FakeIngester::new(Rows::default(), CommitVector::new())));
+        self.executor = Arc::new(executor(self.bucket.clone(), &self.ingesters, &self.gateway));
+    }
+
     pub(super) fn hang_tails(&self, ingester: usize) {
         *self.ingesters[ingester].mode.lock() = Mode::HangsTails;
     }
@@ -280,8 +298,12 @@ fn executor(store: Arc<FaultStore>, ingesters: &[Arc<FakeIngester>], gateway: &A
     let mut by_addr: HashMap<String, Arc<dyn IngesterApi>> = HashMap::new();
     for (i, ingester) in ingesters.iter().enumerate() {
         let (id, addr) = (format!("ingester-{i}"), format!("10.0.0.{i}:9095"));
-        let instance =
-            Instance { state: State::Active, writer: Some(writer(i)), ..Instance::new(INGESTER_RING, &id, &addr) };
+        let instance = Instance {
+            state: State::Active,
+            registered_ms: 1,
+            writer: Some(writer(i)),
+            ..Instance::new(INGESTER_RING, &id, &addr)
+        };
         rings.update(INGESTER_RING, instance, 1_000).unwrap();
         by_addr.insert(addr, ingester.clone());
     }
@@ -298,6 +320,7 @@ fn executor(store: Arc<FaultStore>, ingesters: &[Arc<FakeIngester>], gateway: &A
         ring: RingConfig::default(),
         zone: String::new(),
         tenant_lists: Default::default(),
+        laggards: Default::default(),
         lookback: Duration::from_secs(3_600),
         ingesters: Arc::new(move |member: &Instance| by_addr[&member.addr].clone()),
         gateways: Arc::new(move |_: &Instance| gateway.clone()),

@@ -1,8 +1,11 @@
 //! A fake ingester with fixed rows and injectable failures.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicUsize, Ordering},
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -29,6 +32,12 @@ pub(super) enum Mode {
     /// Responses fail midway.
     Breaks,
     Hangs,
+    /// Delays every call.
+    Slow(Duration),
+    /// Hangs once it has sent the first message of a response.
+    HangsMidway,
+    /// Pauses after the first message of a response, but serves other calls meanwhile.
+    PausesMidway(Duration),
     /// Serves queries, but hangs on tails.
     HangsTails,
 }
@@ -63,8 +72,31 @@ impl FakeIngester {
         }
     }
 
-    fn check(&self) -> Result<(), RpcError> {
-        if *self.mode.lock() == Mode::Dead { Err(RpcError::Unavailable("dead".into())) } else { Ok(()) }
+    async fn check(&self) -> Result<(), RpcError> {
+        let mode = *self.mode.lock();
+        match mode {
+            Mode::Dead => return Err(RpcError::Unavailable("dead".into())),
+            Mode::Hangs => {
+                let _guard = Hanging::new(&self.hanging);
+                std::future::pending::<()>().await;
+            }
+            Mode::Slow(delay) => tokio::time::sleep(delay).await,
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Returns the time between the first message of a response and the others.
+    fn pause_midway(&self) -> Option<Duration> {
+        let mut mode = self.mode.lock();
+        match *mode {
+            Mode::PausesMidway(pause) => Some(pause),
+            Mode::HangsMidway => {
+                *mode = Mode::Hangs;
+                Some(Duration::MAX)
+            }
+            _ => None,
+        }
     }
 
     /// Rows of the selection, sorted.
@@ -127,12 +159,9 @@ impl IngesterApi for FakeIngester {
     }
 
     async fn query(&self, request: pb::QueryRows) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
-        self.check()?;
+        self.check().await?;
         *self.last_caller.lock() = (skald_server::current_request_id(), skald_server::current_traceparent());
-        if *self.mode.lock() == Mode::Hangs {
-            let _guard = Hanging::new(&self.hanging);
-            return std::future::pending().await;
-        }
+        let pause = self.pause_midway();
         if let Some(object) = self.encoded.lock().as_ref().filter(|_| request.sections) {
             let first = pb::QueryRowsPart {
                 need: Some((&self.need).into()),
@@ -155,15 +184,28 @@ impl IngesterApi for FakeIngester {
             parts.truncate(2);
             parts.push(Err(RpcError::Unavailable("connection lost".into())));
         }
-        Ok(futures::stream::iter(parts).boxed())
+        let parts = futures::stream::iter(parts).enumerate().then(move |(number, part)| async move {
+            if let Some(pause) = pause.filter(|_| number == 1) {
+                tokio::time::sleep(pause).await;
+            }
+            part
+        });
+        Ok(parts.boxed())
     }
 
     async fn read_section(&self, request: pb::SectionRanges) -> Result<pb::SectionBytes, RpcError> {
+        self.check().await?;
         self.encoded.lock().as_mut().unwrap().read(&request)
     }
 
+    async fn tenants(&self, _: pb::TenantsRequest) -> Result<pb::TenantList, RpcError> {
+        self.check().await?;
+        let tenants = if self.rows.lock().is_empty() { Vec::new() } else { vec![skald_ring::tenant_key(TENANT)] };
+        Ok(pb::TenantList { need: Some((&self.need).into()), version: 1, tenants, is_complete: true })
+    }
+
     async fn streams(&self, selection: pb::Selection) -> Result<pb::StreamsResponse, RpcError> {
-        self.check()?;
+        self.check().await?;
         let rows = restored(&self.select(&selection));
         let info = |(labels, range): (&Labels, std::ops::Range<usize>)| pb::StreamInfo {
             labels: labels_to_bytes(labels),
@@ -192,7 +234,7 @@ impl IngesterApi for FakeIngester {
     }
 
     async fn bounds(&self, _: pb::BoundsRequest) -> Result<pb::BoundsResponse, RpcError> {
-        self.check()?;
+        self.check().await?;
         let rows = self.rows.lock();
         let range = rows.time_range();
         let arrivals = rows.timestamps.iter().zip(&rows.arrivals);
@@ -208,7 +250,7 @@ impl IngesterApi for FakeIngester {
     }
 
     async fn tail(&self, _: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError> {
-        self.check()?;
+        self.check().await?;
         if *self.mode.lock() == Mode::HangsTails {
             return std::future::pending().await;
         }
