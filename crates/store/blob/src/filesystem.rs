@@ -164,6 +164,14 @@ impl Inner {
             let path = self.objects.join(key);
             match self.disk.remove(&path) {
                 Ok(()) => {}
+                // An empty directory would slow every listing. It goes only by name, since other processes rely on
+                // those that they have created.
+                Err(_) if self.disk.metadata(&path).is_ok_and(|meta| meta.is_dir) => {
+                    let mut durable = self.durable_dirs.lock();
+                    if self.disk.remove_dir(&path).is_ok() {
+                        durable.remove(&path);
+                    }
+                }
                 // Sync the directory anyway: this may be the retry of a delete whose sync failed.
                 Err(e) if is_absent(&e) => {}
                 Err(e) => {
@@ -258,5 +266,24 @@ impl BlobStore for FilesystemStore {
     async fn delete(&self, keys: &[String]) -> Result<(), BlobError> {
         let keys = keys.to_vec();
         self.with_inner("", move |inner, _| inner.delete(&keys)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_disk::SimDisk;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_directory_goes_only_by_name_and_when_it_is_empty() {
+        let disk = SimDisk::new(0);
+        let store = FilesystemStore::open(Arc::new(disk.clone()), Path::new("/data")).unwrap();
+        store.put("log/w/1", "x".into()).await.unwrap();
+        for (key, expect) in [("log/w", true), ("log/w/1", true), ("log/w", false)] {
+            store.delete(&[key.to_owned()]).await.unwrap();
+            assert_eq!(disk.metadata(Path::new("/data/objects/log/w")).is_ok(), expect, "{key}");
+        }
+        store.create("log/w/2", "y".into()).await.unwrap();
     }
 }
