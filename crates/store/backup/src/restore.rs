@@ -54,6 +54,7 @@ pub async fn restore(
 
     reserve(&target, id).await?;
     target.delete(&keys::root_copy_key(root.shard)).await?;
+    target.delete(keys::SEALS_KEY).await?;
     // Left over from the lost bucket, they would deny that it was put back.
     for head in target.list(keys::HEADS_PREFIX).await? {
         target.delete(&head.key).await?;

@@ -218,7 +218,7 @@ fn compare(
         let (count, bytes) = audit.roles.entry(role).or_default();
         (*count, *bytes) = (*count + 1, *bytes + meta.size);
         match role {
-            _ if logs::is_unread(newest.root(), &meta.key) => audit.unread.push(meta.key.clone()),
+            _ if logs::is_unread(newest.root(), meta) => audit.unread.push(meta.key.clone()),
             Role::Flushed if !logs::is_given_up(newest.root(), &meta.key) => {
                 audit.live.push(LiveObject { key: meta.key.clone(), size: meta.size, sections: Vec::new() });
             }

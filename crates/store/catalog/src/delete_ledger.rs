@@ -1,18 +1,31 @@
 //! The lasting record of delete requests, outside the roots.
 //!
 //! A root drops finished requests, and an older root never had the newer ones. The ledger keeps them all, so that their
-//! rows stay removed when an older root, volume or backup comes back. Records are only ever added, so two ledgers merge
-//! by union. `docs/format/deletes.md` has the format and the order of writes.
+//! rows stay removed when an older root, volume or backup comes back. Records are only ever added or archived, so two
+//! ledgers merge by union. `docs/format/deletes.md` has the format and the order of writes.
 
+mod archive;
+mod archiving;
 mod record;
 mod standing;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use futures::{StreamExt, TryStreamExt, stream};
+use skald_blob::{BlobError, BlobMeta};
 
-use self::record::Event;
-pub use self::standing::{DeleteInForce, Standing};
+pub use self::{
+    archive::decode_delete_archive,
+    archiving::Archived,
+    standing::{DeleteInForce, Standing},
+};
+use self::{
+    archive::{Archive, ArchiveId, COPIES},
+    record::Event,
+};
 use crate::{
     client::Catalog,
     deletes::{DeleteHistory, DeleteId, DeleteRequest},
@@ -25,6 +38,9 @@ use crate::{
 /// Concurrent reads of records. They are tiny, and a start reads them all.
 const RECORD_READS_MAX: usize = 32;
 
+/// Listings after which objects that keep disappearing count as a failure.
+const LISTINGS_MAX: usize = 3;
+
 /// The delete requests of one bucket, as last read.
 #[derive(Clone, Debug, Default)]
 pub struct DeleteLedger {
@@ -32,9 +48,18 @@ pub struct DeleteLedger {
     cancelled: BTreeSet<DeleteId>,
     /// The intact records in the bucket.
     stored: BTreeSet<(DeleteId, Event)>,
+    archives: BTreeMap<ArchiveId, StoredArchive>,
     damaged: BTreeSet<String>,
     /// The state of the root for which the records were last listed.
     followed: Option<RootState>,
+}
+
+/// An archive in the bucket.
+#[derive(Clone, Debug)]
+struct StoredArchive {
+    archive: Arc<Archive>,
+    /// The intact copies.
+    copies: BTreeSet<u8>,
 }
 
 /// The parts of a root that change whenever the ledger gains a record.
@@ -94,7 +119,12 @@ impl DeleteLedger {
 
     /// Whether the bucket has all records of the finished request, so that roots may drop it.
     pub fn has_finished(&self, id: DeleteId) -> bool {
-        self.stored.contains(&(id, Event::Finished)) && self.stored.contains(&(id, Event::FinishedCopy))
+        self.is_stored((id, Event::Finished)) && self.is_stored((id, Event::FinishedCopy))
+    }
+
+    /// Whether the bucket has `record`, on its own or in an archive.
+    fn is_stored(&self, record: (DeleteId, Event)) -> bool {
+        self.stored.contains(&record) || self.archives.values().any(|stored| stored.archive.records.contains(&record))
     }
 
     /// Adds a request, or its finish, in memory.
@@ -138,15 +168,8 @@ impl DeleteLedger {
     /// If the bucket fails.
     pub async fn save(&mut self, catalog: &Catalog) -> Result<(), CatalogError> {
         for (&id, request) in &self.requests {
-            // The latest event first, so that an interrupted copy does not show a settled request as pending.
-            let events = [
-                (Event::Cancelled, self.cancelled.contains(&id)),
-                (Event::Finished, !request.is_pending()),
-                (Event::FinishedCopy, !request.is_pending()),
-                (Event::Requested, true),
-            ];
-            for (event, has_happened) in events {
-                if has_happened && !self.stored.contains(&(id, event)) {
+            for event in record::events(request, self.cancelled.contains(&id)) {
+                if !self.is_stored((id, event)) {
                     let key = record::key(id, event);
                     catalog.store().put(&key, record::encode(request)).await?;
                     self.stored.insert((id, event));
@@ -154,15 +177,86 @@ impl DeleteLedger {
                 }
             }
         }
+        self.save_archives(catalog).await
+    }
+
+    /// Writes the missing or damaged copy of each archive.
+    async fn save_archives(&mut self, catalog: &Catalog) -> Result<(), CatalogError> {
+        for StoredArchive { archive, copies } in self.archives.values_mut() {
+            for copy in COPIES {
+                if !copies.contains(&copy) {
+                    let key = archive.id.key(copy);
+                    catalog.store().put(&key, archive.bytes.clone()).await?;
+                    copies.insert(copy);
+                    self.damaged.remove(&key);
+                }
+            }
+        }
         Ok(())
     }
 
-    async fn read_new_records(&mut self, catalog: &Catalog) -> Result<(), CatalogError> {
+    /// Lists the ledger, reads what is new, and returns the listing.
+    async fn read_new_records(&mut self, catalog: &Catalog) -> Result<Vec<BlobMeta>, CatalogError> {
+        for _ in 1..LISTINGS_MAX {
+            match self.list_and_read(catalog).await {
+                // A later archive has replaced it.
+                Err(CatalogError::Blob(BlobError::NotFound { .. })) => {}
+                outcome => return outcome,
+            }
+        }
+        self.list_and_read(catalog).await
+    }
+
+    async fn list_and_read(&mut self, catalog: &Catalog) -> Result<Vec<BlobMeta>, CatalogError> {
         let listed = catalog.list_all(DELETES_PREFIX).await?;
-        let listed: BTreeSet<_> = listed.iter().filter_map(|meta| record::parse_key(&meta.key)).collect();
-        self.stored.retain(|record| listed.contains(record));
         self.damaged.clear();
-        let reads: Vec<_> = listed.difference(&self.stored).map(|&(id, event)| read(catalog, id, event)).collect();
+        let archives = listed.iter().filter_map(|meta| ArchiveId::parse_key(&meta.key)).collect();
+        self.read_archives(catalog, archives).await?;
+        let records = listed.iter().filter_map(|meta| record::parse_key(&meta.key)).collect();
+        self.read_records(catalog, records).await?;
+        Ok(listed)
+    }
+
+    async fn read_archives(
+        &mut self,
+        catalog: &Catalog,
+        listed: BTreeSet<(ArchiveId, u8)>,
+    ) -> Result<(), CatalogError> {
+        self.archives.retain(|&id, stored| {
+            stored.copies.retain(|&copy| listed.contains(&(id, copy)));
+            !stored.copies.is_empty()
+        });
+        for (id, copy) in listed {
+            if self.archives.get(&id).is_some_and(|stored| stored.copies.contains(&copy)) {
+                continue;
+            }
+            let key = id.key(copy);
+            match Archive::decode(id, catalog.store().get(&key).await?) {
+                Ok(archive) => self.insert_archive(archive, copy),
+                Err(source @ FormatError::Newer { .. }) => return Err(CatalogError::Format { key, source }),
+                Err(_) => _ = self.damaged.insert(key),
+            }
+        }
+        Ok(())
+    }
+
+    fn insert_archive(&mut self, archive: Archive, copy: u8) {
+        for (request, is_cancelled) in &archive.requests {
+            if *is_cancelled { self.cancel(request) } else { self.insert(request) }
+        }
+        let entry = self.archives.entry(archive.id);
+        let stored = entry.or_insert_with(|| StoredArchive { archive: Arc::new(archive), copies: BTreeSet::new() });
+        stored.copies.insert(copy);
+    }
+
+    async fn read_records(
+        &mut self,
+        catalog: &Catalog,
+        listed: BTreeSet<(DeleteId, Event)>,
+    ) -> Result<(), CatalogError> {
+        self.stored.retain(|record| listed.contains(record));
+        let new = listed.into_iter().filter(|&record| !self.is_stored(record));
+        let reads: Vec<_> = new.map(|(id, event)| read(catalog, id, event)).collect();
         let mut records = stream::iter(reads).buffered(RECORD_READS_MAX);
         while let Some((id, event, request)) = records.try_next().await? {
             // The key alone proves a cancellation.

@@ -167,8 +167,8 @@ impl Garbage {
     }
 }
 
-/// The last consumed position that is no SEAL. A SEAL is never deleted: it tells a returning writer that its log has
-/// ended.
+/// The last consumed position that is no SEAL. A SEAL tells a returning writer that its log has ended, and stays until
+/// the log is retired.
 fn last_folded(content: &Content, writer: &Writer) -> u64 {
     let root = content.root();
     root.consumed.get(writer).saturating_sub(root.ended.contains(writer).into())

@@ -3,9 +3,11 @@
 //! A listing cannot show that the last objects of a log are missing, but a head record beyond them does. It also tells
 //! such a loss from a restore, which puts the record back together with the log.
 
+use std::collections::HashMap;
+
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_model::{CommitVector, Writer, varint};
+use skald_model::{CommitVector, Timestamp, Writer, varint};
 
 use crate::{
     client::{Catalog, READS_MAX},
@@ -54,15 +56,38 @@ impl HeadRecord {
     }
 }
 
+/// What a listing shows of the logs.
+#[derive(Clone, Debug, Default)]
+pub struct LogListing {
+    /// The last known object of each log, even if it or earlier ones are missing.
+    pub heads: CommitVector,
+    /// The bucket's time at which each object above the root was written.
+    pub written: HashMap<(Writer, u64), Timestamp>,
+}
+
 impl Catalog {
     /// The last known object of each log, even if it or earlier ones are missing.
     ///
     /// # Errors
     /// If the bucket fails.
     pub async fn log_heads(&self, root: &Root) -> Result<CommitVector, CatalogError> {
-        let mut heads = self.recorded_heads(root).await?;
-        heads.merge(&self.last_log_objects().await?);
-        Ok(heads)
+        Ok(self.list_logs(root).await?.heads)
+    }
+
+    /// Lists the logs and their head records.
+    ///
+    /// # Errors
+    /// If the bucket fails.
+    pub async fn list_logs(&self, root: &Root) -> Result<LogListing, CatalogError> {
+        let mut listing = LogListing { heads: self.recorded_heads(root).await?, written: HashMap::new() };
+        for meta in self.list_all(keys::LOGS_PREFIX).await? {
+            let Some((writer, seq)) = keys::parse_log_key(&meta.key) else { continue };
+            listing.heads.raise(&writer, seq);
+            if seq > root.consumed.get(&writer) {
+                listing.written.insert((writer, seq), Timestamp::from_millis(meta.modified_ms));
+            }
+        }
+        Ok(listing)
     }
 
     /// The positions in the head records of the logs that have not ended in `root`.

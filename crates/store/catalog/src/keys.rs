@@ -10,8 +10,10 @@
 //! cat/<shard>/r/<!generation, 16 hex>   shard root; complemented, so that the newest is listed first
 //! cat/<shard>/p/<hash, 32 hex>          immutable page of entries, keyed by its content
 //! deletes/<id, 16 hex>.<event>          lasting record of a delete request
+//! deletes/settled-<hash, 16 hex>.<n>    copy `n` of an archive of such records
 //! cat/<shard>/q/<hash, 32 hex>          copy of that page
 //! cluster/root/<shard>                  copy of the newest root
+//! cluster/seals                         archive of the SEALs of retired logs
 //! seg/<shard>/<yyyymmdd>/<id>           folded sections; the day is the day of creation
 //! sum/<shard>/<hash>/<start>-<length>   summary of a window of the tenant with that hash
 //! cluster/clock                         no content; its modification time is the bucket's time
@@ -184,6 +186,9 @@ pub const CLOCK_KEY: &str = "cluster/clock";
 
 /// Key of the cluster id.
 pub const CLUSTER_KEY: &str = "cluster/id";
+
+/// Key of the archive of SEALs.
+pub const SEALS_KEY: &str = "cluster/seals";
 
 /// Key of the marker of an unfinished restore from a backup. Servers do not start while it exists.
 pub const RESTORE_KEY: &str = "cluster/restore";

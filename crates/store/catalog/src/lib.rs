@@ -21,6 +21,7 @@
 //!
 //! Not here: merging rows (`segment`, `compactor`), serving views (`index-gateway`), deleting objects (`compactor`).
 mod absence;
+mod age;
 mod audit;
 mod change;
 mod client;
@@ -49,6 +50,7 @@ mod page;
 mod plan;
 mod recover;
 mod repair;
+mod retired;
 mod root;
 #[cfg(test)]
 mod samples;
@@ -58,6 +60,7 @@ mod usage;
 mod view;
 
 pub use absence::Absence;
+pub use age::age;
 pub use audit::{Audit, LiveObject, Loss, LossKind, ObjectCheck, Overlap, Role, check_object, matches_checksums};
 pub use change::Change;
 pub use client::Catalog;
@@ -65,13 +68,13 @@ pub use cluster::ClusterId;
 pub use commit::RootOutcome;
 pub use content::Content;
 pub use cursor::{COMMITS_MAX, RootCursor};
-pub use delete_ledger::{DeleteInForce, DeleteLedger, Standing};
+pub use delete_ledger::{Archived, DeleteInForce, DeleteLedger, Standing, decode_delete_archive};
 pub use deletes::{DeleteChange, DeleteHistory, DeleteId, DeleteRequest};
 pub use entry::{Entry, EntryKey, KeepClass, WINDOW_NS};
 pub use error::CatalogError;
 pub use frame::FormatError;
 pub use gc::{GRACE, Garbage, References, RootAge, oldest_kept};
-pub use head::HeadRecord;
+pub use head::{HeadRecord, LogListing};
 pub use keys::{SHARD_ZERO, Shard};
 pub use log::{FlushBody, FlushOutcome};
 pub use log_damage::{LogRead, MISSING, MISSING_OBJECTS_MAX, damage_cause};
@@ -85,6 +88,7 @@ pub use plan::{
     plan_days, plan_fold, plan_merges, plan_moves, raise_cutoffs,
 };
 pub use repair::{Action, Repair, Step};
+pub use retired::decode_seal_archive;
 pub use root::{Closed, CommitId, Cutoffs, HarmlessRise, Root};
 pub use seal::{decode_seal, encode_seal, is_seal};
 pub use spill::{DELTA_BYTES_MAX, PAGE_BYTES_MAX, needs_spill, spill, touched_pages};

@@ -121,6 +121,8 @@ impl LogWriter {
         let checked_at = self.clock.now();
         let cluster = self.join_cluster(volume).await?;
         let survey = Survey::take(&self.catalog, &volume.logs()).await?;
+        // The registration of a retired log is deleted on purpose.
+        self.lacked_registration &= !survey.root.is_retired(&volume.writer);
         let id_modified_ms = self.catalog.store().head(keys::CLUSTER_KEY).await?.modified_ms;
         let bucket = Bucket { cluster, placed_ms: id_modified_ms.max(self.directory_created_ms) };
         self.lacks_objects = survey.shortened().next().is_some();

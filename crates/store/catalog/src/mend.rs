@@ -89,8 +89,8 @@ impl Catalog {
         expected: &'a CommitVector,
     ) -> BoxFuture<'a, Result<Vec<Flaw>, CatalogError>> {
         Box::pin(async move {
-            let seals = stream::iter(root.ended.clone()).map(|writer| {
-                let position = LogPosition { seq: root.consumed.get(&writer), writer };
+            let positions: Vec<LogPosition> = root.seals().collect();
+            let seals = stream::iter(positions).map(|position| {
                 self.compare(keys::log_key(&position.writer, position.seq), encode_seal(&position), FlawKind::Missing)
             });
             let seals = seals.buffered(READS_MAX).try_collect::<Vec<_>>();
@@ -170,9 +170,10 @@ impl Catalog {
     }
 }
 
-/// Keys of the registrations of the writers in `root` and in `logs`.
+/// Keys of the registrations of the writers in `root` and in `logs`, except the retired ones.
 fn registrations(root: &Root, logs: &CommitVector) -> BTreeSet<String> {
-    root.consumed.iter().chain(logs.iter()).map(|(writer, _)| keys::writer_key(writer)).collect()
+    let writers = root.consumed.iter().chain(logs.iter()).map(|(writer, _)| writer);
+    writers.filter(|writer| !root.is_retired(writer)).map(keys::writer_key).collect()
 }
 
 fn flaw(key: String, stored: Option<Bytes>, bytes: &Bytes, if_absent: FlawKind) -> Option<Flaw> {

@@ -11,6 +11,7 @@ mod days;
 mod fold;
 mod merge;
 mod packs;
+mod pieces;
 mod policy;
 #[cfg(test)]
 mod simulation;

@@ -146,7 +146,12 @@ impl Catalog {
         // Running processes accept only a higher generation than theirs. No commit takes less than a millisecond.
         let listed = self.roots().await?.first().map_or(0, |root| root.generation);
         let generation = listed.max(now.as_millis().unsigned_abs());
-        let base = Root { consumed, collected, created_at: now, ..Root::genesis(self.shard()) };
+        let mut base = Root { consumed, collected, created_at: now, ..Root::genesis(self.shard()) };
+        for (writer, seal) in self.archived_seals().await?.iter().filter(|(writer, _)| !logs.contains_key(*writer)) {
+            base.consumed.raise(writer, seal);
+            base.collected.raise(writer, seal);
+            base.ended.insert(writer.clone());
+        }
         self.stand_in(&Content::new(Arc::new(base), Vec::new()), generation, scan.entries, records).await
     }
 

@@ -1,8 +1,8 @@
 //! The SEAL: the object that ends the log of a dead writer.
 //!
 //! It is created at the position of the writer's next object. If the writer is alive after all, its next create fails
-//! and it starts a new log under a new id. SEALs are kept forever. Without one, a delayed PUT of the dead writer could
-//! extend a log that all readers consider ended.
+//! and it starts a new log under a new id. A SEAL stays until its log is retired, after which the root fences the
+//! writer.
 
 use bytes::Bytes;
 use skald_model::{LogPosition, Writer, varint};

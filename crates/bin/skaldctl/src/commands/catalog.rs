@@ -5,7 +5,10 @@ use std::{fmt::Write as _, io::Write as _};
 use anstyle::Style;
 use anyhow::{Context, anyhow};
 use bytes::Bytes;
-use skald_catalog::{Catalog, Entry, HeadRecord, Root, SHARD_ZERO, decode_seal, is_seal, keys, read_page};
+use skald_catalog::{
+    Catalog, Entry, HeadRecord, Root, SHARD_ZERO, decode_delete_archive, decode_seal, decode_seal_archive, is_seal,
+    keys, read_page,
+};
 use skald_model::Timestamp;
 
 use super::segment::{self, Depth};
@@ -50,6 +53,17 @@ pub(crate) async fn inspect(session: &Session, args: &CatalogInspectArgs) -> any
             "head record: {writer} of cluster {} has committed {} objects\n",
             head.cluster, head.seq
         ));
+    }
+    if key == keys::SEALS_KEY {
+        let seals = decode_seal_archive(&read_all(&mut object).await?).with_context(unreadable)?;
+        return print(&format!("archive of the SEALs of {} retired logs\n", seals.len()));
+    }
+    if key.starts_with(keys::DELETES_PREFIX)
+        && let Some(requests) = decode_delete_archive(key, read_all(&mut object).await?)
+    {
+        let requests = requests.with_context(unreadable)?;
+        let cancelled = requests.iter().filter(|(_, is_cancelled)| *is_cancelled).count();
+        return print(&format!("archive of {} delete requests, {cancelled} of them cancelled\n", requests.len()));
     }
     if key.starts_with(keys::SUMMARIES_PREFIX) {
         let summary = skald_segment::Summary::decode(&read_all(&mut object).await?).with_context(unreadable)?;

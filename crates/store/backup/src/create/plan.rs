@@ -66,11 +66,11 @@ fn catalog_items(root: &Arc<Root>) -> Vec<Item> {
     items
 }
 
-/// The consumed SEALs, and every position from the root to the end of its log. `listed` has the size of each key.
+/// The SEALs that the root needs, and every position from the root to the end of its log. `listed` has the size of each key.
 fn log_items(root: &Root, listed: &BTreeMap<String, u64>) -> Vec<Item> {
     let mut items = Vec::new();
-    for writer in &root.ended {
-        items.push(Item { key: keys::log_key(writer, root.consumed.get(writer)), kind: Kind::Side, bytes: 0 });
+    for seal in root.seals() {
+        items.push(Item { key: keys::log_key(&seal.writer, seal.seq), kind: Kind::Side, bytes: 0 });
     }
     let mut heads = CommitVector::new();
     for (writer, seq) in listed.keys().filter_map(|key| keys::parse_log_key(key)) {

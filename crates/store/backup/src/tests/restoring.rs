@@ -1,6 +1,6 @@
 use skald_blob::BlobStore;
-use skald_catalog::{Change, keys};
-use skald_model::{LogPosition, Writer};
+use skald_catalog::{Change, DeleteLedger, GRACE, keys};
+use skald_model::{CommitVector, LogPosition, Timestamp, Writer};
 
 use super::{
     cluster::Cluster,
@@ -39,6 +39,31 @@ async fn a_whole_restore_has_pages_seals_rules_and_ledgers() {
         assert_eq!(restored.store.get(key).await, cluster.store.get(key).await, "{key}");
     }
     assert!(restored.keys("ring/").await.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn archived_requests_and_retired_logs_outlast_a_restore() {
+    let site = Site::new();
+    let cluster = &site.cluster;
+    cluster.rewrite("a1 a7").await;
+    let older = site.create().await.id;
+    for number in 0..16 {
+        let request = cluster.request_delete(&number.to_string()).await;
+        cluster.finish_delete(&request).await;
+    }
+    for _ in 0..2 {
+        DeleteLedger::archive(&cluster.catalog, Timestamp::MAX, GRACE).await.unwrap();
+    }
+    assert_eq!(cluster.keys(keys::DELETES_PREFIX).await.len(), 2);
+    let writer = Writer::new("gone").unwrap();
+    let seal: CommitVector = [(writer.clone(), 1)].into_iter().collect();
+    let ended = vec![writer.clone()];
+    cluster.commit(Change { consumed: seal.clone(), collected: seal, ended, ..Change::default() }).await;
+
+    let newer = site.create().await;
+    assert!(newer.manifest.faults.is_empty(), "{:?}", newer.manifest.faults);
+    assert!(site.restored(&newer.id).await.content().await.root().is_retired(&writer));
+    assert_eq!(site.restored(&older).await.requests_in_force().await, 16);
 }
 
 #[tokio::test(start_paused = true)]

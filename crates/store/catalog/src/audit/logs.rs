@@ -12,6 +12,7 @@ use crate::{
     keys,
     loss::{LossState, LossSubject},
     root::Root,
+    seal::encode_seal,
 };
 
 impl Catalog {
@@ -75,9 +76,13 @@ pub(super) fn is_given_up(root: &Root, key: &str) -> bool {
     keys::parse_log_key(key).is_some_and(|(writer, seq)| root.has_given_up(&LogPosition { writer, seq }))
 }
 
-/// Whether `key` is a log position that was garbage-collected, or lies behind a SEAL. An ingester of Skald 0.2 writes
+/// Whether `meta` is at a log position that was garbage-collected, or lies behind a SEAL. An ingester of Skald 0.2 writes
 /// there after its volume was put back.
-pub(super) fn is_unread(root: &Root, key: &str) -> bool {
-    let Some((writer, seq)) = keys::parse_log_key(key) else { return false };
+pub(super) fn is_unread(root: &Root, meta: &BlobMeta) -> bool {
+    let Some((writer, seq)) = keys::parse_log_key(&meta.key) else { return false };
+    if root.is_retired(&writer) && seq == root.consumed.get(&writer) {
+        // The SEAL is deleted only some time after the log was retired.
+        return meta.size != encode_seal(&LogPosition { writer, seq }).len() as u64;
+    }
     seq <= root.collected.get(&writer) || (root.ended.contains(&writer) && seq > root.consumed.get(&writer))
 }

@@ -33,6 +33,19 @@ impl Event {
     }
 }
 
+/// The events that have happened to `request`. The latest comes first, so that an interrupted copy of its records does
+/// not show a settled request as pending.
+pub(super) fn events(request: &DeleteRequest, is_cancelled: bool) -> impl Iterator<Item = Event> + use<> {
+    let is_finished = !request.is_pending();
+    let events = [
+        (Event::Cancelled, is_cancelled),
+        (Event::Finished, is_finished),
+        (Event::FinishedCopy, is_finished),
+        (Event::Requested, true),
+    ];
+    events.into_iter().filter_map(|(event, has_happened)| has_happened.then_some(event))
+}
+
 pub(super) fn key(id: DeleteId, event: Event) -> String {
     format!("{DELETES_PREFIX}{id}.{}", event.suffix())
 }

@@ -1,10 +1,11 @@
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc, time::Duration};
 
 use skald_blob::{MemoryStore, MeteredStore, Operation};
 use skald_model::Timestamp;
+use skald_runtime::Clock;
 
 use super::*;
-use crate::{Change, CommitId, DeleteChange, samples::tenant};
+use crate::{Change, CommitId, DeleteChange, GRACE, samples::tenant};
 
 fn request() -> DeleteRequest {
     DeleteRequest {
@@ -123,4 +124,117 @@ fn the_stored_sample_is_read_and_written() {
     assert_eq!(record::key(request().id(), Event::Requested), KEY);
     assert_eq!(record::encode(&request()), SAMPLE);
     assert_eq!(record::decode(record::parse_key(KEY).unwrap().0, SAMPLE), Ok(request()));
+}
+
+const DAY: Duration = Duration::from_secs(86_400);
+
+/// A bucket whose clock is at 0, with the records of the `finished` requests, of a cancelled one and of a pending one.
+async fn with_requests(finished: Range<i64>) -> Catalog {
+    let catalog = Catalog::new(Arc::new(MemoryStore::with_clock(Clock::fixed(0))), 0);
+    add_finished(&catalog, finished).await;
+    let mut ledger = DeleteLedger::default();
+    ledger.cancel(&DeleteRequest { query: "cancelled".into(), ..request() });
+    ledger.insert(&request());
+    ledger.save(&catalog).await.unwrap();
+    catalog
+}
+
+async fn add_finished(catalog: &Catalog, numbers: Range<i64>) {
+    let mut ledger = DeleteLedger::default();
+    for number in numbers {
+        let query = format!("finished {number}");
+        ledger.insert(&DeleteRequest { query, finished_at: Some(Timestamp(number)), ..request() });
+    }
+    ledger.save(catalog).await.unwrap();
+}
+
+/// Returns the requests that were archived, and the objects that were deleted.
+async fn archive(catalog: &Catalog, now: Duration) -> (usize, usize) {
+    let archived = DeleteLedger::archive(catalog, Timestamp(0).later_by(now), GRACE).await.unwrap();
+    (archived.requests, archived.deleted)
+}
+
+async fn keys_of(catalog: &Catalog) -> Vec<String> {
+    catalog.list_all(DELETES_PREFIX).await.unwrap().into_iter().map(|meta| meta.key).collect()
+}
+
+/// The requests that apply to a root which is older than all of them.
+async fn in_force(catalog: &Catalog) -> Vec<DeleteInForce> {
+    DeleteLedger::load(catalog).await.unwrap().in_force(&Root::genesis(0))
+}
+
+#[tokio::test]
+async fn an_archive_replaces_the_records_of_settled_requests() {
+    let catalog = with_requests(0..20).await;
+    let before = in_force(&catalog).await;
+    assert_eq!(before.len(), 21);
+    assert_eq!(archive(&catalog, Duration::ZERO).await, (21, 0));
+    assert_eq!(archive(&catalog, GRACE / 2).await, (0, 0), "a listing may have missed the archive");
+    assert_eq!(archive(&catalog, GRACE).await, (0, 62));
+    assert_eq!(in_force(&catalog).await, before);
+
+    let mut ledger = DeleteLedger::load(&catalog).await.unwrap();
+    assert_eq!(before.iter().filter(|delete| ledger.has_finished(delete.request.id())).count(), 20);
+    ledger.save(&catalog).await.unwrap();
+    assert_eq!(keys_of(&catalog).await.len(), 3, "two copies, and the pending request");
+
+    // A release that knows no archives writes records again, and a restore cancels a finished request.
+    add_finished(&catalog, 0..1).await;
+    let undone = &before.iter().find(|delete| !delete.request.is_pending()).unwrap().request;
+    ledger.cancel(undone);
+    ledger.save(&catalog).await.unwrap();
+    assert_eq!(archive(&catalog, DAY).await, (0, 3), "one new record is not worth an archive yet");
+    assert_eq!(archive(&catalog, 31 * DAY).await, (21, 0));
+    assert_eq!(archive(&catalog, 31 * DAY).await, (0, 3), "the record, and both copies of the first archive");
+    assert_eq!(in_force(&catalog).await.len(), 20);
+    assert_eq!(archive(&catalog, 99 * DAY).await, (0, 0));
+}
+
+#[tokio::test]
+async fn archives_of_two_compactors_become_one() {
+    let (catalog, other) = (with_requests(0..20).await, with_requests(10..30).await);
+    for catalog in [&catalog, &other] {
+        archive(catalog, GRACE).await;
+        archive(catalog, GRACE).await;
+    }
+    for key in keys_of(&other).await {
+        catalog.store().put(&key, other.store().get(&key).await.unwrap()).await.unwrap();
+    }
+    assert_eq!(archive(&catalog, 31 * DAY).await, (31, 0));
+    assert_eq!(archive(&catalog, 31 * DAY).await, (0, 4));
+    assert_eq!(in_force(&catalog).await.len(), 31);
+}
+
+#[tokio::test]
+async fn either_copy_of_an_archive_may_be_lost_or_damaged() {
+    for (copy, is_lost) in [(".1", false), (".1", true), (".2", false), (".2", true)] {
+        let catalog = with_requests(0..20).await;
+        archive(&catalog, GRACE).await;
+        let key = keys_of(&catalog).await.into_iter().find(|key| key.ends_with(copy)).unwrap();
+        let harm = async || match is_lost {
+            true => catalog.store().delete(std::slice::from_ref(&key)).await.unwrap(),
+            false => catalog.store().put(&key, "SKALDDAR cut".into()).await.unwrap(),
+        };
+        harm().await;
+        assert_eq!(archive(&catalog, GRACE).await, (0, 0), "the records stay until both copies were read");
+        assert_eq!(archive(&catalog, GRACE).await, (0, 62));
+
+        harm().await;
+        assert_eq!(in_force(&catalog).await.len(), 21, "{key}");
+        let mut ledger = DeleteLedger::load(&catalog).await.unwrap();
+        assert_eq!(ledger.damaged().count(), usize::from(!is_lost), "{key}");
+        ledger.save(&catalog).await.unwrap();
+        assert_eq!(DeleteLedger::load(&catalog).await.unwrap().damaged().count(), 0, "{key}");
+        assert_eq!(keys_of(&catalog).await.len(), 3, "{key}");
+    }
+}
+
+#[test]
+fn the_stored_archive_is_read_and_written() {
+    const KEY: &str = "deletes/settled-7732092c73b370af.1";
+    const SAMPLE: &[u8] = b"SKALDDAR\x01\x01\x01\x01\x01t\x02{}\x02\x04\x06\0\0\0\0\xa5\x32\xbf\x9b";
+    let archive = Archive::new(vec![(request(), true)]);
+    assert_eq!((&*archive.id.key(1), &archive.bytes[..]), (KEY, SAMPLE));
+    assert_eq!(decode_delete_archive(KEY, SAMPLE.into()), Some(Ok(vec![(request(), true)])));
+    assert_eq!(record::parse_key(KEY), None);
 }

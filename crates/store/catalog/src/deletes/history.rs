@@ -29,7 +29,8 @@ impl DeleteHistory {
         self.known.contains(&id)
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    /// Whether no root has held a request, or made readers list the ledger.
+    pub fn is_empty(&self) -> bool {
         self.known.is_empty() && self.rechecked == 0
     }
 

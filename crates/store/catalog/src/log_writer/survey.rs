@@ -44,6 +44,10 @@ impl Survey {
             let has_ended = root.ended.contains(&log.writer);
             log.consumed = root.consumed.get(&log.writer).saturating_sub(u64::from(has_ended));
             log.is_sealed |= has_ended;
+            if has_ended {
+                // A late upload can take the place of a retired log's SEAL, where no reader looks.
+                log.objects.remove(&(log.consumed + 1));
+            }
         }
         Ok(Self { root, logs })
     }

@@ -263,3 +263,24 @@ async fn a_bucket_is_known_by_its_id_or_by_a_registration() {
     assert_eq!(bucket.catalog().cluster_id().await.unwrap(), Some(CLUSTER));
     assert_eq!(bucket.catalog().writers().await.unwrap(), [writer("a")]);
 }
+
+#[tokio::test]
+async fn the_root_fences_a_writer_whose_log_is_retired() {
+    // The second upload has waited since before the SEAL, and finds its position free.
+    for log in ["---", "--o"] {
+        let rig = Rig::with("oo").await;
+        let mut paused = rig.log_writer();
+        assert_eq!(show(&paused.check(&volume(2)).await.unwrap()), "");
+        rig.set(log).await;
+        let ended = vec![writer("a")];
+        let change = Change { consumed: vector("a3"), collected: vector("a3"), ended, ..Change::default() };
+        let root = Root::genesis(0).successor(CommitId(1), Timestamp(0), change);
+        rig.store.put(&keys::root_key(0, 1), root.encode()).await.unwrap();
+        rig.store.delete(&[keys::writer_key(&writer("a"))]).await.unwrap();
+        // Even if its clock stood still meanwhile.
+        assert_eq!(commit(&mut paused, 3).await, "Sealed", "{log}");
+        assert_eq!(commit(&mut rig.log_writer(), 3).await, "Sealed", "{log}");
+        let older = rig.log_writer().check(&Volume { pending: None, ..volume(1) }).await.unwrap();
+        assert_eq!(show(&older), "Overtaken", "{log}");
+    }
+}

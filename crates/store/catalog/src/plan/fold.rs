@@ -36,7 +36,7 @@ pub struct TailItem {
     pub seq: u64,
     /// Stored bytes.
     pub bytes: u64,
-    /// Time since the compactor first saw the object.
+    /// Time for which the object is known to have waited.
     pub age: Duration,
 }
 

@@ -19,10 +19,12 @@ use skald_model::{TenantId, Timestamp, imported};
 use skald_segment::{Level, SectionKey};
 
 use crate::{
+    age::age,
     entry::{DAY_NS, Entry},
     keys,
     plan::{
         days::{day_of, should_promote},
+        pieces::{Piece, by_piece, is_futile},
         policy::MergePolicy,
     },
 };
@@ -90,6 +92,7 @@ pub fn plan_merges<'a>(
     for ((day, _), sections) in days.iter().filter(|(_, sections)| sections.len() > 1) {
         planner.day(Timestamp(day * DAY_NS), sections, &mut groups);
     }
+    groups.retain(|(_, group)| !is_futile(&group.inputs, &group.existing));
     planner.jobs(groups)
 }
 
@@ -220,7 +223,7 @@ impl Planner<'_> {
         let mut created = run.sections.iter().filter_map(|entry| keys::created_at(&entry.object));
         run.bytes <= self.policy.job_bytes_max
             && run.has_adopted()
-            && created.any(|at| self.passed(at, self.policy.close_grace))
+            && created.any(|at| age(at, self.now) >= self.policy.close_grace)
     }
 
     /// Whether several compactors have just adopted these runs, each from logs of its own. Like the single run that one
@@ -251,7 +254,7 @@ impl Planner<'_> {
         // Use fixed time slots rather than age, so that the late runs of many tenants become one job.
         let old = sections.clone().any(|entry| {
             let created = keys::created_at(&entry.object).unwrap_or(Timestamp::MIN);
-            created.0.div_euclid(slot) < self.now.0.div_euclid(slot)
+            created.0.div_euclid(slot) < self.now.0.div_euclid(slot) || age(created, self.now) > self.policy.late_age
         });
         if !self.eager && !old && late.len() < self.policy.late_pieces_max {
             return None;
@@ -265,8 +268,25 @@ impl Planner<'_> {
         let (late, existing): (Vec<&Entry>, Vec<&Entry>) =
             run.sections.iter().partition(|entry| entry.section.level == Level::LATE);
         // Without an existing section to join, the merged pieces would get a new run id.
-        let many = late.len() > self.policy.late_pieces_max && !existing.is_empty();
-        many.then(|| (MergeReason::Late, group(key, &late, &existing)))
+        if late.len() <= self.policy.late_pieces_max || existing.is_empty() {
+            return None;
+        }
+        let mut pieces = by_piece(&late);
+        while self.has_oversized(&pieces) {
+            pieces.pop();
+        }
+        let are_many = pieces.len() > self.policy.late_pieces_max;
+        let inputs: Vec<&Entry> = pieces.into_iter().flat_map(|piece| piece.sections).collect();
+        are_many.then(|| (MergeReason::Late, group(key, &inputs, &existing)))
+    }
+
+    /// Whether the last and largest of the `pieces` is too much for a job, or too large to be rewritten for the others.
+    fn has_oversized(&self, pieces: &[Piece<'_>]) -> bool {
+        let Some((largest, others)) = pieces.split_last() else { return false };
+        let others: u64 = others.iter().map(|piece| piece.bytes).sum();
+        let outweighs = others.saturating_mul(self.policy.late_factor) < largest.bytes;
+        let is_large = largest.bytes >= self.policy.open_run_bytes_max;
+        (outweighs && is_large) || others + largest.bytes > self.policy.job_bytes_max
     }
 
     fn passed(&self, end: Timestamp, grace: Duration) -> bool {

@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use skald_model::Timestamp;
 
 use crate::{
+    age::age,
     entry::Entry,
     keys,
     plan::{
@@ -48,8 +49,8 @@ pub fn plan_moves<'a>(
     let mut groups: Vec<MergeGroup> = Vec::new();
     let mut bytes = 0;
     for (object, live) in by_object(entries) {
-        let created = keys::created_at(&object).unwrap_or(Timestamp::MAX);
-        if !eager && now < created.later_by(policy.move_age) {
+        let is_old = keys::created_at(&object).is_some_and(|created| age(created, now) >= policy.move_age);
+        if !eager && !is_old {
             continue;
         }
         let size: u64 = live.iter().map(|entry| entry.section.stored_bytes).sum();
@@ -108,6 +109,7 @@ mod tests {
             let moved = |now, eager| plan_moves(&entries, now, eager, &policy).map_or(0, |job| job.groups.len());
             assert_eq!(moved(old, false), if moves { live.len() } else { 0 }, "{live:?}");
             assert_eq!(moved(Timestamp(old.0 - 1), false), 0);
+            assert_eq!(moved(Timestamp(-old.0), false), moved(old, false), "written by a clock that was ahead");
             assert_eq!(moved(Timestamp(0), true), moved(old, false));
         }
     }

@@ -306,3 +306,35 @@ fn adopted_sections_are_joined_in_merges_of_bounded_width() {
         assert_eq!(shard.entries.len() as u64, ((folds * sections) << 23).div_ceil(SECTION_BYTES));
     }
 }
+
+#[test]
+fn late_pieces_are_merged_by_their_number_not_by_their_sections() {
+    // sections and megabytes per section of each late piece | sections that are merged
+    type Case<'a> = (&'a [(u64, u64)], usize);
+    let small = [(1, 1); 9];
+    let cases: [Case<'_>; 6] = [
+        (&[(9, 1)], 0),
+        (&[(9, 48)], 0),
+        (&[(20, 1); 8], 0),
+        (&[(20, 1); 9], 180),
+        (&small, 9),
+        (&[&[(9, 48)][..], &small].concat(), 9),
+    ];
+    for (pieces, expect) in cases {
+        let mut shard = Shard::new(&[Tenants { count: 1, megabytes_a_day: 1.0 }]);
+        let start = shard.now;
+        let tenant = TenantId::new("0").unwrap();
+        let key = SectionKey { shard: 0, tenant, window_start: Timestamp(start), window_len: WINDOW as u64 };
+        shard.write(&key, Level::FOLDED, 1, 500 << 20, (start, start + 1));
+        for &(sections, megabytes) in pieces {
+            shard.now += WINDOW;
+            (0..sections).for_each(|_| shard.write(&key, Level::LATE, 1, megabytes << 20, (start, start + 1)));
+        }
+        shard.now += WINDOW;
+        let jobs = shard.plan(true);
+        let merged: usize = jobs.iter().flat_map(|job| &job.groups).map(|group| group.inputs.len()).sum();
+        assert_eq!(merged, expect, "{pieces:?}");
+        shard.run(jobs);
+        assert_eq!(shard.plan(true), [], "{pieces:?}");
+    }
+}
