@@ -64,7 +64,10 @@ async fn upload(world: &Rc<World>, i: usize, crashes: u32) {
     if !alive() {
         return;
     }
-    match outcome {
+    // The position of a SEAL is free again once its log is retired. A real writer finds that in the root.
+    let root = world.watch.lock().newest().root().clone();
+    let is_cut_off = root.is_retired(&writer) && frozen.position.seq >= root.consumed.get(&writer);
+    match outcome.map(|outcome| if is_cut_off { FlushOutcome::Fenced } else { outcome }) {
         // Failed or unknown: the next attempt sends the same bytes.
         Err(_) => {}
         Ok(FlushOutcome::Committed | FlushOutcome::Found) => {

@@ -59,6 +59,8 @@ pub struct Summary {
     pub fenced: usize,
     /// Forgotten ingesters whose logs were sealed during their absence.
     pub marked_sealed: usize,
+    /// Logs that were retired.
+    pub retired: usize,
     /// Flushed objects deleted.
     pub collected: u64,
     /// Rows removed by delete requests.
@@ -208,6 +210,7 @@ fn verdict(world: &World) -> (Summary, Violations) {
         pages: root.pages.len(),
         fenced: checks.fenced,
         marked_sealed: watch.marked_sealed_count(),
+        retired: root.ended.iter().filter(|writer| root.is_retired(writer)).count(),
         collected: root.collected.iter().map(|(_, seq)| seq).sum(),
         deleted: root.deletes.iter().map(|request| request.rows).sum(),
         parts: world.services.peers.parts.load(Relaxed),

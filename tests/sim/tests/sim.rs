@@ -47,6 +47,7 @@ fn the_protocol_keeps_its_invariants() {
         total.pages += summary.pages;
         total.fenced += summary.fenced;
         total.marked_sealed += summary.marked_sealed;
+        total.retired += summary.retired;
         total.collected += summary.collected;
         total.deleted += summary.deleted;
         total.parts += summary.parts;
@@ -59,7 +60,7 @@ fn the_protocol_keeps_its_invariants() {
         let Summary { reads, generations, pages, fenced, marked_sealed, collected, deleted, parts, .. } = total;
         let events =
             [reads as u64, generations, pages as u64, fenced as u64, marked_sealed as u64, collected, deleted, parts];
-        assert!(events.iter().all(|&count| count > 0), "histories without events: {total:?}");
+        assert!(events.iter().all(|&count| count > 0) && total.retired > 0, "histories without events: {total:?}");
     }
 }
 

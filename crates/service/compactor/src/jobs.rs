@@ -11,6 +11,7 @@
 //! - `merge`: merges folded sections into fewer, larger ones.
 //! - `summarise`: keeps the summaries of large windows up to date.
 //! - `gc`: deletes unreferenced objects.
+//! - `tidy`: archives settled delete requests, and retires ended logs.
 //!
 //! Each job is a struct with its own state between rounds, and none depends on another. A job selects the work;
 //! [`Context`] rewrites and commits it. Labels such as C2 refer to the protocol in `docs/format/catalog.md`.
@@ -27,6 +28,7 @@ mod merge;
 mod review;
 mod seal;
 mod summarise;
+mod tidy;
 
 pub(crate) use self::{
     context::Context,
@@ -41,6 +43,7 @@ pub(crate) use self::{
     review::ReviewJob,
     seal::SealJob,
     summarise::SummariseJob,
+    tidy::TidyJob,
 };
 #[cfg(test)]
 pub(crate) use summarise::update_summary;

@@ -21,7 +21,8 @@
 //! Invariants:
 //!
 //! - Nothing is visible before its root is committed.
-//! - An object is never deleted while a root younger than the grace period references it. SEALs are never deleted.
+//! - An object is never deleted while a root younger than the grace period references it.
+//! - A SEAL is deleted only after a root has retired its log, and a delete record only once an archive has it.
 //! - Unreadable rows leave the catalog only together with a loss record.
 //! - A job that is killed, fails or loses its generation leaves only garbage objects behind.
 

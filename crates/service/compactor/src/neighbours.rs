@@ -41,6 +41,18 @@ impl Neighbours {
         Some(present.filter_map(|instance| instance.writer.clone()).collect())
     }
 
+    /// Writers that any record of the ring names, even a tombstone. Returns `None` while stored records may be missing.
+    pub(crate) fn named_writers(&self) -> Option<BTreeSet<Writer>> {
+        let rings = self.rings.borrow();
+        let named = rings.records(INGESTER_RING).filter_map(|record| record.instance.writer.clone());
+        (!rings.awaits_restore()).then(|| named.collect())
+    }
+
+    /// See [`Rings::supports_archives`].
+    pub(crate) fn supports_archives(&self) -> bool {
+        self.rings.borrow().supports_archives()
+    }
+
     /// The log head of every writer seen in gossip.
     pub(crate) fn heads(&self) -> CommitVector {
         self.rings.borrow().heads().clone()

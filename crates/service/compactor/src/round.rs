@@ -24,7 +24,7 @@ pub(crate) enum Lane {
     Fold,
     /// Rewrites folded sections.
     Merge,
-    /// Scrubs and collects garbage.
+    /// Scrubs, collects garbage and tidies up.
     Collect,
 }
 
@@ -62,6 +62,9 @@ impl Scope {
 pub(crate) struct Round {
     pub(crate) total: FoldSummary,
     stopped: BTreeSet<Job>,
+    failed: BTreeSet<Job>,
+    /// Whether the time is up, so that each job gets only one more turn.
+    is_ending: bool,
     /// The objects on which jobs have failed.
     blamed: BTreeSet<String>,
     errors: Vec<CompactError>,
@@ -69,7 +72,25 @@ pub(crate) struct Round {
 
 impl Round {
     pub(crate) fn may_run(&self, job: Job) -> bool {
-        !self.stopped.contains(&job)
+        !self.stopped.contains(&job) && !self.failed.contains(&job)
+    }
+
+    /// Notes that `job` gets a turn.
+    pub(crate) fn begin_turn(&mut self, job: Job) {
+        if self.is_ending {
+            self.stop(job);
+        }
+    }
+
+    /// Leaves one more turn to each job, so that endless urgent work starves none of the others.
+    pub(crate) fn begin_last_turns(&mut self) {
+        self.is_ending = true;
+    }
+
+    /// Goes on after the last turns, with all jobs that have not failed.
+    pub(crate) fn resume(&mut self) {
+        self.is_ending = false;
+        self.stopped.clear();
     }
 
     pub(crate) fn stop(&mut self, job: Job) {
@@ -99,7 +120,7 @@ impl Round {
         }
         // Healing goes on with its next object, unless the bucket is at fault.
         if job != Job::Heal || error.is_transient() {
-            self.stop(job);
+            self.failed.insert(job);
         }
         self.errors.push(error);
         None
@@ -116,5 +137,28 @@ impl Round {
         let first = errors.next();
         errors.for_each(|error| tracing::warn!(%error, "a further job of the round failed"));
         first.map_or(Ok(self.total), Err)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The job that gets the next turn if all have work without end.
+    fn turn(round: &mut Round) -> Option<Job> {
+        let job = Lane::Merge.jobs().iter().copied().find(|&job| round.may_run(job))?;
+        round.begin_turn(job);
+        Some(job)
+    }
+
+    #[test]
+    fn every_job_gets_a_turn_before_the_round_ends() {
+        let mut round = Round::default();
+        assert_eq!([turn(&mut round), turn(&mut round)], [Some(Job::Heal); 2]);
+        round.begin_last_turns();
+        assert_eq!(std::iter::from_fn(|| turn(&mut round)).collect::<Vec<_>>(), Lane::Merge.jobs());
+        round.fail(Job::Delete, CompactError::Stopping);
+        round.resume();
+        assert!(round.may_run(Job::Expire) && !round.may_run(Job::Delete));
     }
 }

@@ -13,7 +13,7 @@ use std::{
 use futures::future::join;
 use parking_lot::Mutex;
 use skald_catalog::{
-    Catalog, CatalogError, Change, CommitId, Content, LogObject, RootCursor, RootOutcome, TailItem, View, keys,
+    Catalog, CatalogError, Change, CommitId, Content, LogObject, RootCursor, RootOutcome, TailItem, View, age, keys,
 };
 use skald_model::{CommitVector, Timestamp, Writer};
 use skald_runtime::{Clock, MonotonicClock};
@@ -36,6 +36,8 @@ pub(crate) struct CatalogState {
     writers_probe: Schedule,
     /// Time at which each object of the tail was first seen.
     first_seen: HashMap<(Writer, u64), Duration>,
+    /// The bucket's time of each object of the tail that was listed. Unlike `first_seen`, it outlasts a restart.
+    written: HashMap<(Writer, u64), Timestamp>,
     /// Whether the logs have been listed since the start.
     has_listed_logs: bool,
     /// Objects on which a job has failed, until they are examined.
@@ -66,6 +68,7 @@ impl CatalogState {
             writers: BTreeSet::new(),
             writers_probe: Schedule::every(config.writers_probe),
             first_seen: HashMap::new(),
+            written: HashMap::new(),
             has_listed_logs: false,
             suspects: Arc::default(),
             wall_clock,
@@ -140,6 +143,7 @@ impl CatalogState {
     /// The log objects that a fold can take, with their sizes and ages.
     pub(crate) fn tail_items(&self) -> Vec<TailItem> {
         let now = self.clock.now();
+        let wall_time = Timestamp(self.wall_clock.now_ns());
         let mut items = Vec::new();
         let first_damaged = self.first_damaged();
         for (writer, seq, object) in self.view.tail() {
@@ -147,12 +151,14 @@ impl CatalogState {
                 continue;
             }
             let sections = object.iter().flat_map(|object| &object.directory.sections);
-            let first_seen = self.first_seen.get(&(writer.clone(), seq));
+            let position = (writer.clone(), seq);
+            let since_seen = self.first_seen.get(&position).map(|&at| now.saturating_sub(at));
+            let since_written = self.written.get(&position).map(|&at| age(at, wall_time));
             items.push(TailItem {
                 writer: writer.clone(),
                 seq,
                 bytes: sections.map(|section| section.stored_bytes).sum(),
-                age: first_seen.map_or(Duration::ZERO, |&at| now.saturating_sub(at)),
+                age: since_seen.max(since_written).unwrap_or_default(),
             });
         }
         items
@@ -192,9 +198,10 @@ impl CatalogState {
 
     /// Lists the logs, and reads the objects behind gaps of which gossip knows nothing.
     pub(crate) async fn observe_listed(&mut self, division: &Division) -> Result<(), CatalogError> {
-        let listed = self.catalog.log_heads(self.view.root()).await?;
-        if !self.view.gaps(&listed).is_empty() {
-            self.read_logs(division, &listed).await?;
+        let listed = self.catalog.list_logs(self.view.root()).await?;
+        self.written = listed.written;
+        if !self.view.gaps(&listed.heads).is_empty() {
+            self.read_logs(division, &listed.heads).await?;
         }
         self.has_listed_logs = true;
         Ok(())
@@ -299,6 +306,7 @@ impl CatalogState {
         if self.view.adopt(content) {
             let root = self.view.root();
             self.first_seen.retain(|(writer, seq), _| *seq > root.consumed.get(writer));
+            self.written.retain(|(writer, seq), _| *seq > root.consumed.get(writer));
             self.metrics.generation.set(root.generation as i64);
             let pending = root.deletes.iter().filter(|request| request.is_pending()).count();
             self.metrics.delete_requests.set(pending as i64);

@@ -5,6 +5,7 @@ mod deletion;
 mod demoted;
 mod full_bucket;
 mod imported;
+mod progress;
 mod recovery;
 mod repair;
 mod retries;

@@ -1,5 +1,7 @@
 //! The task of a lane: runs its jobs in rounds, on a timer or on request.
 
+use std::time::Duration;
+
 use tokio::{
     sync::{mpsc, oneshot},
     time::{MissedTickBehavior, interval},
@@ -9,7 +11,7 @@ use crate::{
     error::CompactError,
     jobs::{
         Context, CutJob, DeleteJob, ExpireJob, FoldJob, GcJob, HealJob, MendJob, MergeJob, ReviewJob, SealJob,
-        SummariseJob,
+        SummariseJob, TidyJob,
     },
     notify::{Announcer, Notifier},
     round::{Job, Lane, Round, Scope},
@@ -22,6 +24,9 @@ const RUNS_WAITING_MAX: usize = 8;
 
 /// Jobs that a round may lose to other compactors before it leaves the shard to them until the next round.
 const LOST_MAX: u64 = 4;
+
+/// Time after which a forced round leaves the remaining work to ordinary ones.
+const FORCED_ROUND_MAX: Duration = Duration::from_secs(3600);
 
 /// A request for a forced round, with the channel for its result.
 type RunRequest = (Scope, oneshot::Sender<Result<FoldSummary, CompactError>>);
@@ -57,6 +62,7 @@ pub(crate) struct Worker {
     merge: MergeJob,
     summarise: SummariseJob,
     gc: GcJob,
+    tidy: TidyJob,
 }
 
 impl Worker {
@@ -75,6 +81,7 @@ impl Worker {
             merge: MergeJob::default(),
             summarise: SummariseJob::new(),
             gc: GcJob::new(config),
+            tidy: TidyJob::new(config),
             lane,
             context,
             notifier,
@@ -153,26 +160,14 @@ impl Worker {
         }
         if self.lane == Lane::Collect && self.context.division.is_leader {
             round.check(Box::pin(self.gc.run(&mut self.context, forced)).await);
+            let tidy = self.tidy.run(&mut self.context, &self.notifier.neighbours, self.gc.deleted(), forced);
+            round.check(Box::pin(tidy).await);
         }
-        // The time limit keeps endless work from starving what a round does once. The next round follows at once.
-        let deadline = self.context.clock.now().saturating_add(self.context.config.retention_interval);
-        while round.total.lost < LOST_MAX && (forced || self.context.clock.now() < deadline) {
-            let Some(summary) = self.run_next(&mut round, forced).await else { break };
-            round.total.add(&summary);
-            self.announce();
-            if summary.lost > 0 || !forced {
-                // Another compactor is active, or time has passed, so the view may be stale.
-                self.divide(scope);
-                if self.lane == Lane::Fold {
-                    Box::pin(self.observe(&mut round)).await?;
-                } else {
-                    self.context.state.refresh().await?;
-                }
-            }
-        }
-        if self.lane == Lane::Merge && !forced && self.context.clock.now() >= deadline {
-            // Queries need summaries most while merges are behind.
-            round.check(Box::pin(self.summarise.run(&mut self.context, forced)).await);
+        self.merge.begin_round(&self.context, forced);
+        // An ordinary round needs no second pass, since the next one follows at once.
+        let end = self.context.clock.now().saturating_add(FORCED_ROUND_MAX);
+        while Box::pin(self.take_turns(&mut round, scope)).await? && forced && self.context.clock.now() < end {
+            round.resume();
         }
         if round.found_bucket_full() {
             round.check(Box::pin(self.gc.free_space(&mut self.context)).await);
@@ -180,6 +175,35 @@ impl Worker {
         self.announce();
         round.total.generation = self.context.state.generation();
         round.finish()
+    }
+
+    /// Gives the jobs turns until none has work, or `retention_interval` is over. That limit keeps endless work from
+    /// starving what a round does once. Returns whether work may be left.
+    async fn take_turns(&mut self, round: &mut Round, scope: Scope) -> Result<bool, CompactError> {
+        let deadline = self.context.clock.now().saturating_add(self.context.config.retention_interval);
+        let mut is_work_left = false;
+        while round.total.lost < LOST_MAX {
+            // A forced round need not wait behind an ordinary one, whose work it includes.
+            let gives_way = !scope.is_forced() && !self.requests.is_empty();
+            let is_late = gives_way || self.context.clock.now() > deadline;
+            if is_late {
+                round.begin_last_turns();
+            }
+            let Some(summary) = self.run_next(round, scope.is_forced()).await else { break };
+            is_work_left = is_late;
+            round.total.add(&summary);
+            self.announce();
+            if summary.lost > 0 || !scope.is_forced() {
+                // Another compactor is active, or time has passed, so the view may be stale.
+                self.divide(scope);
+                if self.lane == Lane::Fold {
+                    Box::pin(self.observe(round)).await?;
+                } else {
+                    self.context.state.refresh().await?;
+                }
+            }
+        }
+        Ok(is_work_left)
     }
 
     /// The leader's steps before its folds: reads all logs, mends, seals, and looks for damage.
@@ -237,9 +261,7 @@ impl Worker {
 
     async fn seal(&mut self) -> Result<(), CompactError> {
         let neighbours = &self.notifier.neighbours;
-        if let Some(present) = neighbours.writers() {
-            self.seal.run(&mut self.context, &present).await?;
-        }
+        Box::pin(self.seal.run(&mut self.context, neighbours)).await?;
         for (id, stamp) in self.seal.sealed_while_absent(&mut self.context, neighbours.missed()) {
             (self.notifier.mark_sealed)(&id, stamp);
         }
@@ -251,8 +273,11 @@ impl Worker {
         let context = &mut self.context;
         context.bucket_time = *context.shared_bucket_time.lock();
         for &job in self.lane.jobs() {
+            if !round.may_run(job) {
+                continue;
+            }
+            round.begin_turn(job);
             let outcome = match job {
-                _ if !round.may_run(job) => continue,
                 Job::Cut | Job::Review if !context.division.is_leader => continue,
                 Job::Heal => Box::pin(self.heal.run(context, self.lane)).await,
                 Job::Fold => self.fold.run(context, forced).await,

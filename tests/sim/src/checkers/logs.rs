@@ -1,5 +1,7 @@
-//! OneObjectPerSeq (and with it FrozenIsStable), LogIsDense, SealFences, SealIsForever and RegisteredBeforeFirstCommit:
+//! OneObjectPerSeq (and with it FrozenIsStable), LogIsDense, SealFences and RegisteredBeforeFirstCommit:
 //! a log position only ever holds one object, which follows another object and no SEAL, and whose writer is registered.
+//!
+//! SealStaysUntilRetired: a SEAL is deleted only after a root has retired its log.
 //!
 //! MissedUntilSealed: an ingester stops counting as missing only when its log has ended and it has been silent for the
 //! sealing timeout.
@@ -10,7 +12,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use skald_catalog::{is_seal, keys};
+use skald_catalog::{Root, is_seal, keys};
 use skald_model::Writer;
 
 use super::{Violations, objects::Objects};
@@ -67,9 +69,15 @@ impl Logs {
         }
     }
 
-    pub(super) fn deleted(&self, (writer, seq): (&Writer, u64), body: &Bytes, violations: &mut Violations) {
-        if is_seal(body) && self.ended.get(writer) == Some(&seq) {
-            violations.add("SealIsForever", || format!("{writer}/{seq} is deleted"));
+    pub(super) fn deleted(
+        &self,
+        (writer, seq): (&Writer, u64),
+        body: &Bytes,
+        newest: &Root,
+        violations: &mut Violations,
+    ) {
+        if is_seal(body) && self.ended.get(writer) == Some(&seq) && !newest.is_retired(writer) {
+            violations.add("SealStaysUntilRetired", || format!("{writer}/{seq} is deleted"));
         }
     }
 }

@@ -41,8 +41,9 @@ impl Watch {
         let Some(body) = self.objects.bodies.remove(key) else { return };
         self.objects.deleted_keys.insert(key.to_owned());
         if let Some((writer, seq)) = keys::parse_log_key(key) {
-            self.logs.deleted((&writer, seq), &body, &mut self.violations);
-            if self.roots.needs_log(&writer, seq, now_ms) {
+            self.logs.deleted((&writer, seq), &body, self.roots.newest().root(), &mut self.violations);
+            // A reader that misses a SEAL misses no rows.
+            if !is_seal(&body) && self.roots.needs_log(&writer, seq, now_ms) {
                 self.violations.add("LiveIsPresent", || format!("{key} is deleted before kept roots have consumed it"));
             }
         } else if let Some(generation) = keys::parse_root_key(0, key) {

@@ -88,6 +88,11 @@ impl GcJob {
         self.delete(context, &garbage, &roots.expired_generations).await
     }
 
+    /// The positions up to which this process has deleted the logs.
+    pub(crate) fn deleted(&self) -> &CommitVector {
+        &self.deleted
+    }
+
     /// G3. Roots go last, oldest first, so that the leftovers of an interrupted round can still be found.
     async fn delete(&mut self, context: &Context, garbage: &Garbage, expired: &[u64]) -> Result<u64, CompactError> {
         let catalog = context.state.catalog();

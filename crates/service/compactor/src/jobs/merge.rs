@@ -1,10 +1,13 @@
 //! Merges folded sections, and moves live sections out of mostly dead objects. Runs one planned job at a time.
 
+mod order;
+
 use std::{collections::HashSet, time::Duration};
 
 use skald_catalog::{Change, Content, Entry, MergeGroup, MergeReason, plan_merges, plan_moves};
-use skald_model::Timestamp;
+use skald_model::{CommitVector, TenantId, Timestamp};
 
+use self::order::Order;
 use super::context::Context;
 use crate::{
     error::CompactError,
@@ -33,9 +36,17 @@ impl Idle {
 #[derive(Default)]
 pub(crate) struct MergeJob {
     idle: Option<Idle>,
+    order: Order,
+    /// In a forced round, how far the logs were folded at its beginning.
+    horizon: Option<CommitVector>,
 }
 
 impl MergeJob {
+    /// Notes the beginning of a round. A `forced` one leaves out later folds, or it would last as long as these arrive.
+    pub(crate) fn begin_round(&mut self, context: &Context, forced: bool) {
+        self.horizon = forced.then(|| context.state.view().root().consumed.clone());
+    }
+
     /// Runs the most urgent merge (C2 and C3), or returns `None` if there is none. `forced` plans eagerly, without
     /// waiting for windows to close.
     pub(crate) async fn run(
@@ -49,13 +60,18 @@ impl MergeJob {
         }
         let base = context.state.content();
         let now = Timestamp(context.wall_clock.now_ns());
-        let Some(job) = plan(context, now, forced) else {
-            self.idle = Some(Idle { generation, since: elapsed });
+        let Some(job) = self.order.next(plan(context, now, forced, self.horizon.as_ref())) else {
+            self.idle = (!forced).then_some(Idle { generation, since: elapsed });
             return Ok(None);
         };
+        let windows = job.groups.iter().map(|group| group.key.clone()).collect();
         let removed = job.groups.iter().flat_map(|group| &group.inputs).map(Entry::key).collect();
         let groups = job.groups.into_iter().map(|group| rewrite_group(group, job.reason, &base)).collect();
-        let written = context.rewrite_and_commit(groups, Change { removed, ..Change::default() }, now).await?;
+        let written = context.rewrite_and_commit(groups, Change { removed, ..Change::default() }, now).await;
+        if written.as_ref().is_err_and(is_fault_of_job) {
+            self.order.failed(windows);
+        }
+        let written = written?;
         let summary = FoldSummary { merges: written.commits(), ..written };
         context.metrics.count(&summary);
         tracing::info!(
@@ -72,21 +88,53 @@ impl MergeJob {
     }
 }
 
-/// Plans the most urgent job of this compactor that reads no damaged object.
-fn plan(context: &Context, now: Timestamp, forced: bool) -> Option<skald_catalog::MergeJob> {
+/// Whether other jobs could have succeeded, and healing will not remove the cause.
+fn is_fault_of_job(error: &CompactError) -> bool {
+    !error.is_transient() && !error.is_full() && error.unreadable_object().is_none()
+}
+
+/// Plans the jobs of this compactor that read no damaged object, most urgent first.
+fn plan(
+    context: &Context,
+    now: Timestamp,
+    forced: bool,
+    horizon: Option<&CommitVector>,
+) -> Vec<skald_catalog::MergeJob> {
     let damaged = context.state.damaged_objects();
     let entries = context.state.view().content().entries();
     let (unreadable, readable): (Vec<&Entry>, Vec<&Entry>) =
         entries.partition(|entry| damaged.contains(&*entry.object));
     // Rows can join a run only after a comparison with all its sections.
-    let runs: HashSet<_> = unreadable.iter().map(|entry| (entry.tenant(), entry.section.run_id)).collect();
-    let mergeable = readable.iter().copied().filter(|entry| !runs.contains(&(entry.tenant(), entry.section.run_id)));
+    let mut left_out: HashSet<Run<'_>> = unreadable.into_iter().map(run_of).collect();
+    if let Some(horizon) = horizon {
+        left_out.extend(runs_beyond(&readable, horizon, &context.state.view().root().consumed));
+    }
+    let mergeable = readable.iter().copied().filter(|entry| !left_out.contains(&run_of(entry)));
     let own = mergeable.filter(|entry| context.division.owns_day(&entry.section.key));
-    let merges = plan_merges(own, now, forced, &context.config.merge);
+    let mut merges = plan_merges(own, now, forced, &context.config.merge);
     let inputs = merges.iter().flat_map(|job| &job.groups).flat_map(|group| &group.inputs);
     context.metrics.merge_backlog.set(inputs.map(|entry| entry.section.stored_bytes as i64).sum());
     let movable = readable.into_iter().filter(|entry| context.division.owns_object(&entry.object));
-    merges.into_iter().next().or_else(|| plan_moves(movable, now, forced, &context.config.merge))
+    merges.extend(plan_moves(movable, now, forced, &context.config.merge));
+    merges
+}
+
+/// Identity of a run.
+type Run<'a> = (&'a TenantId, u128);
+
+fn run_of(entry: &Entry) -> Run<'_> {
+    (entry.tenant(), entry.section.run_id)
+}
+
+/// The runs in which every section has rows of log objects between `horizon` and `consumed`.
+fn runs_beyond<'a>(entries: &[&'a Entry], horizon: &CommitVector, consumed: &CommitVector) -> HashSet<Run<'a>> {
+    let is_new = |entry: &Entry| {
+        entry.section.sources.iter().any(|(writer, seq)| horizon.get(writer) < seq && seq <= consumed.get(writer))
+    };
+    let (new, old): (Vec<&Entry>, Vec<&Entry>) = entries.iter().copied().partition(|entry| is_new(entry));
+    let mut runs: HashSet<Run<'a>> = new.into_iter().map(run_of).collect();
+    old.into_iter().for_each(|entry| _ = runs.remove(&run_of(entry)));
+    runs
 }
 
 /// Converts a planned group into the input of a rewrite.

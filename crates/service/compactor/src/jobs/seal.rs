@@ -2,27 +2,41 @@
 
 use std::collections::BTreeSet;
 
-use skald_catalog::{Absence, CatalogError, LogObject};
-use skald_model::{LogPosition, Writer};
+use skald_catalog::{Absence, CatalogError, LogObject, keys};
+use skald_model::{LogPosition, Timestamp, Writer};
 
 use super::context::Context;
+use crate::neighbours::Neighbours;
+
+/// A writer that was gone before this process began is awaited for this fraction of `seal_after`, for gossip to arrive.
+const STRANGER_WAIT_DIVISOR: u32 = 60;
 
 /// Tracks how long writers have been absent.
 #[derive(Default)]
 pub(crate) struct SealJob {
     /// Writers outside the ring. A new log head restarts the timer.
     absent_writers: Absence<Writer>,
+    /// Writers that the ring has not named since this process began.
+    strangers: Absence<Writer>,
+    /// Writers for which only `absent_writers` counts: the ring has named them, or the bucket had recent traces.
+    acquainted: BTreeSet<Writer>,
     /// Forgotten ingesters with their logs. A new stamp on the ring record restarts the timer.
     forgotten_ingesters: Absence<(String, Writer)>,
 }
 
 impl SealJob {
-    /// S1: seals the logs of writers that have been absent long enough. `present` holds the writers in the ring.
-    pub(crate) async fn run(&mut self, context: &mut Context, present: &BTreeSet<Writer>) -> Result<(), CatalogError> {
-        let Context { state, config, clock, metrics, division, .. } = context;
-        let absent = state.open_writers().filter(|writer| !present.contains(writer));
-        let heads = absent.map(|writer| (writer.clone(), state.view().head(writer)));
-        let due = self.absent_writers.due(clock.now(), heads, config.seal_after);
+    /// S1: seals the logs of writers that have been absent long enough.
+    pub(crate) async fn run(&mut self, context: &mut Context, neighbours: &Neighbours) -> Result<(), CatalogError> {
+        let Some(present) = neighbours.writers() else { return Ok(()) };
+        let absent = context.state.open_writers().filter(|writer| !present.contains(writer));
+        let heads: Vec<_> = absent.map(|writer| (writer.clone(), context.state.view().head(writer))).collect();
+        let mut due = self.absent_writers.due(context.clock.now(), heads.clone(), context.config.seal_after);
+        if let Some(named) = neighbours.named_writers() {
+            self.acquainted.extend(named);
+            self.acquainted.extend(due.iter().map(|(writer, _)| writer.clone()));
+            due.extend(self.gone_before_start(context, heads).await?);
+        }
+        let Context { state, clock, metrics, division, .. } = context;
         if due.is_empty() {
             return Ok(());
         }
@@ -44,6 +58,36 @@ impl SealJob {
             }
         }
         Ok(())
+    }
+
+    /// Returns those of the `absent` writers that this process has never met, and that have written nothing for
+    /// `seal_after`. A process that runs for less than that could not seal a log otherwise.
+    async fn gone_before_start(
+        &mut self,
+        context: &Context,
+        mut absent: Vec<(Writer, u64)>,
+    ) -> Result<Vec<(Writer, u64)>, CatalogError> {
+        let Context { state, config, clock, .. } = context;
+        self.acquainted.retain(|writer| !state.view().ended(writer));
+        absent.retain(|(writer, _)| !self.acquainted.contains(writer));
+        let strangers = self.strangers.due(clock.now(), absent, config.seal_after / STRANGER_WAIT_DIVISOR);
+        if strangers.is_empty() {
+            return Ok(strangers);
+        }
+        let catalog = state.catalog();
+        let silent_since = Timestamp::from_millis(catalog.store_time_ms().await?).earlier_by(config.seal_after);
+        let mut gone = Vec::new();
+        for (writer, head) in strangers {
+            let mut last_write = None;
+            for key in [keys::writer_key(&writer), keys::head_key(&writer), keys::log_key(&writer, head)] {
+                last_write = last_write.max(catalog.written_at(&key).await?);
+            }
+            self.acquainted.insert(writer.clone());
+            if last_write.is_some_and(|last_write| last_write <= silent_since) {
+                gone.push((writer, head));
+            }
+        }
+        Ok(gone)
     }
 
     /// S2: returns the id and record stamp of each `missed` ingester whose log was sealed during its absence.
