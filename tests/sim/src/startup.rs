@@ -87,7 +87,7 @@ impl World {
             rings: self.network.subscribe(Listener::Compactor(i)),
             ring_config: RingConfig { heartbeat_timeout: Duration::from_secs(100_000), ..RingConfig::default() },
             limits: Arc::new(move |tenant| limits[rows::tenant(tenant.as_str())].clone()),
-            announce: Arc::new(move |shard, generation| gossip.raise_generation(&shard.to_string(), generation)),
+            announce: Arc::new(move |name, generation| gossip.raise_generation(name, generation)),
             mark_sealed: self.watched_marks(),
             gateways: Arc::new(move |member| {
                 let at = (0..GATEWAYS).find(|i| member.addr == format!("gateway-{i}:1"));

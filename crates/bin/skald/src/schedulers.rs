@@ -8,6 +8,9 @@ use skald_wire::api::SchedulerApi;
 
 use crate::shared::Shared;
 
+/// Schedulers with their names.
+type Named = Vec<(String, Arc<dyn SchedulerApi>)>;
+
 /// Keeps the process unready until it first sees a scheduler, since it cannot run queries before.
 pub(crate) fn await_one(shared: &Arc<Shared>, lifecycle: &Lifecycle) {
     let watched = Arc::clone(shared);
@@ -18,19 +21,37 @@ pub(crate) fn await_one(shared: &Arc<Shared>, lifecycle: &Lifecycle) {
     shared.require_contact(lifecycle);
 }
 
-/// The healthy schedulers and their names. Cheap to call.
-pub(crate) fn discover(shared: &Shared) -> Vec<(String, Arc<dyn SchedulerApi>)> {
-    if let Some(own) = shared.peers.scheduler.get() {
-        return vec![(shared.identity.grpc.clone(), Arc::clone(own))];
+/// The schedulers for a frontend's tasks. Cheap to call.
+pub(crate) fn discover(shared: &Shared) -> Named {
+    match own(shared) {
+        Some(_) if shared.view(SCHEDULER_RING).has_yielded(&shared.identity.id) => spares(shared),
+        Some(own) => own,
+        None => healthy(shared),
     }
-    let view = shared.view(SCHEDULER_RING);
-    let healthy = view.members().iter().filter(|member| member.healthy).map(|member| &member.instance);
-    healthy.map(|member| (name(member), shared.peers.scheduler(member))).collect()
+}
+
+/// The schedulers of other processes whose queriers are well, if this process has a scheduler of its own.
+pub(crate) fn spares(shared: &Shared) -> Named {
+    if shared.peers.scheduler.get().is_none() {
+        return Vec::new();
+    }
+    let well = shared.view(SCHEDULER_RING).well_peers(&shared.identity.id);
+    well.iter().map(|member| (name(member), shared.peers.scheduler(member))).collect()
 }
 
 /// The schedulers from which a querier takes tasks. While it is cut off, it leaves shared ones to the other queriers.
-pub(crate) fn for_querier(shared: &Shared) -> Vec<(String, Arc<dyn SchedulerApi>)> {
-    if shared.peers.scheduler.get().is_none() && shared.is_cut_off() { Vec::new() } else { discover(shared) }
+pub(crate) fn for_querier(shared: &Shared) -> Named {
+    own(shared).unwrap_or_else(|| if shared.is_cut_off() { Vec::new() } else { healthy(shared) })
+}
+
+fn own(shared: &Shared) -> Option<Named> {
+    shared.peers.scheduler.get().map(|own| vec![(shared.identity.grpc.clone(), Arc::clone(own))])
+}
+
+fn healthy(shared: &Shared) -> Named {
+    let view = shared.view(SCHEDULER_RING);
+    let healthy = view.members().iter().filter(|member| member.healthy).map(|member| &member.instance);
+    healthy.map(|member| (name(member), shared.peers.scheduler(member))).collect()
 }
 
 /// Queriers keep one client for each name, so the name changes when the scheduler restarts.

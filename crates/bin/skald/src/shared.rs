@@ -16,8 +16,8 @@ use skald_config::{Config, LimitsHandle};
 use skald_gossip::{Gossip, GossipConfig, Lifecycler, LifecyclerConfig, Roster, register_metrics};
 use skald_memory::Memory;
 use skald_ring::{
-    AutoForget, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_AFTER_TIMEOUTS, INDEX_GATEWAY_RING, INGESTER_RING, RULER_RING,
-    RingConfig, RingView, SCHEDULER_RING, State,
+    AutoForget, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_AFTER_TIMEOUTS, Health, HealthCheck, INDEX_GATEWAY_RING,
+    INGESTER_RING, RULER_RING, RingConfig, RingView, SCHEDULER_RING, State,
 };
 use skald_ring_store::{RingStores, SyncConfig};
 use skald_runtime::{Clock, MonotonicClock, blocking};
@@ -29,7 +29,7 @@ use crate::{
     identity::Identity,
     peers::Peers,
     secrets,
-    store_check::{self, FatalError, Needs},
+    store_check::{self, FatalError, Needs, StoreHealth},
 };
 
 /// Names of all rings.
@@ -68,6 +68,8 @@ pub(crate) struct Shared {
     pub(crate) workers: Workers,
     /// The error that stops the process, if any.
     pub(crate) fatal_error: FatalError,
+    /// Whether the bucket works for this process, once it is open.
+    pub(crate) store_health: Arc<StoreHealth>,
     /// Set once the bucket is open, unless the process has no peers.
     pub(crate) roster: OnceLock<Roster>,
     store: OnceCell<Arc<dyn BlobStore>>,
@@ -134,6 +136,7 @@ impl Shared {
             dialer: server.dialer(),
             syslog_tls: server.tls().syslog(),
             fatal_error: FatalError::default(),
+            store_health: Arc::default(),
             roster: OnceLock::new(),
             store: OnceCell::new(),
             memcached_tls,
@@ -163,7 +166,7 @@ impl Shared {
                 .await
                 .context("opening the object store")??;
             let store = Arc::new(MeteredStore::new(store));
-            store_check::check(Arc::clone(&store), needs, lifecycle, &self.fatal_error)
+            let store = store_check::check(store, needs, Arc::clone(&self.store_health), lifecycle, &self.fatal_error)
                 .await
                 .context("storage_config")?;
             self.start_roster(store.clone(), lifecycle).await;
@@ -212,14 +215,21 @@ impl Shared {
         }
     }
 
-    /// Joins a ring of stateless services, and leaves it at shutdown.
-    pub(crate) async fn join(&self, ring: &str, lifecycle: &Lifecycle) -> Result<()> {
-        self.join_with(ring, None, lifecycle).await
+    /// The health of a role that is well while `is_well` holds.
+    pub(crate) fn health(&self, is_well: impl Fn(&StoreHealth) -> bool + Send + Sync + 'static) -> HealthCheck {
+        let store = Arc::clone(&self.store_health);
+        Arc::new(move || Health::well_if(is_well(&store)))
     }
 
-    /// Like [`Shared::join`], but also publishes the hash of this process's login token.
-    pub(crate) async fn join_with(&self, ring: &str, login: Option<[u8; 32]>, lifecycle: &Lifecycle) -> Result<()> {
-        let member = Lifecycler::start(self.gossip.clone(), LifecyclerConfig { login, ..self.member(ring) }).await?;
+    /// Joins a ring of stateless services, and leaves it at shutdown.
+    pub(crate) async fn join(&self, ring: &str, lifecycle: &Lifecycle) -> Result<()> {
+        self.join_as(self.member(ring), lifecycle).await
+    }
+
+    /// Like [`Shared::join`], with changes to the settings of [`Shared::member`].
+    pub(crate) async fn join_as(&self, config: LifecyclerConfig, lifecycle: &Lifecycle) -> Result<()> {
+        let ring = config.ring.clone();
+        let member = Lifecycler::start(self.gossip.clone(), config).await?;
         member.activate();
         lifecycle.add_drain_step(format!("leave the {ring} ring"), move || async move { member.leave(0).await });
         Ok(())

@@ -1,11 +1,14 @@
 //! Check that the bucket meets the needs of this process. It runs at startup in every process that opens a bucket, and
-//! again whenever requests fail. `/ready` and the log report problems.
+//! again whenever requests fail or hang. `/ready` and the log report problems, and [`StoreHealth`] tells the roles.
 //!
 //! - An unsuitable store (no conditional creates, no suffix reads) aborts the start. So does an unfinished restore.
 //! - The catalog relies on a create failing if its key exists. A store without this guarantee is rejected if there
 //!   may be other writers, and causes a warning otherwise.
 //! - An unreachable store, a missing bucket or missing permissions must not stop an ingester from accepting pushes
 //!   into its WAL. The process runs, is unready, and probes until the store responds.
+
+mod health;
+mod watched;
 
 use std::{
     sync::{Arc, OnceLock},
@@ -14,9 +17,7 @@ use std::{
 
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
-use skald_blob::{
-    BlobError, BlobStore, MeteredStore, ProbeResult, probe_create_only, probe_delete, probe_read, probe_write,
-};
+use skald_blob::{BlobError, BlobStore, ProbeResult, probe_create_only, probe_delete, probe_read, probe_write};
 use skald_catalog::{
     SHARD_ZERO,
     keys::{RESTORE_KEY, roots_prefix},
@@ -24,17 +25,21 @@ use skald_catalog::{
 use skald_config::Role;
 use skald_runtime::Backoff;
 use skald_server::Lifecycle;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep, timeout},
+};
+
+pub(crate) use self::health::StoreHealth;
+use self::watched::WatchedStore;
 
 /// Timeout of the probe at startup.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Backoff between probes of an unavailable store.
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(10);
-/// Interval between checks of the error counters.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A ready process stays ready during an outage shorter than this.
-const OUTAGE_GRACE: Duration = Duration::from_secs(10);
+pub(crate) const OUTAGE_GRACE: Duration = Duration::from_secs(10);
 
 /// The reason why the process must stop. Set at most once.
 pub(crate) type FatalError = Arc<OnceLock<String>>;
@@ -112,18 +117,21 @@ fn readiness(state: &State) -> Result<(), String> {
     }
 }
 
-/// Probes `store` and keeps watching it in the background.
+/// Probes `store` and keeps watching it in the background. Returns the store for the roles.
 ///
 /// # Errors
 /// If the store is unsuitable. If that is found only later, `fatal_error` is set and the process is stopped.
 pub(crate) async fn check(
-    store: Arc<MeteredStore>,
+    store: Arc<dyn BlobStore>,
     needs: Needs,
+    health: Arc<StoreHealth>,
     lifecycle: &Lifecycle,
     fatal_error: &FatalError,
-) -> Result<()> {
+) -> Result<Arc<dyn BlobStore>> {
     let state = State::default();
-    let mut watch = Watch { store, needs, verified: false, state: Arc::clone(&state) };
+    let trouble = Arc::new(Notify::new());
+    let watched = WatchedStore { inner: Arc::clone(&store), trouble: Arc::clone(&trouble) };
+    let mut watch = Watch { store, needs, health, verified: false, state: Arc::clone(&state) };
     let timed_out = || Fault::Unavailable(format!("it does not answer within {} s", STARTUP_TIMEOUT.as_secs()));
     match timeout(STARTUP_TIMEOUT, watch.probe()).await.unwrap_or_else(|_| Err(timed_out())) {
         Ok(()) => watch.verified = true,
@@ -133,45 +141,41 @@ pub(crate) async fn check(
     lifecycle.add_ready_check(move || readiness(&state));
     let (lifecycle, fatal_error) = (lifecycle.clone(), Arc::clone(fatal_error));
     tokio::spawn(async move {
-        if let Some(text) = lifecycle.shutdown_token().run_until_cancelled(watch.run()).await {
+        if let Some(text) = lifecycle.shutdown_token().run_until_cancelled(watch.run(trouble)).await {
             let _ = fatal_error.set(format!("storage_config: {text}"));
             lifecycle.request_stop();
         }
     });
-    Ok(())
+    Ok(Arc::new(watched))
 }
 
 /// Watches one store.
 struct Watch {
-    store: Arc<MeteredStore>,
+    store: Arc<dyn BlobStore>,
     needs: Needs,
+    health: Arc<StoreHealth>,
     /// True once the store has passed the full probe.
     verified: bool,
     state: State,
 }
 
 impl Watch {
-    /// Probes after failed requests, and throughout an outage. Returns only if the store is unsuitable, with the
-    /// reason.
-    async fn run(mut self) -> String {
-        let (mut backoff, mut seen) = (Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX), self.errors());
+    /// Probes after `trouble`, and throughout an outage. Returns only if the store is unsuitable, with the reason.
+    async fn run(mut self, trouble: Arc<Notify>) -> String {
+        let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
         loop {
-            if self.state.lock().is_some() {
+            if self.is_in_trouble() {
                 backoff.sleep().await;
             } else {
-                while self.errors() == seen {
-                    sleep(POLL_INTERVAL).await;
-                }
+                trouble.notified().await;
                 backoff.reset();
             }
-            let result = self.probe().await;
-            seen = self.errors();
-            match result {
+            match self.probe().await {
                 Ok(()) => {
                     self.verified = true;
                     if self.state.lock().take().is_some() {
                         tracing::info!("the object store answers");
-                    } else {
+                    } else if !self.is_in_trouble() {
                         // Only some requests fail. Probing continuously would add to the store's load.
                         sleep(RETRY_DELAY_MAX).await;
                     }
@@ -182,21 +186,33 @@ impl Watch {
         }
     }
 
-    /// Number of failed calls so far.
-    fn errors(&self) -> u64 {
-        self.store.stats().iter().map(|(_, stats)| stats.errors).sum()
+    /// Whether the last probe has failed or was slow.
+    fn is_in_trouble(&self) -> bool {
+        let has_outage = self.state.lock().is_some();
+        has_outage || !self.health.reads.works() || !self.health.writes.works()
+    }
+
+    async fn probe_reads(&self) -> Result<(), Fault> {
+        let prefix = roots_prefix(SHARD_ZERO);
+        let probe = async { if self.needs.reads { probe_read(&*self.store, &prefix).await } else { Ok(()) } };
+        Ok(self.health.reads.judge(probe, |result| result.as_ref().err()).await?)
+    }
+
+    async fn probe_writes(&self) -> Result<(), Fault> {
+        let (store, writes) = (&*self.store, &self.health.writes);
+        if self.needs.writes && !self.verified {
+            let result = writes.judge(probe_create_only(store), unreachable_error).await;
+            return evaluate(result, self.needs.other_writers);
+        }
+        let probe = async { if self.needs.writes { probe_write(store).await } else { Ok(()) } };
+        Ok(writes.judge(probe, |result| result.as_ref().err()).await?)
     }
 
     async fn probe(&self) -> Result<(), Fault> {
         let store = &*self.store;
-        if self.needs.writes && self.verified {
-            probe_write(store).await?;
-        } else if self.needs.writes {
-            evaluate(probe_create_only(store).await, self.needs.other_writers)?;
-        }
-        if self.needs.reads {
-            probe_read(store, &roots_prefix(SHARD_ZERO)).await?;
-        }
+        // Both run in any case, because the roles of a process may depend on one each.
+        let (writes, reads) = tokio::join!(self.probe_writes(), self.probe_reads());
+        writes.and(reads)?;
         if !self.verified {
             check_not_restoring(store).await?;
         }
@@ -221,7 +237,7 @@ impl Watch {
 }
 
 /// A bucket that is half restored would give partial answers, and its missing objects would be taken for lost.
-async fn check_not_restoring(store: &MeteredStore) -> Result<(), Fault> {
+async fn check_not_restoring(store: &dyn BlobStore) -> Result<(), Fault> {
     match store.head(RESTORE_KEY).await {
         Ok(_) => Err(Fault::Unsuitable(format!(
             "a restore into the bucket has not finished ({RESTORE_KEY} exists): run `skaldctl backup restore` again"
@@ -229,6 +245,10 @@ async fn check_not_restoring(store: &MeteredStore) -> Result<(), Fault> {
         Err(BlobError::NotFound { .. }) => Ok(()),
         Err(error) => Err(error.into()),
     }
+}
+
+fn unreachable_error(result: &ProbeResult) -> Option<&BlobError> {
+    if let ProbeResult::Unreachable(error) = result { Some(error) } else { None }
 }
 
 fn evaluate(result: ProbeResult, other_writers: bool) -> Result<(), Fault> {
@@ -248,6 +268,9 @@ mod tests {
     use skald_blob::{BlobStore, FaultStore, MemoryStore};
 
     use super::*;
+
+    /// Allowance for the polling of these tests.
+    const SLACK: Duration = Duration::from_secs(1);
 
     fn denied() -> BlobError {
         BlobError::Denied { key: "k".to_owned(), reason: "403".to_owned() }
@@ -276,10 +299,9 @@ mod tests {
     }
 
     /// The store and lifecycle of a process with all roles.
-    fn process() -> (Arc<FaultStore>, Arc<MeteredStore>, Lifecycle, FatalError) {
+    fn process() -> (Arc<FaultStore>, Arc<StoreHealth>, Lifecycle, FatalError) {
         let store = Arc::new(FaultStore::new(Arc::new(MemoryStore::new()), 1));
-        let metered = Arc::new(MeteredStore::new(store.clone()));
-        (store, metered, Lifecycle::new(), FatalError::default())
+        (store, Arc::default(), Lifecycle::new(), FatalError::default())
     }
 
     async fn until(lifecycle: &Lifecycle, ready: bool) -> Duration {
@@ -292,44 +314,76 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn unavailable_store_keeps_the_process_running_and_unready() {
-        let (store, metered, lifecycle, fatal_error) = process();
+        let (store, health, lifecycle, fatal_error) = process();
         store.reject_next(u64::MAX);
-        check(metered.clone(), Needs::of(&Role::ALL, true), &lifecycle, &fatal_error).await.unwrap();
+        let watched =
+            check(store.clone(), Needs::of(&Role::ALL, true), health, &lifecycle, &fatal_error).await.unwrap();
         assert!(lifecycle.ready().unwrap_err().contains("Object store not ready: "), "{:?}", lifecycle.ready());
         sleep(Duration::from_secs(60)).await;
         assert!(lifecycle.ready().is_err() && !lifecycle.is_stopping() && fatal_error.get().is_none());
         store.reject_next(0);
-        assert!(until(&lifecycle, true).await <= RETRY_DELAY_MAX + POLL_INTERVAL);
+        assert!(until(&lifecycle, true).await <= RETRY_DELAY_MAX + SLACK);
 
         // A short outage appears only in the log.
         store.reject_next(2);
-        metered.get("k").await.unwrap_err();
+        watched.get("k").await.unwrap_err();
         for _ in 0..300 {
             sleep(Duration::from_millis(100)).await;
             assert_eq!(lifecycle.ready(), Ok(()));
         }
         // A long outage makes the process unready.
         store.reject_next(u64::MAX);
-        metered.get("k").await.unwrap_err();
+        watched.get("k").await.unwrap_err();
         let unready = until(&lifecycle, false).await;
-        assert!((OUTAGE_GRACE..OUTAGE_GRACE + POLL_INTERVAL * 3).contains(&unready), "{unready:?}");
+        assert!((OUTAGE_GRACE..OUTAGE_GRACE + SLACK * 3).contains(&unready), "{unready:?}");
         store.reject_next(0);
         until(&lifecycle, true).await;
         assert!(!lifecycle.is_stopping() && fatal_error.get().is_none());
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn health_follows_a_store_that_refuses_or_hangs_but_not_a_full_one() {
+        let cases: [(&str, fn(&FaultStore), bool); 3] = [
+            ("refuses", |store| store.reject_next(u64::MAX), false),
+            ("hangs", |store| store.set_hook(|_, _| Box::pin(sleep(Duration::from_secs(30)))), false),
+            ("is full", |store| store.set_full(true), true),
+        ];
+        for (name, fault, works) in cases {
+            let (store, health, lifecycle, fatal_error) = process();
+            let needs = Needs::of(&Role::ALL, true);
+            let watched = check(store.clone(), needs, health.clone(), &lifecycle, &fatal_error).await.unwrap();
+            let found = || [health.reads.works(), health.writes.works()];
+            assert_eq!(found(), [true; 2], "{name}");
+            fault(&store);
+            // A request that hangs is cancelled, and so never fails.
+            let _ = timeout(watched::SLOW + SLACK, watched.put("k", "v".into())).await;
+            sleep(health::PROBE_TIME_MAX).await;
+            assert_eq!(found(), [works; 2], "{name}");
+            assert!(health.reads.worked_within(OUTAGE_GRACE), "{name}");
+            sleep(Duration::from_secs(300)).await;
+            assert_eq!((found(), health.reads.worked_within(OUTAGE_GRACE)), ([works; 2], works), "{name}");
+
+            // A process that has given up its work makes no requests of its own.
+            store.reject_next(0);
+            store.set_hook(|_, _| Box::pin(async {}));
+            sleep(Duration::from_secs(60)).await;
+            assert_eq!(found(), [true; 2], "{name}");
+        }
+    }
+
     #[tokio::test]
     async fn an_unfinished_restore_stops_the_start() {
-        let (store, metered, lifecycle, fatal_error) = process();
+        let (store, health, lifecycle, fatal_error) = process();
         store.put(RESTORE_KEY, "id".into()).await.unwrap();
-        let error = check(metered, Needs::of(&Role::ALL, true), &lifecycle, &fatal_error).await.unwrap_err();
+        let error =
+            check(store.clone(), Needs::of(&Role::ALL, true), health, &lifecycle, &fatal_error).await.err().unwrap();
         assert!(error.to_string().contains("skaldctl backup restore"), "{error}");
     }
 
     #[tokio::test]
     async fn memory_store_is_accepted_and_left_empty() {
-        let (store, metered, lifecycle, fatal_error) = process();
-        check(metered, Needs::of(&Role::ALL, true), &lifecycle, &fatal_error).await.unwrap();
+        let (store, health, lifecycle, fatal_error) = process();
+        check(store.clone(), Needs::of(&Role::ALL, true), health, &lifecycle, &fatal_error).await.unwrap();
         assert_eq!(lifecycle.ready(), Ok(()));
         assert!(store.list("", None, 1).await.unwrap().is_empty());
     }

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skald_ring::INDEX_GATEWAY_RING;
+use skald_ring::{Health, INDEX_GATEWAY_RING};
 use skald_runtime::blocking;
 use skald_usage::Meter;
 use skald_wire::{api::UsageGateways, pb};
@@ -26,12 +26,13 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time for which gateways that are down may delay a shutdown.
 const LAST_SEND_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The live gateways in the order of their ids.
+/// The live gateways in the order of their ids, the sick ones last.
 pub(crate) fn gateways(shared: Arc<Shared>) -> UsageGateways {
     Arc::new(move || {
         let ring = shared.view(INDEX_GATEWAY_RING);
-        let live = ring.members().iter().filter(|member| member.takes_writes());
-        live.map(|member| shared.peers.usage(&member.instance)).collect()
+        let mut live: Vec<_> = ring.members().iter().filter(|member| member.takes_writes()).collect();
+        live.sort_by_key(|member| member.instance.health == Health::Sick);
+        live.into_iter().map(|member| shared.peers.usage(&member.instance)).collect()
     })
 }
 

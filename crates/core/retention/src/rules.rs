@@ -194,15 +194,20 @@ impl Retention {
         self.0.fingerprint
     }
 
+    /// Returns the earliest timestamp that each distinct period keeps at `now`, from the shortest period to the longest.
+    pub fn horizons(&self, now: Timestamp) -> impl Iterator<Item = Timestamp> {
+        let mut keeps: Vec<Keep> = self.0.rules.iter().map(|rule| rule.keep).chain([self.0.default]).collect();
+        keeps.sort_unstable();
+        keeps.dedup();
+        keeps.into_iter().map(move |keep| keep.since(now))
+    }
+
     /// Returns a key that identifies how retention affects results over `from..to`. It changes when a period starts or
     /// stops hiding the range. `None` while a period's cutoff is inside the range, because the result then changes
     /// constantly.
     pub fn cut(&self, from: Timestamp, to: Timestamp, now: Timestamp) -> Option<u64> {
-        let mut keeps: Vec<Keep> = self.0.rules.iter().map(|rule| rule.keep).chain([self.0.default]).collect();
-        keeps.sort_unstable();
-        keeps.dedup();
         let mut cut = 0;
-        for (i, since) in keeps.iter().map(|keep| keep.since(now)).enumerate() {
+        for (i, since) in self.horizons(now).enumerate() {
             if since >= to {
                 cut = i as u64 + 1;
             } else if since > from {

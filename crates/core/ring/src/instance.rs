@@ -3,7 +3,7 @@
 //! A change must fit in one gossip packet, so every string is bounded and placement needs only one token (see
 //! `placement`). Only the owner writes a record, except that any member may write LEFT to forget a dead one.
 
-use crate::{Callee, ClusterTag, Incarnation};
+use crate::{Callee, ClusterTag, Health, Incarnation};
 use skald_model::{LogPosition, Writer};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
@@ -89,6 +89,8 @@ pub struct Instance {
     pub zone: String,
     /// Lifecycle state.
     pub state: State,
+    /// Whether it can do its work.
+    pub health: Health,
     /// Placement token. It is persisted with the data, so a returning instance owns the same keys.
     pub token: u32,
     /// Start of its uninterrupted membership for writes, in ms since the epoch; 0 if it never accepted writes. Set at
@@ -186,6 +188,7 @@ impl Instance {
             http_addr: String::new(),
             zone: String::new(),
             state: State::Pending,
+            health: Health::Unknown,
             token: token_for(ring, id),
             registered_ms: 0,
             stamp: 0,
@@ -236,12 +239,16 @@ impl Instance {
         Callee { cluster, incarnation: self.incarnation }
     }
 
-    /// The version with the incarnation as its build metadata. Older versions drop unknown fields when they pass a record
+    /// The version, followed by the health and the incarnation. Older versions drop unknown fields when they pass a record
     /// on, but keep this text.
     pub(crate) fn wire_version(&self) -> String {
+        let mut text = self.version.clone();
+        if self.health != Health::Unknown {
+            text = format!("{text}+{}", self.health.name());
+        }
         match self.incarnation {
-            Some(incarnation) => format!("{}+{incarnation}", self.version),
-            None => self.version.clone(),
+            Some(incarnation) => format!("{text}+{incarnation}"),
+            None => text,
         }
     }
 

@@ -6,6 +6,8 @@
 //! - [`Item`]: the units of state that gossip sends separately.
 //! - [`RingView`]: one ring at one moment: replica sets for writes, read sets, shuffle shards and owners.
 //! - [`QuorumTracker`], [`ReadQuorum`]: counting of responses.
+//! - [`Health`]: members that cannot do their work, and who does it for them.
+//! - [`Floors`]: the roots that hide each tenant's deleted rows.
 //! - [`auto_forget`]: automatic removal of silent members.
 //! - [`LostLog`]: rows lost with a disk.
 //! - [`Callee`], [`Sender`], [`Rival`]: telling members from strangers.
@@ -18,7 +20,9 @@
 mod codec;
 mod config;
 mod contact;
+mod floor;
 mod forget;
+mod health;
 mod identity;
 mod instance;
 mod item;
@@ -39,7 +43,9 @@ mod tests;
 
 pub use codec::{DecodeError, SENDER_BYTES_MAX, decode, decode_message};
 pub use config::RingConfig;
+pub use floor::{FLOOR_SLOTS, Floors, floor_name, floor_slot};
 pub use forget::{AutoForget, FORGET_AFTER_TIMEOUTS, auto_forget};
+pub use health::{Health, HealthCheck};
 pub use identity::{ADDRESSED_PREFIX, CLUSTER_HEADER, Callee, ClusterTag, INCARNATION_HEADER, Incarnation, Sender};
 pub use instance::{Instance, InstanceError, LostLog, RECORD_BYTES_MAX, Rival, State, token_for};
 pub use item::Item;

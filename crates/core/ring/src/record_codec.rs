@@ -1,6 +1,6 @@
 //! Encoding of one instance record. [`crate::codec`] describes the layout.
 
-use crate::{Incarnation, Instance, LostLog, State};
+use crate::{Health, Incarnation, Instance, LostLog, State};
 use skald_model::{
     LogPosition, Writer,
     varint::{Reader, put_bytes, put_u64},
@@ -85,6 +85,7 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Option<(&str, Instance)> {
     let (writer, last_seq) =
         if flags & FLAG_WRITER != 0 { (Some(Writer::new(reader.str()?)?), reader.u64()?) } else { (None, 0) };
     let (version, incarnation) = split_version(reader.str()?);
+    let (version, health) = split_health(version);
     let protocol = reader.u32()?;
     let earlier = match flags & FLAG_EARLIER {
         0 => None,
@@ -106,6 +107,7 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Option<(&str, Instance)> {
         http_addr,
         zone,
         state,
+        health,
         token,
         registered_ms,
         stamp,
@@ -127,10 +129,17 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Option<(&str, Instance)> {
     (stamp <= STAMP_MAX && instance.validate(ring).is_ok()).then_some((ring, instance))
 }
 
-/// Reverses [`Instance::wire_version`].
+/// Takes the incarnation off the end of [`Instance::wire_version`].
 fn split_version(text: &str) -> (&str, Option<Incarnation>) {
     match text.rsplit_once('+').map(|(version, build)| (version, Incarnation::parse(build))) {
         Some((version, Some(incarnation))) => (version, Some(incarnation)),
         _ => (text, None),
     }
+}
+
+/// Takes the health off the end of what [`split_version`] leaves.
+fn split_health(text: &str) -> (&str, Health) {
+    let Some((version, name)) = text.rsplit_once('+') else { return (text, Health::Unknown) };
+    let health = [Health::Well, Health::Sick].into_iter().find(|health| health.name() == name);
+    health.map_or((text, Health::Unknown), |health| (version, health))
 }

@@ -1,5 +1,7 @@
 //! Properties of the ring: merge laws, balance, movement, zones, shards, codec robustness.
 
+mod floors;
+mod health;
 mod identity;
 mod lost_log;
 mod merging;

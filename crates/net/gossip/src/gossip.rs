@@ -88,9 +88,9 @@ impl Gossip {
         self.shared.change(|state, now_ms| state.raise_head(writer, seq, now_ms));
     }
 
-    /// Reports that root `generation` of a shard exists.
-    pub fn raise_generation(&self, shard: &str, generation: u64) {
-        self.shared.change(|state, now_ms| state.raise_generation(shard, generation, now_ms));
+    /// Reports that root `generation` exists. `name` is that of a shard, or a [`skald_ring::floor_name`].
+    pub fn raise_generation(&self, name: &str, generation: u64) {
+        self.shared.change(|state, now_ms| state.raise_generation(name, generation, now_ms));
     }
 
     /// Removes a member from a ring. A live member returns with its next heartbeat. Returns false if there is no such

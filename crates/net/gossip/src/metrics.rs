@@ -9,7 +9,7 @@ use prometheus_client::{
     metrics::{counter::ConstCounter, family::Family, gauge::ConstGauge, gauge::Gauge},
     registry::Registry,
 };
-use skald_ring::{RingConfig, State};
+use skald_ring::{Health, RingConfig, State};
 
 /// State label of members whose heartbeat has timed out, regardless of their state.
 const UNHEALTHY: &str = "Unhealthy";
@@ -34,6 +34,7 @@ impl std::fmt::Debug for RingCollector {
 impl Collector for RingCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
         let members: Family<[(&str, String); 2], Gauge> = Family::default();
+        let sick: Family<[(&str, String); 1], Gauge> = Family::default();
         for (name, config) in &self.rings {
             let view = self.gossip.view(name, config);
             let gauge =
@@ -45,9 +46,13 @@ impl Collector for RingCollector {
             for member in view.members() {
                 gauge(if member.healthy { member.instance.state.name() } else { UNHEALTHY }).inc();
             }
+            let sick_members = view.members().iter().filter(|it| it.healthy && it.instance.health == Health::Sick);
+            sick.get_or_create(&[("name", name.clone())]).set(sick_members.count() as i64);
         }
         let help = "Members of a ring by state, Unhealthy when silent for longer than the heartbeat timeout";
         members.encode(encoder.encode_descriptor("loki_ring_members", help, None, members.metric_type())?)?;
+        let help = "Members of a ring that send heartbeats, but report that they cannot do their work";
+        sick.encode(encoder.encode_descriptor("skald_ring_sick_members", help, None, sick.metric_type())?)?;
 
         let peers = ConstGauge::new(self.gossip.peer_count() as i64);
         let help = "Processes that take part in gossip, this one included";
@@ -79,7 +84,7 @@ mod tests {
     fn members_are_counted_by_state() {
         let gossip = Gossip::in_process(skald_runtime::Clock::fixed(1_000_000_000_000));
         for (id, state) in [("a", State::Active), ("b", State::Active), ("c", State::Leaving), ("d", State::Left)] {
-            let instance = Instance { state, ..Instance::new("ingester", id, "") };
+            let instance = Instance { state, health: Health::well_if(id < "c"), ..Instance::new("ingester", id, "") };
             gossip.update("ingester", instance).unwrap();
         }
         let mut registry = Registry::default();
@@ -90,6 +95,7 @@ mod tests {
             "loki_ring_members{name=\"ingester\",state=\"ACTIVE\"} 2",
             "loki_ring_members{name=\"ingester\",state=\"LEAVING\"} 1",
             "loki_ring_members{name=\"ingester\",state=\"Unhealthy\"} 0",
+            "skald_ring_sick_members{name=\"ingester\"} 1",
             "loki_memberlist_client_cluster_members_count 0",
             "loki_memberlist_client_received_broadcasts_invalid_total 0",
         ] {

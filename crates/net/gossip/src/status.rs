@@ -32,6 +32,8 @@ pub struct RingMemberStatus {
     pub id: String,
     /// Its state, or `UNHEALTHY` if its heartbeat has timed out.
     pub state: String,
+    /// `well` or `sick`, if it reports whether it can do its work; otherwise empty.
+    pub health: String,
     /// Its gRPC address.
     pub address: String,
     /// Its HTTP address.
@@ -81,6 +83,7 @@ fn shard(member: &Member, share: f64) -> RingMemberStatus {
     RingMemberStatus {
         id: instance.id.clone(),
         state: if member.healthy { instance.state.name() } else { "UNHEALTHY" }.to_owned(),
+        health: instance.health.name().to_owned(),
         address: instance.addr.clone(),
         http_address: instance.http_addr.clone(),
         zone: instance.zone.clone(),
@@ -109,7 +112,7 @@ pub struct MemberlistStatus {
     pub rings: Vec<String>,
     /// The newest reported object of every log.
     pub heads: Vec<(String, u64)>,
-    /// The newest reported generation of every shard.
+    /// The newest reported generation of every shard and floor.
     pub generations: Vec<(String, u64)>,
     /// Time of this status, RFC 3339.
     pub now: String,

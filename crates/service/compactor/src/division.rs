@@ -1,12 +1,14 @@
 //! The division of the work among the compactors of the ring. No I/O.
 //!
 //! It is only a hint. Two compactors that disagree do a job twice, and one of them loses its commit.
+//!
+//! The share of a sick compactor is spread over the well ones. All other shares stay, since older versions keep theirs.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use skald_catalog::{SHARD_ZERO, day_of};
 use skald_model::Writer;
-use skald_ring::{COMPACTOR_RING, INGESTER_RING, Instance, RingView, Rings, State, token_for};
+use skald_ring::{COMPACTOR_RING, Health, INGESTER_RING, Instance, RingView, Rings, State, token_for};
 use skald_segment::SectionKey;
 
 /// The first protocol version whose compactors share the work. Of the earlier ones, only a leader works.
@@ -17,7 +19,7 @@ const SHARES_FROM: u32 = 1;
 pub(crate) struct Division {
     /// Whether it does the work that is not divided: sealing, mending, reviews, cutoffs and garbage collection.
     pub(crate) is_leader: bool,
-    /// The other compactors that work.
+    /// The other compactors that work, without the sick ones if a well one can take their place.
     pub(crate) peers: Vec<Arc<Instance>>,
     /// `None` if it has no share.
     place: Option<Place>,
@@ -25,32 +27,55 @@ pub(crate) struct Division {
     logs: BTreeMap<Writer, u64>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct Place {
-    index: u64,
-    count: u64,
+    index: usize,
+    /// For each compactor, whether it has given its share up.
+    has_yielded: Vec<bool>,
+    /// Indexes of the compactors that take over those shares.
+    well: Vec<usize>,
+}
+
+impl Place {
+    /// The place of the compactor at `index` among those with these `healths`. `None` if it has given its share up.
+    fn new(index: usize, healths: &[Health]) -> Option<Self> {
+        let well: Vec<usize> = (0..healths.len()).filter(|&other| healths[other] == Health::Well).collect();
+        let has_yielded: Vec<bool> = healths.iter().map(|&health| health == Health::Sick && !well.is_empty()).collect();
+        (!has_yielded[index]).then_some(Self { index, has_yielded, well })
+    }
+
+    fn owns(&self, number: u64) -> bool {
+        let count = self.has_yielded.len() as u64;
+        let owner = (number % count) as usize;
+        if !self.has_yielded[owner] {
+            return owner == self.index;
+        }
+        let heir = number / count % self.well.len() as u64;
+        self.well[heir as usize] == self.index
+    }
 }
 
 impl Division {
     /// The share of the compactor `id`, by its view of the `compactors` in `rings`.
     pub(crate) fn new(rings: &Rings, compactors: &RingView, id: &str, has_frames: bool) -> Self {
-        let Some(leader) = compactors.owners(SHARD_ZERO, 1).pop() else { return Self::default().undivided() };
+        let Some(leader) = compactors.assignee(SHARD_ZERO) else { return Self::default().undivided() };
         let healthy = compactors.members().iter().filter(|member| member.takes_writes());
         let mut working: Vec<Arc<Instance>> = healthy.map(|member| member.instance.clone()).collect();
         working.retain(|member| member.protocol >= SHARES_FROM && leader.protocol >= SHARES_FROM);
         working.sort_by(|a, b| a.id.cmp(&b.id));
         let index = working.iter().position(|member| member.id == id);
-        let place = index.map(|index| Place { index: index as u64, count: working.len() as u64 });
+        let healths: Vec<Health> = working.iter().map(|member| member.health).collect();
+        let place = index.and_then(|index| Place::new(index, &healths));
         // Each compactor asks its successors for help first.
         working.rotate_left(index.unwrap_or(0));
-        working.retain(|member| member.id != id);
+        working.retain(|member| member.id != id && !compactors.has_yielded(&member.id));
         let logs = if has_frames && rings.supports_frames() { numbered_logs(rings) } else { BTreeMap::new() };
         Self { is_leader: leader.id == id, peers: working, place, logs }
     }
 
     /// The share of a compactor that does everything, with the help of its peers.
     pub(crate) fn undivided(self) -> Self {
-        Self { is_leader: true, place: Some(Place { index: 0, count: 1 }), ..self }
+        Self { is_leader: true, place: Place::new(0, &[Health::Unknown]), ..self }
     }
 
     pub(crate) fn has_share(&self) -> bool {
@@ -75,7 +100,7 @@ impl Division {
     }
 
     fn owns(&self, number: u64) -> bool {
-        self.place.is_some_and(|place| number % place.count == place.index)
+        self.place.as_ref().is_some_and(|place| place.owns(number))
     }
 }
 
@@ -85,4 +110,57 @@ fn numbered_logs(rings: &Rings) -> BTreeMap<Writer, u64> {
     let mut writers: Vec<Writer> = present.filter_map(|record| record.instance.writer.clone()).collect();
     writers.sort();
     writers.into_iter().zip(0..).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_ring::{
+        Health::{Sick, Unknown, Well},
+        PROTOCOL, RingConfig,
+    };
+
+    use super::*;
+
+    const IDS: [&str; 3] = ["a", "b", "c"];
+
+    fn divisions(healths: [Health; 3]) -> [Division; 3] {
+        let mut rings = Rings::new();
+        for (id, health) in IDS.into_iter().zip(healths) {
+            let new = Instance::new(COMPACTOR_RING, id, "c:1");
+            rings
+                .update(COMPACTOR_RING, Instance { state: State::Active, protocol: PROTOCOL, health, ..new }, 1)
+                .unwrap();
+        }
+        let view = RingView::new(&rings, COMPACTOR_RING, 1, &RingConfig::default());
+        IDS.map(|id| Division::new(&rings, &view, id, false))
+    }
+
+    #[test]
+    fn all_work_has_one_compactor_which_is_sick_only_if_none_is_well() {
+        let all = [Well, Sick, Unknown];
+        for healths in (0..27).map(|number| [number % 3, number / 3 % 3, number / 9].map(|digit| all[digit])) {
+            let mut shares = divisions(healths);
+            // An older version sees nobody's health.
+            for (index, older) in divisions([Unknown; 3]).into_iter().enumerate() {
+                if healths[index] == Unknown {
+                    shares[index] = older;
+                }
+            }
+            let may_work = |index: usize| healths[index] != Sick || !healths.contains(&Well);
+            let is_sound = |does: &dyn Fn(&Division) -> bool| {
+                let workers: Vec<usize> = (0..3).filter(|&index| does(&shares[index])).collect();
+                matches!(workers[..], [only] if may_work(only))
+            };
+            assert!(is_sound(&|share| share.is_leader), "{healths:?}");
+            assert!((0..36).all(|number| is_sound(&|share| share.owns(number))), "{healths:?}");
+            assert!((0..3).all(|index| shares[index].has_share() == may_work(index)), "{healths:?}");
+        }
+    }
+
+    #[test]
+    fn well_compactors_split_the_share_of_a_sick_one_and_do_not_ask_it_for_help() {
+        let shares = divisions([Well, Sick, Well]);
+        assert_eq!(shares.each_ref().map(|share| (0..36).filter(|&number| share.owns(number)).count()), [18, 0, 18]);
+        assert_eq!(shares[0].peers.iter().map(|peer| peer.id.as_str()).collect::<Vec<_>>(), ["c"]);
+    }
 }

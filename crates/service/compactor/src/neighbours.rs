@@ -31,6 +31,13 @@ impl Neighbours {
         ring.members().iter().filter(|member| member.healthy).map(|member| member.instance.clone()).collect()
     }
 
+    /// The index gateways, healthy or not.
+    pub(crate) fn all_gateways(&self) -> Vec<Arc<Instance>> {
+        let rings = self.rings.borrow();
+        let registered = rings.records(INDEX_GATEWAY_RING).map(|record| &record.instance);
+        registered.filter(|instance| instance.state != State::Left).cloned().collect()
+    }
+
     /// Writers whose ingesters are in the ring, healthy or not. Returns `None` if the ring has no ingester records,
     /// since that more likely means that this process is isolated.
     pub(crate) fn writers(&self) -> Option<BTreeSet<Writer>> {

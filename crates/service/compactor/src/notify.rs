@@ -1,17 +1,22 @@
-//! C4: announces new roots. A lost notification only causes a delay.
+//! C4: announces new roots, and the floors that their delete requests and cutoffs raise.
 
 use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use skald_catalog::{SHARD_ZERO, Shard};
+use parking_lot::Mutex;
+use skald_catalog::{Root, SHARD_ZERO, Shard};
+use skald_ring::{Instance, floor_name};
 use skald_runtime::Clock;
 use skald_wire::{
     api::{ClientFactory, GatewayApi},
     pb,
 };
-use tokio::{sync::watch, time::timeout};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep_until, timeout},
+};
 
-use crate::{division::Division, neighbours::Neighbours};
+use crate::{division::Division, floors::FloorTracker, neighbours::Neighbours};
 
 /// Timeout for notifying a gateway. One that misses the notice finds the root by gossip or by its probe.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -20,34 +25,66 @@ const PUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// the stamp of its ring record.
 pub type MarkSealed = Arc<dyn Fn(&str, u64) + Send + Sync>;
 
+/// Raises a generation in gossip. Takes the name of a shard or a floor.
+pub type Announce = Arc<dyn Fn(&str, u64) + Send + Sync>;
+
 /// Sends notifications to gossip and the index gateways.
 #[derive(Clone)]
 pub(crate) struct Notifier {
     pub(crate) neighbours: Neighbours,
-    pub(crate) announce: Arc<dyn Fn(Shard, u64) + Send + Sync>,
+    pub(crate) announce: Announce,
+    pub(crate) floors: Arc<Mutex<FloorTracker>>,
     pub(crate) mark_sealed: MarkSealed,
     pub(crate) gateways: ClientFactory<dyn GatewayApi>,
     pub(crate) wall_clock: Clock,
 }
 
 impl Notifier {
-    /// Announces `generation` to gossip and all gateways, and waits for the gateways' responses.
-    pub(crate) async fn notify(&self, shard: Shard, generation: u64) {
-        (self.announce)(shard, generation);
-        let notice = pb::RootNotice { shard: shard.to_string(), generation };
-        let pushes = self.neighbours.gateways(self.now_ms()).into_iter().map(|member| {
+    /// Announces the floors that `root` raises to gossip. Later notices carry them too.
+    pub(crate) fn raise_floors(&self, root: &Root) {
+        let raised = self.floors.lock().observe(root);
+        for (slot, generation) in raised {
+            (self.announce)(&floor_name(slot), generation);
+        }
+    }
+
+    /// Announces `root`, and waits until no query can miss its delete requests.
+    pub(crate) async fn publish(&self, root: &Root) {
+        let spread_at = Instant::now() + PUSH_TIMEOUT;
+        self.raise_floors(root);
+        // A silent gateway may still serve queries, since it may be this compactor that is cut off.
+        if !self.notify_these(self.neighbours.all_gateways(), root.shard, root.generation).await {
+            // The floor must reach that gateway or its queriers by gossip.
+            sleep_until(spread_at).await;
+        }
+    }
+
+    /// Announces `generation` to gossip and the healthy gateways, and waits for their responses.
+    async fn notify(&self, shard: Shard, generation: u64) {
+        self.notify_these(self.neighbours.gateways(self.now_ms()), shard, generation).await;
+    }
+
+    /// Returns whether all `gateways` have the root.
+    async fn notify_these(&self, gateways: Vec<Arc<Instance>>, shard: Shard, generation: u64) -> bool {
+        let shard = shard.to_string();
+        (self.announce)(&shard, generation);
+        let floors =
+            self.floors.lock().floors.iter().map(|(slot, generation)| pb::Floor { slot, generation }).collect();
+        let notice = pb::RootNotice { shard, generation, floors };
+        let pushes = gateways.into_iter().map(|member| {
             let gateway = (self.gateways)(&member);
             let notice = notice.clone();
             async move {
                 let addr = &member.addr;
                 match timeout(PUSH_TIMEOUT, gateway.rooted(notice)).await {
-                    Ok(Ok(())) => {}
+                    Ok(Ok(())) => return true,
                     Ok(Err(error)) => tracing::debug!(%addr, %error, "index gateway did not take the new root"),
                     Err(_) => tracing::debug!(%addr, "index gateway did not answer in time"),
                 }
+                false
             }
         });
-        join_all(pushes).await;
+        join_all(pushes).await.into_iter().all(|has_root| has_root)
     }
 
     /// This compactor's current share of the work.

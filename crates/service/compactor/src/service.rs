@@ -6,7 +6,7 @@ use axum::Router;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
-use skald_catalog::{Catalog, DeleteLedger, RootCursor, SHARD_ZERO, Shard};
+use skald_catalog::{Catalog, DeleteLedger, RootCursor, SHARD_ZERO};
 use skald_memory::Memory;
 use skald_model::Timestamp;
 use skald_ring::{RingConfig, Rings};
@@ -27,7 +27,7 @@ use crate::{
     lanes::Lanes,
     metrics::CompactorMetrics,
     neighbours::Neighbours,
-    notify::{MarkSealed, Notifier},
+    notify::{Announce, MarkSealed, Notifier},
     rewrite::Rewriter,
     rules::LimitsOf,
     sizes::{MeasureDisk, Sizes},
@@ -55,8 +55,8 @@ pub struct CompactorParts {
     pub ring_config: RingConfig,
     /// Per-tenant limits, including retention periods and the deletion mode.
     pub limits: LimitsOf,
-    /// Announces a new root generation through gossip.
-    pub announce: Arc<dyn Fn(Shard, u64) + Send + Sync>,
+    /// Announces new root generations and floors through gossip.
+    pub announce: Announce,
     /// Marks a forgotten ingester as sealed in the ring, so that it no longer counts as missing.
     pub mark_sealed: MarkSealed,
     /// Clients of the index gateways, by address.
@@ -93,6 +93,7 @@ impl Compactor {
                 has_frames,
             },
             announce: parts.announce,
+            floors: Arc::default(),
             mark_sealed: parts.mark_sealed,
             gateways: parts.gateways,
             wall_clock: parts.wall_clock.clone(),

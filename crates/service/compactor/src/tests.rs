@@ -3,6 +3,7 @@ mod cluster;
 mod damage;
 mod deletion;
 mod demoted;
+mod floors;
 mod full_bucket;
 mod imported;
 mod progress;

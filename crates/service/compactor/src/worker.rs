@@ -256,6 +256,7 @@ impl Worker {
 
     /// Announces the newest root, if it is news. That includes the roots of tools, which cannot reach the gateways.
     fn announce(&self) {
+        self.notifier.raise_floors(self.context.state.view().root());
         self.announcer.raise(self.context.state.generation());
     }
 

@@ -8,6 +8,7 @@
 //! - `service`: [`IndexGateway`], its startup and its API.
 //! - `response`: selects the sections for a view request.
 //! - `shard`: the view and its catch-up.
+//! - `floors`: the oldest root that may serve a tenant.
 //! - `losses`, `detour`, `reports`: what damage means for a query, the way around it, and its report to compactors.
 //! - `background`: gossip and probes.
 //! - `usage`: [`UsageService`], which stores the bytes that tenants send and read.
@@ -26,7 +27,7 @@
 //! Invariants:
 //!
 //! - No LIST after startup, except after a pause of half the grace period, and to report damage or usage.
-//! - A view never goes backwards.
+//! - A view never goes backwards, and is never older than its tenant's floor.
 //! - A response never includes another tenant's data.
 //!
 //! Not here: reading sections (queriers), placement of shards (`ring`).
@@ -34,6 +35,7 @@ mod background;
 mod config;
 mod deletes;
 mod detour;
+mod floors;
 mod losses;
 mod metrics;
 mod reports;

@@ -25,6 +25,7 @@ use crate::{
     background::Background,
     config::GatewayConfig,
     detour::{Detours, Query},
+    floors::FloorGuard,
     metrics::GatewayMetrics,
     reports::{self, REPORTS_WAITING_MAX},
     response::{build_response, covers},
@@ -39,7 +40,7 @@ pub struct GatewayParts {
     pub store: Arc<dyn BlobStore>,
     /// A monotonic clock that keeps running while the machine is suspended.
     pub clock: MonotonicClock,
-    /// The cluster's gossip: log heads and root generations.
+    /// The cluster's gossip: log heads, root generations and floors.
     pub rings: watch::Receiver<Arc<Rings>>,
     /// Stops the background task.
     pub shutdown: CancellationToken,
@@ -62,6 +63,7 @@ enum Startup {
 pub struct IndexGateway {
     opened: watch::Receiver<Startup>,
     detours: Detours,
+    floors: Arc<FloorGuard>,
     metrics: GatewayMetrics,
     shutdown: CancellationToken,
     background: Mutex<Option<JoinHandle<()>>>,
@@ -74,6 +76,8 @@ impl IndexGateway {
         let metrics = GatewayMetrics::register(registry);
         let (startup, opened) = watch::channel(Startup::Pending("reading the catalog".to_owned()));
         let (shutdown, task_metrics) = (parts.shutdown.clone(), metrics.clone());
+        let floors = Arc::new(FloorGuard::new(parts.rings.clone()));
+        let task_floors = floors.clone();
         let background = async move {
             let (reporter, reported) = mpsc::channel(REPORTS_WAITING_MAX);
             let open = open(&parts, &reporter, &task_metrics, &startup);
@@ -83,11 +87,13 @@ impl IndexGateway {
             let shard_name = SHARD_ZERO.to_string();
             let reports = reports::run(shard.clone(), reported, task_metrics.clone());
             let reports = shutdown.clone().run_until_cancelled_owned(reports);
+            let guarded = shard.clone();
+            let floors = shutdown.clone().run_until_cancelled_owned(task_floors.run(&guarded));
             let background = Background { shard, shard_name, rings, config, metrics: task_metrics, shutdown };
-            tokio::join!(background.run(), reports);
+            tokio::join!(background.run(), reports, floors);
         };
         let background = Mutex::new(Some(tokio::spawn(background)));
-        Arc::new(Self { opened, detours: Detours::default(), metrics, shutdown, background })
+        Arc::new(Self { opened, detours: Detours::default(), floors, metrics, shutdown, background })
     }
 
     /// Checks that the gateway has a view to serve.
@@ -159,6 +165,7 @@ impl IndexGateway {
         let tenant = TenantId::new(&request.tenant).map_err(|error| RpcError::Invalid(error.to_string()))?;
         let need = request.need.as_ref().map(CommitVector::try_from).transpose()?.unwrap_or_default();
         let shard = self.shard()?;
+        let floor = self.floors.enforce(&shard, &request).await?;
         shard.cover(&need).await.map_err(rpc_error)?;
         shard.examine(&request.unreadable).await.map_err(rpc_error)?;
         let range = Timestamp(request.from_ns)..Timestamp(request.to_ns);
@@ -179,6 +186,7 @@ impl IndexGateway {
             let mut response = build_response(&view, &deletes, &tenant, &request, &left_out);
             detour.apply(&mut response, &request.unreadable);
             response.covers = Some(covers(&view, &need));
+            response.floor = floor;
             response
         };
         if values <= INLINE_VALUES_MAX && is_short {
@@ -220,6 +228,8 @@ impl GatewayApi for IndexGateway {
         if notice.shard != SHARD_ZERO.to_string() || notice.generation == 0 {
             return Err(RpcError::Invalid(format!("shard {:?} is not served here", notice.shard)));
         }
+        // This comes first, because reading the root may fail.
+        self.floors.note(&notice.floors);
         self.shard()?.refresh_root(notice.generation - 1).await.map_err(rpc_error)
     }
 

@@ -1,4 +1,5 @@
 mod damage;
+mod floors;
 mod usage;
 
 use std::{sync::Arc, time::Duration};
@@ -220,7 +221,7 @@ async fn new_roots_come_by_push_and_by_gossip_without_listing() {
     let lists = cluster.store.stats().of(Operation::List).requests;
     let folded = cluster.flush("a", 1, &["t"]).await;
     let first = cluster.root(&Content::genesis(0), &[("a", 1)], &folded).await;
-    gateway.rooted(pb::RootNotice { shard: "0".into(), generation: 1 }).await.unwrap();
+    gateway.rooted(pb::RootNotice { shard: "0".into(), generation: 1, floors: Vec::new() }).await.unwrap();
     assert_eq!(objects(&gateway, "t", &[]).await.unwrap(), ["seg/0/x"]);
     cluster.flush("a", 2, &["t"]).await;
     cluster.root(&first, &[("a", 2)], &Directory::default()).await;
@@ -237,7 +238,7 @@ async fn new_roots_come_by_push_and_by_gossip_without_listing() {
     tokio::time::timeout(Duration::from_secs(60), followed).await.expect("gossip is followed");
     assert_eq!(cluster.store.stats().of(Operation::List).requests, lists);
     for notice in [("1", 3), ("0", 0)] {
-        let notice = pb::RootNotice { shard: notice.0.into(), generation: notice.1 };
+        let notice = pb::RootNotice { shard: notice.0.into(), generation: notice.1, floors: Vec::new() };
         assert!(matches!(gateway.rooted(notice).await, Err(RpcError::Invalid(_))));
     }
 }

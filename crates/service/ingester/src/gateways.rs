@@ -35,7 +35,7 @@ pub(crate) async fn notify_commit(gateways: Vec<Arc<dyn GatewayApi>>, position: 
 
 /// Notifies all gateways of a new root. Those that respond have read it, and gossip tells the others.
 pub(crate) async fn notify_root(gateways: Vec<Arc<dyn GatewayApi>>, shard: String, generation: u64) {
-    let notice = pb::RootNotice { shard, generation };
+    let notice = pb::RootNotice { shard, generation, floors: Vec::new() };
     join_all(gateways.iter().map(|gateway| tokio::time::timeout(NOTICE_TIMEOUT, gateway.rooted(notice.clone())))).await;
 }
 

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use futures::future::join_all;
 use skald_config::LimitsHandle;
 use skald_model::{CommitVector, TenantId};
-use skald_ring::{INDEX_GATEWAY_RING, INGESTER_RING, Member, ReadSet, RingConfig, RingView, Rings, tenant_key};
+use skald_ring::{Health, INDEX_GATEWAY_RING, INGESTER_RING, Member, ReadSet, RingConfig, RingView, Rings, tenant_key};
 use skald_runtime::Clock;
 use skald_wire::api::{ClientFactory, GatewayApi, IngesterApi};
 use tokio::sync::watch;
@@ -101,14 +101,27 @@ impl Cluster {
         Targets { set, bystanders, need }
     }
 
+    /// Returns the oldest root generation that hides all deleted rows of `tenant`, according to gossip.
+    pub(crate) fn floor(&self, tenant: &TenantId) -> u64 {
+        self.rings.borrow().floor(tenant.as_str())
+    }
+
+    /// Returns whether there are live index gateways, and all of them are sick.
+    pub(crate) fn has_only_sick_gateways(&self) -> bool {
+        let view = RingView::new(&self.rings.borrow(), INDEX_GATEWAY_RING, self.now_ms(), &self.ring);
+        let mut live = view.members().iter().filter(|member| member.takes_writes()).peekable();
+        live.peek().is_some() && live.all(|member| member.instance.health == Health::Sick)
+    }
+
     /// Returns the index gateways in the order in which to try them. Any gateway can serve any request, so the current
-    /// time picks the first healthy one, if possible in this zone. Leaving and unhealthy gateways come last.
+    /// time picks the first healthy one, if possible in this zone. Sick gateways come next, because they can serve
+    /// what they have in memory, and leaving and unhealthy ones last.
     pub(crate) fn gateways(&self) -> Vec<Arc<dyn GatewayApi>> {
         let rings = self.rings.borrow().clone();
         let now_ns = self.clock.now_ns();
         let view = RingView::new(&rings, INDEX_GATEWAY_RING, self.now_ms(), &self.ring);
         let mut healthy = view.owners(now_ns as u32, view.members().len());
-        healthy.sort_by_key(|instance| instance.zone != self.zone);
+        healthy.sort_by_key(|instance| (instance.health == Health::Sick, instance.zone != self.zone));
         let others = view.members().iter().filter(|m| !m.takes_writes()).map(|m| &m.instance);
         healthy.iter().chain(others).map(|instance| (self.gateways)(instance)).collect()
     }

@@ -11,6 +11,7 @@ use skald_logql::Budget;
 use skald_memory::{Memory, Part};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::Retention;
+use skald_ring::HealthCheck;
 use skald_server::Workers;
 use skald_wire::{
     pb::{self, task_outcome::Outcome},
@@ -66,6 +67,8 @@ impl Findings {
 pub(crate) struct Executor {
     /// The querier's name in the schedulers' logs.
     pub(crate) id: String,
+    /// Whether the bucket can be read.
+    pub(crate) health: HealthCheck,
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) fetcher: Arc<Fetcher>,
     pub(crate) workers: Workers,
@@ -95,12 +98,12 @@ impl Executor {
             Ok((tenant, task)) => self.run_with_cost(&tenant, cost, |attempt| run_once(attempt, &task)).await,
             Err(error) => (Err(error.into()), cost.to_stats()),
         };
-        let outcome = match result {
-            Ok(outcome) => outcome,
-            Err(Failure::TooLarge(size)) => Outcome::Shards(size.into()),
-            Err(failure) => Outcome::Error(failure.into_task_error()),
+        let (outcome, basis) = match result {
+            Ok(done) => done,
+            Err(Failure::TooLarge(size)) => (Outcome::Shards(size.into()), None),
+            Err(failure) => (Outcome::Error(failure.into_task_error()), None),
         };
-        pb::TaskOutcome { outcome: Some(outcome), stats: Some(stats) }
+        pb::TaskOutcome { outcome: Some(outcome), stats: Some(stats), basis, querier: String::new() }
     }
 
     /// Runs a task and records its metrics. `task` makes one attempt. Returns its result and the cost of all attempts.
@@ -254,8 +257,8 @@ impl Executor {
     }
 }
 
-async fn run_once(attempt: Arc<Attempt>, task: &Task) -> Result<Outcome, Failure> {
-    match task {
+async fn run_once(attempt: Arc<Attempt>, task: &Task) -> Result<(Outcome, Option<pb::Basis>), Failure> {
+    let outcome = match task {
         Task::Log(task) => exec::log(&attempt, task).await.map(Outcome::Log),
         Task::Pick(task) => exec::pick(&attempt, task).await.map(Outcome::Log),
         Task::Metric(task) => exec::metric(&attempt, task).await.map(Outcome::Metric),
@@ -263,7 +266,8 @@ async fn run_once(attempt: Arc<Attempt>, task: &Task) -> Result<Outcome, Failure
         Task::Survey(task) => exec::survey(&attempt, task).await.map(Outcome::Survey),
         Task::Streams(task) => exec::streams(&attempt, task).await.map(Outcome::Streams),
         Task::Freshness(task) => snapshot::freshness(&attempt, task).await.map(Outcome::Freshness),
-    }
+    }?;
+    Ok((outcome, attempt.basis()))
 }
 
 struct Inflight<'a>(&'a PrometheusMetrics);

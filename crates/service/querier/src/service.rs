@@ -8,6 +8,7 @@ use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
 use skald_cache::Cache;
 use skald_memory::Memory;
+use skald_ring::HealthCheck;
 use skald_server::Workers;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -23,8 +24,10 @@ use crate::{
 
 /// Settings and dependencies of a querier.
 pub struct QuerierParts<'a> {
-    /// The querier's name in the schedulers' logs.
+    /// The querier's name at the schedulers.
     pub id: String,
+    /// Whether the bucket can be read. Schedulers give the tasks of a sick querier to well ones.
+    pub health: HealthCheck,
     /// Ingesters, index gateways, limits and the clock.
     pub cluster: Cluster,
     /// The bucket.
@@ -65,6 +68,7 @@ impl Querier {
         let clock = parts.cluster.clock.clone();
         let executor = Arc::new(Executor {
             id: parts.id,
+            health: parts.health,
             cluster: Arc::new(parts.cluster),
             fetcher: Arc::new(Fetcher::new(parts.store, parts.cache, parts.memory.limit(), parts.workers.clone())),
             workers: parts.workers,

@@ -9,6 +9,7 @@ mod dashboards;
 mod demoted;
 mod fakes;
 mod fields;
+mod floors;
 mod hidden;
 mod imports;
 mod laggards;

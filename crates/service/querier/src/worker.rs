@@ -7,11 +7,12 @@ use std::{
 };
 
 use futures::{FutureExt, StreamExt};
+use skald_ring::Health;
 use skald_wire::{
     api::SchedulerApi,
     pb::{self, scheduler_message, worker_message},
 };
-use tokio::{sync::mpsc, task::JoinHandle, task::JoinSet};
+use tokio::{sync::mpsc, task::JoinHandle, task::JoinSet, time::MissedTickBehavior};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
@@ -22,6 +23,12 @@ pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Sen
 
 /// Interval for polling the list of schedulers. It comes from the ring and needs no network call.
 const SCHEDULERS_PERIOD: Duration = Duration::from_millis(500);
+
+/// Interval for polling the querier's health, which needs no network call either.
+const HEALTH_PERIOD: Duration = Duration::from_millis(500);
+
+/// Without the bucket, a task ends this long before its deadline, so that the client gets the cause in place of a timeout.
+const SICK_MARGIN: Duration = Duration::from_millis(400);
 
 /// Delay before reconnecting to a scheduler.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(300);
@@ -81,13 +88,16 @@ async fn session(
     slots: u32,
     stop: &CancellationToken,
 ) -> Result<(), skald_wire::RpcError> {
-    // Room for one outcome per slot, plus the two announcements.
+    // Room for one outcome per slot, plus two announcements.
     let (sender, receiver) = mpsc::channel(slots as usize + 2);
-    send(&sender, ready(executor, slots)).await;
+    let mut health = (executor.health)();
+    send(&sender, ready(executor, slots, health)).await;
     let mut incoming = scheduler.work(ReceiverStream::new(receiver).boxed()).await?;
     let mut tasks: JoinSet<(u64, pb::TaskOutcome)> = JoinSet::new();
     let mut handles = HashMap::new();
     let mut leaving = false;
+    let mut health_checks = tokio::time::interval(HEALTH_PERIOD);
+    health_checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     while !(leaving && handles.is_empty()) {
         tokio::select! {
             message = incoming.next() => {
@@ -123,9 +133,15 @@ async fn session(
                     send(&sender, worker_message::Message::Done(pb::TaskDone { id, outcome: Some(outcome) })).await;
                 }
             }
+            _ = health_checks.tick(), if !leaving => {
+                let announced = std::mem::replace(&mut health, (executor.health)());
+                if health != announced {
+                    send(&sender, ready(executor, slots, health)).await;
+                }
+            }
             () = stop.cancelled(), if !leaving => {
                 leaving = true;
-                send(&sender, ready(executor, 0)).await;
+                send(&sender, ready(executor, 0, health)).await;
             }
         }
     }
@@ -146,9 +162,10 @@ async fn send(
     let _ = sender.send(Ok(pb::WorkerMessage { message: Some(message) })).await;
 }
 
-/// Announces how many tasks the querier takes at a time.
-fn ready(executor: &Executor, slots: u32) -> worker_message::Message {
-    worker_message::Message::Ready(pb::WorkerReady { querier: executor.id.clone(), slots })
+/// Announces how many tasks the querier takes at a time, and its health.
+fn ready(executor: &Executor, slots: u32, health: Health) -> worker_message::Message {
+    let is_well = (health != Health::Unknown).then_some(health == Health::Well);
+    worker_message::Message::Ready(pb::WorkerReady { querier: executor.id.clone(), slots, is_well })
 }
 
 async fn execute(executor: &Arc<Executor>, start: pb::TaskStart) -> pb::TaskOutcome {
@@ -160,10 +177,11 @@ async fn execute(executor: &Arc<Executor>, start: pb::TaskStart) -> pb::TaskOutc
     let work = async { work.await.unwrap_or_else(|_| failed(500, "a task panicked")) };
     let mut outcome = match timeout_ms {
         0 => work.await,
-        ms => {
-            let done = tokio::time::timeout(Duration::from_millis(ms), work).await;
-            done.unwrap_or_else(|_| failed(504, "deadline exceeded"))
-        }
+        ms => tokio::select! {
+            biased;
+            outcome = work => outcome,
+            outcome = deadline(executor, Duration::from_millis(ms)) => outcome,
+        },
     };
     let stats = outcome.stats.get_or_insert_default();
     stats.queue_ns = start.queued_ns;
@@ -171,7 +189,21 @@ async fn execute(executor: &Arc<Executor>, start: pb::TaskStart) -> pb::TaskOutc
     outcome
 }
 
+/// Waits for the deadline of a task, and returns its outcome.
+async fn deadline(executor: &Executor, timeout: Duration) -> pb::TaskOutcome {
+    let margin = SICK_MARGIN.min(timeout / 2);
+    tokio::time::sleep(timeout - margin).await;
+    if (executor.health)() == Health::Sick {
+        return failed(503, &format!("the query timed out while querier {} cannot read the object store", executor.id));
+    }
+    if executor.cluster.has_only_sick_gateways() {
+        return failed(503, "the query timed out while no index gateway can read the object store");
+    }
+    tokio::time::sleep(margin).await;
+    failed(504, "deadline exceeded")
+}
+
 fn failed(status: u32, message: &str) -> pb::TaskOutcome {
     let error = pb::TaskError { status, message: message.into() };
-    pb::TaskOutcome { outcome: Some(pb::task_outcome::Outcome::Error(error)), stats: None }
+    pb::TaskOutcome { outcome: Some(pb::task_outcome::Outcome::Error(error)), ..pb::TaskOutcome::default() }
 }

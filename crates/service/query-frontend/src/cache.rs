@@ -3,19 +3,23 @@
 //! A cached result is used only while it cannot have changed. An entry holds the results of one split of a query
 //! ([`extents`]), with the stamps that a freshness task returned before they were computed. A step is valid if a new task
 //! returns the same fingerprints for all times that it reads ([`lookup`]). Every acknowledged line changes the
-//! fingerprint of its time, so a late line never causes a stale result.
+//! fingerprint of its time, so a late line never causes a stale result. An entry is written only if the tasks of its
+//! stamps and results agree on their [basis](crate::basis).
 
 mod extents;
 mod lookup;
 
 pub(crate) use extents::Extent;
-pub(crate) use lookup::{CachedQuery, CachedSplit};
+pub(crate) use lookup::CachedQuery;
 
 use skald_cache::cache_key;
 use skald_model::TenantId;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::split::StepSplit;
+
+/// Keeps entries apart from those of versions that do not check the basis.
+const KEY_VERSION: u32 = 2;
 
 /// Hash of a query's text, which keeps cache keys independent of its length and characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +37,7 @@ fn key(tenant: &TenantId, query: QueryHash, step_ns: i64, interval_ns: i64, spli
     let phase = split.start_ns.rem_euclid(step_ns);
     let cut = if interval_ns > 0 { split.start_ns.div_euclid(interval_ns) } else { 0 };
     let (tenant, QueryHash(query)) = (tenant.as_str(), query);
-    let text = format!("{}:{tenant}:{query:032x}:{step_ns}:{phase}:{interval_ns}:{cut}", tenant.len());
+    let text = format!("{KEY_VERSION}/{}:{tenant}:{query:032x}:{step_ns}:{phase}:{interval_ns}:{cut}", tenant.len());
     cache_key("result", tenant, &format!("{:032x}", xxh3_128(text.as_bytes())), "")
 }
 

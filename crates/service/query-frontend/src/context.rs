@@ -9,11 +9,12 @@ use std::{
     time::Instant,
 };
 
+use parking_lot::Mutex;
 use skald_limits::Limits;
 use skald_logql::Budget;
 use tokio::sync::Semaphore;
 
-use crate::{caller::Caller, error::QueryError, scope::Scope};
+use crate::{basis::Bases, caller::Caller, error::QueryError, scope::Scope};
 
 /// State shared by all tasks of one request.
 #[derive(Clone)]
@@ -27,6 +28,8 @@ pub(crate) struct RequestContext {
     pub(crate) deadline: Instant,
     /// Whether to bypass the results cache.
     pub(crate) no_cache: bool,
+    /// Collects the bases of the tasks, while their results may be cached.
+    pub(crate) bases: Option<Arc<Mutex<Bases>>>,
     /// Whether exceeding the series limit returns the largest series instead of an error.
     pub(crate) wants_largest: bool,
     /// Memory budget for the outputs of the tasks, and then for the response.

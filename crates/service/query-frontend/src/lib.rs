@@ -20,6 +20,7 @@
 //!
 //! If the client disconnects, the request's future is dropped, which cancels all tasks of the query.
 
+mod basis;
 mod cache;
 mod caller;
 mod check;

@@ -2,14 +2,16 @@
 //!
 //! The cache has one entry per split. Gaps in adjacent splits are computed together.
 
-use std::time::Instant;
+use std::{sync::Arc, time::Instant};
 
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use skald_logql::MetricExpr;
 use skald_wire::task::MetricTask;
 
 use crate::{
-    cache::{CachedQuery, CachedSplit, Extent, QueryHash},
+    basis::Bases,
+    cache::{CachedQuery, Extent, QueryHash},
     context::RequestContext,
     engine::Engine,
     error::QueryError,
@@ -44,6 +46,8 @@ impl Engine {
         self.metrics.partitions.inc_by(stats.splits);
         let hash = QueryHash::of(&request.scope.cached_as(&range.query));
         let query = CachedQuery { hash, step_ns: range.step_ns, interval_ns, reach: tree::reach(expr) };
+        let bases = Arc::new(Mutex::new(Bases::default()));
+        let request = &RequestContext { bases: Some(bases.clone()), ..request.clone() };
         let mut parts = self.look_up(request, query, splits, &mut stats).await?;
 
         let cached: Vec<Extent> = parts.iter_mut().flat_map(|part| std::mem::take(&mut part.cached)).collect();
@@ -72,7 +76,8 @@ impl Engine {
         drop(computed);
         let context = request.clone();
         let finish = move || {
-            let entries: Vec<_> = parts.into_iter().filter_map(CachedSplit::into_entry).collect();
+            let bases = bases.lock();
+            let entries: Vec<_> = parts.into_iter().filter_map(|part| part.into_entry(&bases)).collect();
             let mut series = merge.finish(Order::Text);
             let warning = largest::keep(&context, &mut series);
             Ok((series, entries, warning))

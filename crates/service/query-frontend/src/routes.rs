@@ -125,6 +125,7 @@ async fn serve_inner(
     let cache_control = parts.headers.get(header::CACHE_CONTROL).and_then(|v| v.to_str().ok()).unwrap_or("");
     let call = Call {
         request: RequestContext {
+            bases: None,
             parallelism,
             slots: Arc::new(Semaphore::new(parallelism)),
             scope: scope.clone(),

@@ -25,6 +25,8 @@ use crate::{
 pub struct QueryFrontendParts<'a> {
     /// Schedulers to send tasks to.
     pub schedulers: Schedulers,
+    /// Schedulers for retries only. They lead to the queriers of other processes, if `schedulers` do not.
+    pub spare_schedulers: Schedulers,
     /// Index gateways to ask for usage.
     pub gateways: UsageGateways,
     /// The tenants' limits.
@@ -65,7 +67,14 @@ impl QueryFrontend {
         let tails = TailProxy::new(&parts.tail_proxy_url, parts.dialer, parts.workers.clone(), parts.memory.clone());
         let meter = Arc::new(Meter::new(parts.memory.limit()));
         let engine = Engine {
-            tasks: Tasks::new(parts.schedulers, parts.max_retries, parts.workers.clone(), metrics.clone(), meter),
+            tasks: Tasks::new(
+                parts.schedulers,
+                parts.spare_schedulers,
+                parts.max_retries,
+                parts.workers.clone(),
+                metrics.clone(),
+                meter,
+            ),
             gateways: parts.gateways,
             cache: parts.cache,
             workers: parts.workers,

@@ -9,9 +9,15 @@ use futures::future::try_join_all;
 use skald_model::TenantId;
 use skald_server::Workers;
 use skald_usage::Meter;
-use skald_wire::{RpcError, api::SchedulerApi, pb, task::Task};
+use skald_wire::{
+    RpcError,
+    api::SchedulerApi,
+    pb::{self, task_outcome::Outcome},
+    task::Task,
+};
 
 use crate::{
+    basis::Purpose,
     context::RequestContext,
     error::{QueryError, unexpected_outcome},
     metrics::Metrics,
@@ -36,6 +42,9 @@ const SCHEDULER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// notice a process that has just stopped.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
+/// Retries end this long before the deadline. Otherwise a timeout would take the place of the error that names the cause.
+const DEADLINE_MARGIN: Duration = Duration::from_millis(300);
+
 /// Returns the live schedulers with their addresses. It is called for every task, so it must be cheap.
 pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Send + Sync>;
 
@@ -46,6 +55,8 @@ type Done<T> = (<T as TaskKind>::Output, pb::TaskStats);
 pub(crate) struct Tasks {
     schedulers: Schedulers,
     round_robin: RoundRobin,
+    spare_schedulers: Schedulers,
+    spare_round_robin: RoundRobin,
     retries_max: u32,
     workers: Workers,
     metrics: Arc<Metrics>,
@@ -56,12 +67,22 @@ impl Tasks {
     /// Creates a sender that retries server errors up to `retries_max` times.
     pub(crate) fn new(
         schedulers: Schedulers,
+        spare_schedulers: Schedulers,
         retries_max: u32,
         workers: Workers,
         metrics: Arc<Metrics>,
         meter: Arc<Meter>,
     ) -> Self {
-        Self { schedulers, round_robin: RoundRobin::default(), retries_max, workers, metrics, meter }
+        Self {
+            schedulers,
+            round_robin: RoundRobin::default(),
+            spare_schedulers,
+            spare_round_robin: RoundRobin::default(),
+            retries_max,
+            workers,
+            metrics,
+            meter,
+        }
     }
 
     /// Runs a task within the request's scope. Dropping the future cancels it.
@@ -126,33 +147,64 @@ impl Tasks {
         mut task: T,
     ) -> Result<Done<T>, QueryError> {
         let _slot = request.slots.acquire().await.map_err(|error| QueryError::internal(error.to_string()))?;
+        let (outcome, stats) = self.execute_with_retries(request, &source.tenant, &task).await?;
+        if let Some(query) = task.query_mut() {
+            self.meter.read(&source.tenant, query, stats.bytes);
+        }
+        source.bytes_read.fetch_add(stats.bytes, Ordering::Relaxed);
+        request.count_bytes(stats.bytes)?;
+        let output = T::Output::from_outcome(outcome)?;
+        request.memory.charge(output.memory_bytes())?;
+        Ok((output, stats))
+    }
+
+    /// Has a task run. After a server error it is tried again, at another querier if there is one.
+    async fn execute_with_retries<T: TaskKind>(
+        &self,
+        request: &RequestContext,
+        tenant: &TenantId,
+        task: &T,
+    ) -> Result<(Outcome, pb::TaskStats), QueryError> {
+        let mut avoided = Vec::new();
+        let mut querier_error = None;
         let mut attempt = 0;
         loop {
-            let (address, scheduler) = self.scheduler(request.deadline).await?;
-            let response = scheduler.execute(to_message(request, &source.tenant, task.clone().into_task())?).await;
+            // The spares may be dead, so they get only every other attempt.
+            let wants_spare = querier_error.is_some() && attempt % 2 == 1;
+            let spare = wants_spare.then(|| self.spare_round_robin.pick((self.spare_schedulers)(), Instant::now()));
+            let (round_robin, (address, scheduler)) = match spare.flatten() {
+                Some(spare) => (&self.spare_round_robin, spare),
+                None => (&self.round_robin, self.scheduler(request.deadline).await?),
+            };
+            let message = to_message(request, tenant, task.clone().into_task(), avoided.clone())?;
+            let response = tokio::select! {
+                biased;
+                response = scheduler.execute(message) => response,
+                error = out_of_time(request, querier_error.as_ref()) => return Err(error),
+            };
             if let Err(RpcError::Unavailable(_)) = &response {
-                self.round_robin.note_failure(address, Instant::now());
+                round_robin.note_failure(address, Instant::now());
             }
-            let error = match check_response(response) {
-                Ok((outcome, stats)) => {
-                    if let Some(query) = task.query_mut() {
-                        self.meter.read(&source.tenant, query, stats.bytes);
-                    }
-                    source.bytes_read.fetch_add(stats.bytes, Ordering::Relaxed);
-                    request.count_bytes(stats.bytes)?;
-                    let output = T::Output::from_outcome(outcome)?;
-                    request.memory.charge(output.memory_bytes())?;
-                    return Ok((output, stats));
-                }
+            let querier = response.as_ref().ok().map(|outcome| outcome.querier.clone());
+            let error = match check_response(request, tenant, response) {
+                Ok(done) => return Ok(done),
+                Err(error) if !error.is_transient() => return Err(error),
                 Err(error) => error,
             };
-            if !error.is_transient() || attempt >= self.retries_max {
-                return Err(error);
+            if let Some(querier) = querier {
+                avoided.push(querier);
+                querier_error = Some(error.clone());
             }
             attempt += 1;
+            let delay = RETRY_DELAY * attempt;
+            let remaining = request.deadline.saturating_duration_since(Instant::now());
+            if attempt > self.retries_max || remaining < delay + DEADLINE_MARGIN {
+                // A querier knows the cause better than a scheduler that has gone since.
+                return Err(querier_error.unwrap_or(error));
+            }
             self.metrics.retries.inc();
-            tracing::debug!(request_id = %request.id, tenant = %source.tenant, attempt, %error, "task is tried again");
-            tokio::time::sleep(RETRY_DELAY * attempt).await;
+            tracing::debug!(request_id = %request.id, %tenant, attempt, %error, "task is tried again");
+            tokio::time::sleep(delay).await;
         }
     }
 
@@ -174,8 +226,22 @@ impl Tasks {
     }
 }
 
+/// Waits until a retry is about to time out, and returns the `cause` of that retry. Without one it never returns.
+async fn out_of_time(request: &RequestContext, cause: Option<&QueryError>) -> QueryError {
+    let Some(cause) = cause else { return std::future::pending().await };
+    let remaining = request.deadline.saturating_duration_since(Instant::now());
+    tokio::time::sleep(remaining.saturating_sub(DEADLINE_MARGIN)).await;
+    let message = format!("{cause}; a retry did not finish within limits_config.query_timeout");
+    QueryError { status: cause.status, message }
+}
+
 /// Builds the message for one attempt at a task.
-fn to_message(request: &RequestContext, tenant: &TenantId, task: Task) -> Result<pb::ExecuteRequest, QueryError> {
+fn to_message(
+    request: &RequestContext,
+    tenant: &TenantId,
+    task: Task,
+    avoided_queriers: Vec<String>,
+) -> Result<pb::ExecuteRequest, QueryError> {
     let remaining = request.deadline.saturating_duration_since(Instant::now());
     if remaining.is_zero() {
         return Err(QueryError::timed_out());
@@ -188,18 +254,26 @@ fn to_message(request: &RequestContext, tenant: &TenantId, task: Task) -> Result
         traceparent: skald_server::current_traceparent().map_or_else(String::new, |t| t.to_string()),
         without_read_limit: request.scope.hides_streams(),
         actors: request.caller.actors.clone(),
+        avoided_queriers,
     })
 }
 
-/// Separates a successful outcome from transport and task errors.
+/// Separates a successful outcome from transport and task errors, and notes its basis.
 fn check_response(
+    request: &RequestContext,
+    tenant: &TenantId,
     response: Result<pb::TaskOutcome, RpcError>,
-) -> Result<(pb::task_outcome::Outcome, pb::TaskStats), QueryError> {
-    let outcome = response?;
-    let stats = outcome.stats.unwrap_or_default();
-    match outcome.outcome {
-        Some(pb::task_outcome::Outcome::Error(error)) => Err(error.into()),
-        Some(outcome) => Ok((outcome, stats)),
-        None => Err(QueryError::internal("a task ended without an outcome")),
+) -> Result<(Outcome, pb::TaskStats), QueryError> {
+    let pb::TaskOutcome { outcome, stats, basis, .. } = response?;
+    let outcome = outcome.ok_or_else(|| QueryError::internal("a task ended without an outcome"))?;
+    let purpose = match outcome {
+        Outcome::Error(error) => return Err(error.into()),
+        Outcome::Shards(_) => None,
+        Outcome::Freshness(_) => Some(Purpose::Stamps),
+        _ => Some(Purpose::Result),
+    };
+    if let Some((bases, purpose)) = request.bases.as_ref().zip(purpose) {
+        bases.lock().add(tenant, purpose, basis.as_ref());
     }
+    Ok((outcome, stats.unwrap_or_default()))
 }

@@ -6,8 +6,10 @@
 //! and retry.
 //!
 //! - `queue`: the fair queue (pure).
+//! - `choice`: the queriers that may run a task (pure).
 //! - `state`: queued and running tasks, and connected queriers (pure, except that it sends to channels).
 //! - `service`: the implementation of [`skald_wire::api::SchedulerApi`].
+mod choice;
 mod metrics;
 mod queue;
 mod service;

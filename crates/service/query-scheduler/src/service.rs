@@ -165,11 +165,20 @@ mod tests {
 
     impl Querier {
         async fn connect(scheduler: &dyn SchedulerApi, slots: u32) -> Self {
+            Self::connect_as(scheduler, "q", slots).await
+        }
+
+        async fn connect_as(scheduler: &dyn SchedulerApi, name: &str, slots: u32) -> Self {
             let (messages, receiver) = mpsc::channel(16);
             let incoming = scheduler.work(ReceiverStream::new(receiver).boxed()).await.unwrap();
             let querier = Self { messages, incoming };
-            querier.send(worker_message::Message::Ready(pb::WorkerReady { querier: "q".into(), slots })).await;
+            querier.announce(name, slots, true).await;
             querier
+        }
+
+        async fn announce(&self, name: &str, slots: u32, is_well: bool) {
+            let ready = pb::WorkerReady { querier: name.into(), slots, is_well: Some(is_well) };
+            self.send(worker_message::Message::Ready(ready)).await;
         }
 
         async fn send(&self, message: worker_message::Message) {
@@ -205,7 +214,7 @@ mod tests {
         let (id, name) = querier.task().await;
         assert_eq!(name, "a");
         querier.finish(id).await;
-        assert_eq!(caller.await.unwrap(), Ok(pb::TaskOutcome::default()));
+        assert_eq!(caller.await.unwrap(), Ok(pb::TaskOutcome { querier: "q".into(), ..Default::default() }));
     }
 
     #[tokio::test]
@@ -278,6 +287,46 @@ mod tests {
             drop(querier);
         }
         assert!(matches!(caller.await, Err(RpcError::Unavailable(_))));
+    }
+
+    #[tokio::test]
+    async fn a_retry_waits_for_another_querier_and_holds_up_nobody() {
+        let scheduler = scheduler();
+        let mut good = Querier::connect_as(&*scheduler, "good", 1).await;
+        let mut first = Box::pin(scheduler.execute(request("first")));
+        assert!(futures::poll!(&mut first).is_pending());
+        let (busy_with, _) = good.task().await;
+        let mut bad = Querier::connect_as(&*scheduler, "bad", 4).await;
+        let retry = pb::ExecuteRequest { avoided_queriers: vec!["bad".into()], ..request("retry") };
+        let mut callers = [retry, request("other")].map(|request| Box::pin(scheduler.execute(request)));
+        for caller in &mut callers {
+            assert!(futures::poll!(caller).is_pending());
+        }
+        assert_eq!(bad.task().await.1, "other");
+        good.finish(busy_with).await;
+        assert_eq!(good.task().await.1, "retry");
+    }
+
+    #[tokio::test]
+    async fn a_sick_querier_gives_its_tasks_up_and_gets_new_ones_once_it_is_well() {
+        let scheduler = scheduler();
+        let mut sick = Querier::connect_as(&*scheduler, "sick", 4).await;
+        let mut caller = Box::pin(scheduler.execute(request("a")));
+        assert!(futures::poll!(&mut caller).is_pending());
+        let (id, _) = sick.task().await;
+        let mut well = Querier::connect_as(&*scheduler, "well", 1).await;
+        sick.announce("sick", 4, false).await;
+        assert_eq!(sick.receive().await, scheduler_message::Message::Cancel(pb::TaskCancel { id }));
+        assert_eq!(well.task().await.0, id);
+
+        // Its report of the cancelled task is no outcome.
+        sick.finish(id).await;
+        sick.announce("sick", 4, true).await;
+        let mut next = Box::pin(scheduler.execute(request("b")));
+        assert!(futures::poll!(&mut next).is_pending());
+        assert_eq!(sick.task().await.1, "b");
+        well.finish(id).await;
+        assert_eq!(caller.await.unwrap().querier, "well");
     }
 
     #[tokio::test]

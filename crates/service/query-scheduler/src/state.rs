@@ -14,6 +14,7 @@ use skald_wire::{RpcError, pb};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
+    choice::{Candidate, choose},
     metrics::{Metrics, user},
     queue::{FairQueue, Queued},
 };
@@ -26,6 +27,9 @@ pub(crate) const SLOTS_MAX: u32 = 1024;
 
 /// Capacity of the channel to a querier: one start and one cancellation per slot.
 pub(crate) const MESSAGES_MAX: usize = 2 * SLOTS_MAX as usize;
+
+/// Maximum number of retries that wait for particular queriers. Further ones take any free slot.
+const RETRIES_WAITING_MAX: usize = 256;
 
 pub(crate) type Response = Result<pb::TaskOutcome, RpcError>;
 
@@ -56,12 +60,18 @@ struct Running {
 struct Worker {
     name: String,
     slots: u32,
+    /// `None` for an older version.
+    is_well: Option<bool>,
     messages: mpsc::Sender<pb::SchedulerMessage>,
-    /// Tasks not yet reported as done. Those missing from `State::running` were cancelled.
+    /// Tasks not yet reported as done. Those missing from `State::running` were cancelled or have moved.
     busy: HashSet<u64>,
 }
 
 impl Worker {
+    fn is_serving(&self) -> bool {
+        self.slots > 0 && !self.messages.is_closed()
+    }
+
     fn free(&self) -> u32 {
         self.slots.saturating_sub(self.busy.len() as u32)
     }
@@ -71,6 +81,8 @@ impl Worker {
 pub(crate) struct State {
     /// Queued tasks, by number.
     queue: FairQueue<Task>,
+    /// Tasks that have had their turn, and wait for a querier at which they have not failed. They hold up no others.
+    retries: BTreeMap<u64, (Arc<str>, Task)>,
     running: HashMap<u64, Running>,
     workers: BTreeMap<u64, Worker>,
     /// Tasks and queriers share one sequence of numbers.
@@ -83,6 +95,7 @@ impl State {
     pub(crate) fn new(tasks_per_tenant_max: usize, metrics: Metrics) -> Self {
         Self {
             queue: FairQueue::new(tasks_per_tenant_max),
+            retries: BTreeMap::new(),
             running: HashMap::new(),
             workers: BTreeMap::new(),
             last_number: 0,
@@ -118,12 +131,10 @@ impl State {
     /// Cancels a task whose caller has stopped waiting.
     pub(crate) fn cancel(&mut self, tenant: &str, number: u64) {
         if self.queue.remove(number).is_none()
+            && self.retries.remove(&number).is_none()
             && let Some(running) = self.running.remove(&number)
-            && let Some(worker) = self.workers.get(&running.worker)
         {
-            let cancel = pb::scheduler_message::Message::Cancel(pb::TaskCancel { id: number });
-            // A full or closed channel means that the querier is stuck or dead. Its disconnect frees all slots.
-            let _ = worker.messages.try_send(pb::SchedulerMessage { message: Some(cancel) });
+            self.send_cancel(running.worker, number);
         }
         self.update_gauges(tenant);
     }
@@ -134,30 +145,33 @@ impl State {
             return Err(RpcError::Unavailable("the query scheduler is stopping".into()));
         }
         self.last_number += 1;
-        let worker = Worker { name: String::new(), slots: 0, messages, busy: HashSet::new() };
+        let worker = Worker { name: String::new(), slots: 0, is_well: None, messages, busy: HashSet::new() };
         self.workers.insert(self.last_number, worker);
         self.metrics.queriers.set(self.workers.len() as i64);
         Ok(self.last_number)
     }
 
-    /// Sets a querier's number of slots. A querier announces 0 before it leaves.
+    /// Sets a querier's number of slots and its health. A querier announces 0 slots before it leaves.
     pub(crate) fn ready(&mut self, worker: u64, ready: pb::WorkerReady, now: Instant) {
         if let Some(worker) = self.workers.get_mut(&worker) {
             worker.name = ready.querier;
             worker.slots = ready.slots.min(SLOTS_MAX);
+            worker.is_well = ready.is_well;
         }
+        self.relieve_sick();
         self.dispatch(now);
     }
 
     /// Records that a querier has finished a task or stopped a cancelled one.
     pub(crate) fn done(&mut self, worker: u64, done: pb::TaskDone, now: Instant) {
         let Some(entry) = self.workers.get_mut(&worker) else { return };
-        if entry.busy.remove(&done.id)
-            && let Some(Running { tenant, task, .. }) = self.running.remove(&done.id)
-        {
+        entry.busy.remove(&done.id);
+        let querier = entry.name.clone();
+        if let Some(Running { tenant, task, .. }) = self.take_running(worker, done.id) {
+            let outcome = done.outcome.map(|outcome| pb::TaskOutcome { querier, ..outcome });
             let missing = || RpcError::Internal("querier sent an empty outcome".into());
             // The caller may have dropped the receiver just before its guard runs.
-            let _ = task.response.send(done.outcome.ok_or_else(missing));
+            let _ = task.response.send(outcome.ok_or_else(missing));
             self.update_gauges(&tenant);
         }
         self.dispatch(now);
@@ -168,7 +182,7 @@ impl State {
         let Some(removed) = self.workers.remove(&worker) else { return };
         self.metrics.queriers.set(self.workers.len() as i64);
         for number in removed.busy {
-            let Some(Running { tenant, mut task, .. }) = self.running.remove(&number) else { continue };
+            let Some(Running { tenant, mut task, .. }) = self.take_running(worker, number) else { continue };
             task.lost += 1;
             if task.lost >= ATTEMPTS_MAX || self.closing {
                 tracing::warn!(querier = %removed.name, %tenant, queriers = task.lost, "task given up: its querier vanished");
@@ -191,13 +205,14 @@ impl State {
 
     /// Returns whether no task is queued or running.
     pub(crate) fn is_idle(&self) -> bool {
-        self.queue.is_empty() && self.running.is_empty()
+        self.queue.is_empty() && self.retries.is_empty() && self.running.is_empty()
     }
 
     /// Fails all remaining tasks and ends every querier's stream.
     pub(crate) fn abandon(&mut self) {
         let stopping = || Err(RpcError::Unavailable("the query scheduler is stopping".into()));
-        for task in self.queue.drain() {
+        let retries = std::mem::take(&mut self.retries).into_values().map(|(_, task)| task);
+        for task in self.queue.drain().into_iter().chain(retries) {
             let _ = task.response.send(stopping());
         }
         for (_, running) in self.running.drain() {
@@ -208,32 +223,92 @@ impl State {
         self.metrics.inflight.set(0);
     }
 
-    /// Dispatches queued tasks, each to the querier with the most free slots.
+    /// Dispatches the waiting retries, then queued tasks, while queriers have free slots for them.
     fn dispatch(&mut self, now: Instant) {
-        while !self.queue.is_empty() {
-            let freest = self.workers.iter().filter(|(_, worker)| worker.free() > 0 && !worker.messages.is_closed());
-            let Some((&id, _)) = freest.max_by_key(|(_, worker)| worker.free()) else { return };
-            let Some((tenant, number, mut task)) = self.queue.pop() else { return };
-            let waited = now.saturating_duration_since(task.queued_at);
-            if let Some(deadline) = task.deadline {
-                let left = deadline.saturating_duration_since(now);
-                task.request.timeout_ms = (left.as_millis() as u64).max(1);
-            }
-            let start =
-                pb::TaskStart { id: number, request: Some(task.request.clone()), queued_ns: waited.as_nanos() as u64 };
-            let message = pb::SchedulerMessage { message: Some(pb::scheduler_message::Message::Start(start)) };
-            let worker = self.workers.get_mut(&id).expect("the worker was selected from this map");
-            if worker.messages.try_send(message).is_ok() {
-                worker.busy.insert(number);
-                self.metrics.queue_seconds.observe(waited.as_secs_f64());
-                self.running.insert(number, Running { worker: id, tenant: tenant.clone(), task });
-            } else {
-                // The querier is stuck or has just disconnected. Stop using it and requeue the task.
-                worker.slots = 0;
-                self.queue.requeue(&tenant, number, task);
-            }
+        if self.choose(&[]).is_none() {
+            return;
+        }
+        for (number, (tenant, task)) in std::mem::take(&mut self.retries) {
+            self.place(tenant, number, task, now);
+        }
+        while self.choose(&[]).is_some()
+            && let Some((tenant, number, task)) = self.queue.pop()
+        {
+            self.place(tenant, number, task, now);
+        }
+    }
+
+    /// Starts a task whose turn has come, or sets it aside until a querier that it does not avoid is free.
+    fn place(&mut self, tenant: Arc<str>, number: u64, task: Task, now: Instant) {
+        let may_wait = self.retries.len() < RETRIES_WAITING_MAX;
+        let avoided: &[String] = if may_wait { &task.request.avoided_queriers } else { &[] };
+        match self.choose(avoided) {
+            Some(worker) => self.start(worker, &tenant, number, task, now),
+            None => _ = self.retries.insert(number, (tenant.clone(), task)),
+        }
+        self.update_gauges(&tenant);
+    }
+
+    fn choose(&self, avoided: &[String]) -> Option<u64> {
+        let serving = self.workers.iter().filter(|(_, worker)| worker.is_serving());
+        let candidates = serving.map(|(&number, worker)| Candidate {
+            number,
+            name: &worker.name,
+            free_slots: worker.free(),
+            is_well: worker.is_well,
+        });
+        choose(candidates.collect(), avoided)
+    }
+
+    fn start(&mut self, id: u64, tenant: &Arc<str>, number: u64, mut task: Task, now: Instant) {
+        let waited = now.saturating_duration_since(task.queued_at);
+        if let Some(deadline) = task.deadline {
+            let left = deadline.saturating_duration_since(now);
+            task.request.timeout_ms = (left.as_millis() as u64).max(1);
+        }
+        let start =
+            pb::TaskStart { id: number, request: Some(task.request.clone()), queued_ns: waited.as_nanos() as u64 };
+        let message = pb::SchedulerMessage { message: Some(pb::scheduler_message::Message::Start(start)) };
+        let worker = self.workers.get_mut(&id).expect("the worker was selected from this map");
+        if worker.messages.try_send(message).is_ok() {
+            worker.busy.insert(number);
+            self.metrics.queue_seconds.observe(waited.as_secs_f64());
+            self.running.insert(number, Running { worker: id, tenant: tenant.clone(), task });
+        } else {
+            // The querier is stuck or has just disconnected. Stop using it and requeue the task.
+            worker.slots = 0;
+            self.queue.requeue(tenant, number, task);
+        }
+    }
+
+    /// Takes the running tasks of sick queriers back, if a well one is connected. They may hang until their deadline.
+    fn relieve_sick(&mut self) {
+        if !self.workers.values().any(|worker| worker.is_serving() && worker.is_well == Some(true)) {
+            return;
+        }
+        let sick = self.workers.iter().filter(|(_, worker)| worker.is_well == Some(false));
+        let tasks: Vec<_> =
+            sick.flat_map(|(&id, worker)| worker.busy.iter().map(move |&number| (id, number))).collect();
+        for (worker, number) in tasks {
+            let Some(Running { tenant, task, .. }) = self.take_running(worker, number) else { continue };
+            self.send_cancel(worker, number);
+            self.metrics.requeued.inc();
+            self.queue.requeue(&tenant, number, task);
             self.update_gauges(&tenant);
         }
+    }
+
+    /// Removes a running task, unless it has moved from `worker` to another querier.
+    fn take_running(&mut self, worker: u64, number: u64) -> Option<Running> {
+        self.running.get(&number).filter(|running| running.worker == worker)?;
+        self.running.remove(&number)
+    }
+
+    fn send_cancel(&self, worker: u64, number: u64) {
+        let Some(worker) = self.workers.get(&worker) else { return };
+        let cancel = pb::scheduler_message::Message::Cancel(pb::TaskCancel { id: number });
+        // A full or closed channel means that the querier is stuck or dead. Its disconnect frees all slots.
+        let _ = worker.messages.try_send(pb::SchedulerMessage { message: Some(cancel) });
     }
 
     fn update_gauges(&self, tenant: &str) {
@@ -244,6 +319,6 @@ impl State {
         } else {
             self.metrics.queue_length.get_or_create(&user(tenant)).set(waiting);
         }
-        self.metrics.inflight.set((self.queue.len() + self.running.len()) as i64);
+        self.metrics.inflight.set((self.queue.len() + self.retries.len() + self.running.len()) as i64);
     }
 }

@@ -3,6 +3,7 @@
 
 mod answer;
 mod connections;
+mod reach;
 
 use std::{pin::pin, time::Duration};
 
@@ -21,6 +22,7 @@ use tokio::{
 use crate::response::error_chain;
 use answer::Answer;
 use connections::Connections;
+use reach::Reach;
 
 /// Maximum number of concurrent queries that are not yet [`SLOW`]. Rulers share the frontends with interactive users.
 const QUERIES_MAX: usize = 32;
@@ -93,6 +95,7 @@ impl Query<'_> {
 pub(crate) struct Frontend {
     connections: Connections,
     permits: Semaphore,
+    reach: Reach,
     url: String,
     token: http::HeaderValue,
 }
@@ -101,7 +104,23 @@ impl Frontend {
     /// Creates a client for the frontends at `url`, such as `http://query-frontend:3100`.
     pub(crate) fn new(dialer: Dialer, url: &str, token: http::HeaderValue) -> reqwest::Result<Self> {
         let url = format!("{}/loki/api/v1", url.trim_end_matches('/'));
-        Ok(Self { connections: Connections::new(dialer)?, permits: Semaphore::new(QUERIES_MAX), url, token })
+        Ok(Self {
+            connections: Connections::new(dialer)?,
+            permits: Semaphore::new(QUERIES_MAX),
+            reach: Reach::default(),
+            url,
+            token,
+        })
+    }
+
+    /// Probes the frontends after queries have failed. Runs until it is dropped.
+    pub(crate) async fn watch(&self) {
+        self.reach.run(&self.connections.fresh, &format!("{}/status/buildinfo", self.url)).await;
+    }
+
+    /// Time for which no frontend has answered a probe. `None` while they can be reached.
+    pub(crate) fn lost_for(&self) -> Option<Duration> {
+        self.reach.lost_for()
     }
 
     /// Runs a metric query.
@@ -156,7 +175,10 @@ impl Frontend {
                     last_error = reason;
                     next = Instant::now() + backoff.next_delay();
                 }
-                else => return Err(QueryError::Unavailable(last_error)),
+                else => {
+                    self.reach.doubt();
+                    return Err(QueryError::Unavailable(last_error));
+                }
             }
         }
     }

@@ -84,7 +84,7 @@ impl Manager {
     }
 
     fn owns(&self, key: &GroupKey, view: &RingView) -> bool {
-        view.is_owner(key.token(), 1, &self.shared.rulers.id)
+        view.assignee(key.token()).is_some_and(|ruler| ruler.id == self.shared.rulers.id)
     }
 
     /// Returns the definitions to run, and records those of this ruler's groups for the next checkpoint. A checkpoint

@@ -169,6 +169,15 @@ impl Ruler {
         api::peer_router(&self.shared)
     }
 
+    /// Whether the frontends have been unreachable for so long that a peer should take over the groups. That is as long
+    /// as a silent ruler keeps them, so a restart of the frontends moves nothing.
+    pub fn lacks_frontends(&self) -> bool {
+        self.shared
+            .frontend
+            .lost_for()
+            .is_some_and(|lost_for| Period(lost_for).as_nanos() >= self.shared.timing.failover)
+    }
+
     /// Saves a checkpoint, with a timeout. Call it before leaving the ring, so that the next owners find it.
     pub async fn prepare_hand_over(&self) {
         self.shared.checkpoints.flush().await;
@@ -189,5 +198,5 @@ impl Ruler {
 async fn run(shared: Arc<Shared>, stop: CancellationToken) {
     let manager = Manager::new(Arc::clone(&shared)).run();
     let checkpoints = shared.checkpoints.run(shared.renewal / CHECKPOINTS_PER_RENEWAL);
-    stop.run_until_cancelled(futures::future::join(manager, checkpoints)).await;
+    stop.run_until_cancelled(futures::future::join3(manager, checkpoints, shared.frontend.watch())).await;
 }

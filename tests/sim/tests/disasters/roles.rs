@@ -150,7 +150,7 @@ impl Start {
             rings: environment.gossip.subscribe(),
             ring_config: environment.ring,
             limits: Arc::new(move |tenant| limits.for_tenant(tenant)),
-            announce: Arc::new(move |shard, generation| announcing.raise_generation(&shard.to_string(), generation)),
+            announce: Arc::new(move |name, generation| announcing.raise_generation(name, generation)),
             mark_sealed: Arc::new(move |id, stamp| marking.mark_sealed(INGESTER_RING, id, stamp)),
             gateways: environment.network.gateway_clients(),
             compactors: Arc::new(|_| unreachable!("the cluster has one compactor")),
@@ -172,6 +172,7 @@ impl Start {
         let schedulers: Schedulers = Arc::new(move || vec![("scheduler".to_owned(), Arc::clone(&scheduler))]);
         keep(Querier::start(QuerierParts {
             id: self.role.id(),
+            health: Arc::new(|| skald_ring::Health::Well),
             cluster: skald_querier::Cluster {
                 rings: environment.gossip.subscribe(),
                 ring: environment.ring,
@@ -197,6 +198,7 @@ impl Start {
         }));
         let frontend = QueryFrontend::start(QueryFrontendParts {
             gateways: Arc::new(Vec::new),
+            spare_schedulers: Arc::new(Vec::new),
             schedulers,
             limits: self.limits.clone(),
             cache: None,

@@ -6,6 +6,7 @@ use anyhow::Result;
 use skald_catalog::FoldPolicy;
 use skald_compactor::{Compactor, CompactorConfig, CompactorParts, DiskSpace, MeasureDisk, random_ids};
 use skald_config::{Backend, Config, Role};
+use skald_gossip::LifecyclerConfig;
 use skald_ring::{COMPACTOR_RING, INGESTER_RING};
 use skald_wire::api::compactor_server;
 use tokio_util::sync::CancellationToken;
@@ -25,7 +26,10 @@ const SETTLE_MARGIN: Duration = Duration::from_secs(3600);
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let shared = Arc::clone(&process.shared);
-    shared.join(COMPACTOR_RING, &process.lifecycle).await?;
+    // The bucket is checked first, so that a compactor that cannot use it never gets a share.
+    let store = process.store().await?;
+    let health = shared.health(|store| store.reads.works() && store.writes.works());
+    shared.join_as(LifecyclerConfig { health, ..shared.member(COMPACTOR_RING) }, &process.lifecycle).await?;
     let settings = &shared.config.compactor;
     let interval = settings.compaction_interval.0;
     let policy = match shared.config.common.replication_factor {
@@ -54,14 +58,14 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             ..CompactorConfig::default()
         },
         instance_id: shared.identity.id.clone(),
-        store: process.store().await?,
+        store,
         wall_clock: shared.clock.clone(),
         clock: shared.monotonic.clone(),
         ids: random_ids(),
         rings: shared.gossip.subscribe(),
         ring_config: shared.ring,
         limits: Arc::new(move |tenant| limits.for_tenant(tenant)),
-        announce: Arc::new(move |shard, generation| announcing.raise_generation(&shard.to_string(), generation)),
+        announce: Arc::new(move |name, generation| announcing.raise_generation(name, generation)),
         mark_sealed: Arc::new(move |id, stamp| marking.mark_sealed(INGESTER_RING, id, stamp)),
         gateways: shared.peers.gateways(),
         compactors: shared.peers.compactors(),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use prometheus_client::registry::Registry;
+use skald_gossip::LifecyclerConfig;
 use skald_index_gateway::{GatewayConfig, GatewayParts, IndexGateway, UsageService};
 use skald_ring::INDEX_GATEWAY_RING;
 use skald_wire::api::{GatewayApi, gateway_server, usage_server};
@@ -52,7 +53,9 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             tracing::error!(%error, "saving usage failed");
         }
     });
-    shared.join(INDEX_GATEWAY_RING, &process.lifecycle).await?;
+    let serving = Arc::clone(&gateway);
+    let health = shared.health(move |store| store.reads.works() && serving.ready().is_ok());
+    shared.join_as(LifecyclerConfig { health, ..shared.member(INDEX_GATEWAY_RING) }, &process.lifecycle).await?;
     process.lifecycle.add_drain_step("index gateway", move || async move { gateway.shutdown().await });
     Ok(())
 }

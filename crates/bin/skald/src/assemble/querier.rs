@@ -31,6 +31,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let querier = process.metrics.register(|registry| {
         Querier::start(QuerierParts {
             id: shared.identity.id.clone(),
+            health: shared.health(|store| store.reads.works()),
             cluster,
             store,
             cache,

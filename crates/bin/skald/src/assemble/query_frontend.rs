@@ -21,13 +21,14 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         true => Some(shared.cache(&process.lifecycle, &process.metrics).await?),
         false => None,
     };
-    let rings = Arc::clone(&shared);
+    let (rings, spare_rings) = (Arc::clone(&shared), Arc::clone(&shared));
     // A separate pool, so that the frontend's short jobs do not queue behind the querier's.
     let workers = Workers::for_each_core().with_memory(shared.memory.clone());
     let frontend = process.metrics.register(|registry| {
         QueryFrontend::start(QueryFrontendParts {
             gateways: usage::gateways(Arc::clone(&shared)),
             schedulers: Arc::new(move || schedulers::discover(&rings)),
+            spare_schedulers: Arc::new(move || schedulers::spares(&spare_rings)),
             limits: shared.limits.clone(),
             cache,
             workers: workers.clone(),

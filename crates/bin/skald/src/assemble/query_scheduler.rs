@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
+use skald_config::Role;
 use skald_query_scheduler::{QueryScheduler, QuerySchedulerParts};
 use skald_ring::SCHEDULER_RING;
 use skald_wire::api::{SchedulerApi, scheduler_server};
@@ -24,7 +25,12 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     process.mount.grpc.add_service(scheduler_server(Arc::clone(&api)));
     // Cannot fail: only this role sets it, and each role is added once.
     let _ = shared.peers.scheduler.set(api);
-    shared.join(SCHEDULER_RING, &process.lifecycle).await?;
+    let mut member = shared.member(SCHEDULER_RING);
+    if process.runs(Role::Querier) {
+        // The querier of this process serves only this scheduler, which is therefore as well as the querier.
+        member.health = shared.health(|store| store.reads.works());
+    }
+    shared.join_as(member, &process.lifecycle).await?;
     process
         .lifecycle
         .add_drain_step("query scheduler", move || async move { scheduler.shutdown(SHUTDOWN_TIMEOUT).await });

@@ -4,11 +4,12 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
 use prometheus_client::registry::Registry;
+use skald_gossip::LifecyclerConfig;
 use skald_ring::{RULER_RING, RingConfig};
 use skald_ruler::{Ruler, RulerParts};
 use skald_server::RulerToken;
 
-use crate::{process::Process, shared::Shared};
+use crate::{process::Process, shared::Shared, store_check::OUTAGE_GRACE};
 
 /// Maximum interval between reloads of rules, and between resends of alerts.
 const RENEWAL_MAX: Duration = Duration::from_secs(60);
@@ -44,9 +45,13 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     process.route(ruler.peer_router());
     let ruler = Arc::new(ruler);
     let leaving = Arc::clone(&ruler);
+    let evaluating = Arc::clone(&ruler);
+    // Known rules are evaluated without the bucket, so a short outage is not worth a hand-over.
+    let health = shared.health(move |store| store.reads.worked_within(OUTAGE_GRACE) && !evaluating.lacks_frontends());
     process.lifecycle.add_drain_step("ruler", move || async move { ruler.shutdown().await });
     // The ruler leaves the ring before it stops, so that others take over its groups meanwhile.
-    shared.join_with(RULER_RING, Some(token.hash), &process.lifecycle).await?;
+    let member = LifecyclerConfig { login: Some(token.hash), health, ..shared.member(RULER_RING) };
+    shared.join_as(member, &process.lifecycle).await?;
     process.lifecycle.add_drain_step("checkpoint of rules", move || async move { leaving.prepare_hand_over().await });
     Ok(())
 }

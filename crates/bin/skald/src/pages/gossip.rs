@@ -1,6 +1,7 @@
 //! The content of the ring pages and of `/memberlist`.
 
 use skald_gossip::{MemberlistStatus, RingMemberStatus, RingStatus};
+use skald_ring::Health;
 use skald_ring_store::StoreStatus;
 use skald_server::Markup;
 
@@ -13,7 +14,9 @@ pub(super) fn ring(status: &RingStatus) -> Markup {
 }
 
 fn member_row(member: &RingMemberStatus) -> Markup {
-    let state = format!("{}{}", member.state, if member.lost_rows { " (lost its log)" } else { "" });
+    let lost = if member.lost_rows { " (lost its log)" } else { "" };
+    let sick = if member.health == Health::Sick.name() { " (sick)" } else { "" };
+    let state = format!("{}{lost}{sick}", member.state);
     let ownership = format!("{:.2} %", member.ownership);
     let texts = [
         &member.id,

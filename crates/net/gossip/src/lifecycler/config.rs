@@ -2,8 +2,8 @@
 
 use crate::Roster;
 use skald_model::Writer;
-use skald_ring::{AutoForget, Incarnation};
-use std::{path::PathBuf, time::Duration};
+use skald_ring::{AutoForget, Health, HealthCheck, Incarnation};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
 
 /// Identity and lifecycle settings of an instance.
@@ -21,6 +21,8 @@ pub struct LifecyclerConfig {
     pub http_addr: String,
     /// See [`skald_ring::Instance::login`].
     pub login: Option<[u8; 32]>,
+    /// Its health, which every heartbeat publishes.
+    pub health: HealthCheck,
     /// The availability zone, empty for none.
     pub zone: String,
     /// The software version.
@@ -57,6 +59,7 @@ impl LifecyclerConfig {
             addr: addr.to_owned(),
             http_addr: String::new(),
             login: None,
+            health: Arc::new(|| Health::Unknown),
             zone: String::new(),
             version: String::new(),
             writer: None,

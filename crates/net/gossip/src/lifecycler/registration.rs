@@ -45,6 +45,7 @@ impl Registration {
         let mut record = self.record.lock();
         change(&mut record, self.gossip.now_ms());
         self.bound_loss(&mut record);
+        record.health = (self.config.health)();
         if let Some(rival) = self.rival(&record) {
             record.lose_rows(self.gossip.now_ms());
             if rival == Rival::Older && self.overruled.fetch_add(1, Relaxed) + 1 >= OVERRULED_MAX {

@@ -87,7 +87,7 @@ impl RequestStore {
         Ok(true)
     }
 
-    /// Commits `change` until `is_needed` is false for the newest root, and returns that root's content.
+    /// Commits `change` until `is_needed` is false for the newest root, announces that root, and returns its content.
     async fn commit(
         &self,
         change: DeleteChange,
@@ -99,6 +99,9 @@ impl RequestStore {
             // reader follows.
             let base = cursor.refresh().await?.clone();
             if !is_needed(base.root()) {
+                drop(cursor);
+                // Also if another process has committed the change, because it may not have announced it.
+                self.notifier.publish(base.root()).await;
                 return Ok(base);
             }
             let at = Timestamp(self.notifier.wall_clock.now_ns());
@@ -106,8 +109,7 @@ impl RequestStore {
             if let RootOutcome::Committed(content) =
                 self.catalog.commit(&base, CommitId((self.ids)()), at, change).await?
             {
-                cursor.committed(content.clone());
-                self.notifier.notify(self.catalog.shard(), content.root().generation).await;
+                cursor.committed(content);
             }
         }
         Err(CatalogError::Moving { shard: self.catalog.shard() }.into())

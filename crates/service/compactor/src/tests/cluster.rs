@@ -22,6 +22,7 @@ use skald_segment::{
     Columns, CommitInfo, Directory, Level, ObjectWriter, SectionIndex, SectionKey, WriterOptions, describe, plan_read,
     sort_rows,
 };
+use skald_wire::api::GatewayApi;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -52,6 +53,10 @@ pub(super) struct Cluster {
     pub(super) config: CompactorConfig,
     pub(super) measure_disk: Option<MeasureDisk>,
     pub(super) started: Arc<Mutex<BTreeMap<String, Arc<Compactor>>>>,
+    /// The generations that compactors have announced to gossip.
+    pub(super) announced: Arc<Mutex<Rings>>,
+    /// The client of all gateways in the ring.
+    pub(super) gateway: Option<Arc<dyn GatewayApi>>,
     /// Shared by all compactors: with equal commit ids, two of them would both claim the same root.
     next_id: Arc<AtomicU64>,
 }
@@ -81,6 +86,8 @@ impl Cluster {
             config: CompactorConfig { interval: Duration::from_secs(3600), ..CompactorConfig::default() },
             measure_disk: None,
             started: Arc::default(),
+            announced: Arc::default(),
+            gateway: None,
             next_id: Arc::new(AtomicU64::new(1)),
         }
     }
@@ -107,6 +114,7 @@ impl Cluster {
             Arc::new(limits)
         };
         let next_id = self.next_id.clone();
+        let (announced, gateway) = (self.announced.clone(), self.gateway.clone());
         let parts = CompactorParts {
             config: CompactorConfig {
                 retention_enabled,
@@ -123,11 +131,11 @@ impl Cluster {
             rings: self.rings.subscribe(),
             ring_config: self.ring,
             limits: Arc::new(limits_of),
-            announce: Arc::new(|_, _| {}),
+            announce: Arc::new(move |name, generation| _ = announced.lock().raise_generation(name, generation, 0)),
             mark_sealed: Arc::new(move |id, stamp| {
                 rings.send_modify(|rings| _ = Arc::make_mut(rings).mark_sealed(INGESTER_RING, id, stamp, 1));
             }),
-            gateways: Arc::new(|_| unreachable!("no gateway is in the ring")),
+            gateways: Arc::new(move |_| gateway.clone().expect("no gateway is in the ring")),
             compactors: Arc::new(move |member| started.lock()[&member.id].peer_api()),
             measure_disk: self.measure_disk.clone(),
             memory: Memory::unlimited(),

@@ -16,7 +16,7 @@ use skald_segment::{PageRead, Selection};
 use skald_server::Workers;
 use skald_wire::pb;
 
-use super::variants::KnownOverlaps;
+use super::{basis::Views, variants::KnownOverlaps};
 use crate::{
     cluster::Cluster,
     cost::{TaskCost, add},
@@ -43,6 +43,8 @@ pub(crate) struct Attempt {
     pub(super) opened: Mutex<Vec<(Arc<str>, Bytes)>>,
     /// See [`Object::unfolded`].
     pub(super) unfolded: Mutex<HashMap<Arc<str>, Vec<Range<u64>>>>,
+    /// The views that the attempt has read.
+    pub(super) views: Mutex<Views>,
     /// Logs of which a view has reported a lost object.
     lost_writers: Mutex<Vec<Writer>>,
     /// The ingester of each object with memory sections.
@@ -94,6 +96,7 @@ impl Attempt {
             storage,
             opened: Mutex::default(),
             unfolded: Mutex::default(),
+            views: Mutex::default(),
             lost_writers: Mutex::default(),
             offered: Mutex::default(),
         })

@@ -13,8 +13,8 @@ use crate::{cost::Timer, error::Failure};
 /// Time to wait for an index gateway before also sending the request to the next one.
 const HEDGE_DELAY: Duration = Duration::from_secs(1);
 
-/// Fetches a view that covers `need`. It has the tenant's delete requests, and the sections that may contain rows in
-/// `scope`.
+/// Fetches a view that covers `need` and meets the tenant's floor. It has the tenant's delete requests, and the sections
+/// that may contain rows in `scope`.
 ///
 /// # Errors
 /// If no gateway can provide such a view, or rows in `scope` are lost.
@@ -40,29 +40,29 @@ pub(super) async fn fetch(attempt: &Attempt, scope: &Scope, need: &CommitVector)
             .iter()
             .map(|(from, to)| pb::TimeStretch { from_ns: from.0, to_ns: to.0 })
             .collect(),
+        floor: attempt.storage.cluster.floor(&attempt.tenant),
     };
-    let mut last_error = RpcError::Unavailable("no index gateway is registered".into());
+    let mut errors = Vec::new();
     let mut others = attempt.storage.cluster.gateways().into_iter();
     let mut pending: FuturesUnordered<_> =
         others.next().map(|gateway| call(gateway, request.clone())).into_iter().collect();
     while !pending.is_empty() {
         tokio::select! {
             Some(response) = pending.next() => {
-                match response {
+                let error = match response {
                     Ok(response) if !response.lost_rows.is_empty() => return Err(Failure::LostRows(response.lost_rows)),
-                    Ok(response) => {
-                        let covers = response.covers.as_ref().map(CommitVector::try_from).transpose()?.unwrap_or_default();
-                        if covers.covers(need) {
+                    Ok(response) => match flaw(&response, need, request.floor)? {
+                        Some(flaw) => RpcError::Unavailable(format!("an index gateway gave a view older than {flaw}")),
+                        None => {
+                            attempt.views.lock().add(&response);
                             return Ok(response);
                         }
-                        last_error = RpcError::Unavailable("an index gateway gave a view older than needed".into());
-                    }
-                    Err(RpcError::Unavailable(reason)) => {
-                        last_error = RpcError::Unavailable(format!("index gateway: {reason}"));
-                    }
-                    Err(error) => last_error = error,
-                }
-                tracing::debug!(error = %last_error, "index gateway gave no view, trying the next");
+                    },
+                    Err(RpcError::Unavailable(reason)) => RpcError::Unavailable(format!("index gateway: {reason}")),
+                    Err(error) => error,
+                };
+                tracing::debug!(%error, "index gateway gave no view, trying the next");
+                errors.push(error);
             }
             () = tokio::time::sleep(HEDGE_DELAY), if others.len() > 0 => {
                 tracing::debug!("index gateway takes long, asking the next as well");
@@ -70,7 +70,29 @@ pub(super) async fn fetch(attempt: &Attempt, scope: &Scope, need: &CommitVector)
         }
         pending.extend(others.next().map(|gateway| call(gateway, request.clone())));
     }
-    Err(Failure::from(last_error))
+    Err(Failure::from(combined(errors)))
+}
+
+/// Names what `view` is older than, if it does not cover `need` or is below the tenant's `floor`.
+fn flaw(view: &pb::ViewResponse, need: &CommitVector, floor: u64) -> Result<Option<&'static str>, Failure> {
+    let covers = view.covers.as_ref().map(CommitVector::try_from).transpose()?.unwrap_or_default();
+    if !covers.covers(need) {
+        return Ok(Some("needed"));
+    }
+    // An older gateway ignores the floor.
+    let is_below = view.generation.max(view.floor) < floor;
+    Ok(is_below.then_some("the tenant's latest delete request or retention cutoff"))
+}
+
+/// Joins the errors of all gateways. The last one to be asked is often dead, and says nothing about the cause.
+fn combined(errors: Vec<RpcError>) -> RpcError {
+    let mut texts: Vec<String> = errors.iter().map(RpcError::to_string).collect();
+    texts.dedup();
+    match errors.into_iter().next_back() {
+        None => RpcError::Unavailable("no index gateway is registered".into()),
+        Some(RpcError::Unavailable(_)) => RpcError::Unavailable(texts.join("; ")),
+        Some(last) => last,
+    }
 }
 
 async fn call(gateway: Arc<dyn GatewayApi>, request: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError> {

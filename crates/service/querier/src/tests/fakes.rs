@@ -19,7 +19,7 @@ use skald_config::LimitsHandle;
 use skald_logql::{LogEntries, LogEntry};
 use skald_memory::Memory;
 use skald_model::{CommitVector, DEMOTED_VALUE, Labels, Rows, RowsBuilder, TenantId, Timestamp, Writer, imported};
-use skald_ring::{INDEX_GATEWAY_RING, INGESTER_RING, Instance, RingConfig, Rings, State};
+use skald_ring::{Health, INDEX_GATEWAY_RING, INGESTER_RING, Instance, RingConfig, Rings, State};
 use skald_runtime::Clock;
 use skald_segment::{Arrivals, Codec, Level, ObjectWriter, SectionKey, TextFilters, WriterOptions, sort_rows};
 use skald_server::Workers;
@@ -102,6 +102,8 @@ pub(super) struct World {
     pub(super) executor: Arc<Executor>,
     /// The bucket as the querier sees it.
     pub(super) bucket: Arc<FaultStore>,
+    pub(super) rings: watch::Sender<Arc<Rings>>,
+    pub(super) health: Arc<Mutex<Health>>,
     ingesters: Vec<Arc<FakeIngester>>,
     gateway: Arc<FakeGateway>,
 }
@@ -148,8 +150,10 @@ impl World {
         }
         let gateway = Arc::new(gateway);
         let bucket = Arc::new(FaultStore::new(store, 1));
-        let executor = Arc::new(executor(bucket.clone(), &ingesters, &gateway));
-        Self { executor, bucket, ingesters, gateway }
+        let rings = watch::Sender::new(Arc::default());
+        let health = Arc::new(Mutex::new(Health::Well));
+        let executor = Arc::new(executor(bucket.clone(), &ingesters, &gateway, &rings, health.clone()));
+        Self { executor, bucket, rings, health, ingesters, gateway }
     }
 
     /// Adds a delete request to the catalog.
@@ -193,7 +197,8 @@ impl World {
     /// Adds an ingester without rows, and starts the querier anew.
     pub(super) fn add_ingester(&mut self) {
         self.ingesters.push(Arc::new(FakeIngester::new(Rows::default(), CommitVector::new())));
-        self.executor = Arc::new(executor(self.bucket.clone(), &self.ingesters, &self.gateway));
+        self.executor =
+            Arc::new(executor(self.bucket.clone(), &self.ingesters, &self.gateway, &self.rings, self.health.clone()));
     }
 
     pub(super) fn hang_tails(&self, ingester: usize) {
@@ -293,7 +298,13 @@ impl World {
     }
 }
 
-fn executor(store: Arc<FaultStore>, ingesters: &[Arc<FakeIngester>], gateway: &Arc<FakeGateway>) -> Executor {
+fn executor(
+    store: Arc<FaultStore>,
+    ingesters: &[Arc<FakeIngester>],
+    gateway: &Arc<FakeGateway>,
+    gossip: &watch::Sender<Arc<Rings>>,
+    health: Arc<Mutex<Health>>,
+) -> Executor {
     let mut rings = Rings::new();
     let mut by_addr: HashMap<String, Arc<dyn IngesterApi>> = HashMap::new();
     for (i, ingester) in ingesters.iter().enumerate() {
@@ -313,10 +324,9 @@ fn executor(store: Arc<FaultStore>, ingesters: &[Arc<FakeIngester>], gateway: &A
         rings.update(INDEX_GATEWAY_RING, instance, 1_000).unwrap();
     }
     let gateway: Arc<dyn GatewayApi> = gateway.clone();
-    // The last value stays readable after the sender is dropped.
-    let (_, rings) = watch::channel(Arc::new(rings));
+    gossip.send_replace(Arc::new(rings));
     let cluster = Cluster {
-        rings,
+        rings: gossip.subscribe(),
         ring: RingConfig::default(),
         zone: String::new(),
         tenant_lists: Default::default(),
@@ -335,6 +345,7 @@ fn executor(store: Arc<FaultStore>, ingesters: &[Arc<FakeIngester>], gateway: &A
         retentions: Mutex::default(),
         memory: Memory::unlimited(),
         id: "querier-0".into(),
+        health: Arc::new(move || *health.lock()),
         cluster: Arc::new(cluster),
         fetcher: Arc::new(Fetcher::new(store, cache, u64::MAX, workers.clone())),
         workers,

@@ -170,6 +170,20 @@ async fn the_worker_works_and_leaves_in_order() {
     // Cancelling an unknown task has no effect.
     send(scheduler_message::Message::Cancel(pb::TaskCancel { id: 8 })).await.unwrap();
 
+    // A sick querier says so, and names the cause when a task runs out of time.
+    *world.health.lock() = skald_ring::Health::Sick;
+    let Some(worker_message::Message::Ready(sick)) = receive().await else { panic!() };
+    assert_eq!((ready.is_well, sick.is_well, sick.slots), (Some(true), Some(false), 3));
+    (1..3).for_each(|ingester| world.hang(ingester));
+    let task = Some(pb::QueryTask { task: Some(Task::Log(log_task(false, 10))) });
+    let request = pb::ExecuteRequest { tenant: "t".into(), task, timeout_ms: 20, ..Default::default() };
+    send(scheduler_message::Message::Start(pb::TaskStart { id: 10, request: Some(request), queued_ns: 0 }))
+        .await
+        .unwrap();
+    let Some(worker_message::Message::Done(done)) = receive().await else { panic!() };
+    let Some(pb::task_outcome::Outcome::Error(error)) = done.outcome.unwrap().outcome else { panic!() };
+    assert!(error.status == 503 && error.message.contains("object store"), "{error:?}");
+
     stop.cancel();
     let Some(worker_message::Message::Ready(ready)) = receive().await else { panic!() };
     assert_eq!(ready.slots, 0);

@@ -22,7 +22,7 @@ type Sizes = BTreeMap<Labels, (u64, u64)>;
 pub(super) async fn counted(world: &World, matchers: &str, range: Range<i64>) -> (Sizes, u64) {
     let Range { start: from_ns, end: to_ns } = range;
     let selection = pb::Selection { matchers: matchers.into(), from_ns, to_ns, counts: true, ..Default::default() };
-    let pb::TaskOutcome { outcome, stats } = world.outcome(Task::Streams(selection)).await;
+    let pb::TaskOutcome { outcome, stats, .. } = world.outcome(Task::Streams(selection)).await;
     let Some(Outcome::Streams(outcome)) = outcome else { panic!("{outcome:?}") };
     let sizes = outcome.streams.iter().map(|s| (labels_from_bytes(&s.labels).unwrap(), (s.rows, s.bytes)));
     (sizes.collect(), stats.unwrap().pages_read)

@@ -12,6 +12,7 @@ use super::{
     key,
 };
 use crate::{
+    basis::Bases,
     context::RequestContext,
     engine::Engine,
     error::QueryError,
@@ -33,11 +34,18 @@ pub(crate) struct CachedQuery {
 
 /// Cache state of one split.
 pub(crate) struct CachedSplit {
-    /// The key and content of the entry, if it is to be written.
-    entry: Option<(String, Extents)>,
+    /// The entry, if it is to be written.
+    entry: Option<Entry>,
     pub(crate) cached: Vec<Extent>,
     /// Steps to compute.
     pub(crate) gaps: Vec<StepSplit>,
+}
+
+struct Entry {
+    key: String,
+    extents: Extents,
+    /// The times that its steps may read.
+    times: Stretch,
 }
 
 impl Engine {
@@ -156,12 +164,13 @@ impl CachedSplit {
         let mut extents = Extents::decode(stored);
         let has_changed = extents.revalidate(stamps, query.reach, query.step_ns);
         let (cached, gaps) = extents.lookup(split, query.step_ns);
-        Self { entry: (has_changed || !gaps.is_empty()).then_some((key, extents)), cached, gaps }
+        let entry = Entry { key, extents, times: query.times_of(split) };
+        Self { entry: (has_changed || !gaps.is_empty()).then_some(entry), cached, gaps }
     }
 
     /// Adds the gaps that `result` fills to the cache entry. `result` covers `steps`.
     pub(crate) fn store(&mut self, steps: StepSplit, result: &pb::MetricOutcome, step_ns: i64) {
-        let Some((_, extents)) = &mut self.entry else { return };
+        let Some(Entry { extents, .. }) = &mut self.entry else { return };
         let covered = self.gaps.iter().filter(|gap| steps.start_ns <= gap.start_ns && gap.end_ns <= steps.end_ns);
         for &gap in covered {
             extents.insert(Extent { steps: gap, result: cut(result, gap) }, step_ns);
@@ -169,7 +178,8 @@ impl CachedSplit {
     }
 
     /// Returns the key and value to write to the cache, if any.
-    pub(crate) fn into_entry(self) -> Option<(String, Bytes)> {
-        self.entry.map(|(key, extents)| (key, extents.encode()))
+    pub(crate) fn into_entry(self, bases: &Bases) -> Option<(String, Bytes)> {
+        let entry = self.entry.filter(|entry| bases.agree_on(entry.times))?;
+        Some((entry.key, entry.extents.encode()))
     }
 }

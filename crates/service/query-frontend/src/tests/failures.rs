@@ -61,6 +61,44 @@ async fn server_errors_are_retried() {
     assert_eq!(status, 200, "{body}");
 }
 
+fn without_bucket(_: &Task) -> Result<Outcome, RpcError> {
+    Ok(Outcome::Error(pb::TaskError { status: 500, message: "object store denies access".into() }))
+}
+
+#[tokio::test]
+async fn retries_name_the_queriers_that_failed_and_the_client_gets_the_cause() {
+    let world = World::new(Limits::default(), without_bucket);
+    let answer = world.get("/loki/api/v1/query_range?query={app=%22x%22}&since=30m", &[]).await;
+    assert_eq!(answer, (500, "object store denies access".to_owned()));
+    assert_eq!(*world.scheduler.last_avoided.lock(), ["q0", "q1"]);
+}
+
+#[tokio::test]
+async fn a_retry_goes_to_the_scheduler_of_another_process() {
+    let (world, other) = (World::new(Limits::default(), without_bucket), World::new(Limits::default(), hourly));
+    world.spares.lock().push(("other".to_owned(), other.scheduler.clone()));
+    let (status, body) = world.get("/loki/api/v1/query_range?query={app=%22x%22}&since=30m", &[]).await;
+    assert_eq!(status, 200, "{body}");
+}
+
+#[tokio::test]
+async fn a_retry_that_hangs_ends_with_the_first_error() {
+    struct Hanging;
+    #[async_trait]
+    impl SchedulerApi for Hanging {
+        async fn execute(&self, _: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError> {
+            std::future::pending().await
+        }
+        async fn work(&self, _: RpcStream<pb::WorkerMessage>) -> Result<RpcStream<pb::SchedulerMessage>, RpcError> {
+            Err(RpcError::Cancelled)
+        }
+    }
+    let world = World::new(Limits { query_timeout: Period::secs(2), ..Limits::default() }, without_bucket);
+    world.spares.lock().push(("other".to_owned(), Arc::new(Hanging)));
+    let (status, body) = world.get("/loki/api/v1/query_range?query={app=%22x%22}&since=30m", &[]).await;
+    assert!(status == 500 && body.starts_with("object store denies access; a retry"), "{status} {body}");
+}
+
 /// While a rollout replaces the only scheduler, queries wait for the new one within their timeout.
 #[tokio::test]
 async fn without_a_scheduler_queries_wait_for_one() {
@@ -100,6 +138,7 @@ async fn a_dropped_request_drops_its_tasks() {
     let (begun, dropped) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
     let api: Arc<dyn SchedulerApi> = Arc::new(Never { begun: begun.clone(), dropped: dropped.clone() });
     let frontend = QueryFrontend::start(QueryFrontendParts {
+        spare_schedulers: Arc::new(Vec::new),
         gateways: Arc::new(Vec::new),
         schedulers: Arc::new(move || vec![("s".to_owned(), api.clone())]),
         limits: LimitsHandle::default(),

@@ -27,7 +27,7 @@ fn clockwork(
 }
 
 #[tokio::test]
-async fn with_older_queriers_whole_splits_are_cached() {
+async fn without_fine_stamps_whole_splits_are_cached() {
     let (steps, fingerprint) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(1)));
     let world = World::new(Limits::default(), clockwork(steps.clone(), fingerprint.clone(), NOW - HOUR));
     let query = "/loki/api/v1/query_range?query=rate({app=%22x%22}[1m])&step=600";
@@ -75,6 +75,37 @@ async fn a_refresh_takes_one_freshness_task_and_the_changed_steps() {
     assert_eq!(world.get(uri, &[]).await, first);
     assert_eq!(steps.load(Ordering::Relaxed), 2);
     assert!(matches!(world.take_tasks()[..], [Task::Freshness(_), Task::Metric(_)]));
+}
+
+#[tokio::test]
+async fn a_result_is_cached_only_under_the_state_that_it_was_computed_from() {
+    let basis = |generation, deletions, retention, horizon_ns| {
+        Some(pb::Basis {
+            view: Some(pb::ViewBasis { generation, deletions }),
+            retention,
+            horizons_ns: vec![horizon_ns],
+        })
+    };
+    let long_ago = NOW - 100 * HOUR;
+    let of_stamps = basis(5, 1, 1, long_ago);
+    for (name, of_results, is_cached) in [
+        ("the same state a moment later", basis(5, 1, 1, long_ago + SECOND), true),
+        ("a newer root", basis(6, 1, 1, long_ago), true),
+        ("an older root", basis(4, 1, 1, long_ago), false),
+        ("other delete requests", basis(6, 2, 1, long_ago), false),
+        ("other retention rules", basis(5, 1, 2, long_ago), false),
+        ("a clock that is far ahead", basis(5, 1, 1, NOW + 100 * HOUR), false),
+        ("an older querier", None, false),
+    ] {
+        let steps = Arc::new(AtomicUsize::new(0));
+        let world = World::new(Limits::default(), clockwork(steps.clone(), Arc::default(), i64::MAX));
+        *world.scheduler.bases.lock() = [of_stamps.clone(), of_results];
+        let uri = "/loki/api/v1/query_range?query=rate({app=%22x%22}[1m])&step=600&since=3h";
+        let first = world.get(uri, &[]).await;
+        assert_eq!((first.0, steps.swap(0, Ordering::Relaxed)), (200, 19), "{name}");
+        assert_eq!(world.get(uri, &[]).await, first, "{name}");
+        assert_eq!(steps.load(Ordering::Relaxed), if is_cached { 0 } else { 19 }, "{name}");
+    }
 }
 
 /// Adjacent hours are computed by one task, unless the querier finds it too large.

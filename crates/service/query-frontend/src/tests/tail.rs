@@ -52,6 +52,7 @@ async fn querier() -> (String, mpsc::Receiver<Accepted>) {
 /// Starts a frontend with `tail_proxy_url` and returns its address.
 async fn frontend(tail_proxy_url: &str) -> (String, Arc<QueryFrontend>) {
     let frontend = QueryFrontend::start(QueryFrontendParts {
+        spare_schedulers: Arc::new(Vec::new),
         gateways: Arc::new(Vec::new),
         schedulers: Arc::new(Vec::new),
         limits: LimitsHandle::default(),

@@ -37,6 +37,10 @@ pub(super) struct Scheduler {
     /// Request id and trace context of the last task.
     pub(super) last_caller: Mutex<(String, String)>,
     pub(super) last_actors: Mutex<Vec<String>>,
+    /// The queriers that the last task was to avoid. Each task runs at a querier that is named after their number.
+    pub(super) last_avoided: Mutex<Vec<String>>,
+    /// The basis of freshness tasks, and that of all others.
+    pub(super) bases: Mutex<[Option<pb::Basis>; 2]>,
 }
 
 #[async_trait]
@@ -44,12 +48,15 @@ impl SchedulerApi for Scheduler {
     async fn execute(&self, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError> {
         *self.last_caller.lock() = (request.request_id, request.traceparent);
         *self.last_actors.lock() = request.actors;
+        let querier = format!("q{}", request.avoided_queriers.len());
+        *self.last_avoided.lock() = request.avoided_queriers;
         let task = request.task.and_then(|t| t.task).unwrap();
         self.tasks.lock().push(task.clone());
         let outcome = (self.answer)(&task)?;
         let bytes = if matches!(task, Task::Log(_) | Task::Metric(_)) { TASK_BYTES } else { 0 };
         let stats = pb::TaskStats { rows: 1, bytes, ..Default::default() };
-        Ok(pb::TaskOutcome { outcome: Some(outcome), stats: Some(stats) })
+        let basis = self.bases.lock()[usize::from(!matches!(task, Task::Freshness(_)))].clone();
+        Ok(pb::TaskOutcome { outcome: Some(outcome), stats: Some(stats), querier, basis })
     }
 
     async fn work(&self, _: RpcStream<pb::WorkerMessage>) -> Result<RpcStream<pb::SchedulerMessage>, RpcError> {
@@ -65,6 +72,7 @@ pub(super) struct World {
     pub(super) memory: Memory,
     /// Number of upcoming lookups that find no scheduler.
     pub(super) absences: Arc<AtomicUsize>,
+    pub(super) spares: Arc<Mutex<Vec<(String, Arc<dyn SchedulerApi>)>>>,
 }
 
 impl World {
@@ -77,6 +85,8 @@ impl World {
             tasks: Mutex::default(),
             last_caller: Mutex::default(),
             last_actors: Mutex::default(),
+            last_avoided: Mutex::default(),
+            bases: Mutex::new([Some(pb::Basis::default()), Some(pb::Basis::default())]),
         });
         let api: Arc<dyn SchedulerApi> = scheduler.clone();
         let cache: Arc<dyn Cache> = Arc::new(MemoryCache::new(MemoryConfig::default()));
@@ -86,8 +96,11 @@ impl World {
             Ok(_) => Vec::new(),
             Err(_) => vec![("s".to_owned(), api.clone())],
         };
+        let spares = Arc::new(Mutex::new(Vec::new()));
+        let listed = spares.clone();
         let memory = Memory::unlimited();
         let frontend = QueryFrontend::start(QueryFrontendParts {
+            spare_schedulers: Arc::new(move || listed.lock().clone()),
             gateways: Arc::new(Vec::new),
             schedulers: Arc::new(schedulers),
             limits: LimitsHandle::new(LimitsTable::new(limits)),
@@ -102,7 +115,7 @@ impl World {
             clock: Clock::fixed(NOW),
             registry: &mut Registry::default(),
         });
-        Self { scheduler, frontend, memory, absences }
+        Self { scheduler, frontend, memory, absences, spares }
     }
 
     /// Status and body without statistics.

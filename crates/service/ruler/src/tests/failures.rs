@@ -174,6 +174,57 @@ async fn a_ruler_without_bucket_or_disk_takes_over_from_a_peer() {
 }
 
 #[tokio::test]
+async fn a_sick_ruler_gives_its_groups_only_to_a_well_one_and_takes_them_back() {
+    use skald_ring::Health::{Sick, Unknown, Well};
+    let site = Site::new().await;
+    site.store.put("rules/t/n/g", GROUP.into()).await.unwrap();
+    let gossip = Gossip::in_process(Clock::fixed(Clock::system().now_ns()));
+    let disks = [tempdir().unwrap(), tempdir().unwrap()];
+    let mut rulers = Vec::new();
+    for (id, disk) in ["a", "b"].into_iter().zip(&disks) {
+        let member = Member::new(&gossip, id);
+        let instance = member.instance.clone();
+        let ruler = member.start(&site.url, site.config.clone(), disk, site.store.clone(), Limits::default()).await;
+        rulers.push((instance, ruler));
+    }
+    let key = wait_for("group", || rulers[0].1.shared.in_effect.lock().keys().next().cloned()).await;
+    if !gossip.view(RULER_RING, &RingConfig::default()).is_owner(key.token(), 1, "a") {
+        rulers.reverse();
+    }
+    // The health of the owner and its peer, and the groups that each then runs.
+    for (healths, expect) in [
+        ([Sick, Well], [0, 1]),
+        ([Sick, Sick], [1, 0]),
+        ([Sick, Well], [0, 1]),
+        ([Sick, Unknown], [1, 0]),
+        ([Sick, Well], [0, 1]),
+        ([Well, Well], [1, 0]),
+    ] {
+        for ((instance, _), health) in rulers.iter().zip(healths) {
+            gossip.update(RULER_RING, Instance { health, ..instance.clone() }).unwrap();
+        }
+        let running = || rulers.iter().map(|(_, ruler)| ruler.shared.running.lock().len());
+        wait_for("hand-over", || running().eq(expect).then_some(())).await;
+    }
+}
+
+#[tokio::test]
+async fn a_ruler_notices_that_it_has_no_frontend_and_that_one_is_back() {
+    let mut site = Site::new().await;
+    let has_frontend = Arc::new(Mutex::new(false));
+    let seen = has_frontend.clone();
+    let proxy = move || std::future::ready(if *seen.lock() { StatusCode::NOT_FOUND } else { StatusCode::BAD_GATEWAY });
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    site.url = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(axum::serve(listener, Router::new().fallback(proxy)).into_future());
+    let ruler = site.ruler_with(GROUP).await;
+    wait_for("failed probe", || ruler.shared.frontend.lost_for()).await;
+    assert!(!ruler.lacks_frontends(), "a short outage moves nothing");
+    *has_frontend.lock() = true;
+    wait_for("recovery", || ruler.shared.frontend.lost_for().is_none().then_some(())).await;
+}
+
+#[tokio::test]
 async fn rules_that_were_never_loaded_show_in_a_metric() {
     let site = Site::new().await;
     site.store.reject_next(u64::MAX);

@@ -95,6 +95,7 @@ impl GatewayApi for FakeGateway {
         Ok(pb::ViewResponse {
             sections,
             generation: 1,
+            floor: 0,
             covers,
             deletions,
             deleted,

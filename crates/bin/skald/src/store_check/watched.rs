@@ -1,0 +1,86 @@
+//! A store that reports trouble: requests that fail, and requests that hang.
+
+use std::{ops::Range, path::Path, pin::pin, sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use axum::body::Bytes;
+use skald_blob::{BlobError, BlobMeta, BlobStore};
+use tokio::{sync::Notify, time::timeout};
+
+/// A request that takes longer may hang. It would fail only much later, or be cancelled before.
+pub(super) const SLOW: Duration = Duration::from_secs(3);
+
+/// Passes all requests on to `inner`.
+pub(super) struct WatchedStore {
+    pub(super) inner: Arc<dyn BlobStore>,
+    /// Notified of each failed or slow request.
+    pub(super) trouble: Arc<Notify>,
+}
+
+impl WatchedStore {
+    async fn watch<T>(&self, request: impl Future<Output = Result<T, BlobError>>) -> Result<T, BlobError> {
+        let mut request = pin!(request);
+        let result = match timeout(SLOW, &mut request).await {
+            Ok(result) => result,
+            Err(_) => {
+                self.trouble.notify_one();
+                request.await
+            }
+        };
+        if !matches!(result, Ok(_) | Err(BlobError::NotFound { .. } | BlobError::AlreadyExists { .. })) {
+            self.trouble.notify_one();
+        }
+        result
+    }
+}
+
+#[async_trait]
+impl BlobStore for WatchedStore {
+    async fn create(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
+        self.watch(self.inner.create(key, body)).await
+    }
+
+    async fn create_from_file(&self, key: &str, file: &Path) -> Result<(), BlobError> {
+        self.watch(self.inner.create_from_file(key, file)).await
+    }
+
+    async fn put(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
+        self.watch(self.inner.put(key, body)).await
+    }
+
+    async fn put_long_lived(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
+        self.watch(self.inner.put_long_lived(key, body)).await
+    }
+
+    async fn create_long_lived(&self, key: &str, file: &Path) -> Result<(), BlobError> {
+        self.watch(self.inner.create_long_lived(key, file)).await
+    }
+
+    async fn get(&self, key: &str) -> Result<Bytes, BlobError> {
+        self.watch(self.inner.get(key)).await
+    }
+
+    async fn get_range(&self, key: &str, range: Range<u64>) -> Result<Bytes, BlobError> {
+        self.watch(self.inner.get_range(key, range)).await
+    }
+
+    async fn get_ranges(&self, key: &str, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, BlobError> {
+        self.watch(self.inner.get_ranges(key, ranges)).await
+    }
+
+    async fn get_suffix(&self, key: &str, len: u64) -> Result<(Bytes, u64), BlobError> {
+        self.watch(self.inner.get_suffix(key, len)).await
+    }
+
+    async fn head(&self, key: &str) -> Result<BlobMeta, BlobError> {
+        self.watch(self.inner.head(key)).await
+    }
+
+    async fn list(&self, prefix: &str, start_after: Option<&str>, limit: usize) -> Result<Vec<BlobMeta>, BlobError> {
+        self.watch(self.inner.list(prefix, start_after, limit)).await
+    }
+
+    async fn delete(&self, keys: &[String]) -> Result<(), BlobError> {
+        self.watch(self.inner.delete(keys)).await
+    }
+}
