@@ -30,6 +30,8 @@ pub struct GossipConfig {
     pub left_timeout: Duration,
     /// Interval between rejoins of the join members, which heal a split cluster. Zero disables them.
     pub rejoin_interval: Duration,
+    /// Time for which members that have died or left stay listed. Dead ones still get packets, in case they are alive.
+    pub dead_member_timeout: Duration,
     /// `None`: all gossip is clear text.
     pub encryption: Option<Encryption>,
 }
@@ -69,6 +71,7 @@ impl Default for GossipConfig {
             pull_push_interval: Duration::from_secs(10),
             left_timeout: Duration::from_secs(300),
             rejoin_interval: Duration::from_secs(60),
+            dead_member_timeout: Duration::from_secs(30),
             encryption: None,
         }
     }

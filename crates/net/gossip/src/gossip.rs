@@ -181,6 +181,11 @@ impl Gossip {
         self.shared.foreign_messages.load(Ordering::Relaxed)
     }
 
+    /// Number of times that the memberlist was replaced since the start.
+    pub(crate) fn gossip_restarts(&self) -> u64 {
+        self.shared.restarts.load(Ordering::Relaxed)
+    }
+
     /// This process's name among its peers; `None` without a network.
     pub fn name(&self) -> Option<&str> {
         self.network.as_ref().map(|network| network.name())

@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 use registration::{Registration, heartbeat_loop};
 use skald_model::{LogPosition, Writer};
 use skald_ring::{Instance, LostLog, State};
+use skald_runtime::restarting;
 use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering::Relaxed},
@@ -104,7 +105,8 @@ impl Lifecycler {
         let unregister = AtomicBool::new(config.unregister_on_shutdown);
         let roster = config.roster.clone();
         let registration = Arc::new(Registration::new(gossip, config, record));
-        let heartbeat_task = Mutex::new(Some(tokio::spawn(heartbeat_loop(registration.clone()))));
+        let heartbeats = restarting("heartbeat", registration.clone(), |it| Box::pin(heartbeat_loop(it.clone())));
+        let heartbeat_task = Mutex::new(Some(tokio::spawn(heartbeats)));
         let mut this = Self {
             registration,
             heartbeat_task,

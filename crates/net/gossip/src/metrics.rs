@@ -68,6 +68,10 @@ impl Collector for RingCollector {
             foreign.metric_type(),
         )?)?;
 
+        let restarts = ConstCounter::new(self.gossip.gossip_restarts());
+        let help = "Restarts of gossip within the process, to drop dead members or after a panic";
+        restarts.encode(encoder.encode_descriptor("skald_gossip_restarts", help, None, restarts.metric_type())?)?;
+
         let invalid = ConstCounter::new(self.gossip.invalid_messages());
         let help = "Gossip messages dropped because they could not be decoded";
         let name = "loki_memberlist_client_received_broadcasts_invalid";

@@ -1,5 +1,6 @@
 //! The memberlist layer: packets to peers, full state exchanges on joining and periodically, and departure.
 //!
+//! - `node`: the current memberlist, and its replacement.
 //! - `background`: broadcasts over TCP when packets are lost, and other upkeep.
 //! - `joining`: joins, and the cluster's id.
 //! - `exchange`: memberlist's callbacks.
@@ -10,30 +11,34 @@
 //! - Every start uses a new node name, because peers permanently reject a known name at a new address.
 //! - The advertise address is always set, because memberlist may choose an unreachable IPv6 one.
 //! - A packet holds at most [`MESSAGE_BYTES_MAX`], because larger ones are silently dropped.
+//! - Dead members are dropped by replacing the memberlist, because it panics after it has removed one.
 //!
 //! memberlist's view of liveness is only shown on a page.
 
 mod background;
 mod exchange;
 mod joining;
+mod node;
 mod transport;
 
 use self::{
     background::Background,
-    exchange::{Acks, Counter, Exchange, Peers},
+    exchange::{Acks, Counter, Exchange},
+    node::LocalNode,
     transport::Sockets,
 };
 use crate::{ClearText, GossipConfig, GossipError, resolve, state::SharedState};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use memberlist::{
-    Memberlist, Options,
+    Memberlist,
     delegate::{CompositeDelegate, VoidDelegate},
     net::NetTransportOptions,
-    proto::{ChecksumAlgorithm, CompressAlgorithm, EncryptionAlgorithm, Label, NodeState},
+    proto::NodeState,
     tokio::{TokioSocketAddrResolver, TokioTcp},
 };
 use rand::seq::IteratorRandom;
+use skald_runtime::{catch_panic, restarting};
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -50,6 +55,7 @@ const TCP_SEND_TIMEOUT: Duration = Duration::from_secs(1);
 type NodeName = Arc<str>;
 type Void = VoidDelegate<NodeName, SocketAddr>;
 type Delegate = CompositeDelegate<NodeName, SocketAddr, Void, Void, Counter, Void, Exchange, Acks>;
+type List = Memberlist<Sockets, Delegate>;
 
 /// One process that takes part in gossip.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
@@ -65,11 +71,9 @@ pub struct Node {
 /// The running network.
 pub(crate) struct Network {
     name: NodeName,
-    list: Memberlist<Sockets, Delegate>,
-    shared: Arc<SharedState>,
-    peers: Arc<Peers>,
+    node: Arc<LocalNode>,
     stop: CancellationToken,
-    task: parking_lot::Mutex<Option<JoinHandle<()>>>,
+    task: parking_lot::Mutex<Option<JoinHandle<Option<()>>>>,
 }
 
 impl Network {
@@ -94,26 +98,14 @@ impl Network {
             None => Some(SocketAddr::new(resolve::advertise_ip(bind.ip(), &config.join_members).await, bind.port())),
         };
         let sends_clear_text = config.encryption.as_ref().is_some_and(|it| it.clear_text == ClearText::Sent);
-        let transport = (transport.maybe_advertise_address(advertise), sends_clear_text);
-        let peers = Arc::new(Peers::default());
-        let delegate = CompositeDelegate::new()
-            .with_event_delegate(Counter(peers.clone()))
-            .with_ping_delegate(Acks(peers.clone()))
-            .with_node_delegate(Exchange::new(shared.clone(), peers.clone()));
-        let list = Memberlist::with_delegate(delegate, transport, options(&config)?)
+        let sockets = Sockets::bind(transport.maybe_advertise_address(advertise), sends_clear_text)
             .await
-            .map_err(|e| GossipError::Start { bind_addr: bind, reason: e.to_string() })?;
+            .map_err(|error| GossipError::Start { bind_addr: bind, reason: error.to_string() })?;
+        let node = Arc::new(LocalNode::start(config, shared, sockets).await?);
         let stop = CancellationToken::new();
-        let background = Background {
-            name: name.clone(),
-            list: list.clone(),
-            config,
-            shared: shared.clone(),
-            peers: peers.clone(),
-            stop: stop.clone(),
-        };
-        let task = parking_lot::Mutex::new(Some(tokio::spawn(background.run())));
-        Ok(Self { name, list, shared, peers, stop, task })
+        let background = restarting("gossip", Background::new(node.clone()), |background| Box::pin(background.run()));
+        let task = tokio::spawn(stop.clone().run_until_cancelled_owned(background));
+        Ok(Self { name, node, stop, task: parking_lot::Mutex::new(Some(task)) })
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -121,11 +113,11 @@ impl Network {
     }
 
     pub(crate) fn peer_count(&self) -> usize {
-        self.peers.count()
+        self.node.peers().count()
     }
 
     pub(crate) fn advertise_addr(&self) -> SocketAddr {
-        *self.list.advertise_address()
+        *self.node.list().advertise_address()
     }
 
     pub(crate) async fn members(&self) -> Vec<Node> {
@@ -134,7 +126,7 @@ impl Network {
             addr: node.address().to_string(),
             state: format!("{:?}", node.state()).to_lowercase(),
         };
-        let mut nodes: Vec<Node> = self.list.members().await.iter().map(describe).collect();
+        let mut nodes: Vec<Node> = self.node.list().members().await.iter().map(describe).collect();
         nodes.sort_unstable_by(|a, b| a.name.cmp(&b.name));
         nodes
     }
@@ -147,18 +139,25 @@ impl Network {
     async fn announce_and_stop(&self) {
         self.stop.cancel();
         let Some(task) = self.task.lock().take() else { return };
-        // An error is a panic of the task, which tokio has already reported.
+        // Cannot fail, because the task restarts after a panic.
         let _ = task.await;
-        let outbox = self.shared.outbox.as_ref();
-        let changes = outbox.map(|outbox| outbox.pending(&self.shared.snapshot())).unwrap_or_default();
-        if !changes.is_empty() {
-            send_over_tcp(&self.list, &self.name, self.shared.message(&changes), LEAVE_PEERS).await;
-        }
-        if let Err(error) = self.list.leave(TCP_SEND_TIMEOUT).await {
-            tracing::debug!(%error, "peers were not told that this process left gossip");
-        }
-        if let Err(error) = self.list.shutdown().await {
+        // Peers notice a departure without being told, so a panic here is no failure of the shutdown.
+        let _ = catch_panic(self.announce()).await;
+        // Cannot fail, because it leaves the sockets open.
+        let _ = self.node.list().shutdown().await;
+        if let Err(error) = self.node.sockets.close().await {
             tracing::debug!(%error, "gossip did not shut down cleanly");
+        }
+    }
+
+    async fn announce(&self) {
+        let shared = &self.node.shared;
+        let changes = shared.outbox.as_ref().map(|outbox| outbox.pending(&shared.snapshot())).unwrap_or_default();
+        if !changes.is_empty() {
+            send_over_tcp(&self.node, shared.message(&changes), LEAVE_PEERS).await;
+        }
+        if let Err(error) = self.node.list().leave(TCP_SEND_TIMEOUT).await {
+            tracing::debug!(%error, "peers were not told that this process left gossip");
         }
     }
 }
@@ -170,13 +169,9 @@ impl Drop for Network {
 }
 
 /// Sends a message over TCP to at most `peers_max` random peers. Returns the number of deliveries.
-async fn send_over_tcp(
-    list: &Memberlist<Sockets, Delegate>,
-    own: &NodeName,
-    message: Bytes,
-    peers_max: usize,
-) -> usize {
-    let others = list.online_members().await.into_iter().filter(|peer| peer.id() != own);
+async fn send_over_tcp(node: &LocalNode, message: Bytes, peers_max: usize) -> usize {
+    let list = &node.list();
+    let others = list.online_members().await.into_iter().filter(|peer| peer.id() != list.local_id());
     let sends = others.sample(&mut rand::rng(), peers_max).into_iter().map(|peer| {
         let message = message.clone();
         async move {
@@ -190,24 +185,4 @@ async fn send_over_tcp(
         }
     });
     futures::future::join_all(sends).await.into_iter().filter(|sent| *sent).count()
-}
-
-fn options(config: &GossipConfig) -> Result<Options, GossipError> {
-    let label = Label::try_from(config.cluster_label.as_str()).map_err(|_| GossipError::Label)?;
-    let mut options = Options::lan()
-        .with_label(label)
-        .with_gossip_interval(config.gossip_interval)
-        .with_push_pull_interval(config.pull_push_interval)
-        .with_checksum_algo(ChecksumAlgorithm::Crc32)
-        .with_compress_algo(CompressAlgorithm::Snappy);
-    if let Some(encryption) = &config.encryption {
-        let keys = encryption.keys.borrow().clone();
-        options = options
-            .with_primary_key(keys.primary)
-            .with_secret_keys(keys.others.into_iter().collect())
-            .with_encryption_algo(EncryptionAlgorithm::default())
-            .with_gossip_verify_incoming(encryption.clear_text == ClearText::Dropped)
-            .with_gossip_verify_outgoing(true);
-    }
-    Ok(options)
 }

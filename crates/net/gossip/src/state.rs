@@ -29,6 +29,8 @@ pub(crate) struct SharedState {
     started: Instant,
     pub(crate) invalid_messages: AtomicU64,
     pub(crate) foreign_messages: AtomicU64,
+    /// Number of times that the memberlist was replaced.
+    pub(crate) restarts: AtomicU64,
     /// The id of this process's cluster, once it is known.
     pub(crate) cluster: watch::Sender<Option<ClusterTag>>,
     /// The cluster of the last process that has joined this one.
@@ -53,6 +55,7 @@ impl SharedState {
             started: Instant::now(),
             invalid_messages: AtomicU64::new(0),
             foreign_messages: AtomicU64::new(0),
+            restarts: AtomicU64::new(0),
             cluster: watch::Sender::new(None),
             joined_by: Mutex::default(),
             id_seen: Notify::new(),

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod lifecycle;
+mod replacement;
 mod roster;
 mod strangers;
 

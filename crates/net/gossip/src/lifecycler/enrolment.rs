@@ -4,6 +4,7 @@ use super::registration::Registration;
 use crate::{Roster, roster::Entry};
 use skald_catalog::CatalogError;
 use skald_ring::{INGESTER_RING, Instance, State};
+use skald_runtime::restarting;
 use std::{sync::Arc, time::Duration};
 use tokio::{
     sync::oneshot,
@@ -25,7 +26,9 @@ impl Enrolment {
     pub(super) async fn start(registration: Arc<Registration>, roster: Roster) -> Self {
         let bucket_answers = !registration.gossip.snapshot().awaits_restore();
         let (stored, first_write) = oneshot::channel();
-        let task = tokio::spawn(Keeper { registration, roster }.run(stored));
+        let state = (Keeper { registration, roster }, Some(stored));
+        let task =
+            tokio::spawn(restarting("ring record", state, |(keeper, stored)| Box::pin(keeper.clone().run(stored))));
         if bucket_answers {
             // The task reports a failure, and keeps trying.
             let _ = timeout(BUCKET_WAIT, first_write).await;
@@ -54,6 +57,7 @@ impl Drop for Enrolment {
     }
 }
 
+#[derive(Clone)]
 struct Keeper {
     registration: Arc<Registration>,
     roster: Roster,
@@ -61,8 +65,7 @@ struct Keeper {
 
 impl Keeper {
     /// Stops only between writes, so that none arrives after the last change.
-    async fn run(self, stored: oneshot::Sender<()>) -> Self {
-        let mut stored = Some(stored);
+    async fn run(self, stored: &mut Option<oneshot::Sender<()>>) -> Self {
         let mut written = None;
         let mut check_at = Instant::now();
         let mut is_failing = false;

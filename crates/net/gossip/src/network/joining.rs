@@ -3,10 +3,10 @@
 //! Another cluster keeps sending to an address that one of its members had, so a message alone proves nothing. A process
 //! takes the id that most of its join members have. If none has one, it takes that of a process that has joined it.
 
-use super::{Delegate, Sockets, exchange::JOINED_PEER};
+use super::{exchange::JOINED_PEER, node::LocalNode};
 use crate::{GossipConfig, resolve, state::SharedState};
 use futures::{StreamExt, stream::FuturesUnordered};
-use memberlist::{Memberlist, proto::MaybeResolvedAddress};
+use memberlist::proto::MaybeResolvedAddress;
 use skald_ring::{ClusterTag, Sender};
 use skald_runtime::Backoff;
 use std::{
@@ -25,7 +25,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(2);
 const VOTE_WAIT: Duration = Duration::from_millis(300);
 
 pub(super) struct Joiner<'a> {
-    pub(super) list: &'a Memberlist<Sockets, Delegate>,
+    pub(super) node: &'a LocalNode,
     pub(super) config: &'a GossipConfig,
     pub(super) shared: &'a SharedState,
 }
@@ -77,7 +77,7 @@ impl Joiner<'_> {
                 Err(error) => tracing::debug!(%member, %error, "join member does not resolve"),
             }
         }
-        peers.remove(self.list.advertise_address());
+        peers.remove(self.node.list().advertise_address());
         peers
     }
 
@@ -109,7 +109,7 @@ impl Joiner<'_> {
 
     async fn join_one(&self, peer: SocketAddr) -> Option<Sender> {
         let join = async {
-            if let Err(error) = self.list.join(MaybeResolvedAddress::resolved(peer)).await {
+            if let Err(error) = self.node.list().join(MaybeResolvedAddress::resolved(peer)).await {
                 tracing::debug!(%peer, %error, "join member does not answer");
             }
             JOINED_PEER.with(Cell::get)

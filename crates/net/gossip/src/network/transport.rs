@@ -2,6 +2,8 @@
 //!
 //! A running cluster needs this step before its first member encrypts. memberlist has no such option, since it decrypts
 //! only if it also encrypts. However, it skips encryption for a transport that claims to be secure.
+//!
+//! The sockets outlive each memberlist that uses them; see `node`.
 
 use super::NodeName;
 use memberlist::{
@@ -10,15 +12,34 @@ use memberlist::{
     tokio::{TokioNetTransport, TokioRuntime, TokioSocketAddrResolver, TokioTcp},
     transport::{PacketSubscriber, StreamSubscriber, Transport},
 };
-use std::net::SocketAddr;
+use std::{net::SocketAddr, sync::Arc};
 
 type Net = TokioNetTransport<NodeName, TokioSocketAddrResolver, TokioTcp>;
 type Instant = <TokioRuntime as RuntimeLite>::Instant;
 
-/// UDP and TCP.
+/// UDP and TCP. Clones share them.
+#[derive(Clone)]
 pub(super) struct Sockets {
-    net: Net,
+    net: Arc<Net>,
     sends_clear_text: bool,
+}
+
+impl Sockets {
+    pub(super) async fn bind(
+        options: <Net as Transport>::Options,
+        sends_clear_text: bool,
+    ) -> Result<Self, <Net as Transport>::Error> {
+        Ok(Self { net: Arc::new(Net::new(options).await?), sends_clear_text })
+    }
+
+    /// Whether the tasks that read from the sockets are running.
+    pub(super) fn are_read(&self) -> bool {
+        !self.net.packet().is_closed() && !self.net.stream().is_closed()
+    }
+
+    pub(super) async fn close(&self) -> Result<(), <Net as Transport>::Error> {
+        self.net.shutdown().await
+    }
 }
 
 impl Transport for Sockets {
@@ -29,10 +50,10 @@ impl Transport for Sockets {
     type Resolver = TokioSocketAddrResolver;
     type Connection = <Net as Transport>::Connection;
     type Runtime = TokioRuntime;
-    type Options = (<Net as Transport>::Options, bool);
+    type Options = Self;
 
-    async fn new((options, sends_clear_text): Self::Options) -> Result<Self, Self::Error> {
-        Ok(Self { net: Net::new(options).await?, sends_clear_text })
+    async fn new(sockets: Self) -> Result<Self, Self::Error> {
+        Ok(sockets)
     }
 
     fn packet_secure(&self) -> bool {
@@ -91,7 +112,8 @@ impl Transport for Sockets {
         self.net.packet_reliable()
     }
 
+    /// Leaves the sockets to the next memberlist, or to [`Sockets::close`].
     async fn shutdown(&self) -> Result<(), Self::Error> {
-        self.net.shutdown().await
+        Ok(())
     }
 }
