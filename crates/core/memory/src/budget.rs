@@ -1,16 +1,18 @@
 //! The public handle to the memory budget.
 
-use crate::{Owner, Part, Share, pool::SharedPool};
+use std::{sync::Arc, task::Waker};
+
+use crate::{Owner, Part, Share, Shrinkable, caches::Caches, pool::SharedPool};
 
 /// The memory of one process; clones share it.
 #[derive(Clone, Debug)]
-pub struct Memory(SharedPool);
+pub struct Memory(SharedPool, Caches);
 
 impl Memory {
     /// Creates the budget of a process that may use `limit` bytes. A sixth is kept free for the program itself, for
     /// freed memory that the allocator retains, and for evicted queries that have not stopped yet.
     pub fn new(limit: u64) -> Self {
-        Self(SharedPool::new(limit, limit - limit / 6))
+        Self(SharedPool::new(limit, limit - limit / 6), Caches::default())
     }
 
     /// Memory without a limit.
@@ -45,6 +47,33 @@ impl Memory {
         self.0.with(|pool| pool.observe(in_use));
     }
 
+    /// Makes `cache` give way to shares, for as long as it exists.
+    pub fn add_cache<C: Shrinkable + 'static>(&self, cache: &Arc<C>) {
+        self.1.add(Arc::<C>::downgrade(cache));
+    }
+
+    /// Wakes `waker` once, when a share needs the memory of caches. The caller then runs [`Memory::shrink_caches`].
+    pub fn watch_caches(&self, waker: &Waker) {
+        self.0.with(|pool| pool.cache_watcher = Some(waker.clone()));
+    }
+
+    /// Shrinks the caches to the room that a process of `in_use` bytes has for them, and returns whether they had to.
+    /// Call it before each [`Memory::observe`]. It blocks while entries are freed.
+    pub fn shrink_caches(&self, in_use: u64) -> bool {
+        let held = self.1.held_bytes();
+        let Some(room) = self.0.with(|pool| pool.observe_caches(held, in_use)) else { return false };
+        self.1.shrink_to(room);
+        let left = self.1.held_bytes();
+        self.0.with(|pool| pool.release_cached(held.saturating_sub(left)));
+        true
+    }
+
+    /// Lets shrunk caches grow by one step, if there is room.
+    pub fn grow_caches(&self) {
+        let room = self.0.with(|pool| pool.cache_room(0));
+        self.1.grow_within(room);
+    }
+
     /// Returns true during the grace period after a large query. The caller should return freed memory to the system
     /// now, because that memory counts again when the period ends.
     pub fn in_grace_period(&self) -> bool {
@@ -66,7 +95,7 @@ impl Memory {
         self.0.with(|pool| pool.reserved[part as usize])
     }
 
-    /// Bytes in use that no share holds.
+    /// Bytes in use that no share holds, including those of caches.
     pub fn uncounted(&self) -> u64 {
         self.0.with(|pool| pool.uncounted)
     }

@@ -4,10 +4,12 @@
 //! largest query is evicted before small queries or pushes are affected; pushes wait meanwhile. Part of the budget is
 //! reserved for small shares, and no [`Owner`] can fill a part.
 //!
-//! Shares are estimates. Memory that they miss is reported through [`Memory::observe`] and also counts.
+//! Shares are estimates. Memory that they miss is reported through [`Memory::observe`] and also counts. Caches are the
+//! exception: they never keep a share from growing, and [shrink](Memory::shrink_caches) when it does.
 //!
 //! Not here: clocks (callers set their own timeouts), the source of the limit, and the allocator.
 mod budget;
+mod caches;
 mod grace_period;
 mod owners;
 mod part;
@@ -16,6 +18,7 @@ mod share;
 mod shortage;
 
 pub use budget::Memory;
+pub use caches::Shrinkable;
 pub use owners::Owner;
 pub use part::Part;
 pub use share::Share;

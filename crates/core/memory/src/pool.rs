@@ -16,6 +16,9 @@ use crate::{Owner, Part, Shortage, grace_period::GracePeriod, owners::Owners};
 /// Shares up to this size may take the last eighth of the budget.
 pub(crate) const SMALL_BYTES: u64 = 4 << 20;
 
+/// Caches of up to this size are left alone. Emptying them again and again would gain nothing.
+const CACHED_BYTES_MIN: u64 = 1 << 20;
+
 /// A [`Pool`] behind a lock. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct SharedPool(Arc<Mutex<Pool>>);
@@ -73,6 +76,12 @@ pub(crate) struct Pool {
     pub(crate) reserved: [u64; Part::ALL.len()],
     owners: [Owners; Part::ALL.len()],
     pub(crate) uncounted: u64,
+    /// Bytes of caches. They are part of `uncounted`, but shares may take them.
+    cached: u64,
+    /// Whether a share has found no room since the caches were last observed.
+    has_refused: bool,
+    /// Wakes the thread that shrinks the caches.
+    pub(crate) cache_watcher: Option<Waker>,
     pub(crate) grace_period: GracePeriod,
     /// Queries that can be ended, by the numbers of their accounts.
     queries: BTreeMap<u64, Query>,
@@ -100,8 +109,46 @@ impl Pool {
         account
     }
 
+    /// Bytes in use, without caches.
     fn total(&self) -> u64 {
-        self.reserved.iter().sum::<u64>().saturating_add(self.uncounted)
+        self.reserved.iter().sum::<u64>().saturating_add(self.uncounted.saturating_sub(self.cached))
+    }
+
+    /// Bytes that caches may hold in a process of `in_use` bytes. They keep an eighth of the budget away from
+    /// [`Pool::large_share_max`], since their memory takes a moment to return.
+    pub(crate) fn cache_room(&self, in_use: u64) -> u64 {
+        // Scattered entries pin more of the allocator's pages than they fill. Only empty caches show what is free.
+        if self.has_refused {
+            return 0;
+        }
+        let others = self.total().max(in_use.saturating_sub(self.cached));
+        (self.max / 8 * 6).saturating_sub(others)
+    }
+
+    /// The size to which the caches must shrink, if they are too large.
+    fn cache_target(&self, in_use: u64) -> Option<u64> {
+        let room = self.cache_room(in_use);
+        (self.cached > room.max(CACHED_BYTES_MIN)).then_some(room)
+    }
+
+    /// Records that caches hold `cached` bytes. Returns the size to which they must shrink, if any.
+    pub(crate) fn observe_caches(&mut self, cached: u64, in_use: u64) -> Option<u64> {
+        self.cached = cached;
+        let target = self.cache_target(in_use);
+        self.has_refused = false;
+        target
+    }
+
+    /// Records that caches have freed `bytes`.
+    pub(crate) fn release_cached(&mut self, bytes: u64) {
+        self.cached = self.cached.saturating_sub(bytes);
+        self.uncounted = self.uncounted.saturating_sub(bytes);
+    }
+
+    fn wake_cache_watcher(&mut self) {
+        if self.cache_target(0).is_some() {
+            self.to_wake.extend(self.cache_watcher.take());
+        }
     }
 
     /// Total above which only small shares may grow.
@@ -160,6 +207,8 @@ impl Pool {
                 self.grace_period.release(before - bytes);
             }
             self.wake_waiters();
+        } else {
+            self.wake_cache_watcher();
         }
     }
 
@@ -180,6 +229,10 @@ impl Pool {
         }
         if requested > self.share_max(account) {
             return Err(Shortage::TooLarge { max: self.share_max(account), limit: self.limit });
+        }
+        if self.fits_part(account, requested) {
+            self.has_refused = true;
+            self.wake_cache_watcher();
         }
         if account.part != Part::Queries {
             // Evicting a query does not help if the limit of the part is the obstacle.

@@ -13,6 +13,7 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 use bytes::Bytes;
 use skald_blob::{BlobError, BlobStore, RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges, slice_joined};
 use skald_cache::{Cache, ReadThrough, TieredCache, cache_key};
+use skald_memory::Shrinkable;
 use skald_model::TenantId;
 use skald_segment::{SectionEntry, SectionIndex};
 use skald_server::Workers;
@@ -66,6 +67,7 @@ pub(crate) struct Fetcher {
     /// Deduplicates joined fetches of adjacent index regions. `indexes` caches the regions individually.
     neighbours: Arc<ReadThrough<BlobError>>,
     decoded: quick_cache::sync::Cache<String, Arc<SectionIndex>, ByMemory>,
+    decoded_bytes_max: u64,
     pub(crate) comparisons: Comparisons,
     pub(crate) summaries: SummaryCache,
     /// Stored bytes of the indexes that one task loads at a time.
@@ -90,6 +92,24 @@ impl Compute for Fetcher {
     }
 }
 
+impl Shrinkable for Fetcher {
+    fn held_bytes(&self) -> u64 {
+        self.decoded.weight() + self.summaries.held_bytes() + self.comparisons.held_bytes()
+    }
+
+    fn resize(&self, divisor: u64) {
+        self.decoded.set_capacity(self.decoded_bytes_max / divisor);
+        self.summaries.resize(divisor);
+        self.comparisons.resize(divisor);
+    }
+
+    fn clear(&self) {
+        self.decoded.clear();
+        self.summaries.clear();
+        self.comparisons.clear();
+    }
+}
+
 impl Fetcher {
     /// Creates a fetcher for a process that may use `memory` bytes.
     pub(crate) fn new(store: Arc<dyn BlobStore>, cache: Arc<dyn Cache>, memory: u64, workers: Workers) -> Self {
@@ -101,6 +121,7 @@ impl Fetcher {
             indexes: ReadThrough::new(cache.clone()),
             neighbours: Arc::new(ReadThrough::new(Arc::new(TieredCache::new(Vec::new())))),
             decoded,
+            decoded_bytes_max: decoded_max,
             memory_tier: cache.clone().memory_tier().unwrap_or_else(|| Arc::new(TieredCache::new(Vec::new()))),
             cache,
             comparisons: Comparisons::new(memory),

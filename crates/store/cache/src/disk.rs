@@ -5,6 +5,8 @@
 //! and is a miss.
 //!
 //! One thread writes and evicts files, in queue order. A reader that finds a file missing or damaged drops its entry.
+//!
+//! On a disk with more important data, the cache shrinks to the [room](DiskConfig::spare_bytes) that this data leaves.
 
 mod files;
 
@@ -18,11 +20,14 @@ use std::{
         mpsc,
     },
     thread::JoinHandle,
+    time::Duration,
 };
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use quick_cache::{DefaultHashBuilder, Lifecycle, Weighter, sync::Cache as QuickCache};
+use skald_runtime::restarting_thread;
 
 use crate::{Cache, CacheStats, Found, VALUE_BYTES_MAX, counters::Counters};
 use files::{Files, Name};
@@ -37,11 +42,21 @@ const QUEUE_BYTES_MAX: u64 = 32 << 20;
 /// Allocation unit of file systems.
 const BLOCK_BYTES: u64 = 4096;
 
+/// Maximum time between two looks at the room on the disk.
+const ROOM_INTERVAL: Duration = Duration::from_millis(500);
+/// Significant bits of a reduced size. Rounding keeps every write to the disk from resizing the table.
+const SIZE_BITS: u32 = 5;
+/// Smallest step of a reduced size.
+const SIZE_STEP_BYTES: u64 = 64 << 10;
+
 /// Lock file of the directory.
 const LOCK_FILE: &str = "LOCK";
 
+/// Returns the bytes that may still be written to a disk, which are negative if it is too full, or `None` for no limit.
+pub type SpareBytes = Arc<dyn Fn() -> Option<i64> + Send + Sync>;
+
 /// Settings of a [`DiskCache`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone)]
 pub struct DiskConfig {
     /// Directory of the files, created if missing. No other process may write to it.
     pub directory: PathBuf,
@@ -49,12 +64,14 @@ pub struct DiskConfig {
     pub bytes_max: u64,
     /// Maximum size of a value. A larger one would evict many useful values.
     pub value_bytes_max: usize,
+    /// The room on the disk. It is called on the cache's own thread, and may block.
+    pub spare_bytes: SpareBytes,
 }
 
 impl DiskConfig {
     /// The defaults for a directory of at most `bytes_max`.
     pub fn new(directory: PathBuf, bytes_max: u64) -> Self {
-        Self { directory, bytes_max, value_bytes_max: VALUE_BYTES_MAX }
+        Self { directory, bytes_max, value_bytes_max: VALUE_BYTES_MAX, spare_bytes: Arc::new(|| None) }
     }
 }
 
@@ -93,6 +110,11 @@ struct Shared {
     files: Files,
     /// File size of each value.
     table: QuickCache<Name, u64, ByBlocks, DefaultHashBuilder, Evictions>,
+    evictions: Evictions,
+    bytes_max: u64,
+    /// The current limit, which is below `bytes_max` while the disk is short of room.
+    size: AtomicU64,
+    spare_bytes: SpareBytes,
     value_bytes_max: usize,
     queued_bytes: AtomicU64,
     counters: Counters,
@@ -109,15 +131,15 @@ impl Weighter<Name, u64> for ByBlocks {
     }
 }
 
-/// Collects the values that an insertion evicts.
-#[derive(Clone)]
-struct Evictions;
+/// The values that the table has evicted, until their files are removed.
+#[derive(Clone, Default)]
+struct Evictions(Arc<Mutex<Vec<Name>>>);
 
 impl Lifecycle<Name, u64> for Evictions {
-    type RequestState = Vec<Name>;
+    type RequestState = ();
 
-    fn on_evict(&self, evicted: &mut Vec<Name>, name: Name, _: u64) {
-        evicted.push(name);
+    fn on_evict(&self, _: &mut (), name: Name, _: u64) {
+        self.0.lock().push(name);
     }
 }
 
@@ -137,8 +159,19 @@ impl DiskCache {
         }
         // The estimate sizes the table. Pages are tens of kilobytes, so it errs on the high side.
         let estimate = usize::try_from(config.bytes_max / 32_768).unwrap_or(usize::MAX).clamp(64, 1 << 22);
+        let evictions = Evictions::default();
         let shared = Arc::new(Shared {
-            table: QuickCache::with(estimate, config.bytes_max, ByBlocks, DefaultHashBuilder::default(), Evictions),
+            table: QuickCache::with(
+                estimate,
+                config.bytes_max,
+                ByBlocks,
+                DefaultHashBuilder::default(),
+                evictions.clone(),
+            ),
+            evictions,
+            bytes_max: config.bytes_max,
+            size: AtomicU64::new(config.bytes_max),
+            spare_bytes: config.spare_bytes.clone(),
             files: Files::new(config.directory.clone()),
             value_bytes_max: config.value_bytes_max,
             queued_bytes: AtomicU64::new(0),
@@ -147,7 +180,8 @@ impl DiskCache {
         });
         let (queue, writes) = mpsc::sync_channel(QUEUE_VALUES_MAX);
         let writer = shared.clone();
-        let thread = std::thread::Builder::new().name("disk-cache".to_owned()).spawn(move || writer.run(&writes));
+        let work = move || restarting_thread("disk cache", || writer.run(&writes));
+        let thread = std::thread::Builder::new().name("disk-cache".to_owned()).spawn(work);
         Ok(Self { shared, queue, thread: thread.map_err(failed)? })
     }
 
@@ -171,15 +205,29 @@ impl DiskCache {
 impl Shared {
     fn run(&self, writes: &mpsc::Receiver<Write>) {
         self.recover();
-        while let Ok(write) = writes.recv() {
+        loop {
+            let write = writes.recv_timeout(ROOM_INTERVAL);
+            self.fit_to_disk();
             match write {
-                Write::Put(key, value) => {
-                    self.write(&key, &value);
+                Ok(Write::Put(key, value)) => {
                     self.queued_bytes.fetch_sub(value.len() as u64, Relaxed);
+                    self.write(&key, &value);
                 }
                 #[cfg(test)]
-                Write::Done(done) => done.send(()).unwrap(),
+                Ok(Write::Done(done)) => done.send(()).unwrap(),
+                Err(mpsc::RecvTimeoutError::Timeout) => {}
+                Err(mpsc::RecvTimeoutError::Disconnected) => return,
             }
+        }
+    }
+
+    /// Limits the cache to the room on the disk.
+    fn fit_to_disk(&self) {
+        let room = (self.spare_bytes)().map(|spare| self.table.weight().saturating_add_signed(spare));
+        let size = room.filter(|&room| room < self.bytes_max).map_or(self.bytes_max, round_down);
+        if self.size.swap(size, Relaxed) != size {
+            self.table.set_capacity(size);
+            self.remove_evicted();
         }
     }
 
@@ -197,6 +245,9 @@ impl Shared {
     }
 
     fn write(&self, key: &str, value: &[u8]) {
+        if value.len() as u64 >= self.size.load(Relaxed) {
+            return self.counters.dropped(1);
+        }
         let name = Name::of(key);
         match self.files.write(name, key, value) {
             Ok(bytes) => self.insert(name, bytes),
@@ -209,8 +260,12 @@ impl Shared {
 
     /// Inserts a file into the table, and removes the files that it evicts.
     fn insert(&self, name: Name, bytes: u64) {
-        let mut evicted = Vec::new();
-        self.table.insert_with_lifecycle(name, bytes, &mut evicted);
+        self.table.insert(name, bytes);
+        self.remove_evicted();
+    }
+
+    fn remove_evicted(&self) {
+        let evicted = std::mem::take(&mut *self.evictions.0.lock());
         // A replaced value is reported as evicted, but its file now holds the new value.
         evicted.into_iter().filter(|name| !self.table.contains_key(name)).for_each(|name| self.files.remove(name));
     }
@@ -231,6 +286,12 @@ impl Shared {
         self.table.remove(&name);
         None
     }
+}
+
+/// Rounds `bytes` down to [`SIZE_BITS`] significant bits, and to whole steps.
+fn round_down(bytes: u64) -> u64 {
+    let dropped_bits = (u64::BITS - bytes.leading_zeros()).saturating_sub(SIZE_BITS).max(SIZE_STEP_BYTES.ilog2());
+    bytes >> dropped_bits << dropped_bits
 }
 
 #[async_trait]

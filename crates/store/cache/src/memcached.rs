@@ -18,6 +18,7 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::join_all;
+use skald_runtime::restarting;
 use tokio_util::task::AbortOnDropHandle;
 
 pub use self::config::{Discover, MemcachedConfig, MemcachedServer};
@@ -46,7 +47,9 @@ impl MemcachedCache {
     pub fn start(config: MemcachedConfig) -> Self {
         let (tier, counters) = (config.tier, Arc::new(Counters::default()));
         let fleet = Arc::new(Fleet::new(config, Arc::clone(&counters)));
-        let discovery = AbortOnDropHandle::new(tokio::spawn(Arc::clone(&fleet).discover()));
+        let discovery =
+            restarting("memcached discovery", Arc::clone(&fleet), |fleet| Box::pin(fleet.clone().discover()));
+        let discovery = AbortOnDropHandle::new(tokio::spawn(discovery));
         let (servers, counts) = (Arc::clone(&fleet), Arc::clone(&counters));
         let queue = WriteQueue::start(move |batch| write(Arc::clone(&servers), Arc::clone(&counts), batch));
         Self { tier, fleet, queue, counters, _discovery: discovery }

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache as QuickCache;
+use skald_memory::Shrinkable;
 
 use crate::{Cache, CacheStats, Found, VALUE_BYTES_MAX, counters::Counters};
 
@@ -34,6 +35,7 @@ impl Default for MemoryConfig {
 /// Values are not copied. A slice keeps its whole buffer alive, so callers should put copies of small slices.
 pub struct MemoryCache {
     entries: QuickCache<Box<str>, Bytes, ByBytes>,
+    bytes_max: u64,
     value_bytes_max: usize,
     counters: Counters,
 }
@@ -54,6 +56,7 @@ impl MemoryCache {
         let estimate = usize::try_from(config.bytes_max / 16_384).unwrap_or(usize::MAX).clamp(64, 1 << 20);
         MemoryCache {
             entries: QuickCache::with_weighter(estimate, config.bytes_max, ByBytes),
+            bytes_max: config.bytes_max,
             value_bytes_max: config.value_bytes_max,
             counters: Counters::default(),
         }
@@ -63,6 +66,20 @@ impl MemoryCache {
         let value = self.entries.get(key);
         self.counters.looked_up(value.as_ref());
         value
+    }
+}
+
+impl Shrinkable for MemoryCache {
+    fn held_bytes(&self) -> u64 {
+        self.entries.weight()
+    }
+
+    fn resize(&self, divisor: u64) {
+        self.entries.set_capacity(self.bytes_max / divisor);
+    }
+
+    fn clear(&self) {
+        self.entries.clear();
     }
 }
 
@@ -85,13 +102,29 @@ impl Cache for MemoryCache {
     }
 
     fn stats(&self) -> Vec<CacheStats> {
-        vec![self.counters.stats(TIER, self.entries.weight())]
+        vec![self.counters.stats(TIER, self.held_bytes())]
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_resized_cache_keeps_to_its_new_size() {
+        let cache = MemoryCache::new(MemoryConfig { bytes_max: 1 << 20, value_bytes_max: 10_000 });
+        for divisor in [1, 4, 16, 1] {
+            let bytes_max = (1 << 20) / divisor;
+            cache.resize(divisor);
+            assert!(cache.held_bytes() <= bytes_max, "{divisor}");
+            for i in 0..1000 {
+                cache.put(&format!("key {divisor} {i}"), vec![0; 4_000].into()).await;
+            }
+            assert!((bytes_max / 2..=bytes_max).contains(&cache.held_bytes()), "{divisor}");
+        }
+        cache.clear();
+        assert_eq!(cache.held_bytes(), 0);
+    }
 
     #[tokio::test]
     async fn memory_stays_bounded() {

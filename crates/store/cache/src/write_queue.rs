@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use skald_runtime::catch_panic;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::AbortHandle;
 
@@ -110,7 +111,8 @@ async fn run<F: Future<Output = ()>>(
             batch.push(next);
         }
         let values = batch.len();
-        send(batch).await;
+        // A panic loses one batch, like any other failure.
+        let _ = catch_panic(send(batch)).await;
         backlog.subtract(values, bytes);
     }
 }

@@ -1,12 +1,15 @@
 //! Remembers the times at which two sections have the same rows of a stream. Sections never change, so neither do these.
 
 use quick_cache::sync::Cache;
+use skald_memory::Shrinkable;
 use skald_model::TimeSet;
 use skald_segment::SectionEntry;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-/// Number of outcomes. Each takes about 100 bytes.
+/// Number of outcomes.
 const OUTCOMES_MAX: u64 = 1 << 17;
+/// Usual size of an outcome.
+const OUTCOME_BYTES: u64 = 100;
 /// Bytes of the process's memory for each outcome, so that they take about 1 % of a small one.
 const MEMORY_PER_OUTCOME: u64 = 8 << 10;
 
@@ -21,19 +24,37 @@ impl SectionId {
 }
 
 /// The outcomes of comparisons, by pair of sections and hash of the stream.
-pub(crate) struct Comparisons(Cache<(SectionId, SectionId, u64), TimeSet>);
+pub(crate) struct Comparisons {
+    entries: Cache<(SectionId, SectionId, u64), TimeSet>,
+    outcomes_max: u64,
+}
 
 impl Comparisons {
     /// Creates the cache for a process that may use `memory` bytes.
     pub(super) fn new(memory: u64) -> Self {
-        Self(Cache::new((memory / MEMORY_PER_OUTCOME).clamp(1, OUTCOMES_MAX) as usize))
+        let outcomes_max = (memory / MEMORY_PER_OUTCOME).clamp(1, OUTCOMES_MAX);
+        Self { entries: Cache::new(outcomes_max as usize), outcomes_max }
     }
 
     pub(crate) fn get(&self, [a, b]: [SectionId; 2], stream: u64) -> Option<TimeSet> {
-        self.0.get(&(a.min(b), a.max(b), stream))
+        self.entries.get(&(a.min(b), a.max(b), stream))
     }
 
     pub(crate) fn insert(&self, [a, b]: [SectionId; 2], stream: u64, times: TimeSet) {
-        self.0.insert((a.min(b), a.max(b), stream), times);
+        self.entries.insert((a.min(b), a.max(b), stream), times);
+    }
+}
+
+impl Shrinkable for Comparisons {
+    fn held_bytes(&self) -> u64 {
+        self.entries.weight() * OUTCOME_BYTES
+    }
+
+    fn resize(&self, divisor: u64) {
+        self.entries.set_capacity(self.outcomes_max / divisor);
+    }
+
+    fn clear(&self) {
+        self.entries.clear();
     }
 }

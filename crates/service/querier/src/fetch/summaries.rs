@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use skald_memory::Shrinkable;
 use skald_model::Timestamp;
 use skald_segment::Summary;
 
@@ -29,12 +30,16 @@ impl quick_cache::Weighter<String, Fetched> for ByMemory {
 }
 
 /// Summaries by the key of their object.
-pub(crate) struct SummaryCache(quick_cache::sync::Cache<String, Fetched, ByMemory>);
+pub(crate) struct SummaryCache {
+    entries: quick_cache::sync::Cache<String, Fetched, ByMemory>,
+    bytes_max: u64,
+}
 
 impl SummaryCache {
     /// Creates the cache of a process that may use `memory` bytes.
     pub(super) fn new(memory: u64) -> Self {
-        Self(quick_cache::sync::Cache::with_weighter(COUNT_ESTIMATE, BYTES_MAX.min(memory / MEMORY_PART), ByMemory))
+        let bytes_max = BYTES_MAX.min(memory / MEMORY_PART);
+        Self { entries: quick_cache::sync::Cache::with_weighter(COUNT_ESTIMATE, bytes_max, ByMemory), bytes_max }
     }
 
     /// Returns the outcome of the last fetch, unless another one is due.
@@ -44,11 +49,25 @@ impl SummaryCache {
         now: Timestamp,
         is_current: impl FnOnce(&Summary) -> bool,
     ) -> Option<Option<Arc<Summary>>> {
-        let (summary, fetched_at) = self.0.get(object)?;
+        let (summary, fetched_at) = self.entries.get(object)?;
         (now.0.abs_diff(fetched_at.0) < RETRY_NS || summary.as_deref().is_some_and(is_current)).then_some(summary)
     }
 
     pub(crate) fn insert(&self, object: &str, now: Timestamp, summary: Option<Arc<Summary>>) {
-        self.0.insert(object.to_owned(), (summary, now));
+        self.entries.insert(object.to_owned(), (summary, now));
+    }
+}
+
+impl Shrinkable for SummaryCache {
+    fn held_bytes(&self) -> u64 {
+        self.entries.weight()
+    }
+
+    fn resize(&self, divisor: u64) {
+        self.entries.set_capacity(self.bytes_max / divisor);
+    }
+
+    fn clear(&self) {
+        self.entries.clear();
     }
 }

@@ -90,6 +90,31 @@ async fn the_disk_stays_bounded_and_a_scan_pushes_out_little() {
 }
 
 #[tokio::test]
+async fn the_cache_gives_way_to_other_data_on_its_disk() {
+    const FILE_BYTES: i64 = 3 * BLOCK_BYTES as i64;
+    let directory = tempfile::tempdir().unwrap();
+    // The number of files that the other data leaves room for.
+    let room = Arc::new(Mutex::new(0));
+    let (path, shared_room) = (directory.path().to_owned(), Arc::clone(&room));
+    let spare_bytes = Arc::new(move || Some((*shared_room.lock() - files(&path).len() as i64) * FILE_BYTES));
+    let cache = DiskConfig { spare_bytes, ..DiskConfig::new(directory.path().to_owned(), 100 * FILE_BYTES as u64) };
+    let cache = DiskCache::open(cache).unwrap();
+    let on_disk = || files(directory.path()).len() as i64;
+    for (round, files_max) in [1000, 40, 0, 1000].into_iter().enumerate() {
+        *room.lock() = files_max;
+        cache.wait_for_writes();
+        assert!(on_disk() <= files_max, "{} files before any write, with room for {files_max}", on_disk());
+        for i in 0..200 {
+            cache.put(&format!("{round} {i}"), value(i)).await;
+        }
+        cache.wait_for_writes();
+        let expected = files_max.min(100);
+        assert!((expected * 3 / 4..=expected).contains(&on_disk()), "{} files, with room for {files_max}", on_disk());
+        assert_eq!(cache.stats()[0].size_bytes as i64, on_disk() * FILE_BYTES);
+    }
+}
+
+#[tokio::test]
 async fn damage_is_a_miss() {
     let directory = tempfile::tempdir().unwrap();
     let cache = open(directory.path(), 1 << 20);

@@ -13,6 +13,7 @@ use std::{
 
 use futures::future::join_all;
 use parking_lot::{Mutex, RwLock};
+use skald_runtime::restarting;
 use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -115,7 +116,8 @@ impl Fleet {
         members.extend(addresses.into_iter().map(|address| {
             let seed = seed(&address);
             let server = Arc::new(Server::new(address, Arc::clone(&self.config), Arc::clone(&self.counters)));
-            Member { seed, _monitor: AbortOnDropHandle::new(tokio::spawn(Arc::clone(&server).monitor())), server }
+            let monitor = restarting("memcached monitor", Arc::clone(&server), |it| Box::pin(it.clone().monitor()));
+            Member { seed, _monitor: AbortOnDropHandle::new(tokio::spawn(monitor)), server }
         }));
     }
 }

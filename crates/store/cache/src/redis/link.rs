@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
+use skald_runtime::restarting;
 
 use redis::{Cmd, ErrorKind, FromRedisValue, Pipeline, RedisError, RedisResult, RetryMethod};
 use tokio::sync::watch;
@@ -37,25 +38,29 @@ struct Connections {
 impl Link {
     /// Starts the task that connects in the background.
     pub(super) fn start(config: &RedisConfig, counters: Arc<Counters>) -> RedisResult<Arc<Link>> {
-        let mut connector = Connector::new(config)?;
-        let (state, mut watched) = watch::channel(None);
+        let connector = Connector::new(config)?;
+        let (state, watched) = watch::channel(None);
         let health = Arc::new(Health::new("redis".to_owned()));
         let link = Arc::new(Link { state, reconnect_task: std::sync::OnceLock::new(), health: Arc::clone(&health) });
         let weak = Arc::downgrade(&link);
+        let parts = (connector, counters, health, weak, watched);
         // Cancellation at any await leaves at most an unused connection, which is then closed.
-        let reconnect_task = tokio::spawn(async move {
-            loop {
-                let connections = connect_with_retries(&mut connector, &counters, &health).await;
-                let Some(link) = weak.upgrade() else { return };
-                health.connected();
-                link.state.send_replace(Some(Arc::new(connections)));
-                drop(link);
-                if watched.wait_for(Option::is_none).await.is_err() {
-                    return;
-                }
-                health.lost();
-            }
-        });
+        let reconnect_task =
+            tokio::spawn(restarting("redis link", parts, |(connector, counters, health, weak, watched)| {
+                Box::pin(async move {
+                    loop {
+                        let connections = connect_with_retries(connector, counters, health).await;
+                        let Some(link) = weak.upgrade() else { return };
+                        health.connected();
+                        link.state.send_replace(Some(Arc::new(connections)));
+                        drop(link);
+                        if watched.wait_for(Option::is_none).await.is_err() {
+                            return;
+                        }
+                        health.lost();
+                    }
+                })
+            }));
         link.reconnect_task.set(reconnect_task.abort_handle()).expect("it is set only here");
         Ok(link)
     }
