@@ -4,17 +4,23 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use tokio::time::Instant;
 
 use crate::remote::LIST_PAGE_KEYS_MAX;
 use crate::{BlobError, BlobMeta, BlobStore, Operation};
 
-/// A store that counts its operations. Exporters of metrics read [`MeteredStore::stats`].
+/// Receives the operation, the counts and the duration of each call.
+type Observer = Box<dyn Fn(Operation, OperationStats, Duration) + Send + Sync>;
+
+/// A store that counts its operations.
 pub struct MeteredStore {
     inner: Arc<dyn BlobStore>,
     counters: [Counters; Operation::ALL.len()],
+    observer: Option<Observer>,
 }
 
 #[derive(Default)]
@@ -59,7 +65,14 @@ impl StoreStats {
 impl MeteredStore {
     /// Wraps `inner`. A read of several joined ranges counts as one request.
     pub fn new(inner: Arc<dyn BlobStore>) -> MeteredStore {
-        MeteredStore { inner, counters: Default::default() }
+        MeteredStore { inner, counters: Default::default(), observer: None }
+    }
+
+    /// Passes the operation, the counts and the duration of each call to `observer`. Unlike [`MeteredStore::stats`], this
+    /// includes the calls that their caller abandons, which are no errors.
+    #[must_use]
+    pub fn with_observer(self, observer: impl Fn(Operation, OperationStats, Duration) + Send + Sync + 'static) -> Self {
+        Self { observer: Some(Box::new(observer)), ..self }
     }
 
     /// The counts so far.
@@ -67,28 +80,49 @@ impl MeteredStore {
         StoreStats(std::array::from_fn(|i| self.counters[i].load()))
     }
 
-    fn count<T>(
+    /// Runs `call`, and counts it. `size` gives the requests and the bytes of a call that succeeds.
+    async fn count<T>(
         &self,
         operation: Operation,
-        result: Result<T, BlobError>,
-        bytes: impl FnOnce(&T) -> u64,
+        call: impl Future<Output = Result<T, BlobError>>,
+        size: impl FnOnce(&T) -> (u64, u64),
     ) -> Result<T, BlobError> {
-        let counters = &self.counters[operation as usize];
-        counters.requests.fetch_add(1, Ordering::Relaxed);
+        let stats = OperationStats { requests: 1, errors: 0, bytes: 0 };
+        let mut running = Running { store: self, operation, began: Instant::now(), stats };
+        let result = call.await;
         match &result {
-            Ok(value) => {
-                counters.bytes.fetch_add(bytes(value), Ordering::Relaxed);
-            }
+            Ok(value) => (running.stats.requests, running.stats.bytes) = size(value),
             Err(BlobError::NotFound { .. } | BlobError::AlreadyExists { .. }) => {}
-            Err(_) => {
-                counters.errors.fetch_add(1, Ordering::Relaxed);
-            }
+            Err(_) => running.stats.errors = 1,
         }
+        self.counters[operation as usize].add(running.stats);
         result
     }
 }
 
+/// A call in flight. It reports on drop, so that the observer also sees the calls to a hung bucket that time out.
+struct Running<'a> {
+    store: &'a MeteredStore,
+    operation: Operation,
+    began: Instant,
+    stats: OperationStats,
+}
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        if let Some(observer) = &self.store.observer {
+            observer(self.operation, self.stats, self.began.elapsed());
+        }
+    }
+}
+
 impl Counters {
+    fn add(&self, call: OperationStats) {
+        self.requests.fetch_add(call.requests, Ordering::Relaxed);
+        self.errors.fetch_add(call.errors, Ordering::Relaxed);
+        self.bytes.fetch_add(call.bytes, Ordering::Relaxed);
+    }
+
     fn load(&self) -> OperationStats {
         OperationStats {
             requests: self.requests.load(Ordering::Relaxed),
@@ -102,54 +136,52 @@ impl Counters {
 impl BlobStore for MeteredStore {
     async fn create(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
         let len = body.len() as u64;
-        self.count(Operation::Create, self.inner.create(key, body).await, |()| len)
+        self.count(Operation::Create, self.inner.create(key, body), |()| (1, len)).await
     }
 
     async fn create_from_file(&self, key: &str, file: &Path) -> Result<(), BlobError> {
         let len = tokio::fs::metadata(file).await.map_or(0, |m| m.len());
-        self.count(Operation::Create, self.inner.create_from_file(key, file).await, |()| len)
+        self.count(Operation::Create, self.inner.create_from_file(key, file), |()| (1, len)).await
     }
 
     async fn put(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
         let len = body.len() as u64;
-        self.count(Operation::Put, self.inner.put(key, body).await, |()| len)
+        self.count(Operation::Put, self.inner.put(key, body), |()| (1, len)).await
     }
 
     async fn put_long_lived(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
         let len = body.len() as u64;
-        self.count(Operation::Put, self.inner.put_long_lived(key, body).await, |()| len)
+        self.count(Operation::Put, self.inner.put_long_lived(key, body), |()| (1, len)).await
     }
 
     async fn create_long_lived(&self, key: &str, file: &Path) -> Result<(), BlobError> {
         let len = tokio::fs::metadata(file).await.map_or(0, |m| m.len());
-        self.count(Operation::Create, self.inner.create_long_lived(key, file).await, |()| len)
+        self.count(Operation::Create, self.inner.create_long_lived(key, file), |()| (1, len)).await
     }
 
     async fn get(&self, key: &str) -> Result<Bytes, BlobError> {
-        self.count(Operation::Get, self.inner.get(key).await, |b| b.len() as u64)
+        self.count(Operation::Get, self.inner.get(key), |b| (1, b.len() as u64)).await
     }
 
     async fn get_range(&self, key: &str, range: Range<u64>) -> Result<Bytes, BlobError> {
-        self.count(Operation::GetRange, self.inner.get_range(key, range).await, |b| b.len() as u64)
+        self.count(Operation::GetRange, self.inner.get_range(key, range), |b| (1, b.len() as u64)).await
     }
 
     async fn get_suffix(&self, key: &str, len: u64) -> Result<(Bytes, u64), BlobError> {
-        self.count(Operation::GetSuffix, self.inner.get_suffix(key, len).await, |(b, _)| b.len() as u64)
+        self.count(Operation::GetSuffix, self.inner.get_suffix(key, len), |(b, _)| (1, b.len() as u64)).await
     }
 
     async fn head(&self, key: &str) -> Result<BlobMeta, BlobError> {
-        self.count(Operation::Head, self.inner.head(key).await, |_| 0)
+        self.count(Operation::Head, self.inner.head(key), |_| (1, 0)).await
     }
 
     async fn list(&self, prefix: &str, start_after: Option<&str>, limit: usize) -> Result<Vec<BlobMeta>, BlobError> {
-        let listed = self.count(Operation::List, self.inner.list(prefix, start_after, limit).await, |_| 0)?;
-        let further_pages = listed.len().saturating_sub(1) / LIST_PAGE_KEYS_MAX;
-        self.counters[Operation::List as usize].requests.fetch_add(further_pages as u64, Ordering::Relaxed);
-        Ok(listed)
+        let pages = |listed: &Vec<BlobMeta>| listed.len().div_ceil(LIST_PAGE_KEYS_MAX).max(1) as u64;
+        self.count(Operation::List, self.inner.list(prefix, start_after, limit), |listed| (pages(listed), 0)).await
     }
 
     async fn delete(&self, keys: &[String]) -> Result<(), BlobError> {
-        self.count(Operation::Delete, self.inner.delete(keys).await, |()| 0)
+        self.count(Operation::Delete, self.inner.delete(keys), |()| (1, 0)).await
     }
 }
 
