@@ -1,5 +1,6 @@
 //! Construction of the cache from its settings, and its metrics.
 
+mod disk_room;
 mod memcached;
 
 use std::{fs, sync::Arc, time::Duration};
@@ -14,7 +15,8 @@ use skald_cache::{
     Cache, CacheStats, DiskCache, DiskConfig, MemoryCache, MemoryConfig, RedisCache, RedisConfig, RedisServers,
     TieredCache,
 };
-use skald_config::CacheConfig;
+use skald_config::{CacheConfig, Config};
+use skald_memory::Memory;
 use skald_server::{Lifecycle, Metrics};
 
 pub(crate) use self::memcached::MemcachedTls;
@@ -28,23 +30,26 @@ const SHARED_TIMEOUT: Duration = Duration::from_millis(200);
 /// The cache takes at most one part in this many of the process's memory, regardless of its configured size.
 const MEMORY_PART: u64 = 4;
 
-/// Opens the cache tiers, nearest first, for a process limited to `memory` bytes. Blocks on the disk, and needs a
-/// runtime context.
+/// Opens the cache tiers, nearest first, which give way to the other users of `memory` and of the disk. Blocks on the
+/// disk, and needs a runtime context.
 pub(crate) fn open(
-    config: &CacheConfig,
+    process: &Config,
     memcached_tls: MemcachedTls,
-    memory: u64,
+    memory: &Memory,
     lifecycle: &Lifecycle,
     metrics: &Metrics,
 ) -> Result<Arc<dyn Cache>> {
+    let config = &process.cache;
     let mut tiers: Vec<Arc<dyn Cache>> = Vec::new();
     if config.memory_size.0 > 0 {
-        let bytes_max = config.memory_size.0.min(memory / MEMORY_PART);
-        let memory = MemoryConfig { bytes_max, ..MemoryConfig::default() };
-        tiers.push(Arc::new(MemoryCache::new(memory)));
+        let bytes_max = config.memory_size.0.min(memory.limit() / MEMORY_PART);
+        let tier = Arc::new(MemoryCache::new(MemoryConfig { bytes_max, ..MemoryConfig::default() }));
+        memory.add_cache(&tier);
+        tiers.push(tier);
     }
     if !config.disk.directory.is_empty() && config.disk.size.0 > 0 {
         let disk = DiskConfig::new(config.disk.directory.clone().into(), config.disk.size.0);
+        let disk = DiskConfig { spare_bytes: disk_room::spare_bytes(process), ..disk };
         tiers.push(Arc::new(DiskCache::open(disk).context("cache.disk.directory")?));
     }
     if let Some(redis) = redis(config)? {

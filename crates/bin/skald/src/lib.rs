@@ -16,7 +16,9 @@
 mod api;
 pub mod assemble;
 mod banner;
+mod bucket_metrics;
 mod cache;
+mod failure;
 mod health;
 mod identity;
 mod memory;
@@ -59,6 +61,7 @@ impl Part {
 
 /// Runs those of `parts` that `-target` names. A single part runs regardless of the target.
 pub fn run(parts: &[Part]) -> ExitCode {
+    skald_runtime::count_panics();
     memory::share_arenas();
     memory::reuse_buffers();
     // This fails only if a provider is already installed, which is fine.
@@ -156,7 +159,11 @@ fn warn(warnings: &[Problem]) {
 }
 
 fn start(parts: &[Part], loaded: Loaded) -> ExitCode {
-    let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
+    let runtime = match tokio::runtime::Builder::new_multi_thread()
+        .thread_keep_alive(memory::THREAD_KEEP_ALIVE)
+        .enable_all()
+        .build()
+    {
         Ok(runtime) => runtime,
         Err(error) => {
             eprintln!("cannot start the runtime: {error}");

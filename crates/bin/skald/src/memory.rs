@@ -12,14 +12,29 @@ mod recent_blocks;
 mod resident;
 mod trim_policy;
 
+use std::{
+    sync::Arc,
+    task::{Wake, Waker},
+    thread::{self, Thread},
+    time::{Duration, Instant},
+};
+
 use skald_config::Config;
 use skald_memory::{Memory, Part};
+use skald_runtime::restarting_thread;
 use skald_server::Metrics;
 
 pub(crate) use allocator::{reuse_buffers, share_arenas};
 use pace::{Pace, TICK};
 use pressure::{Pressure, PressurePolicy, Trim};
 use trim_policy::{Sample, TrimPolicy};
+
+/// Time after which an idle thread for blocking work ends. Each holds compression contexts, its stack and pages of the
+/// allocator that no other thread can return. The threads take turns, so a longer time lets a trickle of work keep many.
+pub(crate) const THREAD_KEEP_ALIVE: Duration = Duration::from_secs(2);
+
+/// Time after a change of size before shrunk caches grow by another step. The work that needed their memory often recurs.
+const CACHE_GROWTH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Creates the memory budget from the configured limit, or else that of the container or machine.
 pub(crate) fn budget(config: &Config, metrics: &Metrics) -> Memory {
@@ -32,11 +47,21 @@ pub(crate) fn budget(config: &Config, metrics: &Metrics) -> Memory {
     memory
 }
 
-/// Reports usage to `memory` and returns freed memory to the system, until the process exits.
+/// Reports usage to `memory`, sizes its caches and returns freed memory to the system, until the process exits.
 pub(crate) fn watch(memory: Memory) {
     // A dedicated thread, because returning memory blocks.
-    if let Err(error) = std::thread::Builder::new().name("memory".to_owned()).spawn(move || sample_forever(&memory)) {
+    let work = move || restarting_thread("memory", || sample_forever(&memory));
+    if let Err(error) = thread::Builder::new().name("memory".to_owned()).spawn(work) {
         tracing::warn!(%error, "freed memory is kept, and only what is asked for counts");
+    }
+}
+
+/// Ends the wait of a parked thread.
+struct Unpark(Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
     }
 }
 
@@ -44,10 +69,13 @@ fn sample_forever(memory: &Memory) {
     let (mut free, resident) = (allocator::FreeMemory::new(), resident::Resident::open());
     let (mut policy, mut pressure_policy) = (TrimPolicy::default(), PressurePolicy::default());
     let take = || Sample { resident: resident.bytes(), is_folding: memory.reserved(Part::Folds) > 0 };
-    let mut pace = Pace::new(std::thread::available_parallelism().map_or(1, usize::from));
+    let mut pace = Pace::new(thread::available_parallelism().map_or(1, usize::from));
     let mut ticks = 1;
+    let waker = Waker::from(Arc::new(Unpark(thread::current())));
+    let mut caches_sized = Instant::now();
     loop {
-        std::thread::sleep(TICK * ticks);
+        memory.watch_caches(&waker);
+        thread::park_timeout(TICK * ticks);
         let mut sample = take();
         // Return freed memory first, so that it does not cause a query to be cancelled.
         let pressure = Pressure::of(sample.resident, |bytes| memory.is_short_with(bytes));
@@ -61,8 +89,18 @@ fn sample_forever(memory: &Memory) {
             sample = take();
             policy.record_trim(sample);
         }
+        // Freed entries may return less memory than they held, so this can take several steps.
+        while memory.shrink_caches(sample.resident.unwrap_or(0)) {
+            free.trim();
+            sample = take();
+            caches_sized = Instant::now();
+        }
         if let Some(bytes) = sample.resident {
             memory.observe(bytes);
+        }
+        if caches_sized.elapsed() >= CACHE_GROWTH_INTERVAL {
+            memory.grow_caches();
+            caches_sized = Instant::now();
         }
         let resident = sample.resident.unwrap_or(0);
         // A grace period lasts for a number of samples.

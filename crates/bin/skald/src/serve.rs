@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, bail};
 use skald_config::{Loaded, Role};
+use skald_runtime::restarting;
 use skald_server::{Lifecycle, Metrics, Overrides, Server, ServerParts, ServiceState, logging};
 
-use crate::{Part, api, banner, memory, pages, process::Process, shared::Shared};
+use crate::{Part, api, banner, failure, memory, pages, process::Process, shared::Shared};
 
 /// Starts `parts`, waits for a shutdown request, and stops them.
 pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
@@ -24,6 +25,7 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
     }
     let lifecycle = Lifecycle::new();
     lifecycle.watch_signals().context("signals")?;
+    tokio::spawn(failure::watch(lifecycle.clone()));
     let metrics = Metrics::default().with_tenant_series_max(config.server.max_tenant_series as usize);
     let budget = memory::budget(&config, &metrics);
     memory::watch(budget.clone());
@@ -38,7 +40,8 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
     };
     let mut server = Server::bind(server).await?;
     let shared = Shared::new(Arc::clone(&config), limits, budget, &server, &lifecycle, &metrics).await?;
-    let reloading = tokio::spawn(overrides.run(lifecycle.shutdown_token()));
+    let state = (overrides, lifecycle.shutdown_token());
+    let reloading = tokio::spawn(restarting("overrides", state, |(it, shutdown)| Box::pin(it.run(shutdown.clone()))));
 
     let roles = parts.iter().map(|part| part.role).collect();
     let mut process = Process::new(shared, lifecycle.clone(), metrics, roles);
@@ -75,7 +78,7 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
     reloading.await.context("reloading of limits")?;
     tracing::info!("stopped");
     log.finish().await;
-    match shared.fatal_error.get() {
+    match shared.fatal_error.get().cloned().or_else(failure::reason) {
         Some(reason) => bail!("{reason}"),
         None => Ok(()),
     }

@@ -10,7 +10,7 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use skald_blob::{BlobStore, MeteredStore};
+use skald_blob::BlobStore;
 use skald_cache::Cache;
 use skald_config::{Config, LimitsHandle};
 use skald_gossip::{Gossip, GossipConfig, Lifecycler, LifecyclerConfig, Roster, register_metrics};
@@ -25,6 +25,7 @@ use skald_server::{Dialer, Lifecycle, Metrics, Server, SyslogTls, Workers};
 use tokio::sync::OnceCell;
 
 use crate::{
+    bucket_metrics,
     cache::{self, MemcachedTls},
     identity::Identity,
     peers::Peers,
@@ -72,6 +73,7 @@ pub(crate) struct Shared {
     pub(crate) store_health: Arc<StoreHealth>,
     /// Set once the bucket is open, unless the process has no peers.
     pub(crate) roster: OnceLock<Roster>,
+    metrics: Metrics,
     store: OnceCell<Arc<dyn BlobStore>>,
     memcached_tls: MemcachedTls,
     cache: OnceCell<Arc<dyn Cache>>,
@@ -138,6 +140,7 @@ impl Shared {
             fatal_error: FatalError::default(),
             store_health: Arc::default(),
             roster: OnceLock::new(),
+            metrics: metrics.clone(),
             store: OnceCell::new(),
             memcached_tls,
             cache: OnceCell::new(),
@@ -165,7 +168,7 @@ impl Shared {
             let store = blocking(move || skald_storage::open(&config.storage_config))
                 .await
                 .context("opening the object store")??;
-            let store = Arc::new(MeteredStore::new(store));
+            let store = Arc::new(bucket_metrics::metered(store, &self.metrics));
             let store = store_check::check(store, needs, Arc::clone(&self.store_health), lifecycle, &self.fatal_error)
                 .await
                 .context("storage_config")?;
@@ -178,9 +181,9 @@ impl Shared {
     /// The cache of stored bytes and of results.
     pub(crate) async fn cache(&self, lifecycle: &Lifecycle, metrics: &Metrics) -> Result<Arc<dyn Cache>> {
         let open = || async {
-            let (config, memory) = (Arc::clone(&self.config), self.memory.limit());
+            let (config, memory) = (Arc::clone(&self.config), self.memory.clone());
             let (tls, lifecycle, metrics) = (self.memcached_tls.clone(), lifecycle.clone(), metrics.clone());
-            blocking(move || cache::open(&config.cache, tls, memory, &lifecycle, &metrics))
+            blocking(move || cache::open(&config, tls, &memory, &lifecycle, &metrics))
                 .await
                 .context("opening the cache")?
         };

@@ -23,7 +23,7 @@ use skald_catalog::{
     keys::{RESTORE_KEY, roots_prefix},
 };
 use skald_config::Role;
-use skald_runtime::Backoff;
+use skald_runtime::{Backoff, restarting};
 use skald_server::Lifecycle;
 use tokio::{
     sync::Notify,
@@ -141,7 +141,8 @@ pub(crate) async fn check(
     lifecycle.add_ready_check(move || readiness(&state));
     let (lifecycle, fatal_error) = (lifecycle.clone(), Arc::clone(fatal_error));
     tokio::spawn(async move {
-        if let Some(text) = lifecycle.shutdown_token().run_until_cancelled(watch.run(trouble)).await {
+        let watching = restarting("store check", watch, move |watch| Box::pin(watch.run(trouble.clone())));
+        if let Some(text) = lifecycle.shutdown_token().run_until_cancelled(watching).await {
             let _ = fatal_error.set(format!("storage_config: {text}"));
             lifecycle.request_stop();
         }
@@ -161,7 +162,7 @@ struct Watch {
 
 impl Watch {
     /// Probes after `trouble`, and throughout an outage. Returns only if the store is unsuitable, with the reason.
-    async fn run(mut self, trouble: Arc<Notify>) -> String {
+    async fn run(&mut self, trouble: Arc<Notify>) -> String {
         let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
         loop {
             if self.is_in_trouble() {

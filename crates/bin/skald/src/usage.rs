@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use skald_ring::{Health, INDEX_GATEWAY_RING};
-use skald_runtime::blocking;
+use skald_runtime::{blocking, restarting};
 use skald_usage::Meter;
 use skald_wire::{api::UsageGateways, pb};
 use tokio::time::{Instant, sleep, timeout};
@@ -40,7 +40,8 @@ pub(crate) fn gateways(shared: Arc<Shared>) -> UsageGateways {
 pub(crate) fn report(process: &Process, meter: Arc<Meter>) {
     let shutdown = CancellationToken::new();
     let reporter = Reporter { meter, gateways: gateways(Arc::clone(&process.shared)), pending: None };
-    let task = tokio::spawn(reporter.run(shutdown.clone()));
+    let state = (reporter, shutdown.clone());
+    let task = tokio::spawn(restarting("usage reports", state, |(it, shutdown)| Box::pin(it.run(shutdown.clone()))));
     process.lifecycle.add_drain_step("report usage", move || async move {
         shutdown.cancel();
         if !matches!(timeout(LAST_SEND_TIMEOUT, task).await, Ok(Ok(true))) {
@@ -58,7 +59,7 @@ struct Reporter {
 
 impl Reporter {
     /// Returns whether everything was sent in the end.
-    async fn run(mut self, shutdown: CancellationToken) -> bool {
+    async fn run(&mut self, shutdown: CancellationToken) -> bool {
         let mut sent_at = Instant::now();
         // The time at which the reports so far would have ended at the busy interval.
         let mut paced_at = sent_at;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use skald_gossip::Gossip;
+use skald_runtime::restarting;
 use tokio::time::{Instant, sleep};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -32,10 +33,15 @@ impl RingStores {
         let links: Vec<Arc<Link>> = stores.iter().map(link).collect();
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         for link in links.clone() {
-            tasks.spawn(stop.clone().run_until_cancelled_owned(async move { link.run().await }));
+            let linking = restarting("ring store", link, |link| Box::pin(link.run()));
+            tasks.spawn(stop.clone().run_until_cancelled_owned(linking));
         }
         if !gossips {
-            tasks.spawn(stop.clone().run_until_cancelled_owned(upkeep(gossip.clone(), links.clone(), config.clone())));
+            let state = (gossip.clone(), links.clone(), config.clone());
+            let keeping = restarting("ring upkeep", state, |(gossip, links, config)| {
+                Box::pin(upkeep(gossip.clone(), links.clone(), config.clone()))
+            });
+            tasks.spawn(stop.clone().run_until_cancelled_owned(keeping));
         }
         tasks.close();
         Self { links, stop, tasks }

@@ -105,9 +105,8 @@ fn route_name(path: &str, prefix: &str) -> String {
     name
 }
 
-/// Counts and logs a panic and responds with 500, so that a bug affects only the request that hit it.
-pub(crate) fn on_panic(metrics: &Metrics, panic: &(dyn Any + Send)) -> Response {
-    metrics.own().panics.inc();
+/// Logs a panic and responds with 500, so that a bug affects only the request that hit it.
+pub(crate) fn on_panic(panic: Box<dyn Any + Send>) -> Response {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
     tracing::error!(panic = text, "request panicked");

@@ -6,7 +6,7 @@
 //! - [`Lifecycle`]: service states, readiness, signals, drain steps and the shutdown token.
 //! - [`ApiError`]: the mapping from errors to HTTP responses.
 //! - [`Tenant`]: a request's tenant. Routes that return lines use [`Bounded`] or [`Tenants`]. `auth` handles users.
-//! - [`Metrics`], [`logging`]: the metric registry, logs and traces.
+//! - [`Metrics`], [`logging`]: the metric registry, logs and traces. [`ExpiringFamily`]: series that name a tenant.
 //! - [`GrpcPool`], [`Dialer`]: connections to other services. [`Addressee`]: refusal of misdirected calls.
 //! - [`Tls`]: certificates for the ports and for those connections. [`SyslogTls`]: those of syslog listeners.
 //! - [`status_page()`], [`Markup`]: the HTML of status pages.
@@ -75,7 +75,10 @@ pub use html::{Markup, accepts_html, root_of, status_page};
 pub use inbound::{Inbound, Rejection};
 pub use lifecycle::{Lifecycle, ServiceHandle, ServiceState};
 pub use long_get::is_long_get;
-pub use metrics::{METRICS_CONTENT_TYPE, MetricRegistry, Metrics, duration_histogram};
+pub use metrics::{
+    Expiring, ExpiringFamily, METRICS_CONTENT_TYPE, MetricRegistry, Metrics, SubjectLabels, Subjects,
+    duration_histogram,
+};
 pub use parts::ServerParts;
 pub use reload::{Overrides, OverridesError};
 pub use request_id::{

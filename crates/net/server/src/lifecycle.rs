@@ -17,6 +17,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use skald_runtime::{catch_panic, essential, report_failed_task};
 use tokio_util::sync::CancellationToken;
 
 /// State of a service, as shown by `/services`.
@@ -179,13 +180,17 @@ impl Lifecycle {
         self.shared.shutdown.clone()
     }
 
-    /// Runs the drain steps, then cancels [`Lifecycle::shutdown_token`]. A second call runs no steps.
+    /// Runs the drain steps, then cancels [`Lifecycle::shutdown_token`]. A second call runs no steps. A step that
+    /// panics counts as a [failed task](skald_runtime::failed_task).
     pub async fn drain(&self) {
         self.request_stop();
         let steps = std::mem::take(&mut *self.shared.steps.lock());
         for (name, step) in steps.into_iter().rev() {
             tracing::info!(step = %name, "draining");
-            step().await;
+            // The later steps still run, such as the one that closes the write-ahead log.
+            if catch_panic(async { step().await }).await.is_err() {
+                report_failed_task(&name);
+            }
         }
         self.shared.shutdown.cancel();
     }
@@ -196,7 +201,7 @@ impl Lifecycle {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
         let lifecycle = self.clone();
-        tokio::spawn(async move {
+        tokio::spawn(essential("signals", async move {
             loop {
                 // Both branches are cancel safe.
                 let name = tokio::select! {
@@ -210,7 +215,7 @@ impl Lifecycle {
                 tracing::info!(signal = name, "stopping, send the signal again to leave at once");
                 lifecycle.request_stop();
             }
-        });
+        }));
         Ok(())
     }
 }
@@ -259,6 +264,17 @@ mod tests {
         assert_eq!(lifecycle.ready().unwrap_err(), "Ingester not ready: replaying");
         lifecycle.request_stop();
         assert_eq!(lifecycle.ready().unwrap_err(), "Application is stopping");
+    }
+
+    #[tokio::test]
+    async fn a_drain_step_that_panics_is_a_failure_and_skips_no_other() {
+        let lifecycle = Lifecycle::new();
+        let (closed, is_closed) = tokio::sync::oneshot::channel();
+        lifecycle.add_drain_step("log", move || async move { closed.send(()).unwrap() });
+        lifecycle.add_drain_step("broken", || async { panic!("a bug") });
+        lifecycle.drain().await;
+        assert_eq!(is_closed.await, Ok(()));
+        assert_eq!(skald_runtime::failed_task().as_deref(), Some("broken"));
     }
 
     #[tokio::test]

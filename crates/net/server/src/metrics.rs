@@ -4,6 +4,7 @@
 //! A metric with the same meaning as one of Loki's has Loki's name, so that dashboards and alerts work.
 //! `prometheus-client` appends `_total` to counters.
 
+mod expiring;
 mod tenant_series;
 
 use std::sync::Arc;
@@ -11,11 +12,12 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use prometheus_client::{
     encoding::{EncodeLabelSet, text},
-    metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
+    metrics::{family::Family, gauge::Gauge, histogram::Histogram},
     registry::{Metric, Registry},
 };
 
 use crate::process::ProcessCollector;
+pub use expiring::{Expiring, ExpiringFamily, SubjectLabels, Subjects};
 use tenant_series::TenantSeries;
 
 /// The content type of [`Metrics::encode`].
@@ -39,7 +41,6 @@ pub struct Metrics {
 pub(crate) struct OwnMetrics {
     pub(crate) requests: Family<RequestLabels, Histogram, fn() -> Histogram>,
     pub(crate) inflight: Family<RouteLabels, Gauge>,
-    pub(crate) panics: Counter,
     pub(crate) reload_successful: Gauge,
 }
 
@@ -108,7 +109,6 @@ impl Default for Metrics {
                 requests,
             ),
             inflight: registry.metric("loki_inflight_requests", "Requests being answered"),
-            panics: registry.metric("loki_panic", "Panics caught while answering requests"),
             reload_successful: registry.metric("loki_runtime_config_last_reload_successful", reloaded),
         };
         // No reload has failed yet.
@@ -147,6 +147,8 @@ pub fn duration_histogram() -> Histogram {
 
 #[cfg(test)]
 mod tests {
+    use prometheus_client::metrics::counter::Counter;
+
     use super::*;
 
     #[test]
@@ -154,7 +156,6 @@ mod tests {
         let metrics = Metrics::default();
         let lines: Counter = metrics.register(|registry| registry.metric("loki_distributor_lines_received", "Lines"));
         lines.inc_by(3);
-        metrics.own().panics.inc();
         let labels = RequestLabels {
             method: "POST".to_owned(),
             route: "loki_api_v1_push".to_owned(),
@@ -165,7 +166,7 @@ mod tests {
         let text = metrics.encode();
         for expect in [
             "loki_distributor_lines_received_total 3",
-            "loki_panic_total 1",
+            "loki_panic_total ",
             "loki_runtime_config_last_reload_successful 1",
             "loki_build_info{version=",
             "loki_request_duration_seconds_bucket{le=\"0.25\",method=\"POST\",route=\"loki_api_v1_push\",status_code=\"204\",ws=\"false\"} 1",

@@ -1,4 +1,4 @@
-//! The `process_*` metrics: memory, CPU time and open files, read from `/proc` at each scrape.
+//! Metrics of the whole process: memory, CPU time and open files, read from `/proc` at each scrape, and panics.
 
 use std::fs;
 
@@ -35,7 +35,13 @@ impl Collector for ProcessCollector {
             let descriptor = encoder.encode_descriptor(name, "Open file descriptors", None, metric.metric_type())?;
             metric.encode(descriptor)?;
         }
-        Ok(())
+        let panics = ConstCounter::new(skald_runtime::panic_count());
+        panics.encode(encoder.encode_descriptor(
+            "loki_panic",
+            "Panics in any task or thread",
+            None,
+            panics.metric_type(),
+        )?)
     }
 }
 

@@ -67,7 +67,7 @@ impl Overrides {
     }
 
     /// Polls the file until `shutdown`. Returns immediately if no file is configured.
-    pub async fn run(mut self, shutdown: CancellationToken) {
+    pub async fn run(&mut self, shutdown: CancellationToken) {
         if self.file.as_os_str().is_empty() {
             return;
         }

@@ -1,14 +1,8 @@
 //! The routers of the HTTP and gRPC ports, with the middleware around every request.
 
-use std::{any::Any, sync::Arc};
+use std::sync::Arc;
 
-use axum::{
-    Extension, Router,
-    extract::DefaultBodyLimit,
-    middleware,
-    response::{IntoResponse, Redirect},
-    routing::MethodRouter,
-};
+use axum::{Extension, Router, extract::DefaultBodyLimit, middleware, response::Redirect, routing::MethodRouter};
 use tonic::service::Routes;
 use tower_http::{CompressionLevel, catch_panic::CatchPanicLayer, compression::CompressionLayer};
 
@@ -75,7 +69,7 @@ pub(crate) fn http_router(
         middleware::from_fn_with_state(state, instrument::http),
         middleware::from_fn_with_state(parts.lifecycle.stop_token(), body_timeout::middleware),
         Extension(Stopping(parts.lifecycle.stop_token())),
-        catch_panic(parts),
+        CatchPanicLayer::custom(instrument::on_panic),
         middleware::from_fn_with_state(routing, admin_port::middleware),
         middleware::from_fn_with_state(guard, auth::middleware),
         Extension(tenants),
@@ -109,25 +103,6 @@ pub(crate) fn grpc_router(parts: &Arc<ServerParts>, services: Routes, external: 
         .layer((
             middleware::from_fn(request_id::middleware),
             middleware::from_fn_with_state(state, instrument::grpc),
-            catch_panic(parts),
+            CatchPanicLayer::custom(instrument::on_panic),
         ))
-}
-
-type OnPanic = Arc<dyn Fn(Box<dyn Any + Send>) -> axum::response::Response + Send + Sync>;
-
-/// A panic handler that is `Clone`, as [`CatchPanicLayer`] requires.
-#[derive(Clone)]
-struct Panics(OnPanic);
-
-impl tower_http::catch_panic::ResponseForPanic for Panics {
-    type ResponseBody = axum::body::Body;
-
-    fn response_for_panic(&mut self, panic: Box<dyn Any + Send>) -> http::Response<axum::body::Body> {
-        (self.0)(panic).into_response()
-    }
-}
-
-fn catch_panic(parts: &Arc<ServerParts>) -> CatchPanicLayer<Panics> {
-    let metrics = parts.metrics.clone();
-    CatchPanicLayer::custom(Panics(Arc::new(move |panic| instrument::on_panic(&metrics, &*panic))))
 }

@@ -17,6 +17,7 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto,
 };
+use skald_runtime::essential;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpListener,
@@ -110,7 +111,7 @@ impl Port {
             tasks: TaskTracker::new(),
         };
         let serving = Serving { switch, stop: port.stop.clone(), kill: port.kill.clone(), idle_timeout };
-        port.tasks.spawn(accept(listener, serving, tls, connections, port.tasks.clone()));
+        port.tasks.spawn(essential("listener", accept(listener, serving, tls, connections, port.tasks.clone())));
         Ok(port)
     }
 

@@ -217,7 +217,15 @@ async fn middleware_wraps_every_request() {
     assert_eq!(response.headers["x-request-id"], "r-1");
     assert_eq!(fixture.get("/ready").await.headers["x-request-id"].len(), 16);
 
+    skald_runtime::count_panics();
+    let panics = || {
+        let text = fixture.metrics.encode();
+        text.lines().find_map(|line| line.strip_prefix("loki_panic_total ")).unwrap().parse::<u64>().unwrap()
+    };
+    // The count is that of the process, in which other tests panic too.
+    let before = panics();
     let response = fixture.get("/panic").await;
+    assert!(panics() > before);
     assert_eq!((response.status, response.body.as_str()), (500, "internal error"));
     assert_eq!(fixture.send("POST", "/push", &[], &"x".repeat((10 << 20) + 1)).await.status, 413);
     let response = fixture.send("GET", "/large", &[("accept-encoding", "gzip")], "").await;
@@ -226,7 +234,6 @@ async fn middleware_wraps_every_request() {
 
     let text = fixture.metrics.encode();
     for expect in [
-        "loki_panic_total 1",
         "loki_request_duration_seconds_count{method=\"GET\",route=\"panic\",status_code=\"500\",ws=\"false\"} 1",
         "loki_inflight_requests{method=\"GET\",route=\"ready\"} 0",
     ] {

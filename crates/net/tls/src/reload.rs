@@ -2,7 +2,14 @@
 //!
 //! An invalid file leaves the last good value in use. Metrics show the failure, and one log line gives the reason.
 
-use std::{fs::File, io::Read, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    fs::File,
+    io::Read,
+    panic::{AssertUnwindSafe, catch_unwind},
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
 
 use jiff::Timestamp;
 use prometheus_client::{
@@ -170,7 +177,8 @@ impl<T: Send + Sync + 'static> Watcher<T> {
             let poll = blocking(move || {
                 let now = Arc::new(self.read());
                 if now == seen && now != parsed {
-                    self.replace(&now, &sender);
+                    // After a panic the old value stays, as after any content that does not parse.
+                    let _ = catch_unwind(AssertUnwindSafe(|| self.replace(&now, &sender)));
                     parsed = Arc::clone(&now);
                 }
                 (self, parsed, now)

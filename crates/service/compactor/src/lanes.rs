@@ -7,6 +7,7 @@ use futures::future::{join, join_all};
 use skald_catalog::{Root, SHARD_ZERO};
 use skald_model::Timestamp;
 use skald_ring::Instance;
+use skald_runtime::restarting;
 use skald_wire::{RpcError, api::CompactorApi, pb};
 use tokio::{sync::Semaphore, time::timeout};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -48,14 +49,17 @@ impl Lanes {
     pub(crate) fn start(context: Context, notifier: Notifier, shutdown: CancellationToken) -> Self {
         let tasks = TaskTracker::new();
         let announcer = Announcer::default();
-        tasks.spawn(shutdown.clone().run_until_cancelled_owned(announcer.clone().run(notifier.clone())));
+        let state = (announcer.clone(), notifier.clone());
+        let announcing = restarting("announcer", state, |(it, notifier)| Box::pin(it.clone().run(notifier.clone())));
+        tasks.spawn(shutdown.clone().run_until_cancelled_owned(announcing));
         let [fold, merge, collect] = [Lane::Fold, Lane::Merge, Lane::Collect].map(|lane| {
             let rewriter =
                 if lane == Lane::Merge { context.rewriter.clone() } else { context.rewriter.with_own_turns() };
             let (worker, handle) =
                 Worker::new(lane, Context { rewriter, ..context.clone() }, notifier.clone(), announcer.clone());
             // A dropped job leaves unreferenced objects, just as a crash would.
-            tasks.spawn(shutdown.clone().run_until_cancelled_owned(worker.run()));
+            let working = restarting("compactor lane", worker, |worker| Box::pin(worker.run()));
+            tasks.spawn(shutdown.clone().run_until_cancelled_owned(working));
             handle
         });
         let parts = Arc::new(Semaphore::new(PARTS_MAX));

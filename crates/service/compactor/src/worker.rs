@@ -92,7 +92,7 @@ impl Worker {
     }
 
     /// Runs until the future or the last handle is dropped.
-    pub(crate) async fn run(mut self) {
+    pub(crate) async fn run(&mut self) {
         let mut ticks = interval(self.context.config.interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

@@ -4,11 +4,11 @@ use std::{sync::atomic::AtomicU64, time::Duration};
 
 use prometheus_client::{
     encoding::EncodeLabelSet,
-    metrics::{counter::Counter, family::Family, gauge::Gauge},
+    metrics::{counter::Counter, gauge::Gauge},
     registry::Registry,
 };
 use skald_model::TenantId;
-use skald_server::MetricRegistry;
+use skald_server::{ExpiringFamily, MetricRegistry, SubjectLabels, Subjects};
 use skald_wire::RpcError;
 
 use crate::{admission::Admitted, rules::Effect};
@@ -35,29 +35,53 @@ struct IngesterLabels {
     ingester: String,
 }
 
+impl SubjectLabels for TenantLabels {
+    fn subject(&self) -> &str {
+        &self.tenant
+    }
+}
+
+impl SubjectLabels for DiscardedLabels {
+    fn subject(&self) -> &str {
+        &self.tenant
+    }
+}
+
+impl SubjectLabels for RuleLabels {
+    fn subject(&self) -> &str {
+        &self.tenant
+    }
+}
+
+impl SubjectLabels for IngesterLabels {
+    fn subject(&self) -> &str {
+        &self.ingester
+    }
+}
+
 /// Counters of one distributor.
 #[derive(Debug)]
 pub(crate) struct Metrics {
-    bytes: Family<TenantLabels, Counter>,
-    metadata_bytes: Family<TenantLabels, Counter>,
-    lines: Family<TenantLabels, Counter>,
-    discarded_samples: Family<DiscardedLabels, Counter>,
-    discarded_bytes: Family<DiscardedLabels, Counter>,
-    rule_dropped_lines: Family<RuleLabels, Counter>,
-    rule_dropped_bytes: Family<RuleLabels, Counter>,
-    rule_changed_lines: Family<RuleLabels, Counter>,
-    truncated_lines: Family<TenantLabels, Counter>,
-    demoted_lines: Family<TenantLabels, Counter>,
-    backlog_bytes: Family<TenantLabels, Counter>,
-    backlog_wait: Family<TenantLabels, Counter<f64, AtomicU64>>,
-    backlog_deferrals: Family<TenantLabels, Counter>,
+    bytes: ExpiringFamily<TenantLabels, Counter>,
+    metadata_bytes: ExpiringFamily<TenantLabels, Counter>,
+    lines: ExpiringFamily<TenantLabels, Counter>,
+    discarded_samples: ExpiringFamily<DiscardedLabels, Counter>,
+    discarded_bytes: ExpiringFamily<DiscardedLabels, Counter>,
+    rule_dropped_lines: ExpiringFamily<RuleLabels, Counter>,
+    rule_dropped_bytes: ExpiringFamily<RuleLabels, Counter>,
+    rule_changed_lines: ExpiringFamily<RuleLabels, Counter>,
+    truncated_lines: ExpiringFamily<TenantLabels, Counter>,
+    demoted_lines: ExpiringFamily<TenantLabels, Counter>,
+    backlog_bytes: ExpiringFamily<TenantLabels, Counter>,
+    backlog_wait: ExpiringFamily<TenantLabels, Counter<f64, AtomicU64>>,
+    backlog_deferrals: ExpiringFamily<TenantLabels, Counter>,
     /// Pushes of backlog that wait for their turn.
     pub(crate) backlog_waiting: Gauge,
     /// Frames, each counted once for all its replicas.
     pub(crate) frames: Counter,
-    appends: Family<IngesterLabels, Counter>,
-    append_failures: Family<IngesterLabels, Counter>,
-    append_timeouts: Family<IngesterLabels, Counter>,
+    appends: ExpiringFamily<IngesterLabels, Counter>,
+    append_failures: ExpiringFamily<IngesterLabels, Counter>,
+    append_timeouts: ExpiringFamily<IngesterLabels, Counter>,
     /// Pushes in flight.
     pub(crate) inflight: Gauge,
 }
@@ -67,30 +91,71 @@ impl Metrics {
         let metadata_bytes = "loki_distributor_structured_metadata_bytes_received";
         let replicas: Gauge = registry.metric("loki_distributor_replication_factor", "Copies of every stream");
         replicas.set(replication_factor as i64);
+        let (tenants, ingesters) = (Subjects::default(), Subjects::default());
         Self {
-            bytes: registry.metric("loki_distributor_bytes_received", "Bytes of accepted lines and metadata"),
-            metadata_bytes: registry.metric(metadata_bytes, "Bytes of accepted structured metadata"),
-            lines: registry.metric("loki_distributor_lines_received", "Accepted lines"),
-            discarded_samples: registry.metric("loki_discarded_samples", "Lines that were refused"),
-            discarded_bytes: registry.metric("loki_discarded_bytes", "Bytes of lines that were refused"),
-            rule_dropped_lines: registry.metric("skald_distributor_rule_dropped_lines", "Lines that a rule dropped"),
-            rule_dropped_bytes: registry
-                .metric("skald_distributor_rule_dropped_bytes", "Bytes of lines that a rule dropped"),
-            rule_changed_lines: registry.metric("skald_distributor_rule_changed_lines", "Lines that a rule changed"),
-            truncated_lines: registry.metric("skald_distributor_truncated_lines", "Lines cut to fit the limits"),
-            demoted_lines: registry.metric("skald_distributor_demoted_lines", "Accepted lines with a demoted label"),
-            backlog_bytes: registry.metric("skald_distributor_backlog_bytes", "Bytes of backlog sent to ingesters"),
-            backlog_wait: registry.metric("skald_distributor_backlog_wait_seconds", "Time that this backlog waited"),
-            backlog_deferrals: registry
-                .metric("skald_distributor_backlog_deferred_pushes", "Pushes of backlog that must be retried"),
+            bytes: registry.add(
+                "loki_distributor_bytes_received",
+                "Bytes of accepted lines and metadata",
+                tenants.family(),
+            ),
+            metadata_bytes: registry.add(metadata_bytes, "Bytes of accepted structured metadata", tenants.family()),
+            lines: registry.add("loki_distributor_lines_received", "Accepted lines", tenants.family()),
+            discarded_samples: registry.add("loki_discarded_samples", "Lines that were refused", tenants.family()),
+            discarded_bytes: registry.add("loki_discarded_bytes", "Bytes of lines that were refused", tenants.family()),
+            rule_dropped_lines: registry.add(
+                "skald_distributor_rule_dropped_lines",
+                "Lines that a rule dropped",
+                tenants.family(),
+            ),
+            rule_dropped_bytes: registry.add(
+                "skald_distributor_rule_dropped_bytes",
+                "Bytes of lines that a rule dropped",
+                tenants.family(),
+            ),
+            rule_changed_lines: registry.add(
+                "skald_distributor_rule_changed_lines",
+                "Lines that a rule changed",
+                tenants.family(),
+            ),
+            truncated_lines: registry.add(
+                "skald_distributor_truncated_lines",
+                "Lines cut to fit the limits",
+                tenants.family(),
+            ),
+            demoted_lines: registry.add(
+                "skald_distributor_demoted_lines",
+                "Accepted lines with a demoted label",
+                tenants.family(),
+            ),
+            backlog_bytes: registry.add(
+                "skald_distributor_backlog_bytes",
+                "Bytes of backlog sent to ingesters",
+                tenants.family(),
+            ),
+            backlog_wait: registry.add(
+                "skald_distributor_backlog_wait_seconds",
+                "Time that this backlog waited",
+                tenants.family(),
+            ),
+            backlog_deferrals: registry.add(
+                "skald_distributor_backlog_deferred_pushes",
+                "Pushes of backlog that must be retried",
+                tenants.family(),
+            ),
             backlog_waiting: registry
                 .metric("skald_distributor_backlog_waiting_pushes", "Pushes of backlog that are waiting"),
             frames: registry.metric("skald_distributor_frames", "Frames that were compressed for ingesters"),
-            appends: registry.metric("loki_distributor_ingester_appends", "Calls to ingesters"),
-            append_failures: registry
-                .metric("loki_distributor_ingester_append_failures", "Calls to ingesters that failed"),
-            append_timeouts: registry
-                .metric("loki_distributor_ingester_append_timeouts", "Calls to ingesters that got no answer in time"),
+            appends: registry.add("loki_distributor_ingester_appends", "Calls to ingesters", ingesters.family()),
+            append_failures: registry.add(
+                "loki_distributor_ingester_append_failures",
+                "Calls to ingesters that failed",
+                ingesters.family(),
+            ),
+            append_timeouts: registry.add(
+                "loki_distributor_ingester_append_timeouts",
+                "Calls to ingesters that got no answer in time",
+                ingesters.family(),
+            ),
             inflight: registry.metric("skald_distributor_inflight_pushes", "Pushes being worked on"),
         }
     }

@@ -7,6 +7,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use skald_model::TenantId;
+use skald_runtime::restarting;
 use tokio::time::Instant;
 
 use crate::sender::Sender;
@@ -53,13 +54,14 @@ impl RejectionLog {
             write(reason, &summary);
         }
         if first {
-            let this = self.clone();
-            tokio::spawn(async move {
-                // Exits after a period without rejections.
-                while this.write_due(Instant::now()) {
-                    tokio::time::sleep(TICK).await;
-                }
-            });
+            tokio::spawn(restarting("rejection log", self.clone(), |this| {
+                Box::pin(async move {
+                    // Exits after a period without rejections.
+                    while this.write_due(Instant::now()) {
+                        tokio::time::sleep(TICK).await;
+                    }
+                })
+            }));
         }
     }
 

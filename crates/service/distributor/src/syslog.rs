@@ -27,6 +27,7 @@ use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use prometheus_client::registry::Registry;
 use skald_config::{SyslogListener, SyslogProtocol};
+use skald_runtime::{essential, restarting};
 use skald_server::SyslogAcceptor;
 use tokio::time::timeout;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -78,7 +79,7 @@ impl Listeners {
                 let (socket, (queue, batches)) = (tcp::bind(address)?, queue::new(tcp::QUEUE_BYTES, &listener));
                 let bound = socket.local_addr()?;
                 let port = tcp::Port::new(config, Arc::clone(&listener), queue, tls);
-                self.tasks.spawn(port.run(socket, self.stop.clone(), self.tasks.clone()));
+                self.tasks.spawn(essential("syslog listener", port.run(socket, self.stop.clone(), self.tasks.clone())));
                 (bound, batches)
             }
             SyslogProtocol::Udp => {
@@ -86,11 +87,16 @@ impl Listeners {
                 let queue_bytes = udp::QUEUE_BYTES.min((listener.pipeline.memory.limit() / 16) as usize);
                 let (queue, batches) = queue::new(queue_bytes, &listener);
                 let bound = socket.local_addr()?;
-                self.tasks.spawn(udp::run(socket, Arc::clone(&listener), queue, self.stop.clone()));
+                self.tasks.spawn(essential(
+                    "syslog listener",
+                    udp::run(socket, Arc::clone(&listener), queue, self.stop.clone()),
+                ));
                 (bound, batches)
             }
         };
-        self.tasks.spawn(self.abort.clone().run_until_cancelled_owned(writer::run(Arc::clone(&listener), batches)));
+        let state = (Arc::clone(&listener), batches);
+        let writing = restarting("syslog writer", state, |(it, batches)| Box::pin(writer::run(it.clone(), batches)));
+        self.tasks.spawn(self.abort.clone().run_until_cancelled_owned(writing));
         self.open.push(listener);
         Ok(bound)
     }

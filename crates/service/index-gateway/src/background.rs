@@ -24,7 +24,7 @@ pub(crate) struct Background {
 
 impl Background {
     /// Runs until shutdown. Cancel-safe: each branch only catches up, and the next one finds the same gap.
-    pub(crate) async fn run(mut self) {
+    pub(crate) async fn run(&mut self) {
         let mut root_probe = ticks(self.config.root_probe);
         let mut log_probe = ticks(self.config.log_probe);
         let mut gossip_alive = true;

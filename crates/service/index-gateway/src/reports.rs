@@ -23,7 +23,7 @@ const SUSPECTED_MAX: usize = 256;
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Commits the `reports` one by one, until the future is dropped.
-pub(crate) async fn run(shard: Arc<ShardReader>, mut reports: mpsc::Receiver<LossRecord>, metrics: GatewayMetrics) {
+pub(crate) async fn run(shard: Arc<ShardReader>, reports: &mut mpsc::Receiver<LossRecord>, metrics: GatewayMetrics) {
     let mut reported = HashSet::new();
     let mut since = Instant::now();
     while let Some(loss) = reports.recv().await {

@@ -12,7 +12,7 @@ use skald_blob::BlobStore;
 use skald_catalog::{Catalog, CatalogError, LogObject, LossRecord, SHARD_ZERO, View};
 use skald_model::{CommitVector, LogPosition, TenantId, Timestamp, Writer};
 use skald_ring::Rings;
-use skald_runtime::{Backoff, MonotonicClock, blocking};
+use skald_runtime::{Backoff, MonotonicClock, blocking, essential, restarting};
 use skald_segment::Directory;
 use skald_wire::{RpcError, api::GatewayApi, pb};
 use tokio::{
@@ -80,17 +80,22 @@ impl IndexGateway {
         let task_floors = floors.clone();
         let background = async move {
             let (reporter, reported) = mpsc::channel(REPORTS_WAITING_MAX);
-            let open = open(&parts, &reporter, &task_metrics, &startup);
+            let open = essential("opening of the catalog", open(&parts, &reporter, &task_metrics, &startup));
             let Some(shard) = parts.shutdown.run_until_cancelled(open).await else { return };
             startup.send_replace(Startup::Ready(shard.clone()));
             let GatewayParts { config, rings, shutdown, .. } = parts;
             let shard_name = SHARD_ZERO.to_string();
-            let reports = reports::run(shard.clone(), reported, task_metrics.clone());
+            let state = (shard.clone(), reported, task_metrics.clone());
+            let reports = restarting("damage reports", state, |(shard, reported, metrics)| {
+                Box::pin(reports::run(shard.clone(), reported, metrics.clone()))
+            });
             let reports = shutdown.clone().run_until_cancelled_owned(reports);
-            let guarded = shard.clone();
-            let floors = shutdown.clone().run_until_cancelled_owned(task_floors.run(&guarded));
+            let floors =
+                restarting("floors", (task_floors, shard.clone()), |(floors, shard)| Box::pin(floors.run(shard)));
+            let floors = shutdown.clone().run_until_cancelled_owned(floors);
             let background = Background { shard, shard_name, rings, config, metrics: task_metrics, shutdown };
-            tokio::join!(background.run(), reports, floors);
+            let background = restarting("index gateway", background, |background| Box::pin(background.run()));
+            tokio::join!(background, reports, floors);
         };
         let background = Mutex::new(Some(tokio::spawn(background)));
         Arc::new(Self { opened, detours: Detours::default(), floors, metrics, shutdown, background })

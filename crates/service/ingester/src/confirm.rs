@@ -66,7 +66,7 @@ impl Confirmer {
     }
 
     /// Runs rounds until `stop`. Any step may be cancelled, because the WAL keeps the frames.
-    pub(crate) async fn run(mut self, stop: CancellationToken) {
+    pub(crate) async fn run(&mut self, stop: CancellationToken) {
         let rounds = async {
             loop {
                 self.shared.standby.wait_until(|ledger| !ledger.is_empty()).await;

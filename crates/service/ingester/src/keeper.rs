@@ -52,7 +52,7 @@ enum RoundError {
 
 impl Keeper {
     /// Runs until `stop`, which never interrupts a change to the directory. The WAL must have been replayed.
-    pub(crate) async fn run(mut self, stop: CancellationToken) {
+    pub(crate) async fn run(&mut self, stop: CancellationToken) {
         let tick = self.shared.settings.tick;
         let mut backoff = Backoff::new(tick, BACKOFF_MAX.max(tick));
         while !stop.is_cancelled() {

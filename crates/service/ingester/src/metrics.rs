@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use prometheus_client::{
     encoding::EncodeLabelSet,
-    metrics::{counter::Counter, family::Family, gauge::Gauge},
+    metrics::{counter::Counter, gauge::Gauge},
     registry::Registry,
 };
+use skald_server::{ExpiringFamily, SubjectLabels, Subjects};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(crate) struct TenantLabel {
@@ -19,6 +20,12 @@ impl From<&str> for TenantLabel {
     }
 }
 
+impl SubjectLabels for TenantLabel {
+    fn subject(&self) -> &str {
+        &self.tenant
+    }
+}
+
 /// Metrics that are updated as events happen.
 #[derive(Default)]
 pub(crate) struct Metrics {
@@ -27,9 +34,9 @@ pub(crate) struct Metrics {
     pub(crate) repeated_pushes: Counter,
     pub(crate) frames_handed_over: Counter,
     pub(crate) frames_taken_over: Counter,
-    pub(crate) streams: Family<TenantLabel, Gauge>,
-    pub(crate) streams_created: Family<TenantLabel, Counter>,
-    pub(crate) streams_removed: Family<TenantLabel, Counter>,
+    pub(crate) streams: ExpiringFamily<TenantLabel, Gauge>,
+    pub(crate) streams_created: ExpiringFamily<TenantLabel, Counter>,
+    pub(crate) streams_removed: ExpiringFamily<TenantLabel, Counter>,
     pub(crate) flushes: Counter,
     pub(crate) flush_failures: Counter,
     pub(crate) flushes_from_memory: Counter,
@@ -50,7 +57,13 @@ pub(crate) struct Metrics {
 
 impl Metrics {
     pub(crate) fn register(registry: &mut Registry) -> Arc<Self> {
-        let metrics = Arc::new(Self::default());
+        let tenants = Subjects::default();
+        let metrics = Arc::new(Self {
+            streams: tenants.family(),
+            streams_created: tenants.family(),
+            streams_removed: tenants.family(),
+            ..Self::default()
+        });
         let mut counter = |name: &str, help: &str, counter: &Counter| registry.register(name, help, counter.clone());
         counter("skald_ingester_rows_received", "Rows stored, copies included", &metrics.rows);
         counter("skald_ingester_bytes_received", "Encoded bytes of rows stored", &metrics.bytes);

@@ -2,6 +2,7 @@
 
 use std::{
     collections::HashMap,
+    panic::{AssertUnwindSafe, catch_unwind},
     sync::{Arc, atomic::Ordering, mpsc},
     thread,
     time::{Duration, Instant},
@@ -54,7 +55,7 @@ pub(crate) struct Context {
 /// Consumes until the consumer is stopped. After a fatal error, librdkafka needs a new client.
 pub(crate) fn run(first: BaseConsumer<Context>, shared: &Arc<Shared>, settings: &ClientConfig) {
     let discovery_interval = properties::discovery_interval(settings);
-    let mut outcome = consume(first, shared, discovery_interval);
+    let mut outcome = consume_or_fail(first, shared, discovery_interval);
     while let Err(reason) = outcome {
         shared.errors.warn("fatal", format_args!("replacing the client: {reason}"));
         *shared.health.lock() = Err(reason);
@@ -67,10 +68,16 @@ pub(crate) fn run(first: BaseConsumer<Context>, shared: &Arc<Shared>, settings: 
             thread::sleep(TICK);
         }
         outcome = match settings.create_with_context(Context::new(Arc::clone(shared))) {
-            Ok(client) => consume(client, shared, discovery_interval),
+            Ok(client) => consume_or_fail(client, shared, discovery_interval),
             Err(error) => Err(properties::SettingError::from(error).to_string()),
         };
     }
+}
+
+/// Like [`consume`], but a panic is a fatal error of the client, which is then replaced.
+fn consume_or_fail(client: BaseConsumer<Context>, shared: &Shared, discovery_interval: Duration) -> Result<(), String> {
+    let consuming = AssertUnwindSafe(|| consume(client, shared, discovery_interval));
+    catch_unwind(consuming).unwrap_or_else(|_| Err("the consumer has panicked".to_owned()))
 }
 
 /// Polls until a stop or a fatal error. Dropping `client` then revokes its partitions, commits and leaves the group.
@@ -79,9 +86,10 @@ fn consume(client: BaseConsumer<Context>, shared: &Shared, discovery_interval: D
         // The monitor stops when the sender is dropped.
         let (_polling, stopped) = mpsc::sync_channel(0);
         let monitor = Monitor::new(&client, shared, &client.context().events, discovery_interval);
-        scope.spawn(move || monitor.run(&stopped));
+        let monitor = scope.spawn(move || monitor.run(&stopped));
         let mut skipped = Instant::now();
-        while !shared.is_stopping.load(Ordering::Relaxed) {
+        // The monitor ends early only by a panic, which the scope passes on.
+        while !shared.is_stopping.load(Ordering::Relaxed) && !monitor.is_finished() {
             if let Some((_, reason)) = client.client().fatal_error() {
                 return Err(reason);
             }

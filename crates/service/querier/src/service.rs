@@ -9,6 +9,7 @@ use skald_blob::BlobStore;
 use skald_cache::Cache;
 use skald_memory::Memory;
 use skald_ring::HealthCheck;
+use skald_runtime::restarting;
 use skald_server::Workers;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -78,8 +79,12 @@ impl Querier {
             memory: parts.memory,
             metrics: PrometheusMetrics::new(parts.registry, parts.max_concurrent),
         });
+        executor.memory.add_cache(&executor.fetcher);
         let tails = Arc::new(TailHub::new(executor.clone(), TAIL_MAX, clock, stop.clone()));
-        let work = worker::run(executor, parts.schedulers, parts.max_concurrent, stop.clone());
+        let (state, slots) = ((executor, parts.schedulers, stop.clone()), parts.max_concurrent);
+        let work = restarting("querier", state, move |(executor, schedulers, stop)| {
+            Box::pin(worker::run(executor.clone(), schedulers.clone(), slots, stop.clone()))
+        });
         Arc::new(Self { tails, stop, worker: Mutex::new(Some(tokio::spawn(work))) })
     }
 

@@ -8,6 +8,7 @@ use std::{
 
 use futures::{FutureExt, StreamExt};
 use skald_ring::Health;
+use skald_runtime::restarting;
 use skald_wire::{
     api::SchedulerApi,
     pb::{self, scheduler_message, worker_message},
@@ -39,6 +40,9 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Keeps one connection to each scheduler until `shutdown`.
 pub(crate) async fn run(executor: Arc<Executor>, schedulers: Schedulers, slots: u32, shutdown: CancellationToken) {
     let mut connections: HashMap<String, (CancellationToken, JoinHandle<()>)> = HashMap::new();
+    // The connections also end if this task panics, since its next run makes new ones.
+    let shutdown = shutdown.child_token();
+    let _connections_end = shutdown.clone().drop_guard();
     let mut ticks = tokio::time::interval(SCHEDULERS_PERIOD);
     loop {
         // Cancel safety: both branches only wait.
@@ -58,7 +62,10 @@ pub(crate) async fn run(executor: Arc<Executor>, schedulers: Schedulers, slots: 
         for (name, scheduler) in &current {
             connections.entry(name.clone()).or_insert_with(|| {
                 let stop = shutdown.child_token();
-                let connection = connection(executor.clone(), scheduler.clone(), slots.max(1), stop.clone());
+                let state = (executor.clone(), scheduler.clone(), stop.clone());
+                let connection = restarting("scheduler connection", state, move |(executor, scheduler, stop)| {
+                    Box::pin(connection(executor.clone(), scheduler.clone(), slots.max(1), stop.clone()))
+                });
                 (stop, tokio::spawn(connection))
             });
         }

@@ -3,14 +3,14 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use prometheus_client::{
-    metrics::{counter::Counter, family::Family, histogram::Histogram},
+    metrics::{counter::Counter, histogram::Histogram},
     registry::Registry,
 };
 use skald_model::TenantId;
-use skald_server::MetricRegistry;
+use skald_server::{ExpiringFamily, MetricRegistry, Subjects};
 
 /// Per-tenant counter, with the label name that Loki uses here.
-type PerUser = Family<[(&'static str, String); 1], Counter>;
+type PerUser = ExpiringFamily<[(&'static str, String); 1], Counter>;
 
 /// The frontend's metrics.
 #[derive(Debug)]
@@ -31,6 +31,7 @@ impl Metrics {
     pub(crate) fn new(registry: &mut Registry) -> Self {
         let shards = "Ranges of streams that large metric queries were divided into";
         let queue_seconds = Histogram::new([0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10.0, 60.0]);
+        let tenants = Subjects::default();
         Self {
             retries: registry.metric("loki_query_frontend_retries", "Tasks tried again after a failure"),
             partitions: registry
@@ -46,9 +47,21 @@ impl Metrics {
                 "How long a query's tasks waited, in sum",
                 queue_seconds,
             ),
-            blocked: registry.metric("loki_blocked_queries", "Queries that a rule of blocked_queries refused"),
-            queries: registry.metric("loki_query_frontend_queries", "Queries that were answered or refused"),
-            bytes_read: registry.metric("skald_query_frontend_bytes_read", "Bytes of lines that queries have read"),
+            blocked: registry.add(
+                "loki_blocked_queries",
+                "Queries that a rule of blocked_queries refused",
+                tenants.family(),
+            ),
+            queries: registry.add(
+                "loki_query_frontend_queries",
+                "Queries that were answered or refused",
+                tenants.family(),
+            ),
+            bytes_read: registry.add(
+                "skald_query_frontend_bytes_read",
+                "Bytes of lines that queries have read",
+                tenants.family(),
+            ),
         }
     }
 

@@ -9,6 +9,7 @@ use prometheus_client::{
     },
     registry::Registry,
 };
+use skald_server::ExpiringFamily;
 
 type PerUser<M> = Family<[(&'static str, String); 1], M>;
 
@@ -16,7 +17,7 @@ type PerUser<M> = Family<[(&'static str, String); 1], M>;
 #[derive(Debug)]
 pub(crate) struct Metrics {
     pub(crate) queue_length: PerUser<Gauge>,
-    pub(crate) discarded: PerUser<Counter>,
+    pub(crate) discarded: ExpiringFamily<[(&'static str, String); 1], Counter>,
     pub(crate) inflight: Gauge,
     pub(crate) queue_seconds: Histogram,
     pub(crate) queriers: Gauge,
@@ -27,7 +28,7 @@ impl Metrics {
     pub(crate) fn new(registry: &mut Registry) -> Self {
         let metrics = Self {
             queue_length: PerUser::default(),
-            discarded: PerUser::default(),
+            discarded: ExpiringFamily::default(),
             inflight: Gauge::default(),
             // 1 ms to about a minute.
             queue_seconds: Histogram::new(exponential_buckets(0.001, 4.0, 9)),

@@ -77,8 +77,11 @@ impl Manager {
             kept
         });
         for (key, definition) in own {
+            self.shared.metrics.tenants.touch(key.tenant.as_str());
             self.ensure_running(key, definition, &view);
         }
+        self.shared.notifier.close_idle();
+        self.shared.remote.close_idle();
         *self.shared.in_effect.lock() = rules;
         self.has_loaded = reloaded.time > 0;
     }

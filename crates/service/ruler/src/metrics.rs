@@ -12,12 +12,15 @@ use prometheus_client::{
     registry::Registry,
 };
 use skald_model::TenantId;
-use skald_server::MetricRegistry;
+use skald_server::{ExpiringFamily, MetricRegistry, Subjects};
 
 use crate::rules::GroupKey;
 
+/// Time for which an idle tenant keeps its receivers. It far exceeds the delay between retries.
+const RECEIVERS_KEPT: Duration = Duration::from_secs(3600);
+
 type PerGroup<M> = Family<[(&'static str, String); 2], M>;
-type PerUser<M> = Family<[(&'static str, String); 1], M>;
+type PerUser<M> = ExpiringFamily<[(&'static str, String); 1], M>;
 type Seconds = Gauge<f64, std::sync::atomic::AtomicU64>;
 
 /// The ruler's metrics.
@@ -34,7 +37,7 @@ pub(crate) struct Metrics {
     failing: PerGroup<Gauge>,
     rule_seconds: Histogram,
     /// Whether all of the tenant's rules could be read.
-    pub(crate) reload_successful: PerUser<Gauge>,
+    pub(crate) reload_successful: Family<[(&'static str, String); 1], Gauge>,
     /// Failed loads of all rules. Unlike the gauge, it needs no known tenant.
     pub(crate) load_failures: Counter,
     /// Failed reads and writes of checkpoints.
@@ -59,6 +62,8 @@ pub(crate) struct Metrics {
     pub(crate) samples_retried: PerUser<Counter>,
     /// Size of the queues on disk, in bytes.
     pub(crate) disk_size: PerUser<Gauge>,
+    /// The tenants of the series about receivers.
+    pub(crate) tenants: Subjects,
 }
 
 /// Loki's label for per-tenant metrics.
@@ -70,6 +75,7 @@ impl Metrics {
     pub(crate) fn new(registry: &mut Registry) -> Self {
         // 1 ms to about a minute.
         let rule_seconds = Histogram::new(exponential_buckets(0.001, 4.0, 9));
+        let tenants = Subjects::default();
         Self {
             evaluations: registry.metric("loki_prometheus_rule_evaluations", "Rules evaluated"),
             evaluation_failures: registry
@@ -98,23 +104,53 @@ impl Metrics {
                 .metric("skald_ruler_load_failures", "Attempts to load the rules that failed as a whole"),
             checkpoint_failures: registry
                 .metric("skald_ruler_checkpoint_failures", "Checkpoints of rules that could not be read or written"),
-            sent: registry.metric("loki_prometheus_notifications_sent", "Alerts that an Alertmanager took"),
-            dropped: registry
-                .metric("loki_prometheus_notifications_dropped", "Alerts that an Alertmanager did not get"),
-            errors: registry.metric("loki_prometheus_notifications_errors", "Requests to Alertmanagers that failed"),
-            queued: registry.metric("loki_prometheus_notifications_queue_length", "Alerts that wait to be sent"),
-            alertmanagers: registry
-                .metric("loki_prometheus_notifications_alertmanagers_discovered", "Alertmanagers there are"),
-            samples_appended: registry.metric("loki_ruler_wal_samples_appended", "Recorded samples written to disk"),
-            samples_sent: registry
-                .metric("loki_ruler_wal_prometheus_remote_storage_samples", "Recorded samples that receivers took"),
-            samples_failed: registry
-                .metric("loki_ruler_wal_prometheus_remote_storage_samples_failed", "Recorded samples that are lost"),
-            samples_retried: registry.metric(
+            sent: registry.add(
+                "loki_prometheus_notifications_sent",
+                "Alerts that an Alertmanager took",
+                tenants.family(),
+            ),
+            dropped: registry.add(
+                "loki_prometheus_notifications_dropped",
+                "Alerts that an Alertmanager did not get",
+                tenants.family(),
+            ),
+            errors: registry.add(
+                "loki_prometheus_notifications_errors",
+                "Requests to Alertmanagers that failed",
+                tenants.family(),
+            ),
+            queued: registry.add(
+                "loki_prometheus_notifications_queue_length",
+                "Alerts that wait to be sent",
+                tenants.family(),
+            ),
+            alertmanagers: registry.add(
+                "loki_prometheus_notifications_alertmanagers_discovered",
+                "Alertmanagers there are",
+                tenants.family(),
+            ),
+            samples_appended: registry.add(
+                "loki_ruler_wal_samples_appended",
+                "Recorded samples written to disk",
+                tenants.family(),
+            ),
+            samples_sent: registry.add(
+                "loki_ruler_wal_prometheus_remote_storage_samples",
+                "Recorded samples that receivers took",
+                tenants.family(),
+            ),
+            samples_failed: registry.add(
+                "loki_ruler_wal_prometheus_remote_storage_samples_failed",
+                "Recorded samples that are lost",
+                tenants.family(),
+            ),
+            samples_retried: registry.add(
                 "loki_ruler_wal_prometheus_remote_storage_samples_retried",
                 "Requests to receivers tried again",
+                tenants.family(),
             ),
-            disk_size: registry.metric("loki_ruler_wal_disk_size", "Bytes of recorded samples on disk"),
+            disk_size: registry.add("loki_ruler_wal_disk_size", "Bytes of recorded samples on disk", tenants.family()),
+            tenants,
         }
     }
 
@@ -134,6 +170,11 @@ impl Metrics {
             last_duration: self.last_duration.get_or_create_owned(&labels),
             rule_seconds: self.rule_seconds.clone(),
         }
+    }
+
+    /// Whether `tenant` has had no group here and has sent nothing for so long that its receivers can be closed.
+    pub(crate) fn is_idle(&self, tenant: &TenantId) -> bool {
+        !self.tenants.is_used_within(tenant.as_str(), RECEIVERS_KEPT)
     }
 
     /// Removes the metrics of a group that this ruler no longer evaluates.

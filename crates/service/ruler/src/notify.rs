@@ -178,6 +178,11 @@ impl Notifier {
         }
     }
 
+    /// Closes the receivers of idle tenants, whose series can then expire.
+    pub(crate) fn close_idle(&self) {
+        self.tenants.lock().retain(|tenant, _| !self.metrics.is_idle(tenant));
+    }
+
     /// Drains the queues, with a timeout, and stops the senders.
     pub(crate) async fn shutdown(&self) {
         self.senders.shutdown().await;
@@ -215,6 +220,31 @@ mod tests {
         crate::mock_server::wait_for("alert", || server.requests().pop()).await;
         assert_eq!(metrics.errors.get_or_create(&user(&tenant)).get(), 0, "it arrives before any timeout");
         assert_eq!(metrics.queued.get_or_create(&user(&tenant)).get(), 1, "one copy waits for the lookup");
+    }
+
+    #[tokio::test]
+    async fn a_tenant_without_groups_loses_its_series() {
+        let server = MockServer::start(&[]).await;
+        let config = AlertmanagerConfig { alertmanager_url: server.url.clone(), ..AlertmanagerConfig::default() };
+        let limits = LimitsHandle::new(LimitsTable::new(Limits::default()));
+        let mut registry = Registry::default();
+        let metrics = Metrics::new(&mut registry);
+        let notifier = Notifier::new(config, limits, Duration::from_secs(60), metrics.clone());
+        for name in ["gone", "quiet"] {
+            notifier.send(&TenantId::new(name).unwrap(), Vec::new());
+        }
+        tokio::time::pause();
+        for _ in 0..30 {
+            tokio::time::advance(Duration::from_secs(3600)).await;
+            metrics.tenants.touch("quiet");
+            notifier.close_idle();
+        }
+        let mut text = String::new();
+        prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
+        assert!(!text.contains("gone"), "{text}");
+        for series in [r#"alertmanagers_discovered{user="quiet"} 1"#, r#"errors_total{user="quiet"} 0"#] {
+            assert!(text.contains(series), "{series} in\n{text}");
+        }
     }
 
     #[tokio::test]

@@ -19,8 +19,9 @@ use prost::Message;
 use skald_config::{LimitsHandle, RulerConfig};
 use skald_limits::{Relabeling, RemoteWriteTarget};
 use skald_model::{Labels, TenantId};
-use skald_runtime::blocking;
+use skald_runtime::{blocking, restarting};
 use tokio::sync::OnceCell;
+use tokio_util::sync::DropGuard;
 
 use crate::{
     metrics::{Metrics, user},
@@ -132,12 +133,15 @@ impl Targets {
     }
 }
 
+/// A queue, and the guard that stops its sender.
+type OpenQueue = (Arc<Queue>, DropGuard);
+
 /// Writes the recorded samples of all tenants.
 pub(crate) struct RemoteWriter {
     folder: PathBuf,
     targets: Targets,
     metrics: Metrics,
-    queues: Mutex<HashMap<(TenantId, String), Arc<OnceCell<Arc<Queue>>>>>,
+    queues: Mutex<HashMap<(TenantId, String), Arc<OnceCell<OpenQueue>>>>,
     senders: Senders,
 }
 
@@ -190,16 +194,17 @@ impl RemoteWriter {
     async fn queue(&self, tenant: &TenantId, target: &str) -> io::Result<Arc<Queue>> {
         let slot = Arc::clone(self.queues.lock().entry((tenant.clone(), target.to_owned())).or_default());
         // Opening removes partial files and counts the queued bytes, so concurrent groups must share one opening.
-        slot.get_or_try_init(|| self.open_queue(tenant, target)).await.cloned()
+        let (queue, _) = slot.get_or_try_init(|| self.open_queue(tenant, target)).await?;
+        Ok(Arc::clone(queue))
     }
 
-    async fn open_queue(&self, tenant: &TenantId, target: &str) -> io::Result<Arc<Queue>> {
+    async fn open_queue(&self, tenant: &TenantId, target: &str) -> io::Result<OpenQueue> {
         // Create the counters before the first failure, so that `increase()` can see it.
         for counter in [&self.metrics.samples_sent, &self.metrics.samples_failed, &self.metrics.samples_retried] {
             drop(counter.get_or_create(&user(tenant)));
         }
         let folder = self.folder.join(escape(tenant.as_str())).join(escape(target));
-        let gauge = self.metrics.disk_size.get_or_create_owned(&user(tenant));
+        let gauge = self.metrics.disk_size.get_or_create(&user(tenant));
         let queue = Arc::new(blocking(move || Queue::open(folder, QUEUE_BYTES_MAX, gauge)).await??);
         let sender = Sender {
             tenant: tenant.clone(),
@@ -209,8 +214,14 @@ impl RemoteWriter {
             metrics: self.metrics.clone(),
             drain: self.senders.drain(),
         };
-        self.senders.spawn(sender.run());
-        Ok(queue)
+        let stop = self.senders.spawn(restarting("remote write", sender, |sender| Box::pin(sender.run())));
+        Ok((queue, stop.drop_guard()))
+    }
+
+    /// Closes the empty queues of idle tenants, whose series can then expire.
+    pub(crate) fn close_idle(&self) {
+        let is_empty = |slot: &OnceCell<OpenQueue>| slot.get().is_some_and(|(queue, _)| queue.is_empty());
+        self.queues.lock().retain(|(tenant, _), slot| !(self.metrics.is_idle(tenant) && is_empty(slot)));
     }
 
     /// Drains the queues, with a timeout, and stops the senders.

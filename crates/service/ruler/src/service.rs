@@ -10,7 +10,7 @@ use skald_limits::Period;
 use skald_memory::Memory;
 use skald_ring::RingView;
 use skald_rules::Timing;
-use skald_runtime::Clock;
+use skald_runtime::{Clock, restarting};
 use skald_server::Workers;
 use tokio::{sync::Notify, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
@@ -155,7 +155,9 @@ impl Ruler {
             config,
         });
         let stop = CancellationToken::new();
-        let task = tokio::spawn(run(Arc::clone(&shared), stop.clone()));
+        let state = (Arc::clone(&shared), stop.clone());
+        let task =
+            tokio::spawn(restarting("ruler", state, |(shared, stop)| Box::pin(run(shared.clone(), stop.clone()))));
         Ok(Self { shared, manager: Mutex::new(Some(task)), stop })
     }
 

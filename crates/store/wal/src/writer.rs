@@ -17,7 +17,7 @@ use std::{
 };
 
 use futures::executor::block_on;
-use skald_runtime::InlineBlocking;
+use skald_runtime::{InlineBlocking, essential};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
@@ -130,7 +130,7 @@ impl Wal {
         let (commands, receiver) = mpsc::channel(QUEUE_RECORDS_MAX);
         let stats = Arc::new(WalStats::default());
         let writer = Writer::new(dir, options, owner, active, stats.clone());
-        let writing = writer.run(receiver);
+        let writing = essential("write-ahead log", writer.run(receiver));
         if InlineBlocking::is_entered() {
             tokio::spawn(writing);
         } else {

@@ -16,8 +16,8 @@ groups:
         expr: sum by (namespace, job) (increase(loki_panic_total[10m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.job }} panics while it answers requests'
-          description: 'A defect. The log holds the panic and the request id.'
+          summary: '{{ $labels.job }} has panicked'
+          description: 'A defect. The log holds the panic, and the request id or the task that was restarted.'
       - alert: SkaldPushesSlow
         expr: |
           histogram_quantile(0.99, sum by (namespace, job, le) (

@@ -7,6 +7,7 @@ use prometheus_client::registry::Registry;
 use skald_gossip::LifecyclerConfig;
 use skald_index_gateway::{GatewayConfig, GatewayParts, IndexGateway, UsageService};
 use skald_ring::INDEX_GATEWAY_RING;
+use skald_runtime::restarting;
 use skald_wire::api::{GatewayApi, gateway_server, usage_server};
 use tokio_util::sync::CancellationToken;
 
@@ -46,7 +47,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let _ = shared.peers.gateway.set(api);
     let _ = shared.peers.usage.set(usage.clone());
     let shutdown = CancellationToken::new();
-    let saving = tokio::spawn(usage.run(shutdown.clone()));
+    let state = (usage, shutdown.clone());
+    let saving = tokio::spawn(restarting("usage", state, |(it, shutdown)| Box::pin(it.clone().run(shutdown.clone()))));
     process.lifecycle.add_drain_step("save usage", move || async move {
         shutdown.cancel();
         if let Err(error) = saving.await {

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use skald_blob::BlobStore;
 use skald_gossip::Roster;
+use skald_runtime::restarting;
 use skald_server::Lifecycle;
 use tokio::time::timeout;
 
@@ -22,8 +23,10 @@ impl Shared {
             return;
         }
         let roster = self.roster.get_or_init(|| Roster::new(store, self.gossip.clone(), self.ring)).clone();
-        let shared = Arc::clone(self);
-        let following = roster.follow(self.heartbeat_period(), move || shared.is_isolated());
+        let following = restarting("roster", (roster, Arc::clone(self)), |(roster, shared)| {
+            let shared = Arc::clone(shared);
+            Box::pin(roster.clone().follow(shared.heartbeat_period(), move || shared.is_isolated()))
+        });
         tokio::spawn(lifecycle.shutdown_token().run_until_cancelled_owned(following));
         let gossip = self.gossip.clone();
         lifecycle.add_start_check(move || match gossip.snapshot().awaits_restore() {

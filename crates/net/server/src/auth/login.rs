@@ -18,6 +18,7 @@ use skald_access::{
     new_token,
 };
 use skald_config::AuthConfig;
+use skald_runtime::restarting;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -134,17 +135,20 @@ impl Logins {
         if !config.users_file.as_os_str().is_empty() {
             let mut file = Source::file(USERS_FILE, &config.users_file, &loaded);
             logins.users.store(Arc::new(file.load(Users::parse).await?));
-            let logins = Arc::clone(&logins);
-            tokio::spawn(shutdown.run_until_cancelled_owned(async move {
-                loop {
-                    sleep(FILE_PERIOD).await;
-                    if let Some(users) = file.reload(Users::parse).await {
-                        logins.users.store(Arc::new(users));
-                    }
-                }
-            }));
+            let state = (Arc::clone(&logins), file);
+            let reloading = restarting("users file", state, |(logins, file)| Box::pin(logins.follow_users(file)));
+            tokio::spawn(shutdown.run_until_cancelled_owned(reloading));
         }
         Ok(Some(logins))
+    }
+
+    async fn follow_users(&self, file: &mut Source) {
+        loop {
+            sleep(FILE_PERIOD).await;
+            if let Some(users) = file.reload(Users::parse).await {
+                self.users.store(Arc::new(users));
+            }
+        }
     }
 
     /// Accepts rulers whose [`RulerToken::hash`] satisfies `is_valid`.

@@ -8,7 +8,7 @@ use skald_access::{
     jwt::{self, JwtError, Keys, Verified},
 };
 use skald_config::JwtConfig;
-use skald_runtime::{Clock, blocking};
+use skald_runtime::{Clock, blocking, restarting};
 use tokio::{
     sync::{Mutex, Semaphore},
     time::{Instant, sleep, timeout},
@@ -71,14 +71,17 @@ impl Provider {
             checks: Arc::new(Semaphore::new(CHECKS_MAX)),
             clock: Clock::system(),
         });
-        let this = Arc::clone(&provider);
-        tokio::spawn(shutdown.run_until_cancelled_owned(async move {
-            loop {
-                this.reload(&mut this.source.lock().await.0).await;
-                sleep(period).await;
-            }
-        }));
+        let reloading =
+            restarting("signing keys", Arc::clone(&provider), move |this| Box::pin(this.reload_every(period)));
+        tokio::spawn(shutdown.run_until_cancelled_owned(reloading));
         Ok(Some(provider))
+    }
+
+    async fn reload_every(&self, period: Duration) {
+        loop {
+            self.reload(&mut self.source.lock().await.0).await;
+            sleep(period).await;
+        }
     }
 
     async fn reload(&self, source: &mut Source) {

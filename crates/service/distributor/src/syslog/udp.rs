@@ -4,6 +4,7 @@ use std::{
     fs, io,
     net::SocketAddr,
     os::{fd::AsRawFd, unix::fs::MetadataExt},
+    panic::{AssertUnwindSafe, catch_unwind},
     sync::Arc,
     time::Duration,
 };
@@ -49,7 +50,7 @@ pub(super) fn bind(address: SocketAddr) -> io::Result<UdpSocket> {
 
 /// Receives datagrams until `stop` is cancelled.
 pub(super) async fn run(socket: UdpSocket, listener: Arc<Listener>, queue: Queue, stop: CancellationToken) {
-    let enqueue = |datagram: &[u8], peer| {
+    let split = |datagram: &[u8], peer| {
         let proxied = if listener.proxy_protocol { proxy::split(datagram).ok() } else { None };
         let (sender, datagram) = proxied.unwrap_or((None, datagram));
         let source = Source::new(sender.unwrap_or(peer));
@@ -57,6 +58,8 @@ pub(super) async fn run(socket: UdpSocket, listener: Arc<Listener>, queue: Queue
         let queued = frames.map(|frame| queue.try_push(listener.receive(frame, &source)));
         listener.dropped(Dropped::QueueFull, queued.filter(|is_queued| !is_queued).count() as u64);
     };
+    // A panic loses one datagram. No sender can end the listener.
+    let enqueue = |datagram: &[u8], peer| _ = catch_unwind(AssertUnwindSafe(|| split(datagram, peer)));
     let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
     let receive = async {
         loop {

@@ -12,7 +12,7 @@ const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// Runs until the readers have ended and all of their messages are stored.
-pub(super) async fn run(listener: Arc<Listener>, mut batches: Batches) {
+pub(super) async fn run(listener: Arc<Listener>, batches: &mut Batches) {
     let mut placement = Placement::default();
     while let Some(received) = batches.next().await {
         let listener = Arc::clone(&listener);

@@ -6,6 +6,7 @@ use std::{
     sync::{Arc, atomic::AtomicBool},
 };
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
@@ -15,7 +16,7 @@ use skald_disk::Disk;
 use skald_gossip::{Gossip, Lifecycler, LifecyclerConfig, LifecyclerError, Roster};
 use skald_memory::Memory;
 use skald_ring::RingConfig;
-use skald_runtime::{Clock, MonotonicClock, blocking};
+use skald_runtime::{Clock, MonotonicClock, blocking, essential, restarting};
 use skald_server::Workers;
 use skald_wal::{Cluster, Origin, Recovered, Wal, WalDir, WalError, WalOptions};
 use skald_wire::api::{ClientFactory, IngesterApi};
@@ -172,7 +173,10 @@ impl Ingester {
         });
         compare_with_ring(&flusher, &accepted, &recovered).await?;
         compare_origin(&flusher, &accepted, shared.settings.origin.clone()).await;
-        let tasks = vec![tokio::spawn(flusher.clone().encode_loop()), tokio::spawn(flusher.upload_loop(log))];
+        let tasks = vec![
+            tokio::spawn(essential("encoder", flusher.clone().encode_loop())),
+            tokio::spawn(essential("uploader", flusher.upload_loop(log))),
+        ];
         let ingester = Arc::new(Self {
             shared: shared.clone(),
             workers: parts.workers,
@@ -200,13 +204,24 @@ impl Ingester {
             // An import waits only for ingesters whose record has this time.
             ingester.lifecycler.set_flushed(ingester.gossip.now_ms());
         }
-        ingester.tasks.lock().push(tokio::spawn(ingester.clone().maintenance_loop()));
-        ingester.tasks.lock().push(tokio::spawn(builder.run(shared.settings.tick, ingester.stop.clone())));
+        ingester.spawn("maintenance", ingester.clone(), |this, _| Box::pin(this.clone().maintenance_loop()));
+        let tick = shared.settings.tick;
+        ingester.spawn("memory sections", builder, move |builder, stop| Box::pin(builder.clone().run(tick, stop)));
         let confirmer = Confirmer::new(shared.clone(), ingester.gossip.clone(), parts.ingesters);
-        ingester.tasks.lock().push(tokio::spawn(confirmer.run(ingester.stop.clone())));
+        ingester.spawn("confirmer", confirmer, |confirmer, stop| Box::pin(confirmer.run(stop)));
         let keeper = Keeper { shared, roots, disk_usage: ingester.disk_usage.clone() };
-        ingester.tasks.lock().push(tokio::spawn(keeper.run(ingester.stop.clone())));
+        ingester.spawn("keeper", keeper, |keeper, stop| Box::pin(keeper.run(stop)));
         Ok(ingester)
+    }
+
+    /// Spawns a task that restarts after a panic. The shutdown cancels its token, and waits for it.
+    fn spawn<S, F>(&self, name: &'static str, state: S, mut run: F)
+    where
+        S: Send + 'static,
+        F: for<'a> FnMut(&'a mut S, CancellationToken) -> BoxFuture<'a, ()> + Send + 'static,
+    {
+        let stop = self.stop.clone();
+        self.tasks.lock().push(tokio::spawn(restarting(name, state, move |state| run(state, stop.clone()))));
     }
 
     /// Replays the WAL and notes its losses. Returns the files of the active memtable.

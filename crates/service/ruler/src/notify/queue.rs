@@ -5,7 +5,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 use parking_lot::Mutex;
 use reqwest::{Client, RequestBuilder};
 use skald_model::TenantId;
-use skald_runtime::Backoff;
+use skald_runtime::{Backoff, restarting};
 use skald_server::ORG_ID;
 use tokio::{sync::Notify, time::sleep};
 use tokio_util::sync::CancellationToken;
@@ -76,7 +76,7 @@ impl AlertQueue {
         let mut queue = Self::without_sender(parts);
         let task = Arc::clone(&queue.shared);
         // Cancellation loses the queued alerts, which is why shutdown drains first.
-        queue.stop = senders.spawn(async move { task.run().await });
+        queue.stop = senders.spawn(restarting("notifications", task, |task| Box::pin(task.run())));
         queue
     }
 

@@ -9,7 +9,7 @@ use std::{
 
 use parking_lot::Mutex;
 use reqwest::Url;
-use skald_runtime::Backoff;
+use skald_runtime::{Backoff, restarting};
 use tokio::time::sleep;
 use tokio_util::sync::DropGuard;
 
@@ -47,7 +47,10 @@ impl Target {
             shared.set(BTreeSet::from([Endpoint(shared.parts.url.clone())]));
             return Self { shared, _lookups: None };
         };
-        let lookups = senders.spawn(look_up(Arc::clone(&shared), Arc::clone(discovery), service));
+        let state = (Arc::clone(&shared), Arc::clone(discovery));
+        let lookups = senders.spawn(restarting("Alertmanager discovery", state, move |(shared, discovery)| {
+            Box::pin(look_up(shared.clone(), discovery.clone(), service.clone()))
+        }));
         Self { shared, _lookups: Some(lookups.drop_guard()) }
     }
 

@@ -61,7 +61,7 @@ impl From<String> for Delay {
 impl Sender {
     /// Runs until drained or cancelled. It keeps no state between requests, and an interrupted request is sent again
     /// later.
-    pub(super) async fn run(self) {
+    pub(super) async fn run(&self) {
         let mut connection: Option<(RemoteWriteTarget, Connection)> = None;
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         let mut is_failing = false;
