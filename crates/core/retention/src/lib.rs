@@ -5,15 +5,18 @@
 //! - [`Retention`]: how long each stream of a tenant is kept, by Loki's rules.
 //! - [`Deletion`]: the rows that one delete request covers.
 //! - [`Visible`]: both at one moment, applied to rows.
+//! - [`TrustedTime`]: the moment by which rows may be removed, from the readings of a clock that may jump.
 //!
 //! Not here: clocks, the source of limits, and stored objects.
 
 mod cost;
 mod deletion;
 mod rules;
+mod trusted_time;
 mod visible;
 
 pub use cost::check_cost;
 pub use deletion::{Deletion, DeletionError};
 pub use rules::{Keep, Retention, SelectorError};
+pub use trusted_time::{Reading, TrustedTime};
 pub use visible::Visible;
