@@ -17,6 +17,8 @@
 //! seg/<shard>/<yyyymmdd>/<id>           folded sections; the day is the day of creation
 //! sum/<shard>/<hash>/<start>-<length>   summary of a window of the tenant with that hash
 //! cluster/clock                         no content; its modification time is the bucket's time
+//! cluster/time                          recent readings of that time
+//! cluster/reserve                       space that a directory store keeps for commits
 //! cluster/id                            the id that ties volumes to this bucket
 //! ```
 
@@ -183,6 +185,12 @@ pub fn summary_key(window: &SectionKey) -> String {
 
 /// Key of an object that is overwritten with the same bytes to read the bucket's clock from its modification time.
 pub const CLOCK_KEY: &str = "cluster/clock";
+
+/// Key of the [`TimeRecord`](crate::TimeRecord).
+pub const TIME_KEY: &str = "cluster/time";
+
+/// Key of an object that is deleted to make room for commits on a full disk.
+pub const RESERVE_KEY: &str = "cluster/reserve";
 
 /// Key of the cluster id.
 pub const CLUSTER_KEY: &str = "cluster/id";

@@ -18,6 +18,7 @@
 //! - [`Flaw`], [`Root::is_stand_in`]: damage to the catalog's own objects, with and without a copy.
 //! - [`LogWriter`]: an ingester's commits, and the check of its volume against the bucket.
 //! - [`HeadRecord`]: the end of a log, which outlasts the loss of its last objects.
+//! - [`TimeRecord`]: the readings of the bucket's clock, against which compactors check it.
 //!
 //! Not here: merging rows (`segment`, `compactor`), serving views (`index-gateway`), deleting objects (`compactor`).
 mod absence;
@@ -56,6 +57,7 @@ mod root;
 mod samples;
 mod seal;
 mod spill;
+mod time_record;
 mod usage;
 mod view;
 
@@ -92,5 +94,6 @@ pub use retired::decode_seal_archive;
 pub use root::{Closed, CommitId, Cutoffs, HarmlessRise, Root};
 pub use seal::{decode_seal, encode_seal, is_seal};
 pub use spill::{DELTA_BYTES_MAX, PAGE_BYTES_MAX, needs_spill, spill, touched_pages};
+pub use time_record::{Postdated, TimeRecord};
 pub use usage::Stored;
 pub use view::{LogObject, TailObject, View, ViewSection};

@@ -61,9 +61,7 @@ impl Catalog {
                 None => return Err(CatalogError::Lost { shard: self.shard() }),
             };
             known.extend(base.entries().map(|entry| entry.object.clone()));
-            // Older unreferenced objects belong to jobs that could no longer commit.
-            let rise = base.root().harmless_rise.filter(|rise| rise.to == base.root().orphan_floor);
-            let floor_ms = rise.map_or(base.root().orphan_floor, |rise| rise.from).as_millis();
+            let floor_ms = self.adoption_floor_ms(base.root()).await?;
             let mut segments = self.segments().await?;
             segments.retain(|meta| meta.modified_ms >= floor_ms && !known.contains(meta.key.as_str()));
             let scan = self.scan(segments, &|_| true).await?;
@@ -71,6 +69,19 @@ impl Catalog {
             let record = LossRecord::new(subject, NO_COPY, LossState::Healed, Vec::new(), self.last_write().await?);
             self.stand_in(&base, generation, scan.entries, vec![record]).await
         })
+    }
+
+    /// The time before which unreferenced objects belong to jobs that could no longer commit on `base`.
+    async fn adoption_floor_ms(&self, base: &Root) -> Result<i64, CatalogError> {
+        let newest_root = self.roots().await?.first().map(|root| root.modified_ms);
+        let cluster = self.list_all("cluster/").await?;
+        let last_reading = cluster.iter().find(|meta| meta.key == keys::CLOCK_KEY).map(|meta| meta.modified_ms);
+        // Both are written after the floor is taken. If the clock has gone back since, ages prove nothing.
+        if newest_root.into_iter().chain(last_reading).any(|written_ms| written_ms < base.orphan_floor.as_millis()) {
+            return Ok(i64::MIN);
+        }
+        let rise = base.harmless_rise.filter(|rise| rise.to == base.orphan_floor);
+        Ok(rise.map_or(base.orphan_floor, |rise| rise.from).as_millis())
     }
 
     /// The newest readable root below `generation`, and the objects that such roots are known to reference.
