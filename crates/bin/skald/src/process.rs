@@ -1,10 +1,14 @@
 //! A process under construction, to which roles add themselves.
 
-use std::{any::Any, sync::Arc};
+use std::{
+    any::Any,
+    sync::{Arc, OnceLock},
+};
 
 use anyhow::Result;
 use skald_blob::BlobStore;
 use skald_config::Role;
+use skald_model::Timestamp;
 use skald_server::{Lifecycle, Metrics, Mount};
 
 use crate::{shared::Shared, store_check::Needs};
@@ -24,6 +28,8 @@ pub struct Process {
     pub(crate) distributor: Option<Arc<dyn Any + Send + Sync>>,
     /// Steps that run once the routes are served.
     pub(crate) when_serving: Vec<Box<dyn FnOnce() + Send + Sync>>,
+    /// The compactor's trusted time, for the distributor.
+    pub(crate) trusted_time: Arc<OnceLock<Arc<dyn Fn() -> Option<Timestamp> + Send + Sync>>>,
     roles: Vec<Role>,
 }
 
@@ -37,6 +43,7 @@ impl Process {
             metrics,
             distributor: None,
             when_serving: Vec::new(),
+            trusted_time: Arc::default(),
             roles,
         }
     }

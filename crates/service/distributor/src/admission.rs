@@ -61,6 +61,8 @@ pub(crate) struct Context<'p> {
     /// `None` unless the tenant demotes labels with many values.
     pub(crate) cardinality: Option<&'p Mutex<Cardinality>>,
     pub(crate) now: Timestamp,
+    /// The oldest and the newest timestamp that are accepted.
+    pub(crate) accepted: (Timestamp, Timestamp),
 }
 
 /// Checks every stream and entry, and adds the rejected ones to `rejections`.
@@ -115,8 +117,8 @@ impl Admission<'_> {
         timestamps: &Timestamps,
         buffers: &mut Buffers<'a>,
     ) {
-        let Context { tenant, limits, rates, now, .. } = self.context;
-        let rules = EntryRules::new(limits, self.levels, labels, now);
+        let Context { tenant, limits, rates, now, accepted, .. } = self.context;
+        let rules = EntryRules::new(limits, self.levels, labels, accepted);
         let (line_bytes, newest) = (stream.entries.iter())
             .fold((0, Timestamp::MIN), |(bytes, at), entry| (bytes + entry.line.len() as u64, entry.timestamp.max(at)));
         let stored = self.demote(labels, newest);
@@ -266,7 +268,9 @@ mod tests {
 
     fn run(streams: Vec<PushStream<'_>>, limits: &Limits) -> Admitted {
         let tenant = TenantId::new("t").expect("valid");
-        let context = Context { tenant: &tenant, limits, rates: &StreamRates::default(), cardinality: None, now: NOW };
+        let accepted = crate::entries::accepted_times(limits, NOW, NOW);
+        let context =
+            Context { tenant: &tenant, limits, rates: &StreamRates::default(), cardinality: None, now: NOW, accepted };
         admit(&streams, Rejections::default(), context)
     }
 

@@ -14,7 +14,6 @@ use skald_http_formats::{
 use skald_ingestion::{Place, SerialRange, Serials};
 
 use crate::{
-    entries::accepted_times,
     error::{PushError, RejectedLines},
     prepare::{Prepared, Preparer},
     push::Push,
@@ -118,8 +117,7 @@ impl Documents {
         let mapping = self.mapping(upload).map_err(PushBodyError::Invalid)?;
         let encoding = text(&upload.headers, header::CONTENT_ENCODING);
         let bytes = decompress(&encoding, push.take_body(), self.receiver.body_bytes_max, &push.memory)?;
-        let accepted = accepted_times(&push.limits, push.now);
-        let options = BulkOptions { index: &upload.index, mapping: &mapping, accepted, now: push.now };
+        let options = BulkOptions { index: &upload.index, mapping: &mapping, accepted: push.accepted, now: push.now };
         let mut bulk = match &upload.format {
             Format::Bulk => Bulk::parse(&bytes, options, &push.memory)?,
             Format::Single { id } => Bulk::parse_single(&bytes, id, options, &push.memory)?,

@@ -36,15 +36,14 @@ pub(crate) struct Checked<'a, 'r> {
 }
 
 impl<'l> EntryRules<'l> {
-    /// Creates the checks for entries of the stream `labels` that arrive at `now`. `levels` is `None` if the tenant has
-    /// level detection off.
+    /// Creates the checks for entries of the stream `labels` with the [`accepted_times`]. `levels` is `None` if the tenant
+    /// has level detection off.
     pub(crate) fn new(
         limits: &'l Limits,
         levels: Option<&'l LevelDetector<'l>>,
         labels: &'l Labels,
-        now: Timestamp,
+        (oldest, newest): (Timestamp, Timestamp),
     ) -> Self {
-        let (oldest, newest) = accepted_times(limits, now);
         let stream_level = levels.and_then(|d| d.of_pairs(labels.iter()));
         Self { limits, oldest, newest, levels, stream_level, labels }
     }
@@ -159,10 +158,10 @@ impl<'l> EntryRules<'l> {
     }
 }
 
-/// Returns the oldest and the newest timestamp that `limits` accept at `now`.
-pub(crate) fn accepted_times(limits: &Limits, now: Timestamp) -> (Timestamp, Timestamp) {
+/// Returns the oldest and the newest timestamp that `limits` accept at `now`. Age is judged by the `trusted` time.
+pub(crate) fn accepted_times(limits: &Limits, now: Timestamp, trusted: Timestamp) -> (Timestamp, Timestamp) {
     let oldest = match limits.reject_old_samples && !limits.reject_old_samples_max_age.is_zero() {
-        true => now.saturating_sub(limits.reject_old_samples_max_age.as_nanos()),
+        true => trusted.saturating_sub(limits.reject_old_samples_max_age.as_nanos()),
         false => Timestamp::MIN,
     };
     (oldest, now.saturating_add(limits.creation_grace_period.as_nanos()))
@@ -291,7 +290,7 @@ mod tests {
         let stream = PushStream { metadata, ..PushStream::default() };
         let mut out = Vec::new();
         let levels = LevelDetector::of_tenant(limits);
-        let rules = EntryRules::new(limits, levels.as_ref(), &labels, NOW);
+        let rules = EntryRules::new(limits, levels.as_ref(), &labels, accepted_times(limits, NOW, NOW));
         match rules.admit(&stream, &entry, &mut out) {
             Ok(checked) => {
                 let mut pairs: Vec<_> = out.iter().map(|(n, v)| format!("{n}={v}")).collect();

@@ -16,6 +16,7 @@
 //! Modules that these share:
 //!
 //! - `push`, `sender`, `error`: a push, its tenant and client, and its failures. `tenants`: state by tenant.
+//! - `age`: the time by which lines are too old.
 //! - `rejection`, `excerpt`: reasons for rejected lines. `report`, `rejection_log`, `metrics`: the operator's view.
 //!
 //! `skald_http_formats::push` decodes bodies, and `skald_ring` places streams on ingesters.
@@ -23,6 +24,7 @@
 //! The distributor stores no data. A restart loses only its measurements of rates and label values.
 
 mod admission;
+mod age;
 mod catch_up;
 mod decode;
 mod delivery;
@@ -66,6 +68,7 @@ mod trial;
 mod truncation;
 mod turns;
 
+pub use age::TimeWitness;
 pub use sender::Sender;
 pub use service::{Distributor, DistributorParts};
 pub use skald_ingestion::Place;

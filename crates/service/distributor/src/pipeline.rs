@@ -14,6 +14,7 @@ use skald_model::Timestamp;
 use skald_runtime::{Clock, blocking};
 
 use crate::{
+    age::AgeClock,
     delivery::Delivery,
     error::PushError,
     prepare::{Prepared, Preparer},
@@ -26,6 +27,7 @@ pub(crate) struct Pipeline {
     pub(crate) limits: LimitsHandle,
     pub(crate) memory: Memory,
     pub(crate) clock: Clock,
+    pub(crate) age_clock: AgeClock,
     /// Limit on the bytes that one push reserves before it knows that it needs them.
     pub(crate) advance_max: usize,
     preparer: Preparer,
@@ -41,7 +43,8 @@ impl Pipeline {
         delivery: Delivery,
     ) -> Self {
         let advance_max = (memory.part_max(Part::Pushes) / 8) as usize;
-        Self { limits, memory, clock, advance_max, preparer, delivery }
+        let age_clock = AgeClock::new(Timestamp(clock.now_ns()));
+        Self { limits, memory, clock, age_clock, advance_max, preparer, delivery }
     }
 
     /// Runs one push. `decode` parses the body, calls [`Preparer::prepare`], and returns the rows and the response that
@@ -58,7 +61,8 @@ impl Pipeline {
         let memory = Arc::new(Allowance::new(memory, self.advance_max));
         let _cancel = CancelOnDrop(Arc::clone(&memory));
         let decoding = blocking(move || {
-            let mut push = Push::new(sender, limits, Timestamp(this.clock.now_ns()), body, memory);
+            let now = Timestamp(this.clock.now_ns());
+            let mut push = Push::new(sender, limits, now, this.age_clock.trusted(now), body, memory);
             let decoded = decode(&this.preparer, &mut push).map_err(|error| push.error_without_secrets(error));
             (push, decoded)
         });

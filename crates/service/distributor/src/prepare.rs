@@ -103,6 +103,7 @@ impl Preparer {
             rates: &self.stream_rates,
             cardinality: cardinality.as_deref(),
             now: push.now,
+            accepted: push.accepted,
         };
         let mut admitted = admission::admit(streams, reject_unreadable(push, unread), context);
         let ticket = self.quota.charge(push, &admitted)?;

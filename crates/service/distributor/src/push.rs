@@ -7,13 +7,15 @@ use skald_http_formats::push::{Allowance, PushBodyError};
 use skald_limits::{Limits, RuleAction};
 use skald_model::Timestamp;
 
-use crate::{error::PushError, excerpt::without_quoted, sender::Sender};
+use crate::{entries::accepted_times, error::PushError, excerpt::without_quoted, sender::Sender};
 
 /// A received push, as its decoder sees it.
 pub(crate) struct Push {
     pub(crate) sender: Arc<Sender>,
     pub(crate) limits: Arc<Limits>,
     pub(crate) now: Timestamp,
+    /// The oldest and the newest timestamp that the limits accept.
+    pub(crate) accepted: (Timestamp, Timestamp),
     /// Whether the source may deliver the same lines again in other batches.
     pub(crate) is_replayable: bool,
     body: Bytes,
@@ -26,10 +28,12 @@ impl Push {
         sender: Arc<Sender>,
         limits: Arc<Limits>,
         now: Timestamp,
+        trusted: Timestamp,
         body: Bytes,
         memory: Arc<Allowance>,
     ) -> Self {
-        Self { sender, limits, now, is_replayable: false, body, memory }
+        let accepted = accepted_times(&limits, now, trusted);
+        Self { sender, limits, now, accepted, is_replayable: false, body, memory }
     }
 
     /// Takes the body, so that a compressed one is freed after decompression.

@@ -128,7 +128,8 @@ impl Pass<'_> {
             return indexes.collect();
         }
         // The time affects only the checks, which are not run here.
-        let entries = EntryRules::new(self.limits, self.levels.as_ref(), &draft.labels, Timestamp::MIN);
+        let entries =
+            EntryRules::new(self.limits, self.levels.as_ref(), &draft.labels, (Timestamp::MIN, Timestamp::MAX));
         let is_selected = |&index: &usize| {
             let entry = &stream.entries[index];
             rule.selector.matches_line(&entry.line, |name| match entries.field(stream, entry, name) {

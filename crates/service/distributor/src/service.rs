@@ -12,6 +12,7 @@ use skald_usage::Meter;
 use skald_wire::api::{ClientFactory, IngesterApi};
 
 use crate::{
+    age::TimeWitness,
     catch_up::CatchUp,
     delivery::Delivery,
     documents::Documents,
@@ -99,6 +100,11 @@ impl Distributor {
         let receiver = Arc::new(Receiver::new(parts.body_bytes_max, inflight, Arc::clone(&pipeline), reporter.clone()));
         let documents = Arc::new(Documents::new(Arc::clone(&receiver), parts.elasticsearch_labels, parts.place));
         Arc::new(Self { receiver, pipeline, reporter, documents, meter })
+    }
+
+    /// Accepts the lines that are not too old by the time of `witness`, if that is far behind the wall clock.
+    pub fn add_time_witness(&self, witness: TimeWitness) {
+        self.pipeline.age_clock.add_witness(witness);
     }
 
     /// The meter of received bytes.

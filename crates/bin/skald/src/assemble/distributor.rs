@@ -4,7 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
 use skald_distributor::{Distributor, DistributorParts, Place};
-use skald_ring::{DISTRIBUTOR_RING, INGESTER_RING};
+use skald_model::Timestamp;
+use skald_ring::{DISTRIBUTOR_RING, INGESTER_RING, Rings};
 
 use crate::{process::Process, usage};
 
@@ -55,9 +56,19 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
             registry,
         })
     });
+    let gossip = shared.gossip.clone();
+    distributor.add_time_witness(Arc::new(move || last_heartbeat(&gossip.snapshot())));
+    let witnessed = process.trusted_time.clone();
+    distributor.add_time_witness(Arc::new(move || witnessed.get()?()));
     usage::report(process, distributor.meter());
     let drained = Arc::clone(&distributor);
     process.lifecycle.add_drain_step("distributor", move || async move { drained.shutdown().await });
     process.distributor = Some(distributor.clone());
     Ok(distributor)
+}
+
+/// The time by the clocks of the ingesters.
+fn last_heartbeat(rings: &Rings) -> Option<Timestamp> {
+    let millis = rings.records(INGESTER_RING).map(|record| record.instance.heartbeat_ms).max()?;
+    Some(Timestamp::from_millis(i64::try_from(millis).ok()?))
 }
