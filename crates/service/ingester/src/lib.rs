@@ -58,7 +58,7 @@ mod volume;
 
 pub use gateways::Gateways;
 pub use service::{ForeignVolume, Ingester, IngesterError, IngesterParts};
-pub use settings::{BucketKind, DiskSpace, DiskUsage, Entropy, Settings, disk_usage_of};
+pub use settings::{BucketKind, DiskSpace, DiskUsage, Entropy, Settings, disk_size_of, disk_usage_of};
 pub use skald_wal::Origin;
 
 #[cfg(test)]

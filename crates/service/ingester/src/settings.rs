@@ -17,6 +17,13 @@ const DISK_FREE_BYTES: u64 = 2 << 30;
 /// Four memtables of the usual size, or two of the largest: one is uploaded while the next is filled.
 const FROZEN_BYTES_MAX: u64 = 256 << 20;
 
+/// Beside a directory store, a memtable takes at most one part of the disk in this many. Its flush, and then its fold,
+/// must fit into the space at which pushes are refused.
+const MEMTABLE_DISK_DIVISOR: u64 = 32;
+
+/// Smallest memtable on a small disk.
+const MEMTABLE_BYTES_MIN: u64 = 256 << 10;
+
 /// Source of random numbers for writer ids, flush ids and the salts of WAL files.
 pub type Entropy = Arc<dyn Fn() -> u64 + Send + Sync>;
 /// Returns the usage of the WAL's file system, or `None` if it is unknown.
@@ -133,6 +140,17 @@ impl Settings {
         }
     }
 
+    /// Makes memtables small enough for a disk of `size_bytes`, if the bucket is a directory.
+    #[must_use]
+    pub fn fitted_to_disk(mut self, size_bytes: Option<u64>) -> Self {
+        let share = size_bytes.map_or(u64::MAX, |size| (size / MEMTABLE_DISK_DIVISOR).max(MEMTABLE_BYTES_MIN));
+        if matches!(self.bucket, BucketKind::Directory { .. }) {
+            self.memtable_bytes = self.memtable_bytes.min(share);
+            self.frozen_bytes_max = self.frozen_bytes_max.min(share.saturating_mul(2));
+        }
+        self
+    }
+
     /// Returns true if pushes must be rejected to keep the remaining space for flushes.
     pub(crate) fn is_full(&self, space: DiskSpace) -> bool {
         space.used >= self.disk_full_threshold && space.free_bytes < self.disk_free_bytes
@@ -146,4 +164,32 @@ pub fn disk_usage_of(dir: PathBuf) -> DiskUsage {
         let free = stat.f_bavail as f64 / (stat.f_blocks.max(1)) as f64;
         Some(DiskSpace { used: 1.0 - free, free_bytes: stat.f_bavail.saturating_mul(stat.f_frsize) })
     })
+}
+
+/// The size of the file system of `dir`, or `None` if it is unknown.
+pub fn disk_size_of(dir: &Path) -> Option<u64> {
+    let stat = rustix::fs::statvfs(dir).ok()?;
+    Some(stat.f_blocks.saturating_mul(stat.f_frsize)).filter(|&size| size > 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memtables_shrink_only_beside_a_directory_store_on_a_small_disk() {
+        let usual = Settings::from_config(&IngesterConfig::default(), Path::new("wal"));
+        let directory = BucketKind::Directory { created_ms: 0 };
+        let unchanged = (usual.memtable_bytes, usual.frozen_bytes_max);
+        for (bucket, size, expect) in [
+            (directory, Some(64 << 20), (2 << 20, 4 << 20)),
+            (directory, Some(1 << 20), (256 << 10, 512 << 10)),
+            (directory, Some(100 << 30), unchanged),
+            (directory, None, unchanged),
+            (BucketKind::Remote, Some(64 << 20), unchanged),
+        ] {
+            let fitted = Settings { bucket, ..usual.clone() }.fitted_to_disk(size);
+            assert_eq!((fitted.memtable_bytes, fitted.frozen_bytes_max), expect, "{bucket:?} {size:?}");
+        }
+    }
 }

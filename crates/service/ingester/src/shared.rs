@@ -17,7 +17,7 @@ use skald_runtime::Clock;
 use skald_wal::{Location, Wal, WalDir};
 use skald_wire::RpcError;
 use tokio::{
-    sync::{OwnedSemaphorePermit, RwLock, Semaphore},
+    sync::{Notify, OwnedSemaphorePermit, RwLock, Semaphore},
     time::timeout,
 };
 
@@ -62,6 +62,9 @@ pub(crate) struct Shared {
     pub(crate) accepts_pushes: RwLock<bool>,
     wal: OnceLock<Wal>,
     pub(crate) disk_full: AtomicBool,
+    /// Whether a burst could fill the disk between two ticks. Each push then notifies `disk_check`.
+    pub(crate) disk_tight: AtomicBool,
+    pub(crate) disk_check: Notify,
     pub(crate) healthy: AtomicUsize,
     /// [`skald_ring::RingView::flush_up_to_ms`].
     pub(crate) flush_up_to_ms: AtomicU64,
@@ -106,6 +109,8 @@ impl Shared {
             accepts_pushes: RwLock::new(true),
             wal: OnceLock::new(),
             disk_full: AtomicBool::new(false),
+            disk_tight: AtomicBool::new(false),
+            disk_check: Notify::new(),
             healthy: AtomicUsize::new(1),
             flush_up_to_ms: AtomicU64::new(0),
             push_permits: Semaphore::new(PUSH_BYTES_MAX),
@@ -197,9 +202,13 @@ impl Shared {
 
     /// Rejects a push while the disk is nearly full. The remaining space is for flushes, which free more.
     pub(crate) fn check_disk(&self) -> Result<(), RpcError> {
+        if self.disk_tight.load(Relaxed) {
+            self.disk_check.notify_one();
+        }
         match self.disk_full.load(Relaxed) {
             true => Err(RpcError::Unavailable(
-                "the disk of the write-ahead log is nearly full: free some of it, or raise ingester.wal.disk_full_threshold"
+                "the disk of the write-ahead log is nearly full: free some of it, or raise ingester.wal.disk_full_threshold; \
+                 if it also holds the store, see compactor.retention_disk_percent"
                     .into(),
             )),
             false => Ok(()),

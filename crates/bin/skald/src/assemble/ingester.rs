@@ -18,7 +18,7 @@ use prometheus_client::registry::Registry;
 use skald_config::{Backend, StorageConfig};
 use skald_disk::RealDisk;
 use skald_gossip::LifecyclerConfig;
-use skald_ingester::{BucketKind, Ingester, IngesterParts, Origin, Settings, disk_usage_of};
+use skald_ingester::{BucketKind, Ingester, IngesterParts, Origin, Settings, disk_size_of, disk_usage_of};
 use skald_ring::{INDEX_GATEWAY_RING, INGESTER_RING};
 use skald_server::{ApiError, Lifecycle, Tenant};
 use skald_wire::{
@@ -54,7 +54,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
                 bucket: skald_storage::address(&shared.config.storage_config)?,
             },
             ..Settings::from_config(config, &config.wal.dir)
-        },
+        }
+        .fitted_to_disk(disk_size_of(&config.wal.dir)),
         disk: Arc::new(RealDisk),
         flush_disk: Arc::new(RealDisk),
         store,

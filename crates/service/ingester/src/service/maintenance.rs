@@ -26,6 +26,10 @@ impl Ingester {
             tokio::select! {
                 () = self.stop.cancelled() => return,
                 _ = ticks.tick() => {}
+                () = self.shared.disk_check.notified() => {
+                    self.refresh_disk().await;
+                    continue;
+                }
             }
             self.refresh_status().await;
             let now_ns = self.shared.clock.now_ns();
@@ -73,9 +77,14 @@ impl Ingester {
         let ring = self.gossip.view(INGESTER_RING, &self.shared.ring);
         self.shared.healthy.store(ring.healthy_count(), Relaxed);
         self.shared.flush_up_to_ms.store(ring.flush_up_to_ms(), Relaxed);
+        self.refresh_disk().await;
+    }
+
+    async fn refresh_disk(&self) {
         let usage = self.disk_usage.clone();
         let Some(space) = blocking(move || usage()).await.expect("the disk check does not panic") else { return };
         self.shared.metrics.disk_usage_percent.set((space.used * 100.0) as i64);
+        self.shared.disk_tight.store(space.free_bytes < self.shared.settings.disk_free_bytes, Relaxed);
         let full = self.shared.settings.is_full(space);
         if full != self.shared.disk_full.swap(full, Relaxed) {
             match full {
