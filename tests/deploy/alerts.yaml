@@ -24,3 +24,14 @@ tests:
         eval_time: 180m
         exp_samples: [{labels: '{alertname="SkaldMergesLag", namespace="behind"}', value: 1}]
       - {expr: *firing, eval_time: 190m}
+  - interval: 5m
+    input_series:
+      - {series: 'skald_compactor_clock_doubt_seconds{namespace="behind", pod="a"}', values: 0 86400+0x3 0}
+      - {series: 'skald_compactor_clock_doubt_seconds{namespace="behind", pod="b"}', values: 0+0x5}
+      - {series: 'skald_compactor_clock_doubt_seconds{namespace="busy", pod="a"}', values: 0 86400 0+0x3}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 5m}
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="SkaldClockInDoubt", namespace="behind"}', value: 1}]
+      - {expr: *firing, eval_time: 25m}

@@ -41,6 +41,8 @@ pub struct CompactorConfig {
     pub seal_after: Duration,
     /// Percentage of a directory store's disk above which the oldest rows go. 0 sets no limit.
     pub disk_percent: u32,
+    /// Percentage of that disk from which ingesters refuse pushes. It is freed before that.
+    pub refusal_percent: u32,
     /// Whether only one replica flushes each row. Otherwise one compactor folds all logs, so that it sees all copies.
     pub has_frames: bool,
     /// Cores that folds may use, and merges as well.
@@ -68,6 +70,7 @@ impl Default for CompactorConfig {
             gc_interval: Duration::from_secs(3600),
             seal_after: Duration::from_secs(3600),
             disk_percent: 0,
+            refusal_percent: 90,
             has_frames: true,
             cores: 1,
             part_bytes: 32 << 20,

@@ -12,8 +12,9 @@
 //! - `summarise`: keeps the summaries of large windows up to date.
 //! - `gc`: deletes unreferenced objects.
 //! - `tidy`: archives settled delete requests, and retires ended logs.
+//! - `relief`: frees the disk of a directory store, with the help of the others.
 //!
-//! Each job is a struct with its own state between rounds, and none depends on another. A job selects the work;
+//! Each job is a struct with its own state between rounds, and only `cut` and `relief` use others. A job selects the work;
 //! [`Context`] rewrites and commits it. Labels such as C2 refer to the protocol in `docs/format/catalog.md`.
 
 mod context;
@@ -25,6 +26,7 @@ mod gc;
 mod heal;
 mod mend;
 mod merge;
+mod relief;
 mod review;
 mod seal;
 mod summarise;
@@ -40,6 +42,7 @@ pub(crate) use self::{
     heal::{HealJob, find_incomplete},
     mend::{FlawSearch, MendJob},
     merge::MergeJob,
+    relief::Relief,
     review::ReviewJob,
     seal::SealJob,
     summarise::SummariseJob,

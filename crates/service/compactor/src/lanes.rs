@@ -14,12 +14,13 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     error::CompactError,
-    jobs::Context,
+    jobs::{Context, Relief},
     notify::{Announcer, Notifier},
     rewrite::Part,
     round::{Lane, Round, Scope},
     rules::Rules,
     summary::FoldSummary,
+    time::Now,
     worker::{Worker, WorkerHandle},
 };
 
@@ -29,12 +30,17 @@ const PARTS_MAX: usize = 64;
 /// Forced rounds that run or wait. Further callers wait before theirs is accepted.
 const ROUNDS_MAX: usize = 8;
 
+/// Times that a forced round frees the disk and goes on, after it has filled it with replaced objects.
+const RESUMPTIONS_MAX: usize = 16;
+
 /// The running lanes. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Lanes {
     fold: WorkerHandle,
     merge: WorkerHandle,
     collect: WorkerHandle,
+    /// `None` unless the store is a directory.
+    relief: Option<Relief>,
     /// Shares its rewriter with the lane of merges.
     context: Arc<Context>,
     notifier: Notifier,
@@ -62,9 +68,26 @@ impl Lanes {
             tasks.spawn(shutdown.clone().run_until_cancelled_owned(working));
             handle
         });
+        let relief = Relief::new(&context, notifier.clone());
+        if let Some(relief) = relief.clone() {
+            let watching = restarting("disk relief", relief, |relief| Box::pin(relief.clone().watch()));
+            tasks.spawn(shutdown.clone().run_until_cancelled_owned(watching));
+        }
         let parts = Arc::new(Semaphore::new(PARTS_MAX));
         let rounds = Arc::new(Semaphore::new(ROUNDS_MAX));
-        Self { fold, merge, collect, context: Arc::new(context), notifier, announcer, parts, rounds, tasks, shutdown }
+        Self {
+            fold,
+            merge,
+            collect,
+            relief,
+            context: Arc::new(context),
+            notifier,
+            announcer,
+            parts,
+            rounds,
+            tasks,
+            shutdown,
+        }
     }
 
     /// Stops all lanes and waits for them.
@@ -80,7 +103,7 @@ impl Lanes {
         let lanes = self.clone();
         let round = self.tasks.spawn(async move {
             let _accepted = accepted;
-            lanes.shutdown.run_until_cancelled(lanes.run_all()).await
+            lanes.shutdown.run_until_cancelled(lanes.run_with_room()).await
         });
         round.await.ok().flatten().unwrap_or(Err(CompactError::Stopping))
     }
@@ -97,6 +120,24 @@ impl Lanes {
             round.add(self.collect.run_now(Scope::All).await);
         }
         self.announcer.flush().await;
+        round.finish()
+    }
+
+    /// Runs all lanes, and frees the disk of a directory store before and after.
+    async fn run_with_room(&self) -> Result<FoldSummary, CompactError> {
+        let Some(relief) = &self.relief else { return self.run_all().await };
+        let mut round = Round::default();
+        round.add(relief.run_now().await);
+        for left in (0..=RESUMPTIONS_MAX).rev() {
+            let before = self.announcer.newest();
+            let outcome = self.run_all().await;
+            let has_progressed = self.announcer.newest() > before;
+            round.add(relief.run_now().await);
+            if left == 0 || !has_progressed || !outcome.as_ref().is_err_and(CompactError::is_full) {
+                round.add(outcome);
+                break;
+            }
+        }
         round.finish()
     }
 
@@ -136,7 +177,8 @@ impl CompactorApi for Lanes {
         let part = Part::from_request(&request)?;
         let Context { rewriter, limits, config, deletions, metrics, .. } = &*self.context;
         let root = Arc::new(Root::genesis(SHARD_ZERO));
-        let rules = Rules::new(limits, config, Timestamp(request.bucket_time_ns), Vec::new(), root, deletions.clone());
+        let now = Now::at(Timestamp(request.bucket_time_ns));
+        let rules = Rules::new(limits, config, now, Vec::new(), root, deletions.clone());
         let merge = Box::pin(rewriter.merge_part(&part, &rules, Timestamp(request.created_ns)));
         let outcome = self.shutdown.run_until_cancelled(merge).await;
         let written = outcome.unwrap_or(Err(CompactError::Stopping)).map_err(rpc_error)?;

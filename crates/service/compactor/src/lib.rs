@@ -7,6 +7,7 @@
 //!
 //! Modules, from the bottom up:
 //!
+//! - `time`: the trusted time. `disk`, `overlaps`: how full a disk may get, and which runs may be copies.
 //! - `rules`, `sizes`, `indexes`: retention and delete requests, and batched reads of section indexes.
 //! - `state`: a compactor's view of the catalog, with refresh and commit. Independent of the jobs.
 //! - `inspect`: finds the unreadable rows of an object.
@@ -21,14 +22,17 @@
 //! Invariants:
 //!
 //! - Nothing is visible before its root is committed.
-//! - An object is never deleted while a root younger than the grace period references it.
 //! - A SEAL is deleted only after a root has retired its log, and a delete record only once an archive has it.
+//! - An object is never deleted while a root younger than the grace period references it, unless the store is
+//!   nearly full.
+//! - Rows are removed only by the trusted time.
 //! - Unreadable rows leave the catalog only together with a loss record.
 //! - A job that is killed, fails or loses its generation leaves only garbage objects behind.
 
 mod api;
 mod config;
 mod deletions;
+mod disk;
 mod division;
 mod error;
 mod floors;
@@ -40,6 +44,7 @@ mod lanes;
 mod metrics;
 mod neighbours;
 mod notify;
+mod overlaps;
 mod rewrite;
 mod round;
 mod rules;
@@ -51,13 +56,15 @@ mod summary;
 mod survey;
 #[cfg(test)]
 mod tests;
+mod time;
 mod worker;
 
 pub use config::CompactorConfig;
+pub use disk::DiskSpace;
 pub use error::CompactError;
 pub use ids::{RandomIds, random_ids};
 pub use notify::{Announce, MarkSealed};
 pub use rules::LimitsOf;
 pub use service::{Compactor, CompactorParts};
-pub use sizes::{DiskSpace, MeasureDisk};
+pub use sizes::MeasureDisk;
 pub use summary::FoldSummary;

@@ -8,7 +8,7 @@ use skald_catalog::{Content, LossRecord, LossState};
 use skald_model::Timestamp;
 use skald_server::MetricRegistry;
 
-use crate::{sizes::DiskSpace, summary::FoldSummary};
+use crate::{disk::DiskSpace, summary::FoldSummary};
 
 /// Tenants with a series for their cutoff: those whose lines reach back least.
 const CUTOFF_SERIES_MAX: usize = 100;
@@ -40,6 +40,7 @@ pub(crate) struct CompactorMetrics {
     pub(crate) helped_rows: Counter,
     oldest_line_age: Gauge,
     cutoff_ages: Family<[(&'static str, String); 1], Gauge>,
+    pub(crate) clock_doubt: Gauge,
     disk_used: Gauge,
     disk_size: Gauge,
     losses: Family<[(&'static str, &'static str); 1], Gauge>,
@@ -81,6 +82,8 @@ impl CompactorMetrics {
                 .metric("skald_compactor_oldest_line_age_seconds", "Age of the oldest folded line"),
             cutoff_ages: registry
                 .metric("skald_compactor_cutoff_age_seconds", "How far back retention by size lets lines reach"),
+            clock_doubt: registry
+                .metric("skald_compactor_clock_doubt_seconds", "Jump of the store's clock that removes no lines yet"),
             disk_used: registry.metric("skald_compactor_store_disk_used_bytes", "Use of a directory store's disk"),
             disk_size: registry.metric("skald_compactor_store_disk_size_bytes", "Size of a directory store's disk"),
             losses: registry.metric("skald_compactor_losses", losses),
@@ -116,7 +119,7 @@ impl CompactorMetrics {
 
     /// Resets the backlog of a compactor without a share.
     pub(crate) fn stop_working(&self) {
-        for gauge in [&self.tail_age, &self.tail_objects, &self.merge_backlog] {
+        for gauge in [&self.tail_age, &self.tail_objects, &self.merge_backlog, &self.clock_doubt] {
             gauge.set(0);
         }
     }

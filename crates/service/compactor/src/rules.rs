@@ -7,13 +7,13 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use skald_catalog::{DeleteChange, DeleteInForce, DeleteRequest, Entry, KeepClass, Root, Standing};
+use skald_catalog::{DeleteChange, DeleteInForce, DeleteRequest, Entry, KeepClass, Root, Standing, kept_after};
 use skald_limits::{DeletionMode, Limits};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Deletion, Keep, Retention, Visible};
 use skald_segment::SectionEntry;
 
-use crate::{config::CompactorConfig, deletions::Deletions, error::CompactError};
+use crate::{config::CompactorConfig, deletions::Deletions, error::CompactError, time::Now};
 
 /// Looks up a tenant's current limits.
 pub type LimitsOf = Arc<dyn Fn(&TenantId) -> Arc<Limits> + Send + Sync>;
@@ -65,8 +65,8 @@ pub(crate) fn fate(entry: &Entry, retention: &Retention, now: Timestamp) -> Fate
 pub(crate) struct Rules {
     limits: LimitsOf,
     enabled: bool,
-    /// The bucket's time, or an earlier one. A fast local clock must not expire rows.
-    now: Timestamp,
+    /// Rows go by its trusted time. Neither a fast local clock nor a jump may expire them.
+    now: Now,
     /// Requests whose rows may be removed.
     due: Vec<DeleteRequest>,
     /// Pending requests whose rows may not be removed yet.
@@ -87,13 +87,13 @@ impl Rules {
     pub(crate) fn new(
         limits: &LimitsOf,
         config: &CompactorConfig,
-        now: Timestamp,
+        now: Now,
         requests: Vec<DeleteInForce>,
         root: Arc<Root>,
         deletions: Deletions,
     ) -> Self {
         let is_due = |request: &DeleteRequest| {
-            request.created_at.later_by(config.delete_cancel_period) <= now
+            now.created(request).later_by(config.delete_cancel_period) <= now.trusted
                 && limits(&request.tenant).deletion_mode == DeletionMode::FilterAndDelete
         };
         let mut due = Vec::new();
@@ -154,17 +154,28 @@ impl Rules {
             // Queries apply a finished request only to flushed rows, so a fold must drop all that they hide.
             deletions.push(if is_fold && !request.is_pending() { deletion.hiding_undecided() } else { deletion });
         }
-        Ok((Visible::new(retention.clone(), self.now, deletions).cut_off(self.cutoff(tenant)), requests))
+        Ok((Visible::new(retention.clone(), self.now(), deletions).cut_off(self.cutoff(tenant)), requests))
     }
 
     /// The time at which rows expire.
     pub(crate) fn now(&self) -> Timestamp {
-        self.now
+        self.now.trusted
     }
 
-    /// The time of the earliest row of `tenant` that retention by size keeps.
+    /// The time of the earliest row of `tenant` that retention by size keeps. A cutoff in the future removes nothing.
     pub(crate) fn cutoff(&self, tenant: &TenantId) -> Timestamp {
-        if self.enabled { self.root.cutoff(tenant) } else { Timestamp::MIN }
+        let cutoff = self.root.cutoff(tenant);
+        if self.enabled && !self.now.is_ahead(cutoff) { cutoff } else { Timestamp::MIN }
+    }
+
+    /// Estimates the stored bytes that a rewrite of `sections` keeps.
+    pub(crate) fn kept_bytes<'a>(&self, sections: impl IntoIterator<Item = &'a SectionEntry>) -> u64 {
+        let kept = sections.into_iter().map(|section| {
+            let tenant = &section.key.tenant;
+            let since = self.retention(tenant).longest().since(self.now());
+            kept_after(section, section.stored_bytes, since.max(self.cutoff(tenant)))
+        });
+        kept.sum()
     }
 
     /// Records the failure of `request`, if its `deletion` has failed.
@@ -191,7 +202,7 @@ impl Rules {
         let mut failed = self.done.iter().filter(|request| self.has_failed(request));
         let request = failed.find(|request| !pending.clone().any(|other| covers_same_rows(request, other)))?;
         // The time is part of a request's identity.
-        let created_at = self.now.max(request.created_at.saturating_add(1));
+        let created_at = self.now().max(request.created_at.saturating_add(1));
         Some(DeleteRequest { created_at, sections: 0, rows: 0, finished_at: None, ..request.clone() })
     }
 
@@ -200,7 +211,7 @@ impl Rules {
         // All streams of a section have the same periods, so the first stream represents them.
         let mut shorter = retention.shorter(&section.first).into_iter();
         // The job has dropped all rows of the periods that have already passed.
-        match shorter.find(|keep| section.tmax >= keep.since(self.now)) {
+        match shorter.find(|keep| section.tmax >= keep.since(self.now())) {
             Some(next) => partial_class(retention, next),
             None => class(retention, retention.of(&section.first)),
         }

@@ -1,9 +1,8 @@
 //! The service: wires the lanes and the HTTP API together, and shuts them down.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use axum::Router;
-use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
 use skald_catalog::{Catalog, DeleteLedger, RootCursor, SHARD_ZERO};
@@ -13,13 +12,14 @@ use skald_ring::{RingConfig, Rings};
 use skald_runtime::{Clock, MonotonicClock};
 use skald_server::Workers;
 use skald_wire::api::{ClientFactory, CompactorApi, GatewayApi};
-use tokio::sync::watch;
+use tokio::{sync::watch, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     api::{self, Api, RequestStore},
     config::CompactorConfig,
     deletions::Deletions,
+    disk::DiskPolicy,
     division::Division,
     error::CompactError,
     ids::RandomIds,
@@ -33,7 +33,11 @@ use crate::{
     sizes::{MeasureDisk, Sizes},
     state::CatalogState,
     summary::FoldSummary,
+    time::TrustedClock,
 };
+
+/// Time for which a start or a shutdown waits for the time record.
+const TIME_RECORD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Dependencies and settings of a [`Compactor`].
 pub struct CompactorParts {
@@ -75,6 +79,7 @@ pub struct CompactorParts {
 pub struct Compactor {
     lanes: Lanes,
     api: Arc<Api>,
+    time: TrustedClock,
 }
 
 impl Compactor {
@@ -84,7 +89,14 @@ impl Compactor {
         let catalog = Catalog::new(parts.store, SHARD_ZERO);
         let CompactorConfig { grace, retention_enabled, delete_cancel_period, has_frames, disk_percent, .. } =
             parts.config;
-        let sizes = Sizes { limits: parts.limits.clone(), measure_disk: parts.measure_disk, disk_percent };
+        let local_clock = parts.measure_disk.is_some().then(|| parts.wall_clock.clone());
+        let time = TrustedClock::new(catalog.clone(), parts.clock.clone(), local_clock, metrics.clock_doubt.clone());
+        let sizes = Sizes {
+            limits: parts.limits.clone(),
+            measure_disk: parts.measure_disk,
+            disk_policy: DiskPolicy { limit: disk_percent, refusal: parts.config.refusal_percent },
+            merge: parts.config.merge.clone(),
+        };
         let notifier = Notifier {
             neighbours: Neighbours {
                 rings: parts.rings,
@@ -102,7 +114,7 @@ impl Compactor {
         let workers = Workers::for_each_core().with_memory(parts.memory.clone());
         let deletions = Deletions::new(workers, metrics.failed_delete_requests.clone());
         let api = Arc::new(Api {
-            requests: RequestStore::new(catalog.clone(), cursor, parts.ids.clone(), notifier.clone()),
+            requests: RequestStore::new(catalog.clone(), cursor, time.clone(), parts.ids.clone(), notifier.clone()),
             limits: parts.limits.clone(),
             deletions: deletions.clone(),
             sizes: sizes.clone(),
@@ -121,15 +133,25 @@ impl Compactor {
             deletes: DeleteLedger::default(),
             deletions,
             rewriter,
+            rewriting: Arc::default(),
+            configured: Arc::new(parts.config.clone()),
             config: parts.config,
             limits: parts.limits,
             metrics,
             wall_clock,
             clock,
             bucket_time: Timestamp::MIN,
-            shared_bucket_time: Arc::new(Mutex::new(Timestamp::MIN)),
+            time: time.clone(),
         };
-        Arc::new(Self { lanes: Lanes::start(context, notifier, parts.shutdown), api })
+        Arc::new(Self { lanes: Lanes::start(context, notifier, parts.shutdown), api, time })
+    }
+
+    /// Returns a source of the trusted time that costs no request. Waits briefly until it has one.
+    pub async fn trusted_time(&self) -> Arc<dyn Fn() -> Option<Timestamp> + Send + Sync> {
+        // The lanes load it later if this fails.
+        let _ = timeout(TIME_RECORD_TIMEOUT, self.time.prepare()).await;
+        let time = self.time.clone();
+        Arc::new(move || time.estimate())
     }
 
     /// Runs all jobs on everything now in the bucket and waits for them. The other compactors do their shares, and this
@@ -154,5 +176,7 @@ impl Compactor {
     /// Stops the lanes and waits for them.
     pub async fn shutdown(&self) {
         self.lanes.shutdown().await;
+        // Without it, the next start takes the last minutes of this run for a jump.
+        let _ = timeout(TIME_RECORD_TIMEOUT, self.time.save()).await;
     }
 }

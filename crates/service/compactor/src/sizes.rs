@@ -1,31 +1,31 @@
 //! Retention by size: turns the tenants' sizes and the state of the disk into cutoffs.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
 
-use serde::Serialize;
-use skald_catalog::{Catalog, Content, Cutoffs, Entry, keys, raise_cutoffs};
+use skald_catalog::{Catalog, Content, Cutoffs, Entry, MergePolicy, kept_after, keys, raise_cutoffs};
 use skald_model::{TenantId, Timestamp};
 use skald_runtime::blocking;
 
 use crate::{
+    disk::{DiskPolicy, DiskSpace},
     error::CompactError,
+    overlaps::{Overlap, find_overlaps, stored_bytes},
     rules::{Fate, LimitsOf, fate, retention},
+    time::Now,
 };
 
 /// The limit on the disk spares rows of this age. Other files may fill the disk, and the latest lines may say why.
-const DISK_SPARES: Duration = Duration::from_secs(3600);
+pub(crate) const DISK_SPARES: Duration = Duration::from_secs(3600);
 
 /// Percentage from which a disk without a limit is announced as nearly full. Ingesters reject pushes from 90.
 const DISK_WARNING_PERCENT: u64 = 80;
 
-/// The space of a file system, without the part that is reserved for its administrator.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct DiskSpace {
-    /// Bytes of all files.
-    pub used_bytes: u64,
-    /// Used and available bytes.
-    pub size_bytes: u64,
-}
+/// Runs that may be copies are merged ahead of their time once they fill one part in this many of a tenant's size.
+const OVERLAP_DIVISOR: u64 = 10;
 
 /// Measures the disk of a directory store. May block. Returns `None` if that fails.
 pub type MeasureDisk = Arc<dyn Fn() -> Option<DiskSpace> + Send + Sync>;
@@ -35,19 +35,20 @@ pub type MeasureDisk = Arc<dyn Fn() -> Option<DiskSpace> + Send + Sync>;
 pub(crate) struct Sizes {
     pub(crate) limits: LimitsOf,
     pub(crate) measure_disk: Option<MeasureDisk>,
-    pub(crate) disk_percent: u32,
+    pub(crate) disk_policy: DiskPolicy,
+    pub(crate) merge: MergePolicy,
 }
 
 impl Sizes {
     pub(crate) async fn disk(&self) -> Option<DiskSpace> {
         let measure = self.measure_disk.clone()?;
-        blocking(move || measure()).await.ok()?
+        blocking(move || measure()).await.ok()?.filter(|disk| disk.size_bytes > 0)
     }
 
     /// Announces a nearly full `disk`, unless retention `is_enabled` and has a limit for it.
     pub(crate) fn warning(&self, disk: DiskSpace, is_enabled: bool) -> Option<String> {
         let percent = disk.used_bytes.saturating_mul(100).checked_div(disk.size_bytes)?;
-        let has_limit = is_enabled && self.disk_percent > 0;
+        let has_limit = is_enabled && self.disk_policy.limit > 0;
         (percent >= DISK_WARNING_PERCENT && !has_limit).then(|| {
             format!(
                 "the disk of the store is {percent} % full, and pushes fail once it has no room; to remove the oldest \
@@ -57,11 +58,12 @@ impl Sizes {
     }
 
     /// The cutoffs under which `content` keeps within the limits at `now`. They only rise, until a tenant has no limit.
+    /// Runs that may be copies count only once they are merged.
     pub(crate) async fn cutoffs(
         &self,
         catalog: &Catalog,
         content: &Arc<Content>,
-        now: Timestamp,
+        now: Now,
     ) -> Result<Cutoffs, CompactError> {
         let room = self.room_on_disk(catalog).await?;
         let sizes = self.clone();
@@ -69,28 +71,94 @@ impl Sizes {
         blocking(move || sizes.plan(&content, room, now)).await.map_err(CompactError::from_blocking)
     }
 
-    /// Whether a size or the disk limits the rows of `tenant`.
-    pub(crate) fn has_limit(&self, tenant: &TenantId) -> bool {
-        self.disk_percent > 0 || (self.limits)(tenant).retention_size.bytes() > 0
+    /// The cutoffs of `content`, raised until the `stored` sections fit on the disk as they are.
+    pub(crate) async fn disk_cutoffs(
+        &self,
+        catalog: &Catalog,
+        content: Arc<Content>,
+        stored: Vec<Entry>,
+        now: Now,
+    ) -> Result<Cutoffs, CompactError> {
+        let mut cutoffs = content.root().cutoffs.clone();
+        let Some(room) = self.room_on_disk(catalog).await? else { return Ok(cutoffs) };
+        let sizes = self.clone();
+        let plan = move || {
+            let entries: Vec<&Entry> = sizes.limited(&stored, now).into_values().flatten().collect();
+            raise_cutoffs(&mut cutoffs, &entries, room, now.for_sizes().earlier_by(DISK_SPARES));
+            cutoffs
+        };
+        blocking(plan).await.map_err(CompactError::from_blocking)
     }
 
-    fn plan(&self, content: &Content, room: Option<u64>, now: Timestamp) -> Cutoffs {
+    /// The overlaps of the tenants that exceed their size unless these are copies. Small ones wait, unless `forced`.
+    pub(crate) async fn decisive_overlaps(
+        &self,
+        content: Arc<Content>,
+        now: Now,
+        forced: bool,
+    ) -> Result<Vec<Overlap>, CompactError> {
+        let sizes = self.clone();
+        let find = move || {
+            let mut decisive = Vec::new();
+            for (tenant, entries) in sizes.limited(content.entries(), now) {
+                let size = (sizes.limits)(tenant).retention_size.bytes();
+                let cutoff = content.root().cutoff(tenant);
+                let kept = entries.iter().map(|entry| kept_after(&entry.section, entry.section.stored_bytes, cutoff));
+                if size == 0 || kept.sum::<u64>() <= size {
+                    continue;
+                }
+                let overlaps = sizes.overlaps(&content, tenant);
+                let uncounted = stored_bytes(overlaps.iter().flat_map(|overlap| &overlap.possible_copies));
+                if forced || uncounted > size / OVERLAP_DIVISOR {
+                    decisive.extend(overlaps);
+                }
+            }
+            decisive
+        };
+        blocking(find).await.map_err(CompactError::from_blocking)
+    }
+
+    fn overlaps(&self, content: &Content, tenant: &TenantId) -> Vec<Overlap> {
+        find_overlaps(content.find(tenant, Timestamp::MIN..Timestamp::MAX), &self.merge)
+    }
+
+    /// Whether a size or the disk limits the rows of `tenant`.
+    pub(crate) fn has_limit(&self, tenant: &TenantId) -> bool {
+        self.disk_policy.limit > 0 || (self.limits)(tenant).retention_size.bytes() > 0
+    }
+
+    /// The `entries` of each tenant with a limit. Those that only a doubted time has expired still take space.
+    fn limited<'a>(
+        &self,
+        entries: impl IntoIterator<Item = &'a Entry>,
+        now: Now,
+    ) -> BTreeMap<&'a TenantId, Vec<&'a Entry>> {
+        let mut tenants: BTreeMap<&TenantId, Vec<&Entry>> = BTreeMap::new();
+        entries.into_iter().for_each(|entry| tenants.entry(entry.tenant()).or_default().push(entry));
+        tenants.retain(|tenant, _| self.has_limit(tenant));
+        for (tenant, entries) in &mut tenants {
+            let periods = retention(&self.limits, true, tenant);
+            entries.retain(|entry| fate(entry, &periods, now.trusted) != Fate::Expired);
+        }
+        tenants
+    }
+
+    fn plan(&self, content: &Content, room: Option<u64>, now: Now) -> Cutoffs {
         let mut cutoffs = content.root().cutoffs.clone();
         cutoffs.retain(|tenant, _| self.has_limit(tenant));
-        let mut tenants: BTreeMap<&TenantId, Vec<&Entry>> = BTreeMap::new();
-        content.entries().for_each(|entry| tenants.entry(entry.tenant()).or_default().push(entry));
+        let overlaps = find_overlaps(content.entries(), &self.merge);
+        let copies: HashSet<_> = overlaps.iter().flat_map(|overlap| &overlap.possible_copies).map(Entry::key).collect();
+        let distinct = content.entries().filter(|entry| !copies.contains(&entry.key()));
         let mut all = Vec::new();
-        for (tenant, mut entries) in tenants.into_iter().filter(|(tenant, _)| self.has_limit(tenant)) {
-            let periods = retention(&self.limits, true, tenant);
-            entries.retain(|entry| fate(entry, &periods, now) != Fate::Expired);
+        for (tenant, entries) in self.limited(distinct, now) {
             let size = (self.limits)(tenant).retention_size.bytes();
             if size > 0 {
-                raise_cutoffs(&mut cutoffs, &entries, size, now);
+                raise_cutoffs(&mut cutoffs, &entries, size, now.for_sizes());
             }
             all.extend(entries);
         }
         if let Some(room) = room {
-            raise_cutoffs(&mut cutoffs, &all, room, now.earlier_by(DISK_SPARES));
+            raise_cutoffs(&mut cutoffs, &all, room, now.for_sizes().earlier_by(DISK_SPARES));
         }
         cutoffs
     }
@@ -98,14 +166,14 @@ impl Sizes {
     /// The bytes that the limit leaves for sections, beside other files. Replaced objects stay for the grace period, and
     /// count as free: otherwise every round until then would cut again.
     async fn room_on_disk(&self, catalog: &Catalog) -> Result<Option<u64>, CompactError> {
-        let Some(before) = self.disk().await.filter(|_| self.disk_percent > 0) else { return Ok(None) };
+        let Some(before) = self.disk().await.filter(|_| self.disk_policy.limit > 0) else { return Ok(None) };
         let mut objects = 0;
         for prefix in [keys::all_segments_prefix(catalog.shard()), keys::LOGS_PREFIX.to_owned()] {
             objects += catalog.list_all(&prefix).await?.iter().map(|meta| meta.size).sum::<u64>();
         }
         // Objects that come or go during the listing must not pass for other files.
-        let Some(after) = self.disk().await.filter(|disk| disk.size_bytes > 0) else { return Ok(None) };
+        let Some(after) = self.disk().await else { return Ok(None) };
         let others = before.used_bytes.min(after.used_bytes).saturating_sub(objects);
-        Ok(Some((after.size_bytes / 100 * u64::from(self.disk_percent)).saturating_sub(others)))
+        Ok(Some(self.disk_policy.target_bytes(after).saturating_sub(others)))
     }
 }

@@ -1,4 +1,5 @@
 mod adoption;
+mod clock;
 mod cluster;
 mod damage;
 mod deletion;
@@ -8,6 +9,7 @@ mod full_bucket;
 mod imported;
 mod progress;
 mod recovery;
+mod relief;
 mod repair;
 mod retries;
 mod round_trips;

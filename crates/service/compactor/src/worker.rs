@@ -124,6 +124,7 @@ impl Worker {
             metrics.stop_working();
             return Ok(FoldSummary::default());
         }
+        Box::pin(self.context.time.prepare()).await;
         let outcome = Box::pin(self.run_jobs(scope)).await;
         if self.lane == Lane::Fold {
             self.context.state.report_tail();
@@ -157,6 +158,9 @@ impl Worker {
             // The lane of folds polls the root. The others need it fresher only to plan among other compactors.
             Lane::Merge if !self.context.division.peers.is_empty() => _ = self.context.state.refresh().await?,
             Lane::Merge | Lane::Collect => self.context.state.follow(self.context.config.interval).await?,
+        }
+        if self.lane == Lane::Collect {
+            Box::pin(self.context.time.tick()).await;
         }
         if self.lane == Lane::Collect && self.context.division.is_leader {
             round.check(Box::pin(self.gc.run(&mut self.context, forced)).await);
@@ -272,7 +276,7 @@ impl Worker {
     /// Runs the most urgent job that has work. Returns `None` if none has, and an empty summary if it fails.
     async fn run_next(&mut self, round: &mut Round, forced: bool) -> Option<FoldSummary> {
         let context = &mut self.context;
-        context.bucket_time = *context.shared_bucket_time.lock();
+        context.begin_job().await;
         for &job in self.lane.jobs() {
             if !round.may_run(job) {
                 continue;

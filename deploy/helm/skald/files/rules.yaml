@@ -170,6 +170,13 @@ groups:
         annotations:
           summary: 'The lines of {{ $labels.tenant }} reach back only {{ $value | humanizeDuration }}'
           description: 'Retention by size has removed the older ones. Raise retention_size, enlarge the disk, or send fewer lines.'
+      - alert: SkaldClockInDoubt
+        expr: max by (namespace) (skald_compactor_clock_doubt_seconds) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The clock of the store has jumped {{ $value | humanizeDuration }} ahead'
+          description: 'Unless the compactors were off for so long, correct the clock or stop them. After two hours, retention removes lines by the new time: docs/retention-and-deletes.md#a-wrong-clock'
       - alert: SkaldStoreDiskFilling
         expr: |
           max by (namespace, instance) (

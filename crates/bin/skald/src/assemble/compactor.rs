@@ -53,6 +53,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             delete_cancel_period: settings.delete_request_cancel_period.0,
             delete_settle: shared.config.ingester.memtable_age.0 + SETTLE_MARGIN,
             disk_percent: settings.retention_disk_percent,
+            refusal_percent: (shared.config.ingester.wal.disk_full_threshold * 100.0).round() as u32,
             has_frames: shared.config.distributor.send_frames,
             cores: cores(process),
             ..CompactorConfig::default()
@@ -75,6 +76,10 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         shutdown: CancellationToken::new(),
     };
     let compactor = process.metrics.register(|registry| Compactor::start(parts, registry));
+    if process.distributor.is_some() {
+        // Cannot fail: only this role sets it, and each role is added once.
+        let _ = process.trusted_time.set(compactor.trusted_time().await);
+    }
     process.mount.grpc.add_service(compactor_server(compactor.peer_api()));
     process.route(compactor.router());
     process.lifecycle.add_drain_step("compactor", move || async move { compactor.shutdown().await });

@@ -167,9 +167,9 @@ async fn cancel(
     if !request.is_pending() {
         return Err(bad_request("deletion of request which is in process or already processed is not allowed"));
     }
-    let now = api.requests.now().await.map_err(catalog_error)?;
+    let now = api.requests.time().await.map_err(catalog_error)?;
     let forced = params.force == "true";
-    let late = !forced && request.created_at.later_by(api.cancel_period) < now;
+    let late = !forced && now.created(&request).later_by(api.cancel_period) < now.trusted;
     if late || !api.requests.cancel(&request, forced).await.map_err(catalog_error)? {
         return Err(bad_request(format!(
             "Cancellation of partially completed delete request or delete request past the deadline of {} since its \

@@ -13,10 +13,11 @@ use skald_server::ApiError;
 
 use super::common::{Api, Seconds, bad_request, bad_time, catalog_error, parse_time};
 use crate::{
+    disk::DiskSpace,
     error::CompactError,
     indexes::map_indexes,
     rules::{self, Fate, LimitsOf, fate},
-    sizes::DiskSpace,
+    time::Now,
 };
 
 /// Query parameters. `at` is the time to evaluate; if empty, the bucket's time is used.
@@ -43,15 +44,16 @@ pub(super) async fn retention(
     State(api): State<Arc<Api>>,
     Query(params): Query<Params>,
 ) -> Result<Json<Preview>, ApiError> {
-    let at = match params.at.as_str() {
-        "" => api.requests.now().await.map_err(catalog_error)?,
-        at => parse_time(at).ok_or_else(|| bad_request(bad_time("at")))?,
+    let now = match params.at.as_str() {
+        "" => api.requests.time().await.map_err(catalog_error)?,
+        at => Now::at(parse_time(at).ok_or_else(|| bad_request(bad_time("at")))?),
     };
+    let at = now.reading;
     let content = api.requests.content().await.map_err(catalog_error)?;
     let catalog = api.requests.catalog();
-    let cutoffs = api.sizes.cutoffs(catalog, &content, at).await.map_err(catalog_error)?;
+    let cutoffs = api.sizes.cutoffs(catalog, &content, now).await.map_err(catalog_error)?;
     let disk = api.sizes.disk().await;
-    let warning = disk.and_then(|disk| api.sizes.warning(disk, api.retention_enabled));
+    let warning = disk.and_then(|disk| api.sizes.warning(disk, api.retention_enabled)).or_else(|| now.warning());
     let tenants = preview(catalog, &content, &cutoffs, &api.limits, at).await.map_err(catalog_error)?;
     Ok(Json(Preview { enabled: api.retention_enabled, at: Seconds(at), tenants, disk, warning }))
 }

@@ -10,7 +10,12 @@ use skald_catalog::{
 use skald_model::{TenantId, Timestamp};
 use tokio::sync::Mutex;
 
-use crate::{error::CompactError, ids::RandomIds, notify::Notifier};
+use crate::{
+    error::CompactError,
+    ids::RandomIds,
+    notify::Notifier,
+    time::{Now, TrustedClock},
+};
 
 /// Commit attempts when others commit concurrently. Each attempt is quick.
 const COMMITS_MAX: usize = 20;
@@ -20,18 +25,30 @@ pub(crate) struct RequestStore {
     catalog: Catalog,
     cursor: Mutex<RootCursor>,
     ledger: Mutex<DeleteLedger>,
+    time: TrustedClock,
     ids: RandomIds,
     notifier: Notifier,
 }
 
 impl RequestStore {
-    pub(crate) fn new(catalog: Catalog, cursor: RootCursor, ids: RandomIds, notifier: Notifier) -> Self {
-        Self { catalog, cursor: Mutex::new(cursor), ledger: Mutex::default(), ids, notifier }
+    pub(crate) fn new(
+        catalog: Catalog,
+        cursor: RootCursor,
+        time: TrustedClock,
+        ids: RandomIds,
+        notifier: Notifier,
+    ) -> Self {
+        Self { catalog, cursor: Mutex::new(cursor), ledger: Mutex::default(), time, ids, notifier }
     }
 
     /// The bucket's time.
     pub(crate) async fn now(&self) -> Result<Timestamp, CompactError> {
-        Ok(Timestamp::from_millis(self.catalog.store_time_ms().await?))
+        Ok(self.time().await?.reading)
+    }
+
+    /// The bucket's time, and the trusted one.
+    pub(crate) async fn time(&self) -> Result<Now, CompactError> {
+        self.time.read().await
     }
 
     /// The shard's catalog.
@@ -58,6 +75,11 @@ impl RequestStore {
     /// Adds a request and returns it with its number. Queries that start afterwards hide its rows.
     pub(crate) async fn add(&self, mut request: DeleteRequest) -> Result<DeleteRequest, CompactError> {
         let content = self.content().await?;
+        let now = self.time.last();
+        if now.is_ahead(now.peak) {
+            // If the clock is wrong to have gone back, its correction must not end the cancel period.
+            request.created_at = now.peak;
+        }
         // The bucket's clock may count whole seconds. A repetition must not inherit a cancellation or a finish.
         while is_settled(content.root(), request.id()) {
             request.created_at = request.created_at.saturating_add(1);

@@ -2,15 +2,17 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
-use skald_catalog::{Change, Content, DeleteChange, DeleteLedger, Entry, EntryKey};
+use skald_blob::BlobError;
+use skald_catalog::{Change, Content, DeleteChange, DeleteLedger, Entry, EntryKey, keys};
 use skald_model::Timestamp;
 use skald_runtime::{Clock, MonotonicClock};
 use skald_wire::api::{ClientFactory, CompactorApi};
+use tokio::sync::RwLock;
 
 use crate::{
     config::CompactorConfig,
     deletions::Deletions,
+    disk::{DiskPolicy, DiskSpace},
     division::Division,
     error::CompactError,
     inspect::{Damage, inspect},
@@ -20,6 +22,7 @@ use crate::{
     sizes::Sizes,
     state::CatalogState,
     summary::FoldSummary,
+    time::{Now, TrustedClock},
 };
 
 /// State and services that a lane lends to its running job.
@@ -32,24 +35,52 @@ pub(crate) struct Context {
     pub(crate) deletes: DeleteLedger,
     pub(crate) deletions: Deletions,
     pub(crate) rewriter: Rewriter,
+    /// Held for reading while a job has output that no root references yet.
+    pub(crate) rewriting: Arc<RwLock<()>>,
+    /// The settings, with jobs no larger than the disk of a directory store allows.
     pub(crate) config: CompactorConfig,
+    /// The settings as they were given.
+    pub(crate) configured: Arc<CompactorConfig>,
     pub(crate) limits: LimitsOf,
     pub(crate) metrics: CompactorMetrics,
     /// Used for object keys and merge plans, never for expiry.
     pub(crate) wall_clock: Clock,
     pub(crate) clock: MonotonicClock,
-    /// The bucket's time as last read. Decides which rows have expired and which delete requests are due.
+    /// The trusted time as last read. Decides which rows have expired and which delete requests are due.
     pub(crate) bucket_time: Timestamp,
-    /// The last reading of any lane.
-    pub(crate) shared_bucket_time: Arc<Mutex<Timestamp>>,
+    pub(crate) time: TrustedClock,
 }
 
 impl Context {
-    /// Reads the bucket's time, stores it and returns it.
+    /// Takes the last reading of any lane, and fits the next job to the disk.
+    pub(crate) async fn begin_job(&mut self) {
+        self.bucket_time = self.time.last().trusted;
+        if let Some(disk) = self.sizes.disk().await {
+            self.fit_jobs_to(disk);
+        }
+    }
+
+    pub(super) fn fit_jobs_to(&mut self, disk: DiskSpace) {
+        self.config.policy.job_bytes_max = self.configured.policy.job_bytes_max.min(disk.job_bytes_max());
+        self.config.merge.job_bytes_max = self.configured.merge.job_bytes_max.min(disk.job_bytes_max());
+    }
+
+    /// How full the disk may get. Its limit applies only if retention is enabled.
+    pub(super) fn disk_policy(&self) -> DiskPolicy {
+        let policy = self.sizes.disk_policy;
+        if self.config.retention_enabled { policy } else { DiskPolicy { limit: 0, ..policy } }
+    }
+
+    /// Reads the trusted time, stores it and returns it.
     pub(super) async fn refresh_bucket_time(&mut self) -> Result<Timestamp, CompactError> {
-        self.bucket_time = Timestamp::from_millis(self.state.catalog().store_time_ms().await?);
-        *self.shared_bucket_time.lock() = self.bucket_time;
+        self.bucket_time = self.time.read().await?.trusted;
+        self.time.note_requests(&self.state.view().root().deletes);
         Ok(self.bucket_time)
+    }
+
+    /// The last reading of the bucket's clock, with the trusted time of this job.
+    pub(super) fn now(&self) -> Now {
+        Now { trusted: self.bucket_time, ..self.time.last() }
     }
 
     /// Reads the records of delete requests that the current root needs.
@@ -63,7 +94,7 @@ impl Context {
         Rules::new(
             &self.limits,
             &self.config,
-            self.bucket_time,
+            self.now(),
             self.deletes.in_force(root),
             root.clone(),
             self.deletions.clone(),
@@ -74,6 +105,17 @@ impl Context {
     pub(super) async fn inspect(&self, object: &str, entries: &[Entry]) -> Result<Option<Damage>, CompactError> {
         let _memory = self.rewriter.reserve_memory().await;
         inspect(&**self.state.catalog().store(), object, entries).await
+    }
+
+    /// Fails if the output of `groups` would fill the disk of a directory store, and so stop pushes and commits.
+    async fn check_room(&self, groups: &[Group], rules: &Rules) -> Result<(), CompactError> {
+        let Some(disk) = self.sizes.disk().await else { return Ok(()) };
+        let needed = rules.kept_bytes(groups.iter().flat_map(|group| &group.inputs).map(|input| &input.section));
+        if needed <= disk.free_bytes() {
+            return Ok(());
+        }
+        let reason = format!("a job needs {needed} bytes, and the disk has {} left", disk.free_bytes());
+        Err(BlobError::Full { key: keys::all_segments_prefix(self.state.catalog().shard()), reason }.into())
     }
 
     /// C2 and C3: rewrites `groups` into packs dated `created`, and commits them together with `change`.
@@ -95,11 +137,17 @@ impl Context {
         mut change: Change,
         created: Timestamp,
     ) -> Result<(FoldSummary, Vec<EntryKey>), CompactError> {
+        let _rewriting = self.rewriting.clone().read_owned().await;
+        if self.config.retention_enabled && !groups.is_empty() {
+            // The clock may have gone back since its last reading, and the rows may have arrived after that.
+            self.bucket_time = self.bucket_time.min(self.time.read().await?.trusted);
+        }
         self.follow_deletes().await?;
         let base = self.state.content();
         let damaged = self.state.damaged_objects();
         groups.iter_mut().for_each(|group| group.ignore_imports_in(&damaged));
         let rules = self.rules();
+        self.check_room(&groups, &rules).await?;
         // Parts wait behind the helpers' own merges, which a fold or a repair must not.
         let may_wait = change.consumed.is_empty() && change.losses.is_empty();
         let helpers: Vec<_> =
@@ -133,5 +181,12 @@ impl Context {
 
 /// The state of a loss depends on all other losses, which other compactors may have recorded meanwhile.
 fn fits(change: &Change, base: &Content, newest: &Content) -> bool {
+    if change.added.is_empty() && change.consumed.is_empty() && change.deletes.is_empty() && change.losses.is_empty() {
+        // An expiry has no output that a garbage collection could have deleted.
+        let is_recovered = newest.root().is_stand_in() || newest.root().losses != base.root().losses;
+        if !is_recovered && change.removed.iter().all(|key| newest.contains(key)) {
+            return true;
+        }
+    }
     change.still_fits(base.root(), newest) && (change.losses.is_empty() || newest.root().losses == base.root().losses)
 }

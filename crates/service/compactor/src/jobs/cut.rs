@@ -1,24 +1,30 @@
 //! Retention by size: commits the cutoffs, and reports how far back rows reach. Expiry then removes the rows.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, time::Duration};
 
-use skald_catalog::{Change, Content, Entry};
+use skald_catalog::{Change, Content, Cutoffs, Entry};
 use skald_model::Timestamp;
+use skald_retention::TrustedTime;
 
-use super::context::Context;
-use crate::{config::CompactorConfig, error::CompactError, schedule::Schedule, summary::FoldSummary};
+use super::{context::Context, merge::rewrite_group};
+use crate::{
+    config::CompactorConfig, error::CompactError, overlaps::Overlap, schedule::Schedule, summary::FoldSummary,
+    time::Now,
+};
 
 /// Keeps the cutoffs up to date.
 pub(crate) struct CutJob {
     schedule: Schedule,
+    /// Monotonic time since which a cutoff has lain in the future.
+    ahead_since: Option<Duration>,
 }
 
 impl CutJob {
     pub(crate) fn new(config: &CompactorConfig) -> Self {
-        Self { schedule: Schedule::every(config.retention_interval) }
+        Self { schedule: Schedule::every(config.retention_interval), ahead_since: None }
     }
 
-    /// Checks the sizes if that is due or `forced`. Returns `None` if no cutoff changes.
+    /// Checks the sizes if that is due or `forced`. Returns `None` if nothing changes.
     pub(crate) async fn run(
         &mut self,
         context: &mut Context,
@@ -34,24 +40,76 @@ impl CutJob {
                 tracing::warn!("{warning}");
             }
         }
-        let outcome = commit_cutoffs(context).await;
+        let outcome = self.apply_limits(context, forced).await;
         context.metrics.reach(context.state.view().content(), Timestamp(context.wall_clock.now_ns()));
         outcome
     }
+
+    async fn apply_limits(&mut self, context: &mut Context, forced: bool) -> Result<Option<FoldSummary>, CompactError> {
+        if !context.config.retention_enabled || !has_limits(context, &context.state.content()) {
+            return commit(context, Cutoffs::new()).await;
+        }
+        context.refresh_bucket_time().await?;
+        let now = context.now();
+        // The cut goes on if a merge fails.
+        let merged = merge_overlaps(context, now, forced).await;
+        let mut cutoffs = context.sizes.cutoffs(context.state.catalog(), &context.state.content(), now).await?;
+        self.lift_future_cutoffs(&mut cutoffs, now, context.clock.now());
+        let cut = commit(context, cutoffs).await?;
+        let mut total = merged?;
+        total.add(&cut.unwrap_or_default());
+        Ok((!total.is_idle()).then_some(total))
+    }
+
+    /// A cutoff that a wrong clock has left in the future hides all new rows. It is lifted once the step back has held.
+    fn lift_future_cutoffs(&mut self, cutoffs: &mut Cutoffs, now: Now, elapsed: Duration) {
+        let is_any_ahead = cutoffs.values().any(|&cutoff| now.is_ahead(cutoff));
+        self.ahead_since = is_any_ahead.then(|| self.ahead_since.unwrap_or(elapsed));
+        if self.ahead_since.is_some_and(|since| elapsed.saturating_sub(since) >= TrustedTime::HOLD) {
+            tracing::warn!("lifts the cutoffs of retention by size that lie in the future");
+            cutoffs.retain(|_, cutoff| !now.is_ahead(*cutoff));
+        }
+    }
 }
 
-async fn commit_cutoffs(context: &mut Context) -> Result<Option<FoldSummary>, CompactError> {
+/// Merges the runs that decide whether a tenant is within its size.
+async fn merge_overlaps(context: &mut Context, now: Now, forced: bool) -> Result<FoldSummary, CompactError> {
+    let mut overlaps = context.sizes.decisive_overlaps(context.state.content(), now, forced).await?.into_iter();
+    let mut total = FoldSummary::default();
+    while let Some(summary) = merge_first(context, &mut overlaps).await? {
+        total.add(&summary);
+    }
+    Ok(total)
+}
+
+/// Merges the first of the `overlaps` that can be read. Returns `None` if there is none.
+pub(super) async fn merge_first(
+    context: &mut Context,
+    overlaps: &mut std::vec::IntoIter<Overlap>,
+) -> Result<Option<FoldSummary>, CompactError> {
     let base = context.state.content();
-    let cutoffs = if context.config.retention_enabled && has_limits(context, &base) {
-        let now = context.refresh_bucket_time().await?;
-        context.sizes.cutoffs(context.state.catalog(), &base, now).await?
-    } else {
-        Default::default()
-    };
+    let damaged = context.state.damaged_objects();
+    let is_readable = |entry: &Entry| base.contains(&entry.key()) && !damaged.contains(&*entry.object);
+    let found = overlaps.find(|overlap| overlap.group.inputs.iter().chain(&overlap.group.existing).all(is_readable));
+    let Some(Overlap { reason, group, .. }) = found else { return Ok(None) };
+    let change = Change { removed: group.inputs.iter().map(Entry::key).collect(), ..Change::default() };
+    let created = Timestamp(context.wall_clock.now_ns());
+    let written = context.rewrite_and_commit(vec![rewrite_group(group, reason, &base)], change, created).await?;
+    let summary = FoldSummary { merges: written.commits(), ..written };
+    context.metrics.count(&summary);
+    Ok(Some(summary))
+}
+
+/// Commits `cutoffs`, which are planned on the current state. Returns `None` if none changes.
+pub(super) async fn commit(context: &mut Context, cutoffs: Cutoffs) -> Result<Option<FoldSummary>, CompactError> {
+    let base = context.state.content();
     if cutoffs == base.root().cutoffs {
         return Ok(None);
     }
-    let committed = context.state.commit(&base, Change { cutoffs: Some(cutoffs.clone()), ..Change::default() }).await?;
+    let change = Change { cutoffs: Some(cutoffs.clone()), ..Change::default() };
+    // It has no output that a garbage collection could have deleted.
+    let fits = |newest: &Content| newest.root().cutoffs == base.root().cutoffs;
+    let committed = context.state.commit_if(&base, &change, &fits).await?;
     for (tenant, cutoff) in
         cutoffs.iter().filter(|&(tenant, &cutoff)| committed && cutoff != base.root().cutoff(tenant))
     {

@@ -231,7 +231,8 @@ impl DeleteJob {
     ) -> Result<Option<FoldSummary>, CompactError> {
         let now = context.bucket_time;
         let settled_before = now.earlier_by(context.config.delete_settle);
-        let mut done: Vec<_> = due.iter().filter(|request| request.created_at <= settled_before).cloned().collect();
+        let time = context.now();
+        let mut done: Vec<_> = due.iter().filter(|request| time.created(request) <= settled_before).cloned().collect();
         if !done.is_empty() {
             Box::pin(context.state.observe(&context.division, &neighbours.heads(), forced)).await?;
             done.retain(|request| !overlaps_tail(context.state.view(), request));

@@ -2,7 +2,7 @@
 //!
 //! The rows of a section have the same retention period, so a section almost always expires as a whole, without being
 //! read. If the rules have changed since it was written, its index tells when at least half of it will have expired. At
-//! that point the rest is rewritten. Expiry uses the bucket's time, so that a compactor with a fast clock cannot delete
+//! that point the rest is rewritten. Expiry uses the trusted time, so that a clock that is fast or jumps cannot delete
 //! early.
 //!
 //! Where the period depends on a demoted label, the rows of one stream differ. Such streams have sections of their own,
@@ -92,8 +92,9 @@ impl ExpireJob {
         let now = context.refresh_bucket_time().await?;
         let (mut expired, mut unclear) = (Vec::new(), Vec::new());
         let mut cut = Vec::new();
+        let limits = context.rules();
         for entry in own {
-            let cutoff = base.root().cutoff(entry.tenant());
+            let cutoff = limits.cutoff(entry.tenant());
             match rules.get(entry.tenant()).map_or(Fate::Kept, |retention| fate(entry, retention, now)) {
                 Fate::Expired => expired.push(entry),
                 _ if entry.section.tmax < cutoff => expired.push(entry),
@@ -110,15 +111,17 @@ impl ExpireJob {
         let mut half_expired = [cut, unclear].concat();
         let mut bytes = 0;
         half_expired.retain(|entry| {
+            let is_first = bytes == 0;
             bytes += entry.section.stored_bytes;
-            bytes <= context.config.merge.job_bytes_max
+            is_first || bytes <= context.config.merge.job_bytes_max
         });
         if expired.is_empty() && half_expired.is_empty() {
             return Ok(None);
         }
         let groups: Vec<Group> = half_expired.iter().map(|entry| Group::single(entry)).collect();
         let removed = expired.iter().chain(&half_expired).map(|entry| entry.key()).collect();
-        let written = context.rewrite_and_commit(groups, Change { removed, ..Change::default() }, now).await?;
+        let created = context.now().reading;
+        let written = context.rewrite_and_commit(groups, Change { removed, ..Change::default() }, created).await?;
         let mut summary = FoldSummary { expirations: written.commits(), ..written };
         summary.expired_rows += expired.iter().map(|entry| entry.section.rows).sum::<u64>();
         context.metrics.count(&summary);

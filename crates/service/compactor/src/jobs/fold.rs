@@ -79,6 +79,7 @@ impl FoldJob {
     ) -> Result<Option<FoldSummary>, CompactError> {
         // Healing waits for the objects before a damaged one.
         let forced = forced || context.state.has_damaged_tail();
+        self.policy.job_bytes_max = context.config.policy.job_bytes_max;
         let mut tail = context.state.tail_items();
         tail.retain(|item| context.division.owns_log(&item.writer));
         let mut planned = plan_fold(&tail, forced, &self.policy);

@@ -3,18 +3,25 @@
 //! G2 commits a root before the first delete. That makes every job that may have written one of the orphans lose its
 //! commit, so they stay unreferenced forever. Every step is idempotent. A crash leaves garbage for the next round, but
 //! never a root that references a deleted object.
+//!
+//! Superseded objects go by the clock's reading, even while that is in doubt: the newest root has their rows. The
+//! floor only rises, so it takes the trusted time, and younger orphans wait.
 
+mod early;
 mod full;
 mod roots;
 mod scrub;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
-use futures::future::{try_join, try_join_all};
+use futures::{
+    TryFutureExt,
+    future::{try_join, try_join_all},
+};
 use skald_catalog::{COMMITS_MAX, Catalog, CatalogError, Change, Garbage, keys};
 use skald_model::{CommitVector, Timestamp};
 
-use self::{full::LastWrite, roots::Roots, scrub::Scrub};
+use self::{roots::Roots, scrub::Scrub};
 use super::context::Context;
 use crate::{config::CompactorConfig, error::CompactError, schedule::Schedule, state::CatalogState};
 
@@ -36,10 +43,11 @@ pub(crate) struct GcJob {
     grace: Duration,
     /// Position up to which this process has deleted each log. Its next fence root publishes this.
     deleted: CommitVector,
-    last_write: Option<LastWrite>,
     scrub: Scrub,
     /// Whether the last collection stopped for scrubbing, and so is still due.
     is_postponed: bool,
+    /// Monotonic time at which an early collection last stopped for scrubbing.
+    early_postponed_at: Option<Duration>,
 }
 
 impl GcJob {
@@ -48,9 +56,9 @@ impl GcJob {
             schedule: Schedule::every(config.gc_interval),
             grace: config.grace,
             deleted: CommitVector::new(),
-            last_write: None,
             scrub: Scrub::default(),
             is_postponed: false,
+            early_postponed_at: None,
         }
     }
 
@@ -62,17 +70,20 @@ impl GcJob {
         }
         self.schedule.restart(context.clock.now());
         let catalog = context.state.catalog().clone();
-        let (now_ms, ages) = try_join(catalog.store_time_ms(), catalog.roots()).await?;
+        let (now, ages) = try_join(context.time.read(), catalog.roots().err_into()).await?;
+        let now_ms = now.reading.as_millis();
         let Some(mut roots) = Roots::read(&context.state, &ages, now_ms, self.grace).await? else { return Ok(0) };
-        if !context.state.view().root().consumed.covers(&self.deleted) {
-            // The bucket was put back, and has these objects again.
-            self.deleted = CommitVector::new();
-        }
+        self.forget_deleted_if_put_back(context);
         let mut garbage = roots.superseded(&self.deleted);
+        let superseded = garbage.clone();
+        let before = now.reading.earlier_by(self.grace).min(now.trusted);
         if roots.knows_all_references() {
-            let listed = self.orphan_candidates(&catalog, now_ms, &roots).await?;
+            let listed = self.orphan_candidates(&catalog, before.as_millis(), &roots).await?;
             garbage.add_orphans(roots.kept(), listed, catalog.shard());
         }
+        // In doubt, `before` is so late that running jobs lose their commits. Only orphans are worth that.
+        let orphans_through = Some(if garbage == superseded { now.trusted.earlier_by(self.grace) } else { before });
+        let fence = Change { orphan_floor: Some(now.trusted), orphans_through, ..Change::default() };
         if garbage.is_empty() {
             if roots.expired_generations.len() < EXPIRED_ROOTS_MIN {
                 return Ok(0);
@@ -82,7 +93,7 @@ impl GcJob {
         } else if !self.scrub.run(context, &roots).await {
             self.is_postponed = true;
             return Ok(0);
-        } else if !self.fence(&mut context.state, &mut roots, &mut garbage, Timestamp::from_millis(now_ms)).await? {
+        } else if !self.fence(&mut context.state, &mut roots, &mut garbage, fence).await? {
             return Ok(0);
         }
         self.delete(context, &garbage, &roots.expired_generations).await
@@ -91,6 +102,13 @@ impl GcJob {
     /// The positions up to which this process has deleted the logs.
     pub(crate) fn deleted(&self) -> &CommitVector {
         &self.deleted
+    }
+
+    /// A bucket that was put back has the deleted objects again.
+    fn forget_deleted_if_put_back(&mut self, context: &Context) {
+        if !context.state.view().root().consumed.covers(&self.deleted) {
+            self.deleted = CommitVector::new();
+        }
     }
 
     /// G3. Roots go last, oldest first, so that the leftovers of an interrupted round can still be found.
@@ -112,43 +130,41 @@ impl GcJob {
         Ok(garbage_keys.len() as u64)
     }
 
-    /// Lists the objects older than the grace period, which may be the output of lost or failed jobs.
+    /// Lists the objects written by the millisecond `before`, which may be the output of lost or failed jobs.
     async fn orphan_candidates(
         &self,
         catalog: &Catalog,
-        now_ms: i64,
+        before: i64,
         roots: &Roots,
     ) -> Result<Vec<String>, CatalogError> {
-        let before = now_ms.saturating_sub(i64::try_from(self.grace.as_millis()).unwrap_or(i64::MAX));
         let shard = catalog.shard();
         let mut prefixes = vec![keys::pages_prefix(shard)];
         if roots.has_unreadable_expired() {
             // Only a listing finds the objects that such a root was the last to reference, and they may be of any day.
             prefixes.push(keys::all_segments_prefix(shard));
         } else {
-            let days = (0..ORPHAN_DAYS).map(|day| Timestamp((before - day * DAY_MS).saturating_mul(1_000_000)));
-            prefixes.extend(days.map(|at| keys::segments_prefix(shard, at)));
+            let mut days: BTreeSet<i64> = (0..ORPHAN_DAYS).map(|day| before.div_euclid(DAY_MS) - day).collect();
+            // After a long pause, the last jobs ran around the previous collection.
+            let collected = roots.orphan_floor().earlier_by(self.grace).as_millis().div_euclid(DAY_MS);
+            days.extend((collected..collected + ORPHAN_DAYS).filter(|day| (1..before / DAY_MS).contains(day)));
+            prefixes.extend(days.iter().map(|day| keys::segments_prefix(shard, Timestamp::from_millis(day * DAY_MS))));
         }
         let listings: Vec<_> = prefixes.iter().map(|prefix| catalog.list_all(prefix)).collect();
         let listed = try_join_all(listings).await?.into_iter().flatten();
         Ok(listed.filter(|meta| meta.modified_ms <= before).map(|meta| meta.key).collect())
     }
 
-    /// G2: commits a root that raises the orphan floor above every listed object, and spares what the commits before it
+    /// G2: commits the `fence`, which raises the orphan floor above every listed object, and spares what the commits before it
     /// have referenced meanwhile. Returns `false` if nothing may be deleted.
     async fn fence(
         &self,
         state: &mut CatalogState,
         roots: &mut Roots,
         garbage: &mut Garbage,
-        floor: Timestamp,
+        fence: Change,
     ) -> Result<bool, CompactError> {
-        let change = Change {
-            orphan_floor: Some(floor),
-            orphans_through: Some(floor.earlier_by(self.grace)),
-            collected: self.deleted.clone(),
-            ..Change::default()
-        };
+        let floor = fence.orphan_floor.unwrap_or(Timestamp::MIN);
+        let change = Change { collected: self.deleted.clone(), ..fence };
         for _ in 0..COMMITS_MAX {
             let base = state.refresh().await?;
             if !roots.catch_up(state).await? {

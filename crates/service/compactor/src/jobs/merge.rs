@@ -138,7 +138,7 @@ fn runs_beyond<'a>(entries: &[&'a Entry], horizon: &CommitVector, consumed: &Com
 }
 
 /// Converts a planned group into the input of a rewrite.
-fn rewrite_group(group: MergeGroup, reason: MergeReason, content: &Content) -> Group {
+pub(super) fn rewrite_group(group: MergeGroup, reason: MergeReason, content: &Content) -> Group {
     if reason == MergeReason::Move {
         return Group::single(&group.inputs[0]);
     }

@@ -51,6 +51,7 @@ pub(super) struct Cluster {
     /// Options of flushed objects.
     pub(super) flush_options: WriterOptions,
     pub(super) config: CompactorConfig,
+    pub(super) cancel_period: Duration,
     pub(super) measure_disk: Option<MeasureDisk>,
     pub(super) started: Arc<Mutex<BTreeMap<String, Arc<Compactor>>>>,
     /// The generations that compactors have announced to gossip.
@@ -84,6 +85,7 @@ impl Cluster {
             field_columns: false,
             flush_options: WriterOptions::default(),
             config: CompactorConfig { interval: Duration::from_secs(3600), ..CompactorConfig::default() },
+            cancel_period: Duration::ZERO,
             measure_disk: None,
             started: Arc::default(),
             announced: Arc::default(),
@@ -119,7 +121,7 @@ impl Cluster {
             config: CompactorConfig {
                 retention_enabled,
                 field_columns: self.field_columns,
-                delete_cancel_period: Duration::ZERO,
+                delete_cancel_period: self.cancel_period,
                 delete_settle: Duration::ZERO,
                 ..self.config.clone()
             },

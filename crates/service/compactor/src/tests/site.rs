@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicI64, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -36,17 +36,24 @@ pub(super) struct Site {
     /// The rows that [`Site::write`] has flushed.
     pub(super) written: Vec<String>,
     seq: u64,
+    /// Seconds by which the bucket's clock is wrong.
+    pub(super) clock_error: Arc<AtomicI64>,
 }
 
 impl Site {
     pub(super) fn new() -> Self {
         let seconds = Arc::new(AtomicU64::new(0));
         let elapsed = seconds.clone();
-        let clock = Clock::new(move || (NOW_MS + elapsed.load(Ordering::Relaxed) * 1000) as i64 * 1_000_000);
+        let clock_error = Arc::new(AtomicI64::new(0));
+        let error = clock_error.clone();
+        let clock = Clock::new(move || {
+            let seconds = elapsed.load(Ordering::Relaxed) as i64 + error.load(Ordering::Relaxed);
+            (NOW_MS as i64 + seconds * 1000) * 1_000_000
+        });
         let store = Arc::new(FaultStore::new(Arc::new(MemoryStore::with_clock(clock)), 0));
         let mut cluster = Cluster::on(store.clone());
         cluster.seconds = seconds;
-        Self { cluster, store, written: Vec::new(), seq: 0 }
+        Self { cluster, store, written: Vec::new(), seq: 0, clock_error }
     }
 
     /// Flushes one new row at each timestamp.

@@ -14,12 +14,12 @@ use crate::{Compactor, DiskSpace};
 
 const DAY_S: i64 = 86_400;
 
-fn days_ago(days: i64) -> i64 {
+pub(super) fn days_ago(days: i64) -> i64 {
     (NOW_MS as i64 / 1000 - days * DAY_S) * 1_000_000_000
 }
 
 /// One row in each of the last four days, and their stored bytes.
-async fn four_days() -> (Site, u64) {
+pub(super) async fn four_days() -> (Site, u64) {
     let mut site = Site::new();
     for days in (0..4).rev() {
         site.write([days_ago(days)]).await;
@@ -29,11 +29,11 @@ async fn four_days() -> (Site, u64) {
     (site, bytes)
 }
 
-async fn stored(site: &Site) -> u64 {
+pub(super) async fn stored(site: &Site) -> u64 {
     site.cluster.content().await.entries().map(|entry| entry.section.stored_bytes).sum()
 }
 
-async fn preview(compactor: &Compactor) -> Value {
+pub(super) async fn preview(compactor: &Compactor) -> Value {
     let request = Request::get("/compactor/retention").body(Body::empty()).unwrap();
     let response = compactor.router().oneshot(request).await.unwrap();
     serde_json::from_slice(&axum::body::to_bytes(response.into_body(), 10_000).await.unwrap()).unwrap()
@@ -118,4 +118,31 @@ async fn a_disk_that_is_already_full_is_freed() {
     site.round().await;
     assert_eq!(site.rows().await, site.written[2..]);
     assert!(site.states().await.iter().all(|state| state.is_settled()));
+}
+
+#[tokio::test]
+async fn copies_in_other_runs_do_not_count() {
+    // times of the second run | rows that stay
+    for (second, expect) in [(100..300, 200..=200), (101..301, 260..=290)] {
+        let mut site = Site::new();
+        let lines = |times: std::ops::Range<i64>| -> Vec<_> {
+            let first = times.start;
+            times.map(|at| ("t", "x", at, 1, super::digits((at + first * 1000) as u64))).collect()
+        };
+        site.cluster.flush("a", 1, &lines(100..300)).await;
+        site.round().await;
+        site.cluster.limits.lock().retention_size = ByteSize(stored(&site).await * 3 / 2);
+        site.cluster.flush("b", 1, &lines(second.clone())).await;
+        // Without merges, both runs stay in the catalog.
+        site.cluster.config.merge.job_bytes_max = 1;
+        site.cluster.compactor_with(false).run_now().await.unwrap();
+        assert_eq!(site.rows().await.len(), 400);
+
+        site.cluster.config.merge = Default::default();
+        let compactor = site.cluster.compactor();
+        assert_eq!(preview(&compactor).await["tenants"][0]["goes"]["lines"], 0, "nothing is known to exceed the size");
+        compactor.run_now().await.unwrap();
+        let kept = site.rows().await.len();
+        assert!(expect.contains(&kept), "{second:?}: {kept}");
+    }
 }

@@ -3,10 +3,9 @@
 //! Two kinds of objects can go without a commit: superseded ones, which no job can reference again, and packs whose
 //! rows have all expired, which no query shows. Orphans need a fence, so they wait until there is room for one.
 
-use std::{collections::HashMap, time::Duration};
+use std::collections::HashMap;
 
 use skald_catalog::{Change, Entry, by_object};
-use skald_model::Timestamp;
 
 use super::{GcJob, KEYS_PER_DELETE, roots::Roots};
 use crate::{
@@ -14,42 +13,29 @@ use crate::{
     jobs::context::Context,
     rules::{Fate, fate, retention},
     summary::FoldSummary,
+    time::Now,
 };
-
-/// The bucket's time of its last write, and the monotonic time at which that was first seen.
-#[derive(Clone, Copy)]
-pub(super) struct LastWrite {
-    at: Timestamp,
-    seen: Duration,
-}
 
 impl GcJob {
     /// Deletes what can go without a write, then tries to commit the expiry.
     pub(crate) async fn free_space(&mut self, context: &mut Context) -> Result<(), CompactError> {
-        let now = self.passed_time(context).await?;
+        context.refresh_bucket_time().await?;
+        let now = context.now();
         let ages = context.state.catalog().roots().await?;
-        if let Some(roots) = Roots::read(&context.state, &ages, now.as_millis(), self.grace).await? {
+        if let Some(roots) = Roots::read(&context.state, &ages, now.reading.as_millis(), self.grace).await? {
             let garbage = roots.superseded(&self.deleted);
-            if !garbage.is_empty() || !roots.expired_generations.is_empty() {
+            let has_work = !garbage.is_empty() || !roots.expired_generations.is_empty();
+            if has_work && self.scrub.run(context, &roots).await {
                 self.delete(context, &garbage, &roots.expired_generations).await?;
             }
         }
         expire(context, now).await
     }
-
-    /// A time that the bucket's clock has passed. It advances although nothing can be written.
-    async fn passed_time(&mut self, context: &Context) -> Result<Timestamp, CompactError> {
-        let at = context.state.catalog().last_write().await?;
-        let now = context.clock.now();
-        let last = self.last_write.filter(|last| last.at == at).unwrap_or(LastWrite { at, seen: now });
-        self.last_write = Some(last);
-        Ok(at.later_by(now.saturating_sub(last.seen)))
-    }
 }
 
 /// Deletes the packs whose sections have all expired at `now` or exceed a size, and only then removes these from
 /// the catalog.
-async fn expire(context: &mut Context, now: Timestamp) -> Result<(), CompactError> {
+async fn expire(context: &mut Context, now: Now) -> Result<(), CompactError> {
     if !context.config.retention_enabled {
         return Ok(());
     }
@@ -62,8 +48,8 @@ async fn expire(context: &mut Context, now: Timestamp) -> Result<(), CompactErro
             let rule = rules.entry(entry.tenant().clone());
             let rule =
                 rule.or_insert_with(|| retention(&context.limits, context.config.retention_enabled, entry.tenant()));
-            fate(entry, rule, now) == Fate::Expired
-                || cutoffs.get(entry.tenant()).is_some_and(|&cutoff| entry.section.tmax < cutoff)
+            let cutoff = cutoffs.get(entry.tenant()).filter(|&&cutoff| !now.is_ahead(cutoff));
+            fate(entry, rule, now.trusted) == Fate::Expired || cutoff.is_some_and(|&cutoff| entry.section.tmax < cutoff)
         })
     });
     if packs.is_empty() {

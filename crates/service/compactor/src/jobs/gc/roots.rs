@@ -8,7 +8,7 @@ use std::{
 
 use futures::future::join_all;
 use skald_catalog::{CatalogError, Content, Garbage, References, Root, RootAge, keys, oldest_kept};
-use skald_model::CommitVector;
+use skald_model::{CommitVector, Timestamp};
 use skald_segment::SectionEntry;
 
 use crate::state::CatalogState;
@@ -108,6 +108,11 @@ impl Roots {
 
     pub(super) fn kept(&self) -> &References {
         &self.kept.references
+    }
+
+    /// The orphan floor of the newest root.
+    pub(super) fn orphan_floor(&self) -> Timestamp {
+        self.newest().root().orphan_floor
     }
 
     fn newest(&self) -> &Content {

@@ -1,0 +1,232 @@
+//! Frees the disk of a directory store, before ingesters refuse pushes.
+//!
+//! It takes the cheapest step that helps, deletes what that has replaced, and measures again: garbage, then expired
+//! rows, then copies, and only then the oldest rows. Each step fits into the space that is left. It has a task of its
+//! own, because the jobs of a lane may run for minutes.
+
+mod reserve;
+mod shrink;
+
+use std::{sync::Arc, time::Duration};
+
+use skald_catalog::Entry;
+use skald_model::Timestamp;
+use tokio::{sync::Mutex, time::sleep};
+
+use self::reserve::Reserve;
+use super::{Context, FoldJob, GcJob, cut};
+use crate::{
+    disk::DiskSpace,
+    error::CompactError,
+    notify::Notifier,
+    overlaps::{find_overlaps, stored_bytes},
+    rules::{Fate, fate},
+    summary::FoldSummary,
+    time::Now,
+};
+
+/// Interval between measurements of the disk.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Time after a pass that left the disk too full, for which only its growth starts another. A pass lists the store.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+/// That growth, as one part of the disk in this many.
+const RETRY_GROWTH_DIVISOR: u64 = 100;
+
+/// Steps of one pass. The next pass goes on, with the flushes that have come meanwhile.
+const STEPS_MAX: usize = 256;
+
+/// The ways to free space after garbage, cheapest first.
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    /// Rewrites or drops the packs that hold dead, expired or cut rows.
+    Shrink,
+    /// Folds flushed objects, which drops their copies and such rows.
+    Fold,
+    /// Merges runs that may be copies.
+    Merge,
+    /// Raises the cutoffs to the limit.
+    Cut,
+    /// Raises them past the oldest pack, if there is no room to rewrite one.
+    CutWholePack,
+}
+
+/// Watches the disk and frees it. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Relief(Arc<Mutex<ReliefJob>>);
+
+struct ReliefJob {
+    context: Context,
+    notifier: Notifier,
+    gc: GcJob,
+    reserve: Reserve,
+    /// Monotonic time and used bytes after the last pass, if the disk was still too full.
+    stalled: Option<(Duration, u64)>,
+}
+
+impl Relief {
+    /// Returns `None` unless the store is a directory.
+    pub(crate) fn new(context: &Context, notifier: Notifier) -> Option<Self> {
+        context.sizes.measure_disk.as_ref()?;
+        let context = Context { rewriter: context.rewriter.with_own_turns(), ..context.clone() };
+        let gc = GcJob::new(&context.config);
+        let job = ReliefJob { context, notifier, gc, reserve: Reserve::default(), stalled: None };
+        Some(Self(Arc::new(Mutex::new(job))))
+    }
+
+    /// Runs until it is dropped. Only the leader works.
+    pub(crate) async fn watch(self) {
+        loop {
+            sleep(POLL_INTERVAL).await;
+            let mut job = self.0.lock().await;
+            if job.notifier.division().is_leader
+                && let Err(error) = Box::pin(job.run(false)).await
+            {
+                job.context.metrics.failures.inc();
+                tracing::warn!(%error, "the disk of the store could not be freed");
+            }
+        }
+    }
+
+    /// Frees the disk if it is above its limit, and waits for that.
+    pub(crate) async fn run_now(&self) -> Result<FoldSummary, CompactError> {
+        Box::pin(self.0.lock().await.run(true)).await
+    }
+}
+
+impl ReliefJob {
+    async fn run(&mut self, forced: bool) -> Result<FoldSummary, CompactError> {
+        let Some(disk) = self.context.sizes.disk().await else { return Ok(FoldSummary::default()) };
+        let policy = self.context.disk_policy();
+        let mark = if forced { policy.target_bytes(disk) } else { policy.pressure_bytes(disk) };
+        if disk.used_bytes <= mark {
+            self.stalled = None;
+            self.reserve.take(&self.context, disk).await;
+            return Ok(FoldSummary::default());
+        }
+        if !forced && self.is_stalled(disk) {
+            return Ok(FoldSummary::default());
+        }
+        let outcome = Box::pin(self.pass(disk)).await;
+        let after = self.context.sizes.disk().await.unwrap_or(disk);
+        self.context.metrics.disk(after);
+        self.reserve.take(&self.context, after).await;
+        let is_freed = after.used_bytes <= policy.pressure_bytes(after);
+        if is_freed {
+            tracing::info!(before = disk.used_bytes, after = after.used_bytes, "freed the disk of the store");
+        } else if self.stalled.is_none() {
+            tracing::warn!(
+                used_bytes = after.used_bytes,
+                size_bytes = after.size_bytes,
+                "the disk of the store is nearly full, and nothing more may go: shorten limits_config.retention_period, \
+                 set compactor.retention_disk_percent, or remove other files"
+            );
+        }
+        self.stalled = (!is_freed).then(|| (self.context.clock.now(), after.used_bytes));
+        outcome
+    }
+
+    fn is_stalled(&self, disk: DiskSpace) -> bool {
+        self.stalled.is_some_and(|(since, used_bytes)| {
+            let has_grown = disk.used_bytes > used_bytes + disk.size_bytes / RETRY_GROWTH_DIVISOR;
+            !has_grown && self.context.clock.now().saturating_sub(since) < RETRY_INTERVAL
+        })
+    }
+
+    /// Takes steps until `disk` is down to its target, or none helps.
+    async fn pass(&mut self, disk: DiskSpace) -> Result<FoldSummary, CompactError> {
+        let context = &mut self.context;
+        context.division = self.notifier.division().undivided();
+        context.time.load().await?;
+        self.reserve.release(context, disk).await?;
+        context.state.refresh().await?;
+        context.state.observe(&context.division, &self.notifier.neighbours.heads(), true).await?;
+        context.refresh_bucket_time().await?;
+        let now = context.now();
+        let mut total = FoldSummary::default();
+        for _ in 0..STEPS_MAX {
+            // Queries that start from now on need none of the garbage.
+            self.notifier.publish(self.context.state.view().root()).await;
+            if !Box::pin(self.gc.collect_early(&mut self.context)).await? {
+                // A further step would only add garbage.
+                break;
+            }
+            let Some(disk) = self.context.sizes.disk().await else { break };
+            if disk.used_bytes <= self.context.disk_policy().target_bytes(disk) {
+                break;
+            }
+            self.context.fit_jobs_to(disk);
+            let Some(summary) = self.first_that_helps(now, disk).await? else { break };
+            self.notifier.raise_floors(self.context.state.view().root());
+            total.add(&summary);
+        }
+        Ok(total)
+    }
+
+    async fn first_that_helps(&mut self, now: Now, disk: DiskSpace) -> Result<Option<FoldSummary>, CompactError> {
+        for step in [Step::Shrink, Step::Fold, Step::Merge, Step::Cut, Step::CutWholePack] {
+            match Box::pin(take(step, &mut self.context, now, disk)).await {
+                Ok(None) => {}
+                Err(error) if error.is_full() => tracing::debug!(?step, %error, "a step does not fit on the disk"),
+                Err(error) => {
+                    let object = error.unreadable_object().map(str::to_owned).ok_or(error)?;
+                    self.context.state.suspect(object);
+                }
+                Ok(summary) => return Ok(summary),
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Returns `None` if `step` has nothing to do.
+async fn take(
+    step: Step,
+    context: &mut Context,
+    now: Now,
+    disk: DiskSpace,
+) -> Result<Option<FoldSummary>, CompactError> {
+    let has_limit = context.disk_policy().limit > 0;
+    match step {
+        Step::Shrink => shrink::run(context, disk).await,
+        Step::Fold if has_limit || tail_has_expired_rows(context, now.trusted) => {
+            let mut fold = FoldJob::new(&context.config);
+            fold.run(context, true).await
+        }
+        Step::Merge if has_limit => {
+            let mut overlaps = find_overlaps(context.state.view().content().entries(), &context.configured.merge);
+            overlaps.retain(|overlap| stored_bytes(&overlap.group.inputs) <= disk.free_bytes());
+            cut::merge_first(context, &mut overlaps.into_iter()).await
+        }
+        Step::Cut if has_limit => {
+            let stored = stored_sections(context);
+            let cutoffs = context.sizes.disk_cutoffs(context.state.catalog(), context.state.content(), stored, now);
+            let cutoffs = cutoffs.await?;
+            cut::commit(context, cutoffs).await
+        }
+        Step::CutWholePack if has_limit => match shrink::cutoffs_past_oldest_pack(context, now, disk) {
+            Some(cutoffs) => cut::commit(context, cutoffs).await,
+            None => Ok(None),
+        },
+        _ => Ok(None),
+    }
+}
+
+fn flushed_sections(context: &Context) -> impl Iterator<Item = Entry> {
+    let objects = context.state.view().tail().filter_map(|(_, _, object)| object);
+    objects.flat_map(|object| object.directory.sections.iter().map(|section| Entry::flushed(&object.object, section)))
+}
+
+/// The folded sections, and the flushed ones that there was no room to fold.
+fn stored_sections(context: &Context) -> Vec<Entry> {
+    context.state.view().content().entries().cloned().chain(flushed_sections(context)).collect()
+}
+
+fn tail_has_expired_rows(context: &Context, now: Timestamp) -> bool {
+    let rules = context.rules();
+    flushed_sections(context).any(|entry| {
+        fate(&entry, &rules.retention(entry.tenant()), now) != Fate::Kept
+            || rules.kept_bytes([&entry.section]) < entry.section.stored_bytes
+    })
+}

@@ -1,0 +1,166 @@
+//! A directory store on a disk that fills up.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use futures::executor::block_on;
+use skald_blob::BlobStore;
+use skald_catalog::{GRACE, keys::RESERVE_KEY};
+use skald_limits::Period;
+use skald_ring::PROTOCOL;
+
+use super::{
+    cluster::Line,
+    digits,
+    sharing::rings,
+    site::{Harm, Site},
+    sizes::days_ago,
+};
+use crate::DiskSpace;
+
+const DAYS: i64 = 20;
+const ROWS_PER_DAY: i64 = 200;
+
+/// A site whose objects share a disk with other files.
+struct Mounted {
+    site: Site,
+    others: Arc<AtomicU64>,
+    size_bytes: u64,
+}
+
+fn day(days: i64) -> Vec<Line> {
+    let line = |row| ("t", "x", days_ago(days) + row, 1, digits((days * ROWS_PER_DAY + row) as u64));
+    (0..ROWS_PER_DAY).map(line).collect()
+}
+
+fn object_bytes(catalog: &skald_catalog::Catalog) -> u64 {
+    // Roots are left out: unlike real ones, they are not small beside these objects.
+    let objects = ["seg/", "log/", "cluster/"].map(|prefix| block_on(catalog.list_all(prefix)).unwrap());
+    objects.iter().flatten().map(|meta| meta.size).sum()
+}
+
+impl Mounted {
+    /// One flushed object for each of the `days`, which fill `percent` of the disk.
+    async fn new(days: impl IntoIterator<Item = i64>, percent: u64, limit: u32) -> Self {
+        let mut site = Site::new();
+        site.cluster.config.disk_percent = limit;
+        for (seq, days) in (1..).zip(days) {
+            site.cluster.flush("a", seq, &day(days)).await;
+        }
+        let catalog = site.cluster.catalog.clone();
+        let size_bytes = object_bytes(&catalog) * 100 / percent;
+        let others = Arc::new(AtomicU64::new(0));
+        let other_bytes = others.clone();
+        site.cluster.measure_disk = Some(Arc::new(move || {
+            let used_bytes = object_bytes(&catalog) + other_bytes.load(Relaxed);
+            assert!(used_bytes <= size_bytes, "a job has overfilled the disk");
+            Some(DiskSpace { used_bytes, size_bytes })
+        }));
+        Self { site, others, size_bytes }
+    }
+
+    fn percent(&self) -> u64 {
+        (object_bytes(&self.site.cluster.catalog) + self.others.load(Relaxed)) * 100 / self.size_bytes
+    }
+
+    fn fill_up(&self) {
+        self.others.store(self.size_bytes - object_bytes(&self.site.cluster.catalog), Relaxed);
+    }
+
+    /// The number of days that stay. Panics unless they are the newest, and no loss is recorded.
+    async fn days_kept(&self) -> i64 {
+        let rows = self.site.rows().await;
+        let all = (1..=DAYS).rev().flat_map(day).map(|line| format!("t x {} {}", line.2, line.4));
+        assert!(all.collect::<Vec<_>>().ends_with(&rows));
+        assert_eq!(self.site.states().await, []);
+        assert!(self.site.verify().await.losses.is_empty());
+        rows.len() as i64 / ROWS_PER_DAY
+    }
+}
+
+#[tokio::test]
+async fn a_disk_that_fills_before_the_first_fold_gives_up_its_oldest_rows() {
+    for is_newest_first in [false, true] {
+        let days = (1..=DAYS).map(|days| if is_newest_first { days } else { DAYS + 1 - days });
+        let disk = Mounted::new(days, 91, 80).await;
+        disk.site.round().await;
+        assert!(disk.percent() <= 80, "{}", disk.percent());
+        let kept = disk.days_kept().await;
+        assert!((15..DAYS).contains(&kept), "{kept}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_leader_frees_the_disk_unasked_within_a_second() {
+    let disk = Mounted::new((1..=DAYS).rev(), 86, 80).await;
+    disk.site.cluster.rings.send_replace(Arc::new(rings(&[PROTOCOL])));
+    disk.site.cluster.start("m0", true, &mut Default::default());
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert!(disk.percent() <= 82, "{}", disk.percent());
+}
+
+#[tokio::test]
+async fn garbage_and_copies_go_before_any_row() {
+    let disk = Mounted::new((1..=DAYS).rev().chain(1..=DAYS / 2), 88, 80).await;
+    disk.site.store.put("seg/0/20270115/ORPHAN", vec![0; 1000].into()).await.unwrap();
+    disk.site.round().await;
+    assert!(disk.percent() <= 80, "{}", disk.percent());
+    assert!(disk.site.store.head("seg/0/20270115/ORPHAN").await.is_err());
+    disk.site.round().await;
+    assert_eq!(disk.days_kept().await, DAYS);
+}
+
+#[tokio::test]
+async fn without_a_limit_only_a_shorter_period_frees_rows() {
+    let disk = Mounted::new((1..=DAYS).rev(), 91, 0).await;
+    let compactor = disk.site.cluster.compactor();
+    // There is no room for all folds at once, so some may fail.
+    let _ = compactor.run_now().await;
+    assert!(disk.percent() > 85);
+    disk.site.cluster.limits.lock().retention_period = Period(Duration::from_secs(5 * 86_400 + 3600));
+    compactor.run_now().await.unwrap();
+    assert!(disk.percent() <= 85, "{}", disk.percent());
+    assert_eq!(disk.days_kept().await, 5);
+}
+
+#[tokio::test]
+async fn the_reserve_makes_room_when_other_files_fill_the_disk() {
+    let disk = Mounted::new((1..=DAYS).rev(), 40, 80).await;
+    disk.site.settle().await;
+    disk.site.store.head(RESERVE_KEY).await.unwrap();
+    disk.fill_up();
+    disk.site.round().await;
+    assert!(disk.percent() <= 82, "{}", disk.percent());
+    assert!((5..DAYS).contains(&disk.days_kept().await));
+    disk.site.store.head(RESERVE_KEY).await.unwrap();
+}
+
+#[tokio::test]
+async fn inputs_stay_while_their_output_is_damaged() {
+    let disk = Mounted::new([1], 40, 80).await;
+    let mut site = disk.site;
+    let measure = site.cluster.measure_disk.take();
+    site.round().await;
+    let rows = site.rows().await;
+    site.harm(&site.keys("seg/").await[0], Harm::Flip).await;
+    site.cluster.measure_disk = measure;
+    disk.others.store(disk.size_bytes / 20, Relaxed);
+    let compactor = site.cluster.compactor();
+    // Healing finds no room for the new copy yet.
+    for _ in 0..30 {
+        compactor.run_now().await.unwrap_err();
+    }
+    assert_eq!(site.keys("log/").await.len(), 1);
+    site.cluster.measure_disk = None;
+    let compactor = site.round().await;
+    site.pass(GRACE);
+    // The first round scrubs, and the second heals.
+    compactor.run_now().await.unwrap();
+    compactor.run_now().await.unwrap();
+    assert_eq!(site.rows().await, rows);
+}
