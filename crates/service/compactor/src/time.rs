@@ -7,7 +7,8 @@ use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
-use skald_catalog::{Catalog, DeleteRequest, Postdated, TimeRecord};
+use skald_blob::BlobError;
+use skald_catalog::{Catalog, DeleteRequest, Postdated, TimeRecord, keys};
 use skald_model::Timestamp;
 use skald_retention::{Reading, TrustedTime};
 use skald_runtime::{Clock, MonotonicClock};
@@ -21,8 +22,8 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(300);
 /// The same while a jump is in doubt, so that a kill loses little of the running time.
 const SAVE_INTERVAL_IN_DOUBT: Duration = Duration::from_secs(30);
 
-/// Compactors that keep no time record write to the bucket at least this often.
-const WRITE_INTERVAL_WITHOUT_RECORD: Duration = Duration::from_secs(3600);
+/// Compactors that keep no time record read the bucket's clock at least this often.
+const READ_INTERVAL_WITHOUT_RECORD: Duration = Duration::from_secs(3600);
 
 /// One reading of the bucket's clock, and what follows from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,7 +120,8 @@ impl TrustedClock {
         self.update(|state| state.time.trusted())
     }
 
-    /// Loads the record, once. A bucket without one is judged by its last write, so this must precede all writes.
+    /// Loads the record, once. A bucket without one is judged by the last reading of its clock, so this must precede
+    /// any other.
     pub(crate) async fn load(&self) -> Result<(), CompactError> {
         if self.state.lock().is_some() {
             return Ok(());
@@ -147,10 +149,14 @@ impl TrustedClock {
 
     /// The time to begin with in a bucket that has no record.
     async fn first_time(&self) -> Result<Timestamp, CompactError> {
-        let written = self.catalog.last_write().await?;
+        let written = match self.catalog.store().head(keys::CLOCK_KEY).await {
+            Ok(last_reading) => Timestamp::from_millis(last_reading.modified_ms),
+            Err(BlobError::NotFound { .. }) => self.catalog.last_write().await?,
+            Err(error) => return Err(error.into()),
+        };
         let reading = self.reading().await?.unwrap_or(written);
         let is_new = written == Timestamp(0);
-        let is_plausible = reading <= written.later_by(WRITE_INTERVAL_WITHOUT_RECORD + TrustedTime::TOLERANCE);
+        let is_plausible = reading <= written.later_by(READ_INTERVAL_WITHOUT_RECORD + TrustedTime::TOLERANCE);
         Ok(if is_new || is_plausible { reading } else { written })
     }
 

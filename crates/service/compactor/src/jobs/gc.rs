@@ -71,6 +71,11 @@ impl GcJob {
         self.schedule.restart(context.clock.now());
         let catalog = context.state.catalog().clone();
         let (now, ages) = try_join(context.time.read(), catalog.roots().err_into()).await?;
+        if ages.first().is_some_and(|newest| now.is_ahead(Timestamp::from_millis(newest.modified_ms))) {
+            // The clock has gone back, so the grace period of that root would not begin. That of its successor does.
+            let base = context.state.content();
+            context.state.commit(&base, Change::default()).await?;
+        }
         let now_ms = now.reading.as_millis();
         let Some(mut roots) = Roots::read(&context.state, &ages, now_ms, self.grace).await? else { return Ok(0) };
         self.forget_deleted_if_put_back(context);

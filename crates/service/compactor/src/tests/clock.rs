@@ -91,11 +91,12 @@ async fn a_restart_alone_holds_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bucket_without_a_readable_record_is_judged_by_its_last_write() {
+async fn a_bucket_without_a_readable_record_is_judged_by_its_last_reading() {
     for harm in [Harm::Delete, Harm::Flip] {
         let site = month().await;
         site.harm(keys::TIME_KEY, harm).await;
         set_error(&site, YEAR_S);
+        site.store.put("cluster/other", "written earlier in the same start".into()).await.unwrap();
         run(&site, &site.cluster.compactor(), 60).await;
         assert_eq!(site.rows().await, site.written, "{harm:?}");
     }
@@ -248,4 +249,17 @@ async fn orphans_go_after_a_month_off() {
     tokio::time::advance(GRACE).await;
     compactor.run_now().await.unwrap();
     assert!(site.store.head(ORPHAN).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn garbage_that_is_dated_in_the_future_goes_after_the_grace_period() {
+    let mut site = Site::new();
+    set_error(&site, YEAR_S);
+    site.write([days_ago(0)]).await;
+    let compactor = site.round().await;
+    set_error(&site, 0);
+    run(&site, &compactor, 110).await;
+    assert_eq!(site.keys("log/").await.len(), 1);
+    run(&site, &compactor, 10).await;
+    assert_eq!(site.keys("log/").await, [""; 0]);
 }
