@@ -97,7 +97,8 @@ impl Inner {
     fn read_at(&self, key: &str, range: Range<u64>) -> Result<Bytes, BlobError> {
         check_key(key)?;
         let outside = || BlobError::InvalidRange { key: key.to_owned(), start: range.start, end: range.end };
-        let file = self.disk.open(&self.objects.join(key)).map_err(|e| failed(key, &e))?;
+        // The age of an object comes from its file, which reading must leave as it is.
+        let file = self.disk.open_read_only(&self.objects.join(key)).map_err(|e| failed(key, &e))?;
         // Check the length before allocating a buffer for it.
         if range.start > range.end || range.end > file.len().map_err(|e| failed(key, &e))? {
             return Err(outside());

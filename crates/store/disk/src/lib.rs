@@ -32,6 +32,11 @@ pub trait Disk: Send + Sync + 'static {
     /// Opens an existing file for appending and reading.
     fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
+    /// Opens an existing file that the caller only reads, and so needs no right to write.
+    fn open_read_only(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
+        self.open(path)
+    }
+
     /// Reads a whole file.
     fn read(&self, path: &Path) -> io::Result<Vec<u8>>;
 
