@@ -29,6 +29,11 @@ impl DiskSpace {
         self.size_bytes.saturating_sub(self.used_bytes)
     }
 
+    /// Whether a job can rewrite so many stored `bytes`. Its output may be larger, because a fold adds text filters.
+    pub(crate) fn has_room_for(self, bytes: u64) -> bool {
+        bytes.saturating_add(bytes / 2) <= self.free_bytes()
+    }
+
     /// The stored bytes that one job may read, and so write. It leaves room for flushes and for another job.
     pub(crate) fn job_bytes_max(self) -> u64 {
         let is_small = self.size_bytes <= SMALL_DISK_BYTES;

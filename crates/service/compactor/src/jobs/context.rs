@@ -111,10 +111,10 @@ impl Context {
     async fn check_room(&self, groups: &[Group], rules: &Rules) -> Result<(), CompactError> {
         let Some(disk) = self.sizes.disk().await else { return Ok(()) };
         let needed = rules.kept_bytes(groups.iter().flat_map(|group| &group.inputs).map(|input| &input.section));
-        if needed <= disk.free_bytes() {
+        if disk.has_room_for(needed) {
             return Ok(());
         }
-        let reason = format!("a job needs {needed} bytes, and the disk has {} left", disk.free_bytes());
+        let reason = format!("a job would rewrite {needed} bytes, and the disk has only {} left", disk.free_bytes());
         Err(BlobError::Full { key: keys::all_segments_prefix(self.state.catalog().shard()), reason }.into())
     }
 

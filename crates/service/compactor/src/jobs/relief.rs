@@ -196,7 +196,7 @@ async fn take(
         }
         Step::Merge if has_limit => {
             let mut overlaps = find_overlaps(context.state.view().content().entries(), &context.configured.merge);
-            overlaps.retain(|overlap| stored_bytes(&overlap.group.inputs) <= disk.free_bytes());
+            overlaps.retain(|overlap| disk.has_room_for(stored_bytes(&overlap.group.inputs)));
             cut::merge_first(context, &mut overlaps.into_iter()).await
         }
         Step::Cut if has_limit => {
