@@ -31,7 +31,7 @@ impl DiskSpace {
 
     /// Whether a job can rewrite so many stored `bytes`. Its output may be larger, because a fold adds text filters.
     pub(crate) fn has_room_for(self, bytes: u64) -> bool {
-        bytes.saturating_add(bytes / 2) <= self.free_bytes()
+        bytes.saturating_add(bytes / 4) <= self.free_bytes()
     }
 
     /// The stored bytes that one job may read, and so write. It leaves room for flushes and for another job.

@@ -48,8 +48,8 @@ enum Step {
     Merge,
     /// Raises the cutoffs to the limit.
     Cut,
-    /// Raises them past the oldest pack, if there is no room to rewrite one.
-    CutWholePack,
+    /// Raises them past an object that there is no room to rewrite or fold.
+    CutWholeObject,
 }
 
 /// Watches the disk and frees it. Cheap to clone.
@@ -165,7 +165,7 @@ impl ReliefJob {
     }
 
     async fn first_that_helps(&mut self, now: Now, disk: DiskSpace) -> Result<Option<FoldSummary>, CompactError> {
-        for step in [Step::Shrink, Step::Fold, Step::Merge, Step::Cut, Step::CutWholePack] {
+        for step in [Step::Shrink, Step::Fold, Step::Merge, Step::Cut, Step::CutWholeObject] {
             match Box::pin(take(step, &mut self.context, now, disk)).await {
                 Ok(None) => {}
                 Err(error) if error.is_full() => tracing::debug!(?step, %error, "a step does not fit on the disk"),
@@ -205,10 +205,12 @@ async fn take(
             let cutoffs = cutoffs.await?;
             cut::commit(context, cutoffs).await
         }
-        Step::CutWholePack if has_limit => match shrink::cutoffs_past_oldest_pack(context, now, disk) {
-            Some(cutoffs) => cut::commit(context, cutoffs).await,
-            None => Ok(None),
-        },
+        Step::CutWholeObject if has_limit => {
+            match shrink::cutoffs_past_obstacle(context, &stored_sections(context), now, disk) {
+                Some(cutoffs) => cut::commit(context, cutoffs).await,
+                None => Ok(None),
+            }
+        }
         _ => Ok(None),
     }
 }

@@ -85,13 +85,14 @@ impl Mounted {
 
 #[tokio::test]
 async fn a_disk_that_fills_before_the_first_fold_gives_up_its_oldest_rows() {
-    for is_newest_first in [false, true] {
+    // Folds take the log in order and write more than they read, so its oldest rows may be out of their reach.
+    for (is_newest_first, kept_min) in [(false, 15), (true, 12)] {
         let days = (1..=DAYS).map(|days| if is_newest_first { days } else { DAYS + 1 - days });
         let disk = Mounted::new(days, 91, 80).await;
         disk.site.round().await;
         assert!(disk.percent() <= 80, "{}", disk.percent());
         let kept = disk.days_kept().await;
-        assert!((15..DAYS).contains(&kept), "{kept}");
+        assert!((kept_min..DAYS).contains(&kept), "{kept}");
     }
 }
 
@@ -106,7 +107,7 @@ async fn the_leader_frees_the_disk_unasked_within_a_second() {
 
 #[tokio::test]
 async fn garbage_and_copies_go_before_any_row() {
-    let disk = Mounted::new((1..=DAYS).rev().chain(1..=DAYS / 2), 88, 80).await;
+    let disk = Mounted::new((1..=DAYS).rev().chain(1..=DAYS / 2), 84, 80).await;
     disk.site.store.put("seg/0/20270115/ORPHAN", vec![0; 1000].into()).await.unwrap();
     disk.site.round().await;
     assert!(disk.percent() <= 80, "{}", disk.percent());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use skald_catalog::{Change, Content, Cutoffs, Entry, by_object, dead_bytes};
+use skald_catalog::{Change, Content, Cutoffs, Entry, by_object, dead_bytes, keys};
 use skald_model::Timestamp;
 
 use crate::{
@@ -90,20 +90,27 @@ pub(super) async fn run(context: &mut Context, disk: DiskSpace) -> Result<Option
     Ok(Some(summary))
 }
 
-/// Cutoffs that give up all rows of the oldest pack that the present ones cut into, and that there is no room to
-/// rewrite. Returns `None` if there is no such pack, it has rows of the last hour, or `disk` can wait.
-pub(super) fn cutoffs_past_oldest_pack(context: &Context, now: Now, disk: DiskSpace) -> Option<Cutoffs> {
+/// Cutoffs that give up all rows of the oldest object that is in the way, because there is no room to rewrite it: a
+/// pack that is partly cut, or the next object of a log. `stored` has all sections. Returns `None` if there is no such
+/// object, it has rows of the last hour, or `disk` can wait.
+pub(super) fn cutoffs_past_obstacle(context: &Context, stored: &[Entry], now: Now, disk: DiskSpace) -> Option<Cutoffs> {
     if disk.used_bytes <= context.disk_policy().pressure_bytes(disk) {
         return None;
     }
     let content = context.state.content();
     let rules = context.rules();
     let mut ends = Vec::new();
-    for entries in by_object(content.entries()).into_values() {
+    for (object, entries) in by_object(stored) {
         let is_cut = entries.iter().any(|entry| entry.section.tmin < rules.cutoff(entry.tenant()));
         let end = entries.iter().map(|entry| entry.section.tmax).fold(Timestamp::MIN, Timestamp::max);
-        let pack = Candidate::new(entries, &rules);
-        if (is_cut || pack.freed_bytes > 0) && pack.written_bytes > disk.free_bytes() / 2 {
+        let candidate = Candidate::new(entries, &rules);
+        let is_obstacle = match keys::parse_log_key(&object) {
+            Some((writer, seq)) => {
+                seq == content.root().consumed.get(&writer) + 1 && !disk.has_room_for(candidate.written_bytes)
+            }
+            None => (is_cut || candidate.freed_bytes > 0) && candidate.written_bytes > disk.free_bytes() / 2,
+        };
+        if is_obstacle {
             ends.push(end);
         }
     }
@@ -112,7 +119,7 @@ pub(super) fn cutoffs_past_oldest_pack(context: &Context, now: Now, disk: DiskSp
         return None;
     }
     let mut cutoffs = content.root().cutoffs.clone();
-    for entry in content.entries().filter(|entry| entry.section.tmin < cutoff) {
+    for entry in stored.iter().filter(|entry| entry.section.tmin < cutoff) {
         let own = cutoffs.entry(entry.tenant().clone()).or_insert(cutoff);
         *own = cutoff.max(*own);
     }
