@@ -230,7 +230,7 @@ impl Executor {
     }
 
     /// Returns the tenant's retention rules for `limits`.
-    fn retention(&self, tenant: &TenantId, limits: &Arc<Limits>) -> Result<Retention, Failure> {
+    pub(crate) fn retention(&self, tenant: &TenantId, limits: &Arc<Limits>) -> Result<Retention, Failure> {
         if !self.retention_enabled {
             return Ok(Retention::forever());
         }

@@ -4,7 +4,7 @@ mod catch_up;
 
 use std::{collections::VecDeque, convert::Infallible, time::Duration};
 
-use skald_model::{Rows, TenantId};
+use skald_model::{Rows, TenantId, Timestamp};
 use tokio::{
     sync::mpsc,
     time::{Instant, MissedTickBehavior, interval},
@@ -14,6 +14,7 @@ use super::{
     TailHub,
     cursor::Lookback,
     feed::{Feed, Update},
+    hidden::Hidden,
     memory::TailMemory,
     output::{Output, Outstanding},
     replay,
@@ -42,6 +43,7 @@ pub(super) struct Session<'a> {
     /// Number of consecutive refreshes without any connected ingester.
     disconnected_refreshes: u32,
     lookback: Lookback,
+    hidden: Hidden,
     buffered: VecDeque<Buffered>,
     buffered_bytes: usize,
     gap: Option<Gap>,
@@ -77,6 +79,7 @@ impl<'a> Session<'a> {
             feed,
             disconnected_refreshes: 0,
             lookback: Lookback::new(begin),
+            hidden: Hidden::new(),
             buffered: VecDeque::new(),
             buffered_bytes: 0,
             gap: None,
@@ -119,7 +122,7 @@ impl<'a> Session<'a> {
                     // The queues of all ingesters may hold older rows, and reports of further dropped ones.
                     self.add_gap(span, now_ns);
                 }
-                self.buffer(*rows);
+                self.buffer(*rows, now_ns)?;
             }
         }
         if !self.output.may_buffer(self.buffered_bytes) {
@@ -128,15 +131,20 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    fn buffer(&mut self, rows: Rows) {
-        let Some(span) = Span::of_rows(&rows) else { return };
+    fn buffer(&mut self, rows: Rows, now_ns: i64) -> Result<(), Failure> {
+        let Some(span) = Span::of_rows(&rows) else { return Ok(()) };
         self.lookback.observe(&rows);
         if self.gap.as_mut().is_some_and(|gap| gap.absorb(span)) {
-            return;
+            return Ok(());
+        }
+        if span.oldest_ns < self.hidden.before(&self.hub.executor, &self.tenant, Timestamp(now_ns))?.0 {
+            self.add_gap(span, now_ns);
+            return Ok(());
         }
         self.buffered_bytes += rows.heap_bytes();
         let due = Instant::now() + Duration::from_secs(self.params.delay_secs);
         self.buffered.push_back(Buffered { due, span, rows });
+        Ok(())
     }
 
     async fn tick(&mut self) -> Result<(), Failure> {

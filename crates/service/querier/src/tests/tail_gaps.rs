@@ -1,7 +1,10 @@
 //! Live tails show each line once, or count it as skipped, whatever their feed loses.
 
+use std::sync::Arc;
+
 use futures::StreamExt;
 use serde_json::Value;
+use skald_ring::{floor_name, floor_slot};
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{
@@ -84,6 +87,22 @@ async fn a_burst_that_ingesters_drop_arrives_whole_and_in_order() {
     world.send_live(1, &burst[0]).await;
     client.read_exactly(&world, 2_000).await;
     assert_eq!(client.lines, numbers(0..2_000));
+}
+
+#[tokio::test]
+async fn a_deleted_line_that_is_pushed_again_stays_hidden() {
+    let world = World::new(&[]).await;
+    let mut client = Client::open(&world, "cursor=new").await;
+    client.read(0).await;
+    world.delete("{app=\"a\"} |= \"secret\"", 0, NOW);
+    world.rings.send_modify(|rings| _ = Arc::make_mut(rings).raise_generation(&floor_name(floor_slot("t")), 1, 0));
+    let late = [row("a", NOW - SECOND, NOW as u64, "secret"), row("a", NOW - SECOND, NOW as u64 + 1, "public")];
+    world.store(0, &late);
+    for row in &late {
+        world.send_live(0, row).await;
+    }
+    client.read_exactly(&world, 1).await;
+    assert_eq!(client.lines, ["public"]);
 }
 
 #[tokio::test]
