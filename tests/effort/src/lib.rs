@@ -1,10 +1,26 @@
 //! Scales the number of cases in randomized tests.
 //!
 //! `cargo xtask test --long` sets the variable [`LONG`] to 10. For one crate, run `SKALD_TEST_LONG=10 cargo test -p
-//! <crate>`. Seeds count up from 0, so a long run starts with the cases of a short one.
+//! <crate>`. Seeds count up from 0, so a long run starts with the cases of a short one. `cargo xtask release-check`
+//! sets [`FIRST_SEED`] to try others.
+
+use std::ops::Range;
 
 /// Environment variable with the multiplier, which defaults to 1.
 pub const LONG: &str = "SKALD_TEST_LONG";
+
+/// Environment variable with the first seed of simulations, which defaults to 0.
+pub const FIRST_SEED: &str = "SKALD_TEST_SEED";
+
+/// Returns as many seeds as [`cases`] gives, from [`FIRST_SEED`] on.
+///
+/// # Panics
+/// If either variable is invalid.
+pub fn seeds(ordinary: u64) -> Range<u64> {
+    let given = std::env::var(FIRST_SEED).map_or(Ok(0), |text| text.parse::<u32>());
+    let first = u64::from(given.unwrap_or_else(|error| panic!("{FIRST_SEED} must be a number: {error}")));
+    first..first + cases(ordinary)
+}
 
 /// Returns `ordinary` multiplied by the value of [`LONG`].
 ///

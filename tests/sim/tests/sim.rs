@@ -2,7 +2,7 @@
 //! of its events. After a change to the storage protocol, run many more, as CONTRIBUTING.md says.
 //! `SKALD_SIM_VARIANT=<name>` selects one of the broken variants.
 
-use std::thread;
+use std::{ops::Range, thread};
 
 use skald_sim::{Summary, Variant, Violations, run};
 
@@ -18,10 +18,10 @@ fn seed_given() -> Option<u64> {
     std::env::var("SKALD_SIM_SEED").ok().and_then(|seed| seed.parse().ok())
 }
 
-/// Runs `count` histories on all cores, in no particular order.
-fn run_all(count: u64) -> Vec<(u64, Summary, Violations)> {
+/// Runs the histories of `seeds` on all cores, in no particular order.
+fn run_all(seeds: Range<u64>) -> Vec<(u64, Summary, Violations)> {
     let alone = seed_given();
-    let seeds: Vec<u64> = alone.map_or_else(|| (0..count).collect(), |seed| vec![seed]);
+    let seeds: Vec<u64> = alone.map_or_else(|| seeds.collect(), |seed| vec![seed]);
     let threads = thread::available_parallelism().map_or(1, usize::from);
     let one = move |seed| {
         let (summary, violations) = run(seed, Variant::Protocol, alone.is_some());
@@ -37,7 +37,7 @@ fn run_all(count: u64) -> Vec<(u64, Summary, Violations)> {
 
 #[test]
 fn the_protocol_keeps_its_invariants() {
-    let outcomes = run_all(skald_effort::cases(HISTORIES));
+    let outcomes = run_all(skald_effort::seeds(HISTORIES));
     let mut total = Summary::default();
     let mut failures = Vec::new();
     for (seed, summary, violations) in &outcomes {

@@ -1,69 +1,46 @@
-//! The client: pushes numbered lines, queries them, and checks each answer against what was acknowledged.
+//! The client: pushes and deletes lines, asks questions, and checks each answer against the reference.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{collections::VecDeque, ops::Range};
 
 use anyhow::{Context, Result, ensure};
-use axum::{
-    Router,
-    body::{Body, to_bytes},
-    http::{Request, StatusCode, request::Builder},
-};
+use axum::http::{Method, StatusCode};
 use futures::FutureExt;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::{Value, json};
-use tokio::{runtime::Handle, task::JoinHandle};
-use tower::ServiceExt;
+use serde_json::json;
+use tokio::task::JoinHandle;
 
-use crate::environment::Environment;
-
-/// The tenants that push from the start, and one that begins after the disaster.
-pub(crate) const TENANTS: [&str; 2] = ["shop", "bank"];
-pub(crate) const LATE_TENANT: &str = "late";
-
-const STREAMS: usize = 6;
-const RETRIED_ONE_IN: u64 = 8;
-
-const DAY_NS: i64 = 24 * 3600 * 1_000_000_000;
+use crate::{
+    environment::{DAY, Environment, HOUR, SECOND},
+    http::{Parameters, Server},
+    line::{Filter, Label, Line, Stream, TENANTS},
+    question::{Kind, Question, Refusal, Tally},
+    reference::{Reference, Removal},
+    scenario::SHORT_PERIOD,
+};
 
 /// This many days of a stream with a label of this length make the root spill into a page.
 const MANY_DAYS: usize = 24;
 const LONG_LABEL: usize = 2_000;
 
-/// The number of lines of a correct answer, or the reason why the query failed.
+/// A burst has enough bytes for a memory section, and is followed by enough questions to pay for it.
+const BURST_ONE_IN: usize = 50;
+const BURST_LINES: usize = 40;
+const BURST_WORDS: usize = 800;
+const BURST_QUESTIONS: usize = 10;
+
+/// A retry repeats one of this many pushes before it.
+const RETRY_DISTANCE: usize = 40;
+
+/// The error of a query must name one of these.
+const CAUSES: [&str; 6] = ["ingester", "gateway", "querier", "bucket", "store", "skaldctl"];
+
+/// The number of keys of a correct answer, or the reason why the query failed.
 pub(crate) type Answer = Result<usize, String>;
 
-type PendingResponse = JoinHandle<(StatusCode, String)>;
-
-/// The HTTP routes of a process.
-pub(crate) struct Server {
-    pub(crate) process: Handle,
-    pub(crate) routes: Router,
-}
-
-impl Server {
-    fn send(&self, request: Builder, tenant: &str, body: Body) -> PendingResponse {
-        let request = request.header("X-Scope-OrgID", tenant).body(body).expect("a valid request");
-        let routes = self.routes.clone();
-        self.process.spawn(async move {
-            let response = routes.oneshot(request).await.expect("routes do not fail");
-            let status = response.status();
-            let body = to_bytes(response.into_body(), usize::MAX).await.expect("a whole body");
-            (status, String::from_utf8_lossy(&body).into_owned())
-        })
-    }
-}
-
-/// A pushed line. Its text is its number.
-struct Line {
-    tenant: &'static str,
-    /// Whether every later answer must have it.
-    is_due: bool,
-}
-
 pub(crate) struct Query {
-    tenant: &'static str,
-    due: BTreeSet<usize>,
-    response: PendingResponse,
+    question: Question,
+    asked_at: i64,
+    may_fail: bool,
+    response: JoinHandle<Result<Tally>>,
 }
 
 impl Query {
@@ -72,12 +49,24 @@ impl Query {
     }
 }
 
+/// A push or a delete request.
+#[derive(Clone, Debug)]
+enum Change {
+    Push(Range<usize>),
+    Delete(usize),
+}
+
 pub(crate) struct Client {
     pub(crate) tenants: Vec<&'static str>,
+    pub(crate) reference: Reference,
     environment: Environment,
-    lines: Vec<Line>,
-    pushes: Vec<(Range<usize>, PendingResponse)>,
+    /// The numbers of the lines of the last pushes.
+    pushes: VecDeque<Range<usize>>,
+    changes: Vec<(Change, JoinHandle<(StatusCode, String)>)>,
     queries: Vec<Query>,
+    /// Questions to ask before any random one.
+    urgent: Vec<Question>,
+    may_fail: bool,
     next_spans_many_days: bool,
 }
 
@@ -85,22 +74,21 @@ impl Client {
     pub(crate) fn new(environment: Environment) -> Self {
         Self {
             tenants: TENANTS.to_vec(),
+            reference: Reference::new(environment.scenario),
             environment,
-            lines: Vec::new(),
-            pushes: Vec::new(),
+            pushes: VecDeque::new(),
+            changes: Vec::new(),
             queries: Vec::new(),
+            urgent: Vec::new(),
+            may_fail: true,
             next_spans_many_days: false,
         }
     }
 
-    /// The number of the next line.
-    pub(crate) fn pushed(&self) -> usize {
-        self.lines.len()
-    }
-
-    /// Stops expecting the lines from number `first` until now.
-    pub(crate) fn give_up_since(&mut self, first: usize) {
-        self.lines[first..].iter_mut().for_each(|line| line.is_due = false);
+    /// Sets whether queries may fail, if they say why. Allowing it includes those that are running.
+    pub(crate) fn allow_failures(&mut self, may_fail: bool) {
+        self.may_fail = may_fail;
+        self.queries.iter_mut().for_each(|query| query.may_fail |= may_fail);
     }
 
     pub(crate) fn push_many_days_next(&mut self) {
@@ -108,89 +96,154 @@ impl Client {
     }
 
     pub(crate) fn push(&mut self, distributor: &Server) {
-        let tenant = self.any_tenant();
-        let first = self.pushed();
-        let (days, app) = if std::mem::take(&mut self.next_spans_many_days) {
-            (MANY_DAYS, "-".repeat(LONG_LABEL))
-        } else {
-            (1, (first % STREAMS).to_string())
+        let first = self.reference.len();
+        for line in self.new_lines() {
+            self.reference.add_line(line, self.now());
+        }
+        self.pushes.push_front(first..self.reference.len());
+        self.pushes.truncate(RETRY_DISTANCE);
+        self.send(distributor, self.pushes[0].clone());
+        if self.environment.one_in(self.environment.scenario.retried_one_in) {
+            let distance = if self.environment.one_in(2) { 0 } else { self.environment.below(self.pushes.len()) };
+            self.send(distributor, self.pushes[distance].clone());
+        }
+    }
+
+    fn new_lines(&mut self) -> Vec<Line> {
+        let environment = &self.environment;
+        let (app, pod) = (Label::App.any_value(environment), Label::Pod.any_value(environment));
+        let mut stream = Stream { tenant: environment.choose(&self.tenants), app, pod };
+        let (mut count, mut age, mut gap, mut words) = (1 + environment.below(3), self.any_age(), 0, 1);
+        if std::mem::take(&mut self.next_spans_many_days) {
+            // No retention rule names this stream.
+            (stream.app, stream.pod) = ("-".repeat(LONG_LABEL), "p0".to_owned());
+            (count, age, gap) = (MANY_DAYS, 0, DAY);
+        } else if environment.scenario.has_bursts && environment.one_in(BURST_ONE_IN) {
+            (count, age, gap, words) = (BURST_LINES, 0, 1, BURST_WORDS);
+            self.urgent = (0..BURST_QUESTIONS).map(|_| self.any_question(stream.tenant)).collect();
+        }
+        let timestamp = |at: usize| self.now() - age - at as i64 * gap;
+        (0..count).map(|at| Line::new(environment, self.reference.len() + at, &stream, timestamp(at), words)).collect()
+    }
+
+    /// Most lines are punctual. Others are for the open window, about to expire, or for closed windows.
+    fn any_age(&self) -> i64 {
+        let short_period = SHORT_PERIOD.as_nanos() as i64;
+        let ages = match self.environment.below(20) {
+            0..11 => return 0,
+            11..15 => 600 * SECOND..2400 * SECOND,
+            15..17 => short_period - 20 * SECOND..short_period,
+            17..19 => 3 * HOUR..4 * HOUR,
+            _ => 26 * HOUR..27 * HOUR,
         };
-        let mut values = Vec::new();
-        for day in 0..days {
-            let timestamp = self.environment.clock.now_ns() - day as i64 * DAY_NS;
-            values.push([timestamp.to_string(), self.pushed().to_string()]);
-            self.lines.push(Line { tenant, is_due: false });
+        ages.start + self.environment.below((ages.end - ages.start) as usize) as i64
+    }
+
+    fn send(&mut self, distributor: &Server, numbers: Range<usize>) {
+        self.reference.send_lines(numbers.clone(), self.now());
+        let first = self.reference.line(numbers.start);
+        let labels = json!({"job": "sim", "app": first.value(Label::App), "pod": first.value(Label::Pod)});
+        let lines = numbers.clone().map(|number| self.reference.line(number));
+        let values = Vec::from_iter(lines.map(|line| [line.timestamp.to_string(), line.text.clone()]));
+        let body = json!({"streams": [{"stream": labels, "values": values}]}).to_string();
+        let response = post(distributor, "push", Parameters::default(), first.tenant, body);
+        self.changes.push((Change::Push(numbers), response));
+    }
+
+    pub(crate) fn delete(&mut self, compactor: &Server) {
+        let (tenant, filter) = (self.environment.choose(&TENANTS), Filter::any(&self.environment, 2));
+        let end = self.now() / SECOND - 1;
+        let start = end - self.environment.choose(&[5, 1200, 2 * 24 * 3600]);
+        let parameters =
+            Parameters::default().with("query", filter.logql(tenant)).with("start", start).with("end", end);
+        tracing::info!(tenant, ?filter, start, end, "deletes");
+        let removal = Removal { tenant, filter, times: start * SECOND..end * SECOND + 1, is_cutoff: false };
+        let number = self.reference.add_removal(removal, self.now());
+        self.changes.push((Change::Delete(number), post(compactor, "delete", parameters, tenant, String::new())));
+    }
+
+    /// The next question of the load, if one is urgent or `is_due`.
+    pub(crate) fn next_question(&mut self, is_due: bool) -> Option<Question> {
+        if !self.urgent.is_empty() && self.environment.one_in(10) {
+            return self.urgent.pop();
         }
-        let body = json!({"streams": [{"stream": {"job": "sim", "app": app}, "values": values}]});
-        let attempts = if self.environment.random().is_multiple_of(RETRIED_ONE_IN) { 2 } else { 1 };
-        for _ in 0..attempts {
-            let request = Request::post("/loki/api/v1/push").header("Content-Type", "application/json");
-            self.pushes.push((first..self.pushed(), distributor.send(request, tenant, body.to_string().into())));
+        is_due.then(|| self.any_question(self.environment.choose(&self.tenants)))
+    }
+
+    fn any_question(&self, tenant: &'static str) -> Question {
+        let environment = &self.environment;
+        match environment.below(4) {
+            0 => Question::all_lines(environment, tenant),
+            1 => Question::panel(environment, tenant),
+            _ => Question::new(environment, tenant, environment.choose(&Kind::all(environment))),
         }
     }
 
-    pub(crate) fn query_in_background(&mut self, frontend: &Server) {
-        self.queries.push(self.query(frontend, self.any_tenant()));
+    pub(crate) fn ask_in_background(&mut self, server: &Server, question: Question) {
+        self.queries.push(self.ask(server, question));
     }
 
-    /// Asks for all lines of `tenant`.
-    pub(crate) fn query(&self, frontend: &Server, tenant: &'static str) -> Query {
-        let end = self.environment.clock.now_ns();
-        let start = end - MANY_DAYS as i64 * DAY_NS;
-        let selector = utf8_percent_encode(r#"{job="sim"}"#, NON_ALPHANUMERIC);
-        let request =
-            Request::get(format!("/loki/api/v1/query_range?query={selector}&start={start}&end={end}&limit=5000"));
-        let due = self.lines.iter().enumerate().filter(|(_, line)| line.is_due && line.tenant == tenant);
-        let due = due.map(|(number, _)| number).collect();
-        Query { tenant, due, response: frontend.send(request, tenant, Body::empty()) }
+    pub(crate) fn ask(&self, server: &Server, question: Question) -> Query {
+        // A tail stays with its querier, however sick that is.
+        let may_fail = self.may_fail || question.kind == Kind::Tail;
+        let response = server.process.spawn(question.clone().ask(server.clone()));
+        Query { question, asked_at: self.now(), may_fail, response }
     }
 
     /// Takes the responses that have arrived, and fails if an answer is wrong.
     pub(crate) fn receive(&mut self) -> Result<()> {
-        for (numbers, response) in self.pushes.extract_if(.., |(_, response)| response.is_finished()) {
-            let is_acknowledged = matches!(response.now_or_never(), Some(Ok((StatusCode::NO_CONTENT, _))));
-            tracing::info!(?numbers, is_acknowledged);
-            self.lines[numbers].iter_mut().for_each(|line| line.is_due |= is_acknowledged);
+        let now = self.now();
+        for (change, response) in self.changes.extract_if(.., |(_, response)| response.is_finished()) {
+            let Some(Ok((status, text))) = response.now_or_never() else { continue };
+            tracing::info!(?change, %status, text);
+            ensure!(!status.is_client_error(), "{change:?} gets {status}: {text}");
+            match change {
+                _ if status != StatusCode::NO_CONTENT => {}
+                Change::Push(numbers) => self.reference.acknowledge_lines(numbers, now),
+                Change::Delete(number) => self.reference.acknowledge_removal(number, now),
+            }
         }
         let finished: Vec<_> = self.queries.extract_if(.., |query| query.is_finished()).collect();
         finished.into_iter().try_for_each(|query| self.check(query).map(drop))
     }
 
-    /// Fails unless a finished query has each acknowledged line once, or has failed with a reason.
+    /// Fails unless a finished query has the answer of the reference, or has failed with a reason.
     pub(crate) fn check(&self, query: Query) -> Result<Answer> {
-        let Query { tenant, due, response } = query;
-        let (status, body) = match response.now_or_never().context("a finished query")? {
-            Err(error) if error.is_cancelled() => return Ok(Err("the frontend was killed".to_owned())),
+        let Query { question, asked_at, may_fail, response } = query;
+        let answer = match response.now_or_never().context("a finished query")? {
+            Err(error) if error.is_cancelled() => return Ok(Err("the server was killed".to_owned())),
             response => response?,
         };
-        if status != StatusCode::OK {
-            tracing::info!(tenant, %status, body);
-            let names_cause = ["ingester", "gateway", "skaldctl"].iter().any(|cause| body.contains(cause));
-            ensure!(status.is_server_error() && names_cause, "a query of {tenant} fails with {status}: {body}");
-            return Ok(Err(body));
+        let answer = match answer {
+            Ok(answer) => answer,
+            Err(error) => {
+                let Refusal { status, text } = error.downcast().with_context(|| format!("{question:?}"))?;
+                tracing::info!(?question, %status, text);
+                let says_why = status.is_server_error() && CAUSES.iter().any(|cause| text.contains(cause));
+                ensure!(may_fail && says_why, "{question:?} fails with {status}: {text}");
+                return Ok(Err(text));
+            }
+        };
+        let bounds = self.reference.bounds(question.tenant, &(asked_at..self.now()));
+        question.check(&answer, &bounds).with_context(|| format!("the answer to {question:?} is wrong"))?;
+        if !answer.is_empty() {
+            self.environment.coverage.note(&question.kind.name());
         }
-        let mut returned = BTreeSet::new();
-        for number in line_numbers(&body).with_context(|| format!("{tenant} gets {body}"))? {
-            ensure!(returned.insert(number), "{tenant} gets line {number} twice");
-            ensure!(self.lines.get(number).is_some_and(|line| line.tenant == tenant), "{tenant} never pushed {number}");
-        }
-        let missing: Vec<_> = due.difference(&returned).collect();
-        ensure!(missing.is_empty(), "an answer to {tenant} lacks the acknowledged lines {missing:?}");
-        Ok(Ok(returned.len()))
+        Ok(Ok(answer.len()))
     }
 
-    fn any_tenant(&self) -> &'static str {
-        self.tenants[self.environment.random() as usize % self.tenants.len()]
+    fn now(&self) -> i64 {
+        self.environment.clock.now_ns()
     }
 }
 
-fn line_numbers(body: &str) -> Option<Vec<usize>> {
-    let answer: Value = serde_json::from_str(body).ok()?;
-    let mut numbers = Vec::new();
-    for stream in answer["data"]["result"].as_array()? {
-        for entry in stream["values"].as_array()? {
-            numbers.push(entry[1].as_str()?.parse().ok()?);
-        }
-    }
-    Some(numbers)
+fn post(
+    server: &Server,
+    path: &'static str,
+    parameters: Parameters,
+    tenant: &'static str,
+    body: String,
+) -> JoinHandle<(StatusCode, String)> {
+    let called = server.clone();
+    server.process.spawn(async move { called.request(Method::POST, path, &parameters, tenant, body).await })
 }

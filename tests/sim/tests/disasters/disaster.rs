@@ -104,7 +104,7 @@ impl Disaster {
 
 fn roll_back_volume(cluster: &mut Cluster) -> Result<()> {
     let snapshot = cluster.volumes[0].copy()?;
-    let age = cluster.random_below(COLLECTED_AFTER.as_millis() as usize);
+    let age = cluster.environment.below(COLLECTED_AFTER.as_millis() as usize);
     cluster.run_for(Duration::from_millis(age as u64))?;
     flush_unless_replicated(cluster)?;
     cluster.kill(Role::Ingester(0));
@@ -134,21 +134,21 @@ fn flush_unless_replicated(cluster: &mut Cluster) -> Result<()> {
 }
 
 fn roll_back_bucket(cluster: &mut Cluster) -> Result<()> {
-    let in_the_copy = cluster.client.pushed();
+    let in_the_copy = cluster.environment.clock.now_ns();
     cluster.run_for(FLUSHED_AFTER)?;
     let copy = cluster.environment.bucket.copy()?;
     cluster.run_for(FLUSHED_AFTER * 2)?;
     cluster.cut_power();
     cluster.environment.bucket.put_back(copy)?;
-    cluster.client.give_up_since(in_the_copy);
+    cluster.client.reference.give_up_since(in_the_copy);
     Ok(())
 }
 
 fn damage_wal(cluster: &mut Cluster, damage: Damage) -> Result<()> {
     cluster.kill(Role::Ingester(0));
     let files = cluster.volumes[0].wal_files()?;
-    let file = &files[cluster.random_below(files.len())];
-    let place = cluster.random_below(usize::MAX);
+    let file = &files[cluster.environment.below(files.len())];
+    let place = cluster.environment.below(usize::MAX);
     cluster.volumes[0].damage(file, damage, place)?;
     restart_while_another_is_down(cluster)
 }
@@ -173,7 +173,7 @@ fn damage_object(cluster: &mut Cluster, object: Object, damage: Damage) -> Resul
     cluster.run_until(&prefix, |cluster| cluster.environment.bucket.newest(&prefix).is_some())?;
     // An older object may be garbage.
     let key = cluster.environment.bucket.newest(&prefix).context("an object")?;
-    let place = cluster.random_below(usize::MAX);
+    let place = cluster.environment.below(usize::MAX);
     cluster.environment.bucket.damage(&key, damage, place)
 }
 
@@ -192,7 +192,7 @@ fn reuse_addresses(cluster: &mut Cluster) -> Result<()> {
 
 fn start_partly(cluster: &mut Cluster) -> Result<()> {
     cluster.cut_power();
-    for role in Role::all().filter(|role| !matches!(role, Role::Ingester(1..))) {
+    for role in cluster.roles().into_iter().filter(|role| !matches!(role, Role::Ingester(1..))) {
         cluster.restart(role)?;
     }
     cluster.run_for(OUTAGE * 2)

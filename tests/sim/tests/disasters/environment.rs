@@ -1,6 +1,8 @@
-//! What all processes share: time, randomness, gossip, the network, the bucket, and intervals scaled down to seconds.
+//! What all processes share: time, randomness, gossip, the network, the bucket, the faults, and intervals scaled down to
+//! seconds.
 
 use std::{
+    collections::BTreeMap,
     sync::{
         Arc,
         atomic::{AtomicI64, Ordering::Relaxed},
@@ -10,13 +12,21 @@ use std::{
 
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
-use skald_blob::MemoryStore;
+use skald_blob::{FaultStore, MemoryStore};
+use skald_cache::{MemoryCache, MemoryConfig};
 use skald_gossip::Gossip;
 use skald_ring::RingConfig;
 use skald_runtime::{Clock, MonotonicClock};
 
-use crate::{network::Network, storage::Bucket};
+use crate::{
+    coverage::{Coverage, SUMMARY_READ},
+    fault::Fault,
+    network::Network,
+    scenario::Scenario,
+    storage::Bucket,
+};
 
+/// The ingesters at the start of a history.
 pub(crate) const INGESTERS: usize = 3;
 
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(500);
@@ -30,34 +40,34 @@ pub(crate) const FLUSHED_AFTER: Duration = Duration::from_secs(4);
 /// Time after which its flushed objects are folded and deleted.
 pub(crate) const COLLECTED_AFTER: Duration = Duration::from_secs(22);
 
-/// Virtual wall time at the start of a history, in ns.
-const EPOCH_NS: i64 = 1_800_003_000 * 1_000_000_000;
+/// Lets a kill fall between two requests to the bucket.
+const BUCKET_LATENCY: Duration = Duration::from_millis(15);
+
+/// The latency of a slow bucket or ingester.
+pub(crate) const SLOW_LATENCY: Duration = Duration::from_secs(3);
+
+/// Spans of wall time, in ns.
+pub(crate) const SECOND: i64 = 1_000_000_000;
+pub(crate) const HOUR: i64 = 3600 * SECOND;
+pub(crate) const DAY: i64 = 24 * HOUR;
+
+/// Virtual wall time at the start of a history. It is 50 minutes into a window.
+const EPOCH_NS: i64 = 1_800_003_000 * SECOND;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Role {
-    IndexGateway,
+    IndexGateway(usize),
     Ingester(usize),
-    Compactor,
+    Compactor(usize),
     Distributor,
-    /// With a frontend and a scheduler.
-    Querier,
+    /// With a scheduler.
+    Frontend,
+    Querier(usize),
 }
 
 impl Role {
-    pub(crate) fn all() -> impl Iterator<Item = Self> {
-        (0..INGESTERS).map(Self::Ingester).chain([
-            Self::IndexGateway,
-            Self::Compactor,
-            Self::Distributor,
-            Self::Querier,
-        ])
-    }
-
     pub(crate) fn id(self) -> String {
-        match self {
-            Self::Ingester(number) => format!("ingester-{number}"),
-            _ => format!("{self:?}").to_lowercase(),
-        }
+        format!("{self:?}").to_lowercase().replace('(', "-").replace(')', "")
     }
 
     pub(crate) fn address(self) -> String {
@@ -65,30 +75,52 @@ impl Role {
     }
 }
 
+/// The faults that last, with the elapsed time at which each began.
+pub(crate) type Faults = Arc<Mutex<BTreeMap<Fault, Duration>>>;
+
 #[derive(Clone)]
 pub(crate) struct Environment {
     elapsed_ns: Arc<AtomicI64>,
     rng: Arc<Mutex<SmallRng>>,
+    faults: Faults,
+    /// Each process's way to the bucket.
+    stores: Arc<Mutex<BTreeMap<Role, Arc<FaultStore>>>>,
+    pub(crate) scenario: Scenario,
+    pub(crate) coverage: Coverage,
     pub(crate) clock: Clock,
+    /// The clock of the bucket and the compactors, which may be wrong.
+    pub(crate) store_clock: Clock,
     pub(crate) ring: RingConfig,
     pub(crate) gossip: Gossip,
     pub(crate) network: Arc<Network>,
     pub(crate) bucket: Bucket,
+    /// The results cache, which outlasts a frontend as Redis does.
+    pub(crate) results: Arc<MemoryCache>,
 }
 
 impl Environment {
-    pub(crate) fn new(seed: u64, replication_factor: usize) -> Self {
-        let elapsed_ns = Arc::<AtomicI64>::default();
+    pub(crate) fn new(seed: u64, scenario: Scenario) -> Self {
+        let (elapsed_ns, faults, coverage) = (Arc::<AtomicI64>::default(), Faults::default(), Coverage::default());
         let shared_ns = Arc::clone(&elapsed_ns);
         let clock = Clock::new(move || EPOCH_NS + shared_ns.load(Relaxed));
+        let (true_clock, shared_faults) = (clock.clone(), Arc::clone(&faults));
+        let error_ns = move || if shared_faults.lock().contains_key(&Fault::ClockAhead) { 365 * DAY } else { 0 };
+        let store_clock = Clock::new(move || true_clock.now_ns() + error_ns());
+        let replication_factor = scenario.replication_factor;
         Self {
             elapsed_ns,
             rng: Arc::new(Mutex::new(SmallRng::seed_from_u64(seed))),
+            stores: Arc::default(),
             ring: RingConfig { replication_factor, heartbeat_timeout: HEARTBEAT_TIMEOUT, zone_awareness: false },
             gossip: Gossip::in_process(clock.clone()),
-            network: Arc::default(),
-            bucket: Bucket(Arc::new(MemoryStore::with_clock(clock.clone()))),
+            network: Arc::new(Network::new(Arc::clone(&faults), coverage.clone())),
+            bucket: Bucket(Arc::new(MemoryStore::with_clock(store_clock.clone()))),
+            results: Arc::new(MemoryCache::new(MemoryConfig::default())),
+            faults,
+            scenario,
+            coverage,
             clock,
+            store_clock,
         }
     }
 
@@ -99,6 +131,18 @@ impl Environment {
 
     pub(crate) fn random(&self) -> u64 {
         self.rng.lock().random()
+    }
+
+    pub(crate) fn below(&self, bound: usize) -> usize {
+        self.random() as usize % bound
+    }
+
+    pub(crate) fn one_in(&self, cases: usize) -> bool {
+        self.below(cases) == 0
+    }
+
+    pub(crate) fn choose<T: Copy>(&self, choices: &[T]) -> T {
+        choices[self.below(choices.len())]
     }
 
     pub(crate) fn advance(&self, by: Duration) {
@@ -112,5 +156,55 @@ impl Environment {
     pub(crate) fn monotonic(&self) -> MonotonicClock {
         let environment = self.clone();
         MonotonicClock::new(move || environment.elapsed())
+    }
+
+    pub(crate) fn has(&self, fault: Fault) -> bool {
+        self.faults.lock().contains_key(&fault)
+    }
+
+    pub(crate) fn age_of(&self, fault: Fault) -> Option<Duration> {
+        self.faults.lock().get(&fault).map(|began| self.elapsed() - *began)
+    }
+
+    pub(crate) fn begin(&self, fault: Fault) {
+        self.faults.lock().insert(fault, self.elapsed());
+        self.apply_to_stores();
+    }
+
+    pub(crate) fn end(&self, fault: Fault) {
+        self.faults.lock().remove(&fault);
+        self.apply_to_stores();
+    }
+
+    /// The bucket as the process `role` reaches it.
+    pub(crate) fn store(&self, role: Role) -> Arc<FaultStore> {
+        let store = Arc::clone(self.stores.lock().entry(role).or_insert_with(|| self.connect(role)));
+        self.apply_to_stores();
+        store
+    }
+
+    fn connect(&self, role: Role) -> Arc<FaultStore> {
+        let store = FaultStore::new(self.bucket.0.clone(), 0);
+        let (faults, coverage) = (Arc::clone(&self.faults), self.coverage.clone());
+        store.set_hook(move |_, key| {
+            if matches!(role, Role::Querier(_)) {
+                if key.starts_with("sum/") {
+                    coverage.note(SUMMARY_READ);
+                }
+                // No latency: the clock stands still while a worker waits for a page.
+                return Box::pin(async {});
+            }
+            let is_slow = faults.lock().contains_key(&Fault::SlowBucket(role));
+            Box::pin(tokio::time::sleep(if is_slow { SLOW_LATENCY } else { BUCKET_LATENCY }))
+        });
+        Arc::new(store)
+    }
+
+    fn apply_to_stores(&self) {
+        for (role, store) in &*self.stores.lock() {
+            let is_cut_off = self.has(Fault::Outage) || self.has(Fault::CutOff(*role));
+            store.reject_next(if is_cut_off { u64::MAX } else { 0 });
+            store.set_full(self.has(Fault::FullBucket));
+        }
     }
 }

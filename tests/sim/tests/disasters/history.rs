@@ -1,31 +1,56 @@
-//! One history: load, a disaster, recovery, and the final checks.
+//! One history: load, a disaster or faults, recovery, and the final checks.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
 use crate::{
-    client::{LATE_TENANT, TENANTS},
     cluster::Cluster,
+    coverage::Counts,
     disaster::{Disaster, Outlook},
     environment::{COLLECTED_AFTER, Role},
+    fault::Trouble,
+    line::{LATE_TENANT, TENANTS},
+    question::{Kind, Question},
+    scenario::Scenario,
 };
 
 /// Long enough for flushes and the first folds.
 const WARM_UP: Duration = Duration::from_secs(5);
 
-/// Runs the history of `seed`.
-pub(crate) fn run(seed: u64, replication_factor: usize, disaster: Disaster) -> Result<()> {
-    let mut cluster = Cluster::start(seed, replication_factor)?;
-    let offset = Duration::from_millis(cluster.random_below(3_000) as u64);
-    cluster.run_for(WARM_UP + offset).context("before the disaster")?;
+/// Runs the history of `seed` with one disaster.
+pub(crate) fn with_disaster(seed: u64, replication_factor: usize, disaster: Disaster) -> Result<Counts> {
+    let scenario = Scenario::for_disaster(seed, replication_factor);
+    let history = || {
+        let mut cluster = warm_up(seed, scenario)?;
+        let outlook = disaster.strike(&mut cluster)?;
+        recover(cluster, outlook)
+    };
+    history().with_context(|| format!("{disaster:?} in {scenario:?}"))
+}
 
-    let outlook = disaster.strike(&mut cluster)?;
+/// Runs the history of `seed` with several faults at once.
+pub(crate) fn with_faults(seed: u64) -> Result<Counts> {
+    let scenario = Scenario::for_faults(seed);
+    let mut cluster = warm_up(seed, scenario).with_context(|| format!("{scenario:?}"))?;
+    let trouble = Trouble::choose(seed, &cluster.environment);
+    let history = trouble.strike(&mut cluster).and_then(|()| recover(cluster, Outlook::Heals));
+    history.with_context(|| format!("{trouble:?} in {scenario:?}"))
+}
+
+fn warm_up(seed: u64, scenario: Scenario) -> Result<Cluster> {
+    let mut cluster = Cluster::start(seed, scenario)?;
+    let offset = Duration::from_millis(cluster.environment.below(3_000) as u64);
+    cluster.run_for(WARM_UP + offset).context("before the trouble")?;
+    Ok(cluster)
+}
+
+fn recover(mut cluster: Cluster, outlook: Outlook) -> Result<Counts> {
     // A process that restarts cannot make up for damage from its memory.
-    if cluster.random_below(3) > 0 {
+    if !cluster.environment.one_in(3) {
         restart_readers(&mut cluster)?;
     }
-    cluster.run_for(WARM_UP).context("after the disaster")?;
+    cluster.run_for(WARM_UP).context("after the trouble")?;
 
     cluster.client.tenants.push(LATE_TENANT);
     let before = cluster.environment.bucket.keys("log/");
@@ -35,8 +60,12 @@ pub(crate) fn run(seed: u64, replication_factor: usize, disaster: Disaster) -> R
     cluster.rest(COLLECTED_AFTER)?;
     ensure!(!cluster.environment.bucket.keys("log/").contains(&flushed), "{flushed} is never folded and collected");
 
+    if outlook == Outlook::Heals {
+        ask_everything(&mut cluster).context("at rest")?;
+    }
     restart_readers(&mut cluster)?;
-    check_answers(&mut cluster, outlook)
+    check_answers(&mut cluster, outlook)?;
+    Ok(cluster.environment.coverage.finish())
 }
 
 fn flushed_since(cluster: &Cluster, before: &[String]) -> Option<String> {
@@ -44,14 +73,23 @@ fn flushed_since(cluster: &Cluster, before: &[String]) -> Option<String> {
 }
 
 fn restart_readers(cluster: &mut Cluster) -> Result<()> {
-    [Role::IndexGateway, Role::Compactor, Role::Querier].into_iter().try_for_each(|role| cluster.restart(role))
+    let is_reader = |role: &Role| !matches!(role, Role::Ingester(_) | Role::Distributor);
+    cluster.roles().into_iter().filter(is_reader).try_for_each(|role| cluster.restart(role))
+}
+
+/// Asks every kind of query of a cluster at rest, where the bounds of the reference meet.
+fn ask_everything(cluster: &mut Cluster) -> Result<()> {
+    cluster.client.allow_failures(false);
+    let environment = cluster.environment.clone();
+    let question = |kind| Question::new(&environment, environment.choose(&TENANTS), kind);
+    cluster.ask_at_rest(Kind::all(&environment).map(question).into())
 }
 
 fn check_answers(cluster: &mut Cluster, outlook: Outlook) -> Result<()> {
-    let late = cluster.query(LATE_TENANT)?;
-    ensure!(late.as_ref().is_ok_and(|&lines| lines > 0), "a tenant that came after the disaster gets {late:?}");
+    let late = cluster.all_lines(LATE_TENANT)?;
+    ensure!(late.as_ref().is_ok_and(|&lines| lines > 0), "a tenant that came after the trouble gets {late:?}");
     for tenant in TENANTS {
-        if let Err(reason) = cluster.query(tenant)? {
+        if let Err(reason) = cluster.all_lines(tenant)? {
             ensure!(outlook == Outlook::NeedsRepair, "{tenant} is not healed: {reason}");
             ensure!(reason.contains("skaldctl"), "{tenant} is told no remedy: {reason}");
         }

@@ -1,65 +1,75 @@
-//! Seeded simulation of disasters: volumes and buckets that are put back, lost and damaged files and objects, and reused
-//! addresses. Every acknowledged line is returned once, or the query fails and says why.
+//! Seeded simulation of the real services. Every kind of query gets the answer of a plain list of lines, or fails and
+//! says why.
 //!
 //! Unlike the simulation of the protocol in this crate's library, it models no service. Lines enter through a real
-//! distributor's push route, pass real WALs on simulated disks, and leave through a real frontend's query route. That
-//! costs more time per history, so each has a single disaster.
+//! distributor's push route, pass real WALs on simulated disks, and leave through a real frontend's query routes. That
+//! costs more time per history, so each has a single disaster, or a single period of faults.
 //!
-//! - `disaster`: what happens, and what may be lost. `history`: the steps around it.
-//! - `client`: pushes, queries, and the check of each answer.
+//! - `scenario`: retention rules, deletes, demoted labels, retries, memory sections, summaries and the results cache.
+//! - `disaster`: volumes and buckets that are put back, damaged files and objects, and reused addresses.
+//! - `fault`: sick processes, wrong clocks and full disks. `history`: the steps around either. `seeded`: the tests.
+//! - `client`: pushes, deletes and queries. `question` checks each answer against the `reference`, a list of `line`s.
 //! - `cluster`: starts, kills and runs the processes. `roles` assembles their services from an `environment`.
-//! - `process`, `network`, `storage`: the simulated infrastructure.
+//! - `process`, `network`, `http`, `storage`: the simulated infrastructure. `coverage`: what the histories have reached.
 //!
 //! A failure prints its seed, and `SKALD_SIM_SEED=<seed>` reruns that history alone with the services' logs.
 
 mod client;
 mod cluster;
+mod coverage;
 mod disaster;
 mod environment;
+mod fault;
 mod history;
+mod http;
+mod line;
 mod network;
 mod process;
+mod question;
+mod reference;
 mod roles;
+mod scenario;
+mod seeded;
 mod storage;
+
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
-use crate::{cluster::Cluster, disaster::Disaster};
-
-#[test]
-fn three_replicas_survive_each_disaster() {
-    run_each_disaster(3);
-}
-
-#[test]
-fn one_replica_answers_in_full_or_says_why_not() {
-    run_each_disaster(1);
-}
-
-fn run_each_disaster(replication_factor: usize) {
-    let disasters = Disaster::all();
-    let mut seeds = 0..skald_effort::cases(disasters.len() as u64);
-    if let Some(seed) = std::env::var("SKALD_SIM_SEED").ok().and_then(|seed| seed.parse().ok()) {
-        seeds = seed..seed + 1;
-        // Fails if the other test has done it.
-        let _ = tracing_subscriber::fmt().without_time().with_test_writer().try_init();
-    }
-    let mut failures = Vec::new();
-    for seed in seeds {
-        let disaster = disasters[seed as usize % disasters.len()];
-        if let Err(error) = history::run(seed, replication_factor, disaster) {
-            failures.push(format!("seed {seed}, {disaster:?}: {error:#}"));
-        }
-    }
-    assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
-}
+use crate::{
+    cluster::Cluster,
+    disaster::Disaster,
+    environment::FLUSHED_AFTER,
+    line::{Filter, TENANTS},
+    question::{Kind, Question},
+    reference::Removal,
+    scenario::Scenario,
+};
 
 /// Shows that the check of answers can fail.
 #[test]
 fn calls_that_name_nobody_are_caught() -> Result<()> {
-    let mut cluster = Cluster::start(0, 3)?;
+    let mut cluster = Cluster::start(0, Scenario::plain())?;
     cluster.environment.network.ignore_callees();
     let verdict = format!("{:?}", Disaster::AddressReused.strike(&mut cluster));
-    ensure!(verdict.contains("lacks the acknowledged lines"), "{verdict}");
+    ensure!(verdict.contains("lacks acknowledged lines"), "{verdict}");
+    Ok(())
+}
+
+/// Shows that it can fail for every kind of query: the cluster never hears of a delete request that the reference has.
+#[test]
+fn every_kind_of_query_notices_hidden_lines() -> Result<()> {
+    let mut cluster = Cluster::start(0, Scenario::plain())?;
+    cluster.run_for(Duration::from_secs(15))?;
+    cluster.rest(FLUSHED_AFTER * 4)?;
+    let environment = cluster.environment.clone();
+    let (tenant, now) = (TENANTS[0], environment.clock.now_ns());
+    let removal = Removal { tenant, filter: Filter::default(), times: 0..now, is_cutoff: false };
+    let number = cluster.client.reference.add_removal(removal, now);
+    cluster.client.reference.acknowledge_removal(number, now);
+    for kind in Kind::all(&environment) {
+        let verdict = format!("{:?}", cluster.ask_at_rest(vec![Question::unfiltered(&environment, tenant, kind)]));
+        ensure!(verdict.contains("it has hidden lines"), "{kind:?}: {verdict}");
+    }
     Ok(())
 }

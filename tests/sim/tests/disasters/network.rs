@@ -14,21 +14,45 @@ use parking_lot::Mutex;
 use skald_ring::{Callee, Incarnation, Instance};
 use skald_wire::{
     RpcError,
-    api::{ClientFactory, GatewayApi, IngesterApi, RpcStream},
+    api::{ClientFactory, CompactorApi, GatewayApi, IngesterApi, RpcStream, SchedulerApi},
     pb,
 };
 use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
 
-#[derive(Default)]
+use crate::{
+    coverage::{Coverage, MEMORY_SECTION_READ},
+    environment::{Faults, Role, SLOW_LATENCY},
+    fault::Fault,
+    process::keep,
+};
+
 pub(crate) struct Network {
     pub(crate) ingesters: Listeners<dyn IngesterApi>,
     pub(crate) gateways: Listeners<dyn GatewayApi>,
+    pub(crate) compactors: Listeners<dyn CompactorApi>,
+    pub(crate) schedulers: Listeners<dyn SchedulerApi>,
+    faults: Faults,
+    coverage: Coverage,
     /// The address at which pushes get lost, so that replicas differ.
     lossy_address: Mutex<Option<String>>,
     ignores_callees: AtomicBool,
 }
 
 impl Network {
+    pub(crate) fn new(faults: Faults, coverage: Coverage) -> Self {
+        Self {
+            ingesters: Listeners::default(),
+            gateways: Listeners::default(),
+            compactors: Listeners::default(),
+            schedulers: Listeners::default(),
+            faults,
+            coverage,
+            lossy_address: Mutex::default(),
+            ignores_callees: AtomicBool::default(),
+        }
+    }
+
     pub(crate) fn ingester_clients(self: &Arc<Self>) -> ClientFactory<dyn IngesterApi> {
         let network = Arc::clone(self);
         Arc::new(move |member| Arc::new(network.connect(&network.ingesters, member)))
@@ -37,6 +61,16 @@ impl Network {
     pub(crate) fn gateway_clients(self: &Arc<Self>) -> ClientFactory<dyn GatewayApi> {
         let network = Arc::clone(self);
         Arc::new(move |member| Arc::new(network.connect(&network.gateways, member)))
+    }
+
+    pub(crate) fn compactor_clients(self: &Arc<Self>) -> ClientFactory<dyn CompactorApi> {
+        let network = Arc::clone(self);
+        Arc::new(move |member| Arc::new(network.connect(&network.compactors, member)))
+    }
+
+    pub(crate) fn scheduler_clients(self: &Arc<Self>) -> ClientFactory<dyn SchedulerApi> {
+        let network = Arc::clone(self);
+        Arc::new(move |member| Arc::new(network.connect(&network.schedulers, member)))
     }
 
     /// Makes the ingester at `to` answer at `from` too.
@@ -55,12 +89,22 @@ impl Network {
         self.ignores_callees.store(true, Relaxed);
     }
 
+    /// Releases the services, which refer back to the network.
+    pub(crate) fn clear(&self) {
+        self.ingesters.0.lock().clear();
+        self.gateways.0.lock().clear();
+        self.compactors.0.lock().clear();
+        self.schedulers.0.lock().clear();
+    }
+
     fn connect<T: ?Sized>(&self, listeners: &Listeners<T>, member: &Instance) -> Connection<T> {
         let meant = member.callee(None);
         let listener = listeners.0.lock().get(&member.addr).cloned();
         Connection {
             listener: listener.filter(|listener| meant.matches(&listener.callee) || self.ignores_callees.load(Relaxed)),
             loses_pushes: self.lossy_address.lock().as_ref() == Some(&member.addr),
+            faults: Arc::clone(&self.faults),
+            coverage: self.coverage.clone(),
         }
     }
 }
@@ -76,19 +120,20 @@ impl<T: ?Sized> Default for Listeners<T> {
 
 impl<T: ?Sized> Listeners<T> {
     /// Serves `service` from the calling process.
-    pub(crate) fn listen(&self, address: String, incarnation: Incarnation, service: Arc<T>) {
+    pub(crate) fn listen(&self, role: Role, incarnation: Incarnation, service: Arc<T>) {
         let callee = Callee { cluster: None, incarnation: Some(incarnation) };
-        self.0.lock().insert(address, Arc::new(Listener { process: Handle::current(), callee, service }));
-    }
-
-    /// Releases the services, which refer back to the network.
-    pub(crate) fn clear(&self) {
-        self.0.lock().clear();
+        let died = CancellationToken::new();
+        keep(died.clone().drop_guard());
+        self.0
+            .lock()
+            .insert(role.address(), Arc::new(Listener { role, process: Handle::current(), died, callee, service }));
     }
 }
 
 struct Listener<T: ?Sized> {
+    role: Role,
     process: Handle,
+    died: CancellationToken,
     callee: Callee,
     service: Arc<T>,
 }
@@ -96,17 +141,39 @@ struct Listener<T: ?Sized> {
 struct Connection<T: ?Sized> {
     listener: Option<Arc<Listener<T>>>,
     loses_pushes: bool,
+    faults: Faults,
+    coverage: Coverage,
 }
 
 impl<T: ?Sized> Connection<T> {
+    fn listener(&self) -> Result<&Listener<T>, RpcError> {
+        let alive = self.listener.as_deref().filter(|listener| !listener.died.is_cancelled());
+        alive.ok_or_else(|| unavailable("call refused"))
+    }
+
+    fn has(&self, fault: Fault) -> bool {
+        self.faults.lock().contains_key(&fault)
+    }
+
     async fn call<R, F>(&self, call: impl FnOnce(Arc<T>) -> F) -> Result<R, RpcError>
     where
         R: Send + 'static,
         F: Future<Output = Result<R, RpcError>> + Send + 'static,
     {
-        let listener = self.listener.as_ref().ok_or_else(|| unavailable("call refused"))?;
-        let running = listener.process.spawn(call(Arc::clone(&listener.service)));
+        let listener = self.listener()?;
+        let (is_slow, work) = (self.has(Fault::Slow(listener.role)), call(Arc::clone(&listener.service)));
+        let running = listener.process.spawn(async move {
+            if is_slow {
+                tokio::time::sleep(SLOW_LATENCY).await;
+            }
+            work.await
+        });
         running.await.map_err(|_| unavailable("connection reset"))?
+    }
+
+    /// Ends `messages` when the callee dies.
+    fn while_alive<M: Send + 'static>(&self, messages: RpcStream<M>) -> Result<RpcStream<M>, RpcError> {
+        Ok(messages.take_until(self.listener()?.died.clone().cancelled_owned()).boxed())
     }
 }
 
@@ -134,14 +201,20 @@ impl IngesterApi for Connection<dyn IngesterApi> {
         self.call(|ingester| async move { ingester.confirm(request).await }).await
     }
 
-    /// Delivers all parts at once. A querier's thread that waited for another process would stop all clocks.
+    /// Delivers all parts at once. A querier's thread that waited for another process would stall all clocks.
     async fn query(&self, request: pb::QueryRows) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
         let parts = self.call(|ingester| async move { Ok(ingester.query(request).await?.collect::<Vec<_>>().await) });
         Ok(stream::iter(parts.await?).boxed())
     }
 
+    /// Runs in the caller's process, for the same reason.
     async fn read_section(&self, request: pb::SectionRanges) -> Result<pb::SectionBytes, RpcError> {
-        self.call(|ingester| async move { ingester.read_section(request).await }).await
+        let listener = self.listener()?;
+        if self.has(Fault::Hung(listener.role)) {
+            return Err(unavailable("call timed out"));
+        }
+        self.coverage.note(MEMORY_SECTION_READ);
+        listener.service.read_section(request).await
     }
 
     async fn streams(&self, request: pb::Selection) -> Result<pb::StreamsResponse, RpcError> {
@@ -153,7 +226,7 @@ impl IngesterApi for Connection<dyn IngesterApi> {
     }
 
     async fn tail(&self, request: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError> {
-        self.call(|ingester| async move { ingester.tail(request).await }).await
+        self.while_alive(self.call(|ingester| async move { ingester.tail(request).await }).await?)
     }
 }
 
@@ -173,5 +246,27 @@ impl GatewayApi for Connection<dyn GatewayApi> {
 
     async fn seen(&self) -> Result<pb::CommitVector, RpcError> {
         self.call(|gateway| async move { gateway.seen().await }).await
+    }
+}
+
+#[async_trait]
+impl CompactorApi for Connection<dyn CompactorApi> {
+    async fn merge_part(&self, request: pb::MergePartRequest) -> Result<pb::MergePartResponse, RpcError> {
+        self.call(|compactor| async move { compactor.merge_part(request).await }).await
+    }
+
+    async fn run_share(&self, request: pb::RunShareRequest) -> Result<pb::RunShareResponse, RpcError> {
+        self.call(|compactor| async move { compactor.run_share(request).await }).await
+    }
+}
+
+#[async_trait]
+impl SchedulerApi for Connection<dyn SchedulerApi> {
+    async fn execute(&self, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError> {
+        self.call(|scheduler| async move { scheduler.execute(request).await }).await
+    }
+
+    async fn work(&self, messages: RpcStream<pb::WorkerMessage>) -> Result<RpcStream<pb::SchedulerMessage>, RpcError> {
+        self.while_alive(self.call(|scheduler| async move { scheduler.work(messages).await }).await?)
     }
 }

@@ -1,12 +1,12 @@
 //! Assembles the services of each role, as the program `skald` does.
 
-use std::{future::pending, path::Path, sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::Result;
 use axum::Router;
 use prometheus_client::registry::Registry;
-use skald_blob::{BlobStore, FaultStore};
-use skald_cache::{MemoryCache, MemoryConfig};
+use skald_blob::BlobStore;
+use skald_cache::{Cache, MemoryCache, MemoryConfig};
 use skald_catalog::FoldPolicy;
 use skald_compactor::{Compactor, CompactorConfig, CompactorParts};
 use skald_config::{IngesterConfig, LimitsHandle};
@@ -14,27 +14,61 @@ use skald_disk::{RealDisk, SimDisk};
 use skald_distributor::{Distributor, DistributorParts};
 use skald_gossip::{Lifecycler, LifecyclerConfig, Roster};
 use skald_index_gateway::{GatewayConfig, GatewayParts, IndexGateway};
-use skald_ingester::{Ingester, IngesterParts, Settings};
-use skald_limits::{Limits, LimitsTable, Period};
+use skald_ingester::{DiskSpace, Ingester, IngesterParts, Settings};
+use skald_limits::{LimitsTable, Period};
 use skald_memory::Memory;
 use skald_querier::{Querier, QuerierParts, Schedulers};
 use skald_query_frontend::{QueryFrontend, QueryFrontendParts};
 use skald_query_scheduler::{QueryScheduler, QuerySchedulerParts};
-use skald_ring::{COMPACTOR_RING, INDEX_GATEWAY_RING, INGESTER_RING, Incarnation};
+use skald_ring::{COMPACTOR_RING, Health, HealthCheck, INDEX_GATEWAY_RING, INGESTER_RING, Incarnation, SCHEDULER_RING};
 use skald_server::{Dialer, Workers};
 use skald_wire::api::SchedulerApi;
+use tokio::{runtime::Handle, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    environment::{Environment, GRACE, HEARTBEAT, MEMTABLE_AGE, Role},
+    environment::{Environment, FLUSHED_AFTER, GRACE, HEARTBEAT, MEMTABLE_AGE, Role},
+    fault::Fault,
+    http::Server,
+    process::keep,
     storage::WAL_DIR,
 };
 
-/// Lets a kill fall between two requests to the bucket.
-const BUCKET_LATENCY: Duration = Duration::from_millis(15);
+/// Time after which a process knows that it is sick.
+const NOTICED_AFTER: Duration = Duration::from_secs(3);
+
+/// Retries of a task, as in the program.
+const RETRIES_MAX: u32 = 5;
 
 /// More than ever run at once, so that no inline job waits for another.
 const WORKERS: usize = 64;
+
+/// A process that has finished starting.
+pub(crate) struct Started {
+    pub(crate) server: Server,
+    ingester: Option<Arc<Ingester>>,
+}
+
+impl Started {
+    fn serving(routes: Router) -> Self {
+        Self { server: Server { process: Handle::current(), routes }, ingester: None }
+    }
+
+    pub(crate) fn is_ready(&self) -> bool {
+        let _process = self.server.process.enter();
+        self.ingester.as_ref().is_none_or(|ingester| ingester.readiness().is_ok())
+    }
+
+    /// Does what SIGTERM does.
+    pub(crate) fn terminate(&self) -> JoinHandle<()> {
+        let ingester = self.ingester.clone();
+        self.server.process.spawn(async move {
+            if let Some(ingester) = ingester {
+                ingester.shutdown().await;
+            }
+        })
+    }
+}
 
 /// One start of a process.
 pub(crate) struct Start {
@@ -47,11 +81,11 @@ pub(crate) struct Start {
 impl Start {
     pub(crate) fn new(environment: Environment, role: Role) -> Self {
         let incarnation = Incarnation { started_ms: environment.gossip.now_ms(), random: environment.random() };
-        let limits = Limits { reject_old_samples: false, split_queries_by_interval: Period::ZERO, ..Limits::default() };
+        let limits = environment.scenario.limits(environment.one_in(2));
         Self { environment, role, incarnation, limits: LimitsHandle::new(LimitsTable::new(limits)) }
     }
 
-    pub(crate) async fn distributor(self) -> Result<Router> {
+    pub(crate) async fn distributor(self) -> Result<Started> {
         let Environment { gossip, ring, network, clock, .. } = self.environment;
         let distributor = Distributor::new(DistributorParts {
             id: self.role.id(),
@@ -69,19 +103,22 @@ impl Start {
             clock,
             registry: &mut Registry::default(),
         });
-        Ok(distributor.router())
+        Ok(Started::serving(distributor.router()))
     }
 
-    pub(crate) async fn ingester(self, disk: SimDisk) -> Result<Router> {
+    pub(crate) async fn ingester(self, disk: SimDisk) -> Result<Started> {
         let environment = &self.environment;
         let folder = tempfile::tempdir()?;
         let config = IngesterConfig { memtable_age: Period(MEMTABLE_AGE), ..IngesterConfig::default() };
         let settings = Settings {
             flush_dir: folder.path().join("flush"),
             marker: folder.path().join("marker"),
+            // As in the chart.
+            unregister_on_shutdown: false,
             ..Settings::from_config(&config, Path::new(WAL_DIR))
         };
         let entropy = environment.clone();
+        let (faults, full_disk) = (environment.clone(), Fault::FullDisk(self.role));
         let mut registry = Registry::default();
         let parts = IngesterParts {
             settings,
@@ -99,17 +136,17 @@ impl Start {
             clock: environment.clock.clone(),
             monotonic: environment.monotonic(),
             entropy: Arc::new(move || entropy.random()),
-            disk_usage: Arc::new(|| None),
+            disk_usage: Arc::new(move || faults.has(full_disk).then_some(DiskSpace { used: 1.0, free_bytes: 0 })),
             terminate: CancellationToken::new(),
             registry: &mut registry,
         };
         let ingester = Ingester::start(parts).await?;
         keep(folder);
-        environment.network.ingesters.listen(self.role.address(), self.incarnation, ingester.clone());
-        Ok(ingester.router())
+        environment.network.ingesters.listen(self.role, self.incarnation, ingester.clone());
+        Ok(Started { ingester: Some(Arc::clone(&ingester)), ..Started::serving(ingester.router()) })
     }
 
-    pub(crate) async fn index_gateway(self) -> Result<Router> {
+    pub(crate) async fn index_gateway(self) -> Result<Started> {
         let parts = GatewayParts {
             config: GatewayConfig { root_probe: GRACE / 4, log_probe: GRACE, grace: GRACE, ..GatewayConfig::default() },
             store: self.store(),
@@ -119,12 +156,12 @@ impl Start {
         };
         let gateway = IndexGateway::start(parts, &mut Registry::default());
         gateway.opened().await;
-        self.environment.network.gateways.listen(self.role.address(), self.incarnation, gateway);
+        self.environment.network.gateways.listen(self.role, self.incarnation, gateway);
         self.join(INDEX_GATEWAY_RING).await?;
-        Ok(Router::new())
+        Ok(Started::serving(Router::new()))
     }
 
-    pub(crate) async fn compactor(self) -> Result<Router> {
+    pub(crate) async fn compactor(self) -> Result<Started> {
         self.roster().await?;
         self.join(COMPACTOR_RING).await?;
         let environment = &self.environment;
@@ -135,6 +172,11 @@ impl Start {
         let parts = CompactorParts {
             config: CompactorConfig {
                 policy: FoldPolicy { fold_age: MEMTABLE_AGE, ..FoldPolicy::default() },
+                merge: environment.scenario.merge_policy(),
+                retention_enabled: true,
+                retention_interval: GRACE / 2,
+                delete_cancel_period: GRACE / 2,
+                delete_settle: FLUSHED_AFTER,
                 interval: Duration::from_secs(1),
                 writers_probe: GRACE,
                 grace: GRACE,
@@ -144,7 +186,7 @@ impl Start {
             },
             instance_id: self.role.id(),
             store: self.store(),
-            wall_clock: environment.clock.clone(),
+            wall_clock: environment.store_clock.clone(),
             clock: environment.monotonic(),
             ids: Arc::new(move || u128::from(entropy.random())),
             rings: environment.gossip.subscribe(),
@@ -153,26 +195,25 @@ impl Start {
             announce: Arc::new(move |name, generation| announcing.raise_generation(name, generation)),
             mark_sealed: Arc::new(move |id, stamp| marking.mark_sealed(INGESTER_RING, id, stamp)),
             gateways: environment.network.gateway_clients(),
-            compactors: Arc::new(|_| unreachable!("the cluster has one compactor")),
+            compactors: environment.network.compactor_clients(),
             measure_disk: None,
             memory: Memory::unlimited(),
             shutdown: CancellationToken::new(),
         };
-        let compactor = Compactor::start(parts, &mut Registry::default());
+        let mut registry = Registry::default();
+        let compactor = Compactor::start(parts, &mut registry);
+        environment.coverage.watch(registry);
+        environment.network.compactors.listen(self.role, self.incarnation, compactor.peer_api());
         keep(Arc::clone(&compactor));
-        Ok(compactor.router())
+        Ok(Started::serving(compactor.router()))
     }
 
-    pub(crate) async fn querier(self) -> Result<Router> {
+    pub(crate) async fn querier(self) -> Result<Started> {
         self.roster().await?;
         let environment = &self.environment;
-        let registry = &mut Registry::default();
-        let scheduler: Arc<dyn SchedulerApi> =
-            QueryScheduler::start(QuerySchedulerParts { max_outstanding_requests_per_tenant: 1000, registry });
-        let schedulers: Schedulers = Arc::new(move || vec![("scheduler".to_owned(), Arc::clone(&scheduler))]);
-        keep(Querier::start(QuerierParts {
+        let querier = Querier::start(QuerierParts {
             id: self.role.id(),
-            health: Arc::new(|| skald_ring::Health::Well),
+            health: self.health(),
             cluster: skald_querier::Cluster {
                 rings: environment.gossip.subscribe(),
                 ring: environment.ring,
@@ -185,40 +226,68 @@ impl Start {
                 limits: self.limits.clone(),
                 clock: environment.clock.clone(),
             },
-            // No latency: the clock stands still while a worker waits for a page.
-            store: environment.bucket.0.clone(),
+            store: self.store(),
             cache: Arc::new(MemoryCache::new(MemoryConfig::default())),
             workers: Workers::new(WORKERS),
-            schedulers: Arc::clone(&schedulers),
-            retention_enabled: false,
+            schedulers: self.schedulers(),
+            retention_enabled: true,
             max_concurrent: 4,
             memory: Memory::unlimited(),
             shutdown: CancellationToken::new(),
-            registry,
-        }));
+            registry: &mut Registry::default(),
+        });
+        keep(Arc::clone(&querier));
+        Ok(Started::serving(querier.router()))
+    }
+
+    pub(crate) async fn frontend(self) -> Result<Started> {
+        let environment = &self.environment;
+        let mut registry = Registry::default();
+        let parts = QuerySchedulerParts { max_outstanding_requests_per_tenant: 1000, registry: &mut registry };
+        let scheduler: Arc<dyn SchedulerApi> = QueryScheduler::start(parts);
+        environment.network.schedulers.listen(self.role, self.incarnation, Arc::clone(&scheduler));
+        self.join(SCHEDULER_RING).await?;
+        let results: Arc<dyn Cache> = environment.results.clone();
         let frontend = QueryFrontend::start(QueryFrontendParts {
             gateways: Arc::new(Vec::new),
             spare_schedulers: Arc::new(Vec::new),
-            schedulers,
+            schedulers: Arc::new(move || vec![("scheduler".to_owned(), Arc::clone(&scheduler))]),
             limits: self.limits.clone(),
-            cache: None,
+            cache: environment.scenario.caches_results.then_some(results),
             workers: Workers::new(WORKERS),
-            max_retries: 1,
+            max_retries: RETRIES_MAX,
             align_queries_with_step: false,
             log_queries_longer_than: Duration::ZERO,
             tail_proxy_url: String::new(),
             dialer: Dialer::default(),
             memory: Memory::unlimited(),
             clock: environment.clock.clone(),
-            registry,
+            registry: &mut registry,
         });
-        Ok(frontend.router())
+        environment.coverage.watch(registry);
+        Ok(Started::serving(frontend.router()))
     }
 
     fn store(&self) -> Arc<dyn BlobStore> {
-        let store = FaultStore::new(self.environment.bucket.0.clone(), 0);
-        store.set_hook(|_, _| Box::pin(tokio::time::sleep(BUCKET_LATENCY)));
-        Arc::new(store)
+        self.environment.store(self.role)
+    }
+
+    /// Stands in for the program's probe of the bucket, which takes some time to notice a fault.
+    fn health(&self) -> HealthCheck {
+        let (environment, role) = (self.environment.clone(), self.role);
+        let faults = [Fault::Outage, Fault::CutOff(role), Fault::SlowBucket(role)];
+        let is_noticed = move |fault| environment.age_of(fault).is_some_and(|age| age >= NOTICED_AFTER);
+        Arc::new(move || Health::well_if(!faults.into_iter().any(&is_noticed)))
+    }
+
+    fn schedulers(&self) -> Schedulers {
+        let Environment { gossip, ring, network, .. } = self.environment.clone();
+        let clients = network.scheduler_clients();
+        Arc::new(move || {
+            let view = gossip.view(SCHEDULER_RING, &ring);
+            let members = view.members().iter().map(|member| &member.instance);
+            members.map(|member| (format!("{:?}", member.incarnation), clients(member))).collect()
+        })
     }
 
     fn all_gateways(&self) -> skald_ingester::Gateways {
@@ -241,22 +310,17 @@ impl Start {
             incarnation: Some(self.incarnation),
             heartbeat_period: HEARTBEAT,
             join_wait: Duration::ZERO,
+            // As in the chart.
+            unregister_on_shutdown: ring != INGESTER_RING,
             ..LifecyclerConfig::new(ring, &self.role.id(), &self.role.address())
         }
     }
 
     async fn join(&self, ring: &str) -> Result<()> {
-        let lifecycler = Lifecycler::start(self.environment.gossip.clone(), self.member(ring)).await?;
+        let member = LifecyclerConfig { health: self.health(), ..self.member(ring) };
+        let lifecycler = Lifecycler::start(self.environment.gossip.clone(), member).await?;
         lifecycler.activate();
         keep(lifecycler);
         Ok(())
     }
-}
-
-/// Keeps `value` until the process dies.
-fn keep(value: impl Send + 'static) {
-    tokio::spawn(async move {
-        let _kept = value;
-        pending::<()>().await;
-    });
 }

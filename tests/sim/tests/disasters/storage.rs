@@ -9,7 +9,7 @@ use anyhow::Result;
 use bytes::Bytes;
 use futures::FutureExt;
 use skald_blob::{BlobMeta, BlobStore, MemoryStore};
-use skald_catalog::is_seal;
+use skald_catalog::{Root, SHARD_ZERO, is_seal, keys};
 use skald_disk::{Disk, SimDisk};
 
 pub(crate) const WAL_DIR: &str = "/wal";
@@ -91,6 +91,14 @@ impl Bucket {
 
     pub(crate) fn newest(&self, prefix: &str) -> Option<String> {
         self.list(prefix).into_iter().max_by_key(|object| object.modified_ms).map(|object| object.key)
+    }
+
+    /// The newest root, unless its key is `seen`.
+    pub(crate) fn newer_root(&self, seen: &mut Option<String>) -> Result<Option<Root>> {
+        let roots = self.keys(&keys::roots_prefix(SHARD_ZERO));
+        let newest = roots.into_iter().max_by_key(|key| keys::parse_root_key(SHARD_ZERO, key));
+        let Some(key) = newest.filter(|key| Some(key) != seen.as_ref()) else { return Ok(None) };
+        Ok(Some(Root::decode(&at_once(self.0.get(seen.insert(key)))?)?))
     }
 
     pub(crate) fn copy(&self) -> Result<Vec<(String, Bytes)>> {

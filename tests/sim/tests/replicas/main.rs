@@ -25,9 +25,10 @@ const CAUGHT_MIN: usize = 3;
 
 #[test]
 fn every_answer_has_each_acknowledged_line_once() {
-    let histories = skald_effort::cases(HISTORIES);
+    let seeds = skald_effort::seeds(HISTORIES);
+    let histories = seeds.end - seeds.start;
     let mut answers = 0;
-    for seed in 0..histories {
+    for seed in seeds {
         answers += history::run(seed, Variant::Protocol).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
     }
     assert!(answers > histories * 10, "only {answers} reads were answered");

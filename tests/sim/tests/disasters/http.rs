@@ -1,0 +1,67 @@
+//! Requests to the HTTP routes of a process.
+
+use std::fmt;
+
+use axum::{
+    Router,
+    body::Body,
+    http::{Method, Request, StatusCode},
+};
+use futures::StreamExt;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use tokio::runtime::Handle;
+use tower::ServiceExt;
+
+/// The query string of a request.
+#[derive(Clone, Default)]
+pub(crate) struct Parameters(Vec<String>);
+
+impl Parameters {
+    pub(crate) fn with(mut self, name: &str, value: impl ToString) -> Self {
+        let encode = |text: &str| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
+        self.0.push(format!("{}={}", encode(name), encode(&value.to_string())));
+        self
+    }
+}
+
+impl fmt::Display for Parameters {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.0.join("&"))
+    }
+}
+
+/// The HTTP routes of a process.
+#[derive(Clone)]
+pub(crate) struct Server {
+    pub(crate) process: Handle,
+    pub(crate) routes: Router,
+}
+
+impl Server {
+    /// Sends a request to a route of Loki's API. It must be awaited in [`Server::process`].
+    pub(crate) async fn request(
+        &self,
+        method: Method,
+        path: &str,
+        parameters: &Parameters,
+        tenant: &str,
+        json: String,
+    ) -> (StatusCode, String) {
+        let request = Request::builder().method(method).uri(format!("/loki/api/v1/{path}?{parameters}"));
+        let request = request.header("X-Scope-OrgID", tenant).header("Content-Type", "application/json");
+        let request = request.body(Body::from(json)).expect("a valid request");
+        let response = self.routes.clone().oneshot(request).await.expect("routes do not fail");
+        let mut status = response.status();
+        let mut body = Vec::new();
+        let mut chunks = response.into_body().into_data_stream();
+        while let Some(chunk) = chunks.next().await {
+            // An export that fails midway ends with its reason.
+            let Ok(chunk) = chunk else {
+                status = StatusCode::INTERNAL_SERVER_ERROR;
+                break;
+            };
+            body.extend_from_slice(&chunk);
+        }
+        (status, String::from_utf8_lossy(&body).into_owned())
+    }
+}

@@ -1,0 +1,125 @@
+//! The settings and the load of a history, as its seed chooses them.
+
+use std::time::Duration;
+
+use rand::{RngExt, SeedableRng, rngs::SmallRng};
+use skald_catalog::MergePolicy;
+use skald_limits::{ByteSize, DemoteLabels, Limits, Period, StreamRetention};
+
+use crate::line::{Label, Line};
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// The period of streams that no rule names. It is longer than the age of any line.
+const DEFAULT_PERIOD: Duration = Duration::from_secs(30 * 24 * 3600);
+
+/// The shortest period of the rules.
+pub(crate) const SHORT_PERIOD: Duration = MINUTE.saturating_mul(25);
+
+/// The retention rules, by rising priority. The last names the label that may be demoted.
+const RULES: [(Label, &str, Duration); 3] = [
+    (Label::App, "a0", SHORT_PERIOD),
+    (Label::App, "a1", MINUTE.saturating_mul(24 * 60)),
+    (Label::Pod, "p1", MINUTE.saturating_mul(210)),
+];
+
+/// A size that a tenant reaches within a history.
+const RETENTION_SIZE: u64 = 40_000;
+
+/// More runs than a summary needs sections.
+const UNMERGED_RUNS: usize = 40;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Demotion {
+    Never,
+    Always,
+    /// Each start of the distributor decides anew, so that a retry may be in another variant than its first attempt.
+    Sometimes,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Scenario {
+    pub(crate) replication_factor: usize,
+    /// Processes of each of the roles gateway, compactor and querier.
+    pub(crate) peers: usize,
+    /// How many of [`RULES`] apply.
+    rules: usize,
+    pub(crate) has_size_limit: bool,
+    pub(crate) has_deletes: bool,
+    pub(crate) demotion: Demotion,
+    /// One push in this many repeats an earlier one.
+    pub(crate) retried_one_in: usize,
+    /// Whether some pushes are large enough for memory sections.
+    pub(crate) has_bursts: bool,
+    /// Whether merges wait, so that windows get enough sections for summaries.
+    has_many_sections: bool,
+    pub(crate) caches_results: bool,
+    splits_queries: bool,
+}
+
+impl Scenario {
+    /// Three replicas, and nothing that hides a line.
+    pub(crate) fn plain() -> Self {
+        Self { rules: 0, has_deletes: false, ..Self::for_disaster(0, 3) }
+    }
+
+    /// A scenario with one process of each role but the ingester.
+    pub(crate) fn for_disaster(seed: u64, replication_factor: usize) -> Self {
+        // A cutoff is only in the root, so a disaster may undo it.
+        Self { replication_factor, peers: 1, has_size_limit: false, ..Self::for_faults(seed) }
+    }
+
+    pub(crate) fn for_faults(seed: u64) -> Self {
+        let mut rng = SmallRng::seed_from_u64(!seed);
+        Self {
+            replication_factor: if rng.random_ratio(1, 5) { 1 } else { 3 },
+            peers: 2,
+            rules: rng.random_range(0..=RULES.len()),
+            has_size_limit: rng.random_ratio(1, 5),
+            has_deletes: rng.random_ratio(2, 3),
+            demotion: [Demotion::Never, Demotion::Always, Demotion::Sometimes][rng.random_range(0..3)],
+            retried_one_in: [3, 8, 30][rng.random_range(0..3)],
+            has_bursts: rng.random_ratio(1, 3),
+            has_many_sections: rng.random(),
+            caches_results: rng.random_ratio(2, 3),
+            splits_queries: rng.random(),
+        }
+    }
+
+    /// The limits of a process. `coin` decides what differs between its starts.
+    pub(crate) fn limits(&self, coin: bool) -> Limits {
+        let rule = |(priority, (label, value, period)): (usize, &(Label, &str, Duration))| StreamRetention {
+            selector: format!(r#"{{{}="{value}"}}"#, label.name()),
+            priority: priority as i64,
+            period: Period(*period),
+        };
+        let demotes = self.demotion == Demotion::Always || (self.demotion == Demotion::Sometimes && coin);
+        let names = Vec::from_iter(demotes.then(|| Label::Pod.name().to_owned()));
+        let defaults = Limits::default();
+        Limits {
+            reject_old_samples: false,
+            max_entries_limit_per_query: 100_000,
+            split_queries_by_interval: if self.splits_queries {
+                defaults.split_queries_by_interval
+            } else {
+                Period::ZERO
+            },
+            retention_period: if self.rules > 0 { Period(DEFAULT_PERIOD) } else { Period::ZERO },
+            retention_stream: RULES[..self.rules].iter().enumerate().map(rule).collect(),
+            retention_size: ByteSize(if self.has_size_limit { RETENTION_SIZE } else { 0 }),
+            demote_labels: DemoteLabels { names, ..DemoteLabels::default() },
+            ..defaults
+        }
+    }
+
+    /// The age at which `line` expires.
+    pub(crate) fn period_of(&self, line: &Line) -> Duration {
+        let rule = RULES[..self.rules].iter().rfind(|(label, value, _)| line.value(*label) == *value);
+        rule.map_or(DEFAULT_PERIOD, |(_, _, period)| *period)
+    }
+
+    pub(crate) fn merge_policy(&self) -> MergePolicy {
+        let usual = MergePolicy::default();
+        if self.has_many_sections { MergePolicy { open_runs_max: UNMERGED_RUNS, ..usual } } else { usual }
+    }
+}
