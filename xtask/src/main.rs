@@ -1,6 +1,7 @@
 //! Developer commands: `cargo xtask test`, `cargo xtask dev-cluster` and their helpers.
 //!
 //! - `test`: builds once and runs all checks and tests in order, as CI does.
+//! - `release_check`: the rollout from the last release and the long simulations, before a version gets its number.
 //! - `dev_cluster`: builds the binaries and runs a local cluster.
 //! - `chart_readme`: generates the Helm chart's README from the comments in its values.
 //! - `page_tools`: installs a browser and the checkers for the search page.
@@ -21,6 +22,7 @@ mod emulators;
 mod nextest;
 mod page_tools;
 mod phases;
+mod release_check;
 mod senders;
 mod servers;
 mod system;
@@ -50,6 +52,8 @@ enum Command {
     },
     /// Install Apache Kafka, Helm 4 and Kubernetes' API server, and test against them. Not part of `test`.
     TestServers,
+    /// Roll a cluster from the last release to this tree and back under load, and simulate with fresh seeds.
+    ReleaseCheck(release_check::Options),
     /// Run the real microservices on this machine until Ctrl-C.
     DevCluster {
         /// Reuse the build of `cargo xtask test` instead of that of `cargo build --release`.
@@ -84,6 +88,7 @@ fn main() -> ExitCode {
     let outcome = match Arguments::parse().command {
         Command::Test { long } => test::run(root, long),
         Command::TestServers => servers::run(root),
+        Command::ReleaseCheck(options) => release_check::run(root, &options),
         Command::DevCluster { debug, tenant, closed, .. } => dev_cluster::run(debug, &tenant, closed),
         Command::DeployTools => tools::ensure_deploy_tools(root),
         Command::PageTools => page_tools::ensure(root),

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Multiplies the cases of random tests; see `tests/effort`.
-const LONG: &str = "SKALD_TEST_LONG";
+pub(crate) const LONG: &str = "SKALD_TEST_LONG";
 
 /// Multiplier for `--long`.
 const LONG_FACTOR: &str = "10";

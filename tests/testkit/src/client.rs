@@ -40,6 +40,16 @@ pub struct Line {
     pub text: String,
 }
 
+/// A response to a query with another status than 200.
+#[derive(Debug, thiserror::Error)]
+#[error("{path}: {status} {text}")]
+pub struct Refusal {
+    path: String,
+    /// The HTTP status.
+    pub status: u16,
+    text: String,
+}
+
 impl Client {
     /// Creates a client for the services at these URLs.
     pub fn new(distributors: Vec<String>, frontends: Vec<String>, tenant: &str) -> Result<Self> {
@@ -118,7 +128,7 @@ impl Client {
     pub async fn json(&self, path: &str, parameters: &[(&str, &str)]) -> Result<Value> {
         let (status, text) = self.get(path, parameters).await?;
         if status != 200 {
-            bail!("{path}: {status} {text}");
+            return Err(Refusal { path: path.to_owned(), status, text }.into());
         }
         serde_json::from_str(&text).with_context(|| format!("not JSON: {text}"))
     }

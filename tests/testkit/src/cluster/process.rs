@@ -65,6 +65,11 @@ impl Process {
         (self.arguments, self.access) = (arguments, access);
     }
 
+    /// Sets the program for the next start.
+    pub fn set_program(&mut self, program: PathBuf) {
+        self.program = program;
+    }
+
     /// Puts the data on a small file system. Call this before the first start.
     pub(super) fn set_volume(&mut self, bytes: u64) -> Result<()> {
         self.volume = Some(Volume::new(&self.data(), bytes)?);
