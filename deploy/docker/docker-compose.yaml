@@ -1,4 +1,4 @@
-# Skald on one machine, with an object store, Redis, two agents, a log generator,
+# Skald as one process, with an object store, Redis, two agents, a log generator,
 # Prometheus and Grafana (http://localhost:3000, no login). See docs/docker-compose.md.
 #
 #   docker compose -f deploy/docker/docker-compose.yaml up --build
@@ -29,18 +29,21 @@ services:
       minio: {condition: service_healthy}
       redis: {condition: service_healthy}
 
+  # MinIO, unless an environment file such as seaweedfs.env names another S3 server.
   minio:
-    image: quay.io/minio/minio:RELEASE.2025-04-22T22-12-26Z
+    image: ${S3_IMAGE:-quay.io/minio/minio:RELEASE.2025-04-22T22-12-26Z}
     # MinIO treats each directory as a bucket.
-    entrypoint: [sh, -c, "mkdir -p /data/skald && exec minio server --console-address :9001 /data"]
+    entrypoint: [sh, -c, "${S3_COMMAND:-mkdir -p /data/skald && exec minio server --console-address :9001 /data}"]
     environment:
       MINIO_ROOT_USER: skald
       MINIO_ROOT_PASSWORD: skald-development
+      AWS_ACCESS_KEY_ID: skald
+      AWS_SECRET_ACCESS_KEY: skald-development
     ports: ["127.0.0.1:9001:9001"]
     volumes:
       - minio-data:/data
     healthcheck:
-      test: [CMD, mc, ready, local]
+      test: [CMD, sh, -c, "${S3_CHECK:-mc ready local}"]
       interval: 5s
       retries: 12
 
@@ -52,7 +55,7 @@ services:
       interval: 5s
       retries: 12
 
-  # Sample data: an access log, written to a file that Promtail follows. Fluent Bit generates its own lines.
+  # Sample data: an access log, written to a file that an agent follows. Fluent Bit generates its own lines.
   generator:
     image: docker.io/mingrammer/flog:0.4.3
     command: [--format=json, --loop, --delay=100ms, --type=log, --output=/logs/access.log, --overwrite]

@@ -13,7 +13,7 @@ buildah=(buildah --root "$scratch/store" --runroot "$scratch/run" --storage-driv
 
 # Supplies the output of the Dockerfile's first stage, so that the stage is skipped.
 mkdir -p "$scratch/build/out/"{usr/bin,usr/share/doc/skald,var/lib}
-install -d -o 10001 -g 10001 "$scratch/build/out/var/lib/skald" "$scratch/volume"
+install -d -o 10001 -g 10001 "$scratch/build/out/var/lib/"{skald,skald-store} "$scratch/volume"
 tar -C "$scratch/build/out/usr/bin" -xzf "$archive" --strip-components=1 --wildcards '*/skald' '*/skaldctl'
 tar -C "$scratch/build/out/usr/share/doc/skald" -xzf "$archive" --strip-components=1 --wildcards '*/LICENSE' '*/NOTICES'
 version=$("$scratch/build/out/usr/bin/skald" -version)

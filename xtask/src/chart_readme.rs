@@ -19,11 +19,11 @@ const HEAD: &str = "\
 Installs Skald on Kubernetes: as microservices, or with `mode=single` as one process with one volume.
 
 ```sh
-helm install skald deploy/helm/skald -f deploy/helm/skald/values-minikube.yaml
+helm install skald deploy/helm/skald -f deploy/helm/skald/values-trial.yaml --wait
 helm test skald
 ```
 
-- On one node, with an object store beside it: [values-minikube.yaml](values-minikube.yaml) and
+- On one node, with a shared volume as object store: [values-trial.yaml](values-trial.yaml) and
   [docs/minikube.md](../../../docs/minikube.md)
 - In production on S3, in three sizes: [values-production-s3.yaml](values-production-s3.yaml) and
   [docs/production-s3.md](../../../docs/production-s3.md)

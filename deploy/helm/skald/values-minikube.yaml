@@ -1,8 +1,5 @@
 # A single node without high availability: three ingesters, one of every other component, MinIO and Redis.
-#
-#   minikube start --cpus 4 --memory 6g
-#   eval $(minikube docker-env) && docker build -f deploy/docker/Dockerfile -t skald:0.6.1 .
-#   helm install skald deploy/helm/skald -f deploy/helm/skald/values-minikube.yaml
+# Installations that were made with these values keep them. New ones take values-trial.yaml, which needs no MinIO.
 authEnabled: false
 minio: {enabled: true, volume: {size: 5Gi}}
 redis: {enabled: true}

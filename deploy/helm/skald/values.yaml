@@ -47,8 +47,11 @@ closed:
   transition: none
 
 storage:
-  # -- `s3`, or `filesystem` for a directory on the volume of mode `single`.
+  # -- `s3`, or `filesystem` for a directory: on the volume of mode `single`, or else on `storage.sharedVolume`.
   backend: s3
+  # -- The volume that the microservices share with the backend `filesystem`. It keeps them on one node, and
+  # outlives `helm uninstall`.
+  sharedVolume: {size: "", storageClass: ""}
   s3:
     # -- URL or `host:port`. Empty: Amazon's endpoint for the region.
     endpoint: ""
@@ -278,10 +281,15 @@ test:
   # -- Image for `helm test`, which pushes a line and waits until a query returns it.
   image: docker.io/curlimages/curl:8.10.1
 
-# -- In-cluster object store for development: one pod, no replication.
+# -- In-cluster S3 server for development: one pod, no replication.
 minio:
+  # -- Takes precedence over `storage.sharedVolume`.
   enabled: false
+  # -- Any S3 server with a shell. Quay refuses anonymous pulls of this one; `values-seaweedfs.yaml` names another.
   image: quay.io/minio/minio:RELEASE.2025-04-22T22-12-26Z
+  # -- Shell command that serves `$BUCKET` from `/data` on port 9000, for the keys `$AWS_ACCESS_KEY_ID` and
+  # `$AWS_SECRET_ACCESS_KEY`. Empty: MinIO's.
+  command: ""
   volume: {size: 10Gi, storageClass: ""}
   resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
 

@@ -19,6 +19,9 @@ pub const CHART: &str = "deploy/helm/skald";
 /// Values with every source of lines.
 pub const SOURCES: &str = "tests/deploy/values-sources.yaml";
 
+/// Values of the trial on a shared volume.
+pub const TRIAL: &str = "deploy/helm/skald/values-trial.yaml";
+
 /// A test case: its name and its helm arguments.
 pub type Case = (&'static str, &'static [&'static str]);
 
@@ -26,8 +29,10 @@ pub type Case = (&'static str, &'static [&'static str]);
 pub type Rendered = (&'static str, Vec<Object>);
 
 /// The test cases: every values file, both modes, and every switch on and off.
-pub const CASES: [Case; 16] = [
+pub const CASES: [Case; 18] = [
     ("defaults", &[]),
+    ("trial", &["-f", TRIAL]),
+    ("trial, on SeaweedFS", &["-f", TRIAL, "-f", "deploy/helm/skald/values-seaweedfs.yaml"]),
     ("minikube", &["-f", "deploy/helm/skald/values-minikube.yaml"]),
     ("production, small", &["-f", "deploy/helm/skald/values-production-s3.yaml"]),
     ("production, medium", &["-f", "deploy/helm/skald/values-production-s3.yaml", "--set", "size=medium"]),

@@ -10,7 +10,7 @@ use skald_deploy_tests::{
 use skald_testkit::{Binaries, cluster::own_address};
 
 /// Third-party chart repositories, for agents and Grafana.
-const EXTERNAL: [&str; 2] = ["grafana-community/", "fluent/"];
+const EXTERNAL: [&str; 3] = ["grafana/", "grafana-community/", "fluent/"];
 
 /// Every `sh` block of every page, and the page's name.
 fn blocks() -> Result<Vec<(String, pages::Block)>> {

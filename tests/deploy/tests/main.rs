@@ -12,6 +12,7 @@
 //! - `gateway`: the chart's nginx in front of that cluster.
 //! - `closed`: chart and Compose file with TLS and a login.
 //! - `sources`: Services, Ingress and network policies for OTLP over gRPC, syslog and Kafka.
+//! - `store`: the shared volume, and the S3 servers that replace it.
 //! - `upgrade`: changes to an existing cluster that the chart rejects.
 
 mod admission;
@@ -28,4 +29,5 @@ mod render;
 mod routes;
 mod running;
 mod sources;
+mod store;
 mod upgrade;

@@ -57,6 +57,10 @@ fn wrong_values_are_refused_with_a_reason() -> Result<()> {
         ("components.querier.replicass=3", "replicass"),
         ("replicationFactor=2", "replicationFactor"),
         ("storage.backend=filesystem", "needs mode single"),
+        (
+            "storage.backend=filesystem,storage.sharedVolume.size=1Gi,components.querier.zones[0].name=a",
+            "zones need an object store",
+        ),
         ("size=huge", "size huge is not among sizes"),
         ("single.replicas=2", "replicas"),
         ("components.ingester.autoscaling.enabled=true", "scaled by hand"),

@@ -2,6 +2,7 @@
 //! share one cluster, because it takes seconds to start.
 
 mod source_metrics;
+mod trials;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

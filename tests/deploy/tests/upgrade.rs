@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use axum::{Json, Router, extract::Path, http::StatusCode, routing::get};
 use serde_json::{Value, json};
-use skald_deploy_tests::chart::{render, render_text};
+use skald_deploy_tests::chart::{Object, TRIAL, render, render_text};
 
 /// A StatefulSet as the Kubernetes API returns it.
 fn set(name: &str, release: &str, component: &str, replicas: u32) -> Value {
@@ -86,6 +86,32 @@ async fn unsafe_upgrades_are_rejected() -> Result<()> {
         let output_text =
             skald_runtime::blocking(arguments).await?.map_or_else(|error| error.to_string(), |_| String::new());
         ensure!(output_text.contains(reason) && output_text.is_empty() == reason.is_empty(), "{values}: {output_text}");
+    }
+    Ok(())
+}
+
+/// The stored lines would stay behind in the old store.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_installation_keeps_its_store() -> Result<()> {
+    let installations = [
+        (&["-f", TRIAL][..], "shared"),
+        (&["-f", "deploy/helm/skald/values-minikube.yaml"], "s3"),
+        (&["-f", TRIAL, "--set", "minio.enabled=true"], "s3"),
+    ];
+    for (installed, old_store) in installations {
+        let sets = render(installed)?.into_iter().filter(|object| object.name() == "skald-ingester");
+        let api = api(sets.filter(Object::is_workload).map(|set| set.0).collect()).await?;
+        for (upgrade, new_store) in installations {
+            let server = api.clone();
+            let upgraded = move || render_text(&[&["--dry-run=server", "--kube-apiserver", &server], upgrade].concat());
+            match skald_runtime::blocking(upgraded).await? {
+                Ok(_) => ensure!(old_store == new_store, "{installed:?} becomes {upgrade:?}"),
+                Err(error) => {
+                    let says_why = error.to_string().contains("an upgrade cannot move them");
+                    ensure!(old_store != new_store && says_why, "{installed:?} to {upgrade:?}: {error}");
+                }
+            }
+        }
     }
     Ok(())
 }

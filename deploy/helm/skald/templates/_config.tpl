@@ -4,9 +4,6 @@ that each process expands from its environment (-config.expand-env), so that no 
 */}}
 {{- define "skald.config" -}}
 {{- $single := eq .Values.mode "single" -}}
-{{- if and (eq .Values.storage.backend "filesystem") (not $single) -}}
-{{- fail "storage.backend filesystem needs mode single: the pods of a cluster share no directory" -}}
-{{- end -}}
 {{- range $key, $value := dict "http_listen_port" 3100 "grpc_listen_port" 9095 "admin_listen_port" 0 "http_path_prefix" "" -}}
 {{- if ne (toString $value) (dig "server" $key $value $.Values.config | toString) -}}
 {{- fail (printf "config.server.%s: Services and probes rely on the chart's, %v" $key (toJson $value)) -}}
@@ -24,6 +21,7 @@ that each process expands from its environment (-config.expand-env), so that no 
 {{- define "skald.ownConfig" -}}
 {{- $values := .root.Values -}}
 {{- $s3 := $values.storage.s3 -}}
+{{- $backend := include "skald.backend" .root -}}
 {{- $keys := or $values.existingSecret $s3.accessKeyId $values.minio.enabled -}}
 auth_enabled: {{ $values.authEnabled }}
 server:
@@ -43,8 +41,12 @@ memberlist:
     - dns+{{ include "skald.fullname" .root }}-gossip.{{ .root.Release.Namespace }}.svc:7946
 {{- end }}
 storage_config:
-  backend: {{ $values.storage.backend }}
-{{- if eq $values.storage.backend "s3" }}
+  backend: {{ $backend }}
+{{- if include "skald.sharedClaim" .root }}
+  filesystem:
+    directory: /var/lib/skald-store/objects
+{{- end }}
+{{- if eq $backend "s3" }}
   s3:
     endpoint: {{ ternary (printf "http://%s-minio:9000" (include "skald.fullname" .root)) $s3.endpoint $values.minio.enabled | quote }}
     region: {{ $s3.region | quote }}

@@ -92,18 +92,7 @@ priorityClassName: {{ . }}
 securityContext:
   {{- include "skald.podSecurity" .root | nindent 2 }}
 affinity:
-  {{- if $c.affinity }}
-  {{- toYaml $c.affinity | nindent 2 }}
-  {{- else }}
-  podAntiAffinity:
-    preferredDuringSchedulingIgnoredDuringExecution:
-      - weight: 100
-        podAffinityTerm:
-          topologyKey: kubernetes.io/hostname
-          labelSelector:
-            matchLabels:
-              {{- $selector | nindent 14 }}
-  {{- end }}
+  {{- include "skald.affinity" (dict "root" .root "component" $c) | nindent 2 }}
 {{- if and $c.topologySpread (not .zone) }}
 topologySpreadConstraints:
   {{- range $c.topologySpread }}
@@ -150,6 +139,10 @@ order, and has `role`, the value of -target. The other templates iterate over th
 {{- $_ := set $component "role" (ternary "all" (kebabcase $key) (eq $key "single")) }}
 {{- $_ := set $component "name" (ternary (include "skald.fullname" $root) (printf "%s-%s" (include "skald.fullname" $root) (kebabcase $key)) (eq $key "single")) }}
 {{- $_ := set $component "stateful" (ne (toString $component.volume.size) "") }}
+{{- $_ := set $component "sharedClaim" (include "skald.sharedClaim" $root) }}
+{{- if and $component.zones $component.sharedClaim }}
+{{- fail (printf "components.%s: zones need an object store, because a shared volume keeps all pods on one node" $key) }}
+{{- end }}
 {{- if and $component.autoscaling.enabled $component.stateful }}
 {{- fail (printf "components.%s: a component with a volume is scaled by hand, see docs/upgrade-and-scale-down.md" $key) }}
 {{- end }}

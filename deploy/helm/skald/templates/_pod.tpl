@@ -102,6 +102,9 @@ spec:
       volumeMounts:
         - {name: config, mountPath: /etc/skald, readOnly: true}
         - {name: data, mountPath: /var/lib/skald}
+        {{- if $c.sharedClaim }}
+        - {name: skald-store, mountPath: /var/lib/skald-store}
+        {{- end }}
         - {name: tmp, mountPath: /tmp}
         {{- if $closed.enabled }}
         - {name: skald-tls, mountPath: /etc/skald-tls, readOnly: true}
@@ -117,6 +120,9 @@ spec:
           - configMap: {name: {{ include "skald.fullname" $root }}}
           - configMap: {name: {{ include "skald.fullname" $root }}-overrides}
     - {name: tmp, emptyDir: {}}
+    {{- with $c.sharedClaim }}
+    - {name: skald-store, persistentVolumeClaim: {claimName: {{ . }}}}
+    {{- end }}
     {{- if not $c.stateful }}
     - {name: data, emptyDir: {}}
     {{- end }}

@@ -23,20 +23,26 @@ spec:
       containers:
         - name: minio
           image: {{ .Values.minio.image }}
-          # MinIO treats each directory as a bucket.
-          command: [sh, -c, 'mkdir -p "/data/$BUCKET" && exec minio server --certs-dir /tmp/certs /data']
+          {{- /* MinIO treats each directory as a bucket. */}}
+          {{- $minio := `mkdir -p "/data/$BUCKET" && exec minio server --certs-dir /tmp/certs /data` }}
+          command: [sh, -c, {{ .Values.minio.command | default $minio | toJson }}]
           env:
             - {name: BUCKET, value: {{ .Values.storage.s3.bucket | quote }}}
-            - name: MINIO_ROOT_USER
-              valueFrom: {secretKeyRef: {name: {{ include "skald.secretName" . }}, key: S3_ACCESS_KEY}}
-            - name: MINIO_ROOT_PASSWORD
-              valueFrom: {secretKeyRef: {name: {{ include "skald.secretName" . }}, key: S3_SECRET_KEY}}
+            {{- range $variable := list "MINIO_ROOT_USER" "AWS_ACCESS_KEY_ID" }}
+            - name: {{ $variable }}
+              valueFrom: {secretKeyRef: {name: {{ include "skald.secretName" $ }}, key: S3_ACCESS_KEY}}
+            {{- end }}
+            {{- range $variable := list "MINIO_ROOT_PASSWORD" "AWS_SECRET_ACCESS_KEY" }}
+            - name: {{ $variable }}
+              valueFrom: {secretKeyRef: {name: {{ include "skald.secretName" $ }}, key: S3_SECRET_KEY}}
+            {{- end }}
           ports:
             - {name: s3, containerPort: 9000}
+          # S3 servers have no health path in common.
           readinessProbe:
-            httpGet: {path: /minio/health/ready, port: s3}
+            tcpSocket: {port: s3}
           livenessProbe:
-            httpGet: {path: /minio/health/live, port: s3}
+            tcpSocket: {port: s3}
             periodSeconds: 20
           securityContext:
             {{- include "skald.containerSecurity" . | nindent 12 }}
