@@ -45,6 +45,7 @@ components:
 
 sizes:
   small:
+    gateway: {replicas: 2, resources: {requests: {cpu: 100m, memory: 64Mi}, limits: {memory: 256Mi}}}
     distributor: {replicas: 2}
     ingester:
       replicas: 3
@@ -53,6 +54,7 @@ sizes:
     querier: {replicas: 2}
     queryFrontend: {replicas: 2}
   medium:
+    gateway: {replicas: 3, resources: {requests: {cpu: 250m, memory: 128Mi}, limits: {memory: 512Mi}}}
     distributor:
       autoscaling: {enabled: true, minReplicas: 3, maxReplicas: 9}
       resources: {requests: {cpu: "1", memory: 512Mi}, limits: {memory: 2Gi}}
@@ -66,6 +68,7 @@ sizes:
     queryFrontend: {replicas: 2}
     compactor: {replicas: 2, resources: {requests: {cpu: "1", memory: 2Gi}, limits: {memory: 4Gi}}}
   large:
+    gateway: {replicas: 4, resources: {requests: {cpu: 500m, memory: 256Mi}, limits: {memory: 512Mi}}}
     distributor:
       autoscaling: {enabled: true, minReplicas: 6, maxReplicas: 24}
       resources: {requests: {cpu: "2", memory: 1Gi}, limits: {memory: 3Gi}}
@@ -83,6 +86,7 @@ sizes:
       autoscaling: {enabled: true, minReplicas: 2, maxReplicas: 4}
       resources: {requests: {cpu: "4", memory: 4Gi}, limits: {memory: 8Gi}}
   xlarge:
+    gateway: {replicas: 6, resources: {requests: {cpu: 500m, memory: 256Mi}, limits: {memory: 512Mi}}}
     distributor:
       autoscaling: {enabled: true, minReplicas: 6, maxReplicas: 24}
       resources: {requests: {cpu: "2", memory: 1Gi}, limits: {memory: 3Gi}}

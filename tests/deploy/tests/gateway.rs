@@ -1,18 +1,19 @@
 //! Runs the chart's gateway, a real nginx, in front of a running cluster.
 
 use std::{
+    collections::BTreeSet,
     fs::File,
-    net::Ipv4Addr,
+    net::{Ipv4Addr, SocketAddr},
     path::Path,
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, Result, bail, ensure};
-use axum::{Router, http::StatusCode, routing::post};
+use axum::{Router, extract::ConnectInfo, http::StatusCode, routing::post};
 use http_body_util::BodyExt;
 use serde_json::Value;
-use skald_deploy_tests::chart::{Object, render};
+use skald_deploy_tests::chart::{Object, cases, find, render};
 use skald_testkit::{Access, Client, Cluster, Line, Process, cluster::own_address, load::now};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -198,6 +199,44 @@ async fn a_lost_pod_costs_no_push() -> Result<()> {
     let (status, text) = tokio::time::timeout(AGENT_TIMEOUT, push).await.context("agents have given up")??;
     ensure!(status == 204, "{status} {text}");
     serving.abort();
+    Ok(())
+}
+
+/// Each connection that nginx closes holds one of its pod's ports for a minute.
+#[tokio::test]
+async fn pushes_share_connections() -> Result<()> {
+    let listener = TcpListener::bind((own_address(), 0)).await?;
+    let address = listener.local_addr()?.to_string();
+    let peer = async |ConnectInfo(peer): ConnectInfo<SocketAddr>| peer.to_string();
+    let router = Router::new().route("/loki/api/v1/push", post(peer));
+    let service = router.into_make_service_with_connect_info::<SocketAddr>();
+    let serving = tokio::spawn(async move { axum::serve(listener, service).await });
+
+    let roles = skald_config::Role::ALL.map(|role| (format!("skald-{}", role.name()), address.clone()));
+    let gateway = Gateway::in_front_of(&roles, &["-f", "deploy/helm/skald/values-production-s3.yaml"]).await?;
+    let client = Client::new(vec![gateway.url.clone()], Vec::new(), "deploy")?;
+    let mut peers = BTreeSet::new();
+    for _ in 0..200 {
+        let (status, peer) = client.push_body(b"{}".to_vec(), "application/json").await?;
+        ensure!(status == 200, "{status} {peer}");
+        peers.insert(peer);
+    }
+    // Each of nginx's four workers has its own connections.
+    ensure!(peers.len() <= 4, "200 pushes took {} connections", peers.len());
+    let upstreams = gateway.config.split("\n  upstream ").skip(1);
+    let closing = upstreams.filter_map(|rest| rest.split_once('}')).find(|(block, _)| !block.contains("keepalive "));
+    ensure!(closing.is_none(), "{closing:?}");
+    serving.abort();
+    Ok(())
+}
+
+#[test]
+fn the_gateway_grows_with_the_size() -> Result<()> {
+    let mut replicas = Vec::new();
+    for (_, all) in cases()?.iter().filter(|(name, _)| name.starts_with("production")) {
+        replicas.extend(find(all, "Deployment", "skald-gateway")?.0["spec"]["replicas"].as_u64());
+    }
+    ensure!(replicas == [2, 3, 4, 6], "{replicas:?}");
     Ok(())
 }
 

@@ -166,6 +166,12 @@ order, and has `role`, the value of -target. The other templates iterate over th
 {{- end }}
 {{- end -}}
 
+{{/* The values of the gateway as YAML, overridden by its block of the chosen size. */}}
+{{- define "skald.gateway" -}}
+{{- $sized := dig (.Values.size | default "") "gateway" dict (.Values.sizes | default dict) -}}
+{{- toYaml (mergeOverwrite (deepCopy .Values.gateway) (deepCopy $sized)) -}}
+{{- end -}}
+
 {{/*
 The `replicas` line of a Deployment. Takes {root, name, component}.
 

@@ -44,11 +44,7 @@ http {
     {{- range until 3 }}
     server {{ $c.name }}.{{ $root.Release.Namespace }}.svc:3100 max_fails=0;
     {{- end }}
-    {{- if $closed.enabled }}
-    # Keep-alive saves a handshake per push. It is short, so that new pods get their share of connections.
-    keepalive 16;
-    keepalive_time 1m;
-    {{- end }}
+    {{- include "skald.nginxKeepalive" $root | nindent 4 }}
   }
   {{- end }}
   {{- end }}
@@ -109,6 +105,17 @@ http {
 }
 {{- end -}}
 
+{{/*
+Keeps connections to an upstream open. A closed one holds one of the pod's 28 000 ports for a minute, so a connection
+per request would limit a pod to 470 requests a second.
+*/}}
+{{- define "skald.nginxKeepalive" -}}
+keepalive 64;
+# Short, so that new pods get their share of connections, and few idle ones lead to a lost pod.
+keepalive_time 1m;
+keepalive_timeout 10s;
+{{- end -}}
+
 {{/* The server for OTLP over gRPC. It has ports of its own, so that the other clients keep using HTTP/1.1. */}}
 {{- define "skald.nginxOtlp" -}}
 {{- $closed := include "skald.closed" . | fromYaml -}}
@@ -120,10 +127,7 @@ http {
     {{- range until 3 }}
     server {{ $c.name }}.{{ $.Release.Namespace }}.svc:3100 max_fails=0;
     {{- end }}
-    {{- if $closed.enabled }}
-    keepalive 16;
-    keepalive_time 1m;
-    {{- end }}
+    {{- include "skald.nginxKeepalive" $ | nindent 4 }}
   }
   server {
     # `http2 on` would need nginx 1.25.

@@ -3,7 +3,7 @@
 {{- $all := include "skald.components" . | fromYaml }}
 {{- if .Values.gateway.enabled }}
 {{- $gateway := dict "role" "gateway" "name" (printf "%s-gateway" (include "skald.fullname" .)) "stateful" false "maxUnavailable" 1 }}
-{{- $_ := set $all "gateway" (merge $gateway (pick .Values.gateway "replicas" "autoscaling")) }}
+{{- $_ := set $all "gateway" (merge $gateway (pick (include "skald.gateway" . | fromYaml) "replicas" "autoscaling")) }}
 {{- end }}
 {{- range $key, $c := $all }}
 {{- if gt (int (ternary $c.autoscaling.minReplicas $c.replicas $c.autoscaling.enabled)) 1 }}

@@ -4,6 +4,7 @@
 {{- $closed := include "skald.closed" . | fromYaml }}
 {{- $probed := ternary "port: https, scheme: HTTPS" "port: http" $closed.enabled }}
 {{- $otlp := include "skald.gatewayOtlp" . | fromYaml }}
+{{- $gateway := include "skald.gateway" . | fromYaml }}
 {{- $config := include "skald.nginx" . }}
 ---
 apiVersion: v1
@@ -22,7 +23,7 @@ metadata:
   name: {{ $name }}
   labels:
     {{- include "skald.labels" (dict "root" . "component" "gateway") | nindent 4 }}
-  {{- $replicas := include "skald.replicas" (dict "root" . "name" $name "component" .Values.gateway) }}
+  {{- $replicas := include "skald.replicas" (dict "root" . "name" $name "component" $gateway) }}
   {{- if not $replicas }}
   annotations: {skald/replicas: omitted}
   {{- end }}
@@ -32,7 +33,7 @@ spec:
   {{- end }}
   strategy:
     type: RollingUpdate
-    rollingUpdate: {maxUnavailable: {{ ternary 0 1 (eq (int .Values.gateway.replicas) 1) }}, maxSurge: 1}
+    rollingUpdate: {maxUnavailable: {{ ternary 0 1 (eq (int $gateway.replicas) 1) }}, maxSurge: 1}
   selector:
     matchLabels:
       {{- include "skald.selector" (dict "root" . "component" "gateway") | nindent 6 }}
@@ -104,7 +105,7 @@ spec:
           securityContext:
             {{- include "skald.containerSecurity" . | nindent 12 }}
           resources:
-            {{- toYaml .Values.gateway.resources | nindent 12 }}
+            {{- toYaml $gateway.resources | nindent 12 }}
           volumeMounts:
             - {name: config, mountPath: /etc/skald-gateway, readOnly: true}
             - {name: tmp, mountPath: /tmp}
