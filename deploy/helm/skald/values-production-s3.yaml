@@ -19,9 +19,10 @@ storage:
 # With redisEndpoint, all queriers share cached results and pages. Without it, each has only its own cache.
 cache: {memorySize: 1GB, diskSize: 20GB, redisEndpoint: ""}
 
+# kube-prometheus-stack ignores monitors and rules that lack the name of its own Helm release in this label.
 monitoring:
-  serviceMonitor: {enabled: true}
-  rules: {enabled: true}
+  serviceMonitor: {enabled: true, labels: &prometheus {release: kube-prometheus-stack}}
+  rules: {enabled: true, labels: *prometheus}
   dashboard: {enabled: true}
 
 config:

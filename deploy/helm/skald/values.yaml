@@ -271,9 +271,10 @@ networkPolicy:
   syslogFrom: []
 
 monitoring:
-  # -- Requires the Prometheus operator, as does `rules`.
+  # -- Requires the Prometheus operator, as does `rules`. Both need the `labels` that its Prometheus selects:
+  # for kube-prometheus-stack, `release` with the name of that Helm release.
   serviceMonitor: {enabled: false, interval: 15s, labels: {}}
-  # -- The core alerts, `files/rules.yaml`.
+  # -- The core alerts, `files/rules.yaml`. With `serviceMonitor`, also one for each component that is down.
   rules: {enabled: false, labels: {}}
   # -- The overview dashboard as a ConfigMap that Grafana's sidecar picks up.
   dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}

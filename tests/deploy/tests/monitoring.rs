@@ -4,12 +4,14 @@ use std::{collections::BTreeSet, process::Command};
 
 use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, de::DeserializeOwned};
-use serde_json::Value;
+use serde_json::{Value, json};
 use skald_deploy_tests::{
-    chart::{Labels, Object, render, selects},
+    chart::{Labels, Object, find, render, selects},
     promql, read, root,
     tools::output,
 };
+
+const PRODUCTION: &str = "deploy/helm/skald/values-production-s3.yaml";
 
 /// `spec` of a PrometheusRule, as far as it is used.
 #[derive(Deserialize)]
@@ -244,4 +246,46 @@ fn objects_of_the_operator_have_its_shape() -> Result<()> {
     let roles: BTreeSet<_> = skald_config::Role::ALL.map(|role| role.name().to_owned()).into();
     ensure!(components == roles, "{components:?} are scraped");
     Ok(())
+}
+
+/// Its Prometheus selects monitors and rules by the name of its release.
+#[test]
+fn kube_prometheus_stack_takes_the_production_values() -> Result<()> {
+    let all = render(&["-f", PRODUCTION])?;
+    let selector = Labels::from([("release".to_owned(), "kube-prometheus-stack".to_owned())]);
+    let of_operator = all.iter().filter(|object| object.text("/apiVersion") == "monitoring.coreos.com/v1");
+    let selected: Vec<_> = of_operator.map(|object| selects(&selector, &object.labels("/metadata/labels"))).collect();
+    ensure!(selected == [true; 3], "{selected:?}");
+    Ok(())
+}
+
+/// The compactor's target disappears, both rulers fail their scrapes, and one of two pods of each other role does.
+#[test]
+fn an_alert_fires_for_each_component_that_is_down() -> Result<()> {
+    let all = render(&["-f", PRODUCTION])?;
+    let mut series = Vec::new();
+    for role in skald_config::Role::ALL.map(|role| role.name()) {
+        let pods: &[&str] = match role {
+            "compactor" => &["1 stale"],
+            "ruler" => &["1 0x20", "1 0x20"],
+            _ => &["1x20", "1 0x20"],
+        };
+        for (pod, values) in pods.iter().enumerate() {
+            series.push(json!({"series": format!(r#"up{{job="logs/skald-{role}",pod="{pod}"}}"#), "values": values}));
+        }
+    }
+    let firing = |role| json!({"labels": format!(r#"{{component="{role}"}}"#), "value": 1});
+    let expr = r#"sum by (component) (ALERTS{alertname="SkaldComponentDown", alertstate="firing"})"#;
+    let checks = json!([
+        {"expr": expr, "eval_time": "4m", "exp_samples": []},
+        {"expr": expr, "eval_time": "10m", "exp_samples": [firing("compactor"), firing("ruler")]},
+    ]);
+    let test = json!({"interval": "1m", "input_series": series, "promql_expr_test": checks});
+    let folder = tempfile::tempdir()?;
+    let write = |name: &str, content: &Value| std::fs::write(folder.path().join(name), content.to_string());
+    write("rules.yaml", &find(&all, "PrometheusRule", "skald-components")?.0["spec"])?;
+    write("test.yaml", &json!({"rule_files": ["rules.yaml"], "tests": [test]}))?;
+    let mut promtool = Command::new("promtool");
+    promtool.args(["test", "rules", "test.yaml"]).current_dir(folder.path());
+    output(promtool).map(drop)
 }

@@ -49,6 +49,34 @@ metadata:
     {{- end }}
 spec:
   {{- $.Files.Get "files/rules.yaml" | nindent 2 }}
+{{- if $.Values.monitoring.serviceMonitor.enabled }}
+{{- /* A component that is gone reports no metrics, so its alerts cannot fire. Only the chart knows which should exist. */}}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "skald.fullname" $ }}-components
+  labels:
+    {{- include "skald.labels" (dict "root" $ "component" "") | nindent 4 }}
+    {{- with .labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  groups:
+    - name: skald-components
+      rules:
+        {{- range $c := include "skald.components" $ | fromYaml }}
+        {{- if or $c.autoscaling.enabled (gt (int $c.replicas) 0) }}
+        - alert: SkaldComponentDown
+          expr: absent(up{job="{{ $.Release.Namespace }}/{{ $c.name }}"} == 1)
+          for: 5m
+          labels: {severity: critical, namespace: {{ $.Release.Namespace | quote }}, component: {{ $c.role }}}
+          annotations:
+            summary: Prometheus reaches no pod of {{ $c.name }}.
+            description: Its other alerts cannot fire. Check its pods, and its targets in Prometheus.
+        {{- end }}
+        {{- end }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- with .Values.monitoring.dashboard }}
