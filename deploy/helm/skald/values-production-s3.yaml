@@ -17,7 +17,9 @@ storage:
   s3: {region: us-east-1, bucket: skald, forcePathStyle: false}
 
 # With redisEndpoint, all queriers share cached results and pages. Without it, each has only its own cache.
-cache: {memorySize: 1GB, diskSize: 20GB, redisEndpoint: ""}
+# The disk cache of queriers and frontends lies on the node's disk, of which several pods may share 20 GiB. If you
+# enlarge it, raise their requests of ephemeral-storage below.
+cache: {memorySize: 1GB, diskSize: 4GB, redisEndpoint: ""}
 
 # kube-prometheus-stack ignores monitors and rules that lack the name of its own Helm release in this label.
 monitoring:
@@ -39,10 +41,14 @@ components:
       - {name: zone-a, nodeSelector: {topology.kubernetes.io/zone: us-east-1a}}
       - {name: zone-b, nodeSelector: {topology.kubernetes.io/zone: us-east-1b}}
       - {name: zone-c, nodeSelector: {topology.kubernetes.io/zone: us-east-1c}}
-  # These keep more traffic in its zone, with at least one pod in each; see docs/zones.md.
+  # The three commented lines keep more traffic in its zone, with at least one pod in each; see docs/zones.md.
   # distributor: {zones: *zones}
-  # querier: {zones: *zones}
   # indexGateway: {zones: *zones}
+  querier:
+    # zones: *zones
+    resources: {requests: {ephemeral-storage: 4608Mi}}
+  queryFrontend:
+    resources: {requests: {ephemeral-storage: 4608Mi}}
 
 sizes:
   small:

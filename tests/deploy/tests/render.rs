@@ -3,8 +3,9 @@
 use std::{collections::HashSet, path::PathBuf};
 
 use anyhow::{Context, Result, ensure};
+use serde_json::Value;
 use skald_deploy_tests::{
-    chart::{CASES, CHART, Rendered, cases, objects, render_text},
+    chart::{CASES, CHART, Rendered, cases, find, objects, render_text},
     read, tools,
 };
 
@@ -129,6 +130,23 @@ fn traffic_can_stay_in_its_zone() -> Result<()> {
         ensure!(text.contains("trafficDistribution: PreferClose") == prefers_zone, "{version}");
         for part in ["-querier-b\n", "-querier-b}", "-ingester.availability-zone=b", "{name: ZONE, value: \"b\"}"] {
             ensure!(text.contains(part), "{part}");
+        }
+    }
+    Ok(())
+}
+
+/// The kubelet evicts pods when a node's disk fills, which has 20 GiB by default on EKS.
+#[test]
+fn disk_caches_are_requested_and_fit_a_small_node() -> Result<()> {
+    for (case, all) in cases()?.iter().filter(|(name, _)| name.starts_with("production")) {
+        let config: Value = yaml_serde::from_str(find(all, "ConfigMap", "skald")?.text("/data/config.yaml"))?;
+        let size = config["cache"]["disk"]["size"].as_str().and_then(|size| size.strip_suffix("GB"));
+        let cache_mib = size.context("a size in GB")?.parse::<u64>()? * 1024;
+        for name in ["skald-querier", "skald-query-frontend"] {
+            let request = "/spec/template/spec/containers/0/resources/requests/ephemeral-storage";
+            let request = find(all, "Deployment", name)?.text(request).strip_suffix("Mi");
+            let request_mib: u64 = request.with_context(|| format!("{case}: {name} requests no disk"))?.parse()?;
+            ensure!(cache_mib < request_mib && 3 * request_mib < 16 * 1024, "{case}: {name}: {request_mib} MiB");
         }
     }
     Ok(())
