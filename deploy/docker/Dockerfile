@@ -12,7 +12,7 @@
 
 # Pin both as name@sha256:… to keep the build reproducible over time.
 ARG BUILDER=docker.io/library/rust:1.95-bookworm
-ARG RUNTIME=gcr.io/distroless/cc-debian12:nonroot
+ARG RUNTIME=gcr.io/distroless/cc-debian13:nonroot
 
 FROM ${BUILDER} AS build
 ARG SOURCE_DATE_EPOCH=0

@@ -47,7 +47,8 @@ closed:
   transition: none
 
 storage:
-  # -- `s3`, or `filesystem` for a directory: on the volume of mode `single`, or else on `storage.sharedVolume`.
+  # -- `s3`; `gcs` or `azure`, with their settings in `config.storage_config`; or `filesystem` for a directory:
+  # on the volume of mode `single`, or else on `storage.sharedVolume`.
   backend: s3
   # -- The volume that the microservices share with the backend `filesystem`. It keeps them on one node, and
   # outlives `helm uninstall`.

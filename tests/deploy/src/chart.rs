@@ -29,7 +29,7 @@ pub type Case = (&'static str, &'static [&'static str]);
 pub type Rendered = (&'static str, Vec<Object>);
 
 /// The test cases: every values file, both modes, and every switch on and off.
-pub const CASES: [Case; 18] = [
+pub const CASES: [Case; 20] = [
     ("defaults", &[]),
     ("trial", &["-f", TRIAL]),
     ("trial, on SeaweedFS", &["-f", TRIAL, "-f", "deploy/helm/skald/values-seaweedfs.yaml"]),
@@ -38,6 +38,11 @@ pub const CASES: [Case; 18] = [
     ("production, medium", &["-f", "deploy/helm/skald/values-production-s3.yaml", "--set", "size=medium"]),
     ("production, large", &["-f", "deploy/helm/skald/values-production-s3.yaml", "--set", "size=large"]),
     ("production, xlarge", &["-f", "deploy/helm/skald/values-production-s3.yaml", "--set", "size=xlarge"]),
+    ("on Google's store", &["--set", "storage.backend=gcs,config.storage_config.gcs.bucket_name=logs"]),
+    (
+        "on Azure's store",
+        &["--set", "storage.backend=azure,config.storage_config.azure.account_name=logs"],
+    ),
     ("single, on a volume", &["--set", "mode=single,storage.backend=filesystem,authEnabled=false"]),
     (
         "single, on S3, without a gateway",

@@ -123,7 +123,7 @@ fn the_health_check_is_understood() -> Result<()> {
 fn the_roundtrip_fails_without_a_server() -> Result<()> {
     let script = Path::new("deploy/helm/skald/files/roundtrip.sh");
     let mut command = Command::new("sh");
-    command.arg(script).current_dir(root()).env("TENANT", "t");
+    command.arg(script).current_dir(root()).envs([("TENANT", "t"), ("PUSH_ATTEMPTS", "2")]);
     command.envs([("PUSH_URL", "http://127.0.0.1:1"), ("QUERY_URL", "http://127.0.0.1:1")]);
     ensure!(tools::output(command).is_err(), "a push to nobody succeeds");
     Ok(())

@@ -8,9 +8,19 @@ if [ -n "${TOKEN_FILE:-}" ]; then set -- "$@" --oauth2-bearer "$(cat "$TOKEN_FIL
 now=$(date +%s)
 line="roundtrip $now $$"
 
-status=$(curl "$@" -sS -o /dev/null -w '%{http_code}' --max-time 10 "$PUSH_URL/loki/api/v1/push" \
-  -H "X-Scope-OrgID: $TENANT" -H 'Content-Type: application/json' \
-  -d "{\"streams\":[{\"stream\":{\"app\":\"roundtrip\"},\"values\":[[\"${now}000000000\",\"$line\"]]}]}")
+# Pods may still be starting. A repeated push stores no second line.
+attempt=0
+while :; do
+  status=$(curl "$@" -sS -o /dev/null -w '%{http_code}' --max-time 10 "$PUSH_URL/loki/api/v1/push" \
+    -H "X-Scope-OrgID: $TENANT" -H 'Content-Type: application/json' \
+    -d "{\"streams\":[{\"stream\":{\"app\":\"roundtrip\"},\"values\":[[\"${now}000000000\",\"$line\"]]}]}") || true
+  attempt=$((attempt + 1))
+  case $status in
+    000 | 429 | 5??) [ "$attempt" -lt "${PUSH_ATTEMPTS:-60}" ] || break ;;
+    *) break ;;
+  esac
+  sleep 1
+done
 if [ "$status" != 204 ]; then
   echo "the push was answered with $status"
   exit 1
