@@ -8,7 +8,7 @@ programs=$(realpath "${1:?$usage}")
 out=$(realpath -m "${2:?$usage}")
 revision=${3:-1}
 cd "$(dirname "$0")"
-version=$(sed -n 's/^version = "\(.*\)"$/\1/p' ../../Cargo.toml)
+version=$(./version.sh)
 name=skald-$version-linux-$(uname -m)
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT

@@ -39,10 +39,7 @@ pub const CASES: [Case; 20] = [
     ("production, large", &["-f", "deploy/helm/skald/values-production-s3.yaml", "--set", "size=large"]),
     ("production, xlarge", &["-f", "deploy/helm/skald/values-production-s3.yaml", "--set", "size=xlarge"]),
     ("on Google's store", &["--set", "storage.backend=gcs,config.storage_config.gcs.bucket_name=logs"]),
-    (
-        "on Azure's store",
-        &["--set", "storage.backend=azure,config.storage_config.azure.account_name=logs"],
-    ),
+    ("on Azure's store", &["--set", "storage.backend=azure,config.storage_config.azure.account_name=logs"]),
     ("single, on a volume", &["--set", "mode=single,storage.backend=filesystem,authEnabled=false"]),
     (
         "single, on S3, without a gateway",
