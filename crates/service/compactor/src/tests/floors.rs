@@ -15,7 +15,7 @@ use super::cluster::Cluster;
 
 /// A gateway that keeps the last notice, and cannot read the bucket.
 #[derive(Default)]
-struct SickGateway(Mutex<pb::RootNotice>);
+pub(super) struct SickGateway(Mutex<pb::RootNotice>);
 
 #[async_trait]
 impl GatewayApi for SickGateway {

@@ -16,6 +16,7 @@ use super::{
     cluster::{Cluster, Line, NOW_MS},
     deletion::delete_api,
     digits,
+    floors::SickGateway,
     sharing::rings,
     site::{ROOT_COPY, ROOTS, Site},
 };
@@ -24,7 +25,7 @@ use crate::Compactor;
 const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// Makes `m0` the only compactor, beside four ingesters and a gateway of this `protocol` that gets no notices.
+/// Makes `m0` the only compactor, beside four ingesters and a gateway of this `protocol`.
 fn join(site: &Site, protocol: u32) {
     let mut rings = rings(&[PROTOCOL]);
     let gateway = Instance { state: State::Active, protocol, ..Instance::new(INDEX_GATEWAY_RING, "g", "g:1") };
@@ -193,6 +194,7 @@ async fn a_replaced_ingester_leaves_only_its_end_in_the_root() {
 #[tokio::test]
 async fn rows_of_archived_delete_requests_stay_deleted() {
     let mut site = Site::new();
+    site.cluster.gateway = Some(Arc::new(SickGateway::default()));
     let at = 1_600_000_000_000_000_000;
     site.write([at]).await;
     join(&site, 1);
