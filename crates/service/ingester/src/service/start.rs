@@ -174,7 +174,8 @@ impl Ingester {
         compare_with_ring(&flusher, &accepted, &recovered).await?;
         compare_origin(&flusher, &accepted, shared.settings.origin.clone()).await;
         let tasks = vec![
-            tokio::spawn(essential("encoder", flusher.clone().encode_loop())),
+            // Rows that make it panic would end each replica in turn, and again at every replay.
+            tokio::spawn(restarting("encoder", flusher.clone(), |flusher| Box::pin(flusher.clone().encode_loop()))),
             tokio::spawn(essential("uploader", flusher.upload_loop(log))),
         ];
         let ingester = Arc::new(Self {
