@@ -24,7 +24,7 @@ const RULES: [(Label, &str, Duration); 3] = [
 ];
 
 /// A size that a tenant reaches within a history.
-const RETENTION_SIZE: u64 = 40_000;
+const RETENTION_SIZE: u64 = 3_000;
 
 /// More runs than a summary needs sections.
 const UNMERGED_RUNS: usize = 40;
