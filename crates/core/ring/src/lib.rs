@@ -22,6 +22,7 @@ mod config;
 mod contact;
 mod floor;
 mod forget;
+mod hand_over;
 mod health;
 mod identity;
 mod instance;

@@ -296,7 +296,7 @@ impl Fetcher {
     ) -> Result<Vec<Bytes>, Failure> {
         match &object.ingester {
             Some(_) if requests.is_empty() => Ok(Vec::new()),
-            Some(ingester) => from_ingester::read(&**ingester, object.name, requests).await,
+            Some(ingester) => from_ingester::read(ingester, object.name, requests).await,
             None => self.read(cost, object.name, requests).await,
         }
     }

@@ -19,7 +19,6 @@
 //! drops hidden rows and passes each [`Batch`] to a [`Consumer`].
 
 mod attempt;
-mod basis;
 mod context;
 mod counts;
 mod damage;

@@ -1,5 +1,7 @@
 //! One attempt at a task: its tenant, limits, memory budget and cost.
 
+mod basis;
+
 use std::{
     collections::{HashMap, HashSet},
     ops::Range,
@@ -16,7 +18,8 @@ use skald_segment::{PageRead, Selection};
 use skald_server::Workers;
 use skald_wire::pb;
 
-use super::{basis::Views, variants::KnownOverlaps};
+use self::basis::Views;
+use super::variants::KnownOverlaps;
 use crate::{
     cluster::Cluster,
     cost::{TaskCost, add},

@@ -4,17 +4,17 @@
 use skald_wire::pb;
 use xxhash_rust::xxh3::Xxh3Default;
 
-use super::attempt::Attempt;
+use super::Attempt;
 
 /// Summary of the views that an attempt has read.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Views {
+pub(in crate::snapshot) struct Views {
     oldest_generation: Option<u64>,
     lacks_replica: bool,
 }
 
 impl Views {
-    pub(super) fn add(&mut self, view: &pb::ViewResponse) {
+    pub(in crate::snapshot) fn add(&mut self, view: &pb::ViewResponse) {
         let oldest = self.oldest_generation.get_or_insert(view.generation);
         *oldest = view.generation.min(*oldest);
         self.lacks_replica |= !view.lost_replicas.is_empty();
