@@ -160,9 +160,12 @@ impl Question {
 
     /// Fails unless `answer` lies within `bounds`.
     pub(crate) fn check(&self, answer: &Tally, bounds: &Bounds<'_>) -> Result<()> {
-        let is_due = |line: &&Line| self.times.contains(&line.timestamp) && self.filter.matches(line);
+        // Volumes are computed as `bytes_over_time`, which includes the end of a range instead of its start.
+        let shift = i64::from(matches!(self.kind, Kind::Volume(_) | Kind::VolumeRange(_)));
+        let times = self.times.start + shift..self.times.end + shift;
+        let is_due = |line: &&Line| times.contains(&line.timestamp) && self.filter.matches(line);
         let is_possible = |line: &&Line| match self.kind {
-            Kind::Context => self.times.contains(&line.timestamp) && self.filter.selects_stream(line),
+            Kind::Context => times.contains(&line.timestamp) && self.filter.selects_stream(line),
             // It also sends late lines as they arrive.
             Kind::Tail => self.filter.matches(line),
             _ => is_due(line),
