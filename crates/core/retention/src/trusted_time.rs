@@ -14,7 +14,7 @@ const JITTER: Duration = Duration::from_secs(60);
 /// Limit on the earlier readings. Further jumps are followed together with the last one.
 const READINGS_MAX: usize = 32;
 
-/// What a clock would show if it had not jumped forward.
+/// An earlier reading of a clock, continued as if the clock had not jumped forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reading {
     /// The reading, advanced by the time that has passed since.

@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 /// A probe that takes longer counts as failed. It needs two requests.
 pub(super) const PROBE_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// Whether this process can use the bucket.
+/// This process's access to the bucket.
 #[derive(Default)]
 pub(crate) struct StoreHealth {
     pub(crate) reads: Access,
