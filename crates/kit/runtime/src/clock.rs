@@ -46,6 +46,13 @@ impl fmt::Debug for Clock {
     }
 }
 
+/// The system's clock that also runs while the machine is suspended.
+#[cfg(not(target_vendor = "apple"))]
+const SINCE_BOOT: rustix::time::ClockId = rustix::time::ClockId::Boottime;
+/// Apple's systems have no `Boottime`. Unlike that of Linux, their monotonic clock runs during sleep.
+#[cfg(target_vendor = "apple")]
+const SINCE_BOOT: rustix::time::ClockId = rustix::time::ClockId::Monotonic;
+
 /// A clock that never goes back and, unlike [`std::time::Instant`], must also run while the machine is suspended.
 /// Leases and grace periods rely on that.
 #[derive(Clone)]
@@ -55,7 +62,7 @@ impl MonotonicClock {
     /// The time since the machine booted.
     pub fn system() -> Self {
         Self::new(|| {
-            let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+            let now = rustix::time::clock_gettime(SINCE_BOOT);
             Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
         })
     }
