@@ -1,7 +1,11 @@
 //! Resolution of join members and other servers, and choice of the advertised address.
 
 use futures::future::BoxFuture;
-use hickory_resolver::{Name, TokioResolver, config::LookupIpStrategy};
+use hickory_resolver::{
+    TokioResolver,
+    config::LookupIpStrategy,
+    proto::rr::{Name, RData},
+};
 use std::{
     io,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -63,14 +67,18 @@ async fn resolve_with_port(address: &str, default_port: u16) -> io::Result<Vec<S
 fn system_resolver() -> io::Result<TokioResolver> {
     let mut builder = TokioResolver::builder_tokio().map_err(io::Error::other)?;
     builder.options_mut().ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
-    Ok(builder.build())
+    builder.build().map_err(io::Error::other)
 }
 
 /// The SRV targets of `service`. A port in `service` overrides those of the records.
 async fn service_targets(resolver: &TokioResolver, service: &str) -> io::Result<Vec<(Name, u16)>> {
     let (name, port) = split_port(service);
-    let records = resolver.srv_lookup(name).await.map_err(io::Error::other)?;
-    Ok(records.iter().map(|record| (record.target().clone(), port.unwrap_or(record.port()))).collect())
+    let lookup = resolver.srv_lookup(name).await.map_err(io::Error::other)?;
+    let targets = lookup.answers().iter().filter_map(|record| match &record.data {
+        RData::SRV(srv) => Some((srv.target.clone(), port.unwrap_or(srv.port))),
+        _ => None,
+    });
+    Ok(targets.collect())
 }
 
 /// The addresses of the SRV targets of `service`.
@@ -129,11 +137,11 @@ pub(crate) async fn advertise_ip(bind: IpAddr, join_members: &[String]) -> IpAdd
 mod tests {
     use super::*;
     use hickory_resolver::{
-        config::{NameServerConfigGroup, ResolverConfig},
-        name_server::TokioConnectionProvider,
+        config::{NameServerConfig, ResolverConfig},
+        net::runtime::TokioRuntimeProvider,
         proto::{
             op::{Message, MessageType, ResponseCode},
-            rr::{RData, Record, RecordType, rdata::SRV},
+            rr::{Record, RecordType, rdata::SRV},
         },
     };
     use std::str::FromStr;
@@ -177,8 +185,8 @@ mod tests {
             loop {
                 let (size, from) = socket.recv_from(&mut packet).await.unwrap();
                 let mut message = Message::from_vec(&packet[..size]).unwrap();
-                message.set_message_type(MessageType::Response);
-                let query = message.queries()[0].clone();
+                message.metadata.message_type = MessageType::Response;
+                let query = message.queries[0].clone();
                 let srv = |port, target| RData::SRV(SRV::new(0, 50, port, Name::from_str(target).unwrap()));
                 let answers = match (query.name().to_ascii().as_str(), query.query_type()) {
                     ("_gossip._tcp.skald.", RecordType::SRV) => vec![srv(7946, "a.skald."), srv(7947, "b.skald.")],
@@ -186,7 +194,7 @@ mod tests {
                     ("b.skald.", RecordType::AAAA) => vec![RData::AAAA("fd00::2".parse().unwrap())],
                     ("a.skald." | "b.skald.", _) => vec![],
                     _ => {
-                        message.set_response_code(ResponseCode::NXDomain);
+                        message.metadata.response_code = ResponseCode::NXDomain;
                         vec![]
                     }
                 };
@@ -202,11 +210,12 @@ mod tests {
     #[tokio::test]
     async fn srv_names_resolve_to_all_members() {
         let server = name_server().await;
-        let servers = NameServerConfigGroup::from_ips_clear(&[server.ip()], server.port(), true);
-        let config = ResolverConfig::from_parts(None, Vec::new(), servers);
-        let mut builder = TokioResolver::builder_with_config(config, TokioConnectionProvider::default());
+        let mut only = NameServerConfig::udp(server.ip());
+        only.connections[0].port = server.port();
+        let config = ResolverConfig::from_parts(None, Vec::new(), vec![only]);
+        let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
         builder.options_mut().ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
-        let resolver = builder.build();
+        let resolver = builder.build().unwrap();
         for (service, expect) in [
             ("_gossip._tcp.skald", ["10.0.0.1:7946", "[fd00::2]:7947"]),
             ("_gossip._tcp.skald:80", ["10.0.0.1:80", "[fd00::2]:80"]),

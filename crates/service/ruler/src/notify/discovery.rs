@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
-use hickory_resolver::TokioResolver;
+use hickory_resolver::{TokioResolver, proto::rr::RData};
 use reqwest::Url;
 use tokio::{sync::OnceCell, time::timeout};
 
@@ -50,18 +50,19 @@ impl Discovery {
         let host = service.host_str().ok_or("the URL has no host")?;
         let resolver = self.resolver.get_or_try_init(|| async {
             let builder = TokioResolver::builder_tokio().map_err(|error| error.to_string())?;
-            Ok::<_, String>(builder.build())
+            builder.build().map_err(|error| error.to_string())
         });
-        let records = resolver.await?.srv_lookup(host).await.map_err(|error| error.to_string())?;
+        let lookup = resolver.await?.srv_lookup(host).await.map_err(|error| error.to_string())?;
         let endpoint = |target: &str, port| {
             let mut url = service.clone();
             let is_valid = url.set_host(Some(target)).is_ok() && url.set_port(Some(port)).is_ok();
             is_valid.then(|| Endpoint(url.to_string()))
         };
-        Ok(records
-            .iter()
-            .filter_map(|record| endpoint(record.target().to_utf8().trim_end_matches('.'), record.port()))
-            .collect())
+        let endpoints = lookup.answers().iter().filter_map(|record| match &record.data {
+            RData::SRV(srv) => endpoint(srv.target.to_utf8().trim_end_matches('.'), srv.port),
+            _ => None,
+        });
+        Ok(endpoints.collect())
     }
 }
 
@@ -82,12 +83,11 @@ pub(super) mod tests {
     use std::{net::SocketAddr, str::FromStr};
 
     use hickory_resolver::{
-        Name,
-        config::{NameServerConfigGroup, ResolverConfig},
-        name_server::TokioConnectionProvider,
+        config::{NameServerConfig, ResolverConfig},
+        net::runtime::TokioRuntimeProvider,
         proto::{
             op::{Message, MessageType, ResponseCode},
-            rr::{RData, Record, rdata::SRV},
+            rr::{Name, Record, rdata::SRV},
         },
     };
     use tokio::net::UdpSocket;
@@ -103,8 +103,8 @@ pub(super) mod tests {
             loop {
                 let (size, from) = socket.recv_from(&mut packet).await.unwrap();
                 let mut message = Message::from_vec(&packet[..size]).unwrap();
-                message.set_message_type(MessageType::Response);
-                let name = message.queries()[0].name().clone();
+                message.metadata.message_type = MessageType::Response;
+                let name = message.queries[0].name().clone();
                 if name.to_ascii() == "_web._tcp.am.logs.svc.cluster.local." {
                     for pod in ["am-0", "am-1"] {
                         let target = Name::from_str(&format!("{pod}.am.logs.svc.cluster.local.")).unwrap();
@@ -112,7 +112,7 @@ pub(super) mod tests {
                         message.add_answer(Record::from_rdata(name.clone(), 30, record));
                     }
                 } else {
-                    message.set_response_code(ResponseCode::NXDomain);
+                    message.metadata.response_code = ResponseCode::NXDomain;
                 }
                 socket.send_to(&message.to_vec().unwrap(), from).await.unwrap();
             }
@@ -122,14 +122,15 @@ pub(super) mod tests {
 
     /// A discovery that asks only `server`.
     pub(crate) fn using(server: SocketAddr) -> Discovery {
-        let servers = NameServerConfigGroup::from_ips_clear(&[server.ip()], server.port(), true);
+        let mut only = NameServerConfig::udp(server.ip());
+        only.connections[0].port = server.port();
         // As in a pod, short names are completed with the cluster's search domains.
         let search = ["logs.svc.cluster.local.", "svc.cluster.local.", "cluster.local."];
         let search = search.map(|domain| Name::from_str(domain).unwrap());
-        let config = ResolverConfig::from_parts(None, search.to_vec(), servers);
-        let mut builder = TokioResolver::builder_with_config(config, TokioConnectionProvider::default());
+        let config = ResolverConfig::from_parts(None, search.to_vec(), vec![only]);
+        let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
         builder.options_mut().ndots = 5;
-        Discovery { resolver: OnceCell::new_with(Some(builder.build())) }
+        Discovery { resolver: OnceCell::new_with(Some(builder.build().unwrap())) }
     }
 
     #[tokio::test]
