@@ -13,13 +13,13 @@ const VERSION: u8 = 1;
 static REFERENCE: LazyLock<PageRef> =
     LazyLock::new(|| encode_page(1, &[crate::seeds::entry("log/ing-0/00000000000000000001", "t")]).0);
 
-/// Decodes the input as each kind of object, both unchanged and wrapped in a valid frame.
+/// Decodes the input as each kind of object, both unchanged and wrapped in a valid envelope.
 pub fn catalog_root(data: &[u8]) {
     read(data);
     for kind in KINDS {
-        let mut framed = [&kind[..], &[VERSION], data].concat();
-        framed.extend_from_slice(&crc32fast::hash(&framed).to_le_bytes());
-        read(&framed);
+        let mut sealed = [&kind[..], &[VERSION], data].concat();
+        sealed.extend_from_slice(&crc32fast::hash(&sealed).to_le_bytes());
+        read(&sealed);
     }
 }
 

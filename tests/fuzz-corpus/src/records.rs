@@ -29,21 +29,21 @@ pub(crate) const SEEDS: [&[u8]; 10] = [
 /// Reads `data` as each kind of record, after adding that kind's checksum.
 pub fn stored_record(data: &[u8]) {
     let checksum = crc32fast::hash(data);
-    let framed = [data, &checksum.to_le_bytes()].concat();
-    if let Ok(loss) = LossRecord::decode(&framed) {
+    let sealed = [data, &checksum.to_le_bytes()].concat();
+    if let Ok(loss) = LossRecord::decode(&sealed) {
         assert_eq!(LossRecord::decode(&loss.encode()), Ok(loss));
     }
-    if let Ok(head) = HeadRecord::decode(&framed) {
+    if let Ok(head) = HeadRecord::decode(&sealed) {
         assert_eq!(HeadRecord::decode(&head.encode()), Ok(head));
     }
-    if let Ok(manifest) = Manifest::decode(&framed) {
+    if let Ok(manifest) = Manifest::decode(&sealed) {
         assert_eq!(Manifest::decode(&manifest.encode()), Ok(manifest));
     }
     if let Some(instance) = Instance::decode_stored(&[data, &xxh3_64(data).to_le_bytes()].concat()) {
         assert_eq!(Instance::decode_stored(&instance.encode_stored()), Some(instance));
     }
-    in_a_bucket(&framed).now_or_never().expect("a bucket in memory does not wait");
-    on_a_volume(&framed, &[data, format!("crc {checksum:08x}\n").as_bytes()].concat());
+    in_a_bucket(&sealed).now_or_never().expect("a bucket in memory does not wait");
+    on_a_volume(&sealed, &[data, format!("crc {checksum:08x}\n").as_bytes()].concat());
 }
 
 fn writer() -> Writer {

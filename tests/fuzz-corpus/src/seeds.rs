@@ -172,11 +172,11 @@ fn wal_files() -> Vec<Vec<u8>> {
     let records =
         [record(1, vec![]), record(u64::MAX, vec![b"one".to_vec(), vec![], b"three".to_vec()]), record(7, batches())];
     let body = |r: &Record| r.encode().unwrap().pieces().collect::<Vec<_>>().concat();
-    let framed = |r: &Record| [&r.encode().unwrap().head(0)[..], &body(r)].concat();
+    let with_header = |r: &Record| [&r.encode().unwrap().head(0)[..], &body(r)].concat();
     let mut out: Vec<Vec<u8>> = records.iter().map(body).collect();
-    out.extend(records.iter().map(framed));
+    out.extend(records.iter().map(with_header));
     let mut file = skald_wal::scan::header(0).to_vec();
-    records.iter().for_each(|r| file.extend(framed(r)));
+    records.iter().for_each(|r| file.extend(with_header(r)));
     let mut damaged = file.clone();
     damaged[40] ^= 1;
     damaged.truncate(file.len() - 5);

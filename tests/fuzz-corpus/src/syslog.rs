@@ -2,7 +2,7 @@
 
 use jiff::tz::TimeZone;
 use skald_model::Timestamp;
-use skald_syslog::{Frame, Framer, datagram_frames};
+use skald_syslog::{Decoder, RawMessage, datagram_messages};
 
 /// Limit on the length of a message. It is small, so that inputs reach it.
 const BYTES_MAX: usize = 200;
@@ -18,28 +18,28 @@ pub(crate) const SEEDS: [&[u8]; 8] = [
     b"<30>Mar  1 12:00:00 ap 0418d6c0ffee,U6: mgd[7]: UI_COMMIT: a\n<14>web app[1]: b\n2026-03-01 12:00:00 ERROR c",
 ];
 
-/// Checks that frames do not depend on the sizes of reads, and parses each of them.
+/// Checks that messages do not depend on the sizes of reads, and parses each of them.
 pub fn syslog(data: &[u8]) {
-    let frames = stream_frames(data, data.len().max(1));
+    let messages = stream_messages(data, data.len().max(1));
     for read_bytes in [1, 7] {
-        assert_eq!(stream_frames(data, read_bytes), frames);
+        assert_eq!(stream_messages(data, read_bytes), messages);
     }
-    for frame in frames.into_iter().chain(datagram_frames(data, BYTES_MAX)) {
-        assert!((1..=BYTES_MAX).contains(&frame.bytes.len()));
-        parse(&frame.bytes);
+    for raw in messages.into_iter().chain(datagram_messages(data, BYTES_MAX)) {
+        assert!((1..=BYTES_MAX).contains(&raw.bytes.len()));
+        parse(&raw.bytes);
     }
     parse(data);
 }
 
-fn stream_frames(data: &[u8], read_bytes: usize) -> Vec<Frame> {
-    let (mut framer, mut frames) = (Framer::new(BYTES_MAX), Vec::new());
+fn stream_messages(data: &[u8], read_bytes: usize) -> Vec<RawMessage> {
+    let (mut decoder, mut messages) = (Decoder::new(BYTES_MAX), Vec::new());
     for bytes in data.chunks(read_bytes) {
-        framer.push(bytes);
-        frames.extend(std::iter::from_fn(|| framer.next_frame()));
+        decoder.push(bytes);
+        messages.extend(std::iter::from_fn(|| decoder.next_message()));
     }
-    framer.close(false);
-    frames.extend(std::iter::from_fn(|| framer.next_frame()));
-    frames
+    decoder.close(false);
+    messages.extend(std::iter::from_fn(|| decoder.next_message()));
+    messages
 }
 
 fn parse(bytes: &[u8]) {

@@ -25,12 +25,12 @@ pub fn wal_record(data: &[u8]) {
 /// Checks that a record that decodes on its own is also found in a file. The bytes after it may contain further valid
 /// records, because a fuzzer eventually finds valid checksums.
 fn in_a_file(body: &[u8]) {
-    let framed = [&head(body), body].concat();
-    let alone = record::decode(&Bytes::from(framed.clone()), 0, SALT);
-    let file = Bytes::from([&header(SALT)[..], &framed, body, &framed].concat());
+    let with_header = [&head(body), body].concat();
+    let alone = record::decode(&Bytes::from(with_header.clone()), 0, SALT);
+    let file = Bytes::from([&header(SALT)[..], &with_header, body, &with_header].concat());
     let found: Vec<Found> = Scan::new(file.clone(), SALT).collect();
     if let Ok((record, end)) = alone {
-        assert_eq!(end, framed.len());
+        assert_eq!(end, with_header.len());
         assert_eq!(found.first(), Some(&Found::Record(record)));
     }
     let mut upto = 0;

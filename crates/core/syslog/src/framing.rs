@@ -5,8 +5,8 @@
 //! and some write line breaks within a message. `splitter` deals with the first, and `joiner` with the second.
 
 mod boundary;
-mod frame;
 mod joiner;
+mod raw;
 mod splitter;
 #[cfg(test)]
 mod tests;
@@ -16,8 +16,8 @@ use std::time::Duration;
 use memchr::memchr_iter;
 
 use crate::priority;
-pub use frame::Frame;
 use joiner::Joiner;
+pub use raw::RawMessage;
 use splitter::{Splitter, Wait, octet_count};
 
 /// Ticks without input after which no further line of a message is expected. The first may follow the input at once.
@@ -26,31 +26,31 @@ const LINE_TICKS: u32 = 2;
 /// Ticks without input after which no terminator is expected. They outlast the retransmission of a lost packet.
 const TERMINATOR_TICKS: u32 = 15;
 
-/// Splits the bytes of one connection into frames. It buffers at most two messages and the last input.
+/// Splits the bytes of one connection into messages. It buffers at most two messages and the last input.
 #[derive(Debug)]
-pub struct Framer {
+pub struct Decoder {
     splitter: Splitter,
     joiner: Joiner,
     /// Ticks since the last input.
     ticks: u32,
 }
 
-impl Framer {
-    /// The interval of [`Framer::tick`].
+impl Decoder {
+    /// The interval of [`Decoder::tick`].
     pub const TICK: Duration = Duration::from_millis(100);
 
-    /// Creates a framer that truncates messages to `bytes_max`.
+    /// Creates a decoder that truncates messages to `bytes_max`.
     pub fn new(bytes_max: usize) -> Self {
         Self { splitter: Splitter::new(bytes_max), joiner: Joiner::new(bytes_max), ticks: 0 }
     }
 
-    /// Adds received bytes. Call [`Framer::next_frame`] until it returns `None` before adding more.
+    /// Adds received bytes. Call [`Decoder::next_message`] until it returns `None` before adding more.
     pub fn push(&mut self, bytes: &[u8]) {
         self.ticks = 0;
         self.splitter.push(bytes);
     }
 
-    /// Returns true if time alone may complete a frame.
+    /// Returns true if time alone may complete a message.
     pub fn needs_ticks(&self) -> bool {
         self.ticks < TERMINATOR_TICKS
     }
@@ -71,11 +71,11 @@ impl Framer {
         self.splitter.set_wait(Wait::Closed { is_broken });
     }
 
-    /// Returns the next frame, or `None` if more bytes or ticks are needed.
-    pub fn next_frame(&mut self) -> Option<Frame> {
+    /// Returns the next message, or `None` if more bytes or ticks are needed.
+    pub fn next_message(&mut self) -> Option<RawMessage> {
         while let Some(line) = self.splitter.next_line() {
-            if let Some(frame) = self.joiner.push(line) {
-                return Some(frame);
+            if let Some(raw) = self.joiner.push(line) {
+                return Some(raw);
             }
         }
         let patience = if self.splitter.pending().is_empty() { LINE_TICKS } else { TERMINATOR_TICKS };
@@ -93,7 +93,7 @@ impl Framer {
 ///
 /// A datagram usually holds one message, which may have several lines (RFC 5426). Some senders pack several, so a line
 /// that starts with a priority begins a new one.
-pub fn datagram_frames(datagram: &[u8], bytes_max: usize) -> impl Iterator<Item = Frame> {
+pub fn datagram_messages(datagram: &[u8], bytes_max: usize) -> impl Iterator<Item = RawMessage> {
     let mut rest = match octet_count(datagram, false) {
         Some(Some((len, message))) if len == message.len() => message,
         _ => datagram,
@@ -103,5 +103,5 @@ pub fn datagram_frames(datagram: &[u8], bytes_max: usize) -> impl Iterator<Item 
         let end = line_starts.find(|&start| priority::parse(&rest[start..]).is_some()).unwrap_or(rest.len());
         rest.split_off(..end).filter(|message| !message.is_empty())
     });
-    messages.filter_map(move |message| Frame::new(message, true, bytes_max))
+    messages.filter_map(move |message| RawMessage::new(message, true, bytes_max))
 }

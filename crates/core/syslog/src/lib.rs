@@ -1,6 +1,6 @@
 //! Syslog messages (RFC 3164 and RFC 5424) and their framing (RFC 6587).
 //!
-//! - [`Framer`] and [`datagram_frames`] split received bytes into messages.
+//! - [`Decoder`] and [`datagram_messages`] split received bytes into messages.
 //! - [`parse()`] reads the header of a [`Message`]. It never fails, because few devices follow either RFC: bytes that
 //!   are not a known header remain part of the text.
 //! - [`Time::resolve`] supplies the year and the time zone that most timestamps lack.
@@ -16,7 +16,7 @@ mod sequencer;
 mod structured_data;
 mod time;
 
-pub use framing::{Frame, Framer, datagram_frames};
+pub use framing::{Decoder, RawMessage, datagram_messages};
 pub use message::Message;
 pub use parse::parse;
 pub use priority::{Facility, Severity};

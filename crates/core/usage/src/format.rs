@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The magic and the version.
-const HEAD: &[u8] = b"SKALDUSE\x01";
+const HEADER: &[u8] = b"SKALDUSE\x01";
 
 const RECEIVED: u8 = 0;
 const READ: u8 = 1;
@@ -31,7 +31,7 @@ impl Table {
             varint::put_bytes(&mut body, tenant.as_str().as_bytes());
             varint::put_bytes(&mut body, &rows);
         }
-        let mut out = HEAD.to_vec();
+        let mut out = HEADER.to_vec();
         varint::put_u64(&mut out, body.len() as u64);
         varint::put_u64(&mut out, self.memory_bytes() as u64);
         varint::put_bytes(&mut out, &zstd::bulk::compress(&body, 1).expect("compression in memory succeeds"));
@@ -42,13 +42,13 @@ impl Table {
 
     /// The memory that [`Table::decode`] needs at most.
     pub fn decoding_bytes(encoded: &[u8]) -> usize {
-        open(encoded).map_or(0, |frame| frame.body_bytes.saturating_add(frame.memory_bytes))
+        open(encoded).map_or(0, |envelope| envelope.body_bytes.saturating_add(envelope.memory_bytes))
     }
 
     /// Decodes the accounts of the `wanted` tenants. Returns `None` if the bytes are damaged or of a newer version.
     pub fn decode(encoded: &[u8], wanted: impl Fn(&TenantId) -> bool) -> Option<Self> {
-        let frame = open(encoded)?;
-        let body = zstd::bulk::decompress(frame.compressed, frame.body_bytes).ok()?;
+        let envelope = open(encoded)?;
+        let body = zstd::bulk::decompress(envelope.compressed, envelope.body_bytes).ok()?;
         let mut body = Reader::new(&body);
         let mut table = Self::default();
         while body.remaining() > 0 {
@@ -66,20 +66,20 @@ impl Table {
     }
 }
 
-struct Frame<'a> {
+struct Envelope<'a> {
     body_bytes: usize,
     memory_bytes: usize,
     compressed: &'a [u8],
 }
 
-fn open(encoded: &[u8]) -> Option<Frame<'_>> {
+fn open(encoded: &[u8]) -> Option<Envelope<'_>> {
     let (covered, crc) = encoded.split_last_chunk::<4>()?;
     if crc32fast::hash(covered) != u32::from_le_bytes(*crc) {
         return None;
     }
-    let mut reader = Reader::new(covered.strip_prefix(HEAD)?);
+    let mut reader = Reader::new(covered.strip_prefix(HEADER)?);
     let body_bytes = reader.usize().filter(|bytes| *bytes <= BODY_BYTES_MAX)?;
-    Some(Frame { body_bytes, memory_bytes: reader.usize()?, compressed: reader.bytes()? })
+    Some(Envelope { body_bytes, memory_bytes: reader.usize()?, compressed: reader.bytes()? })
 }
 
 fn put_row(out: &mut Vec<u8>, subject: &Subject, hours: &Hours) {

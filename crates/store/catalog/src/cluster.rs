@@ -8,12 +8,12 @@ use skald_model::varint::Reader;
 
 use crate::{
     client::Catalog,
+    envelope::{Envelope, FormatError},
     error::CatalogError,
-    frame::{FormatError, Frame},
     keys::CLUSTER_KEY,
 };
 
-const FRAME: Frame = Frame { kind: "cluster id", magic: b"SKALDCLU", version: 1 };
+const ENVELOPE: Envelope = Envelope { kind: "cluster id", magic: b"SKALDCLU", version: 1 };
 
 /// Identifies a bucket and its copies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,11 +27,11 @@ impl fmt::Display for ClusterId {
 
 impl ClusterId {
     pub(crate) fn encode(self) -> Bytes {
-        FRAME.seal(|out| out.extend_from_slice(&self.0.to_le_bytes())).into()
+        ENVELOPE.seal(|out| out.extend_from_slice(&self.0.to_le_bytes())).into()
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
-        Self::read(&mut FRAME.open(bytes)?).ok_or_else(|| FRAME.malformed("id"))
+        Self::read(&mut ENVELOPE.open(bytes)?).ok_or_else(|| ENVELOPE.malformed("id"))
     }
 
     pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {

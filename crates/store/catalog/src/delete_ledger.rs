@@ -29,8 +29,8 @@ use self::{
 use crate::{
     client::Catalog,
     deletes::{DeleteHistory, DeleteId, DeleteRequest},
+    envelope::FormatError,
     error::CatalogError,
-    frame::FormatError,
     keys::DELETES_PREFIX,
     root::Root,
 };

@@ -12,13 +12,13 @@ use skald_model::{CommitVector, Timestamp, Writer, varint};
 use crate::{
     client::{Catalog, READS_MAX},
     cluster::ClusterId,
+    envelope::{Envelope, FormatError},
     error::CatalogError,
-    frame::{FormatError, Frame},
     keys,
     root::Root,
 };
 
-const FRAME: Frame = Frame { kind: "head record", magic: b"SKALDHED", version: 1 };
+const ENVELOPE: Envelope = Envelope { kind: "head record", magic: b"SKALDHED", version: 1 };
 
 /// The progress of one writer. The record may lag behind, but is never ahead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub struct HeadRecord {
 impl HeadRecord {
     /// The stored bytes.
     pub fn encode(&self) -> Bytes {
-        let sealed = FRAME.seal(|out| {
+        let sealed = ENVELOPE.seal(|out| {
             out.extend_from_slice(&self.cluster.0.to_le_bytes());
             varint::put_u64(out, self.seq);
             varint::put_u64(out, self.wal_position);
@@ -47,11 +47,11 @@ impl HeadRecord {
     /// # Errors
     /// If they are damaged, or of a newer release.
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
-        let mut reader = FRAME.open(bytes)?;
+        let mut reader = ENVELOPE.open(bytes)?;
         Ok(Self {
-            cluster: ClusterId::read(&mut reader).ok_or_else(|| FRAME.malformed("cluster"))?,
-            seq: reader.u64().ok_or_else(|| FRAME.malformed("seq"))?,
-            wal_position: reader.u64().ok_or_else(|| FRAME.malformed("WAL position"))?,
+            cluster: ClusterId::read(&mut reader).ok_or_else(|| ENVELOPE.malformed("cluster"))?,
+            seq: reader.u64().ok_or_else(|| ENVELOPE.malformed("seq"))?,
+            wal_position: reader.u64().ok_or_else(|| ENVELOPE.malformed("WAL position"))?,
         })
     }
 }

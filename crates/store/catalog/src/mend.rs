@@ -15,8 +15,9 @@ use skald_model::{CommitVector, LogPosition, Timestamp};
 use crate::{
     client::{Catalog, READS_MAX},
     content::Content,
+    envelope,
     error::CatalogError,
-    frame, keys,
+    keys,
     log::BARE_REGISTRATION,
     loss::{LossRecord, LossState, LossSubject},
     page::PageRef,
@@ -158,7 +159,7 @@ impl Catalog {
 
     async fn registration_flaw(&self, key: String) -> Result<Option<Flaw>, CatalogError> {
         let stored = self.bytes_of(&key).await?;
-        if stored.as_ref().is_some_and(|bytes| frame::is_intact(bytes)) {
+        if stored.as_ref().is_some_and(|bytes| envelope::is_intact(bytes)) {
             return Ok(None);
         }
         Ok(flaw(key, stored, &BARE_REGISTRATION, FlawKind::Missing))

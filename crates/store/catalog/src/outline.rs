@@ -10,9 +10,9 @@ use skald_blob::BlobError;
 use skald_model::{LogPosition, Timestamp, Writer, varint};
 use skald_segment::{Directory, SectionEntry};
 
-use crate::{client::Catalog, error::CatalogError, frame::Frame, keys, loss::Extent};
+use crate::{client::Catalog, envelope::Envelope, error::CatalogError, keys, loss::Extent};
 
-const FRAME: Frame = Frame { kind: "registration", magic: b"SKALDREG", version: 1 };
+const ENVELOPE: Envelope = Envelope { kind: "registration", magic: b"SKALDREG", version: 1 };
 
 /// Outlines with more extents keep the tenants that pause within a window. Among many tenants some always do, and each
 /// flush would otherwise write the registration.
@@ -71,7 +71,7 @@ impl Registration {
     }
 
     fn encode(&self) -> Bytes {
-        let sealed = FRAME.seal(|out| {
+        let sealed = ENVELOPE.seal(|out| {
             varint::put_u64(out, self.outlines.len() as u64);
             for outline in &self.outlines {
                 varint::put_u64(out, outline.first_seq);
@@ -84,7 +84,7 @@ impl Registration {
 
 /// Returns `None` for a registration that is damaged or has no outlines.
 fn decode(bytes: &[u8]) -> Option<Vec<Outline>> {
-    let mut reader = FRAME.open(bytes).ok()?;
+    let mut reader = ENVELOPE.open(bytes).ok()?;
     (0..reader.count()?)
         .map(|_| Some(Outline { first_seq: reader.u64()?, extents: Extent::decode_all(&mut reader)? }))
         .collect()

@@ -15,10 +15,10 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use crate::{
     entry::{self, Entry, EntryKey},
-    frame::{FormatError, Frame},
+    envelope::{Envelope, FormatError},
 };
 
-const FRAME: Frame = Frame { kind: "catalog page", magic: b"SKALDPAG", version: 1 };
+const ENVELOPE: Envelope = Envelope { kind: "catalog page", magic: b"SKALDPAG", version: 1 };
 
 /// A root's reference to a page.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,7 +59,7 @@ impl PageRef {
 
     /// Fails unless `bytes` are this page.
     pub(crate) fn verify(&self, bytes: &[u8]) -> Result<(), FormatError> {
-        if self.matches(bytes) { Ok(()) } else { Err(FormatError::Damaged { kind: FRAME.kind }) }
+        if self.matches(bytes) { Ok(()) } else { Err(FormatError::Damaged { kind: ENVELOPE.kind }) }
     }
 
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
@@ -89,7 +89,7 @@ impl PageRef {
 /// Encodes `entries` as a page for root `generation`. They must be sorted by key and not empty.
 pub fn encode_page(generation: u64, entries: &[Entry]) -> (PageRef, Bytes) {
     let (first, last) = entries.first().zip(entries.last()).expect("a page has entries");
-    let bytes = FRAME.seal(|out| {
+    let bytes = ENVELOPE.seal(|out| {
         varint::put_u64(out, generation);
         entry::encode_entries(out, entries);
     });
@@ -120,12 +120,12 @@ pub fn decode_page(expected: &PageRef, bytes: &[u8]) -> Result<EntryTable, Forma
 /// # Errors
 /// If the bytes are not a valid page.
 pub fn read_page(bytes: &[u8]) -> Result<(u64, Vec<Entry>), FormatError> {
-    let mut reader = FRAME.open(bytes)?;
-    let generation = reader.u64().ok_or_else(|| FRAME.malformed("generation"))?;
-    let entries = entry::decode_entries(&mut reader).ok_or_else(|| FRAME.malformed("entries"))?;
+    let mut reader = ENVELOPE.open(bytes)?;
+    let generation = reader.u64().ok_or_else(|| ENVELOPE.malformed("generation"))?;
+    let entries = entry::decode_entries(&mut reader).ok_or_else(|| ENVELOPE.malformed("entries"))?;
     let ordered = entries.windows(2).all(|w| w[0].key() < w[1].key());
     if reader.remaining() > 0 || !ordered {
-        return Err(FRAME.malformed("order of entries"));
+        return Err(ENVELOPE.malformed("order of entries"));
     }
     Ok((generation, entries))
 }

@@ -14,15 +14,15 @@ use skald_model::{CommitVector, LogPosition, Timestamp, Writer, varint};
 use crate::{
     age::age,
     client::{Catalog, READS_MAX},
+    envelope::{Envelope, FormatError},
     error::CatalogError,
-    frame::{FormatError, Frame},
     keys,
     log_damage::LogRead,
     root::Root,
     view::LogObject,
 };
 
-const FRAME: Frame = Frame { kind: "archive of SEALs", magic: b"SKALDSAR", version: 1 };
+const ENVELOPE: Envelope = Envelope { kind: "archive of SEALs", magic: b"SKALDSAR", version: 1 };
 
 /// Keys per delete request: the limit of S3.
 const KEYS_PER_DELETE: usize = 1000;
@@ -59,7 +59,7 @@ impl Root {
 
 /// Encodes the archive of the SEALs at these positions.
 fn encode_seal_archive(seals: &CommitVector) -> Bytes {
-    let sealed = FRAME.seal(|out| {
+    let sealed = ENVELOPE.seal(|out| {
         varint::put_u64(out, seals.len() as u64);
         for (writer, seq) in seals.iter() {
             varint::put_bytes(out, writer.as_str().as_bytes());
@@ -74,10 +74,10 @@ fn encode_seal_archive(seals: &CommitVector) -> Bytes {
 /// # Errors
 /// If it is damaged, or of a newer release.
 pub fn decode_seal_archive(bytes: &[u8]) -> Result<CommitVector, FormatError> {
-    let mut reader = FRAME.open(bytes)?;
-    let count = reader.count().ok_or_else(|| FRAME.malformed("count"))?;
+    let mut reader = ENVELOPE.open(bytes)?;
+    let count = reader.count().ok_or_else(|| ENVELOPE.malformed("count"))?;
     let seals: Option<CommitVector> = (0..count).map(|_| Some((Writer::new(reader.str()?)?, reader.u64()?))).collect();
-    seals.ok_or_else(|| FRAME.malformed("position"))
+    seals.ok_or_else(|| ENVELOPE.malformed("position"))
 }
 
 impl Catalog {

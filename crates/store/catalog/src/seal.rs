@@ -7,13 +7,13 @@
 use bytes::Bytes;
 use skald_model::{LogPosition, Writer, varint};
 
-use crate::frame::{FormatError, Frame};
+use crate::envelope::{Envelope, FormatError};
 
-const FRAME: Frame = Frame { kind: "log seal", magic: b"SKALDEND", version: 1 };
+const ENVELOPE: Envelope = Envelope { kind: "log seal", magic: b"SKALDEND", version: 1 };
 
 /// Encodes the SEAL for a position.
 pub fn encode_seal(position: &LogPosition) -> Bytes {
-    FRAME
+    ENVELOPE
         .seal(|out| {
             varint::put_bytes(out, position.writer.as_str().as_bytes());
             varint::put_u64(out, position.seq);
@@ -23,7 +23,7 @@ pub fn encode_seal(position: &LogPosition) -> Bytes {
 
 /// Whether `bytes` are the start of a SEAL rather than of a flushed object.
 pub fn is_seal(bytes: &[u8]) -> bool {
-    bytes.starts_with(FRAME.magic)
+    bytes.starts_with(ENVELOPE.magic)
 }
 
 /// Whether `bytes` are the SEAL of `position`, perhaps cut short or with one byte changed.
@@ -40,10 +40,10 @@ pub(crate) fn resembles_seal(position: &LogPosition, bytes: &[u8]) -> bool {
 /// # Errors
 /// If the bytes are not a valid SEAL.
 pub fn decode_seal(bytes: &[u8]) -> Result<LogPosition, FormatError> {
-    let mut reader = FRAME.open(bytes)?;
+    let mut reader = ENVELOPE.open(bytes)?;
     let writer = reader.str().and_then(Writer::new);
     let position = writer.zip(reader.u64()).map(|(writer, seq)| LogPosition { writer, seq });
-    position.filter(|_| reader.remaining() == 0).ok_or_else(|| FRAME.malformed("position"))
+    position.filter(|_| reader.remaining() == 0).ok_or_else(|| ENVELOPE.malformed("position"))
 }
 
 #[cfg(test)]

@@ -10,12 +10,12 @@ use skald_model::{
 
 use crate::{
     client::Catalog,
+    envelope::{Envelope, FormatError},
     error::CatalogError,
-    frame::{FormatError, Frame},
     keys,
 };
 
-const FRAME: Frame = Frame { kind: "time record", magic: b"SKALDTIM", version: 1 };
+const ENVELOPE: Envelope = Envelope { kind: "time record", magic: b"SKALDTIM", version: 1 };
 
 /// Delete requests whose time of creation lies in the future, because the clock has gone back since.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub struct TimeRecord {
 impl TimeRecord {
     /// The stored bytes. Ages are rounded down to milliseconds.
     pub fn encode(&self) -> Bytes {
-        let sealed = FRAME.seal(|out| {
+        let sealed = ENVELOPE.seal(|out| {
             varint::put_i64(out, self.latest.0);
             varint::put_u64(out, self.earlier.len() as u64);
             for (time, age) in self.earlier.iter().chain([&self.peak]) {
@@ -60,7 +60,7 @@ impl TimeRecord {
     /// # Errors
     /// If they are damaged, or of a newer release.
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
-        Self::read(&mut FRAME.open(bytes)?).ok_or_else(|| FRAME.malformed("readings"))
+        Self::read(&mut ENVELOPE.open(bytes)?).ok_or_else(|| ENVELOPE.malformed("readings"))
     }
 
     fn read(reader: &mut Reader<'_>) -> Option<Self> {

@@ -4,7 +4,7 @@ use memchr::memchr2;
 
 use super::{
     boundary::{self, Headers},
-    frame::Frame,
+    raw::RawMessage,
 };
 
 /// Limit on the digits of an octet count. A longer number is the start of an ordinary line.
@@ -18,7 +18,7 @@ const OVERLAP_BYTES: usize = 64;
 
 /// A message, or one of its lines.
 pub(super) struct Line {
-    pub(super) frame: Frame,
+    pub(super) raw: RawMessage,
     /// Line breaks since the previous line, or 0 if a NUL or an octet count lies between them.
     pub(super) breaks_before: usize,
     pub(super) ends_with_break: bool,
@@ -60,7 +60,7 @@ pub(super) struct Splitter {
     /// Number of bytes at the start of `buffer` that are already processed.
     consumed: usize,
     state: State,
-    /// Whether the previous frame had an octet count.
+    /// Whether the previous message had an octet count.
     was_counted: bool,
     terminators: Terminators,
     wait: Wait,
@@ -234,8 +234,8 @@ impl Splitter {
     }
 
     fn line(&mut self, len: usize, is_complete: bool) -> Option<Line> {
-        let frame = Frame::new(&self.pending()[..len], is_complete, self.bytes_max)?;
-        Some(Line { frame, breaks_before: std::mem::take(&mut self.breaks), ends_with_break: false })
+        let raw = RawMessage::new(&self.pending()[..len], is_complete, self.bytes_max)?;
+        Some(Line { raw, breaks_before: std::mem::take(&mut self.breaks), ends_with_break: false })
     }
 
     fn window_max(&self) -> usize {

@@ -1,4 +1,4 @@
-//! Tests of framing. In expected frames, a final `…` marks truncation.
+//! Tests of framing. In expected messages, a final `…` marks truncation.
 
 use proptest::{prelude::*, test_runner::RngSeed};
 
@@ -6,29 +6,29 @@ use super::*;
 
 const BYTES_MAX: usize = 12;
 
-fn describe(frame: &Frame) -> String {
-    format!("{}{}", String::from_utf8_lossy(&frame.bytes), if frame.truncated { "…" } else { "" })
+fn describe(raw: &RawMessage) -> String {
+    format!("{}{}", String::from_utf8_lossy(&raw.bytes), if raw.truncated { "…" } else { "" })
 }
 
-fn frames(stream: &[u8], read_bytes: usize) -> Vec<String> {
-    frames_within(BYTES_MAX, stream, read_bytes)
+fn messages(stream: &[u8], read_bytes: usize) -> Vec<String> {
+    messages_within(BYTES_MAX, stream, read_bytes)
 }
 
-fn frames_within(bytes_max: usize, stream: &[u8], read_bytes: usize) -> Vec<String> {
-    let mut framer = Framer::new(bytes_max);
-    let mut frames = Vec::new();
+fn messages_within(bytes_max: usize, stream: &[u8], read_bytes: usize) -> Vec<String> {
+    let mut decoder = Decoder::new(bytes_max);
+    let mut messages = Vec::new();
     for bytes in stream.chunks(read_bytes) {
-        framer.push(bytes);
-        frames.extend(drain(&mut framer));
-        assert!(framer.compact(0) <= 2 * bytes_max + 2);
+        decoder.push(bytes);
+        messages.extend(drain(&mut decoder));
+        assert!(decoder.compact(0) <= 2 * bytes_max + 2);
     }
-    framer.close(false);
-    frames.extend(drain(&mut framer));
-    frames
+    decoder.close(false);
+    messages.extend(drain(&mut decoder));
+    messages
 }
 
-fn drain(framer: &mut Framer) -> Vec<String> {
-    std::iter::from_fn(|| framer.next_frame()).map(|frame| describe(&frame)).collect()
+fn drain(decoder: &mut Decoder) -> Vec<String> {
+    std::iter::from_fn(|| decoder.next_message()).map(|raw| describe(&raw)).collect()
 }
 
 /// Replaces `@` and `#` with the headers of two hosts, of 28 bytes each, and `*` with 60 letters.
@@ -59,17 +59,17 @@ fn messages_with_several_lines_or_without_terminators() {
         (" @a", &[" @a"]),
     ];
     for (stream, expect) in cases {
-        let expect: Vec<_> = expect.iter().map(|frame| expand(frame)).collect();
+        let expect: Vec<_> = expect.iter().map(|raw| expand(raw)).collect();
         for read_bytes in [1, 7, 100, 1000] {
-            let frames = frames_within(208, expand(stream).as_bytes(), read_bytes);
-            assert_eq!(frames, expect, "{stream:?} in reads of {read_bytes}");
+            let messages = messages_within(208, expand(stream).as_bytes(), read_bytes);
+            assert_eq!(messages, expect, "{stream:?} in reads of {read_bytes}");
         }
     }
 }
 
 #[test]
 fn silence_ends_a_message() {
-    // Each frame is preceded by the tick that completes it.
+    // Each message is preceded by the tick that completes it.
     let cases: &[(&str, &[(u32, &str)])] = &[
         ("@a\0", &[(0, "@a")]),
         ("4 <1>a9 <1>", &[(0, "<1>a")]),
@@ -79,15 +79,15 @@ fn silence_ends_a_message() {
         ("@a\n@half a mess", &[(TERMINATOR_TICKS, "@a")]),
     ];
     for (stream, expect) in cases {
-        let mut framer = Framer::new(200);
-        framer.push(expand(stream).as_bytes());
-        let mut frames = Vec::new();
+        let mut decoder = Decoder::new(200);
+        decoder.push(expand(stream).as_bytes());
+        let mut messages = Vec::new();
         for tick in 0..=TERMINATOR_TICKS {
-            frames.extend(drain(&mut framer).into_iter().map(|frame| (tick, frame)));
-            framer.tick();
+            messages.extend(drain(&mut decoder).into_iter().map(|raw| (tick, raw)));
+            decoder.tick();
         }
-        assert!(!framer.needs_ticks());
-        assert_eq!(frames, expect.iter().map(|(tick, frame)| (*tick, expand(frame))).collect::<Vec<_>>());
+        assert!(!decoder.needs_ticks());
+        assert_eq!(messages, expect.iter().map(|(tick, raw)| (*tick, expand(raw))).collect::<Vec<_>>());
     }
 }
 
@@ -113,7 +113,7 @@ fn streams() {
     ];
     for (stream, expect) in cases {
         for read_bytes in 1..=stream.len() {
-            assert_eq!(frames(stream.as_bytes(), read_bytes), *expect, "{stream:?} in reads of {read_bytes}");
+            assert_eq!(messages(stream.as_bytes(), read_bytes), *expect, "{stream:?} in reads of {read_bytes}");
         }
     }
 }
@@ -132,8 +132,8 @@ fn datagrams() {
         ("", &[]),
     ];
     for (datagram, expect) in cases {
-        let frames: Vec<_> = datagram_frames(datagram.as_bytes(), BYTES_MAX).map(|frame| describe(&frame)).collect();
-        assert_eq!(frames, *expect, "{datagram:?}");
+        let messages: Vec<_> = datagram_messages(datagram.as_bytes(), BYTES_MAX).map(|raw| describe(&raw)).collect();
+        assert_eq!(messages, *expect, "{datagram:?}");
     }
 }
 
@@ -155,6 +155,6 @@ proptest! {
             false => text.clone(),
         };
         let stream: String = messages.iter().map(framed).collect();
-        prop_assert_eq!(frames(stream.as_bytes(), read_bytes), messages.iter().map(limited).collect::<Vec<_>>());
+        prop_assert_eq!(messages(stream.as_bytes(), read_bytes), messages.iter().map(limited).collect::<Vec<_>>());
     }
 }

@@ -11,7 +11,7 @@ use jiff::tz::TimeZone;
 use skald_config::SyslogListener;
 use skald_model::{TenantId, Timestamp};
 use skald_server::NO_AUTH_TENANT;
-use skald_syslog::Frame;
+use skald_syslog::RawMessage;
 
 use super::metrics::{Dropped, Families, Metrics};
 use crate::{Distributor, pipeline::Pipeline, report::Reporter, sender::Sender};
@@ -48,7 +48,7 @@ impl Source {
 
 /// A message as it was read from the socket.
 pub(super) struct Received {
-    pub(super) frame: Frame,
+    pub(super) raw: RawMessage,
     pub(super) source: Arc<Source>,
     pub(super) at: Timestamp,
 }
@@ -59,7 +59,7 @@ impl Received {
 
     /// Size of the message for the limits of queues and batches.
     pub(super) fn size(&self) -> usize {
-        self.frame.bytes.len() + Self::OVERHEAD_BYTES
+        self.raw.bytes.len() + Self::OVERHEAD_BYTES
     }
 }
 
@@ -88,10 +88,10 @@ impl Listener {
     }
 
     /// Counts a message and records its time of receipt.
-    pub(super) fn receive(&self, frame: Frame, source: &Arc<Source>) -> Received {
+    pub(super) fn receive(&self, raw: RawMessage, source: &Arc<Source>) -> Received {
         self.metrics.received.inc();
-        self.metrics.truncated.inc_by(frame.truncated.into());
-        Received { frame, source: Arc::clone(source), at: Timestamp(self.pipeline.clock.now_ns()) }
+        self.metrics.truncated.inc_by(raw.truncated.into());
+        Received { raw, source: Arc::clone(source), at: Timestamp(self.pipeline.clock.now_ns()) }
     }
 
     /// Counts and logs lost messages.

@@ -43,7 +43,7 @@ impl Records for Batch {
         let (listener, mut body) = (&*self.listener, PushBody::default());
         let mut positions: HashMap<Option<Fields<'_>>, usize> = HashMap::new();
         for placed in &self.messages[self.range.clone()] {
-            let message = skald_syslog::parse(&placed.received.frame.bytes);
+            let message = skald_syslog::parse(&placed.received.raw.bytes);
             let labels = (!placed.is_overflow).then(|| label_fields(listener, &message, &placed.received));
             let position = *positions.entry(labels).or_insert_with(|| {
                 body.streams.push(stream(listener, labels));
@@ -86,7 +86,7 @@ fn add_entry<'a>(
     message: &Message<'a>,
     limits: &Limits,
 ) {
-    let Received { frame, source, .. } = &placed.received;
+    let Received { raw, source, .. } = &placed.received;
     let start = stream.metadata.len();
     let is_metadata = |name: &str| listener.labels.get(name).map_or(placed.is_overflow, String::is_empty);
     let fields = FIELDS.into_iter().zip(fields(message, &placed.received)).filter(|(name, _)| is_metadata(name));
@@ -97,12 +97,12 @@ fn add_entry<'a>(
         ("source_ip", Some(&*source.ip_text)),
         // The port distinguishes equal messages that a load balancer has sent to different distributors.
         ("source_port", Some(&*source.port_text)),
-        ("truncated", frame.truncated.then_some("true")),
+        ("truncated", raw.truncated.then_some("true")),
     ])));
 
     // The remaining pairs can be large. They are omitted where they would get the line rejected.
     let mut room = Room::left(limits, &stream.metadata[start..]);
-    let mut line = &*frame.bytes;
+    let mut line = &*raw.bytes;
     if listener.strip_header
         && let Ok(header) = str::from_utf8(&line[..line.len() - message.text.len()])
         && let Some(pair) = room.take(("syslog_header".into(), header.into()))

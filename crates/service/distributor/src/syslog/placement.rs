@@ -39,7 +39,7 @@ pub(super) struct Placement {
 
 impl Placement {
     pub(super) fn place(&mut self, listener: &Listener, limits: &Limits, received: Received) -> Placed {
-        let message = skald_syslog::parse(&received.frame.bytes);
+        let message = skald_syslog::parse(&received.raw.bytes);
         let timestamp = match sent_at(listener, limits, &message, received.at) {
             Some(sent) => self.sequencer.sent_at(received.source.ip, sent),
             None => self.sequencer.received_at(received.at),

@@ -8,7 +8,7 @@ use std::{io, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 use skald_config::SyslogListener;
 use skald_memory::{Owner, Part, Share};
 use skald_server::{SyslogAcceptor, TLS_CONNECTION_BYTES};
-use skald_syslog::Framer;
+use skald_syslog::Decoder;
 use tokio::{
     net::{TcpListener, TcpSocket, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -32,7 +32,7 @@ const BACKLOG: u32 = 1024;
 /// Size of a connection's read buffer.
 const READ_BYTES: usize = 8 << 10;
 
-/// Memory of a connection: its task, its read buffer, and a framer with one read after a message of that size.
+/// Memory of a connection: its task, its read buffer, and a decoder with one read after a message of that size.
 const CONNECTION_BYTES: usize = 4 * READ_BYTES;
 
 /// Delay before retrying a failed `accept`, as when file descriptors run out.
@@ -176,15 +176,15 @@ impl Port {
         }
         let mut reader = Reader::new(self, peer);
         while let Ok(len @ 1..) = read {
-            reader.framer.push(&buffer[..len]);
-            reader.queue_frames().await?;
+            reader.decoder.push(&buffer[..len]);
+            reader.queue_messages().await?;
             read = reader.tick_during(connection.read(&mut buffer)).await?;
         }
         if connection.is_past_deadline() {
             listener.warn("unread", 0, &format!("the connection of {peer} was closed before all messages were read"));
         }
-        reader.framer.close(read.is_err());
-        reader.queue_frames().await
+        reader.decoder.close(read.is_err());
+        reader.queue_messages().await
     }
 }
 
@@ -192,7 +192,7 @@ impl Port {
 struct Reader<'p> {
     port: &'p Port,
     source: Arc<Source>,
-    framer: Framer,
+    decoder: Decoder,
     ticks: Interval,
     /// Memory for unfinished messages that are longer than one read.
     long_message: Option<Share>,
@@ -200,21 +200,21 @@ struct Reader<'p> {
 
 impl<'p> Reader<'p> {
     fn new(port: &'p Port, peer: SocketAddr) -> Self {
-        let mut ticks = interval(Framer::TICK);
+        let mut ticks = interval(Decoder::TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let framer = Framer::new(port.listener.message_bytes_max);
-        Self { port, source: Source::new(peer), framer, ticks, long_message: None }
+        let decoder = Decoder::new(port.listener.message_bytes_max);
+        Self { port, source: Source::new(peer), decoder, ticks, long_message: None }
     }
 
-    async fn queue_frames(&mut self) -> Option<()> {
+    async fn queue_messages(&mut self) -> Option<()> {
         let Port { listener, queue, .. } = self.port;
-        while let Some(frame) = self.framer.next_frame() {
-            queue.push(listener.receive(frame, &self.source)).await.then_some(())?;
+        while let Some(raw) = self.decoder.next_message() {
+            queue.push(listener.receive(raw, &self.source)).await.then_some(())?;
         }
-        if self.framer.compact(2 * READ_BYTES) <= READ_BYTES {
+        if self.decoder.compact(2 * READ_BYTES) <= READ_BYTES {
             self.long_message = None;
         } else if self.long_message.is_none() {
-            // With room for two whole messages and a frame, connections cannot wait for one another in a circle.
+            // With room for two whole messages and a message, connections cannot wait for one another in a circle.
             self.long_message = Some(self.port.reserve(Part::Pushes, 3 * listener.message_bytes_max).await);
         }
         Some(())
@@ -228,9 +228,9 @@ impl<'p> Reader<'p> {
                 // Input that has waited for a full queue is no silence.
                 biased;
                 outcome = &mut read => return Some(outcome),
-                _ = self.ticks.tick(), if self.framer.needs_ticks() => self.framer.tick(),
+                _ = self.ticks.tick(), if self.decoder.needs_ticks() => self.decoder.tick(),
             }
-            self.queue_frames().await?;
+            self.queue_messages().await?;
         }
     }
 }

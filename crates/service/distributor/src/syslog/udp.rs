@@ -10,7 +10,7 @@ use std::{
 };
 
 use skald_runtime::blocking;
-use skald_syslog::datagram_frames;
+use skald_syslog::datagram_messages;
 use socket2::SockRef;
 use tokio::{
     net::UdpSocket,
@@ -54,8 +54,8 @@ pub(super) async fn run(socket: UdpSocket, listener: Arc<Listener>, queue: Queue
         let proxied = if listener.proxy_protocol { proxy::split(datagram).ok() } else { None };
         let (sender, datagram) = proxied.unwrap_or((None, datagram));
         let source = Source::new(sender.unwrap_or(peer));
-        let frames = datagram_frames(datagram, listener.message_bytes_max);
-        let queued = frames.map(|frame| queue.try_push(listener.receive(frame, &source)));
+        let messages = datagram_messages(datagram, listener.message_bytes_max);
+        let queued = messages.map(|raw| queue.try_push(listener.receive(raw, &source)));
         listener.dropped(Dropped::QueueFull, queued.filter(|is_queued| !is_queued).count() as u64);
     };
     // A panic loses one datagram. No sender can end the listener.

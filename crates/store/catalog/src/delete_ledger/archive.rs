@@ -11,11 +11,11 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::record::{self, Event};
 use crate::{
     deletes::{DeleteId, DeleteRequest},
-    frame::{FormatError, Frame},
+    envelope::{Envelope, FormatError},
     keys::DELETES_PREFIX,
 };
 
-const FRAME: Frame = Frame { kind: "archive of delete requests", magic: b"SKALDDAR", version: 1 };
+const ENVELOPE: Envelope = Envelope { kind: "archive of delete requests", magic: b"SKALDDAR", version: 1 };
 
 /// The numbers of an archive's copies.
 pub(super) const COPIES: [u8; 2] = [1, 2];
@@ -51,7 +51,7 @@ pub(super) struct Archive {
 
 impl Archive {
     pub(super) fn new(requests: Vec<(DeleteRequest, bool)>) -> Self {
-        let sealed = FRAME.seal(|out| {
+        let sealed = ENVELOPE.seal(|out| {
             varint::put_u64(out, requests.len() as u64);
             for (request, is_cancelled) in &requests {
                 varint::put_u64(out, u64::from(*is_cancelled));
@@ -62,15 +62,15 @@ impl Archive {
     }
 
     pub(super) fn decode(id: ArchiveId, bytes: Bytes) -> Result<Self, FormatError> {
-        let mut reader = FRAME.open(&bytes)?;
+        let mut reader = ENVELOPE.open(&bytes)?;
         let mut requests = Vec::new();
-        for _ in 0..reader.count().ok_or_else(|| FRAME.malformed("count"))? {
-            let is_cancelled = reader.u64().ok_or_else(|| FRAME.malformed("cancellation"))? != 0;
-            let request = DeleteRequest::decode(&mut reader).ok_or_else(|| FRAME.malformed("request"))?;
+        for _ in 0..reader.count().ok_or_else(|| ENVELOPE.malformed("count"))? {
+            let is_cancelled = reader.u64().ok_or_else(|| ENVELOPE.malformed("cancellation"))? != 0;
+            let request = DeleteRequest::decode(&mut reader).ok_or_else(|| ENVELOPE.malformed("request"))?;
             requests.push((request, is_cancelled));
         }
         let archive = Self::of(bytes, requests);
-        if archive.id == id { Ok(archive) } else { Err(FRAME.malformed("hash")) }
+        if archive.id == id { Ok(archive) } else { Err(ENVELOPE.malformed("hash")) }
     }
 
     fn of(bytes: Bytes, requests: Vec<(DeleteRequest, bool)>) -> Self {

@@ -4,11 +4,11 @@ use bytes::Bytes;
 
 use crate::{
     deletes::{DeleteId, DeleteRequest},
-    frame::{FormatError, Frame},
+    envelope::{Envelope, FormatError},
     keys::DELETES_PREFIX,
 };
 
-const FRAME: Frame = Frame { kind: "delete record", magic: b"SKALDDEL", version: 1 };
+const ENVELOPE: Envelope = Envelope { kind: "delete record", magic: b"SKALDDEL", version: 1 };
 
 /// The event that a record stands for. Every record holds the whole request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,10 +58,10 @@ pub(super) fn parse_key(text: &str) -> Option<(DeleteId, Event)> {
 }
 
 pub(super) fn encode(request: &DeleteRequest) -> Bytes {
-    FRAME.seal(|out| request.encode(out)).into()
+    ENVELOPE.seal(|out| request.encode(out)).into()
 }
 
 pub(super) fn decode(id: DeleteId, bytes: &[u8]) -> Result<DeleteRequest, FormatError> {
-    let request = DeleteRequest::decode(&mut FRAME.open(bytes)?);
-    request.filter(|request| request.id() == id).ok_or_else(|| FRAME.malformed("request"))
+    let request = DeleteRequest::decode(&mut ENVELOPE.open(bytes)?);
+    request.filter(|request| request.id() == id).ok_or_else(|| ENVELOPE.malformed("request"))
 }

@@ -9,11 +9,11 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::{Extent, LossRecord, LossState, LossSubject};
 use crate::{
-    frame::{FormatError, Frame},
+    envelope::{Envelope, FormatError},
     keys,
 };
 
-const FRAME: Frame = Frame { kind: "loss record", magic: b"SKALDLOS", version: 1 };
+const ENVELOPE: Envelope = Envelope { kind: "loss record", magic: b"SKALDLOS", version: 1 };
 
 const OBJECT: u8 = 1;
 const GAP: u8 = 2;
@@ -29,7 +29,7 @@ impl LossRecord {
 
     /// Encodes the record's own object.
     pub fn encode(&self) -> Bytes {
-        FRAME.seal(|out| self.put(out)).into()
+        ENVELOPE.seal(|out| self.put(out)).into()
     }
 
     /// Decodes the output of [`LossRecord::encode`].
@@ -37,7 +37,7 @@ impl LossRecord {
     /// # Errors
     /// If the bytes are not a valid record.
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
-        Self::take(&mut FRAME.open(bytes)?).ok_or_else(|| FRAME.malformed("fields"))
+        Self::take(&mut ENVELOPE.open(bytes)?).ok_or_else(|| ENVELOPE.malformed("fields"))
     }
 
     /// Appends the fields behind their length, so that later releases can add more.

@@ -7,8 +7,9 @@ use super::{Flaw, FlawKind};
 use crate::{
     client::{Catalog, READS_MAX},
     cluster::ClusterId,
+    envelope,
     error::CatalogError,
-    frame, keys,
+    keys,
     loss::LossRecord,
     root::Root,
 };
@@ -38,7 +39,7 @@ impl Catalog {
 
     async fn record_flaw(&self, key: String, copy: Option<Bytes>) -> Result<Option<Flaw>, CatalogError> {
         let kind = match self.bytes_of(&key).await? {
-            Some(stored) if !frame::is_intact(&stored) => FlawKind::Damaged,
+            Some(stored) if !envelope::is_intact(&stored) => FlawKind::Damaged,
             // Without a copy, nothing shows that it ever existed.
             None if copy.is_some() => FlawKind::Missing,
             _ => return Ok(None),

@@ -13,12 +13,12 @@ use super::{Closed, CommitId, HarmlessRise, Root};
 use crate::{
     deletes::{DeleteHistory, DeleteRequest},
     entry::{self, EntryKey},
-    frame::{FormatError, Frame},
+    envelope::{Envelope, FormatError},
     loss::LossRecord,
     page::PageRef,
 };
 
-const FRAME: Frame = Frame { kind: "catalog root", magic: b"SKALDROO", version: 1 };
+const ENVELOPE: Envelope = Envelope { kind: "catalog root", magic: b"SKALDROO", version: 1 };
 
 /// First tag of the fields that a reader may skip if it does not know them.
 const OPTIONAL_TAGS: u64 = 64;
@@ -26,7 +26,7 @@ const OPTIONAL_TAGS: u64 = 64;
 impl Root {
     /// Encodes the root object.
     pub fn encode(&self) -> Bytes {
-        let sealed = FRAME.seal(|out| {
+        let sealed = ENVELOPE.seal(|out| {
             put_field(out, tag::SHARD, |out| varint::put_u64(out, u64::from(self.shard)));
             put_field(out, tag::GENERATION, |out| varint::put_u64(out, self.generation));
             put_field(out, tag::PARENT, |out| out.extend_from_slice(&self.parent.0.to_le_bytes()));
@@ -105,32 +105,32 @@ impl Root {
     /// # Errors
     /// If the bytes are not a valid root, or have mandatory fields of a newer release.
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
-        let mut reader = FRAME.open(bytes)?;
+        let mut reader = ENVELOPE.open(bytes)?;
         let mut root = Self::genesis(0);
         while reader.remaining() > 0 {
-            let (tag, content) = reader.u64().zip(reader.bytes()).ok_or_else(|| FRAME.malformed("field length"))?;
+            let (tag, content) = reader.u64().zip(reader.bytes()).ok_or_else(|| ENVELOPE.malformed("field length"))?;
             let mut field = Reader::new(content);
             let part = match root.read_field(tag, &mut field) {
                 Some(()) if field.remaining() == 0 => continue,
                 Some(()) => "field longer than its content",
                 None if tag::NAMES.iter().all(|&(listed, _)| listed != tag) => {
                     if tag < OPTIONAL_TAGS {
-                        return Err(FormatError::Newer { kind: FRAME.kind, number: tag });
+                        return Err(FormatError::Newer { kind: ENVELOPE.kind, number: tag });
                     }
                     root.unknown.push((tag, Bytes::copy_from_slice(content)));
                     continue;
                 }
                 None => tag::NAMES.iter().find(|&&(listed, _)| listed == tag).map_or("field", |&(_, name)| name),
             };
-            return Err(FRAME.malformed(part));
+            return Err(ENVELOPE.malformed(part));
         }
         if root.generation == 0 {
-            return Err(FRAME.malformed("generation"));
+            return Err(ENVELOPE.malformed("generation"));
         }
         let ordered = root.added.windows(2).all(|w| w[0].key() < w[1].key())
             && root.pages.windows(2).all(|w| w[0].last < w[1].first);
         if !ordered {
-            return Err(FRAME.malformed("order of entries"));
+            return Err(ENVELOPE.malformed("order of entries"));
         }
         Ok(root)
     }

@@ -1,4 +1,4 @@
-//! The frame around every catalog object: a magic for its kind, a version and a checksum.
+//! The envelope around every catalog object: a magic for its kind, a version and a checksum.
 //!
 //! ```text
 //! 8 bytes magic | u8 version | body | u32 crc32 of all before, little-endian
@@ -39,8 +39,8 @@ pub enum FormatError {
     },
 }
 
-/// The frame of one kind of object.
-pub(crate) struct Frame {
+/// The envelope of one kind of object.
+pub(crate) struct Envelope {
     pub(crate) kind: &'static str,
     pub(crate) magic: &'static [u8; 8],
     pub(crate) version: u8,
@@ -54,8 +54,8 @@ pub(crate) fn is_intact(bytes: &[u8]) -> bool {
     parts.is_some_and(|(covered, crc)| crc32fast::hash(covered) == u32::from_le_bytes(*crc))
 }
 
-impl Frame {
-    /// Frames the body that `write` appends.
+impl Envelope {
+    /// Wraps the body that `write` appends.
     pub(crate) fn seal(&self, write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
         let mut out = Vec::with_capacity(1024);
         out.extend_from_slice(self.magic);
@@ -66,7 +66,7 @@ impl Frame {
         out
     }
 
-    /// Verifies the frame of `bytes` and returns a reader of the body.
+    /// Verifies the envelope of `bytes` and returns a reader of the body.
     ///
     /// # Errors
     /// If the magic, checksum or version does not match.

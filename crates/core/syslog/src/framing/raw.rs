@@ -2,14 +2,14 @@
 
 /// One message without its framing. It is never empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Frame {
+pub struct RawMessage {
     /// The message as it was sent.
     pub bytes: Box<[u8]>,
     /// Whether the end is missing, because the message was too long or its stream ended early.
     pub truncated: bool,
 }
 
-impl Frame {
+impl RawMessage {
     /// Removes the terminator, which some senders add in every framing, and applies the length limit.
     pub(super) fn new(bytes: &[u8], is_complete: bool, bytes_max: usize) -> Option<Self> {
         let mut bytes = bytes;
