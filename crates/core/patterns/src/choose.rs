@@ -20,7 +20,7 @@ const SUBSUMING_WORDS_MIN: f64 = 0.6;
 const SEARCHES_MAX: usize = 30_000_000;
 
 /// An untested pattern of one or more templates.
-struct Draft {
+struct Proposal {
     text: String,
     /// Lines of the templates.
     lines: Vec<u32>,
@@ -43,27 +43,28 @@ pub(crate) fn choose<E>(
     templates: Vec<Template<'_>>,
     check_cancelled: &mut impl FnMut() -> Result<(), E>,
 ) -> Result<Vec<Pattern>, E> {
-    let mut drafts: HashMap<String, Draft> = HashMap::new();
+    let mut proposals: HashMap<String, Proposal> = HashMap::new();
     for template in templates {
         let text = template.pattern();
         let words = template.tokens.iter().filter(|token| token.is_fixed_word()).count();
-        let draft = drafts.entry(text.clone()).or_insert(Draft { text, lines: Vec::new(), words });
-        draft.lines.extend(template.lines);
+        let proposal = proposals.entry(text.clone()).or_insert(Proposal { text, lines: Vec::new(), words });
+        proposal.lines.extend(template.lines);
     }
-    let mut drafts: Vec<Draft> = drafts.into_values().collect();
-    drafts.sort_unstable_by(|a, b| (b.lines.len(), &a.text).cmp(&(a.lines.len(), &b.text)));
-    // The draft that owns each line.
+    let mut proposals: Vec<Proposal> = proposals.into_values().collect();
+    proposals.sort_unstable_by(|a, b| (b.lines.len(), &a.text).cmp(&(a.lines.len(), &b.text)));
+    // The proposal that owns each line.
     let mut owners = vec![NO_OWNER; lines.len()];
-    for (owner, draft) in drafts.iter().enumerate() {
-        draft.lines.iter().for_each(|line| owners[*line as usize] = owner);
+    for (owner, proposal) in proposals.iter().enumerate() {
+        proposal.lines.iter().for_each(|line| owners[*line as usize] = owner);
     }
     let mut searches = 0;
-    let affordable = drafts.into_iter().enumerate().take(PATTERNS_MAX).take_while(|(_, draft)| {
-        searches += lines.len() * (draft.text.matches("<_>").count() + 1);
+    let affordable = proposals.into_iter().enumerate().take(PATTERNS_MAX).take_while(|(_, proposal)| {
+        searches += lines.len() * (proposal.text.matches("<_>").count() + 1);
         searches <= SEARCHES_MAX
     });
-    let candidates = affordable
-        .filter_map(|(owner, draft)| Candidate::try_on(draft, lines, owner, &owners, check_cancelled).transpose());
+    let candidates = affordable.filter_map(|(owner, proposal)| {
+        Candidate::try_on(proposal, lines, owner, &owners, check_cancelled).transpose()
+    });
     let candidates: Vec<Candidate> = candidates.collect::<Result<_, E>>()?;
     // Number of patterns that match each line.
     let mut found = vec![0u32; lines.len()];
@@ -94,15 +95,15 @@ pub(crate) fn choose<E>(
 }
 
 impl Candidate {
-    /// Runs the draft on all lines. Returns `None` if it matches fewer lines than it was built from.
+    /// Runs the proposal on all lines. Returns `None` if it matches fewer lines than it was built from.
     fn try_on<E>(
-        draft: Draft,
+        proposal: Proposal,
         lines: &[Line<'_>],
         owner: usize,
         owners: &[usize],
         check_cancelled: &mut impl FnMut() -> Result<(), E>,
     ) -> Result<Option<Self>, E> {
-        let Draft { text, lines: own, words } = draft;
+        let Proposal { text, lines: own, words } = proposal;
         let Ok(filter) = PatternFilter::compile(&text) else { return Ok(None) };
         let (mut found, mut indexes) = (Vec::new(), 0u32..);
         for lines in lines.chunks(LINES_PER_CHECK) {

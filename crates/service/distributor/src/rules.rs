@@ -3,8 +3,8 @@
 //! The result borrows everything that the rules leave unchanged. Streams keep their positions, and [`Ruled::positions`]
 //! maps the remaining entries back to the request.
 
-mod draft;
 mod edit;
+mod edited;
 
 use parking_lot::Mutex;
 use skald_http_formats::push::{Allowance, Origin, PushBody, PushStream};
@@ -12,7 +12,7 @@ use skald_ingestion::{Action, GrowthError, LineId, Repeats, Rule, Throttle, json
 use skald_limits::Limits;
 use skald_model::Timestamp;
 
-use self::{draft::Draft, edit::Written};
+use self::{edit::Written, edited::EditedStream};
 use crate::{entries::EntryRules, level::LevelDetector, timestamps};
 
 /// A push after the rules.
@@ -62,14 +62,14 @@ pub(crate) fn apply<'a>(
     let effects = vec![Effect::default(); rules.len()];
     let mut out = Ruled { streams: Vec::new(), positions: Vec::new(), effects };
     for stream in &body.streams {
-        let mut draft = Draft::new(stream, limits);
+        let mut edited = EditedStream::new(stream, limits);
         for (rule, effect) in rules.iter().zip(&mut out.effects) {
-            if draft.is_selectable() && rule.selector.matches_stream(&draft.labels) {
-                pass.apply(rule, &mut draft, effect)?;
+            if edited.is_selectable() && rule.selector.matches_stream(&edited.labels) {
+                pass.apply(rule, &mut edited, effect)?;
             }
         }
-        out.streams.push(draft.stream);
-        out.positions.push(draft.positions);
+        out.streams.push(edited.stream);
+        out.positions.push(edited.positions);
     }
     Ok(out)
 }
@@ -85,14 +85,14 @@ struct Pass<'p> {
 }
 
 impl Pass<'_> {
-    fn apply(&mut self, rule: &Rule, draft: &mut Draft<'_>, effect: &mut Effect) -> Result<(), GrowthError> {
-        let mut selected = self.select(rule, draft);
+    fn apply(&mut self, rule: &Rule, edited: &mut EditedStream<'_>, effect: &mut Effect) -> Result<(), GrowthError> {
+        let mut selected = self.select(rule, edited);
         match &rule.action {
             Action::Drop => {}
-            Action::Sample(ratio) => selected.retain(|&index| !draft.line_id(rule, index).is_in_sample(*ratio)),
+            Action::Sample(ratio) => selected.retain(|&index| !edited.line_id(rule, index).is_in_sample(*ratio)),
             Action::Throttle(limit) => {
                 // Hashing is the larger part of the work, and needs no lock.
-                let ids: Vec<(usize, LineId)> = selected.iter().map(|&i| (i, draft.line_id(rule, i))).collect();
+                let ids: Vec<(usize, LineId)> = selected.iter().map(|&i| (i, edited.line_id(rule, i))).collect();
                 let mut throttle = self.throttle.lock();
                 let excess = ids.into_iter().filter(|&(_, id)| !throttle.keeps(id, *limit, &mut self.repeats));
                 selected = excess.map(|(index, _)| index).collect();
@@ -100,16 +100,16 @@ impl Pass<'_> {
             Action::Replace(replacer) => {
                 // Otherwise the stream of a line would depend on the other lines in its push.
                 let with_labels = !rule.selector.has_filters();
-                effect.changed_lines += edit::replace(draft, replacer, &selected, with_labels, &mut self.written)?;
+                effect.changed_lines += edit::replace(edited, replacer, &selected, with_labels, &mut self.written)?;
                 selected.clear();
             }
             Action::Rename { from, to } => {
-                effect.changed_lines += edit::rename(draft, from, to, &mut self.written)?;
+                effect.changed_lines += edit::rename(edited, from, to, &mut self.written)?;
                 selected.clear();
             }
             Action::Relabel(relabeling) => {
-                if let Some(changed) = edit::relabel(draft, relabeling) {
-                    self.written.reserve(draft.labels.heap_bytes())?;
+                if let Some(changed) = edit::relabel(edited, relabeling) {
+                    self.written.reserve(edited.labels.heap_bytes())?;
                     effect.changed_lines += changed;
                     selected.clear();
                 }
@@ -117,19 +117,19 @@ impl Pass<'_> {
         }
         // The lines that are still selected are dropped.
         effect.dropped_lines += selected.len() as u64;
-        effect.dropped_bytes += draft.remove(&selected);
+        effect.dropped_bytes += edited.remove(&selected);
         Ok(())
     }
 
     /// Returns the indexes of the entries that pass the rule's filters, in ascending order.
-    fn select(&self, rule: &Rule, draft: &Draft<'_>) -> Vec<usize> {
-        let (stream, indexes) = (&draft.stream, 0..draft.stream.entries.len());
+    fn select(&self, rule: &Rule, edited: &EditedStream<'_>) -> Vec<usize> {
+        let (stream, indexes) = (&edited.stream, 0..edited.stream.entries.len());
         if !rule.selector.has_filters() {
             return indexes.collect();
         }
         // The time affects only the checks, which are not run here.
         let entries =
-            EntryRules::new(self.limits, self.levels.as_ref(), &draft.labels, (Timestamp::MIN, Timestamp::MAX));
+            EntryRules::new(self.limits, self.levels.as_ref(), &edited.labels, (Timestamp::MIN, Timestamp::MAX));
         let is_selected = |&index: &usize| {
             let entry = &stream.entries[index];
             rule.selector.matches_line(&entry.line, |name| match entries.field(stream, entry, name) {

@@ -17,7 +17,7 @@ use skald_wire::{RpcError, pb};
 use tokio::sync::RwLockReadGuard;
 
 use self::{
-    prepare::{Draft, Sender, invalid},
+    prepare::{PushBuilder, Sender, invalid},
     store::store,
 };
 use crate::{integrity::Check, shared::Shared};
@@ -40,8 +40,8 @@ pub(crate) async fn push(shared: &Arc<Shared>, request: pb::PushBatches) -> Resu
     }
     let bytes = request.batches.iter().map(Bytes::len).sum();
     let _reservation = shared.reserve_push_memory(bytes).await?;
-    let draft = Draft::new(shared.clone(), tenant, id, Sender::Distributor);
-    let prepared = decode(bytes, move || draft.with_batches(request.batches)).await?;
+    let builder = PushBuilder::new(shared.clone(), tenant, id, Sender::Distributor);
+    let prepared = decode(bytes, move || builder.with_batches(request.batches)).await?;
     store(shared, prepared).await
 }
 
@@ -55,7 +55,7 @@ pub(crate) async fn push_frames(shared: &Arc<Shared>, request: pb::FramePush) ->
     let bytes: usize = request.frames.iter().map(Bytes::len).sum();
     let check = move || request.frames.into_iter().map(Frame::decode).collect::<Result<Vec<_>, _>>();
     let frames = decode(bytes / CHECKSUM_SPEEDUP, check).await.map_err(invalid)?;
-    store_frames(shared, Draft::new(shared.clone(), tenant, id, sender), frames).await
+    store_frames(shared, PushBuilder::new(shared.clone(), tenant, id, sender), frames).await
 }
 
 /// Stores `frames`, which the WAL has as standby frames, as this ingester's own. That is the way to free their space,
@@ -64,16 +64,20 @@ pub(crate) async fn take_over(shared: &Arc<Shared>, tenant: TenantId, frames: Ve
     let count = frames.len() as u64;
     shared.tenant_list.add(&tenant, shared.clock.now_ms()).await;
     let id = BatchId { distributor: String::new(), number: 0 };
-    store_frames(shared, Draft::new(shared.clone(), tenant, id, Sender::Itself), frames).await?;
+    store_frames(shared, PushBuilder::new(shared.clone(), tenant, id, Sender::Itself), frames).await?;
     shared.metrics.frames_taken_over.inc_by(count);
     Ok(())
 }
 
-async fn store_frames(shared: &Arc<Shared>, draft: Draft, frames: Vec<Frame>) -> Result<pb::PushOutcome, RpcError> {
+async fn store_frames(
+    shared: &Arc<Shared>,
+    builder: PushBuilder,
+    frames: Vec<Frame>,
+) -> Result<pb::PushOutcome, RpcError> {
     // Limits and live tails may make a standby decode its frames too.
     let bytes = frames.iter().map(Frame::batch_bytes).sum();
     let _reservation = shared.reserve_push_memory(bytes).await?;
-    let prepared = decode(bytes, move || draft.with_frames(frames)).await?;
+    let prepared = decode(bytes, move || builder.with_frames(frames)).await?;
     let tenant = prepared.tenant.clone();
     let undecoded = prepared.undecoded.clone();
     let outcome = store(shared, prepared).await?;

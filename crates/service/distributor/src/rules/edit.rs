@@ -7,7 +7,7 @@ use skald_ingestion::{GrowthError, Replacer, RowText};
 use skald_limits::Relabeling;
 use skald_model::SERVICE_NAME_LABEL;
 
-use super::draft::Draft;
+use super::edited::EditedStream;
 
 /// Copies of a text while it is searched: without escapes, with replacements, and escaped again.
 const SCRATCH_COPIES: usize = 4;
@@ -94,34 +94,34 @@ impl<'m> Written<'m> {
 
 /// Replaces text in the `selected` entries and their metadata, and in the labels if `with_labels` is set.
 pub(super) fn replace(
-    draft: &mut Draft<'_>,
+    edited: &mut EditedStream<'_>,
     replacer: &Replacer,
     selected: &[usize],
     with_labels: bool,
     written: &mut Written<'_>,
 ) -> Result<u64, GrowthError> {
-    let old_labels = draft.labels.clone();
+    let old_labels = edited.labels.clone();
     let named_labels = replacer.named_labels(&old_labels);
     let mut has_new_labels = false;
     if with_labels {
-        for (name, value) in &mut draft.stream.labels {
+        for (name, value) in &mut edited.stream.labels {
             has_new_labels |= written.replace_value(replacer, name, value)?;
         }
     }
     if has_new_labels {
-        draft.update_labels();
+        edited.update_labels();
     }
     let mut new_pairs = Vec::new();
-    for index in shared_pairs(selected.iter().map(|&index| &draft.stream.entries[index])) {
-        let (name, value) = &mut draft.stream.metadata[index as usize];
+    for index in shared_pairs(selected.iter().map(|&index| &edited.stream.entries[index])) {
+        let (name, value) = &mut edited.stream.metadata[index as usize];
         if written.replace_value(replacer, name, value)? {
             new_pairs.push(index);
         }
     }
     let mut changed = 0;
     for &index in selected {
-        let entry = &mut draft.stream.entries[index];
-        let own = &mut draft.stream.metadata[entry.metadata.start as usize..entry.metadata.end as usize];
+        let entry = &mut edited.stream.entries[index];
+        let own = &mut edited.stream.metadata[entry.metadata.start as usize..entry.metadata.end as usize];
         let is_new = written.replace_row(replacer, &mut entry.line, own, &named_labels)?;
         changed += u64::from(has_new_labels || is_new || has_any(entry, &new_pairs));
     }
@@ -130,12 +130,12 @@ pub(super) fn replace(
 
 /// Renames the label and the metadata `from`. The label replaces an existing label `to`.
 pub(super) fn rename(
-    draft: &mut Draft<'_>,
+    edited: &mut EditedStream<'_>,
     from: &str,
     to: &str,
     written: &mut Written<'_>,
 ) -> Result<u64, GrowthError> {
-    let stream = &mut draft.stream;
+    let stream = &mut edited.stream;
     let mut new_pairs = Vec::new();
     for (index, (name, _)) in (0..).zip(&mut stream.metadata).filter(|(_, (name, _))| stored_name(name) == from) {
         written.reserve(to.len())?;
@@ -147,18 +147,18 @@ pub(super) fn rename(
     }
     stream.labels.retain(|(name, _)| name != to);
     stream.labels.iter_mut().filter(|(name, _)| name == from).for_each(|(name, _)| *name = Cow::Owned(to.to_owned()));
-    draft.update_labels();
-    Ok(draft.stream.entries.len() as u64)
+    edited.update_labels();
+    Ok(edited.stream.entries.len() as u64)
 }
 
 /// Relabels the stream. Returns `None` if a step drops it or no label is left.
-pub(super) fn relabel(draft: &mut Draft<'_>, relabeling: &Relabeling) -> Option<u64> {
-    let is_derived = !draft.stream.labels.iter().any(|(name, value)| name == SERVICE_NAME_LABEL && !value.is_empty());
-    let labels = skald_ingestion::relabel(relabeling, &draft.labels, is_derived)?;
-    let before = draft.labels.clone();
-    draft.stream.labels = labels.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
-    draft.update_labels();
-    Some(if draft.labels == before { 0 } else { draft.stream.entries.len() as u64 })
+pub(super) fn relabel(edited: &mut EditedStream<'_>, relabeling: &Relabeling) -> Option<u64> {
+    let is_derived = !edited.stream.labels.iter().any(|(name, value)| name == SERVICE_NAME_LABEL && !value.is_empty());
+    let labels = skald_ingestion::relabel(relabeling, &edited.labels, is_derived)?;
+    let before = edited.labels.clone();
+    edited.stream.labels = labels.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
+    edited.update_labels();
+    Some(if edited.labels == before { 0 } else { edited.stream.entries.len() as u64 })
 }
 
 /// Returns the indexes of the shared pairs of `entries` in ascending order, each once however many entries share it.

@@ -46,14 +46,14 @@ pub(super) struct Prepared {
 }
 
 /// A push while it is checked.
-pub(super) struct Draft {
+pub(super) struct PushBuilder {
     shared: Arc<Shared>,
     stream_limit: usize,
     record: Record,
     push: Prepared,
 }
 
-impl Draft {
+impl PushBuilder {
     pub(super) fn new(shared: Arc<Shared>, tenant: TenantId, id: BatchId, sender: Sender) -> Self {
         let stream_limit = if sender == Sender::Distributor { stream_limit(&shared, &tenant) } else { UNLIMITED };
         let record = Record::of_batches(tenant.clone(), id.clone(), Vec::new());

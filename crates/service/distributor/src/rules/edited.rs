@@ -8,7 +8,7 @@ use skald_limits::Limits;
 use skald_model::{Labels, LabelsBuilder};
 
 /// A changeable copy of a stream that borrows the original's lines and values.
-pub(super) struct Draft<'a> {
+pub(super) struct EditedStream<'a> {
     pub(super) stream: PushStream<'a>,
     /// The labels that selectors see, including a derived `service_name`.
     pub(super) labels: Labels,
@@ -17,7 +17,7 @@ pub(super) struct Draft<'a> {
     limits: &'a Limits,
 }
 
-impl<'a> Draft<'a> {
+impl<'a> EditedStream<'a> {
     pub(super) fn new(original: &'a PushStream<'a>, limits: &'a Limits) -> Self {
         let pair = |(name, value): &'a Pair<'a>| (Cow::Borrowed(&**name), Cow::Borrowed(&**value));
         let entry = |entry: &'a PushEntry<'a>| PushEntry {
@@ -40,7 +40,7 @@ impl<'a> Draft<'a> {
         !self.stream.entries.is_empty() && self.stream.labels.iter().any(|(_, value)| !value.is_empty())
     }
 
-    /// Updates [`Draft::labels`] after a change of the stream's pairs.
+    /// Updates [`EditedStream::labels`] after a change of the stream's pairs.
     pub(super) fn update_labels(&mut self) {
         self.labels = label_set(&self.stream.labels, self.limits);
     }
