@@ -8,7 +8,7 @@
 //!     └───────────────────────────────────────────────┘ the ruler was paused, so another may have taken over
 //! ```
 //!
-//! The caller does what [`History::poll`] returns, and reports back with [`History::adopt`], [`History::restored`] and
+//! The caller does what [`History::poll`] returns, and reports back with [`History::merge_saved`], [`History::restored`] and
 //! [`History::finish`]. Times are in nanoseconds since the epoch.
 
 mod cursor;
@@ -141,7 +141,7 @@ impl History {
     }
 
     /// Merges in a saved state of any age, at any time.
-    pub fn adopt(&mut self, saved: &GroupState, now: i64) {
+    pub fn merge_saved(&mut self, saved: &GroupState, now: i64) {
         self.state.absorb(saved, now, self.timing.removal_grace());
         for (run, rule) in self.runs.iter_mut().zip(&self.state.rules) {
             if run.lacks_past && rule.progress.preceded > 0 {

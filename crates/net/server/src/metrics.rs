@@ -31,7 +31,7 @@ const DURATION_BUCKETS: [f64; 14] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1
 pub struct Metrics {
     registry: Arc<Mutex<Registry>>,
     /// Registries of services that could not be filled under the lock.
-    adopted: Arc<Mutex<Vec<Registry>>>,
+    included: Arc<Mutex<Vec<Registry>>>,
     own: OwnMetrics,
     tenant_series: Option<Arc<Mutex<TenantSeries>>>,
 }
@@ -72,8 +72,8 @@ impl Metrics {
     }
 
     /// Adds a registry that a service filled during an asynchronous start.
-    pub fn adopt(&self, registry: Registry) {
-        self.adopted.lock().push(registry);
+    pub fn include(&self, registry: Registry) {
+        self.included.lock().push(registry);
     }
 
     /// Encodes all metrics as OpenMetrics text. Reads files below `/proc`.
@@ -81,7 +81,7 @@ impl Metrics {
         let mut out = String::new();
         let infallible = "writing to a string does not fail";
         text::encode_registry(&mut out, &self.registry.lock()).expect(infallible);
-        for registry in self.adopted.lock().iter() {
+        for registry in self.included.lock().iter() {
             text::encode_registry(&mut out, registry).expect(infallible);
         }
         text::encode_eof(&mut out).expect(infallible);
@@ -117,7 +117,7 @@ impl Default for Metrics {
             registry.metric("loki_build_info", "Always 1; the label says what runs");
         build_info.get_or_create(&[("version", env!("CARGO_PKG_VERSION"))]).set(1);
         registry.register_collector(Box::new(ProcessCollector));
-        Self { registry: Arc::new(Mutex::new(registry)), adopted: Arc::default(), own, tenant_series: None }
+        Self { registry: Arc::new(Mutex::new(registry)), included: Arc::default(), own, tenant_series: None }
     }
 }
 

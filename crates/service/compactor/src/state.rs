@@ -221,7 +221,7 @@ impl CatalogState {
     /// Reads the newest root and returns its content.
     pub(crate) async fn refresh(&mut self) -> Result<Arc<Content>, CatalogError> {
         let content = self.cursor.lock().await.refresh().await?.clone();
-        self.adopt(content.clone());
+        self.install(content.clone());
         Ok(content)
     }
 
@@ -239,7 +239,7 @@ impl CatalogState {
     /// Takes the newest root that any lane has seen. Returns whether it is [fresh](RootCursor::is_fresh).
     pub(crate) async fn catch_up(&mut self) -> bool {
         let cursor = self.cursor.clone().lock_owned().await;
-        self.adopt(cursor.content().clone());
+        self.install(cursor.content().clone());
         cursor.is_fresh()
     }
 
@@ -249,7 +249,7 @@ impl CatalogState {
         if !cursor.is_confirmed_within(age_max) {
             cursor.refresh().await?;
         }
-        self.adopt(cursor.content().clone());
+        self.install(cursor.content().clone());
         Ok(())
     }
 
@@ -277,7 +277,7 @@ impl CatalogState {
         let mut cursor = self.cursor.clone().lock_owned().await;
         let outcome =
             cursor.commit_if(change, &|newest| Arc::ptr_eq(newest, base) || fits(newest), &|| self.stamp()).await;
-        self.adopt(cursor.content().clone());
+        self.install(cursor.content().clone());
         outcome
     }
 
@@ -291,7 +291,7 @@ impl CatalogState {
         match self.catalog.commit(parent, id, now, change).await? {
             RootOutcome::Committed(content) => {
                 cursor.committed(content.clone());
-                self.adopt(content);
+                self.install(content);
                 Ok(true)
             }
             RootOutcome::Lost => Ok(false),
@@ -302,8 +302,8 @@ impl CatalogState {
         (CommitId((self.ids)()), Timestamp(self.wall_clock.now_ns()))
     }
 
-    fn adopt(&mut self, content: Arc<Content>) {
-        if self.view.adopt(content) {
+    fn install(&mut self, content: Arc<Content>) {
+        if self.view.install(content) {
             let root = self.view.root();
             self.first_seen.retain(|(writer, seq), _| *seq > root.consumed.get(writer));
             self.written.retain(|(writer, seq), _| *seq > root.consumed.get(writer));

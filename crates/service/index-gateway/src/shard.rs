@@ -260,7 +260,7 @@ impl ShardReader {
         let content = cursor.refresh().await?.clone();
         self.deletes.follow(&self.catalog, content.root()).await?;
         let mut view = self.view.write();
-        view.adopt(content);
+        view.install(content);
         self.metrics.tail(view.tail_size());
         self.metrics.generation.set(view.root().generation as i64);
         self.confirmed_ms.store(now, Ordering::Relaxed);

@@ -89,7 +89,7 @@ impl Group {
         let metrics = metrics.group(&key, rules.len(), interval_ns);
         let schedule = Schedule::new(Duration::from_nanos(interval_ns.unsigned_abs()), JITTER_MAX, &key.to_string());
         let mut history = History::new(Arc::clone(&definition), schedule, start.timing, start.origin, start.time);
-        history.adopt(&start.state, start.time);
+        history.merge_saved(&start.state, start.time);
         Self {
             key,
             definition,

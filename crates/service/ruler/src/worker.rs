@@ -19,7 +19,7 @@ const SHARED_POLL_NS: i64 = 1_000_000_000;
 /// Runs `group` until the future is dropped. The next task repeats the evaluations whose samples were not yet queued.
 pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>) {
     let alerts_changed = Notify::new();
-    let mut adopted = Arc::<GroupState>::default();
+    let mut merged = Arc::<GroupState>::default();
     let mut batch = Batch::first();
     let mut evaluations = FuturesUnordered::new();
     // Each of these holds at most one future.
@@ -29,9 +29,9 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>) {
     loop {
         let now = shared.clock.now_ns();
         let known = shared.checkpoints.table.get(&group.key).state;
-        if !Arc::ptr_eq(&known, &adopted) {
-            group.history.lock().adopt(&known, now);
-            adopted = known;
+        if !Arc::ptr_eq(&known, &merged) {
+            group.history.lock().merge_saved(&known, now);
+            merged = known;
         }
         let actions = group.history.lock().poll(now);
         if actions.restore {

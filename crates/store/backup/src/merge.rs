@@ -64,7 +64,7 @@ impl Merge<'_> {
     async fn run(mut self) -> Result<Merged> {
         let Self { repository, selection, source, .. } = self;
         let mut merged = Merged { faults: source.faults.clone(), ..Merged::default() };
-        self.live.adopt_deletes(repository, &source.root, &selection.undo).await?;
+        self.live.carry_over_deletes(repository, &source.root, &selection.undo).await?;
         self.live.read_tail(selection).await?;
         cure::put_back(repository, source, selection, &mut self.live, &mut merged).await?;
         if !merged.cured.is_empty() {

@@ -50,7 +50,7 @@ pub(crate) enum Offer {
 pub(crate) fn successor(base: &Content, id: CommitId, now: Timestamp, change: Change) -> Root {
     let mut root = base.root().successor(id, now, change);
     if base.root().is_stand_in() {
-        // Each process has its own stand-in, which may have adopted the output of this or any other running job.
+        // Each process has its own stand-in, which may have reinstated the output of this or any other running job.
         root.orphan_floor = root.orphan_floor.saturating_add(1);
         root.added.dedup_by_key(|entry| entry.key());
     }

@@ -1,6 +1,6 @@
 //! Recovers from a root or page that has no copy left, and rebuilds a lost catalog. Writes nothing.
 //!
-//! The result is a *stand-in*: a root in memory that has every row of the lost one. It adopts sections from the
+//! The result is a *stand-in*: a root in memory that has every row of the lost one. It reinstates sections from the
 //! directories of folded objects, where nothing says which of them were superseded. So it takes all, and leaves
 //! duplicates to queries and merges. The next commit makes it permanent.
 
@@ -61,7 +61,7 @@ impl Catalog {
                 None => return Err(CatalogError::Lost { shard: self.shard() }),
             };
             known.extend(base.entries().map(|entry| entry.object.clone()));
-            let floor_ms = self.adoption_floor_ms(base.root()).await?;
+            let floor_ms = self.reinstatement_floor_ms(base.root()).await?;
             let mut segments = self.segments().await?;
             segments.retain(|meta| meta.modified_ms >= floor_ms && !known.contains(meta.key.as_str()));
             let scan = self.scan(segments, &|_| true).await?;
@@ -72,7 +72,7 @@ impl Catalog {
     }
 
     /// The time before which unreferenced objects belong to jobs that could no longer commit on `base`.
-    async fn adoption_floor_ms(&self, base: &Root) -> Result<i64, CatalogError> {
+    async fn reinstatement_floor_ms(&self, base: &Root) -> Result<i64, CatalogError> {
         let newest_root = self.roots().await?.first().map(|root| root.modified_ms);
         let cluster = self.list_all("cluster/").await?;
         let last_reading = cluster.iter().find(|meta| meta.key == keys::CLOCK_KEY).map(|meta| meta.modified_ms);
@@ -170,18 +170,18 @@ impl Catalog {
         &self,
         base: &Content,
         generation: u64,
-        mut adopted: Vec<Entry>,
+        mut reinstated: Vec<Entry>,
         records: Vec<LossRecord>,
     ) -> Result<Root, CatalogError> {
         let mut root = Root { generation, commit: STAND_IN, ..Root::clone(base.root()) };
         // Jobs that were prepared on the lost root must not commit on this one.
         root.orphan_floor = root.orphan_floor.saturating_add(1);
-        runs::separate(&mut adopted, base);
-        if !adopted.is_empty() {
+        runs::separate(&mut reinstated, base);
+        if !reinstated.is_empty() {
             forget_finished_deletes(&mut root, &DeleteLedger::load(self).await?);
         }
         root.recheck_deletes();
-        root.added.extend(adopted);
+        root.added.extend(reinstated);
         root.added.sort_by_cached_key(Entry::key);
         let mut losses = self.losses(base.root()).await?;
         losses.retain(|loss| loss.state == LossState::GivenUp || !loss.state.is_settled());
@@ -219,7 +219,7 @@ impl Catalog {
     }
 }
 
-/// Adopted sections may hold deleted rows. Readers and compactors apply the requests of the ledger that a root lacks.
+/// Reinstated sections may hold deleted rows. Readers and compactors apply the requests of the ledger that a root lacks.
 fn forget_finished_deletes(root: &mut Root, ledger: &DeleteLedger) {
     root.deletes.retain(|request| !ledger.has_finished(request.id()));
     root.delete_history.known.retain(|&id| !ledger.has_finished(id));

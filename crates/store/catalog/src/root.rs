@@ -122,7 +122,7 @@ impl Root {
         self.cutoffs.get(tenant).copied().unwrap_or(Timestamp::MIN)
     }
 
-    /// Whether the objects that a job wrote after reading `prepared` have been neither deleted nor adopted.
+    /// Whether the objects that a job wrote after reading `prepared` have been neither deleted nor reinstated.
     pub fn spares_output_of(&self, prepared: &Self) -> bool {
         let rise = HarmlessRise { from: prepared.orphan_floor, to: self.orphan_floor };
         rise.from == rise.to || self.harmless_rise == Some(rise)

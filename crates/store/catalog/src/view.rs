@@ -1,6 +1,6 @@
 //! A view of a shard: a root's content plus the directories of all flushed objects that it has not consumed.
 //!
-//! A view advances by root ([`View::adopt`]) and by directory ([`View::insert`]), and never goes backwards. It rejects
+//! A view advances by root ([`View::install`]) and by directory ([`View::insert`]), and never goes backwards. It rejects
 //! older roots, and drops a directory only when a root has consumed it. It covers each log up to the first gap: a
 //! writer creates object `n + 1` only after object `n`, so a gap is an unseen object. A view does no I/O; its owner
 //! fetches.
@@ -92,7 +92,7 @@ impl View {
 
     /// Switches to `content` if its generation is newer, and returns whether it did. Within a generation it switches
     /// only to or from a stand-in.
-    pub fn adopt(&mut self, content: Arc<Content>) -> bool {
+    pub fn install(&mut self, content: Arc<Content>) -> bool {
         let root = content.root();
         let is_recovery = (root.is_stand_in() || self.root().is_stand_in()) && !Arc::ptr_eq(root, self.root());
         if root.generation < self.root().generation || (root.generation == self.root().generation && !is_recovery) {

@@ -35,7 +35,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let gateway = IndexGateway::start(parts, &mut registry);
     let starting = Arc::clone(&gateway);
     process.lifecycle.add_ready_check(move || starting.ready());
-    process.metrics.adopt(registry);
+    process.metrics.include(registry);
     let api: Arc<dyn GatewayApi> = gateway.clone();
     process.mount.grpc.add_service(gateway_server(Arc::clone(&api)));
     let store = process.store().await?;

@@ -38,7 +38,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         registry: &mut registry,
     })
     .await?;
-    process.metrics.adopt(registry);
+    process.metrics.include(registry);
     if shared.config.ruler.enable_api {
         process.route(ruler.router());
     }

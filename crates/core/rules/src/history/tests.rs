@@ -54,7 +54,7 @@ impl Driver {
 
     fn restored(rules: &str, at: i64, saved: &GroupState) -> Self {
         let mut driver = Self::waiting(rules, at, Origin::Existing);
-        driver.history.adopt(saved, driver.now);
+        driver.history.merge_saved(saved, driver.now);
         driver.history.restored(true, driver.now);
         driver
     }
@@ -189,7 +189,7 @@ fn an_unreadable_state_is_rebuilt_and_merged_when_it_arrives() {
     let mut driver = Driver::waiting(RULE, 100, Origin::Existing).until(110, |_, _| found(1));
     assert_eq!(driver.sent, [(102, true)]);
     assert_eq!(driver.recorded, [100, 110]);
-    driver.history.adopt(&Driver::firing(RULE).state(), driver.now);
+    driver.history.merge_saved(&Driver::firing(RULE).state(), driver.now);
     let driver = driver.until(120, |_, _| found(1));
     assert_eq!(driver.alerts(), "Firing 0");
     assert_eq!(driver.recorded, [100, 110, 120]);
@@ -210,7 +210,7 @@ fn without_a_state_the_origin_decides_where_to_begin() {
 #[test]
 fn an_older_state_does_not_revive_an_alert_that_ended() {
     let mut driver = Driver::firing(RULE).until(70, |_, time| found((time != 60).into()));
-    driver.history.adopt(&Driver::firing(RULE).state(), driver.now);
+    driver.history.merge_saved(&Driver::firing(RULE).state(), driver.now);
     assert_eq!(driver.alerts(), "Pending 70");
 }
 

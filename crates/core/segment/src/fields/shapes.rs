@@ -204,16 +204,16 @@ impl SectionShapes {
 
     /// Adds shape `number` of a page. Returns its number in the section, or `None` if the section is full. Only
     /// shapes of the same `family` share columns.
-    pub(super) fn adopt(&mut self, page: &Shapes, number: usize, family: u64) -> Option<usize> {
-        let (adopted, is_new) = self.shapes.number(page.written(number))?;
+    pub(super) fn intern(&mut self, page: &Shapes, number: usize, family: u64) -> Option<usize> {
+        let (interned, is_new) = self.shapes.number(page.written(number))?;
         if is_new {
-            for key in keys(&self.shapes.get(adopted)?, family) {
+            for key in keys(&self.shapes.get(interned)?, family) {
                 let next = self.numbers.len() as u32;
                 self.keys.push(*self.numbers.entry(key).or_insert(next));
             }
         }
         assert_eq!(self.keys.len(), self.shapes.slots.len(), "every slot has a key");
-        Some(adopted)
+        Some(interned)
     }
 
     /// Appends the shapes with the keys of their values.

@@ -102,7 +102,7 @@ impl Joiner<'_> {
         let elected = votes.into_iter().max_by_key(|(_, count)| *count).map(|(cluster, _)| cluster);
         let joined_by = *self.shared.joined_by.lock();
         if let Some(cluster) = elected.or(joined_by) {
-            self.shared.adopt_cluster(cluster);
+            self.shared.set_cluster(cluster);
         }
         joined
     }

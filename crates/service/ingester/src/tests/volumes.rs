@@ -225,7 +225,7 @@ async fn a_foreign_volume_that_is_noticed_late_is_neither_served_nor_flushed() {
 }
 
 #[tokio::test]
-async fn a_volume_without_a_cluster_or_indexes_is_adopted() {
+async fn a_volume_without_a_cluster_or_indexes_is_claimed() {
     let mut world = with_foreign_volume().await;
     let mut files = world.volume();
     files.retain(|name, _| name != "cluster" && !name.ends_with(".idx"));

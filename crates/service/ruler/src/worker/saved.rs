@@ -34,7 +34,7 @@ pub(super) async fn restore(group: &Group, shared: &Shared) {
             shared.checkpoints.refresh().await;
         }
         let state = shared.checkpoints.table.get(&group.key).state;
-        group.history.lock().adopt(&state, shared.clock.now_ns());
+        group.history.lock().merge_saved(&state, shared.clock.now_ns());
         is_complete
     };
     let (is_complete, saved) = tokio::join!(checkpoints, read(group, shared));
@@ -52,7 +52,7 @@ pub(super) async fn restore(group: &Group, shared: &Shared) {
             };
             saved.evaluated = saved.evaluated.max(stopped - group.interval_ns);
         }
-        history.adopt(&saved.into_state(&group.definition, group.interval_ns), now);
+        history.merge_saved(&saved.into_state(&group.definition, group.interval_ns), now);
     }
     history.restored(is_complete, now);
 }

@@ -38,7 +38,7 @@ impl Live {
     }
 
     /// Reads the repository's delete requests, returns to the cluster those that it has lost, and cancels those in `undo`.
-    pub(super) async fn adopt_deletes(
+    pub(super) async fn carry_over_deletes(
         &mut self,
         repository: &Repository,
         backup: &Root,

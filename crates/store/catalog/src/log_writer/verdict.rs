@@ -19,7 +19,7 @@ pub struct Bucket {
 /// What an ingester's volume says about the bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Volume {
-    /// Its bucket. A volume without one is adopted.
+    /// Its bucket. A volume without one is claimed.
     pub bucket: Option<Bucket>,
     /// The current log.
     pub writer: Writer,

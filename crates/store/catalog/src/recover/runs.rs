@@ -1,6 +1,6 @@
-//! Keeps the promise of runs for adopted sections: two sections with one run id have no row in common. No I/O.
+//! Keeps the promise of runs for reinstated sections: two sections with one run id have no row in common. No I/O.
 //!
-//! A section that was moved or filtered has the run id of its predecessor, and a recovery may adopt both.
+//! A section that was moved or filtered has the run id of its predecessor, and a recovery may reinstate both.
 
 use std::collections::HashMap;
 
@@ -9,17 +9,17 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use crate::{content::Content, entry::Entry};
 
-/// Moves each `adopted` section into a run of its own if it may share rows with its run, there or in `base`.
-pub(super) fn separate(adopted: &mut [Entry], base: &Content) {
+/// Moves each `reinstated` section into a run of its own if it may share rows with its run, there or in `base`.
+pub(super) fn separate(reinstated: &mut [Entry], base: &Content) {
     let mut runs: HashMap<u128, Vec<&Entry>> = HashMap::new();
-    for entry in adopted.iter().chain(base.entries()) {
+    for entry in reinstated.iter().chain(base.entries()) {
         runs.entry(entry.section.run_id).or_default().push(entry);
     }
-    let doubtful: Vec<bool> = adopted
+    let doubtful: Vec<bool> = reinstated
         .iter()
         .map(|entry| runs[&entry.section.run_id].iter().any(|other| may_share_rows(entry, other)))
         .collect();
-    for (entry, _) in adopted.iter_mut().zip(doubtful).filter(|(_, is_doubtful)| *is_doubtful) {
+    for (entry, _) in reinstated.iter_mut().zip(doubtful).filter(|(_, is_doubtful)| *is_doubtful) {
         let mut key = Vec::new();
         entry.key().encode(&mut key);
         entry.section.run_id = xxh3_128(&key);

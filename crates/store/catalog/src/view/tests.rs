@@ -46,9 +46,9 @@ fn never_goes_backwards() {
     for (writer_id, seq, object) in [flushed("a", 3, Vec::new()), flushed("a", 4, Vec::new())] {
         view.insert(&writer_id, seq, object);
     }
-    assert!(!view.adopt(content(4, "a9", Vec::new())));
-    assert!(!view.adopt(content(3, "a9", Vec::new())));
-    assert!(view.adopt(content(5, "a3", Vec::new())));
+    assert!(!view.install(content(4, "a9", Vec::new())));
+    assert!(!view.install(content(3, "a9", Vec::new())));
+    assert!(view.install(content(5, "a3", Vec::new())));
     assert_eq!(show(&view.covers()), "a4");
     assert_eq!(view.tail_size().0, 1);
     let (writer_id, seq, late) = flushed("a", 3, Vec::new());
@@ -111,6 +111,6 @@ fn directories_of_the_oldest_rows_are_left_out() {
         assert_eq!(left_out(&view, from, to), expect, "{from}..{to}");
     }
     assert!(view.contains(&writer("a"), 3), "it is not fetched again");
-    assert!(view.adopt(content(2, "a3 b1", Vec::new())));
+    assert!(view.install(content(2, "a3 b1", Vec::new())));
     assert_eq!(left_out(&view, 0, 9999), "b2", "folded objects are no longer needed");
 }

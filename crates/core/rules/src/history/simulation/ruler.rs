@@ -79,7 +79,7 @@ impl Ruler {
         task.poll(world)?;
         if task.is_restoring {
             self.read(world, peers);
-            task.adopt(&self.known, world);
+            task.merge_saved(&self.known, world);
             if world.faults.bucket_works(now) {
                 task.is_restoring = false;
                 task.history.restored(true, now);
@@ -109,7 +109,7 @@ impl Ruler {
         self.read(world, peers);
         self.disk = self.known();
         if let Some(task) = &mut self.task {
-            task.adopt(&self.known, world);
+            task.merge_saved(&self.known, world);
             if world.faults.bucket_works(now) && !self.known.rules.is_empty() {
                 self.upload = Some((self.known.as_ref().clone(), world.bucket.keys().copied().collect()));
             }
@@ -138,7 +138,7 @@ impl Task {
         Self { history, edits, running: Vec::new(), is_restoring: false, saved: None }
     }
 
-    fn adopt(&mut self, known: &GroupState, world: &World) {
+    fn merge_saved(&mut self, known: &GroupState, world: &World) {
         match world.flaw {
             Some(Flaw::IgnoresSavedStates) => {}
             Some(Flaw::SkipsCatchUp) => {
@@ -146,9 +146,9 @@ impl Task {
                 for rule in &mut known.rules {
                     rule.progress.evaluated = rule.progress.evaluated.max(world.now - INTERVAL);
                 }
-                self.history.adopt(&known, world.now);
+                self.history.merge_saved(&known, world.now);
             }
-            _ => self.history.adopt(known, world.now),
+            _ => self.history.merge_saved(known, world.now),
         }
     }
 

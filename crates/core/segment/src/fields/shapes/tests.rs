@@ -24,8 +24,8 @@ fn shapes_share_the_columns_of_their_keys() {
     ];
     let keys = lines.map(|line| {
         let (number, _) = page.number(&shape_of(line)).unwrap();
-        let adopted = section.adopt(&page, number, 0).unwrap();
-        section.keys(adopted).to_vec()
+        let interned = section.intern(&page, number, 0).unwrap();
+        section.keys(interned).to_vec()
     });
     let expect: [&[u32]; 6] = [&[0, 1, 2, 3], &[2, 3, 0], &[4, 5, 6], &[5, 4], &[7, 8], &[7]];
     assert_eq!(keys, expect.map(<[u32]>::to_vec));
@@ -44,8 +44,8 @@ fn text_shares_columns_by_the_place_of_a_word_within_its_family() {
     let lines = [("1 INFO x (2) 3", 0), ("1 7 x (2) 3", 0), ("1 WARN   x (2) 3", 0), ("1 - x (2) 3", 1)];
     let keys = lines.map(|(line, family)| {
         let (number, _) = page.number(&shape_of(line)).unwrap();
-        let adopted = section.adopt(&page, number, family).unwrap();
-        section.keys(adopted).to_vec()
+        let interned = section.intern(&page, number, family).unwrap();
+        section.keys(interned).to_vec()
     });
     let expect: [&[u32]; 4] = [&[0, 1, 2], &[0, 3, 4, 2], &[0, 5, 2], &[6, 7, 8]];
     assert_eq!(keys, expect.map(<[u32]>::to_vec));

@@ -180,7 +180,7 @@ impl RowsByShape {
             let Members { rows, family, .. } = &self.members[in_page];
             let is_worth_it =
                 self.shapes.get(in_page).is_some_and(|shape| rows.len() >= rows_min(shape.kind, page_rows));
-            if is_worth_it && let Some(in_section) = section.adopt(&self.shapes, in_page, *family) {
+            if is_worth_it && let Some(in_section) = section.intern(&self.shapes, in_page, *family) {
                 kept.push(KeptShape { in_page, in_section });
                 kept_rows += rows.len();
             } else {
