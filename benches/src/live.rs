@@ -2,14 +2,14 @@
 //!
 //! All clusters run at once, so that changes in the machine's speed affect them alike. They get the same pushes
 //! ([`traffic`]) and queries ([`queries`]). A cluster that falls behind skips nothing ([`clients`]). Answers are checked
-//! against the acknowledged pushes ([`ledger`]) and against the first cluster's.
+//! against the acknowledged pushes ([`tally`]) and against the first cluster's.
 
 mod clients;
 mod clock;
 mod contender;
-mod ledger;
 mod queries;
 mod report;
+mod tally;
 mod traffic;
 mod usage;
 

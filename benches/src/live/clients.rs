@@ -13,8 +13,8 @@ use tokio::{sync::watch, time::sleep};
 
 use super::{
     clock,
-    ledger::Ledger,
     queries::{self, Request},
+    tally::Tally,
     traffic::{AGENTS, Agent, Push},
 };
 
@@ -28,8 +28,8 @@ pub(super) struct Clients {
     /// Pushes to the distributors in turn.
     writer: Client,
     reader: Client,
-    sent: RefCell<Ledger>,
-    acknowledged: RefCell<Ledger>,
+    sent: RefCell<Tally>,
+    acknowledged: RefCell<Tally>,
     /// For each agent, the second up to which its lines are acknowledged.
     progress: watch::Sender<[i64; AGENTS]>,
     pub(super) observed: RefCell<Observed>,
@@ -135,7 +135,7 @@ impl Clients {
         let time = started.elapsed();
         let mut observed = self.observed.borrow_mut();
         if let Some(body) = &answers[0].body {
-            let counted = Ledger::of_graph(body).context("the first panel is not a graph of counts")?;
+            let counted = Tally::of_graph(body).context("the first panel is not a graph of counts")?;
             let fault = counted.fault(&acknowledged, &self.sent.borrow(), end);
             observed.faults.extend(fault.map(|fault| format!("in the refresh at {end}, {fault}")));
         }

@@ -12,7 +12,7 @@ use anyhow::Result;
 use skald_bench_corpus::{Entry, Random, Sources, Stream};
 use tokio::sync::mpsc;
 
-use super::{clock, ledger::Ledger, queries::RANGE_SECONDS};
+use super::{clock, queries::RANGE_SECONDS, tally::Tally};
 use crate::push::{self, Body};
 
 /// All but the two agents below push every second, as Alloy and Promtail do.
@@ -32,7 +32,7 @@ pub(super) type Agent = mpsc::Receiver<Arc<Push>>;
 
 pub(super) struct Push {
     pub(super) body: Body,
-    pub(super) lines: Ledger,
+    pub(super) lines: Tally,
     /// With this push, the agent has sent all its lines up to this second.
     pub(super) through: i64,
     pub(super) due: SystemTime,
@@ -103,7 +103,7 @@ impl Traffic {
 
     fn push(self, streams: Vec<Stream>, through: i64) -> Result<Push> {
         let entries = streams.iter().flat_map(|stream| &stream.entries);
-        let lines = Ledger::of_lines(entries.map(|entry| self.origin * SECOND_NANOS as i64 + entry.nanos as i64));
+        let lines = Tally::of_lines(entries.map(|entry| self.origin * SECOND_NANOS as i64 + entry.nanos as i64));
         let body = push::body_of_streams(streams, self.origin)?;
         Ok(Push { body, lines, through, due: clock::at(through), is_retried: false })
     }

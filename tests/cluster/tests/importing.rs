@@ -112,7 +112,7 @@ async fn killed_imports_into_a_busy_cluster_lose_and_duplicate_nothing() -> Resu
     // The results cache now has a result that the import must invalidate.
     ensure!(count().await? == both.len());
 
-    // The process is killed at a ledger record: either before it is written, or when it has just been written.
+    // The process is killed at a journal record: either before it is written, or when it has just been written.
     let (records_left, reached) = (Arc::new(AtomicI64::new(0)), Arc::new(Notify::new()));
     let args = ["--config.file=skald.yaml", "--commit-kb=1", "--no-wait"];
     for kill in 0..KILLS {

@@ -7,7 +7,7 @@ use skald_ring::{INGESTER_RING, Progress, RingView};
 use crate::{
     gossip::Listener,
     member,
-    rows::{LedgerEntry, Row, STREAMS, TENANTS},
+    rows::{PushedRow, Row, STREAMS, TENANTS},
     world::World,
 };
 
@@ -32,13 +32,13 @@ pub(crate) async fn pusher(world: Rc<World>) {
             timestamp,
             arrival: world.time.now_ns() as u64,
         };
-        world.ledger.borrow_mut().insert(id, LedgerEntry { row, acknowledged: false });
+        world.pushed.borrow_mut().insert(id, PushedRow { row, acknowledged: false });
         let mut acknowledged = push(&world, row);
         if !acknowledged && world.chance(70) {
             row.arrival += 1_000_000;
             acknowledged = push(&world, row);
         }
-        world.ledger.borrow_mut().insert(id, LedgerEntry { row, acknowledged });
+        world.pushed.borrow_mut().insert(id, PushedRow { row, acknowledged });
     }
 }
 

@@ -202,7 +202,7 @@ fn verdict(world: &World) -> (Summary, Violations) {
     let mut violations = watch.violations.clone();
     checks.violations().for_each(|found| violations.merge(found));
     let root = watch.newest().root().clone();
-    let acknowledged = world.ledger.borrow().values().filter(|entry| entry.acknowledged).count();
+    let acknowledged = world.pushed.borrow().values().filter(|entry| entry.acknowledged).count();
     let summary = Summary {
         acknowledged,
         reads: checks.reads.count(),

@@ -37,8 +37,8 @@ pub(crate) async fn querier(world: Rc<World>) {
 /// Runs and checks one query, starting with gateway `first`.
 pub(crate) async fn query(world: &Rc<World>, first: usize, selector: Selector) {
     let due: Vec<Row> = {
-        let ledger = world.ledger.borrow();
-        let due = ledger.values().filter(|entry| entry.acknowledged && selector.selects(&entry.row));
+        let pushed = world.pushed.borrow();
+        let due = pushed.values().filter(|entry| entry.acknowledged && selector.selects(&entry.row));
         due.map(|entry| entry.row).collect()
     };
     let begun = world.time.now_ns();
@@ -68,7 +68,7 @@ pub(crate) async fn query(world: &Rc<World>, first: usize, selector: Selector) {
     let found = visible.keep(sort_rows(parts).into_rows()).expect("the queries of deletions are right");
     let rows: Vec<Row> = rows::written(TENANTS[selector.tenant], &found).collect();
     let result = QueryResult { begun, ended: world.time.now_ns(), rows: &rows, folded: &folded };
-    world.checks.borrow_mut().reads.answered(&due, &result, &world.ledger.borrow(), &world.deletes.borrow());
+    world.checks.borrow_mut().reads.answered(&due, &result, &world.pushed.borrow(), &world.deletes.borrow());
 }
 
 /// The filter for the rows of a tenant that are visible at `now`.

@@ -43,7 +43,7 @@ impl Row {
 
 /// A pushed row, and whether its client got an acknowledgement.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LedgerEntry {
+pub(crate) struct PushedRow {
     pub(crate) row: Row,
     pub(crate) acknowledged: bool,
 }

@@ -1,4 +1,4 @@
-//! The state of a history: the bucket, ingesters, gateways, compactors, gossip, and a ledger of the clients' pushes.
+//! The state of a history: the bucket, ingesters, gateways, compactors, gossip, and a record of the clients' pushes.
 
 use std::{
     cell::{Cell, RefCell},
@@ -25,7 +25,7 @@ use crate::{
     gossip::GossipNetwork,
     ingester::Ingester,
     removal::{self, DeleteRecord},
-    rows::{LedgerEntry, TENANTS},
+    rows::{PushedRow, TENANTS},
     services::Services,
     settings::{HEARTBEAT_TIMEOUT, INGESTERS},
     variant::Variant,
@@ -51,7 +51,7 @@ pub(crate) struct World {
     pub(crate) ingesters: Vec<RefCell<Ingester>>,
     pub(crate) disks_lost: Cell<usize>,
     pub(crate) services: Services,
-    pub(crate) ledger: RefCell<BTreeMap<u64, LedgerEntry>>,
+    pub(crate) pushed: RefCell<BTreeMap<u64, PushedRow>>,
     /// The clients' delete requests.
     pub(crate) deletes: RefCell<Vec<DeleteRecord>>,
     /// Per tenant, the limits that compactors use and the retention rules that readers use.
@@ -103,7 +103,7 @@ impl World {
             ingesters: (0..INGESTERS).map(|i| RefCell::new(Ingester::new(i))).collect(),
             disks_lost: Cell::new(0),
             services: Services::new(seed),
-            ledger: RefCell::default(),
+            pushed: RefCell::default(),
             deletes: RefCell::default(),
             limits: tenants().map(|tenant| removal::limits(tenant, early_s)).collect(),
             retention: tenants().map(retention).collect(),

@@ -31,7 +31,7 @@ pub const STREAMS: usize = 12;
 const PACE: Duration = Duration::from_millis(30);
 
 #[derive(Default)]
-struct Ledger {
+struct Outcomes {
     acknowledged: BTreeSet<Line>,
     /// Sent, perhaps stored, never acknowledged.
     uncertain: BTreeSet<Line>,
@@ -39,7 +39,7 @@ struct Ledger {
 
 /// A running load.
 pub struct Load {
-    ledger: Arc<Mutex<Ledger>>,
+    outcomes: Arc<Mutex<Outcomes>>,
     stop: Arc<AtomicBool>,
     task: JoinHandle<Result<()>>,
     start: i64,
@@ -53,11 +53,11 @@ pub fn now() -> i64 {
 impl Load {
     /// Starts pushing.
     pub fn start(client: Client) -> Self {
-        let ledger = Arc::new(Mutex::new(Ledger::default()));
+        let outcomes = Arc::new(Mutex::new(Outcomes::default()));
         let stop = Arc::new(AtomicBool::new(false));
         let start = now();
-        let task = tokio::spawn(push_until(client, Arc::clone(&ledger), Arc::clone(&stop)));
-        Self { ledger, stop, task, start }
+        let task = tokio::spawn(push_until(client, Arc::clone(&outcomes), Arc::clone(&stop)));
+        Self { outcomes, stop, task, start }
     }
 
     /// A lower bound on the timestamp of the first line.
@@ -67,7 +67,7 @@ impl Load {
 
     /// Number of lines acknowledged so far.
     pub fn acknowledged(&self) -> usize {
-        self.ledger.lock().acknowledged.len()
+        self.outcomes.lock().acknowledged.len()
     }
 
     /// Waits until `more` further lines have been acknowledged.
@@ -85,8 +85,8 @@ impl Load {
 
     /// Returns an oracle of the lines acknowledged so far, all of which a later query must return.
     pub fn snapshot(&self) -> Oracle {
-        let ledger = self.ledger.lock();
-        let (acknowledged, uncertain) = (ledger.acknowledged.clone(), ledger.uncertain.clone());
+        let outcomes = self.outcomes.lock();
+        let (acknowledged, uncertain) = (outcomes.acknowledged.clone(), outcomes.uncertain.clone());
         Oracle { start: self.start, until: now(), acknowledged, uncertain }
     }
 
@@ -94,31 +94,36 @@ impl Load {
     pub async fn finish(self) -> Result<Oracle> {
         self.stop.store(true, Ordering::Relaxed);
         self.task.await??;
-        let ledger = std::mem::take(&mut *self.ledger.lock());
-        Ok(Oracle { start: self.start, until: now(), acknowledged: ledger.acknowledged, uncertain: ledger.uncertain })
+        let outcomes = std::mem::take(&mut *self.outcomes.lock());
+        Ok(Oracle {
+            start: self.start,
+            until: now(),
+            acknowledged: outcomes.acknowledged,
+            uncertain: outcomes.uncertain,
+        })
     }
 }
 
-async fn push_until(client: Client, ledger: Arc<Mutex<Ledger>>, stop: Arc<AtomicBool>) -> Result<()> {
+async fn push_until(client: Client, outcomes: Arc<Mutex<Outcomes>>, stop: Arc<AtomicBool>) -> Result<()> {
     let mut number = 0;
     while !stop.load(Ordering::Relaxed) {
         let stream = (number / BATCH % STREAMS).to_string();
         let lines = {
             // Read the clock under the lock, so that a snapshot holds every line up to its own time.
-            let mut ledger = ledger.lock();
+            let mut outcomes = outcomes.lock();
             let time = now();
             let line = |i| format!("level=info n={} stream={stream} msg=\"load\"", number + i);
             let lines: Vec<_> = (0..BATCH).map(|i| Line { timestamp: time, text: line(i) }).collect();
             // The lines are uncertain until the response arrives, but a concurrent query may see them.
-            ledger.uncertain.extend(lines.iter().cloned());
+            outcomes.uncertain.extend(lines.iter().cloned());
             lines
         };
         number += BATCH;
         if client.push(&[("app", "load"), ("stream", &stream)], &lines, ATTEMPTS).await? {
-            let mut ledger = ledger.lock();
+            let mut outcomes = outcomes.lock();
             for line in lines {
-                ledger.uncertain.remove(&line);
-                ledger.acknowledged.insert(line);
+                outcomes.uncertain.remove(&line);
+                outcomes.acknowledged.insert(line);
             }
         }
         tokio::time::sleep(PACE).await;

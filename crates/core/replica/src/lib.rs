@@ -3,17 +3,17 @@
 //! A [`Frame`] holds the compressed batches of one push that have the same replicas. Its first replica, the *owner*,
 //! decodes and flushes it. The others, the *standbys*, only keep its bytes.
 //!
-//! A standby has a [`Ledger`] of its frames, and asks the owners for their [`Receipts`]. It leaves confirmed frames out
+//! A standby has a [`Tracker`] of its frames, and asks the owners for their [`Receipts`]. It leaves confirmed frames out
 //! of its answers, and readers check that [`Reliance`] against the owners' own answers.
 //!
 //! Not here: copies of rows. Retries and takeovers make them, and readers recognise them by their content.
 
 mod frame;
-mod ledger;
 mod receipts;
 mod reliance;
+mod tracker;
 
 pub use frame::{Frame, FrameError, FrameId, ReplicaId};
-pub use ledger::{Covered, Ledger, Outcome, Patience, Round, Served};
 pub use receipts::{Confirmation, Question, Receipts};
 pub use reliance::{Progress, Reliance, Trust};
+pub use tracker::{Covered, Outcome, Patience, Round, Served, Tracker};

@@ -3,7 +3,7 @@
 //! Each run of a gateway has its own object for each day, and overwrites it with the growing sums. So writers never
 //! conflict, and a repeated write counts nothing twice.
 
-mod ledger;
+mod tables;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::service::IndexGateway;
-use ledger::Ledger;
+use tables::DailyTables;
 
 /// Interval between writes, and so the time whose counts a crash loses.
 const SAVE_INTERVAL: Duration = Duration::from_secs(60);
@@ -44,7 +44,7 @@ pub struct UsageService {
     gateway: Arc<IndexGateway>,
     store: Arc<dyn BlobStore>,
     clock: Clock,
-    ledger: Arc<Mutex<Ledger>>,
+    tables: Arc<Mutex<DailyTables>>,
     stored_bytes: TenantGauges,
 }
 
@@ -59,7 +59,13 @@ impl UsageService {
     ) -> Arc<Self> {
         let stored_bytes = TenantGauges::default();
         registry.register("skald_tenant_stored_bytes", "Size of a tenant's lines in the bucket", stored_bytes.clone());
-        Arc::new(Self { gateway, store, clock, stored_bytes, ledger: Arc::new(Mutex::new(Ledger::new(memory_limit))) })
+        Arc::new(Self {
+            gateway,
+            store,
+            clock,
+            stored_bytes,
+            tables: Arc::new(Mutex::new(DailyTables::new(memory_limit))),
+        })
     }
 
     /// Writes the counts to the bucket at intervals, and once more after `shutdown`.
@@ -74,7 +80,7 @@ impl UsageService {
         };
         shutdown.run_until_cancelled(futures::future::join(saving, self.measure())).await;
         let closing = async {
-            self.with_ledger(Ledger::close).await?;
+            self.with_tables(DailyTables::close).await?;
             self.save().await
         };
         if !matches!(timeout(LAST_SAVE_TIMEOUT, closing).await, Ok(Ok(()))) {
@@ -100,21 +106,21 @@ impl UsageService {
     }
 
     async fn save(&self) -> Result<(), RpcError> {
-        for unsaved in self.with_ledger(|ledger| ledger.unsaved()).await? {
+        for unsaved in self.with_tables(|tables| tables.unsaved()).await? {
             let key = keys::usage_key(unsaved.day, unsaved.id);
             self.store.put(&key, unsaved.encoded.into()).await.map_err(unavailable)?;
-            self.with_ledger(move |ledger| ledger.mark_saved(unsaved.day, unsaved.batches)).await?;
+            self.with_tables(move |tables| tables.mark_saved(unsaved.day, unsaved.batches)).await?;
         }
         Ok(())
     }
 
     /// Runs `work` on the blocking pool, because a table may have many megabytes.
-    async fn with_ledger<T: Send + 'static>(
+    async fn with_tables<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&mut Ledger) -> T + Send + 'static,
+        work: impl FnOnce(&mut DailyTables) -> T + Send + 'static,
     ) -> Result<T, RpcError> {
-        let ledger = Arc::clone(&self.ledger);
-        blocking(move || work(&mut ledger.lock())).await.map_err(|error| RpcError::Internal(error.to_string()))
+        let tables = Arc::clone(&self.tables);
+        blocking(move || work(&mut tables.lock())).await.map_err(|error| RpcError::Internal(error.to_string()))
     }
 }
 
@@ -126,11 +132,11 @@ impl UsageApi for UsageService {
 
     async fn record(&self, batch: pb::UsageBatch) -> Result<(), RpcError> {
         let now_ns = self.clock.now_ns();
-        self.with_ledger(move |ledger| ledger.record(&batch, now_ns)).await?
+        self.with_tables(move |tables| tables.record(&batch, now_ns)).await?
     }
 
     async fn list(&self, days: pb::UsageDays) -> Result<Vec<pb::UsageObject>, RpcError> {
-        let mut found: BTreeSet<(u32, u64)> = self.with_ledger(|ledger| ledger.objects()).await?;
+        let mut found: BTreeSet<(u32, u64)> = self.with_tables(|tables| tables.objects()).await?;
         let mut after = days.first.checked_sub(1).map(|day| keys::usage_key(day, u64::MAX));
         loop {
             let listed = self.store.list(keys::USAGE_PREFIX, after.as_deref(), KEYS_PER_LIST).await;
@@ -146,7 +152,7 @@ impl UsageApi for UsageService {
     }
 
     async fn read(&self, object: pb::UsageObject) -> Result<pb::UsageTable, RpcError> {
-        let encoded = match self.with_ledger(move |ledger| ledger.encoded(object.day, object.id)).await? {
+        let encoded = match self.with_tables(move |tables| tables.encoded(object.day, object.id)).await? {
             Some(encoded) => encoded.into(),
             None => self.store.get(&keys::usage_key(object.day, object.id)).await.map_err(unavailable)?,
         };

@@ -1,11 +1,11 @@
 //! The exchange between standbys and owners: which frames has the owner stored, and which has it committed?
 //!
-//! The ledger and the receipts of `skald-replica` decide. This module makes and answers their calls.
+//! The tracker and the receipts of `skald-replica` decide. This module makes and answers their calls.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use skald_gossip::Gossip;
-use skald_replica::{Confirmation, Ledger, Question, ReplicaId};
+use skald_replica::{Confirmation, Question, ReplicaId, Tracker};
 use skald_ring::INGESTER_RING;
 use skald_wire::{
     RpcError,
@@ -69,7 +69,7 @@ impl Confirmer {
     pub(crate) async fn run(&mut self, stop: CancellationToken) {
         let rounds = async {
             loop {
-                self.shared.standby.wait_until(|ledger| !ledger.is_empty()).await;
+                self.shared.standby.wait_until(|tracker| !tracker.is_empty()).await;
                 sleep(ROUND_MIN.max(ROUND_PER_OWNER * self.calls.len() as u32)).await;
                 // The round follows in either case.
                 let _ = timeout(ROUND - ROUND_MIN, self.shared.standby.round_wanted()).await;
@@ -83,14 +83,14 @@ impl Confirmer {
     }
 
     fn round(&mut self) {
-        let round = self.shared.standby.update(Ledger::round);
+        let round = self.shared.standby.update(Tracker::round);
         self.calls.retain(|owner, call| round.questions.contains_key(owner) || !call.task.is_finished());
         let ring = self.gossip.view(INGESTER_RING, &self.shared.ring);
         let instances = ring.members().iter().map(|member| &member.instance);
         let instances: HashMap<_, _> = instances.map(|instance| (ReplicaId::of(&instance.id), instance)).collect();
         for (owner, question) in round.questions {
             let Some(instance) = instances.get(&owner) else {
-                self.shared.standby.update(|ledger, now_ms| ledger.left(owner, now_ms));
+                self.shared.standby.update(|tracker, now_ms| tracker.left(owner, now_ms));
                 continue;
             };
             if self.is_due(owner, &question) {
@@ -116,12 +116,12 @@ async fn ask(shared: Arc<Shared>, owner: ReplicaId, client: Arc<dyn IngesterApi>
         Ok(answer) => answer,
         Err(error) => {
             tracing::debug!(%error, "an owner did not confirm its frames");
-            return shared.standby.update(|ledger, now_ms| ledger.failed(owner, now_ms));
+            return shared.standby.update(|tracker, now_ms| tracker.failed(owner, now_ms));
         }
     };
-    let missing = shared.standby.update(|ledger, now_ms| {
-        let outcome = ledger.answered(owner, &question, answer, now_ms);
-        // Under the ledger's lock, so that a read finds each frame there or is sent to its objects.
+    let missing = shared.standby.update(|tracker, now_ms| {
+        let outcome = tracker.answered(owner, &question, answer, now_ms);
+        // Under the tracker's lock, so that a read finds each frame there or is sent to its objects.
         for mut covered in outcome.covered {
             covered.frames.sort_unstable_by_key(|frame| frame.location);
             for frames in covered.frames.chunk_by(|a, b| a.location.file == b.location.file) {
@@ -133,7 +133,7 @@ async fn ask(shared: Arc<Shared>, owner: ReplicaId, client: Arc<dyn IngesterApi>
     });
     if let Err(error) = hand_over(&shared, &*client, missing).await {
         tracing::info!(%error, "an owner did not take the frames that it lacks");
-        shared.standby.update(|ledger, now_ms| ledger.refused(owner, now_ms));
+        shared.standby.update(|tracker, now_ms| tracker.refused(owner, now_ms));
     }
 }
 

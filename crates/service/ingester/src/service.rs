@@ -100,7 +100,7 @@ impl Ingester {
         let has_frames = !self.shared.standby.is_empty();
         self.freeze().await;
         if has_frames {
-            self.shared.standby.wait_until(|ledger| !ledger.has_urgent()).await;
+            self.shared.standby.wait_until(|tracker| !tracker.has_urgent()).await;
             // Some may have been taken over.
             self.shared.freeze().await;
         }

@@ -142,9 +142,9 @@ impl Shared {
     pub(crate) fn note_frames(&self, tenant: &TenantId, owned: &[FrameId], standby: &[Frame], location: Location) {
         for &frame in owned {
             self.tables.receipts().stored(frame, location.file);
-            self.standby.update(|ledger, _| {
-                self.must_freeze.fetch_or(ledger.is_urgent(frame), Relaxed);
-                ledger.remove(frame)
+            self.standby.update(|tracker, _| {
+                self.must_freeze.fetch_or(tracker.is_urgent(frame), Relaxed);
+                tracker.remove(frame)
             });
         }
         for frame in standby {

@@ -13,7 +13,7 @@ use std::{
 use parking_lot::Mutex;
 use skald_memory::{Memory, Part, Share};
 use skald_model::{TenantId, Timestamp};
-use skald_replica::{Frame, FrameId, Ledger, Patience, Progress, ReplicaId, Trust};
+use skald_replica::{Frame, FrameId, Patience, Progress, ReplicaId, Tracker, Trust};
 use skald_wal::Location;
 use tokio::{
     sync::{Notify, watch},
@@ -33,7 +33,7 @@ const FLUSH_WAIT: Duration = Duration::from_secs(60);
 const RESTART_ALLOWANCE_MAX: Duration = Duration::from_secs(600);
 /// Offering this many bytes of frames to reads costs about as much as a round that confirms them.
 const SERVED_BYTES_PER_ROUND: u64 = 2 << 20;
-/// Approximate memory of a frame in the ledger.
+/// Approximate memory of a frame in the tracker.
 const ENTRY_BYTES: u64 = 400;
 
 /// Sums over the uncovered frames.
@@ -47,10 +47,10 @@ pub(crate) struct Uncovered {
     pub(crate) since_ns: Option<i64>,
 }
 
-/// The [`Ledger`] of this ingester.
+/// The [`Tracker`] of this ingester.
 pub(crate) struct Standby {
-    ledger: Mutex<Ledger<StandbyFrame>>,
-    /// The ledger's times count from here.
+    tracker: Mutex<Tracker<StandbyFrame>>,
+    /// The tracker's times count from here.
     started: Instant,
     changed: watch::Sender<()>,
     /// Bytes of the frames that reads have got in this round.
@@ -70,7 +70,7 @@ impl Standby {
             urgent_flush_ms: millis(FLUSH_WAIT),
         };
         Self {
-            ledger: Mutex::new(Ledger::new(ReplicaId::of(instance_id), patience)),
+            tracker: Mutex::new(Tracker::new(ReplicaId::of(instance_id), patience)),
             started: Instant::now(),
             changed: watch::Sender::new(()),
             served_bytes: AtomicU64::new(0),
@@ -80,41 +80,41 @@ impl Standby {
         }
     }
 
-    /// Calls `change` with the locked ledger and its time.
-    pub(crate) fn update<T>(&self, change: impl FnOnce(&mut Ledger<StandbyFrame>, u64) -> T) -> T {
-        let mut ledger = self.ledger.lock();
-        let result = change(&mut ledger, millis(self.started.elapsed()));
-        self.memory.force_hold(ledger.len() as u64 * ENTRY_BYTES);
-        drop(ledger);
+    /// Calls `change` with the locked tracker and its time.
+    pub(crate) fn update<T>(&self, change: impl FnOnce(&mut Tracker<StandbyFrame>, u64) -> T) -> T {
+        let mut tracker = self.tracker.lock();
+        let result = change(&mut tracker, millis(self.started.elapsed()));
+        self.memory.force_hold(tracker.len() as u64 * ENTRY_BYTES);
+        drop(tracker);
         self.changed.send_replace(());
         result
     }
 
     /// Waits until `done` returns true. It is called again after every change.
-    pub(crate) async fn wait_until(&self, done: fn(&Ledger<StandbyFrame>) -> bool) {
+    pub(crate) async fn wait_until(&self, done: fn(&Tracker<StandbyFrame>) -> bool) {
         // Cannot fail, because `self` holds the sender.
-        let _ = self.changed.subscribe().wait_for(|()| done(&self.ledger.lock())).await;
+        let _ = self.changed.subscribe().wait_for(|()| done(&self.tracker.lock())).await;
     }
 
     /// Adds a frame that is durable at `location`.
     pub(crate) fn insert(&self, tenant: &TenantId, frame: &Frame, location: Location, arrived_ns: i64) {
         let stored = StandbyFrame::new(tenant.clone(), frame, location, arrived_ns);
-        self.update(|ledger, now_ms| ledger.insert(frame.id(), tenant, frame.replicas(), now_ms, stored));
+        self.update(|tracker, now_ms| tracker.insert(frame.id(), tenant, frame.replicas(), now_ms, stored));
     }
 
     /// Has all present frames flushed now: by their owners, or else here.
     pub(crate) fn urge(&self) {
-        self.update(Ledger::urge);
+        self.update(Tracker::urge);
         self.wants_round.notify_one();
     }
 
     /// Returns the frames that no owner confirms anew within `wait`.
     pub(crate) async fn without_owner(&self, wait: Duration) -> Vec<StandbyFrame> {
-        self.update(|ledger, _| ledger.doubt());
+        self.update(|tracker, _| tracker.doubt());
         self.wants_round.notify_one();
-        // The ledger has the outcome in either case.
-        let _ = timeout(wait, self.wait_until(|ledger| ledger.unconfirmed().next().is_none())).await;
-        self.ledger.lock().unconfirmed().cloned().collect()
+        // The tracker has the outcome in either case.
+        let _ = timeout(wait, self.wait_until(|tracker| tracker.unconfirmed().next().is_none())).await;
+        self.tracker.lock().unconfirmed().cloned().collect()
     }
 
     /// Waits until a flush depends on the owners' answers, or reads have spent more on frames than a round costs.
@@ -126,39 +126,39 @@ impl Standby {
     }
 
     pub(crate) fn must_own(&self, frame: &Frame) -> bool {
-        self.ledger.lock().must_own(frame.replicas())
+        self.tracker.lock().must_own(frame.replicas())
     }
 
     pub(crate) fn contains(&self, frame: FrameId) -> bool {
-        self.ledger.lock().contains(frame)
+        self.tracker.lock().contains(frame)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.ledger.lock().is_empty()
+        self.tracker.lock().is_empty()
     }
 
     pub(crate) fn has_urgent(&self) -> bool {
-        self.ledger.lock().has_urgent()
+        self.tracker.lock().has_urgent()
     }
 
     /// Returns whether the WAL `file` has a frame that is neither covered nor taken over.
     pub(crate) fn has_uncovered(&self, file: u64) -> bool {
-        self.ledger.lock().values().any(|frame| frame.location.file == file)
+        self.tracker.lock().values().any(|frame| frame.location.file == file)
     }
 
-    /// The first arrival among those of `frames` that are in the ledger.
+    /// The first arrival among those of `frames` that are in the tracker.
     pub(crate) fn earliest_arrival_ns(&self, frames: &[FrameId]) -> Option<i64> {
-        let ledger = self.ledger.lock();
-        frames.iter().filter_map(|frame| ledger.get(*frame)).map(|frame| frame.arrived_ns).min()
+        let tracker = self.tracker.lock();
+        frames.iter().filter_map(|frame| tracker.get(*frame)).map(|frame| frame.arrived_ns).min()
     }
 
     pub(crate) fn frames(&self) -> Vec<StandbyFrame> {
-        self.ledger.lock().values().cloned().collect()
+        self.tracker.lock().values().cloned().collect()
     }
 
     pub(crate) fn uncovered(&self) -> Uncovered {
         let mut sums = Uncovered::default();
-        for frame in self.ledger.lock().values() {
+        for frame in self.tracker.lock().values() {
             sums.frames += 1;
             sums.rows += frame.rows;
             sums.bytes += frame.batch_bytes;
@@ -175,8 +175,8 @@ impl Standby {
         from: Timestamp,
         through: Timestamp,
     ) -> (Vec<StandbyFrame>, Vec<Progress>) {
-        let ledger = self.ledger.lock();
-        let served = ledger.serve(tenant, trust);
+        let tracker = self.tracker.lock();
+        let served = tracker.serve(tenant, trust);
         let in_range = served.frames.into_iter().filter(|frame| frame.from <= through && frame.through >= from);
         let frames: Vec<StandbyFrame> = in_range.cloned().collect();
         // Other reads get confirmed frames too, which no round would spare them.

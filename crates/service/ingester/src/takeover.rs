@@ -15,7 +15,7 @@ pub(crate) const PUSH_BYTES: u64 = 4 << 20;
 /// Longer than an owner lets a push wait for memory.
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Sends `frames` to an owner that lacks them. They stay in the ledger until it confirms them.
+/// Sends `frames` to an owner that lacks them. They stay in the tracker until it confirms them.
 pub(crate) async fn hand_over(
     shared: &Arc<Shared>,
     owner: &dyn IngesterApi,
@@ -33,7 +33,7 @@ pub(crate) async fn hand_over(
     Ok(())
 }
 
-/// Stores `frames` as this ingester's own, which removes them from the ledger.
+/// Stores `frames` as this ingester's own, which removes them from the tracker.
 pub(crate) async fn take_over(shared: &Arc<Shared>, frames: Vec<StandbyFrame>) -> Result<(), RpcError> {
     for frames in into_pushes(frames) {
         let tenant = frames[0].tenant.clone();
@@ -60,7 +60,7 @@ fn into_pushes(mut frames: Vec<StandbyFrame>) -> Vec<Vec<StandbyFrame>> {
     pushes
 }
 
-/// Reads those of `frames` that are still in the ledger.
+/// Reads those of `frames` that are still in the tracker.
 async fn read(shared: &Arc<Shared>, frames: Vec<StandbyFrame>) -> Result<Vec<Frame>, RpcError> {
     let shared = shared.clone();
     let job = blocking(move || {
@@ -90,5 +90,5 @@ fn give_up(shared: &Shared, frame: StandbyFrame) {
     // A file has one loss record, which must hold for any further frames that turn out to be damaged.
     let damage = Damage { file: location.file.to_string(), cause: "a standby frame cannot be read", lost: None };
     shared.integrity.damaged(shared.dir.manifest().writer, damage);
-    shared.standby.update(|ledger, _| ledger.remove(id));
+    shared.standby.update(|tracker, _| tracker.remove(id));
 }

@@ -15,7 +15,7 @@ use crate::{
     context::Context,
     error::{ImportError, Result},
     ingesters::may_hold_rows,
-    ledger,
+    journal,
     part::day_range,
     pipeline::{self, Committer},
     plan::{Plan, Slicer, TenantPlan, plan_day},
@@ -126,7 +126,7 @@ impl Importer {
 
     async fn report(&mut self, day: i64, state: DayState) -> Result<()> {
         let content = self.committer.refresh().await?;
-        let chunks = ledger::totals(&self.context, day).await?;
+        let chunks = journal::totals(&self.context, day).await?;
         for (tenant, plan) in state.plans.unwrap_or_default() {
             self.context.emit(Event::Finished(Box::new(DayReport {
                 day,

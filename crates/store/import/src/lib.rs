@@ -1,11 +1,11 @@
 //! Import of a Loki bucket into Skald's catalog, day by day and newest first.
 //!
 //! An import is idempotent: rows are compared with those that Skald already stores, and only new ones are written. The
-//! ledger of imported chunks merely saves work, so a crash at any point loses and duplicates nothing.
+//! journal of imported chunks merely saves work, so a crash at any point loses and duplicates nothing.
 //! `docs/format/import.md` has the protocol.
 //!
 //! - [`import`]: the loop over days. [`Settings`], [`Destination`] and [`Source`] are its input, [`Event`] its output.
-//! - `plan`: joins a day's index files with the `ledger`, and orders the missing chunks as segments need them.
+//! - `plan`: joins a day's index files with the `journal`, and orders the missing chunks as segments need them.
 //! - `pipeline`: fetches, decodes, deduplicates, writes and commits the planned chunks.
 //! - `snapshot`: the part of Skald's catalog that a day is compared with, and the windows and runs to write to.
 //! - [`Ingesters`]: the wait for pushed rows to reach the bucket, where the snapshot sees them.
@@ -19,7 +19,7 @@ mod context;
 mod error;
 mod importer;
 mod ingesters;
-mod ledger;
+mod journal;
 mod part;
 mod pipeline;
 mod plan;

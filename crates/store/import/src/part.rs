@@ -29,7 +29,7 @@ pub(crate) fn intersect(a: Stretch, b: Stretch) -> Option<Stretch> {
 pub(crate) struct Part {
     pub(crate) chunk: ChunkRef,
     pub(crate) times: Stretch,
-    /// Number of lines: estimated in a plan, exact in the ledger.
+    /// Number of lines: estimated in a plan, exact in the journal.
     pub(crate) lines: u64,
     /// Bytes of lines and metadata values, likewise.
     pub(crate) bytes: u64,

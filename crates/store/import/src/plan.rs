@@ -1,6 +1,6 @@
 //! Planning of one day: which parts of which chunks are missing, in the order of rows in a segment.
 //!
-//! Two external sorts keep memory independent of the size of the index. The first brings the index entries and ledger
+//! Two external sorts keep memory independent of the size of the index. The first brings the index entries and journal
 //! entries of a stream together by fingerprint (`scan`). The second orders the streams by labels (`join`). The result
 //! is a temporary file that `slicer` reads once for each window.
 
@@ -21,7 +21,7 @@ use crate::{
     cache::{ChunkCache, ChunkRead},
     context::Context,
     error::Result,
-    ledger,
+    journal,
     report::{Amount, ChunkCounts},
     source::Table,
 };
@@ -56,11 +56,11 @@ pub(crate) struct TenantPlan {
     offset: u64,
 }
 
-/// Reads the day's index files and ledger, and plans the rest.
+/// Reads the day's index files and journal, and plans the rest.
 pub(crate) async fn plan_day(context: &Arc<Context>, cache: &Arc<ChunkCache>, table: &mut Table<'_>) -> Result<Plan> {
     let (mut sorter, indexed_at) = scan::read_table(context, table).await?;
     if !context.settings.recheck {
-        sorter = ledger::load(context, table.day, sorter).await?;
+        sorter = journal::load(context, table.day, sorter).await?;
     }
     let (own_context, day) = (context.clone(), table.day);
     let mut join = blocking(move || Join::new(own_context, day, sorter)).await??;

@@ -28,7 +28,7 @@ pub struct Settings {
     pub share: Share,
     /// Only plan and report. Nothing is written.
     pub dry_run: bool,
-    /// Ignore the ledger, and compare every chunk with Skald's rows again.
+    /// Ignore the journal, and compare every chunk with Skald's rows again.
     pub recheck: bool,
     /// Directory for temporary files. They have no names, so a crash leaves none behind.
     pub temp_dir: PathBuf,

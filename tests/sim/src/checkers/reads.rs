@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashSet};
 use super::Violations;
 use crate::{
     removal::{self, DELETE_SETTLE, DeleteRecord},
-    rows::{LedgerEntry, Row},
+    rows::{PushedRow, Row},
     settings::GRACE,
 };
 
@@ -38,7 +38,7 @@ impl Reads {
         &mut self,
         due: &[Row],
         result: &QueryResult<'_>,
-        ledger: &BTreeMap<u64, LedgerEntry>,
+        pushed: &BTreeMap<u64, PushedRow>,
         deletes: &[DeleteRecord],
     ) {
         self.answered += 1;
@@ -56,7 +56,7 @@ impl Reads {
             if times > 1 {
                 self.violations.add("ExactlyOnceRead", || format!("query {query} returns row {id} {times} times"));
             }
-            if ledger.get(&id).is_none_or(|entry| entry.row.tenant != row.tenant) {
+            if pushed.get(&id).is_none_or(|entry| entry.row.tenant != row.tenant) {
                 self.violations.add("ExactlyOnceRead", || format!("query {query} returns row {id}, not asked for"));
             }
             if removal::is_expired(&row, begun) {

@@ -100,7 +100,7 @@ impl History {
             187..190 => _ = self.ingesters[number].upload(&mut self.bucket),
             190..196 => _ = self.ingesters[number].commit(&mut self.bucket),
             196..198 => self.ingesters[number].settle(),
-            198 => self.ingesters[number].ledger.urge(self.now_ms),
+            198 => self.ingesters[number].tracker.urge(self.now_ms),
             _ => self.crash(number),
         }
         Ok(())
@@ -136,7 +136,7 @@ impl History {
     }
 
     fn ask_owners(&mut self, standby: usize, is_faulty: bool) {
-        let round = self.ingesters[standby].ledger.round(self.now_ms);
+        let round = self.ingesters[standby].tracker.round(self.now_ms);
         for frame in round.to_take_over {
             self.ingesters[standby].own(frame);
         }
@@ -162,14 +162,14 @@ impl History {
         match self.messages.swap_remove(next) {
             Message::Push { to, frame } => self.store(to, frame, is_faulty),
             Message::HandOver { from, to, .. } if is_faulty || !self.ingesters[to].is_up => {
-                self.ingesters[from].ledger.refused(replica(to), self.now_ms);
+                self.ingesters[from].tracker.refused(replica(to), self.now_ms);
             }
             Message::HandOver { to, frames, .. } => frames.into_iter().for_each(|frame| self.ingesters[to].own(frame)),
             Message::Answer { from, to, answer: None, .. } => {
-                self.ingesters[to].ledger.failed(replica(from), self.now_ms)
+                self.ingesters[to].tracker.failed(replica(from), self.now_ms)
             }
             Message::Answer { from, to, question, answer: Some(answer) } => {
-                let outcome = self.ingesters[to].ledger.answered(replica(from), &question, answer, self.now_ms);
+                let outcome = self.ingesters[to].tracker.answered(replica(from), &question, answer, self.now_ms);
                 outcome.covered.iter().for_each(|covered| self.ingesters[to].cover(covered));
                 if !outcome.to_hand_over.is_empty() {
                     self.messages.push(Message::HandOver { from: to, to: from, frames: outcome.to_hand_over });
@@ -221,7 +221,7 @@ impl History {
             ingester.restart(self.now_ms);
         }
         for number in (0..INGESTERS).cycle().take(INGESTERS * CALM_ROUNDS) {
-            self.ingesters[number].ledger.urge(self.now_ms);
+            self.ingesters[number].tracker.urge(self.now_ms);
             self.ask_owners(number, false);
             while !self.messages.is_empty() {
                 self.deliver(false);
@@ -229,7 +229,7 @@ impl History {
             self.ingesters[number].freeze(usize::MAX);
             while self.ingesters[number].commit(&mut self.bucket) {}
         }
-        if !self.ingesters.iter().all(|ingester| ingester.ledger.is_empty()) {
+        if !self.ingesters.iter().all(|ingester| ingester.tracker.is_empty()) {
             return Err("a standby waits for ever".to_owned());
         }
         let flushed = distinct_lines(&self.bucket.newest_view());

@@ -1,9 +1,9 @@
-//! A model of an ingester around a real ledger and real receipts. Those two are all that a crash loses.
+//! A model of an ingester around a real tracker and real receipts. Those two are all that a crash loses.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use skald_model::{CommitVector, LogPosition, TenantId, Writer};
-use skald_replica::{Covered, FrameId, Ledger, Patience, Receipts, Reliance, ReplicaId, Trust};
+use skald_replica::{Covered, FrameId, Patience, Receipts, Reliance, ReplicaId, Tracker, Trust};
 
 use crate::{
     bucket::{Bucket, Frame, Row},
@@ -33,7 +33,7 @@ pub(crate) struct Ingester {
     variant: Variant,
     pub(crate) is_up: bool,
     pub(crate) has_lost_rows: bool,
-    pub(crate) ledger: Ledger<Frame>,
+    pub(crate) tracker: Tracker<Frame>,
     pub(crate) receipts: Receipts,
     writer: Writer,
     need: CommitVector,
@@ -52,7 +52,7 @@ impl Ingester {
             variant,
             is_up: true,
             has_lost_rows: false,
-            ledger: Ledger::new(id, PATIENCE),
+            tracker: Tracker::new(id, PATIENCE),
             receipts: Receipts::new(id.0 << 32),
             writer: Writer::new(&format!("w{}", id.0)).expect("a valid writer"),
             need: CommitVector::new(),
@@ -66,7 +66,7 @@ impl Ingester {
 
     /// Stores a distributor's frame.
     pub(crate) fn push(&mut self, frame: Frame, now_ms: u64) {
-        if self.ledger.must_own(&frame.replicas) {
+        if self.tracker.must_own(&frame.replicas) {
             self.own(frame);
         } else if !self.receipts.contains(frame.id) {
             self.stand_by(frame, now_ms);
@@ -87,12 +87,12 @@ impl Ingester {
             self.active_frames.push(frame.id);
             self.receipts.stored(frame.id, self.active_file);
         }
-        self.ledger.remove(frame.id);
+        self.tracker.remove(frame.id);
     }
 
     fn stand_by(&mut self, frame: Frame, now_ms: u64) {
         let tenant = TenantId::new(TENANT).expect("a valid tenant");
-        self.ledger.insert(frame.id, &tenant, &frame.replicas, now_ms, frame);
+        self.tracker.insert(frame.id, &tenant, &frame.replicas, now_ms, frame);
         self.unsettled.insert(frame.id, frame);
     }
 
@@ -102,14 +102,14 @@ impl Ingester {
         }
         if let Some(newest) = covered.frames.last().filter(|_| self.variant == Variant::Watermark) {
             for (id, _) in self.unsettled.range(..newest.id).filter(|(_, frame)| frame.replicas == newest.replicas) {
-                self.ledger.remove(*id);
+                self.tracker.remove(*id);
             }
         }
     }
 
-    /// Notes on the disk which frames have left the ledger.
+    /// Notes on the disk which frames have left the tracker.
     pub(crate) fn settle(&mut self) {
-        self.unsettled.retain(|id, _| self.ledger.contains(*id));
+        self.unsettled.retain(|id, _| self.tracker.contains(*id));
     }
 
     /// Freezes the active memtable, for objects of at most `object_rows`.
@@ -154,13 +154,13 @@ impl Ingester {
         if self.variant != Variant::TrustAcrossRestarts {
             self.receipts.withdraw();
         }
-        self.ledger = Ledger::new(self.id, PATIENCE);
+        self.tracker = Tracker::new(self.id, PATIENCE);
         for frame in std::mem::take(&mut self.unsettled).into_values() {
             self.stand_by(frame, now_ms);
         }
         for id in &self.active_frames {
             self.receipts.stored(*id, self.active_file);
-            self.ledger.remove(*id);
+            self.tracker.remove(*id);
         }
         if let Some(frozen) = self.frozen.front_mut().filter(|_| self.variant == Variant::RefreezeAtReplay) {
             frozen.rows.append(&mut self.active_rows);
@@ -170,7 +170,7 @@ impl Ingester {
     }
 
     pub(crate) fn answer(&self, trust: &Trust) -> Answer {
-        let served = self.ledger.serve(TENANT, trust);
+        let served = self.tracker.serve(TENANT, trust);
         let mut rows = self.active_rows.clone();
         rows.extend(self.frozen.iter().flat_map(|frozen| &frozen.rows));
         rows.extend(served.frames.into_iter().flat_map(Frame::rows));

@@ -1,6 +1,6 @@
 //! Seeded simulation of owners and standbys, one message at a time.
 //!
-//! The ledgers, the receipts and the readers' check are those of `skald-replica`. Around them are models of the WAL, the
+//! The trackers, the receipts and the readers' check are those of `skald-replica`. Around them are models of the WAL, the
 //! flush and the bucket, so a history takes milliseconds and any two steps can meet. `disasters` runs the same protocol
 //! in the real services.
 //!

@@ -36,7 +36,7 @@ impl Unlogged {
             return Err(RpcError::Unavailable("the log ended during a takeover".into()));
         }
         for frame in self.frames {
-            shared.standby.update(|ledger, _| ledger.remove(frame));
+            shared.standby.update(|tracker, _| tracker.remove(frame));
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Takes the snapshot of a read, with the standby frames that the reader gets from nobody else.
 //!
-//! A frame moves from the ledger to the kept files, and from either into a memtable. It arrives in the new place before
+//! A frame moves from the tracker to the kept files, and from either into a memtable. It arrives in the new place before
 //! it leaves the old one, so a read that visits the three in this order finds it.
 
 use skald_model::{StreamBatch, TenantId, Timestamp, Writer};
@@ -9,7 +9,7 @@ use skald_wire::{RpcError, StandbyRequest, pb};
 
 use crate::{shared::Shared, standby::StandbyFrame, tables::Snapshot};
 
-/// A read that has visited the ledger.
+/// A read that has visited the tracker.
 pub(crate) struct StandbyRead {
     frames: Vec<StandbyFrame>,
     owners: Vec<Progress>,

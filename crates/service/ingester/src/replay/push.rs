@@ -44,11 +44,11 @@ impl ReplayedPush {
         ages.any(|age| age >= shared.settings.memtable_age)
     }
 
-    /// Restores the active streams and the ledger.
+    /// Restores the active streams and the tracker.
     pub(super) fn restore(&self, shared: &Shared) {
         shared.admit_streams(&self.tenant, &self.batches, 0);
         for frame in &self.owned {
-            shared.standby.update(|ledger, _| ledger.remove(*frame));
+            shared.standby.update(|tracker, _| tracker.remove(*frame));
         }
         for frame in self.standby.iter().filter(|_| !shared.kept.is_settled(self.location.file)) {
             shared.admit_standby_streams(&self.tenant, frame.streams(), 0);

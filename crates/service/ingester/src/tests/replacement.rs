@@ -13,7 +13,7 @@ fn record(world: &World) -> Arc<Instance> {
 }
 
 async fn confirmed(standby: &Ingester) {
-    standby.shared().standby.wait_until(|ledger| ledger.serve("t", &Trust::All).frames.is_empty()).await;
+    standby.shared().standby.wait_until(|tracker| tracker.serve("t", &Trust::All).frames.is_empty()).await;
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use super::{replicas::Trio, *};
 const ALL: &[usize] = &[0, 1, 2];
 
 async fn confirmed(standby: &Ingester) {
-    standby.shared().standby.wait_until(|ledger| ledger.serve("t", &Trust::All).frames.is_empty()).await;
+    standby.shared().standby.wait_until(|tracker| tracker.serve("t", &Trust::All).frames.is_empty()).await;
 }
 
 /// The rows that a reader gets if it trusts all owners.

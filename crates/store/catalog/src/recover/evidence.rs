@@ -7,7 +7,7 @@ use crate::{client::Catalog, error::CatalogError, keys, log_damage::LogRead, vie
 /// Folded objects that are examined. An import commits each one, so it never has so many without a root.
 const SEGMENTS_MAX: usize = 32;
 
-/// The import's ledger, in which a record follows its commit.
+/// The import's journal, in which a record follows its commit.
 const LEDGER_PREFIX: &str = "import/";
 
 /// Start of the sources of restored sections. A restore commits a root before its first object.

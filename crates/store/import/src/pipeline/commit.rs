@@ -1,4 +1,4 @@
-//! Commits packs and records them in the ledger: steps I3 to I5 of `docs/format/import.md`.
+//! Commits packs and records them in the journal: steps I3 to I5 of `docs/format/import.md`.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::{
     append::Appender,
     context::Context,
     error::{ImportError, Result},
-    ledger,
+    journal,
     retry::retry,
     snapshot::{Snapshot, Target},
 };
@@ -54,13 +54,13 @@ impl Committer {
         self.position.clone()
     }
 
-    /// Makes the rows of `pack` visible, then records its parts in the ledger.
+    /// Makes the rows of `pack` visible, then records its parts in the journal.
     pub(super) async fn commit(&mut self, day: i64, pack: &Pack) -> Result<()> {
         if !pack.sections.is_empty() {
             self.appender.publish(&pack.object, |key| pack.entries(key), |newest| check(pack, newest)).await?;
         }
         if !pack.record.is_empty() {
-            ledger::write(&self.context, day, &pack.position.writer, pack.position.seq, &pack.record).await?;
+            journal::write(&self.context, day, &pack.position.writer, pack.position.seq, &pack.record).await?;
             self.commits += 1;
         }
         Ok(())

@@ -9,12 +9,12 @@ use skald_retention::Keep;
 use skald_segment::{Arrivals, Level, ObjectWriter, SectionEntry, SectionKey, WriterOptions};
 
 use super::decode::Decoded;
-use crate::{context::Context, error::Result, ledger::Record, report::LineCounts, snapshot::Target};
+use crate::{context::Context, error::Result, journal::Record, report::LineCounts, snapshot::Target};
 
 /// A pack also ends after this many times its size in decoded input. Input that is all dropped would never fill it.
 const INPUT_FACTOR: u64 = 16;
 
-/// Chunk parts in a pack. Bounds its ledger record, and the table of streams that the writer holds.
+/// Chunk parts in a pack. Bounds its journal record, and the table of streams that the writer holds.
 const PARTS_MAX: usize = 50_000;
 
 /// Columns of pages in a pack. Readers need about 64 bytes for each.

@@ -1,4 +1,4 @@
-//! Joins the index with the ledger stream by stream, and sorts the pending streams by labels. All functions block.
+//! Joins the index with the journal stream by stream, and sorts the pending streams by labels. All functions block.
 
 use std::{
     collections::BTreeMap,
@@ -18,7 +18,7 @@ use super::{
 use crate::{
     context::Context,
     error::Result,
-    ledger::IMPORTED_TAG,
+    journal::IMPORTED_TAG,
     part::{Part, day_range, intersect},
     records::{corrupt, key_tenant, tenant_key, write_record},
     report::{Amount, ChunkCounts},
@@ -34,7 +34,7 @@ const UNKNOWN_CHUNK_BYTES: u64 = 256 << 10;
 /// Assumed size of a chunk whose size the index rounds to 0 KiB. Without it, such chunks would show no progress.
 const TINY_CHUNK_BYTES: u64 = 256;
 
-/// A stream of the index, compared with the ledger and the requested time.
+/// A stream of the index, compared with the journal and the requested time.
 pub(super) struct ListedStream {
     pub(super) tenant: TenantId,
     /// `None` for a boltdb-shipper stream, until a chunk has been read.

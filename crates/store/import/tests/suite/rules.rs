@@ -189,7 +189,7 @@ async fn damage_costs_only_the_damaged_objects_and_only_until_they_are_restored(
 }
 
 #[tokio::test]
-async fn a_damaged_ledger_costs_only_requests() {
+async fn a_damaged_journal_costs_only_requests() {
     let mut world = World::new();
     world.chunk("acme", A, &entries(DAY, 1, 5));
     world.flush(true).await;

@@ -21,7 +21,7 @@ const BYTES_PER_SECOND: u64 = 60_000_000;
 const CHUNKS_PER_SECOND: u64 = 1000;
 const COMPRESSION_RATIO: u64 = 5;
 
-/// Writes of one commit: the object, the root and the ledger record.
+/// Writes of one commit: the object, the root and the journal record.
 const WRITES_PER_COMMIT: u64 = 3;
 
 /// List prices of S3 Standard in dollars, for a read and for a write or listing.

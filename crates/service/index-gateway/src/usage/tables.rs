@@ -30,14 +30,14 @@ pub(super) struct Unsaved {
 }
 
 #[derive(Default)]
-pub(super) struct Ledger {
+pub(super) struct DailyTables {
     days: BTreeMap<u32, Day>,
     recent: VecDeque<u64>,
     table_bytes_max: usize,
     is_closed: bool,
 }
 
-impl Ledger {
+impl DailyTables {
     pub(super) fn new(memory_limit: u64) -> Self {
         Self { table_bytes_max: (memory_limit / MEMORY_PART).min(MEMORY_BYTES_MAX) as usize, ..Self::default() }
     }

@@ -1,6 +1,6 @@
 //! The standby's side: the frames that it has acknowledged and that no commit is known to cover.
 //!
-//! A frame leaves the ledger only when its owner names it and its objects, or when this replica has stored it as its
+//! A frame leaves the tracker only when its owner names it and its objects, or when this replica has stored it as its
 //! own. Timeouts decide who does the work, and never whether a frame is safe.
 //!
 //! - `entry`: one frame. `index`: the frames that a read needs. `agenda`: those that a round needs.
@@ -19,7 +19,7 @@ pub use self::round::{Covered, Outcome, Round};
 use self::{entry::Entry, index::Index};
 use crate::{FrameId, Progress, ReplicaId, Trust};
 
-/// Bound on the frames of a ledger, which then takes about 50 MB. From half as many on, owners are asked to flush.
+/// Bound on the frames of a tracker, which then takes about 50 MB. From half as many on, owners are asked to flush.
 const FRAMES_MAX: usize = 1 << 17;
 
 /// How long a standby waits for an owner, in milliseconds.
@@ -37,7 +37,7 @@ pub struct Patience {
 
 /// The uncovered frames of a standby, each with the caller's `T`, which says where its bytes are.
 #[derive(Debug)]
-pub struct Ledger<T> {
+pub struct Tracker<T> {
     this: ReplicaId,
     patience: Patience,
     entries: BTreeMap<FrameId, Entry<T>>,
@@ -57,8 +57,8 @@ pub struct Served<'a, T> {
     pub owners: Vec<Progress>,
 }
 
-impl<T> Ledger<T> {
-    /// Creates the empty ledger of the replica `this`.
+impl<T> Tracker<T> {
+    /// Creates the empty tracker of the replica `this`.
     pub fn new(this: ReplicaId, patience: Patience) -> Self {
         Self {
             this,
@@ -75,7 +75,7 @@ impl<T> Ledger<T> {
         replicas.first() == Some(&self.this) || self.entries.len() >= FRAMES_MAX
     }
 
-    /// Adds a durable frame that was written to `replicas`, unless the ledger has it.
+    /// Adds a durable frame that was written to `replicas`, unless the tracker has it.
     pub fn insert(&mut self, frame: FrameId, tenant: &TenantId, replicas: &[ReplicaId], now_ms: u64, value: T) {
         if self.contains(frame) {
             return;
@@ -100,7 +100,7 @@ impl<T> Ledger<T> {
         Some(entry.value)
     }
 
-    /// Returns whether `frame` is in the ledger.
+    /// Returns whether `frame` is in the tracker.
     pub fn contains(&self, frame: FrameId) -> bool {
         self.entries.contains_key(&frame)
     }

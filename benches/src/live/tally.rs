@@ -8,30 +8,30 @@ use super::queries::{RANGE_SECONDS, STEP_SECONDS};
 
 /// Numbers of lines, by the second at which their step ends.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ledger(BTreeMap<i64, u64>);
+pub(super) struct Tally(BTreeMap<i64, u64>);
 
-impl Ledger {
+impl Tally {
     /// Counts lines by their timestamps in nanoseconds.
     pub(super) fn of_lines(timestamps: impl Iterator<Item = i64>) -> Self {
-        let mut ledger = Self::default();
+        let mut tally = Self::default();
         for nanos in timestamps {
             // A step includes its end.
             let step = (nanos - 1).div_euclid(STEP_SECONDS * 1_000_000_000) + 1;
-            *ledger.0.entry(step * STEP_SECONDS).or_default() += 1;
+            *tally.0.entry(step * STEP_SECONDS).or_default() += 1;
         }
-        ledger
+        tally
     }
 
     /// Sums the series of a response. Returns `None` if it is not a graph of counts.
     pub(super) fn of_graph(response: &str) -> Option<Self> {
         let response: Value = response.parse().ok()?;
-        let mut ledger = Self::default();
+        let mut tally = Self::default();
         for series in response["data"]["result"].as_array()? {
             for point in series["values"].as_array()? {
-                *ledger.0.entry(point[0].as_f64()? as i64).or_default() += point[1].as_str()?.parse::<u64>().ok()?;
+                *tally.0.entry(point[0].as_f64()? as i64).or_default() += point[1].as_str()?.parse::<u64>().ok()?;
             }
         }
-        Some(ledger)
+        Some(tally)
     }
 
     pub(super) fn add(&mut self, other: &Self) {
@@ -63,8 +63,8 @@ mod tests {
 
     #[test]
     fn only_lines_in_flight_are_optional() {
-        let acknowledged = Ledger::of_lines([1, 30_000_000_000, 30_000_000_001].into_iter());
-        let mut sent = Ledger::of_lines([59_000_000_000].into_iter());
+        let acknowledged = Tally::of_lines([1, 30_000_000_000, 30_000_000_001].into_iter());
+        let mut sent = Tally::of_lines([59_000_000_000].into_iter());
         sent.add(&acknowledged);
         let cases = [
             (r#"[30,"2"],[60,"1"]"#, true),
@@ -75,7 +75,7 @@ mod tests {
             (r#"[30,"2"],[60,"1"],[90,"1"]"#, false),
         ];
         for (points, is_right) in cases {
-            let graph = Ledger::of_graph(&format!(r#"{{"data":{{"result":[{{"values":[{points}]}}]}}}}"#)).unwrap();
+            let graph = Tally::of_graph(&format!(r#"{{"data":{{"result":[{{"values":[{points}]}}]}}}}"#)).unwrap();
             assert_eq!(graph.fault(&acknowledged, &sent, 70).is_none(), is_right, "{points}");
         }
     }

@@ -1,4 +1,4 @@
-//! A ledger's frames by tenant and confirmation, so that a read visits only those that it returns.
+//! A tracker's frames by tenant and confirmation, so that a read visits only those that it returns.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},

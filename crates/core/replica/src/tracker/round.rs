@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use skald_model::LogPosition;
 
 use super::{
-    FRAMES_MAX, Ledger,
+    FRAMES_MAX, Tracker,
     agenda::OwnerFile,
     entry::{Confirmed, Entry},
 };
@@ -20,7 +20,7 @@ pub struct Round<T> {
     pub to_take_over: Vec<T>,
 }
 
-/// Frames that have left the ledger. From now on, readers must be sent to their `objects`.
+/// Frames that have left the tracker. From now on, readers must be sent to their `objects`.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Covered<T> {
     /// The frames.
@@ -38,7 +38,7 @@ pub struct Outcome<T> {
     pub to_hand_over: Vec<T>,
 }
 
-impl<T: Clone> Ledger<T> {
+impl<T: Clone> Tracker<T> {
     /// Passes over the owners that are too late, and returns the work that is due.
     pub fn round(&mut self, now_ms: u64) -> Round<T> {
         if self.entries.len() > FRAMES_MAX / 2 && !self.has_urgent() {

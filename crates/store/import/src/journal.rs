@@ -1,4 +1,4 @@
-//! The ledger: records in Skald's bucket of the chunk parts that have been imported.
+//! The journal: records in Skald's bucket of the chunk parts that have been imported.
 //!
 //! A record is written after the commit that it describes. A lost or damaged record therefore only causes its chunks to
 //! be read again, and their rows are then found to be present. Layout: `docs/format/import.md`.
