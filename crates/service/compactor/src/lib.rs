@@ -14,7 +14,7 @@
 //! - `rewrite`: sections in, packs out. Selects no work and commits nothing.
 //! - `jobs`: one module each for seal, heal, fold, expire, delete, review, merge and garbage collection.
 //! - `neighbours`, `division`, `notify`: input from gossip, the share of the work, and announcements of new roots.
-//! - `survey`: the reads before a fold is planned.
+//! - `observation`: the reads before a fold is planned.
 //! - `round`, `worker`, `lanes`: the order of the jobs, and the three tasks that run them.
 //! - `api`: the HTTP routes, including Loki's delete API.
 //! - `service`: [`Compactor`], which wires the parts together as [`CompactorConfig`] says.
@@ -44,6 +44,7 @@ mod lanes;
 mod metrics;
 mod neighbours;
 mod notify;
+mod observation;
 mod overlaps;
 mod rewrite;
 mod round;
@@ -53,7 +54,6 @@ mod service;
 mod sizes;
 mod state;
 mod summary;
-mod survey;
 #[cfg(test)]
 mod tests;
 mod time;

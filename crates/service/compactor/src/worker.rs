@@ -14,9 +14,9 @@ use crate::{
         SummariseJob, TidyJob,
     },
     notify::{Announcer, Notifier},
+    observation::{Findings, Observation},
     round::{Job, Lane, Round, Scope},
     summary::FoldSummary,
-    survey::{Findings, Survey},
 };
 
 /// Capacity of the queue of run requests. Each request is served by a whole round, so a few are enough.
@@ -214,8 +214,8 @@ impl Worker {
     async fn lead(&mut self, round: &mut Round, forced: bool) -> Result<(), CompactError> {
         let now = self.context.clock.now();
         let search = self.mend.due(now, forced);
-        let survey = Survey { heads: self.notifier.neighbours.heads(), lists_writers: forced, search };
-        let mut findings = self.survey(round, &survey).await?;
+        let observation = Observation { heads: self.notifier.neighbours.heads(), lists_writers: forced, search };
+        let mut findings = self.observe(round, &observation).await?;
         let context = &mut self.context;
         if let Some(search) = search {
             self.mend.searched(search, now, findings.flaws.is_ok());
@@ -223,7 +223,7 @@ impl Worker {
                 Ok(flaws) if !flaws.is_empty() => {
                     round.check(MendJob::mend(context, &findings.base, flaws).await);
                     // The root may be another one now, and a registration may be back.
-                    findings = Box::pin(survey.read(context)).await;
+                    findings = Box::pin(observation.read(context)).await;
                 }
                 flaws => _ = round.check(flaws),
             }
@@ -238,21 +238,21 @@ impl Worker {
 
     /// Reads the root and the logs.
     async fn observe(&mut self, round: &mut Round) -> Result<(), CompactError> {
-        let survey = Survey { heads: self.notifier.neighbours.heads(), lists_writers: false, search: None };
-        let findings = self.survey(round, &survey).await?;
+        let observation = Observation { heads: self.notifier.neighbours.heads(), lists_writers: false, search: None };
+        let findings = self.observe(round, &observation).await?;
         round.check(findings.logs);
         Ok(())
     }
 
-    async fn survey(&mut self, round: &mut Round, survey: &Survey) -> Result<Findings, CompactError> {
+    async fn observe(&mut self, round: &mut Round, observation: &Observation) -> Result<Findings, CompactError> {
         let context = &mut self.context;
-        let early = survey.refresh_and_read(context).await?;
+        let early = observation.refresh_and_read(context).await?;
         if context.division.is_leader {
             round.check(MendJob::commit_stand_in(context).await);
         }
         let findings = match early {
             Some(findings) => findings,
-            None => Box::pin(survey.read(context)).await,
+            None => Box::pin(observation.read(context)).await,
         };
         context.state.report_tail();
         Ok(findings)

@@ -7,9 +7,9 @@
 //! - A check found the position unconsumed less than half the grace period ago, so it cannot have been collected.
 //! - The previous object still exists, so the bucket was not put back.
 //!
-//! Otherwise the writer checks again. `survey` reads a log, and `verdict` compares it with the volume.
+//! Otherwise the writer checks again. `inventory` reads a log, and `verdict` compares it with the volume.
 
-mod survey;
+mod inventory;
 mod verdict;
 
 use std::time::Duration;
@@ -30,7 +30,7 @@ use crate::{
     log::{FlushBody, FlushOutcome},
     outline::Registration,
 };
-use survey::{StoredLog, Survey};
+use inventory::{Inventory, StoredLog};
 
 /// Shortest time between two writes of the head record for the WAL position alone.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(60);
@@ -120,20 +120,20 @@ impl LogWriter {
         self.registration = None;
         let checked_at = self.clock.now();
         let cluster = self.join_cluster(volume).await?;
-        let survey = Survey::take(&self.catalog, &volume.logs()).await?;
+        let inventory = Inventory::take(&self.catalog, &volume.logs()).await?;
         // The registration of a retired log is deleted on purpose.
-        self.lacked_registration &= !survey.root.is_retired(&volume.writer);
+        self.lacked_registration &= !inventory.root.is_retired(&volume.writer);
         let id_modified_ms = self.catalog.store().head(keys::CLUSTER_KEY).await?.modified_ms;
         let bucket = Bucket { cluster, placed_ms: id_modified_ms.max(self.directory_created_ms) };
-        self.lacks_objects = survey.shortened().next().is_some();
-        let was_restored = self.lacks_objects && self.was_restored(volume, bucket, &survey);
+        self.lacks_objects = inventory.shortened().next().is_some();
+        let was_restored = self.lacks_objects && self.was_restored(volume, bucket, &inventory);
         if !self.lacks_objects {
-            self.generation = Some(survey.root.generation);
+            self.generation = Some(inventory.root.generation);
         }
-        let verdict = Verdict::new(bucket, volume, self.wal_end, &survey, was_restored);
+        let verdict = Verdict::new(bucket, volume, self.wal_end, &inventory, was_restored);
         if !verdict.changes(volume) {
-            let anchor = survey.newest_key().unwrap_or_else(|| keys::writer_key(&volume.writer));
-            let head = survey.logs.last().and_then(|log| log.head);
+            let anchor = inventory.newest_key().unwrap_or_else(|| keys::writer_key(&volume.writer));
+            let head = inventory.logs.last().and_then(|log| log.head);
             self.agreement = Some(Agreement { writer: volume.writer.clone(), checked_at, anchor, cluster, head });
         }
         Ok(verdict)
@@ -270,14 +270,17 @@ impl LogWriter {
 
     /// Whether there is proof that a bucket which lacks the end of a log was put back. Without it, readers must go on
     /// missing the objects.
-    fn was_restored(&self, volume: &Volume, bucket: Bucket, survey: &Survey) -> bool {
-        if survey.shortened().all(StoredLog::has_current_head) {
+    fn was_restored(&self, volume: &Volume, bucket: Bucket, inventory: &Inventory) -> bool {
+        if inventory.shortened().all(StoredLog::has_current_head) {
             return false;
         }
         let was_created_anew = volume.bucket.is_some_and(|known| known != bucket);
-        let has_earlier_root = self.generation.is_some_and(|known| survey.root.generation < known);
-        let predates_writer = self.lacked_registration && survey.logs.last().is_some_and(|log| log.last() == 0);
-        was_created_anew || has_earlier_root || predates_writer || survey.shortened().any(StoredLog::has_earlier_head)
+        let has_earlier_root = self.generation.is_some_and(|known| inventory.root.generation < known);
+        let predates_writer = self.lacked_registration && inventory.logs.last().is_some_and(|log| log.last() == 0);
+        was_created_anew
+            || has_earlier_root
+            || predates_writer
+            || inventory.shortened().any(StoredLog::has_earlier_head)
     }
 
     async fn head(&self, key: &str) -> Result<Option<BlobMeta>, CatalogError> {

@@ -4,7 +4,7 @@ use std::{fmt, ops::RangeInclusive};
 
 use skald_model::Writer;
 
-use super::survey::{StoredLog, Survey};
+use super::inventory::{Inventory, StoredLog};
 use crate::cluster::ClusterId;
 
 /// Identifies a bucket, and tells it from its copies.
@@ -88,9 +88,15 @@ impl fmt::Display for LogEnd {
 
 impl Verdict {
     /// `wal_end` is the highest WAL position that the volume is known to have had.
-    pub(super) fn new(bucket: Bucket, volume: &Volume, wal_end: u64, survey: &Survey, was_restored: bool) -> Self {
+    pub(super) fn new(
+        bucket: Bucket,
+        volume: &Volume,
+        wal_end: u64,
+        inventory: &Inventory,
+        was_restored: bool,
+    ) -> Self {
         let mut verdict = Self { bucket, end: None, former: Vec::new(), gaps: Vec::new() };
-        for log in &survey.logs {
+        for log in &inventory.logs {
             let mut need = log.committed;
             if log.writer == volume.writer {
                 verdict.end = end_of(log, volume.pending, wal_end);
@@ -105,7 +111,7 @@ impl Verdict {
                 verdict.gaps.push(Gap { writer: log.writer.clone(), seqs: need + 1..=log.committed });
             }
             // Every view in use covers what is collected.
-            if need > survey.root.collected.get(&log.writer) {
+            if need > inventory.root.collected.get(&log.writer) {
                 verdict.former.push((log.writer.clone(), need));
             }
         }

@@ -12,7 +12,7 @@ use skald_model::{CommitVector, Timestamp};
 use crate::jobs::{Context, FlawSearch, find_incomplete};
 
 /// The reads before a fold is planned.
-pub(crate) struct Survey {
+pub(crate) struct Observation {
     /// The heads seen in gossip.
     pub(crate) heads: CommitVector,
     pub(crate) lists_writers: bool,
@@ -29,7 +29,7 @@ pub(crate) struct Findings {
     pub(crate) incomplete: Result<Vec<Entry>, CatalogError>,
 }
 
-impl Survey {
+impl Observation {
     /// Refreshes the root. Returns `None` if the caller still has to [`read`](Self::read).
     pub(crate) async fn refresh_and_read(&self, context: &mut Context) -> Result<Option<Findings>, CatalogError> {
         let is_fresh = context.state.catch_up().await;

@@ -10,7 +10,7 @@ use crate::{client::Catalog, error::CatalogError, head::HeadRecord, keys, root::
 const SEAL_BYTES_MAX: u64 = 128;
 
 /// The newest root and some logs.
-pub(super) struct Survey {
+pub(super) struct Inventory {
     pub(super) root: Root,
     /// Oldest first.
     pub(super) logs: Vec<StoredLog>,
@@ -31,7 +31,7 @@ pub(super) struct StoredLog {
     pub(super) next_flush_id: Option<u128>,
 }
 
-impl Survey {
+impl Inventory {
     /// Reads the logs of these writers, which are given with their last commits.
     pub(super) async fn take(catalog: &Catalog, writers: &[(Writer, u64)]) -> Result<Self, CatalogError> {
         let mut logs = Vec::new();
