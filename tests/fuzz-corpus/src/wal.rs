@@ -35,7 +35,7 @@ fn in_a_file(body: &[u8]) {
     }
     let mut upto = 0;
     for found in found {
-        if let Found::Skipped(range) | Found::TornTail(range) = found {
+        if let Found::Skipped(range) | Found::TornWrite(range) = found {
             assert!(upto <= range.start && range.start < range.end && range.end <= file.len());
             upto = range.end;
         }

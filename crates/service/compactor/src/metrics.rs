@@ -34,8 +34,8 @@ pub(crate) struct CompactorMetrics {
     pub(crate) seals: Counter,
     pub(crate) deleted: Counter,
     pub(crate) generation: Gauge,
-    pub(crate) tail_objects: Gauge,
-    pub(crate) tail_age: Gauge,
+    pub(crate) unfolded_objects: Gauge,
+    pub(crate) unfolded_age: Gauge,
     pub(crate) merge_backlog: Gauge,
     pub(crate) helped_rows: Counter,
     oldest_line_age: Gauge,
@@ -48,7 +48,7 @@ pub(crate) struct CompactorMetrics {
 
 impl CompactorMetrics {
     pub(crate) fn register(registry: &mut Registry) -> Self {
-        let tail_age = "Seconds for which the oldest flushed object has been waiting for a fold";
+        let unfolded_age = "Seconds for which the oldest flushed object has been waiting for a fold";
         let losses = "Lost or damaged objects and write-ahead logs, by state. Settled ones count for a day";
         Self {
             folds: registry.metric("skald_compactor_folds", "Folds committed"),
@@ -73,8 +73,8 @@ impl CompactorMetrics {
             deleted: registry
                 .metric("skald_compactor_deleted_objects", "Objects deleted because only expired roots named them"),
             generation: registry.metric("skald_compactor_generation", "Newest root generation known"),
-            tail_objects: registry.metric("skald_compactor_tail_objects", "Flushed objects waiting for a fold"),
-            tail_age: registry.metric("skald_compactor_tail_age_seconds", tail_age),
+            unfolded_objects: registry.metric("skald_compactor_tail_objects", "Flushed objects waiting for a fold"),
+            unfolded_age: registry.metric("skald_compactor_tail_age_seconds", unfolded_age),
             merge_backlog: registry
                 .metric("skald_compactor_merge_backlog_bytes", "Stored bytes that are due to be merged"),
             helped_rows: registry.metric("skald_compactor_helped_rows", "Rows merged for the jobs of other compactors"),
@@ -119,7 +119,7 @@ impl CompactorMetrics {
 
     /// Resets the backlog of a compactor without a share.
     pub(crate) fn stop_working(&self) {
-        for gauge in [&self.tail_age, &self.tail_objects, &self.merge_backlog, &self.clock_doubt] {
+        for gauge in [&self.unfolded_age, &self.unfolded_objects, &self.merge_backlog, &self.clock_doubt] {
             gauge.set(0);
         }
     }

@@ -13,7 +13,7 @@ use std::{
 use futures::future::join;
 use parking_lot::Mutex;
 use skald_catalog::{
-    Catalog, CatalogError, Change, CommitId, Content, LogObject, RootCursor, RootOutcome, TailItem, View, age, keys,
+    Catalog, CatalogError, Change, CommitId, Content, LogObject, RootCursor, RootOutcome, UnfoldedItem, View, age, keys,
 };
 use skald_model::{CommitVector, Timestamp, Writer};
 use skald_runtime::{Clock, MonotonicClock};
@@ -34,9 +34,9 @@ pub(crate) struct CatalogState {
     writers: BTreeSet<Writer>,
     /// Schedule for listing the registered writers.
     writers_probe: Schedule,
-    /// Time at which each object of the tail was first seen.
+    /// Time at which each object of the unfolded logs was first seen.
     first_seen: HashMap<(Writer, u64), Duration>,
-    /// The bucket's time of each object of the tail that was listed. Unlike `first_seen`, it outlasts a restart.
+    /// The bucket's time of each object of the unfolded logs that was listed. Unlike `first_seen`, it outlasts a restart.
     written: HashMap<(Writer, u64), Timestamp>,
     /// Whether the logs have been listed since the start.
     has_listed_logs: bool,
@@ -129,7 +129,7 @@ impl CatalogState {
     }
 
     /// Whether a damaged object keeps a log from being folded to its end.
-    pub(crate) fn has_damaged_tail(&self) -> bool {
+    pub(crate) fn has_damaged_unfolded_object(&self) -> bool {
         !self.first_damaged().is_empty()
     }
 
@@ -141,12 +141,12 @@ impl CatalogState {
     }
 
     /// The log objects that a fold can take, with their sizes and ages.
-    pub(crate) fn tail_items(&self) -> Vec<TailItem> {
+    pub(crate) fn unfolded_items(&self) -> Vec<UnfoldedItem> {
         let now = self.clock.now();
         let wall_time = Timestamp(self.wall_clock.now_ns());
         let mut items = Vec::new();
         let first_damaged = self.first_damaged();
-        for (writer, seq, object) in self.view.tail() {
+        for (writer, seq, object) in self.view.unfolded() {
             if first_damaged.get(writer).is_some_and(|&damaged| seq >= damaged) {
                 continue;
             }
@@ -154,7 +154,7 @@ impl CatalogState {
             let position = (writer.clone(), seq);
             let since_seen = self.first_seen.get(&position).map(|&at| now.saturating_sub(at));
             let since_written = self.written.get(&position).map(|&at| age(at, wall_time));
-            items.push(TailItem {
+            items.push(UnfoldedItem {
                 writer: writer.clone(),
                 seq,
                 bytes: sections.map(|section| section.stored_bytes).sum(),
@@ -313,10 +313,10 @@ impl CatalogState {
         }
     }
 
-    pub(crate) fn report_tail(&self) {
+    pub(crate) fn report_unfolded(&self) {
         let now = self.clock.now();
         let oldest = self.first_seen.values().min().map_or(Duration::ZERO, |&at| now.saturating_sub(at));
-        self.metrics.tail_age.set(oldest.as_secs() as i64);
-        self.metrics.tail_objects.set(self.view.tail_size().0 as i64);
+        self.metrics.unfolded_age.set(oldest.as_secs() as i64);
+        self.metrics.unfolded_objects.set(self.view.unfolded_size().0 as i64);
     }
 }

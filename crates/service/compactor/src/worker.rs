@@ -127,7 +127,7 @@ impl Worker {
         Box::pin(self.context.time.prepare()).await;
         let outcome = Box::pin(self.run_jobs(scope)).await;
         if self.lane == Lane::Fold {
-            self.context.state.report_tail();
+            self.context.state.report_unfolded();
             if self.context.division.is_leader {
                 self.context.metrics.losses(&self.context.state.view().root().losses);
             }
@@ -254,7 +254,7 @@ impl Worker {
             Some(findings) => findings,
             None => Box::pin(observation.read(context)).await,
         };
-        context.state.report_tail();
+        context.state.report_unfolded();
         Ok(findings)
     }
 

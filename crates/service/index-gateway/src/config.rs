@@ -20,7 +20,7 @@ pub struct GatewayConfig {
     pub entry_bytes_max: u64,
     /// Memory limit in bytes for the directories of unfolded objects. Beyond it, those with the oldest rows are read
     /// from the bucket on demand.
-    pub tail_bytes_max: u64,
+    pub unfolded_bytes_max: u64,
 }
 
 /// Enough for two thirds of a year at 1 TB a day.
@@ -28,7 +28,7 @@ const ENTRY_BYTES_MAX: u64 = 64 << 20;
 
 /// Enough for two hours of flushes by six ingesters with a thousand tenants each. Running compactors are seconds
 /// behind.
-const TAIL_BYTES_MAX: u64 = 64 << 20;
+const UNFOLDED_BYTES_MAX: u64 = 64 << 20;
 
 impl Default for GatewayConfig {
     fn default() -> Self {
@@ -37,7 +37,7 @@ impl Default for GatewayConfig {
             log_probe: Duration::from_secs(300),
             grace: GRACE,
             entry_bytes_max: ENTRY_BYTES_MAX,
-            tail_bytes_max: TAIL_BYTES_MAX,
+            unfolded_bytes_max: UNFOLDED_BYTES_MAX,
         }
     }
 }

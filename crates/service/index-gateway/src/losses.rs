@@ -21,8 +21,8 @@ pub(crate) fn lost_replicas(
     let root = view.root();
     // Folded sections stay in the view, so a query fails on them only if it reads them.
     let recorded = root.losses.iter().filter(|loss| loss.state.lacks_rows() && !loss.subject.is_folded());
-    let in_tail = view.lost().filter(|(position, _)| !root.has_given_up(position)).map(|(_, loss)| loss);
-    let losses: Vec<&LossRecord> = recorded.chain(in_tail).chain(unreadable).collect();
+    let unfolded = view.lost().filter(|(position, _)| !root.has_given_up(position)).map(|(_, loss)| loss);
+    let losses: Vec<&LossRecord> = recorded.chain(unfolded).chain(unreadable).collect();
     let mut writers = BTreeSet::new();
     for loss in &losses {
         for extent in &loss.extents {

@@ -17,8 +17,8 @@ pub(crate) struct GatewayMetrics {
     pub(crate) background_failures: Counter,
     pub(crate) damaged_objects: Counter,
     pub(crate) generation: Gauge,
-    tail_objects: Gauge,
-    tail_sections: Gauge,
+    unfolded_objects: Gauge,
+    unfolded_sections: Gauge,
 }
 
 impl GatewayMetrics {
@@ -42,17 +42,17 @@ impl GatewayMetrics {
         let help = "Missing or damaged objects that this gateway or its queriers found first";
         registry.register("damaged_objects", help, metrics.damaged_objects.clone());
         registry.register("generation", "Root generation of the view", metrics.generation.clone());
-        registry.register("tail_objects", "Flushed objects held above the root", metrics.tail_objects.clone());
+        registry.register("tail_objects", "Flushed objects held above the root", metrics.unfolded_objects.clone());
         registry.register(
             "tail_sections",
             "Sections of flushed objects held above the root",
-            metrics.tail_sections.clone(),
+            metrics.unfolded_sections.clone(),
         );
         metrics
     }
 
-    pub(crate) fn tail(&self, (objects, sections): (usize, usize)) {
-        self.tail_objects.set(objects as i64);
-        self.tail_sections.set(sections as i64);
+    pub(crate) fn unfolded(&self, (objects, sections): (usize, usize)) {
+        self.unfolded_objects.set(objects as i64);
+        self.unfolded_sections.set(sections as i64);
     }
 }

@@ -37,7 +37,7 @@ pub(crate) struct ShardReader {
     clock: MonotonicClock,
     grace: Duration,
     /// Bytes of memory for directories of flushed objects.
-    tail_bytes_max: u64,
+    unfolded_bytes_max: u64,
     view: RwLock<View>,
     pub(crate) deletes: Deletes,
     cursor: Mutex<RootCursor>,
@@ -60,7 +60,7 @@ impl ShardReader {
         reports: mpsc::Sender<LossRecord>,
         metrics: GatewayMetrics,
     ) -> Result<Self, CatalogError> {
-        let GatewayConfig { grace, tail_bytes_max, .. } = *config;
+        let GatewayConfig { grace, unfolded_bytes_max, .. } = *config;
         let writers = catalog.writers().await?;
         let mut cursor = RootCursor::new(catalog.clone(), clock.clone(), grace);
         let confirmed_ms = AtomicU64::new(clock.now().as_millis() as u64);
@@ -71,7 +71,7 @@ impl ShardReader {
             catalog,
             clock,
             grace,
-            tail_bytes_max,
+            unfolded_bytes_max,
             view: RwLock::new(View::new(content)),
             deletes,
             cursor: Mutex::new(cursor),
@@ -141,8 +141,8 @@ impl ShardReader {
     pub(crate) fn insert(&self, position: &LogPosition, object: LogObject) {
         let mut view = self.view.write();
         view.insert(&position.writer, position.seq, object);
-        view.leave_out(self.tail_bytes_max);
-        self.metrics.tail(view.tail_size());
+        view.leave_out(self.unfolded_bytes_max);
+        self.metrics.unfolded(view.unfolded_size());
     }
 
     /// Advances the view until it covers `need` and its root's objects cannot have been garbage-collected.
@@ -261,7 +261,7 @@ impl ShardReader {
         self.deletes.follow(&self.catalog, content.root()).await?;
         let mut view = self.view.write();
         view.install(content);
-        self.metrics.tail(view.tail_size());
+        self.metrics.unfolded(view.unfolded_size());
         self.metrics.generation.set(view.root().generation as i64);
         self.confirmed_ms.store(now, Ordering::Relaxed);
         Ok(())

@@ -349,7 +349,7 @@ async fn directories_beyond_the_memory_limit_are_read_on_demand() {
     for (id, seq, tenants) in [("a", 2, &["t", "u"][..]), ("b", 1, &["u"]), ("b", 2, &["t"])] {
         cluster.flush(id, seq, tenants).await;
     }
-    let config = GatewayConfig { tail_bytes_max: 0, ..GatewayConfig::default() };
+    let config = GatewayConfig { unfolded_bytes_max: 0, ..GatewayConfig::default() };
     let gateway = cluster.starting_with(cluster.store.clone(), config);
     gateway.opened().await;
     for (tenant, expect) in [("t", vec![log("a", 1), log("a", 2), log("b", 2)]), ("u", vec![log("a", 2), log("b", 1)])]

@@ -65,10 +65,10 @@ impl Merge<'_> {
         let Self { repository, selection, source, .. } = self;
         let mut merged = Merged { faults: source.faults.clone(), ..Merged::default() };
         self.live.carry_over_deletes(repository, &source.root, &selection.undo).await?;
-        self.live.read_tail(selection).await?;
+        self.live.read_unfolded(selection).await?;
         cure::put_back(repository, source, selection, &mut self.live, &mut merged).await?;
         if !merged.cured.is_empty() {
-            self.live.read_tail(selection).await?;
+            self.live.read_unfolded(selection).await?;
         }
 
         let copies = &source.manifest.objects;

@@ -22,7 +22,7 @@ use crate::{
     page::{self, EntryTable, PageRef},
     root::Root,
     seal,
-    view::{LogObject, TailObject, View},
+    view::{LogObject, UnfoldedObject, View},
 };
 
 /// Concurrent reads of pages and directories. A cold start reads all pages, and a bucket serves this many in parallel.
@@ -242,7 +242,7 @@ impl Catalog {
         let Some(LogObject::Flushed(directory)) = self.log_object(&writer, seq).await? else {
             return Err(CatalogError::Missing { key: keys::log_key(&writer, seq) });
         };
-        let object = TailObject::new(&writer, seq, directory);
+        let object = UnfoldedObject::new(&writer, seq, directory);
         Ok(object.find(tenant, range).map(|section| Entry::new(object.object.clone(), section.clone())).collect())
     }
 

@@ -86,8 +86,8 @@ pub use mend::{Flaw, FlawKind};
 pub use outline::Registration;
 pub use page::{EntryTable, PageRef, decode_page, encode_page, read_page};
 pub use plan::{
-    FoldPolicy, MergeGroup, MergeJob, MergePolicy, MergeReason, TailItem, by_object, day_of, dead_bytes, kept_after,
-    plan_days, plan_fold, plan_merges, plan_moves, raise_cutoffs,
+    FoldPolicy, MergeGroup, MergeJob, MergePolicy, MergeReason, UnfoldedItem, by_object, day_of, dead_bytes,
+    kept_after, plan_days, plan_fold, plan_merges, plan_moves, raise_cutoffs,
 };
 pub use repair::{Action, Repair, Step};
 pub use retired::decode_seal_archive;
@@ -96,4 +96,4 @@ pub use seal::{decode_seal, encode_seal, is_seal};
 pub use spill::{DELTA_BYTES_MAX, PAGE_BYTES_MAX, needs_spill, spill, touched_pages};
 pub use time_record::{Postdated, TimeRecord};
 pub use usage::Stored;
-pub use view::{LogObject, TailObject, View, ViewSection};
+pub use view::{LogObject, UnfoldedObject, View, ViewSection};

@@ -29,7 +29,7 @@ const LEFT_OUT: &str = "only readers leave directories out, and they use `sectio
 
 /// One flushed object above `consumed`.
 #[derive(Clone, Debug)]
-pub struct TailObject {
+pub struct UnfoldedObject {
     /// Key of the object.
     pub object: Arc<str>,
     /// Its sections.
@@ -48,7 +48,7 @@ pub enum LogObject {
 
 #[derive(Clone, Debug)]
 enum Slot {
-    Flushed(Arc<TailObject>),
+    Flushed(Arc<UnfoldedObject>),
     /// A flushed object whose directory is not in memory, with the timestamps of its first and last row.
     LeftOut(Timestamp, Timestamp),
     /// A flushed object that is missing or has no readable directory.
@@ -75,7 +75,7 @@ pub struct View {
 }
 
 impl View {
-    /// Creates a view of `content` with an empty tail.
+    /// Creates a view of `content` with an empty unfolded logs.
     pub fn new(content: Arc<Content>) -> Self {
         Self { content, logs: BTreeMap::new() }
     }
@@ -113,7 +113,7 @@ impl View {
             return;
         }
         let slot = match object {
-            LogObject::Flushed(directory) => Slot::Flushed(Arc::new(TailObject::new(writer, seq, directory))),
+            LogObject::Flushed(directory) => Slot::Flushed(Arc::new(UnfoldedObject::new(writer, seq, directory))),
             LogObject::Seal => Slot::Seal,
         };
         self.logs.entry(writer.clone()).or_default().insert(seq, slot);
@@ -170,7 +170,7 @@ impl View {
 
     /// The objects above `consumed` up to each log's first gap, in log order. A SEAL appears as `None`. Lost
     /// objects do not appear.
-    pub fn tail(&self) -> impl Iterator<Item = (&Writer, u64, Option<&Arc<TailObject>>)> {
+    pub fn unfolded(&self) -> impl Iterator<Item = (&Writer, u64, Option<&Arc<UnfoldedObject>>)> {
         self.logs.iter().flat_map(|(writer, log)| {
             let head = self.head(writer);
             let contiguous = log.range(..=head);
@@ -204,7 +204,7 @@ impl View {
     /// Leaves out directories, oldest rows first, until the rest take about `bytes` at most. The covered positions do
     /// not change.
     pub fn leave_out(&mut self, bytes: u64) {
-        let mut surplus = (self.tail_size().1 as u64).saturating_sub(bytes / SECTION_BYTES);
+        let mut surplus = (self.unfolded_size().1 as u64).saturating_sub(bytes / SECTION_BYTES);
         if surplus == 0 {
             return;
         }
@@ -230,12 +230,12 @@ impl View {
     }
 
     /// Numbers of flushed objects and sections in memory above `consumed`.
-    pub fn tail_size(&self) -> (usize, usize) {
+    pub fn unfolded_size(&self) -> (usize, usize) {
         self.flushed()
             .fold((0, 0), |(objects, sections), object| (objects + 1, sections + object.directory.sections.len()))
     }
 
-    pub(crate) fn flushed(&self) -> impl Iterator<Item = &Arc<TailObject>> {
+    pub(crate) fn flushed(&self) -> impl Iterator<Item = &Arc<UnfoldedObject>> {
         self.logs.values().flat_map(BTreeMap::values).filter_map(|slot| match slot {
             Slot::Flushed(object) => Some(object),
             Slot::LeftOut(..) | Slot::Lost(_) | Slot::Seal => None,
@@ -254,7 +254,7 @@ impl Slot {
     }
 }
 
-impl TailObject {
+impl UnfoldedObject {
     pub(crate) fn new(writer: &Writer, seq: u64, directory: Arc<Directory>) -> Self {
         let mut by_tenant: HashMap<TenantId, Vec<u32>> = HashMap::new();
         for (i, section) in directory.sections.iter().enumerate() {

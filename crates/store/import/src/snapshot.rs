@@ -17,13 +17,13 @@ use crate::{append::deletes_applied, context::Context, error::Result, part::day_
 /// Logs read concurrently.
 const LOG_READS_MAX: usize = 8;
 
-/// The catalog and the unfolded tail, as far as they concern one day.
+/// The catalog and the unfolded unfolded logs, as far as they concern one day.
 pub(crate) struct Snapshot {
     day: Stretch,
     content: Arc<Content>,
     /// The delete requests of the root, and those that it has dropped.
     requests: Vec<DeleteRequest>,
-    tail: HashMap<TenantId, Vec<Entry>>,
+    unfolded: HashMap<TenantId, Vec<Entry>>,
 }
 
 /// A tenant's window that imported rows are written to.
@@ -59,7 +59,7 @@ impl Target {
 }
 
 impl Snapshot {
-    /// Reads the tail above `content`.
+    /// Reads the unfolded logs above `content`.
     pub(crate) async fn take(
         catalog: &Catalog,
         content: Arc<Content>,
@@ -70,11 +70,11 @@ impl Snapshot {
         let writers = retry(async || catalog.writers().await).await?;
         let open_logs = writers.iter().filter(|writer| !root.ended.contains(*writer));
         let reads = open_logs.map(|writer| read_log(catalog, writer, root.consumed.get(writer), day));
-        let mut tail: HashMap<_, Vec<_>> = HashMap::new();
+        let mut unfolded: HashMap<_, Vec<_>> = HashMap::new();
         for entry in stream::iter(reads).buffered(LOG_READS_MAX).try_concat().await? {
-            tail.entry(entry.tenant().clone()).or_default().push(entry);
+            unfolded.entry(entry.tenant().clone()).or_default().push(entry);
         }
-        Ok(Self { day, content, requests, tail })
+        Ok(Self { day, content, requests, unfolded })
     }
 
     /// The windows of a tenant's day, newest first. `bytes` is the uncompressed size to import.
@@ -96,7 +96,7 @@ impl Snapshot {
         };
         let window_ns = if is_one_window { day_ns } else { WINDOW_NS };
 
-        entries.extend(self.tail.get(tenant).into_iter().flatten());
+        entries.extend(self.unfolded.get(tenant).into_iter().flatten());
         let mut compared = CommitVector::new();
         entries.iter().for_each(|entry| compared.merge(&entry.section.sources));
         let (compared, retention) = (Arc::new(compared), context.skald_retention(tenant)?);

@@ -30,9 +30,9 @@ pub struct FileReport {
     pub skipped: u64,
     /// Total size of those regions.
     pub skipped_bytes: u64,
-    /// Size of the torn tail that was truncated.
+    /// Size of the torn write that was truncated.
     pub torn_bytes: u64,
-    /// Set unless the file is whole, apart from a torn tail.
+    /// Set unless the file is whole, apart from a torn write.
     pub damage: Option<Damage>,
 }
 
@@ -60,10 +60,10 @@ pub(crate) fn examine(
         let Some(found) = scan.next() else { break };
         match found {
             Found::Record(record) => records.push((record, start..scan.offset())),
-            Found::TornTail(range) if range.start >= indexed_end && !record::was_whole(content, range.start) => {
+            Found::TornWrite(range) if range.start >= indexed_end && !record::was_whole(content, range.start) => {
                 report.torn_bytes = range.len() as u64;
             }
-            Found::TornTail(range) | Found::Skipped(range) | Found::Unknown { range, .. } => damaged.push(range),
+            Found::TornWrite(range) | Found::Skipped(range) | Found::Unknown { range, .. } => damaged.push(range),
         }
     }
     report.records = records.len() as u64;

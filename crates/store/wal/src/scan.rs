@@ -1,6 +1,6 @@
-//! Scanning of a whole file, which yields records, damaged regions and a torn tail.
+//! Scanning of a whole file, which yields records, damaged regions and a torn write.
 //!
-//! A crash can leave only the last write incomplete, so invalid bytes at the end of the file may be a torn tail. Invalid
+//! A crash can leave only the last write incomplete, so invalid bytes at the end of the file may be a torn write. Invalid
 //! bytes before a valid record are damage, such as a bad sector or a bug. The records after them are kept.
 
 use std::ops::Range;
@@ -50,7 +50,7 @@ pub enum Found {
         kind: u8,
     },
     /// Invalid bytes at the end, as a write leaves them that a crash interrupted.
-    TornTail(Range<usize>),
+    TornWrite(Range<usize>),
 }
 
 /// Iterator over the content of one file.
@@ -104,7 +104,7 @@ impl Iterator for Scan {
         Some(match (error, next) {
             (DecodeError::Unknown { version, kind }, _) => Found::Unknown { range, version, kind },
             (_, Some(_)) => Found::Skipped(range),
-            (_, None) => Found::TornTail(range),
+            (_, None) => Found::TornWrite(range),
         })
     }
 }
@@ -138,13 +138,13 @@ mod tests {
             Found::Record(r) => r.id.number.to_string(),
             Found::Skipped(_) => "skipped".to_owned(),
             Found::Unknown { .. } => "unknown".to_owned(),
-            Found::TornTail(_) => "torn".to_owned(),
+            Found::TornWrite(_) => "torn".to_owned(),
         });
         assert_eq!(found.collect::<Vec<_>>().join(" "), expect);
     }
 
     #[test]
-    fn damage_is_skipped_and_a_torn_tail_cut() {
+    fn damage_is_skipped_and_a_torn_write_cut() {
         check(|_, _| {}, "1 2 3");
         check(|f, e| f.truncate(e[2]), "1 2");
         check(|f, e| f.truncate(e[3] - 1), "1 2 torn");

@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, time::Duration};
 
-use skald_catalog::{Entry, FoldPolicy, MergeGroup, MergePolicy, TailItem, WINDOW_NS, plan_fold, plan_merges};
+use skald_catalog::{Entry, FoldPolicy, MergeGroup, MergePolicy, UnfoldedItem, WINDOW_NS, plan_fold, plan_merges};
 use skald_model::{CommitVector, Timestamp};
 use skald_segment::{SectionEntry, is_worth_adopting};
 
@@ -36,7 +36,7 @@ impl Window {
             let now = TODAY + minute * MINUTE;
             for compactor in 0..load.compactors {
                 while let Some(upto) =
-                    plan_fold(&flushes.tail(load, compactor, &consumed, now), false, &FoldPolicy::default())
+                    plan_fold(&flushes.unfolded(load, compactor, &consumed, now), false, &FoldPolicy::default())
                 {
                     window.fold(load, &flushes, &consumed, &upto, now);
                     consumed.merge(&upto);
@@ -114,16 +114,21 @@ impl Flushes {
         TODAY + seq as i64 * self.period
     }
 
-    fn tail(&self, load: &Load, compactor: usize, consumed: &CommitVector, now: i64) -> Vec<TailItem> {
+    fn unfolded(&self, load: &Load, compactor: usize, consumed: &CommitVector, now: i64) -> Vec<UnfoldedItem> {
         let head = ((now - TODAY).min(WINDOW_NS) / self.period) as u64;
-        let mut tail = Vec::new();
+        let mut unfolded = Vec::new();
         for writer in load.writers.iter().skip(compactor).step_by(load.compactors) {
             for seq in consumed.get(writer) + 1..=head {
                 let age = Duration::from_nanos((now - self.time(seq)) as u64);
-                tail.push(TailItem { writer: writer.clone(), seq, bytes: self.raw_bytes as u64 / COMPRESSION, age });
+                unfolded.push(UnfoldedItem {
+                    writer: writer.clone(),
+                    seq,
+                    bytes: self.raw_bytes as u64 / COMPRESSION,
+                    age,
+                });
             }
         }
-        tail
+        unfolded
     }
 }
 

@@ -22,7 +22,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let parts = GatewayParts {
         config: GatewayConfig {
             entry_bytes_max: config.entry_bytes_max.min(cached_max),
-            tail_bytes_max: config.tail_bytes_max.min(cached_max),
+            unfolded_bytes_max: config.unfolded_bytes_max.min(cached_max),
             ..config
         },
         store: process.store().await?,

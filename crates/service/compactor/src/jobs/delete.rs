@@ -235,7 +235,7 @@ impl DeleteJob {
         let mut done: Vec<_> = due.iter().filter(|request| time.created(request) <= settled_before).cloned().collect();
         if !done.is_empty() {
             Box::pin(context.state.observe(&context.division, &neighbours.heads(), forced)).await?;
-            done.retain(|request| !overlaps_tail(context.state.view(), request));
+            done.retain(|request| !overlaps_unfolded(context.state.view(), request));
         }
         if let Some(moved) = self.dead_sections.evacuate(context, &done).await? {
             return Ok(Some(moved));
@@ -277,8 +277,9 @@ fn concerns(request: &DeleteRequest, section: &SectionEntry) -> bool {
 }
 
 /// Whether an unfolded section may hold rows of `request`.
-fn overlaps_tail(view: &View, request: &DeleteRequest) -> bool {
-    let mut sections = view.tail().filter_map(|(_, _, object)| object).flat_map(|object| &object.directory.sections);
+fn overlaps_unfolded(view: &View, request: &DeleteRequest) -> bool {
+    let mut sections =
+        view.unfolded().filter_map(|(_, _, object)| object).flat_map(|object| &object.directory.sections);
     sections.any(|section| concerns(request, section))
 }
 

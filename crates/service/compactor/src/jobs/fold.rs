@@ -18,13 +18,13 @@ use crate::{
 /// Time from finding copies to their fold. Further replicas flush meanwhile, and copies in different folds stay until a merge.
 const COPIES_DELAY: Duration = Duration::from_secs(30);
 
-/// Folds the tail. The catalog records how far each log is consumed.
+/// Folds the unfolded logs. The catalog records how far each log is consumed.
 pub(crate) struct FoldJob {
     policy: FoldPolicy,
     watch: CopyWatch,
 }
 
-/// What is known about copies in the tail since the last fold.
+/// What is known about copies in the unfolded logs since the last fold.
 #[derive(Default)]
 struct CopyWatch {
     probe: CopyProbe,
@@ -33,7 +33,7 @@ struct CopyWatch {
 }
 
 impl CopyWatch {
-    /// Probes the new objects of the tail. Returns whether copies call for a fold.
+    /// Probes the new objects of the unfolded logs. Returns whether copies call for a fold.
     async fn is_due(&mut self, context: &Context) -> bool {
         let now = context.clock.now();
         if let Some(found_at) = self.found_at {
@@ -48,14 +48,14 @@ impl CopyWatch {
         false
     }
 
-    /// Returns the sections that are not probed yet, once the tail has more than one writer.
+    /// Returns the sections that are not probed yet, once the unfolded logs has more than one writer.
     fn new_sections(&mut self, view: &View, division: &Division) -> Vec<Input> {
         let mut new = Vec::new();
-        let mut writers = view.tail().map(|(writer, ..)| writer).filter(|writer| division.owns_log(writer));
+        let mut writers = view.unfolded().map(|(writer, ..)| writer).filter(|writer| division.owns_log(writer));
         if writers.next().is_none_or(|first| writers.all(|writer| writer == first)) {
             return new;
         }
-        for (writer, seq, object) in view.tail() {
+        for (writer, seq, object) in view.unfolded() {
             if let Some(object) = object.filter(|_| seq > self.probed.get(writer) && division.owns_log(writer)) {
                 let sections = object.directory.sections.iter();
                 new.extend(sections.map(|section| Input::from(Entry::flushed(&object.object, section))));
@@ -78,16 +78,16 @@ impl FoldJob {
         forced: bool,
     ) -> Result<Option<FoldSummary>, CompactError> {
         // Healing waits for the objects before a damaged one.
-        let forced = forced || context.state.has_damaged_tail();
+        let forced = forced || context.state.has_damaged_unfolded_object();
         self.policy.job_bytes_max = context.config.policy.job_bytes_max;
-        let mut tail = context.state.tail_items();
-        tail.retain(|item| context.division.owns_log(&item.writer));
-        let mut planned = plan_fold(&tail, forced, &self.policy);
+        let mut unfolded = context.state.unfolded_items();
+        unfolded.retain(|item| context.division.owns_log(&item.writer));
+        let mut planned = plan_fold(&unfolded, forced, &self.policy);
         if planned.is_none() {
             if !Box::pin(self.watch.is_due(context)).await {
                 return Ok(None);
             }
-            planned = plan_fold(&tail, true, &self.policy);
+            planned = plan_fold(&unfolded, true, &self.policy);
         }
         self.watch = CopyWatch::default();
         let Some(upto) = planned else { return Ok(None) };
@@ -113,7 +113,7 @@ impl FoldJob {
     }
 }
 
-/// The part of the tail that one fold consumes.
+/// The part of the unfolded logs that one fold consumes.
 struct FoldInput {
     /// One group per tenant and window, or per tenant and day.
     groups: Vec<Group>,
@@ -123,14 +123,14 @@ struct FoldInput {
 }
 
 impl FoldInput {
-    /// Groups the sections in the tail of `view` up to the positions `upto`.
+    /// Groups the sections in the unfolded logs of `view` up to the positions `upto`.
     fn select(view: &View, upto: &CommitVector, now: Timestamp, policy: &MergePolicy) -> Self {
-        let flushed = view.tail().filter(|(writer, seq, _)| *seq <= upto.get(writer)).filter_map(|item| item.2);
+        let flushed = view.unfolded().filter(|(writer, seq, _)| *seq <= upto.get(writer)).filter_map(|item| item.2);
         let flushed = flushed.flat_map(|object| &object.directory.sections);
         let days = plan_days(flushed, view.content().entries(), now, policy);
         let (mut objects, mut ended) = (0, Vec::new());
         let mut inputs: BTreeMap<SectionKey, Vec<Input>> = BTreeMap::new();
-        for (writer, _, object) in view.tail().filter(|(writer, seq, _)| *seq <= upto.get(writer)) {
+        for (writer, _, object) in view.unfolded().filter(|(writer, seq, _)| *seq <= upto.get(writer)) {
             let Some(object) = object else {
                 ended.push(writer.clone());
                 continue;

@@ -64,7 +64,7 @@ impl HealJob {
             Err(error) => return Err(error.into()),
         };
         let is_recorded = recorded(context, &object).is_some_and(|loss| loss.state.lacks_rows());
-        if is_recorded && !context.state.has_damaged_tail() && self.versions.get(&object) == Some(&version) {
+        if is_recorded && !context.state.has_damaged_unfolded_object() && self.versions.get(&object) == Some(&version) {
             return Ok(None);
         }
         let summary = match keys::parse_log_key(&object) {

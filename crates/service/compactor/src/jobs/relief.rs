@@ -190,7 +190,7 @@ async fn take(
     let has_limit = context.disk_policy().limit > 0;
     match step {
         Step::Shrink => shrink::run(context, disk).await,
-        Step::Fold if has_limit || tail_has_expired_rows(context, now.trusted) => {
+        Step::Fold if has_limit || has_expired_unfolded_rows(context, now.trusted) => {
             let mut fold = FoldJob::new(&context.config);
             fold.run(context, true).await
         }
@@ -216,7 +216,7 @@ async fn take(
 }
 
 fn flushed_sections(context: &Context) -> impl Iterator<Item = Entry> {
-    let objects = context.state.view().tail().filter_map(|(_, _, object)| object);
+    let objects = context.state.view().unfolded().filter_map(|(_, _, object)| object);
     objects.flat_map(|object| object.directory.sections.iter().map(|section| Entry::flushed(&object.object, section)))
 }
 
@@ -225,7 +225,7 @@ fn stored_sections(context: &Context) -> Vec<Entry> {
     context.state.view().content().entries().cloned().chain(flushed_sections(context)).collect()
 }
 
-fn tail_has_expired_rows(context: &Context, now: Timestamp) -> bool {
+fn has_expired_unfolded_rows(context: &Context, now: Timestamp) -> bool {
     let rules = context.rules();
     flushed_sections(context).any(|entry| {
         fate(&entry, &rules.retention(entry.tenant()), now) != Fate::Kept

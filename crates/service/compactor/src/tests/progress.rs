@@ -125,7 +125,7 @@ async fn a_forced_round_ends_although_folds_keep_coming() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_time_before_a_start_counts_towards_the_age_of_the_tail() {
+async fn the_time_before_a_start_counts_towards_the_age_of_unfolded_objects() {
     // minutes since the flush, which are negative if its clock was ahead | whether the first round folds
     for (minutes, expect) in [(59, false), (60, true), (-5, false), (-600_000, true)] {
         let written = Clock::fixed((NOW_MS as i64 - minutes * 60_000) * 1_000_000);

@@ -31,7 +31,7 @@ async fn every_section_counts_once_wherever_the_catalog_names_it() {
         oldest_ns,
     });
     for memory in [0, 1 << 30] {
-        let config = GatewayConfig { entry_bytes_max: memory, tail_bytes_max: memory, ..GatewayConfig::default() };
+        let config = GatewayConfig { entry_bytes_max: memory, unfolded_bytes_max: memory, ..GatewayConfig::default() };
         let gateway = cluster.starting_with(cluster.store.clone(), config);
         gateway.opened().await;
         assert_eq!(gateway.stored(pb::StoredRequest::default()).await.unwrap(), expect, "{memory} bytes of memory");

@@ -35,7 +35,7 @@ pub(super) async fn put_back(
     merged: &mut Merged,
 ) -> Result<()> {
     let mut objects: BTreeMap<&str, u64> = BTreeMap::new();
-    for entry in live.content.entries().chain(&live.tail).filter(|entry| selection.overlaps(&entry.section)) {
+    for entry in live.content.entries().chain(&live.unfolded).filter(|entry| selection.overlaps(&entry.section)) {
         objects.insert(&entry.object, entry.section.index.end);
     }
     let writers = live.bucket.call(async || live.bucket.catalog.writers().await).await?;
@@ -61,9 +61,12 @@ pub(super) async fn put_back(
 /// Whether `key` is a flushed object that the cluster still expects.
 fn is_needed_flush(key: &str, root: &Root, writers: &[Writer]) -> bool {
     let Some((writer, seq)) = keys::parse_log_key(key) else { return false };
-    let is_in_tail = writers.contains(&writer) && !root.ended.contains(&writer) && seq > root.consumed.get(&writer);
+    let is_unfolded = writers.contains(&writer) && !root.ended.contains(&writer) && seq > root.consumed.get(&writer);
     let position = LogPosition { writer, seq };
-    root.losses.iter().find(|loss| loss.subject.includes(&position)).map_or(is_in_tail, |loss| !loss.state.is_settled())
+    root.losses
+        .iter()
+        .find(|loss| loss.subject.includes(&position))
+        .map_or(is_unfolded, |loss| !loss.state.is_settled())
 }
 
 async fn check(repository: &Repository, source: &Source, cluster: &Bucket, key: &str) -> Result<Health> {

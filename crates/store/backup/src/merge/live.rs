@@ -19,7 +19,7 @@ pub(super) struct Live {
     pub(super) appender: Appender,
     pub(super) content: Arc<Content>,
     /// The selected sections of unconsumed flushed objects. Folds drop the copies of rows that are flushed later.
-    pub(super) tail: Vec<Entry>,
+    pub(super) unfolded: Vec<Entry>,
     /// Keys of the objects that are lost or damaged. Their rows do not count as present.
     pub(super) unreadable: BTreeSet<String>,
     ledger: DeleteLedger,
@@ -34,7 +34,7 @@ impl Live {
         let content = appender.refresh().await?;
         let ledger = bucket.deletes().await?;
         let backed_up = DeleteLedger::default();
-        Ok(Self { bucket, appender, content, tail: Vec::new(), unreadable: BTreeSet::new(), ledger, backed_up })
+        Ok(Self { bucket, appender, content, unfolded: Vec::new(), unreadable: BTreeSet::new(), ledger, backed_up })
     }
 
     /// Reads the repository's delete requests, returns to the cluster those that it has lost, and cancels those in `undo`.
@@ -70,17 +70,17 @@ impl Live {
     pub(super) async fn refresh(&mut self) -> Result<()> {
         self.content = self.appender.refresh().await?;
         let root = self.content.root();
-        self.tail.retain(|entry| {
+        self.unfolded.retain(|entry| {
             keys::parse_log_key(&entry.object).is_some_and(|(writer, seq)| seq > root.consumed.get(&writer))
         });
         self.bucket.call(async || self.ledger.follow(&self.bucket.catalog, root).await).await
     }
 
     /// Reads each log as far as every reader can: up to its first gap, SEAL or unreadable directory.
-    pub(super) async fn read_tail(&mut self, selection: &Selection) -> Result<()> {
+    pub(super) async fn read_unfolded(&mut self, selection: &Selection) -> Result<()> {
         let catalog = &self.bucket.catalog;
         let root = self.content.root();
-        self.tail.clear();
+        self.unfolded.clear();
         let writers = self.bucket.call(async || catalog.writers().await).await?;
         for writer in writers.iter().filter(|writer| !root.ended.contains(*writer)) {
             for seq in root.consumed.get(writer) + 1.. {
@@ -91,7 +91,7 @@ impl Live {
                 let Some(LogObject::Flushed(directory)) = read.await? else { break };
                 let key: Arc<str> = keys::log_key(writer, seq).into();
                 let selected = directory.sections.iter().filter(|section| selection.overlaps(section));
-                self.tail.extend(selected.map(|section| Entry::new(key.clone(), section.clone())));
+                self.unfolded.extend(selected.map(|section| Entry::new(key.clone(), section.clone())));
             }
         }
         Ok(())
@@ -102,7 +102,7 @@ impl Live {
         let tenant = &section.key.tenant;
         let end = section.tmax.saturating_add(1);
         let flushed =
-            self.tail.iter().filter(|entry| entry.tenant() == tenant && entry.section.overlaps(section.tmin, end));
+            self.unfolded.iter().filter(|entry| entry.tenant() == tenant && entry.section.overlaps(section.tmin, end));
         let all = self.content.find(tenant, section.tmin..end).chain(flushed);
         all.filter(|entry| !self.unreadable.contains(&*entry.object)).cloned().collect()
     }

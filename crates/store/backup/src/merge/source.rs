@@ -43,7 +43,7 @@ impl Source {
         sections.retain(|key, _| manifest.objects.contains_key(key));
 
         let mut source = Self { manifest, root, sections, faults, covers };
-        source.read_tail(repository, selection).await?;
+        source.read_unfolded(repository, selection).await?;
         Ok(source)
     }
 
@@ -53,17 +53,17 @@ impl Source {
         section.sources.iter().all(|(writer, seq)| *writer == without_rows || seq <= self.covers.get(writer))
     }
 
-    async fn read_tail(&mut self, repository: &Repository, selection: &Selection) -> Result<()> {
-        let mut tail = Vec::new();
+    async fn read_unfolded(&mut self, repository: &Repository, selection: &Selection) -> Result<()> {
+        let mut unfolded = Vec::new();
         for (key, copy) in &self.manifest.objects {
             if let Some((writer, seq)) =
                 keys::parse_log_key(key).filter(|(writer, seq)| *seq > self.root.consumed.get(writer))
             {
                 self.covers.raise(&writer, seq);
-                tail.push((key, copy));
+                unfolded.push((key, copy));
             }
         }
-        let reads = stream::iter(tail).map(async |(key, copy)| (key, read_sections(repository, key, copy).await));
+        let reads = stream::iter(unfolded).map(async |(key, copy)| (key, read_sections(repository, key, copy).await));
         let mut reads = reads.buffered(repository.concurrency);
         while let Some((key, read)) = reads.next().await {
             match read? {

@@ -1,6 +1,6 @@
-//! Plans the next fold as a pure function of the tail.
+//! Plans the next fold as a pure function of the unfolded logs.
 //!
-//! Folding waits until the tail is old or large enough, then takes the oldest objects of all writers first. The
+//! Folding waits until the unfolded logs is old or large enough, then takes the oldest objects of all writers first. The
 //! duplicates of a row reach the bucket at about the same time, so they end up in one fold, which deduplicates them.
 
 use std::{collections::HashMap, time::Duration};
@@ -10,10 +10,10 @@ use skald_model::{CommitVector, Writer};
 /// Thresholds and limits of a fold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoldPolicy {
-    /// Age of the tail's oldest object at which a fold begins. A shorter one removes duplicates sooner, and queries
+    /// Age of the unfolded logs's oldest object at which a fold begins. A shorter one removes duplicates sooner, and queries
     /// read fewer objects. A longer one yields fewer, larger segments.
     pub fold_age: Duration,
-    /// Stored bytes in the tail at which a fold begins regardless of age.
+    /// Stored bytes in the unfolded logs at which a fold begins regardless of age.
     pub fold_bytes: u64,
     /// Limit on the stored bytes of one fold, which takes at least one object. Bounds the job's memory.
     pub job_bytes_max: u64,
@@ -27,9 +27,9 @@ impl Default for FoldPolicy {
     }
 }
 
-/// One object of a tail without gaps, or the SEAL at its end (0 bytes).
+/// One object of a unfolded logs without gaps, or the SEAL at its end (0 bytes).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TailItem {
+pub struct UnfoldedItem {
     /// Writer of the log.
     pub writer: Writer,
     /// Position in the log.
@@ -42,15 +42,15 @@ pub struct TailItem {
 
 /// Returns the position up to which the next fold consumes each log, or `None` if no fold is due.
 ///
-/// `tail` holds each log's objects above `consumed`, ascending and without gaps. `forced` ignores the policy's
+/// `unfolded` holds each log's objects above `consumed`, ascending and without gaps. `forced` ignores the policy's
 /// thresholds of age and size.
-pub fn plan_fold(tail: &[TailItem], forced: bool, policy: &FoldPolicy) -> Option<CommitVector> {
-    let oldest = tail.iter().map(|item| item.age).max()?;
-    let bytes: u64 = tail.iter().map(|item| item.bytes).sum();
+pub fn plan_fold(unfolded: &[UnfoldedItem], forced: bool, policy: &FoldPolicy) -> Option<CommitVector> {
+    let oldest = unfolded.iter().map(|item| item.age).max()?;
+    let bytes: u64 = unfolded.iter().map(|item| item.bytes).sum();
     if !forced && oldest < policy.fold_age && bytes < policy.fold_bytes {
         return None;
     }
-    let mut order = by_age(tail);
+    let mut order = by_age(unfolded);
     // Ties are broken by sequence number, so that a prefix of this order is a prefix of each log.
     order.sort_by(|(a_age, a), (b_age, b)| b_age.cmp(a_age).then_with(|| (a.seq, &a.writer).cmp(&(b.seq, &b.writer))));
     let mut upto = CommitVector::new();
@@ -68,9 +68,9 @@ pub fn plan_fold(tail: &[TailItem], forced: bool, policy: &FoldPolicy) -> Option
 
 /// Pairs the items with ages that never increase within a log. An object counts as at least as old as its successors,
 /// even if it was seen later.
-fn by_age(tail: &[TailItem]) -> Vec<(Duration, &TailItem)> {
+fn by_age(unfolded: &[UnfoldedItem]) -> Vec<(Duration, &UnfoldedItem)> {
     let mut oldest_after: HashMap<&Writer, Duration> = HashMap::new();
-    let aged = tail.iter().rev().map(|item| {
+    let aged = unfolded.iter().rev().map(|item| {
         let age = oldest_after.entry(&item.writer).or_default();
         *age = item.age.max(*age);
         (*age, item)
@@ -83,10 +83,10 @@ mod tests {
     use super::*;
 
     /// `writer seq bytes age` separated by commas.
-    fn tail(text: &str) -> Vec<TailItem> {
+    fn unfolded(text: &str) -> Vec<UnfoldedItem> {
         let item = |words: &str| {
             let words: Vec<&str> = words.split_whitespace().collect();
-            TailItem {
+            UnfoldedItem {
                 writer: Writer::new(words[0]).expect("valid id"),
                 seq: words[1].parse().expect("number"),
                 bytes: words[2].parse().expect("number"),
@@ -97,10 +97,10 @@ mod tests {
     }
 
     #[test]
-    fn folds_old_or_large_tails_oldest_first() {
+    fn folds_old_or_large_unfolded_logs_oldest_first() {
         let policy =
             FoldPolicy { fold_age: Duration::from_secs(10), fold_bytes: 100, job_bytes_max: 50, job_objects_max: 3 };
-        // tail | forced | expected positions, "-" for no fold
+        // unfolded logs | forced | expected positions, "-" for no fold
         let cases = [
             ("", true, "-"),
             ("a 1 5 9", false, "-"),
@@ -114,7 +114,7 @@ mod tests {
             ("a 7 0 30", false, "a7"),
         ];
         for (input, forced, expect) in cases {
-            let got = plan_fold(&tail(input), forced, &policy);
+            let got = plan_fold(&unfolded(input), forced, &policy);
             let text = got.map_or("-".to_owned(), |v| {
                 v.iter().map(|(writer, seq)| format!("{writer}{seq}")).collect::<Vec<_>>().join(" ")
             });

@@ -37,7 +37,7 @@ fn covers_the_runs_without_gaps() {
     }
     assert!(view.ended(&writer("c")) && !view.ended(&writer("a")));
     assert_eq!(view.writers(), [writer("a"), writer("b")]);
-    assert_eq!(view.tail().filter(|(_, _, object)| object.is_none()).count(), 1);
+    assert_eq!(view.unfolded().filter(|(_, _, object)| object.is_none()).count(), 1);
 }
 
 #[test]
@@ -50,10 +50,10 @@ fn never_goes_backwards() {
     assert!(!view.install(content(3, "a9", Vec::new())));
     assert!(view.install(content(5, "a3", Vec::new())));
     assert_eq!(show(&view.covers()), "a4");
-    assert_eq!(view.tail_size().0, 1);
+    assert_eq!(view.unfolded_size().0, 1);
     let (writer_id, seq, late) = flushed("a", 3, Vec::new());
     view.insert(&writer_id, seq, late);
-    assert_eq!(view.tail_size().0, 1, "a late push of a consumed object changes nothing");
+    assert_eq!(view.unfolded_size().0, 1, "a late push of a consumed object changes nothing");
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn directories_of_the_oldest_rows_are_left_out() {
     {
         view.leave_out(limit * SECTION_BYTES);
         assert_eq!(left_out(&view, 0, 9999), expect, "{limit}");
-        assert_eq!((view.tail_size().1, objects(&view, "t", 0, 9999).len()), (in_memory, in_memory / 2), "{limit}");
+        assert_eq!((view.unfolded_size().1, objects(&view, "t", 0, 9999).len()), (in_memory, in_memory / 2), "{limit}");
         assert_eq!(show(&view.covers()), "a3 b2", "{limit}");
     }
     let ranges = [((1009, 1010), "a3"), ((1010, 1999), ""), ((2000, 2001), "b1"), ((1000, 3001), "a2 a3 b1")];

@@ -208,7 +208,7 @@ fn find_unknown(content: Bytes, salt: u32) -> Option<String> {
             let mut frames = record.owned.iter().chain(&record.standby);
             record.batches.iter().find_map(unknown_batch).or_else(|| frames.find_map(unknown_frame))
         }
-        Found::Skipped(_) | Found::TornTail(_) => None,
+        Found::Skipped(_) | Found::TornWrite(_) => None,
     })
 }
 

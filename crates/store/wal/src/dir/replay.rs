@@ -9,7 +9,7 @@ use crate::{
 
 impl WalDir {
     /// Passes the records of a file to `each`, in order. The file is synced first, because a retried push may be
-    /// acknowledged on the strength of these records. A torn tail is truncated. Damage stays, so that every start finds
+    /// acknowledged on the strength of these records. A torn write is truncated. Damage stays, so that every start finds
     /// it until the file's other rows are flushed.
     ///
     /// # Errors

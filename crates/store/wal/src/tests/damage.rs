@@ -57,7 +57,7 @@ fn a_cut_is_a_loss_only_of_acknowledged_records() {
 }
 
 #[test]
-fn a_flipped_bit_is_neither_a_torn_tail_nor_a_new_version() {
+fn a_flipped_bit_is_neither_a_torn_write_nor_a_new_version() {
     let (file, entries) = file();
     for bit in 0..file.len() * 8 {
         let damaged = flipped(&file, bit);
@@ -69,7 +69,7 @@ fn a_flipped_bit_is_neither_a_torn_tail_nor_a_new_version() {
 }
 
 #[test]
-fn sectors_that_a_power_cut_left_unwritten_are_a_torn_tail() {
+fn sectors_that_a_power_cut_left_unwritten_are_a_torn_write() {
     let (mut file, entries) = file();
     file.extend(written(&sample(3, &[&[b'x'; 2000]]), SALT));
     for unwritten in [512..1024, 2048..file.len()] {
