@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc};
 use futures::FutureExt;
 use skald_backup::Manifest;
 use skald_blob::MemoryStore;
-use skald_catalog::{Catalog, DeleteLedger, HeadRecord, LossRecord, SHARD_ZERO, keys};
+use skald_catalog::{Catalog, DeleteLedger, LossRecord, SHARD_ZERO, WatermarkRecord, keys};
 use skald_disk::{Disk, SimDisk};
 use skald_model::{LogPosition, Writer};
 use skald_ring::Instance;
@@ -33,8 +33,8 @@ pub fn stored_record(data: &[u8]) {
     if let Ok(loss) = LossRecord::decode(&sealed) {
         assert_eq!(LossRecord::decode(&loss.encode()), Ok(loss));
     }
-    if let Ok(head) = HeadRecord::decode(&sealed) {
-        assert_eq!(HeadRecord::decode(&head.encode()), Ok(head));
+    if let Ok(watermark) = WatermarkRecord::decode(&sealed) {
+        assert_eq!(WatermarkRecord::decode(&watermark.encode()), Ok(watermark));
     }
     if let Ok(manifest) = Manifest::decode(&sealed) {
         assert_eq!(Manifest::decode(&manifest.encode()), Ok(manifest));

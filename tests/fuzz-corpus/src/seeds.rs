@@ -172,7 +172,7 @@ fn wal_files() -> Vec<Vec<u8>> {
     let records =
         [record(1, vec![]), record(u64::MAX, vec![b"one".to_vec(), vec![], b"three".to_vec()]), record(7, batches())];
     let body = |r: &Record| r.encode().unwrap().pieces().collect::<Vec<_>>().concat();
-    let with_header = |r: &Record| [&r.encode().unwrap().head(0)[..], &body(r)].concat();
+    let with_header = |r: &Record| [&r.encode().unwrap().header(0)[..], &body(r)].concat();
     let mut out: Vec<Vec<u8>> = records.iter().map(body).collect();
     out.extend(records.iter().map(with_header));
     let mut file = skald_wal::scan::header(0).to_vec();
@@ -328,7 +328,7 @@ fn messages() -> Vec<Vec<u8>> {
         out.push(delta.encode());
     }
     out.push(rings.forget("ingester", "ing-0", 2_000_000).encode());
-    out.push(rings.raise_head(&writer("ing-7"), 9, 2_000_000).encode());
+    out.push(rings.raise_watermark(&writer("ing-7"), 9, 2_000_000).encode());
     out.push(rings.raise_generation("0", 12, 2_000_000).encode());
     out.push(rings.encode());
     out

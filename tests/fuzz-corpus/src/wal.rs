@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use skald_wal::{
     Manifest,
-    record::{self, HEAD_BYTES, MARKER, VERSION},
+    record::{self, HEADER_BYTES, MARKER, VERSION},
     scan::{Found, Scan, header},
 };
 
@@ -25,7 +25,7 @@ pub fn wal_record(data: &[u8]) {
 /// Checks that a record that decodes on its own is also found in a file. The bytes after it may contain further valid
 /// records, because a fuzzer eventually finds valid checksums.
 fn in_a_file(body: &[u8]) {
-    let with_header = [&head(body), body].concat();
+    let with_header = [&header(body), body].concat();
     let alone = record::decode(&Bytes::from(with_header.clone()), 0, SALT);
     let file = Bytes::from([&header(SALT)[..], &with_header, body, &with_header].concat());
     let found: Vec<Found> = Scan::new(file.clone(), SALT).collect();
@@ -42,15 +42,15 @@ fn in_a_file(body: &[u8]) {
     }
 }
 
-fn head(body: &[u8]) -> [u8; HEAD_BYTES] {
-    let mut head = [0; HEAD_BYTES];
-    head[..4].copy_from_slice(&MARKER);
-    (head[4], head[5]) = (VERSION, TYPE_PUSH);
-    head[8..12].copy_from_slice(&(body.len() as u32).to_le_bytes());
-    head[12..16].copy_from_slice(&crc32fast::hash(body).to_le_bytes());
+fn header(body: &[u8]) -> [u8; HEADER_BYTES] {
+    let mut header = [0; HEADER_BYTES];
+    header[..4].copy_from_slice(&MARKER);
+    (header[4], header[5]) = (VERSION, TYPE_PUSH);
+    header[8..12].copy_from_slice(&(body.len() as u32).to_le_bytes());
+    header[12..16].copy_from_slice(&crc32fast::hash(body).to_le_bytes());
     let mut crc = crc32fast::Hasher::new();
     crc.update(&SALT.to_le_bytes());
-    crc.update(&head[..16]);
-    head[16..].copy_from_slice(&crc.finalize().to_le_bytes());
-    head
+    crc.update(&header[..16]);
+    header[16..].copy_from_slice(&crc.finalize().to_le_bytes());
+    header
 }

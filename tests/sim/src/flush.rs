@@ -89,13 +89,13 @@ fn ids(rows: &[Row]) -> Vec<u64> {
     rows.iter().map(|row| row.id).collect()
 }
 
-/// W3: pushes the directory to the gateways and gossips the head. Pushes may be lost, and gossip is delayed.
+/// W3: pushes the directory to the gateways and gossips the watermark. Pushes may be lost, and gossip is delayed.
 fn announce(world: &Rc<World>, frozen: Frozen) {
     let position = frozen.position.clone();
     let gossip_world = world.clone();
     tokio::task::spawn_local(async move {
         gossip_world.idle(0..4_000).await;
-        gossip_world.network.gossip.raise_head(&position.writer, position.seq);
+        gossip_world.network.gossip.raise_watermark(&position.writer, position.seq);
     });
     for i in (0..GATEWAYS).filter(|_| world.chance(35)) {
         let notice = pb::CommitNotice {

@@ -139,11 +139,11 @@ impl Ingester {
     pub(crate) fn freeze(&mut self, flush_id: u128) {
         if self.frozen.is_none() && !self.memory.is_empty() {
             let rows = std::mem::take(&mut self.memory);
-            self.frozen = Some(self.frozen_at_head(rows, flush_id));
+            self.frozen = Some(self.frozen_at_watermark(rows, flush_id));
         }
     }
 
-    fn frozen_at_head(&self, rows: Vec<Row>, flush_id: u128) -> Frozen {
+    fn frozen_at_watermark(&self, rows: Vec<Row>, flush_id: u128) -> Frozen {
         let position = LogPosition { writer: self.writer.clone(), seq: self.next_seq };
         let (body, directory) = rows::flushed_object(&rows, position.clone(), flush_id);
         Frozen { position, flush_id, rows, body, directory }
@@ -164,7 +164,7 @@ impl Ingester {
     pub(crate) fn fenced(&mut self, flush_id: u128) {
         self.begin_log();
         let rows = self.frozen.take().map(|frozen| frozen.rows).unwrap_or_default();
-        self.frozen = Some(self.frozen_at_head(rows, flush_id));
+        self.frozen = Some(self.frozen_at_watermark(rows, flush_id));
         if let Some(lifecycler) = &self.lifecycler {
             lifecycler.set_writer(self.writer.clone());
         }

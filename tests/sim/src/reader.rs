@@ -104,7 +104,7 @@ async fn query_ingesters(world: &World, selector: Selector) -> Option<(Vec<Row>,
         queried.retain(|(i, _)| replicas.contains(i));
     }
     let mut need = match world.variant {
-        Variant::DropLeaversHead => CommitVector::new(),
+        Variant::DropLeaversWatermark => CommitVector::new(),
         _ => view.leaving_positions().clone(),
     };
     if queried.is_empty() {

@@ -26,7 +26,7 @@ pub enum Variant {
     AskReplicaSetOnly,
     /// Readers ignore the final log positions of ingesters that have left. Runs with a replication factor of one,
     /// because a replica would mask the fault.
-    DropLeaversHead,
+    DropLeaversWatermark,
     /// Compactors keep rows for a few seconds less than readers show them.
     ExpireEarly,
     /// Readers show expired rows that are still stored.
@@ -46,7 +46,7 @@ impl Variant {
         Self::StepFromOldView,
         Self::TwoRootsPerGeneration,
         Self::AskReplicaSetOnly,
-        Self::DropLeaversHead,
+        Self::DropLeaversWatermark,
         Self::ExpireEarly,
         Self::ShowExpired,
         Self::ShowDeleted,

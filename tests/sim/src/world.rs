@@ -84,7 +84,7 @@ impl World {
             Box::pin(tokio::time::sleep(Duration::from_millis(millis)))
         });
         // A single replica exposes faults that three would hide, and three survive faults that one cannot.
-        let alone = seed.is_multiple_of(3) || variant == Variant::DropLeaversHead;
+        let alone = seed.is_multiple_of(3) || variant == Variant::DropLeaversWatermark;
         let replication_factor = if alone { 1 } else { 3 };
         let early_s = if variant == Variant::ExpireEarly { 5 } else { 0 };
         let tenants = || 0..TENANTS.len();

@@ -79,7 +79,7 @@ fn broken_variants_are_caught() {
         // A leaver's last rows are missed in one history of sixteen, an old view misleads in one of twelve, and deleted
         // rows are shown in one of ten. Every other variant is caught in one of four.
         let rarity = match variant {
-            Variant::DropLeaversHead | Variant::StepFromOldView => 4,
+            Variant::DropLeaversWatermark | Variant::StepFromOldView => 4,
             Variant::ShowDeleted => 2,
             _ => 1,
         };

@@ -13,7 +13,7 @@ pub enum Part {
     Tails,
     /// Rewriting of stored objects.
     Folds,
-    /// Buffers of open connections, and the heads of their requests.
+    /// Buffers of open connections, and the preambles of their requests.
     Connections,
     /// Bodies of requests as they were received.
     Requests,

@@ -1,16 +1,16 @@
 //! Wire format of gossip messages. Deltas and full states share one layout.
 //!
 //! ```text
-//! message    := 0x01 count record* count head* count generation*
+//! message    := 0x01 count record* count watermark* count generation*
 //! record     := len { ring id addr http_addr zone state:u8 flags:u8 token:u32le registered stamp heartbeat
 //!                     [read_only_since] [writer last_seq] version protocol [earlier writer and seq]
 //!                     [flushed] [lost flushed and ended] [login:32 bytes] wal_position [more_flags:u8] unknown* }
-//! head       := writer seq            generation := shard number
+//! watermark       := writer seq            generation := shard number
 //! ```
 //! Strings are length-prefixed and numbers are LEB128. Unknown bytes at the end of a record are ignored, so a newer
 //! version may add fields. A record's bounds are checked both when it is sent and when it is received.
 //!
-//! The head `cluster-<id>` with number 0 names the sender's cluster. Older versions neither keep nor pass on such a head.
+//! The watermark `cluster-<id>` with number 0 names the sender's cluster. Older versions neither keep nor pass on such a watermark.
 
 use crate::{
     ClusterTag, Record, Rings, Sender,
@@ -28,7 +28,7 @@ const VERSION: u8 = 1;
 /// Version byte and three counts.
 pub(crate) const HEADER_BYTES_MAX: usize = 1 + 3 * 5;
 
-/// Start of the head that names the sender's cluster.
+/// Start of the watermark that names the sender's cluster.
 const SENDER_PREFIX: &str = "cluster-";
 /// Bytes that naming the sender adds to a message.
 pub const SENDER_BYTES_MAX: usize = SENDER_PREFIX.len() + 32 + 2;
@@ -59,13 +59,13 @@ impl Rings {
                 put_bytes(&mut out, &encode_record(ring, &record.instance));
             }
         }
-        put_u64(&mut out, self.heads.len() as u64 + u64::from(sender != Sender::Unnamed));
+        put_u64(&mut out, self.watermarks.len() as u64 + u64::from(sender != Sender::Unnamed));
         if let Sender::Of(cluster) = sender {
             let id = cluster.map(|cluster| cluster.to_string()).unwrap_or_default();
             put_bytes(&mut out, format!("{SENDER_PREFIX}{id}").as_bytes());
             put_u64(&mut out, 0);
         }
-        for (writer, seq) in self.heads.iter() {
+        for (writer, seq) in self.watermarks.iter() {
             put_bytes(&mut out, writer.as_str().as_bytes());
             put_u64(&mut out, seq);
         }
@@ -111,7 +111,7 @@ fn decode_body(reader: &mut Reader<'_>, rings: &mut Rings) -> Option<Sender> {
         let writer = Writer::new(reader.str()?)?;
         match (writer.as_str().strip_prefix(SENDER_PREFIX), reader.u64()?) {
             (Some(id), 0) => sender = Sender::Of(ClusterTag::parse(id)),
-            (_, seq) => rings.heads.raise(&writer, seq),
+            (_, seq) => rings.watermarks.raise(&writer, seq),
         }
     }
     for _ in 0..reader.count()? {

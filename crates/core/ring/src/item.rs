@@ -7,7 +7,7 @@ use crate::{Rings, codec, record_codec::encode_record, state::wins};
 use skald_model::Writer;
 use std::sync::Arc;
 
-/// Names one record, head or generation.
+/// Names one record, watermark or generation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Item {
     /// The record of an instance.
@@ -17,8 +17,8 @@ pub enum Item {
         /// Its id.
         id: Arc<str>,
     },
-    /// The head of a log.
-    Head(Writer),
+    /// The watermark of a log.
+    Watermark(Writer),
     /// The generation of a shard.
     Generation(Arc<str>),
 }
@@ -30,9 +30,9 @@ impl Rings {
             .rings
             .iter()
             .flat_map(|(ring, records)| records.keys().map(|id| Item::Instance { ring: ring.clone(), id: id.clone() }));
-        let heads = self.heads.iter().map(|(writer, _)| Item::Head(writer.clone()));
+        let watermarks = self.watermarks.iter().map(|(writer, _)| Item::Watermark(writer.clone()));
         let generations = self.generations.keys().map(|shard| Item::Generation(shard.clone()));
-        instances.chain(heads).chain(generations).collect()
+        instances.chain(watermarks).chain(generations).collect()
     }
 
     /// Returns whether merging this state into `other` would change `item` there.
@@ -41,7 +41,7 @@ impl Rings {
             Item::Instance { ring, id } => self.get(ring, id).is_some_and(|mine| {
                 other.get(ring, id).is_none_or(|theirs| wins(ring, &mine.instance, &theirs.instance))
             }),
-            Item::Head(writer) => self.heads.get(writer) > other.heads.get(writer),
+            Item::Watermark(writer) => self.watermarks.get(writer) > other.watermarks.get(writer),
             Item::Generation(shard) => self.generation(shard) > other.generation(shard),
         }
     }
@@ -64,7 +64,7 @@ impl Rings {
                         out.put(ring, record.clone());
                     }
                 }
-                Item::Head(writer) => out.heads.raise(writer, self.heads.get(writer)),
+                Item::Watermark(writer) => out.watermarks.raise(writer, self.watermarks.get(writer)),
                 Item::Generation(shard) => {
                     if let Some(&generation) = self.generations.get(shard) {
                         out.generations.insert(shard.clone(), generation);
@@ -82,7 +82,7 @@ impl Rings {
             Item::Instance { ring, id } => {
                 self.get(ring, id).map_or(0, |record| encode_record(ring, &record.instance).len() + 2)
             }
-            Item::Head(writer) => writer.as_str().len() + 12,
+            Item::Watermark(writer) => writer.as_str().len() + 12,
             Item::Generation(shard) => shard.len() + 12,
         }
     }

@@ -1,7 +1,7 @@
 //! Membership, ownership and quorums, as pure functions of a ring snapshot and the current time.
 //!
 //! - [`Instance`]: the gossiped record of one member. [`State`] is its lifecycle state.
-//! - [`Rings`]: the replicated state of all rings (a CRDT) with the newest log heads and shard
+//! - [`Rings`]: the replicated state of all rings (a CRDT) with the newest log watermarks and shard
 //!   generations beside it; [`Rings::merge`], [`Rings::encode`], [`decode`].
 //! - [`Item`]: the units of state that gossip sends separately.
 //! - [`RingView`]: one ring at one moment: replica sets for writes, read sets, shuffle shards and owners.

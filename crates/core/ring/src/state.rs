@@ -1,7 +1,7 @@
 //! The replicated state of all rings, and the merging of two copies.
 //!
 //! For each (ring, instance id), the record with the newest stamp wins. Ties are broken by state, then by the sealed
-//! flag, then by the record's bytes, so merging is commutative, associative and idempotent. Log heads and shard
+//! flag, then by the record's bytes, so merging is commutative, associative and idempotent. Log watermarks and shard
 //! generations are monotone maxima. A LEFT record is a tombstone. It is kept for a while so that a slow peer cannot
 //! bring back an older record.
 //!
@@ -50,11 +50,11 @@ impl Record {
     }
 }
 
-/// All rings of a cluster, and the newest log heads and shard generations beside them.
+/// All rings of a cluster, and the newest log watermarks and shard generations beside them.
 #[derive(Clone, Debug, Default)]
 pub struct Rings {
     pub(crate) rings: BTreeMap<Arc<str>, BTreeMap<Arc<str>, Record>>,
-    pub(crate) heads: CommitVector,
+    pub(crate) watermarks: CommitVector,
     pub(crate) generations: BTreeMap<Arc<str>, u64>,
     pub(crate) awaits_restore: bool,
 }
@@ -81,8 +81,8 @@ impl Rings {
     }
 
     /// The newest reported log object of each writer.
-    pub const fn heads(&self) -> &CommitVector {
-        &self.heads
+    pub const fn watermarks(&self) -> &CommitVector {
+        &self.watermarks
     }
 
     /// The newest root generation reported of a shard, 0 when none was.
@@ -95,9 +95,9 @@ impl Rings {
         self.generations.iter().map(|(shard, &generation)| (&**shard, generation))
     }
 
-    /// True if there are no records, heads or generations.
+    /// True if there are no records, watermarks or generations.
     pub fn is_empty(&self) -> bool {
-        self.rings.is_empty() && self.heads.is_empty() && self.generations.is_empty()
+        self.rings.is_empty() && self.watermarks.is_empty() && self.generations.is_empty()
     }
 
     /// Returns the stamp for an owner's next record: its clock, or the newest stamp of its record plus one if that is
@@ -150,10 +150,10 @@ impl Rings {
         self.merge(&delta, now_ms)
     }
 
-    /// Raises the head of a log. Returns the delta to gossip, which is empty if nothing changed.
-    pub fn raise_head(&mut self, writer: &Writer, seq: u64, now_ms: u64) -> Self {
+    /// Raises the watermark of a log. Returns the delta to gossip, which is empty if nothing changed.
+    pub fn raise_watermark(&mut self, writer: &Writer, seq: u64, now_ms: u64) -> Self {
         let mut delta = Self::new();
-        delta.heads.raise(writer, seq);
+        delta.watermarks.raise(writer, seq);
         self.merge(&delta, now_ms)
     }
 
@@ -181,10 +181,10 @@ impl Rings {
                 self.rings.entry(ring.clone()).or_default().insert(id.clone(), record);
             }
         }
-        for (writer, seq) in other.heads.iter() {
-            if seq > self.heads.get(writer) {
-                self.heads.raise(writer, seq);
-                delta.heads.raise(writer, seq);
+        for (writer, seq) in other.watermarks.iter() {
+            if seq > self.watermarks.get(writer) {
+                self.watermarks.raise(writer, seq);
+                delta.watermarks.raise(writer, seq);
             }
         }
         for (shard, &generation) in &other.generations {
@@ -235,7 +235,7 @@ impl Rings {
 impl PartialEq for Rings {
     fn eq(&self, other: &Self) -> bool {
         all_instances(self) == all_instances(other)
-            && self.heads == other.heads
+            && self.watermarks == other.watermarks
             && self.generations == other.generations
     }
 }

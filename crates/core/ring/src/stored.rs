@@ -11,7 +11,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Magic and version.
-const HEAD: &[u8] = b"SKALDRNG\x01";
+const HEADER: &[u8] = b"SKALDRNG\x01";
 
 impl Instance {
     /// Returns the record to store. It omits all that changes with flushes and heartbeats, including the stamp.
@@ -35,7 +35,7 @@ impl Instance {
 
     /// Encodes an ingester's record for the bucket.
     pub fn encode_stored(&self) -> Vec<u8> {
-        let mut out = [HEAD, &encode_record(INGESTER_RING, self)].concat();
+        let mut out = [HEADER, &encode_record(INGESTER_RING, self)].concat();
         out.extend(xxh3_64(&out).to_le_bytes());
         out
     }
@@ -43,7 +43,7 @@ impl Instance {
     /// Decodes the output of [`Instance::encode_stored`]. `None` if it is damaged or of an unknown version.
     pub fn decode_stored(bytes: &[u8]) -> Option<Self> {
         let (covered, checksum) = bytes.split_last_chunk()?;
-        let record = covered.strip_prefix(HEAD).filter(|_| xxh3_64(covered) == u64::from_le_bytes(*checksum))?;
+        let record = covered.strip_prefix(HEADER).filter(|_| xxh3_64(covered) == u64::from_le_bytes(*checksum))?;
         decode_record(record).map(|(_, instance)| instance)
     }
 }

@@ -4,7 +4,7 @@
 //! `docs/format/summary.md` specifies the bytes.
 
 mod builder;
-mod head;
+mod header;
 #[cfg(test)]
 mod tests;
 
@@ -14,7 +14,7 @@ use bytes::Bytes;
 use skald_model::{TimeSet, Timestamp};
 
 pub use builder::SummaryBuilder;
-pub use head::SectionSpan;
+pub use header::SectionSpan;
 
 use crate::{
     error::{Fault, SegmentError},
@@ -24,11 +24,11 @@ use crate::{
     labels::LabelTable,
     streams::{self, StreamMeta},
 };
-use head::Head;
+use header::Header;
 
 const MAGIC: &[u8] = b"SKALDSUM";
 
-const HEAD: u64 = 1;
+const HEADER: u64 = 1;
 const STREAMS: u64 = 2;
 const HOURS: u64 = 3;
 const MINUTES: u64 = 128;
@@ -67,7 +67,7 @@ impl Resolution {
 /// A decoded summary.
 #[derive(Debug)]
 pub struct Summary {
-    head: Head,
+    header: Header,
     streams: Vec<StreamMeta>,
     labels: LabelTable,
     hours: Option<Block>,
@@ -86,17 +86,17 @@ impl Summary {
 
     /// The sections that it stands for, ascending.
     pub fn sections(&self) -> &[SectionSpan] {
-        &self.head.sections
+        &self.header.sections
     }
 
     /// The times at which its counts must not be used, mainly because two sections may have the same row.
     pub fn inexact(&self) -> &TimeSet {
-        &self.head.inexact
+        &self.header.inexact
     }
 
     /// The metadata keys of all sections.
     pub fn metadata_keys(&self) -> &[Arc<str>] {
-        &self.head.metadata_keys
+        &self.header.metadata_keys
     }
 
     /// The streams of all sections, sorted.
@@ -137,20 +137,20 @@ fn decode(bytes: &Bytes) -> Result<Summary, Fault> {
     if !bytes.starts_with(MAGIC) {
         return Err(Fault::Malformed("not a summary"));
     }
-    let mut head = None;
+    let mut header = None;
     let mut table = None;
     let mut hours = None;
     let mut minutes = None;
     for block in blocks::decode(&bytes.slice(MAGIC.len()..))? {
         match block.tag {
-            HEAD => head = Head::decode(&block.content()?),
+            HEADER => header = Header::decode(&block.content()?),
             STREAMS => table = Some(streams::decode_streams(&block.content()?)?),
             HOURS => hours = Some(block),
             MINUTES => minutes = Some(block),
             other => format::unknown_block(other)?,
         }
     }
-    let (head, (streams, labels)) =
-        head.zip(table).filter(|_| hours.is_some()).ok_or(Fault::Malformed("a table is missing"))?;
-    Ok(Summary { head, streams, labels, hours, minutes, stored_bytes: bytes.len() })
+    let (header, (streams, labels)) =
+        header.zip(table).filter(|_| hours.is_some()).ok_or(Fault::Malformed("a table is missing"))?;
+    Ok(Summary { header, streams, labels, hours, minutes, stored_bytes: bytes.len() })
 }

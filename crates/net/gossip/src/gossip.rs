@@ -84,8 +84,8 @@ impl Gossip {
     }
 
     /// Reports that object `seq` of a log exists.
-    pub fn raise_head(&self, writer: &Writer, seq: u64) {
-        self.shared.change(|state, now_ms| state.raise_head(writer, seq, now_ms));
+    pub fn raise_watermark(&self, writer: &Writer, seq: u64) {
+        self.shared.change(|state, now_ms| state.raise_watermark(writer, seq, now_ms));
     }
 
     /// Reports that root `generation` exists. `name` is that of a shard, or a [`skald_ring::floor_name`].

@@ -111,7 +111,7 @@ pub struct MemberlistStatus {
     /// Names of the known rings.
     pub rings: Vec<String>,
     /// The newest reported object of every log.
-    pub heads: Vec<(String, u64)>,
+    pub watermarks: Vec<(String, u64)>,
     /// The newest reported generation of every shard and floor.
     pub generations: Vec<(String, u64)>,
     /// Time of this status, RFC 3339.
@@ -126,7 +126,7 @@ impl MemberlistStatus {
             name: gossip.name().unwrap_or_default().to_owned(),
             members: gossip.members().await,
             rings: state.names().map(str::to_owned).collect(),
-            heads: state.heads().iter().map(|(writer, seq)| (writer.to_string(), seq)).collect(),
+            watermarks: state.watermarks().iter().map(|(writer, seq)| (writer.to_string(), seq)).collect(),
             generations: state.generations().map(|(shard, generation)| (shard.to_owned(), generation)).collect(),
             now: rfc3339(gossip.now_ms()),
         }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! <prefix>skald/members/<ring>/<id>    a gossip message with one record
-//! <prefix>skald/heads/<writer>         a gossip message with one log head
+//! <prefix>skald/heads/<writer>         a gossip message with one log watermark
 //! <prefix>skald/generations/<shard>    a gossip message with one generation
 //! <prefix>skald/bridges/<other side>   the lease of the bridge: "<time in ms> <instance>"
 //! ```
@@ -24,7 +24,7 @@ pub(crate) fn namespace(prefix: &str) -> String {
 pub(crate) fn of_item(item: &Item) -> String {
     match item {
         Item::Instance { ring, id } => format!("members/{}/{}", escape(ring), escape(id)),
-        Item::Head(writer) => format!("heads/{}", escape(writer.as_str())),
+        Item::Watermark(writer) => format!("heads/{}", escape(writer.as_str())),
         Item::Generation(shard) => format!("generations/{}", escape(shard)),
     }
 }

@@ -146,7 +146,7 @@ impl Planner {
                 let instance = &record.instance;
                 instance.state != State::Left || instance.has_unsealed_log() || age < self.config.left_timeout / 2
             }),
-            Item::Head(writer) => logs.contains(writer.as_str()),
+            Item::Watermark(writer) => logs.contains(writer.as_str()),
             Item::Generation(_) => true,
         }
     }
@@ -162,7 +162,7 @@ impl Planner {
         Some(Candidate { key, delay, action: Action::Lease })
     }
 
-    /// Tombstones, the heads of logs that no record names, and leases that are no longer renewed.
+    /// Tombstones, the watermarks of logs that no record names, and leases that are no longer renewed.
     fn garbage(&self, state: &Rings, mirror: &Mirror) -> Vec<Candidate> {
         let logs = current_logs(state);
         let is_garbage = |content: &Content| match content {
@@ -170,7 +170,7 @@ impl Planner {
                 // The ring keeps the tombstone of an unsealed log much longer.
                 stored.state == State::Left && (!stored.has_unsealed_log() || instance(state, item).is_none())
             }),
-            Content::Item(Item::Head(writer), _) => !logs.contains(writer.as_str()),
+            Content::Item(Item::Watermark(writer), _) => !logs.contains(writer.as_str()),
             Content::Lease(_) => true,
             Content::Item(Item::Generation(_), _) | Content::Unknown => false,
         };

@@ -28,7 +28,7 @@ use crate::{
     connections::Connection,
     tenant::{Grant, TenantPolicy},
 };
-pub(crate) use cost::head_bytes;
+pub(crate) use cost::preamble_bytes;
 use cost::{Cost, Messages};
 
 /// State of the middleware for [`external`] clients.

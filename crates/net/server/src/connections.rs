@@ -28,7 +28,7 @@ pub(crate) const CONNECTION_BYTES: usize = 32 << 10;
 /// Additional memory of a connection with TLS, also during its handshake.
 pub const TLS_CONNECTION_BYTES: usize = 64 << 10;
 
-/// Memory of a request without its head and body.
+/// Memory of a request without its preamble and body.
 const REQUEST_BYTES: usize = 8 << 10;
 
 /// Bounds of the receive window per HTTP/2 connection. The upper one lets four push batches arrive without waiting.
@@ -140,9 +140,9 @@ impl Connection {
         self.0.all.enforce_limits(table);
     }
 
-    /// Reserves `bytes` in total for the head that is being received.
-    pub(crate) fn hold_head(&self, bytes: usize) {
-        self.update(|usage, _| usage.head = bytes);
+    /// Reserves `bytes` in total for the preamble that is being received.
+    pub(crate) fn hold_preamble(&self, bytes: usize) {
+        self.update(|usage, _| usage.preamble = bytes);
     }
 
     /// Reserves memory for `bytes` that are passed to hyper.
@@ -160,9 +160,9 @@ impl Connection {
         self.update(|usage, _| usage.owner = Some(owner));
     }
 
-    /// Counts a request whose head takes `head_bytes`.
-    pub(crate) fn begin_request(&self, head_bytes: usize) -> OpenRequest {
-        let bytes = REQUEST_BYTES + head_bytes;
+    /// Counts a request whose preamble takes `preamble_bytes`.
+    pub(crate) fn begin_request(&self, preamble_bytes: usize) -> OpenRequest {
+        let bytes = REQUEST_BYTES + preamble_bytes;
         self.update(|usage, event| usage.begin_request(bytes, event));
         OpenRequest { connection: self.clone(), bytes }
     }

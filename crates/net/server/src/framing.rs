@@ -9,7 +9,7 @@ const SIZE_LINE_BYTES_MAX: usize = 16 << 10;
 
 const CRLF: &[u8] = b"\r\n";
 
-/// The end of a chunked body. hyper accepts a bare line feed at the end of a head, but not here.
+/// The end of a chunked body. hyper accepts a bare line feed at the end of a preamble, but not here.
 const TRAILERS_END: &[u8] = b"\r\n\r\n";
 
 /// Parser state for the remainder of a body.

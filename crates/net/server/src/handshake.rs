@@ -129,8 +129,8 @@ fn reason(error: &io::Error) -> &'static str {
 }
 
 fn http1_rejection() -> Vec<u8> {
-    let head = "HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain; charset=utf-8\r\nconnection: close";
-    format!("{head}\r\ncontent-length: {}\r\n\r\n{REJECTION}", REJECTION.len()).into_bytes()
+    let preamble = "HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain; charset=utf-8\r\nconnection: close";
+    format!("{preamble}\r\ncontent-length: {}\r\n\r\n{REJECTION}", REJECTION.len()).into_bytes()
 }
 
 /// An empty SETTINGS frame, then a GOAWAY frame with INADEQUATE_SECURITY and the message (RFC 9113, section 6.8).

@@ -1,4 +1,4 @@
-//! The read side of a connection. It passes complete, normalized heads to hyper (see `head`) and all other bytes
+//! The read side of a connection. It passes complete, normalized preambles to hyper (see `preamble`) and all other bytes
 //! unchanged.
 //!
 //! A rejected request is replaced by a placeholder request, so that hyper writes its response in the usual way and
@@ -22,7 +22,7 @@ use crate::{
     ApiError, body_timeout,
     connections::{Connection, Connections},
     framing::Framing,
-    head::{self, HEAD_BYTES_MAX},
+    preamble::{self, PREAMBLE_BYTES_MAX},
     stall::StallTimeout,
 };
 
@@ -43,35 +43,35 @@ const PLACEHOLDER: &[u8] = b"GET /refused HTTP/1.1\r\nhost: refused\r\nconnectio
 /// Start of the HTTP/2 connection preface.
 const HTTP2: &[u8] = b"PRI * HTTP/2.0\r\n";
 
-/// Size of one read while receiving a head.
+/// Size of one read while receiving a preamble.
 const READ_BYTES: usize = 8 << 10;
 
 /// Limit on one read by hyper. hyper doubles its buffer whenever a read fills it, so this keeps the buffer at 64 KiB.
 const PASSED_BYTES_MAX: usize = 63 << 10;
 
-/// Copies of a head that exist while it is rewritten.
-const HEAD_COPIES: usize = 4;
+/// Copies of a preamble that exist while it is rewritten.
+const PREAMBLE_COPIES: usize = 4;
 
-/// Limit on the bytes of an oversized head that are read and discarded. Responding while the client is still sending
+/// Limit on the bytes of an oversized preamble that are read and discarded. Responding while the client is still sending
 /// may reset the connection and lose the response.
 const DROPPED_BYTES_MAX: usize = 64 << 20;
 
-/// A connection whose request heads are normalized as they are read.
+/// A connection whose request preambles are normalized as they are read.
 pub struct Inbound<S> {
     io: S,
-    /// Remainder of the current body. When none is left, a head follows.
+    /// Remainder of the current body. When none is left, a preamble follows.
     body: Framing,
-    /// Unprocessed input: an incomplete head, or bytes past the end of a body.
+    /// Unprocessed input: an incomplete preamble, or bytes past the end of a body.
     input: BytesMut,
-    /// Length of the input already searched for the end of the head.
+    /// Length of the input already searched for the end of the preamble.
     searched: usize,
-    /// Bytes of an oversized head that were discarded.
+    /// Bytes of an oversized preamble that were discarded.
     dropped: usize,
     /// Processed bytes for hyper to read.
     output: BytesMut,
-    /// Stall timeout for heads. Waiting for bodies and between requests is left to hyper.
+    /// Stall timeout for preambles. Waiting for bodies and between requests is left to hyper.
     timeout: StallTimeout,
-    /// Whether at least one head has been received.
+    /// Whether at least one preamble has been received.
     has_request: bool,
     rejected: bool,
     rejection: Rejection,
@@ -81,7 +81,7 @@ pub struct Inbound<S> {
 }
 
 impl<S: AsyncRead + Unpin> Inbound<S> {
-    /// Wraps a new connection without a memory limit. It must be read within the runtime, which times stalled heads.
+    /// Wraps a new connection without a memory limit. It must be read within the runtime, which times stalled preambles.
     pub fn new(io: S, rejection: Rejection) -> Self {
         Self::within(io, rejection, Connections::unlimited().open(0))
     }
@@ -95,7 +95,7 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
             searched: 0,
             dropped: 0,
             output: BytesMut::new(),
-            // No shutdown token: a closing port immediately drops connections that lack a complete head.
+            // No shutdown token: a closing port immediately drops connections that lack a complete preamble.
             timeout: StallTimeout::new(CancellationToken::new()),
             has_request: false,
             rejected: false,
@@ -105,15 +105,15 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
         }
     }
 
-    /// Reserves `copies` of a head of `len` bytes. The memory of every connection includes a short head.
+    /// Reserves `copies` of a preamble of `len` bytes. The memory of every connection includes a short preamble.
     fn reserve(&mut self, len: usize, copies: usize) {
         let bytes = if len > READ_BYTES { len * copies } else { 0 };
         if std::mem::replace(&mut self.reserved, bytes) != bytes {
-            self.connection.hold_head(bytes);
+            self.connection.hold_preamble(bytes);
         }
     }
 
-    /// Frees the buffers that a long head has enlarged.
+    /// Frees the buffers that a long preamble has enlarged.
     fn shrink(&mut self) {
         if self.reserved > 0 && self.output.is_empty() && self.input.len() <= READ_BYTES {
             self.output = BytesMut::new();
@@ -122,10 +122,10 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
         }
     }
 
-    /// Processes the buffered part of a head. Returns `false` if more input is needed.
-    fn process_head(&mut self) -> bool {
+    /// Processes the buffered part of a preamble. Returns `false` if more input is needed.
+    fn process_preamble(&mut self) -> bool {
         if self.dropped > 0 {
-            return self.drop_oversized_head();
+            return self.drop_oversized_preamble();
         }
         // Some clients send an extra line break after a body.
         while let Some(len) = line_break_len(&self.input) {
@@ -137,34 +137,34 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
             return true;
         }
         // httparse cannot resume, so parsing after every read would take quadratic time. Only this search repeats.
-        if let Some(end) = head_end(&self.input, self.searched) {
-            self.forward_head(end);
+        if let Some(end) = preamble_end(&self.input, self.searched) {
+            self.forward_preamble(end);
             return true;
         }
-        if let Err(error) = head::check_start(&self.input, self.searched) {
+        if let Err(error) = preamble::check_start(&self.input, self.searched) {
             self.reject(error);
             return true;
         }
         self.searched = self.input.len();
-        self.input.len() > HEAD_BYTES_MAX && self.drop_oversized_head()
+        self.input.len() > PREAMBLE_BYTES_MAX && self.drop_oversized_preamble()
     }
 
-    /// Passes the first `len` bytes of the input on as a head, or rejects them.
-    fn forward_head(&mut self, len: usize) {
+    /// Passes the first `len` bytes of the input on as a preamble, or rejects them.
+    fn forward_preamble(&mut self, len: usize) {
         let bytes = self.input.split_to(len);
         self.searched = 0;
-        let escaped_len = head::escaped_len(&bytes);
-        if escaped_len > HEAD_BYTES_MAX {
-            return self.reject(head::url_too_long(escaped_len, HEAD_BYTES_MAX));
+        let escaped_len = preamble::escaped_len(&bytes);
+        if escaped_len > PREAMBLE_BYTES_MAX {
+            return self.reject(preamble::url_too_long(escaped_len, PREAMBLE_BYTES_MAX));
         }
-        self.reserve(escaped_len, HEAD_COPIES);
+        self.reserve(escaped_len, PREAMBLE_COPIES);
         if self.connection.is_evicted() {
             return self.reject(self.connection.refusal());
         }
-        match head::read(&bytes) {
-            Ok(head) => {
-                self.output = head.rewritten.map_or(bytes, |rewritten| BytesMut::from(&rewritten[..]));
-                self.body = head.body;
+        match preamble::read(&bytes) {
+            Ok(preamble) => {
+                self.output = preamble.rewritten.map_or(bytes, |rewritten| BytesMut::from(&rewritten[..]));
+                self.body = preamble.body;
                 self.has_request = true;
                 self.timeout.reset();
             }
@@ -172,14 +172,14 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
         }
     }
 
-    /// Discards the buffered part of a head, and rejects the head at its end. Returns `false` if more input is needed.
-    fn drop_oversized_head(&mut self) -> bool {
-        let end = head_end(&self.input, self.searched);
+    /// Discards the buffered part of a preamble, and rejects the preamble at its end. Returns `false` if more input is needed.
+    fn drop_oversized_preamble(&mut self) -> bool {
+        let end = preamble_end(&self.input, self.searched);
         if end.is_some() || self.dropped > DROPPED_BYTES_MAX {
-            self.reject(head::url_too_long(self.dropped + end.unwrap_or(0), HEAD_BYTES_MAX));
+            self.reject(preamble::url_too_long(self.dropped + end.unwrap_or(0), PREAMBLE_BYTES_MAX));
             return true;
         }
-        // The last bytes may begin the end of the head.
+        // The last bytes may begin the end of the preamble.
         let len = self.input.len() - END_BYTES_MAX;
         self.input.advance(len);
         self.shrink();
@@ -207,7 +207,7 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
         Poll::Ready(Ok(()))
     }
 
-    /// Reads more of a head. Returns `false` at the end of the input.
+    /// Reads more of a preamble. Returns `false` at the end of the input.
     fn poll_input(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<bool>> {
         let mut buffer = [0; READ_BYTES];
         let mut read = ReadBuf::new(&mut buffer);
@@ -231,11 +231,11 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
     }
 }
 
-/// Length of the longest byte sequence that ends a head.
+/// Length of the longest byte sequence that ends a preamble.
 const END_BYTES_MAX: usize = b"\n\r\n".len();
 
 /// The offset after the first empty line in `bytes`. The first `searched` bytes are known to contain none.
-fn head_end(bytes: &[u8], searched: usize) -> Option<usize> {
+fn preamble_end(bytes: &[u8], searched: usize) -> Option<usize> {
     let from = searched.saturating_sub(END_BYTES_MAX);
     let mut line_ends =
         bytes[from..].iter().enumerate().filter(|(_, byte)| **byte == b'\n').map(|(at, _)| from + at + 1);
@@ -273,7 +273,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Inbound<S> {
                 }
                 this.reject(this.connection.refusal());
             } else if this.body == Framing::NONE {
-                if !this.process_head() && !ready!(this.poll_input(cx))? {
+                if !this.process_preamble() && !ready!(this.poll_input(cx))? {
                     return Poll::Ready(Ok(()));
                 }
             } else if this.input.is_empty() {

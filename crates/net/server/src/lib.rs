@@ -13,7 +13,7 @@
 //! - [`Workers`]: threads for CPU-bound query work, separate from those that serve requests.
 //! - [`Overrides`]: per-tenant limits, reloaded at run time.
 //!
-//! A request passes through `serve` (accept loop), `handshake` (TLS), `inbound` (HTTP/1 heads) and `router`
+//! A request passes through `serve` (accept loop), `handshake` (TLS), `inbound` (HTTP/1 preambles) and `router`
 //! (middleware). [`Inbound`] is public so that a fuzz target can compare it with hyper. `connections` and
 //! `body_memory` reserve its memory.
 //!
@@ -35,7 +35,6 @@ mod framing;
 mod grpc_error;
 mod grpc_pool;
 mod handshake;
-mod head;
 mod html;
 mod inbound;
 mod instrument;
@@ -45,6 +44,7 @@ pub mod logging;
 mod long_get;
 mod metrics;
 mod parts;
+mod preamble;
 mod process;
 mod reload;
 mod request_id;

@@ -27,13 +27,13 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tower::ServiceExt;
 
 use crate::{
-    body_memory::head_bytes,
+    body_memory::preamble_bytes,
     connections::{CONNECTION_BYTES, Connection, Connections, RequestBody, ResponseBody, TLS_CONNECTION_BYTES},
     grpc_pool::{KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT},
     handshake::{Admitted, Handshakes},
-    head,
     inbound::{Inbound, Rejection},
     linger::{Closer, Lingering},
+    preamble,
 };
 
 /// Limit on concurrent calls per HTTP/2 connection. A peer sends all its calls over one connection.
@@ -195,7 +195,7 @@ fn respond(
     mut request: Request<Incoming>,
     account: Connection,
 ) -> impl Future<Output = Result<Response<ResponseBody>, Infallible>> + Send {
-    let mut open = account.begin_request(head_bytes(request.uri(), request.headers()));
+    let mut open = account.begin_request(preamble_bytes(request.uri(), request.headers()));
     request.extensions_mut().insert(account.clone());
     let request = request.map(|body| Body::new(RequestBody::new(body, account.clone())));
     async move {
@@ -240,7 +240,7 @@ async fn connection(
         .keep_alive_timeout(KEEPALIVE_TIMEOUT)
         .max_concurrent_streams(HTTP2_STREAMS_MAX)
         .max_frame_size(HTTP2_FRAME_BYTES)
-        .max_header_list_size(head::NORMALIZED_BYTES_MAX as u32)
+        .max_header_list_size(preamble::NORMALIZED_BYTES_MAX as u32)
         .initial_stream_window_size(window / HTTP2_FULL_STREAMS)
         .initial_connection_window_size(window);
     let connection = builder.serve_connection_with_upgrades(io, service);

@@ -128,7 +128,7 @@ impl Tls {
         self.reloader.other(Source::File(setting.to_owned(), path.to_owned()), parse).await
     }
 
-    /// Prefers HTTP/1.1, which clients also get without TLS, because only its URLs are normalized (see `head`).
+    /// Prefers HTTP/1.1, which clients also get without TLS, because only its URLs are normalized (see `preamble`).
     pub(crate) fn http_handshakes(&self) -> Option<Arc<Handshakes>> {
         Some(self.handshakes("http", self.http.as_ref()?, &["http/1.1", "h2"]))
     }

@@ -60,9 +60,9 @@ impl Neighbours {
         self.rings.borrow().supports_archives()
     }
 
-    /// The log head of every writer seen in gossip.
-    pub(crate) fn heads(&self) -> CommitVector {
-        self.rings.borrow().heads().clone()
+    /// The log watermark of every writer seen in gossip.
+    pub(crate) fn watermarks(&self) -> CommitVector {
+        self.rings.borrow().watermarks().clone()
     }
 
     /// Number of replicas that an acknowledged row can lose.
@@ -70,7 +70,7 @@ impl Neighbours {
         self.config.quorum() - 1
     }
 
-    /// The heads of all logs but that of `except`, once they have every row that was acknowledged before `time`.
+    /// The watermarks of all logs but that of `except`, once they have every row that was acknowledged before `time`.
     /// Returns `None` until then, and while the ring says nothing about one of the `open` logs.
     pub(crate) fn flushed_past<'a>(
         &self,
@@ -82,7 +82,7 @@ impl Neighbours {
         let time_ms = millis(time.later_by(self.config.heartbeat_timeout));
         let rings = self.rings.borrow();
         let mut known = BTreeSet::from([except]);
-        let mut heads = CommitVector::new();
+        let mut watermarks = CommitVector::new();
         for instance in rings.records(INGESTER_RING).map(|record| &record.instance) {
             known.extend(instance.earlier.as_ref().map(|position| &position.writer));
             let Some(writer) = instance.writer.as_ref().filter(|writer| *writer != except) else { continue };
@@ -91,9 +91,9 @@ impl Neighbours {
                 return None;
             }
             known.insert(writer);
-            heads.raise(writer, instance.last_seq);
+            watermarks.raise(writer, instance.last_seq);
         }
-        (known.len() > 1 && open.all(|writer| known.contains(writer))).then_some(heads)
+        (known.len() > 1 && open.all(|writer| known.contains(writer))).then_some(watermarks)
     }
 
     /// Number of ingesters, other than that of `except`, that lost unflushed rows of the time `span` with their disks.

@@ -13,8 +13,8 @@ use crate::jobs::{Context, FlawSearch, find_incomplete};
 
 /// The reads before a fold is planned.
 pub(crate) struct Observation {
-    /// The heads seen in gossip.
-    pub(crate) heads: CommitVector,
+    /// The watermarks seen in gossip.
+    pub(crate) watermarks: CommitVector,
     pub(crate) lists_writers: bool,
     /// Also looks for damage that nobody has met, in the catalog and in recent packs.
     pub(crate) search: Option<FlawSearch>,
@@ -53,8 +53,8 @@ impl Observation {
         let catalog = state.catalog().clone();
         let base = state.content();
         let since = Timestamp(wall_clock.now_ns()).earlier_by(config.grace.saturating_add(config.gc_interval));
-        let logs = state.observe(division, &self.heads, self.lists_writers);
-        let flaws = OptionFuture::from(self.search.map(|search| search.run(&catalog, &base, &self.heads)));
+        let logs = state.observe(division, &self.watermarks, self.lists_writers);
+        let flaws = OptionFuture::from(self.search.map(|search| search.run(&catalog, &base, &self.watermarks)));
         let incomplete = OptionFuture::from(self.search.map(|_| find_incomplete(&catalog, &base, since)));
         // A job that needs the delete requests reads them again if this fails.
         let (logs, flaws, incomplete, _) = join4(logs, flaws, incomplete, deletes.follow(&catalog, base.root())).await;

@@ -167,7 +167,7 @@ impl CatalogState {
     /// C1: reads the log objects above the root. Only the leader reads the logs of
     /// other compactors too.
     ///
-    /// `gossiped` has the heads seen in gossip. `list_writers` lists the registered writers even if not due.
+    /// `gossiped` has the watermarks seen in gossip. `list_writers` lists the registered writers even if not due.
     pub(crate) async fn observe(
         &mut self,
         division: &Division,
@@ -200,8 +200,8 @@ impl CatalogState {
     pub(crate) async fn observe_listed(&mut self, division: &Division) -> Result<(), CatalogError> {
         let listed = self.catalog.list_logs(self.view.root()).await?;
         self.written = listed.written;
-        if !self.view.gaps(&listed.heads).is_empty() {
-            self.read_logs(division, &listed.heads).await?;
+        if !self.view.gaps(&listed.watermarks).is_empty() {
+            self.read_logs(division, &listed.watermarks).await?;
         }
         self.has_listed_logs = true;
         Ok(())

@@ -214,7 +214,8 @@ impl Worker {
     async fn lead(&mut self, round: &mut Round, forced: bool) -> Result<(), CompactError> {
         let now = self.context.clock.now();
         let search = self.mend.due(now, forced);
-        let observation = Observation { heads: self.notifier.neighbours.heads(), lists_writers: forced, search };
+        let observation =
+            Observation { watermarks: self.notifier.neighbours.watermarks(), lists_writers: forced, search };
         let mut findings = self.observe(round, &observation).await?;
         let context = &mut self.context;
         if let Some(search) = search {
@@ -238,7 +239,8 @@ impl Worker {
 
     /// Reads the root and the logs.
     async fn observe(&mut self, round: &mut Round) -> Result<(), CompactError> {
-        let observation = Observation { heads: self.notifier.neighbours.heads(), lists_writers: false, search: None };
+        let observation =
+            Observation { watermarks: self.notifier.neighbours.watermarks(), lists_writers: false, search: None };
         let findings = self.observe(round, &observation).await?;
         round.check(findings.logs);
         Ok(())

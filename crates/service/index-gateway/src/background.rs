@@ -47,20 +47,20 @@ impl Background {
         shutdown.run_until_cancelled(work).await;
     }
 
-    /// Catches up with the gossiped generation and heads. `followed` holds the heads of the last success, to skip the
+    /// Catches up with the gossiped generation and watermarks. `followed` holds the watermarks of the last success, to skip the
     /// many ring changes that are only heartbeats.
     async fn follow_gossip(&mut self, followed: &mut CommitVector) {
-        let (heads, generation) = {
+        let (watermarks, generation) = {
             let rings = self.rings.borrow_and_update();
-            (rings.heads().clone(), rings.generation(&self.shard_name))
+            (rings.watermarks().clone(), rings.generation(&self.shard_name))
         };
         if self.shard.with_view(|view| view.root().generation) < generation {
             self.report("gossiped root", self.shard.refresh_root(generation - 1).await);
         }
-        if heads != *followed {
-            let covered = self.shard.cover(&heads).await;
+        if watermarks != *followed {
+            let covered = self.shard.cover(&watermarks).await;
             if covered.is_ok() {
-                *followed = heads;
+                *followed = watermarks;
             }
             self.report("gossiped heads", covered);
         }

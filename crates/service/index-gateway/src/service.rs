@@ -40,7 +40,7 @@ pub struct GatewayParts {
     pub store: Arc<dyn BlobStore>,
     /// A monotonic clock that keeps running while the machine is suspended.
     pub clock: MonotonicClock,
-    /// The cluster's gossip: log heads, root generations and floors.
+    /// The cluster's gossip: log watermarks, root generations and floors.
     pub rings: watch::Receiver<Arc<Rings>>,
     /// Stops the background task.
     pub shutdown: CancellationToken,

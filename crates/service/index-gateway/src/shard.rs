@@ -84,7 +84,7 @@ impl ShardReader {
         };
         reader.probe_logs(writers).await?;
         let root = reader.with_view(|view| view.root().clone());
-        reader.cover(&reader.catalog.log_heads(&root).await?).await?;
+        reader.cover(&reader.catalog.log_watermarks(&root).await?).await?;
         Ok(reader)
     }
 
@@ -191,7 +191,7 @@ impl ShardReader {
         self.refresh(&mut *self.cursor.lock().await).await
     }
 
-    /// Reads past the log heads of `writers` and of all writers in the view.
+    /// Reads past the log watermarks of `writers` and of all writers in the view.
     pub(crate) async fn probe_logs(&self, mut writers: Vec<Writer>) -> Result<(), CatalogError> {
         let _guard = self.catch_up_lock.lock().await;
         writers.extend(self.with_view(View::writers));
@@ -203,7 +203,7 @@ impl ShardReader {
 
     async fn probe_log(&self, writer: Writer) -> Result<(), CatalogError> {
         while !self.with_view(|view| view.ended(&writer)) {
-            let seq = self.with_view(|view| view.head(&writer)) + 1;
+            let seq = self.with_view(|view| view.watermark(&writer)) + 1;
             if !self.read(&LogPosition { writer: writer.clone(), seq }).await? {
                 break;
             }

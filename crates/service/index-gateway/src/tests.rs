@@ -228,7 +228,7 @@ async fn new_roots_come_by_push_and_by_gossip_without_listing() {
     cluster.rings.send_modify(|rings| {
         let rings = Arc::make_mut(rings);
         rings.raise_generation("0", 2, 1);
-        rings.raise_head(&Writer::new("a").unwrap(), 2, 1);
+        rings.raise_watermark(&Writer::new("a").unwrap(), 2, 1);
     });
     let followed = async {
         while gateway.view(request("t", &[])).await.unwrap().generation < 2 {

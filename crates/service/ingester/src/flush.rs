@@ -167,7 +167,7 @@ impl Flusher {
         let (dir, seq) = (self.dir.clone(), file.position.seq);
         blocking(move || dir.record_committed(seq)).await.expect("the commit does not panic")?;
         self.lifecycler.set_last_seq(seq);
-        self.gossip.raise_head(&file.position.writer, seq);
+        self.gossip.raise_watermark(&file.position.writer, seq);
         if let Some(directory) = stored {
             tokio::spawn(gateways::notify_commit((self.gateways)(), file.position.clone(), directory));
         }

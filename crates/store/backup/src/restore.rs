@@ -56,8 +56,8 @@ pub async fn restore(
     target.delete(&keys::root_copy_key(root.shard)).await?;
     target.delete(keys::SEALS_KEY).await?;
     // Left over from the lost bucket, they would deny that it was put back.
-    for head in target.list(keys::HEADS_PREFIX).await? {
-        target.delete(&head.key).await?;
+    for watermark in target.list(keys::WATERMARKS_PREFIX).await? {
+        target.delete(&watermark.key).await?;
     }
     target.save_deletes(&mut ledger).await?;
     let skipped = copy_all(repository, &manifest, &target).await?;

@@ -11,7 +11,7 @@
 use bytes::{BufMut, Bytes, BytesMut};
 
 const MAGIC: &[u8; 4] = b"SKC1";
-pub(crate) const HEAD_BYTES: usize = 8;
+pub(crate) const HEADER_BYTES: usize = 8;
 
 fn checksum(key: &str, value: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
@@ -22,7 +22,7 @@ fn checksum(key: &str, value: &[u8]) -> u32 {
 }
 
 pub(crate) fn seal(key: &str, value: &[u8]) -> Bytes {
-    let mut sealed = BytesMut::with_capacity(HEAD_BYTES + value.len());
+    let mut sealed = BytesMut::with_capacity(HEADER_BYTES + value.len());
     sealed.put_slice(MAGIC);
     sealed.put_u32_le(checksum(key, value));
     sealed.put_slice(value);
@@ -30,10 +30,10 @@ pub(crate) fn seal(key: &str, value: &[u8]) -> Bytes {
 }
 
 pub(crate) fn open(key: &str, sealed: &Bytes) -> Option<Bytes> {
-    let head = sealed.get(..HEAD_BYTES)?;
-    let stored = u32::from_le_bytes(head[4..].try_into().ok()?);
-    let value = sealed.slice(HEAD_BYTES..);
-    (head.starts_with(MAGIC) && stored == checksum(key, &value)).then_some(value)
+    let header = sealed.get(..HEADER_BYTES)?;
+    let stored = u32::from_le_bytes(header[4..].try_into().ok()?);
+    let value = sealed.slice(HEADER_BYTES..);
+    (header.starts_with(MAGIC) && stored == checksum(key, &value)).then_some(value)
 }
 
 #[cfg(test)]

@@ -110,7 +110,7 @@ impl Cache for MemcachedCache {
     }
 
     async fn put(&self, key: &str, value: Bytes) {
-        let bytes = key::encode(key).len() + envelope::HEAD_BYTES + value.len();
+        let bytes = key::encode(key).len() + envelope::HEADER_BYTES + value.len();
         let has_room = self.fleet.server_of(key).is_some_and(|server| server.accepts(bytes));
         self.counters.offered(has_room && self.queue.enqueue(key, value));
     }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// Tracks how long each key has been absent without progress.
 ///
-/// Progress is a change of a counter that only the absent party advances, such as its log head.
+/// Progress is a change of a counter that only the absent party advances, such as its log watermark.
 #[derive(Debug)]
 pub struct Absence<K> {
     missing: BTreeMap<K, (Duration, u64)>,

@@ -46,7 +46,7 @@ pub enum Role {
     Superseded,
     /// Referenced by no root: the output of a job that is running or did not commit.
     Unreferenced,
-    /// Roots, pages, SEALs, registrations, and the records of heads, losses and delete requests.
+    /// Roots, pages, SEALs, registrations, and the records of watermarks, losses and delete requests.
     Catalog,
     /// Not part of the catalog.
     Foreign,
@@ -95,7 +95,7 @@ impl Catalog {
             let earlier = self.audit_older(&newest, &records, &mut losses).await?;
             let ledger = DeleteLedger::load(self).await?;
             losses.extend(ledger.damaged().map(|key| Loss::new(key, "is damaged", LossKind::DeleteRecord)));
-            let recorded = self.recorded_heads(root).await?;
+            let recorded = self.recorded_watermarks(root).await?;
             let listed = self.list_all("").await?;
             losses.extend(self.gaps(root, &listed, &recorded).await?);
             // The newest object approximates the bucket's time, and needs no write.
@@ -259,7 +259,7 @@ fn role_of(
         "cat/",
         "cluster/",
         keys::WRITERS_PREFIX,
-        keys::HEADS_PREFIX,
+        keys::WATERMARKS_PREFIX,
         keys::LOSSES_PREFIX,
         keys::DELETES_PREFIX,
         keys::SUMMARIES_PREFIX,

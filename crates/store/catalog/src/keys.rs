@@ -44,17 +44,17 @@ pub fn parse_writer_key(key: &str) -> Option<Writer> {
     Writer::new(key.strip_prefix(WRITERS_PREFIX)?)
 }
 
-/// Prefix of the writers' head records.
-pub const HEADS_PREFIX: &str = "heads/";
+/// Prefix of the writers' watermark records.
+pub const WATERMARKS_PREFIX: &str = "heads/";
 
-/// Key of the head record of `writer`.
-pub fn head_key(writer: &Writer) -> String {
-    format!("{HEADS_PREFIX}{writer}")
+/// Key of the watermark record of `writer`.
+pub fn watermark_key(writer: &Writer) -> String {
+    format!("{WATERMARKS_PREFIX}{writer}")
 }
 
-/// Parses the key of a head record. Returns `None` for any other key.
-pub fn parse_head_key(key: &str) -> Option<Writer> {
-    Writer::new(key.strip_prefix(HEADS_PREFIX)?)
+/// Parses the key of a watermark record. Returns `None` for any other key.
+pub fn parse_watermark_key(key: &str) -> Option<Writer> {
+    Writer::new(key.strip_prefix(WATERMARKS_PREFIX)?)
 }
 
 /// Prefix of the ingesters' stored ring records.

@@ -17,7 +17,7 @@
 //! - [`Audit`]: an audit of the whole bucket against its catalog. [`Repair`]: plans and applies the remedies.
 //! - [`Flaw`], [`Root::is_stand_in`]: damage to the catalog's own objects, with and without a copy.
 //! - [`LogWriter`]: an ingester's commits, and the check of its volume against the bucket.
-//! - [`HeadRecord`]: the end of a log, which outlasts the loss of its last objects.
+//! - [`WatermarkRecord`]: the end of a log, which outlasts the loss of its last objects.
 //! - [`TimeRecord`]: the readings of the bucket's clock, against which compactors check it.
 //!
 //! Not here: merging rows (`segment`, `compactor`), serving views (`index-gateway`), deleting objects (`compactor`).
@@ -36,7 +36,6 @@ mod entry;
 mod envelope;
 mod error;
 mod gc;
-mod head;
 pub mod keys;
 mod lineage;
 mod log;
@@ -60,6 +59,7 @@ mod spill;
 mod time_record;
 mod usage;
 mod view;
+mod watermark;
 
 pub use absence::Absence;
 pub use age::age;
@@ -76,7 +76,6 @@ pub use entry::{Entry, EntryKey, KeepClass, WINDOW_NS};
 pub use envelope::FormatError;
 pub use error::CatalogError;
 pub use gc::{GRACE, Garbage, References, RootAge, oldest_kept};
-pub use head::{HeadRecord, LogListing};
 pub use keys::{SHARD_ZERO, Shard};
 pub use log::{FlushBody, FlushOutcome};
 pub use log_damage::{LogRead, MISSING, MISSING_OBJECTS_MAX, damage_cause};
@@ -97,3 +96,4 @@ pub use spill::{DELTA_BYTES_MAX, PAGE_BYTES_MAX, needs_spill, spill, touched_pag
 pub use time_record::{Postdated, TimeRecord};
 pub use usage::Stored;
 pub use view::{LogObject, UnfoldedObject, View, ViewSection};
+pub use watermark::{LogListing, WatermarkRecord};

@@ -95,7 +95,7 @@ impl Catalog {
         })
     }
 
-    /// Ends a log with a SEAL at `position`, one past its head. Returns `false` if a flushed object is there, which
+    /// Ends a log with a SEAL at `position`, one past its watermark. Returns `false` if a flushed object is there, which
     /// means that the writer is alive.
     ///
     /// # Errors

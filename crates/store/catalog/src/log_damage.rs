@@ -75,13 +75,13 @@ impl Catalog {
 
     /// Lists the last object of each log. Unlike reading a log in order, this sees past missing objects.
     pub(crate) async fn last_log_objects(&self) -> Result<CommitVector, CatalogError> {
-        let mut heads = CommitVector::new();
+        let mut watermarks = CommitVector::new();
         for meta in self.list_all(keys::LOGS_PREFIX).await? {
             if let Some((writer, seq)) = keys::parse_log_key(&meta.key) {
-                heads.raise(&writer, seq);
+                watermarks.raise(&writer, seq);
             }
         }
-        Ok(heads)
+        Ok(watermarks)
     }
 
     /// Describes the loss of the whole flushed object at `position`: exactly, if the caller still has its `directory`,

@@ -25,14 +25,14 @@ use crate::{
     client::Catalog,
     cluster::ClusterId,
     error::CatalogError,
-    head::HeadRecord,
     keys,
     log::{FlushBody, FlushOutcome},
     outline::Registration,
+    watermark::WatermarkRecord,
 };
 use inventory::{Inventory, StoredLog};
 
-/// Shortest time between two writes of the head record for the WAL position alone.
+/// Shortest time between two writes of the watermark record for the WAL position alone.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Outcome of [`LogWriter::commit`].
@@ -62,7 +62,7 @@ pub struct LogWriter {
     lacks_objects: bool,
     /// Whether the bucket did not even know a writer that has commits.
     lacked_registration: bool,
-    /// The highest WAL position that this volume can have written to a head record.
+    /// The highest WAL position that this volume can have written to a watermark record.
     wal_end: u64,
     /// Time before which a new WAL position is not worth a request.
     progress_due_at: Duration,
@@ -75,8 +75,8 @@ struct Agreement {
     /// Key of a recent object, which a bucket would lack if it was put back to before the last commit.
     anchor: String,
     cluster: ClusterId,
-    /// The head record as it is in the bucket.
-    head: Option<HeadRecord>,
+    /// The watermark record as it is in the bucket.
+    watermark: Option<WatermarkRecord>,
 }
 
 impl LogWriter {
@@ -105,7 +105,7 @@ impl LogWriter {
         Self { directory_created_ms, ..self }
     }
 
-    /// States where the WAL ended at the start. A head record beyond that shows that the volume was rolled back.
+    /// States where the WAL ended at the start. A watermark record beyond that shows that the volume was rolled back.
     #[must_use]
     pub fn with_wal_end(self, wal_end: u64) -> Self {
         Self { wal_end, ..self }
@@ -133,8 +133,8 @@ impl LogWriter {
         let verdict = Verdict::new(bucket, volume, self.wal_end, &inventory, was_restored);
         if !verdict.changes(volume) {
             let anchor = inventory.newest_key().unwrap_or_else(|| keys::writer_key(&volume.writer));
-            let head = inventory.logs.last().and_then(|log| log.head);
-            self.agreement = Some(Agreement { writer: volume.writer.clone(), checked_at, anchor, cluster, head });
+            let watermark = inventory.logs.last().and_then(|log| log.watermark);
+            self.agreement = Some(Agreement { writer: volume.writer.clone(), checked_at, anchor, cluster, watermark });
         }
         Ok(verdict)
     }
@@ -170,12 +170,12 @@ impl LogWriter {
             if let Some(verdict) = self.changes(volume).await? {
                 return Ok(CommitOutcome::Refused(verdict));
             }
-            if !is_own || self.head(&key).await?.is_none() {
+            if !is_own || self.metadata(&key).await?.is_none() {
                 return Err(CatalogError::Unsettled { key });
             }
         }
         // Before the volume notes the commit, so that only a restore leaves the record behind the volume.
-        self.raise_head(seq, 0).await?;
+        self.raise_watermark(seq, 0).await?;
         if let Some(agreement) = &mut self.agreement {
             agreement.anchor = key;
         }
@@ -193,7 +193,7 @@ impl LogWriter {
         self.changes(volume).await
     }
 
-    /// Brings the head record up to date, after a probe without a verdict. Writes a new `wal_position` at most once a
+    /// Brings the watermark record up to date, after a probe without a verdict. Writes a new `wal_position` at most once a
     /// minute.
     ///
     /// # Errors
@@ -201,27 +201,27 @@ impl LogWriter {
     pub async fn note_progress(&mut self, volume: &Volume, wal_position: u64) -> Result<(), CatalogError> {
         let now = self.clock.now();
         let due_position = if now >= self.progress_due_at { wal_position } else { 0 };
-        if self.raise_head(volume.committed, due_position).await? {
+        if self.raise_watermark(volume.committed, due_position).await? {
             self.progress_due_at = now + PROGRESS_INTERVAL;
         }
         Ok(())
     }
 
-    /// Makes the head record of the agreed log reach both positions. Returns whether that took a write.
-    async fn raise_head(&mut self, seq: u64, wal_position: u64) -> Result<bool, CatalogError> {
+    /// Makes the watermark record of the agreed log reach both positions. Returns whether that took a write.
+    async fn raise_watermark(&mut self, seq: u64, wal_position: u64) -> Result<bool, CatalogError> {
         let Some(agreement) = &mut self.agreement else { return Ok(false) };
-        let mut head = HeadRecord { cluster: agreement.cluster, seq, wal_position };
-        if let Some(stored) = agreement.head {
-            head.seq = seq.max(stored.seq);
-            head.wal_position = wal_position.max(stored.wal_position);
+        let mut watermark = WatermarkRecord { cluster: agreement.cluster, seq, wal_position };
+        if let Some(stored) = agreement.watermark {
+            watermark.seq = seq.max(stored.seq);
+            watermark.wal_position = wal_position.max(stored.wal_position);
         }
-        if agreement.head == Some(head) {
+        if agreement.watermark == Some(watermark) {
             return Ok(false);
         }
         // A write that fails may arrive all the same.
         self.wal_end = self.wal_end.max(wal_position);
-        self.catalog.store().put(&keys::head_key(&agreement.writer), head.encode()).await?;
-        agreement.head = Some(head);
+        self.catalog.store().put(&keys::watermark_key(&agreement.writer), watermark.encode()).await?;
+        agreement.watermark = Some(watermark);
         Ok(true)
     }
 
@@ -239,7 +239,7 @@ impl LogWriter {
 
     async fn still_agrees(&self, volume: &Volume) -> Result<bool, CatalogError> {
         let Some(anchor) = self.anchor(volume) else { return Ok(false) };
-        Ok(self.head(anchor).await?.is_some())
+        Ok(self.metadata(anchor).await?.is_some())
     }
 
     /// The first step of a check: makes sure that the volume may use the bucket, and returns the bucket's cluster id.
@@ -250,7 +250,7 @@ impl LogWriter {
         let own = volume.bucket.map(|bucket| bucket.cluster);
         let bucket = self.catalog.cluster_id().await?;
         // A registration identifies the bucket as well, so a lost or damaged id locks nobody out.
-        let is_registered = self.head(&keys::writer_key(&volume.writer)).await?.is_some();
+        let is_registered = self.metadata(&keys::writer_key(&volume.writer)).await?.is_some();
         if let Some(own) = own
             && bucket != Some(own)
             && !is_registered
@@ -271,7 +271,7 @@ impl LogWriter {
     /// Whether there is proof that a bucket which lacks the end of a log was put back. Without it, readers must go on
     /// missing the objects.
     fn was_restored(&self, volume: &Volume, bucket: Bucket, inventory: &Inventory) -> bool {
-        if inventory.shortened().all(StoredLog::has_current_head) {
+        if inventory.shortened().all(StoredLog::has_current_watermark) {
             return false;
         }
         let was_created_anew = volume.bucket.is_some_and(|known| known != bucket);
@@ -280,10 +280,10 @@ impl LogWriter {
         was_created_anew
             || has_earlier_root
             || predates_writer
-            || inventory.shortened().any(StoredLog::has_earlier_head)
+            || inventory.shortened().any(StoredLog::has_earlier_watermark)
     }
 
-    async fn head(&self, key: &str) -> Result<Option<BlobMeta>, CatalogError> {
+    async fn metadata(&self, key: &str) -> Result<Option<BlobMeta>, CatalogError> {
         match self.catalog.store().head(key).await {
             Ok(meta) => Ok(Some(meta)),
             Err(BlobError::NotFound { .. }) => Ok(None),

@@ -134,7 +134,7 @@ impl Catalog {
         // Without its SEAL, a stored ring record would count at the next cold start.
         let mut records: Vec<String> = self.list_all(keys::ROSTER_PREFIX).await?.into_iter().map(|m| m.key).collect();
         records.retain(|key| keys::parse_roster_key(key).is_some_and(|(writer, _)| writers.contains(&writer)));
-        records.extend(writers.iter().map(keys::head_key));
+        records.extend(writers.iter().map(keys::watermark_key));
         self.delete_in_batches(&records).await?;
         self.delete_seals(writers.iter().map(|writer| keys::log_key(writer, retired.get(writer))).collect()).await?;
         let folders: Vec<String> = writers.iter().map(|writer| format!("{}{writer}", keys::LOGS_PREFIX)).collect();

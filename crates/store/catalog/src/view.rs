@@ -120,15 +120,15 @@ impl View {
     }
 
     /// Position up to which the view has the log of `writer` without a gap.
-    pub fn head(&self, writer: &Writer) -> u64 {
-        let mut head = self.root().consumed.get(writer);
+    pub fn watermark(&self, writer: &Writer) -> u64 {
+        let mut watermark = self.root().consumed.get(writer);
         for &seq in self.logs.get(writer).into_iter().flat_map(BTreeMap::keys) {
-            if seq != head + 1 {
+            if seq != watermark + 1 {
                 break;
             }
-            head = seq;
+            watermark = seq;
         }
-        head
+        watermark
     }
 
     /// Whether the view has seen the SEAL of `writer`.
@@ -141,15 +141,15 @@ impl View {
     pub fn covers(&self) -> CommitVector {
         let mut covers = self.root().consumed.clone();
         for writer in self.logs.keys() {
-            covers.raise(writer, self.head(writer));
+            covers.raise(writer, self.watermark(writer));
         }
         covers
     }
 
-    /// Per writer, the range from its head to the position in `need`. The view may already have some positions in a
+    /// Per writer, the range from its watermark to the position in `need`. The view may already have some positions in a
     /// range.
     pub fn gaps(&self, need: &CommitVector) -> Vec<(Writer, RangeInclusive<u64>)> {
-        let span = |(writer, seq): (&Writer, u64)| (writer.clone(), self.head(writer) + 1..=seq);
+        let span = |(writer, seq): (&Writer, u64)| (writer.clone(), self.watermark(writer) + 1..=seq);
         need.iter().map(span).filter(|(_, span)| !span.is_empty()).collect()
     }
 
@@ -172,8 +172,8 @@ impl View {
     /// objects do not appear.
     pub fn unfolded(&self) -> impl Iterator<Item = (&Writer, u64, Option<&Arc<UnfoldedObject>>)> {
         self.logs.iter().flat_map(|(writer, log)| {
-            let head = self.head(writer);
-            let contiguous = log.range(..=head);
+            let watermark = self.watermark(writer);
+            let contiguous = log.range(..=watermark);
             contiguous.filter_map(move |(&seq, slot)| {
                 let object = match slot {
                     Slot::Flushed(object) => Some(object),

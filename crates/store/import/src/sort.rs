@@ -38,7 +38,7 @@ enum Run {
 pub(crate) struct Sorted {
     runs: Vec<Run>,
     /// The next record of each run, with the run's number.
-    heads: BinaryHeap<Reverse<(Record, usize)>>,
+    firsts: BinaryHeap<Reverse<(Record, usize)>>,
 }
 
 /// A key and all its distinct values, in ascending order.
@@ -95,7 +95,7 @@ impl Sorted {
     pub(crate) fn next_group(&mut self) -> io::Result<Option<Group>> {
         let Some((key, value)) = self.next()? else { return Ok(None) };
         let mut values = vec![value];
-        while self.heads.peek().is_some_and(|Reverse(((next, _), _))| *next == key) {
+        while self.firsts.peek().is_some_and(|Reverse(((next, _), _))| *next == key) {
             let value = self.next()?.map(|(_, value)| value).filter(|value| values.last() != Some(value));
             values.extend(value);
         }
@@ -103,16 +103,16 @@ impl Sorted {
     }
 
     fn merge(mut runs: Vec<Run>) -> io::Result<Self> {
-        let mut heads = BinaryHeap::new();
+        let mut firsts = BinaryHeap::new();
         for (number, run) in runs.iter_mut().enumerate() {
-            heads.extend(run.next()?.map(|record| Reverse((record, number))));
+            firsts.extend(run.next()?.map(|record| Reverse((record, number))));
         }
-        Ok(Self { runs, heads })
+        Ok(Self { runs, firsts })
     }
 
     fn next(&mut self) -> io::Result<Option<Record>> {
-        let Some(Reverse((record, number))) = self.heads.pop() else { return Ok(None) };
-        self.heads.extend(self.runs[number].next()?.map(|next| Reverse((next, number))));
+        let Some(Reverse((record, number))) = self.firsts.pop() else { return Ok(None) };
+        self.firsts.extend(self.runs[number].next()?.map(|next| Reverse((next, number))));
         Ok(Some(record))
     }
 

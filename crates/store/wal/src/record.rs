@@ -1,7 +1,7 @@
-//! Records. Each is one push as the ingester received it, after a head with which a reader can detect damage and find the next
+//! Records. Each is one push as the ingester received it, after a header with which a reader can detect damage and find the next
 //! record. See `docs/format/wal.md` for the layout and sample bytes.
 //!
-//! Encoding does not copy the batches: [`EncodedRecord`] shares them and adds a head and a prefix. The head's
+//! Encoding does not copy the batches: [`EncodedRecord`] shares them and adds a header and a prefix. The header's
 //! checksum includes the salt of the file, which clients do not know, so a log line that looks like a record is never
 //! mistaken for one.
 
@@ -15,10 +15,10 @@ use crate::index::Summary;
 
 /// First bytes of every record. A reader searches for them to resume after damage.
 pub const MARKER: [u8; 4] = [0xa5, b'S', b'K', 0x5a];
-/// Version of the head and body format that this code writes.
+/// Version of the header and body format that this code writes.
 pub const VERSION: u8 = 1;
-/// Size of the head that precedes the body.
-pub const HEAD_BYTES: usize = 20;
+/// Size of the header that precedes the body.
+pub const HEADER_BYTES: usize = 20;
 /// Maximum size of a body: the largest internal message plus space for names. A larger length in a file is damage.
 pub const BODY_BYTES_MAX: usize = 160 << 20;
 const _: () = assert!(BODY_BYTES_MAX > skald_model::MESSAGE_BYTES_MAX);
@@ -75,13 +75,13 @@ pub struct TooLong(pub usize);
 /// Reason why there is no valid record at an offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// The marker is missing or the head's checksum is wrong, so no record of this file starts here.
+    /// The marker is missing or the header's checksum is wrong, so no record of this file starts here.
     #[error("no record")]
-    NoHead,
-    /// The head is valid, but the body is truncated.
+    NoHeader,
+    /// The header is valid, but the body is truncated.
     #[error("record is cut")]
     Cut,
-    /// The head is valid, but the body's checksum is wrong.
+    /// The header is valid, but the body's checksum is wrong.
     #[error("checksum of a record is wrong")]
     BadBody,
     /// The record is intact, but has an unknown version or type.
@@ -156,17 +156,17 @@ impl EncodedRecord {
         self
     }
 
-    /// The head for a file with `salt`, to be written before [`EncodedRecord::pieces`].
-    pub fn head(&self, salt: u32) -> [u8; HEAD_BYTES] {
-        let mut head = [0; HEAD_BYTES];
-        head[..4].copy_from_slice(&MARKER);
-        head[4] = VERSION;
-        head[5] = self.kind();
-        head[8..12].copy_from_slice(&self.body_len.to_le_bytes());
-        head[12..16].copy_from_slice(&self.body_crc.to_le_bytes());
-        let crc = head_crc(&head, salt);
-        head[16..].copy_from_slice(&crc.to_le_bytes());
-        head
+    /// The header for a file with `salt`, to be written before [`EncodedRecord::pieces`].
+    pub fn header(&self, salt: u32) -> [u8; HEADER_BYTES] {
+        let mut header = [0; HEADER_BYTES];
+        header[..4].copy_from_slice(&MARKER);
+        header[4] = VERSION;
+        header[5] = self.kind();
+        header[8..12].copy_from_slice(&self.body_len.to_le_bytes());
+        header[12..16].copy_from_slice(&self.body_crc.to_le_bytes());
+        let crc = header_crc(&header, salt);
+        header[16..].copy_from_slice(&crc.to_le_bytes());
+        header
     }
 
     /// The body, as slices to write in order.
@@ -174,9 +174,9 @@ impl EncodedRecord {
         std::iter::once(&self.prefix[..]).chain(self.items.iter().map(|b| &b[..]))
     }
 
-    /// Size of the head and the body.
+    /// Size of the header and the body.
     pub fn written_len(&self) -> usize {
-        HEAD_BYTES + self.body_len as usize
+        HEADER_BYTES + self.body_len as usize
     }
 
     fn kind(&self) -> u8 {
@@ -190,34 +190,34 @@ impl EncodedRecord {
 /// # Errors
 /// If there is no valid record, see [`DecodeError`].
 pub fn decode(bytes: &Bytes, at: usize, salt: u32) -> Result<(Record, usize), DecodeError> {
-    let head: &[u8; HEAD_BYTES] =
-        bytes.get(at..at.saturating_add(HEAD_BYTES)).and_then(|f| f.try_into().ok()).ok_or(DecodeError::NoHead)?;
-    let body_len = u32_at(head, 8) as usize;
-    if head[..4] != MARKER || u32_at(head, 16) != head_crc(head, salt) || body_len > BODY_BYTES_MAX {
-        return Err(DecodeError::NoHead);
+    let header: &[u8; HEADER_BYTES] =
+        bytes.get(at..at.saturating_add(HEADER_BYTES)).and_then(|f| f.try_into().ok()).ok_or(DecodeError::NoHeader)?;
+    let body_len = u32_at(header, 8) as usize;
+    if header[..4] != MARKER || u32_at(header, 16) != header_crc(header, salt) || body_len > BODY_BYTES_MAX {
+        return Err(DecodeError::NoHeader);
     }
-    let start = at + HEAD_BYTES;
+    let start = at + HEADER_BYTES;
     let end = start + body_len;
     let body = bytes.get(start..end).ok_or(DecodeError::Cut)?;
-    if crc32fast::hash(body) != u32_at(head, 12) {
+    if crc32fast::hash(body) != u32_at(header, 12) {
         return Err(DecodeError::BadBody);
     }
-    if head[4] != VERSION || !matches!(head[5], TYPE_PUSH | TYPE_FRAMES) {
-        return Err(DecodeError::Unknown { version: head[4], kind: head[5] });
+    if header[4] != VERSION || !matches!(header[5], TYPE_PUSH | TYPE_FRAMES) {
+        return Err(DecodeError::Unknown { version: header[4], kind: header[5] });
     }
-    let record = decode_body(&bytes.slice(start..end), head[5]).ok_or(DecodeError::Malformed)?;
+    let record = decode_body(&bytes.slice(start..end), header[5]).ok_or(DecodeError::Malformed)?;
     Ok((record, end))
 }
 
 /// Whether the invalid bytes from `at` on were once a whole record. A torn write is short, or has sectors of zeros.
 pub(crate) fn was_whole(file: &[u8], at: usize) -> bool {
-    let Some((head, body)) = file[at..].split_first_chunk::<HEAD_BYTES>() else { return false };
+    let Some((header, body)) = file[at..].split_first_chunk::<HEADER_BYTES>() else { return false };
     let mut sectors = file.chunks(SECTOR_BYTES).skip(at.div_ceil(SECTOR_BYTES));
     if body.is_empty() || sectors.any(|sector| sector.iter().all(|&byte| byte == 0)) {
         return false;
     }
     // The damage may have hit either field.
-    u32_at(head, 8) as usize == body.len() || u32_at(head, 12) == crc32fast::hash(body)
+    u32_at(header, 8) as usize == body.len() || u32_at(header, 12) == crc32fast::hash(body)
 }
 
 /// Fuzz target: decodes `data` as a record and as a body. Must neither panic nor allocate without bound.
@@ -260,15 +260,15 @@ fn take_items(rest: &mut Bytes, lens: &[usize]) -> Option<Vec<Bytes>> {
     lens.iter().map(|&len| (len <= rest.len()).then(|| rest.split_to(len))).collect()
 }
 
-fn head_crc(head: &[u8; HEAD_BYTES], salt: u32) -> u32 {
+fn header_crc(header: &[u8; HEADER_BYTES], salt: u32) -> u32 {
     let mut crc = crc32fast::Hasher::new();
     crc.update(&salt.to_le_bytes());
-    crc.update(&head[..16]);
+    crc.update(&header[..16]);
     crc.finalize()
 }
 
-fn u32_at(head: &[u8; HEAD_BYTES], at: usize) -> u32 {
-    u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]])
+fn u32_at(header: &[u8; HEADER_BYTES], at: usize) -> u32 {
+    u32::from_le_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]])
 }
 
 #[cfg(test)]
@@ -285,7 +285,7 @@ pub(crate) fn sample(number: u64, batches: &[&'static [u8]]) -> Record {
 #[cfg(test)]
 pub(crate) fn written(record: &Record, salt: u32) -> Vec<u8> {
     let encoded = record.encode().unwrap();
-    let mut out = encoded.head(salt).to_vec();
+    let mut out = encoded.header(salt).to_vec();
     encoded.pieces().for_each(|p| out.extend_from_slice(p));
     assert_eq!(out.len(), encoded.written_len());
     out
@@ -309,14 +309,14 @@ mod tests {
     #[test]
     fn the_salt_of_another_file_is_rejected() {
         let bytes = Bytes::from(written(&sample(1, &[b"x"]), SALT));
-        assert_eq!(decode(&bytes, 0, SALT + 1), Err(DecodeError::NoHead));
+        assert_eq!(decode(&bytes, 0, SALT + 1), Err(DecodeError::NoHeader));
     }
 
     #[test]
     fn every_cut_and_every_flipped_bit_is_noticed() {
         let bytes = Bytes::from(written(&sample(7, &[b"one", b"three"]), SALT));
         for end in 0..bytes.len() {
-            let expect = if end < HEAD_BYTES { DecodeError::NoHead } else { DecodeError::Cut };
+            let expect = if end < HEADER_BYTES { DecodeError::NoHeader } else { DecodeError::Cut };
             assert_eq!(decode(&bytes.slice(..end), 0, SALT), Err(expect), "cut at {end}");
         }
         for bit in 0..bytes.len() * 8 {

@@ -75,7 +75,7 @@ pub struct Rotated {
 pub struct WalStats {
     /// Records acknowledged.
     pub records: AtomicU64,
-    /// Size of those records, including heads.
+    /// Size of those records, including headers.
     pub bytes: AtomicU64,
     /// Groups written.
     pub groups: AtomicU64,

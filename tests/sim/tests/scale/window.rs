@@ -115,10 +115,10 @@ impl Flushes {
     }
 
     fn unfolded(&self, load: &Load, compactor: usize, consumed: &CommitVector, now: i64) -> Vec<UnfoldedItem> {
-        let head = ((now - TODAY).min(WINDOW_NS) / self.period) as u64;
+        let watermark = ((now - TODAY).min(WINDOW_NS) / self.period) as u64;
         let mut unfolded = Vec::new();
         for writer in load.writers.iter().skip(compactor).step_by(load.compactors) {
-            for seq in consumed.get(writer) + 1..=head {
+            for seq in consumed.get(writer) + 1..=watermark {
                 let age = Duration::from_nanos((now - self.time(seq)) as u64);
                 unfolded.push(UnfoldedItem {
                     writer: writer.clone(),

@@ -32,7 +32,7 @@ fn member_row(member: &RingMemberStatus) -> Markup {
     Markup::row(Some(&member.state), cells)
 }
 
-/// The ring's stores, the gossiping processes, and the log heads and generations that have been announced.
+/// The ring's stores, the gossiping processes, and the log watermarks and generations that have been announced.
 pub(super) fn memberlist(status: &MemberlistStatus, stores: &[StoreStatus]) -> Markup {
     let members =
         status.members.iter().map(|node| Markup::row(None, [&node.name, &node.addr, &node.state].map(Markup::text)));
@@ -40,7 +40,7 @@ pub(super) fn memberlist(status: &MemberlistStatus, stores: &[StoreStatus]) -> M
         current_time(&status.now),
         if stores.is_empty() { Markup::text("") } else { store_table(stores) },
         Markup::table(&["Name", "Address", "State"], members),
-        Markup::table(&["Log", "Newest object"], status.heads.iter().map(number_row)),
+        Markup::table(&["Log", "Newest object"], status.watermarks.iter().map(number_row)),
         Markup::table(&["Shard", "Generation"], status.generations.iter().map(number_row)),
     ])
 }

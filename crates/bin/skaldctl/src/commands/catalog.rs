@@ -6,8 +6,8 @@ use anstyle::Style;
 use anyhow::{Context, anyhow};
 use bytes::Bytes;
 use skald_catalog::{
-    Catalog, Entry, HeadRecord, Root, SHARD_ZERO, decode_delete_archive, decode_seal, decode_seal_archive, is_seal,
-    keys, read_page,
+    Catalog, Entry, Root, SHARD_ZERO, WatermarkRecord, decode_delete_archive, decode_seal, decode_seal_archive,
+    is_seal, keys, read_page,
 };
 use skald_model::Timestamp;
 
@@ -47,11 +47,11 @@ pub(crate) async fn inspect(session: &Session, args: &CatalogInspectArgs) -> any
     if let Some(writer) = keys::parse_writer_key(key) {
         return print(&format!("registration: {writer} writes a log below log/{writer}/\n"));
     }
-    if let Some(writer) = keys::parse_head_key(key) {
-        let head = HeadRecord::decode(&read_all(&mut object).await?).with_context(unreadable)?;
+    if let Some(writer) = keys::parse_watermark_key(key) {
+        let watermark = WatermarkRecord::decode(&read_all(&mut object).await?).with_context(unreadable)?;
         return print(&format!(
             "head record: {writer} of cluster {} has committed {} objects\n",
-            head.cluster, head.seq
+            watermark.cluster, watermark.seq
         ));
     }
     if key == keys::SEALS_KEY {

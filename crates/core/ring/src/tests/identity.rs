@@ -44,7 +44,7 @@ fn only_the_process_that_is_meant_accepts_a_call() {
 #[test]
 fn the_sender_is_no_part_of_the_state() {
     let mut rings = Rings::new();
-    rings.raise_head(&Writer::new("cluster-1").unwrap(), 3, 0);
+    rings.raise_watermark(&Writer::new("cluster-1").unwrap(), 3, 0);
     for sender in [Sender::Unnamed, Sender::Of(None), Sender::Of(Some(ClusterTag(u128::MAX)))] {
         assert_eq!(decode_message(&rings.encode_from(sender)).unwrap(), (sender, rings.clone()));
     }

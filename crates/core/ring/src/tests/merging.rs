@@ -32,15 +32,15 @@ fn instance() -> impl Strategy<Value = (String, Instance)> {
 
 fn rings() -> impl Strategy<Value = Rings> {
     let numbers = || prop::collection::vec(("[abc]", 1..9u64), 0..4);
-    (prop::collection::vec(instance(), 0..8), numbers(), numbers()).prop_map(|(instances, heads, generations)| {
+    (prop::collection::vec(instance(), 0..8), numbers(), numbers()).prop_map(|(instances, watermarks, generations)| {
         let mut rings = Rings::new();
         for (ring, instance) in instances {
             let mut one = Rings::new();
             one.put(&ring, crate::Record::new(instance.into(), 0));
             rings.merge(&one, 0);
         }
-        for (writer, seq) in heads {
-            rings.raise_head(&Writer::new(&writer).unwrap(), seq, 0);
+        for (writer, seq) in watermarks {
+            rings.raise_watermark(&Writer::new(&writer).unwrap(), seq, 0);
         }
         for (shard, generation) in generations {
             rings.raise_generation(&shard, generation, 0);

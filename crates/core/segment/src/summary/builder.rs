@@ -8,8 +8,8 @@ use std::{
 use skald_model::{Labels, Rows, SERVICE_NAME_LABEL, TimeSet, Timestamp};
 
 use super::{
-    HEAD, HOURS, MAGIC, MINUTES, Resolution, STREAMS, Summary,
-    head::{Head, SectionSpan},
+    HEADER, HOURS, MAGIC, MINUTES, Resolution, STREAMS, Summary,
+    header::{Header, SectionSpan},
 };
 use crate::{
     codec::{Codec, Compressor},
@@ -149,12 +149,12 @@ impl SummaryBuilder {
     pub fn finish(mut self) -> Result<Vec<u8>, WriteError> {
         self.sections.sort_unstable();
         let metadata_keys = self.metadata_keys.into_iter().collect();
-        let head = Head { sections: self.sections, inexact: self.inexact, metadata_keys };
+        let header = Header { sections: self.sections, inexact: self.inexact, metadata_keys };
         let (streams, hours): (Vec<StreamMeta>, Vec<Cells>) = self.streams.into_values().unzip();
         let mut table = Vec::new();
         encode_streams(&mut table, &streams);
         let hours = encode_groups(&self.levels, None, hours.into_iter().map(|cells| cells.0.into_iter()));
-        let mut contents = vec![(HEAD, head.encode()), (STREAMS, table), (HOURS, hours)];
+        let mut contents = vec![(HEADER, header.encode()), (STREAMS, table), (HOURS, hours)];
         if let Some(mut services) = self.services {
             let groups: Vec<_> = streams.chunk_by(|a, b| service_of(&a.labels) == service_of(&b.labels)).collect();
             let sizes: Vec<u64> = groups.iter().map(|group| group.len() as u64).collect();

@@ -47,11 +47,11 @@ async fn changes_and_departures_reach_all_nodes() {
     config.writer = Some(writer.clone());
     let lifecycler = Lifecycler::start(c.clone(), config).await.unwrap();
     lifecycler.activate();
-    b.raise_head(&writer, 5);
+    b.raise_watermark(&writer, 5);
     a.raise_generation("0", 9);
     for node in [&a, &b, &c] {
         until(node, "the instance is active", |rings| state_of(rings, "life") == Some(State::Active)).await;
-        until(node, "the head is known", |rings| rings.heads().get(&writer) == 5).await;
+        until(node, "the head is known", |rings| rings.watermarks().get(&writer) == 5).await;
         until(node, "the generation is known", |rings| rings.generation("0") == 9).await;
     }
 

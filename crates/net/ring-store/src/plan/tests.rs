@@ -81,16 +81,16 @@ fn each_process_waits_for_its_turn() {
 }
 
 #[test]
-fn heads_are_kept_while_a_record_names_their_log() {
+fn watermarks_are_kept_while_a_record_names_their_log() {
     let mut named = record(State::Active, NOW_MS);
-    let head = named.raise_head(&log(), 3, NOW_MS);
+    let watermark = named.raise_watermark(&log(), 3, NOW_MS);
     for (state, is_stored, expect) in [
         (&named, false, Some((0, true))),
         (&named, true, None),
-        (&head, false, None),
-        (&head, true, Some((330, false))),
+        (&watermark, false, None),
+        (&watermark, true, Some((330, false))),
     ] {
-        let mirror = mirror_of(is_stored.then(|| ("heads/log", head.encode())));
+        let mirror = mirror_of(is_stored.then(|| ("heads/log", watermark.encode())));
         assert_eq!(first_write(Role::Author, state, &mirror, "heads/log"), expect, "{state:?} {is_stored}");
     }
 }

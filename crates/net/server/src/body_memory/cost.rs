@@ -1,4 +1,4 @@
-//! The memory that handlers need for heads, forms and gRPC messages. Pure.
+//! The memory that handlers need for preambles, forms and gRPC messages. Pure.
 
 use http::{HeaderMap, Uri};
 
@@ -11,8 +11,8 @@ const ITEM_BYTES: usize = 128;
 /// Size of the prefix of a gRPC message: the compression flag and a 32-bit length.
 const PREFIX_BYTES: usize = 5;
 
-/// Memory of a parsed head with the parameters of its URL.
-pub(crate) fn head_bytes(uri: &Uri, headers: &HeaderMap) -> usize {
+/// Memory of a parsed preamble with the parameters of its URL.
+pub(crate) fn preamble_bytes(uri: &Uri, headers: &HeaderMap) -> usize {
     let url = uri.path_and_query().map_or("", |url| url.as_str());
     let headers = headers.iter().map(|(name, value)| ITEM_BYTES + name.as_str().len() + value.len());
     form_bytes(url.as_bytes()) + headers.sum::<usize>()

@@ -28,12 +28,12 @@ fn clients_without_a_login_displace_only_one_another() {
 }
 
 #[test]
-fn the_largest_unfinished_head_goes_first() {
+fn the_largest_unfinished_preamble_goes_first() {
     let memory = memory();
     let all = Connections::new(&memory, usize::MAX, Counter::default());
     let open = [0, 6, 8, 7].map(|size| {
         let connection = all.open(CONNECTION_BYTES);
-        connection.hold_head(size * MIB);
+        connection.hold_preamble(size * MIB);
         connection
     });
     assert_eq!((evicted(&open), memory.reserved(Part::Connections) >> 20), (vec![2], 13));

@@ -4,7 +4,7 @@
 
 use skald_memory::Owner;
 
-/// Size to which hyper's read buffer can grow, with a margin. An unfinished head of HTTP/2 is no larger.
+/// Size to which hyper's read buffer can grow, with a margin. An unfinished preamble of HTTP/2 is no larger.
 const READ_BUFFER_BYTES_MAX: usize = 512 << 10;
 
 /// Memory of an HTTP/2 stream whose short response the client does not accept, and the limit for all of them.
@@ -18,7 +18,7 @@ pub(super) struct Usage {
     pub(super) owner: Option<Owner>,
     /// The event at which the last request began, or else the connection.
     pub(super) last_used: u64,
-    pub(super) head: usize,
+    pub(super) preamble: usize,
     pub(super) write_buffer: usize,
     idle: usize,
     pub(super) requests: usize,
@@ -39,7 +39,7 @@ impl Usage {
 
     pub(super) fn bytes(&self) -> usize {
         let unsent = if self.owner.is_none() { self.unsent } else { 0 };
-        self.idle + self.head + self.requests + self.unread.max(self.read_buffer) + self.write_buffer + unsent
+        self.idle + self.preamble + self.requests + self.unread.max(self.read_buffer) + self.write_buffer + unsent
     }
 
     pub(super) fn is_busy(&self) -> bool {
@@ -69,7 +69,7 @@ impl Usage {
         self.forget_framing();
     }
 
-    /// If no body has data waiting, the unread bytes were heads, framing or discarded bodies.
+    /// If no body has data waiting, the unread bytes were preambles, framing or discarded bodies.
     fn forget_framing(&mut self) {
         if self.paused_bodies == 0 {
             self.unread = 0;

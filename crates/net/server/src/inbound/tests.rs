@@ -15,7 +15,7 @@ async fn read_through(sent: &[u8], piece: usize) -> (String, Option<u16>) {
         let _ = client.write_all(sent).await;
     };
     let read_all = async {
-        // An odd buffer size, to split heads across reads.
+        // An odd buffer size, to split preambles across reads.
         let mut buffer = [0; 37];
         while !read.ends_with(PLACEHOLDER) {
             match inbound.read(&mut buffer).await.unwrap() {
@@ -47,17 +47,17 @@ async fn requests_follow_one_another() {
 
 /// With quadratic time, this would scan 20 GB for each method.
 #[tokio::test]
-async fn a_long_head_may_arrive_byte_by_byte() {
+async fn a_long_preamble_may_arrive_byte_by_byte() {
     for method in ["GET", "1ST"] {
-        let head = format!("{method} /{} HTTP/1.1\r\ncookie: {}\r\n\r\n", "x".repeat(60_000), "y".repeat(140_000));
-        assert!(read_through(head.as_bytes(), 1).await == (head, None), "{method}");
+        let preamble = format!("{method} /{} HTTP/1.1\r\ncookie: {}\r\n\r\n", "x".repeat(60_000), "y".repeat(140_000));
+        assert!(read_through(preamble.as_bytes(), 1).await == (preamble, None), "{method}");
     }
 }
 
 #[tokio::test]
 async fn rejections_end_the_connection() {
     let good = "GET / HTTP/1.1\r\n\r\n";
-    let endless = format!("GET /?{}", "x".repeat(HEAD_BYTES_MAX + (1 << 20)));
+    let endless = format!("GET /?{}", "x".repeat(PREAMBLE_BYTES_MAX + (1 << 20)));
     for (bad, status) in [
         ("GET / HTTP/3\r\n\r\nGET / HTTP/1.1\r\n\r\n", 400),
         ("\u{16}\u{3}\u{1} and no line end", 400),
@@ -71,7 +71,7 @@ async fn rejections_end_the_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stalled_head_is_rejected() {
+async fn a_stalled_preamble_is_rejected() {
     for (sent, expect) in [("", None), ("GET / HT", Some(503))] {
         let (mut client, server) = tokio::io::duplex(100);
         let rejection = Rejection::default();

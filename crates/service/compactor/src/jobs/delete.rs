@@ -234,7 +234,7 @@ impl DeleteJob {
         let time = context.now();
         let mut done: Vec<_> = due.iter().filter(|request| time.created(request) <= settled_before).cloned().collect();
         if !done.is_empty() {
-            Box::pin(context.state.observe(&context.division, &neighbours.heads(), forced)).await?;
+            Box::pin(context.state.observe(&context.division, &neighbours.watermarks(), forced)).await?;
             done.retain(|request| !overlaps_unfolded(context.state.view(), request));
         }
         if let Some(moved) = self.dead_sections.evacuate(context, &done).await? {

@@ -25,17 +25,17 @@ pub(crate) struct FlawSearch {
 }
 
 impl FlawSearch {
-    /// Checks the objects of `base`. `heads` has the logs seen in gossip.
+    /// Checks the objects of `base`. `watermarks` has the logs seen in gossip.
     pub(crate) async fn run(
         self,
         catalog: &Catalog,
         base: &Content,
-        heads: &CommitVector,
+        watermarks: &CommitVector,
     ) -> Result<Vec<Flaw>, CatalogError> {
         if !self.includes_logs {
             return catalog.root_flaws(base).await;
         }
-        let (of_root, of_logs) = try_join(catalog.root_flaws(base), catalog.log_flaws(base.root(), heads)).await?;
+        let (of_root, of_logs) = try_join(catalog.root_flaws(base), catalog.log_flaws(base.root(), watermarks)).await?;
         Ok([of_root, of_logs].concat())
     }
 }

@@ -141,7 +141,7 @@ impl ReliefJob {
         context.time.load().await?;
         self.reserve.release(context, disk).await?;
         context.state.refresh().await?;
-        context.state.observe(&context.division, &self.notifier.neighbours.heads(), true).await?;
+        context.state.observe(&context.division, &self.notifier.neighbours.watermarks(), true).await?;
         context.refresh_bucket_time().await?;
         let now = context.now();
         let mut total = FoldSummary::default();

@@ -135,12 +135,14 @@ impl ReviewJob {
         let view = context.state.view();
         let time = self.recorded_by.get(&loss.subject).copied().unwrap_or(loss.found_at);
         if !self.copies_flushed.contains_key(&loss.subject)
-            && let Some(mut heads) = neighbours.flushed_past(time, writer, context.state.open_writers())
+            && let Some(mut watermarks) = neighbours.flushed_past(time, writer, context.state.open_writers())
         {
-            heads.merge(&view.covers());
-            self.copies_flushed.insert(loss.subject.clone(), heads);
+            watermarks.merge(&view.covers());
+            self.copies_flushed.insert(loss.subject.clone(), watermarks);
         }
-        self.copies_flushed.get(&loss.subject).is_some_and(|heads| view.root().consumed.covers(&view.attainable(heads)))
+        self.copies_flushed
+            .get(&loss.subject)
+            .is_some_and(|watermarks| view.root().consumed.covers(&view.attainable(watermarks)))
     }
 }
 

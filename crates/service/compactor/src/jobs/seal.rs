@@ -14,7 +14,7 @@ const STRANGER_WAIT_DIVISOR: u32 = 60;
 /// Tracks how long writers have been absent.
 #[derive(Default)]
 pub(crate) struct SealJob {
-    /// Writers outside the ring. A new log head restarts the timer.
+    /// Writers outside the ring. A new log watermark restarts the timer.
     absent_writers: Absence<Writer>,
     /// Writers that the ring has not named since this process began.
     strangers: Absence<Writer>,
@@ -29,12 +29,13 @@ impl SealJob {
     pub(crate) async fn run(&mut self, context: &mut Context, neighbours: &Neighbours) -> Result<(), CatalogError> {
         let Some(present) = neighbours.writers() else { return Ok(()) };
         let absent = context.state.open_writers().filter(|writer| !present.contains(writer));
-        let heads: Vec<_> = absent.map(|writer| (writer.clone(), context.state.view().head(writer))).collect();
-        let mut due = self.absent_writers.due(context.clock.now(), heads.clone(), context.config.seal_after);
+        let watermarks: Vec<_> =
+            absent.map(|writer| (writer.clone(), context.state.view().watermark(writer))).collect();
+        let mut due = self.absent_writers.due(context.clock.now(), watermarks.clone(), context.config.seal_after);
         if let Some(named) = neighbours.named_writers() {
             self.acquainted.extend(named);
             self.acquainted.extend(due.iter().map(|(writer, _)| writer.clone()));
-            due.extend(self.gone_before_start(context, heads).await?);
+            due.extend(self.gone_before_start(context, watermarks).await?);
         }
         let Context { state, clock, metrics, division, .. } = context;
         if due.is_empty() {
@@ -42,15 +43,15 @@ impl SealJob {
         }
         // A SEAL in the place of a missing object would hide the objects behind it.
         state.observe_listed(division).await?;
-        for (writer, head) in due {
-            if state.view().head(&writer) != head {
+        for (writer, watermark) in due {
+            if state.view().watermark(&writer) != watermark {
                 continue;
             }
-            if head == 0 {
+            if watermark == 0 {
                 // A writer that never flushed may not have registered either.
                 state.catalog().register_writer(&writer).await?;
             }
-            let position = LogPosition { writer, seq: head + 1 };
+            let position = LogPosition { writer, seq: watermark + 1 };
             if state.catalog().seal_log(&position).await? {
                 metrics.seals.inc();
                 tracing::info!(writer = %position.writer, seq = position.seq, "sealed the log of a writer that is gone");
@@ -77,14 +78,14 @@ impl SealJob {
         let catalog = state.catalog();
         let silent_since = Timestamp::from_millis(catalog.store_time_ms().await?).earlier_by(config.seal_after);
         let mut gone = Vec::new();
-        for (writer, head) in strangers {
+        for (writer, watermark) in strangers {
             let mut last_write = None;
-            for key in [keys::writer_key(&writer), keys::head_key(&writer), keys::log_key(&writer, head)] {
+            for key in [keys::writer_key(&writer), keys::watermark_key(&writer), keys::log_key(&writer, watermark)] {
                 last_write = last_write.max(catalog.written_at(&key).await?);
             }
             self.acquainted.insert(writer.clone());
             if last_write.is_some_and(|last_write| last_write <= silent_since) {
-                gone.push((writer, head));
+                gone.push((writer, watermark));
             }
         }
         Ok(gone)

@@ -31,7 +31,7 @@ impl CatalogState {
         let written = self.view.attainable(written);
         let mut reads = Vec::new();
         for writer in self.writers.iter().filter(|writer| division.is_leader || division.owns_log(writer)) {
-            let next = LogPosition { writer: writer.clone(), seq: self.view.head(writer) + 1 };
+            let next = LogPosition { writer: writer.clone(), seq: self.view.watermark(writer) + 1 };
             reads.push(read_log(self.catalog.clone(), next, written.get(writer)));
         }
         let logs: Vec<_> = stream::iter(reads).buffered(LOG_READS_MAX).collect().await;

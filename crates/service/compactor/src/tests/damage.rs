@@ -44,7 +44,8 @@ impl Cluster {
     async fn flush_all(&self, writers: &str, seq: u64, lines: &[Line]) {
         for id in writers.chars().map(String::from) {
             self.flush(&id, seq, lines).await;
-            self.rings.send_modify(|rings| _ = Arc::make_mut(rings).raise_head(&Writer::new(&id).unwrap(), seq, 1));
+            self.rings
+                .send_modify(|rings| _ = Arc::make_mut(rings).raise_watermark(&Writer::new(&id).unwrap(), seq, 1));
         }
     }
 

@@ -105,7 +105,7 @@ async fn a_forced_round_ends_although_folds_keep_coming() {
         for seq in 1..=600 {
             site.cluster.flush("m1", seq, &[("t", "x", at + seq as i64, seq, digits(seq))]).await;
             let writer = Writer::new("m1").unwrap();
-            site.cluster.rings.send_modify(|rings| _ = Arc::make_mut(rings).raise_head(&writer, seq, NOW_MS));
+            site.cluster.rings.send_modify(|rings| _ = Arc::make_mut(rings).raise_watermark(&writer, seq, NOW_MS));
             sleep(Duration::from_secs(1)).await;
         }
     };

@@ -20,7 +20,7 @@ async fn flush(site: &Site, seq: u64) {
         rows.push(&Labels::from_pairs([("app", id)]), Timestamp(seq as i64), 1, b"line", [("padding", &padding[..])]);
         site.cluster.flush_rows(id, seq, [(key(), rows.finish())]).await;
         let writer = Writer::new(id).unwrap();
-        site.cluster.rings.send_modify(|rings| _ = Arc::make_mut(rings).raise_head(&writer, seq, NOW_MS));
+        site.cluster.rings.send_modify(|rings| _ = Arc::make_mut(rings).raise_watermark(&writer, seq, NOW_MS));
     }
 }
 

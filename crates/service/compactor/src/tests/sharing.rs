@@ -92,7 +92,7 @@ impl Team {
             self.site.cluster.flush(&id, seq, &lines).await;
             self.site.written.extend(lines.iter().map(|line| format!("t {app} {} {}", line.2, line.4)));
             let writer = Writer::new(&id).unwrap();
-            self.site.cluster.rings.send_modify(|rings| _ = Arc::make_mut(rings).raise_head(&writer, seq, NOW_MS));
+            self.site.cluster.rings.send_modify(|rings| _ = Arc::make_mut(rings).raise_watermark(&writer, seq, NOW_MS));
         }
         self.site.written.sort();
     }

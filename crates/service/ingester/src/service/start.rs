@@ -254,7 +254,7 @@ async fn compare_with_ring(flusher: &Arc<Flusher>, accepted: &Accepted, recovere
     } else if let Some(last) = accepted.missing_after(recovered.end) {
         flusher.integrity.replaced(last.clone());
         if last.writer == volume.writer {
-            let gossiped = flusher.gossip.snapshot().heads().get(&last.writer);
+            let gossiped = flusher.gossip.snapshot().watermarks().get(&last.writer);
             let mut former = volume.former.clone();
             former.push((last.writer, last.seq.max(record.last_seq).max(gossiped)));
             return flusher.begin_new_log(former, "the volume is older than the ring's record of it").await;

@@ -79,12 +79,12 @@ async fn a_loss_without_replicas_fails_reads_until_it_is_on_record() {
 fn append_record(files: &mut Files, version: u8, kind: u8, batch_version: u8) {
     let wal = file(files, ".wal");
     let body = [1, b't', 1, b'd', 9, 1, 1, batch_version];
-    let mut head = skald_wal::record::MARKER.to_vec();
-    head.extend([version, kind, 0, 0, 8, 0, 0, 0]);
-    head.extend(crc32fast::hash(&body).to_le_bytes());
-    let salted = [&wal[12..16], &head].concat();
-    head.extend(crc32fast::hash(&salted).to_le_bytes());
-    wal.extend(head);
+    let mut header = skald_wal::record::MARKER.to_vec();
+    header.extend([version, kind, 0, 0, 8, 0, 0, 0]);
+    header.extend(crc32fast::hash(&body).to_le_bytes());
+    let salted = [&wal[12..16], &header].concat();
+    header.extend(crc32fast::hash(&salted).to_le_bytes());
+    wal.extend(header);
     wal.extend(body);
 }
 

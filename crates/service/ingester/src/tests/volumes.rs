@@ -1,6 +1,6 @@
 //! Volumes that disagree with the bucket: older, newer, copied, or of another cluster.
 
-use skald_catalog::{Change, CommitId, Content, HeadRecord, LossState, LossSubject, keys};
+use skald_catalog::{Change, CommitId, Content, LossState, LossSubject, WatermarkRecord, keys};
 use skald_model::Writer;
 
 use super::*;
@@ -83,16 +83,16 @@ async fn the_ring_shows_a_volume_that_lacks_unflushed_rows() {
 
 #[tokio::test]
 async fn a_cold_start_doubts_a_volume_that_may_lack_unflushed_rows() {
-    // the head record's lead over the WAL | creation time of the directory | is a witness | loss records
+    // the watermark record's lead over the WAL | creation time of the directory | is a witness | loss records
     for (lead, created_ms, is_witness, losses) in [(0, 0, true, 0), (1, 0, false, 1), (0, 1, false, 0)] {
         let mut world = World::without_final_flush();
         let ingester = world.start().await;
         push(&ingester, 1).await.unwrap();
         world.stop(&ingester).await;
-        let key = keys::head_key(&writer(&ingester));
-        let mut head = HeadRecord::decode(&world.memory.get(&key).await.unwrap()).unwrap();
-        head.wal_position = ingester.shared().dir.position() + lead;
-        world.memory.put(&key, head.encode()).await.unwrap();
+        let key = keys::watermark_key(&writer(&ingester));
+        let mut watermark = WatermarkRecord::decode(&world.memory.get(&key).await.unwrap()).unwrap();
+        watermark.wal_position = ingester.shared().dir.position() + lead;
+        world.memory.put(&key, watermark.encode()).await.unwrap();
         world.origin.created_ms = created_ms;
         world.start().await.flush().await;
         assert_eq!(world.is_witness(), is_witness, "{lead} {created_ms}");
@@ -116,7 +116,7 @@ async fn what_a_restored_bucket_lacks_is_a_gap() {
         flush_each(&ingester, 1..=3).await;
         push(&ingester, 4).await.unwrap();
         world.now_ns.fetch_add(1_000_000_000, Relaxed);
-        world.memory.delete(&[keys::head_key(&old)]).await.unwrap();
+        world.memory.delete(&[keys::watermark_key(&old)]).await.unwrap();
         world.memory.put(keys::CLUSTER_KEY, world.memory.get(keys::CLUSTER_KEY).await.unwrap()).await.unwrap();
         world.memory.delete(&world.bucket_keys().await[1..]).await.unwrap();
         match noticed_by {

@@ -72,12 +72,12 @@ fn log_items(root: &Root, listed: &BTreeMap<String, u64>) -> Vec<Item> {
     for seal in root.seals() {
         items.push(Item { key: keys::log_key(&seal.writer, seal.seq), kind: Kind::Side, bytes: 0 });
     }
-    let mut heads = CommitVector::new();
+    let mut watermarks = CommitVector::new();
     for (writer, seq) in listed.keys().filter_map(|key| keys::parse_log_key(key)) {
-        heads.raise(&writer, seq);
+        watermarks.raise(&writer, seq);
     }
-    for (writer, head) in heads.iter().filter(|(writer, _)| !root.ended.contains(*writer)) {
-        for seq in root.consumed.get(writer) + 1..=head {
+    for (writer, watermark) in watermarks.iter().filter(|(writer, _)| !root.ended.contains(*writer)) {
+        for seq in root.consumed.get(writer) + 1..=watermark {
             let key = keys::log_key(writer, seq);
             let position = LogPosition { writer: writer.clone(), seq };
             let is_settled = root.losses.iter().any(|loss| loss.state.is_settled() && loss.subject.includes(&position));

@@ -17,28 +17,28 @@ use crate::{
 
 impl Catalog {
     /// Finds the missing objects above the positions that `root` has consumed: those before a `listed` one, those up to
-    /// a head that was `recorded` before the listing, and those that a server has missed.
+    /// a watermark that was `recorded` before the listing, and those that a server has missed.
     pub(super) async fn gaps(
         &self,
         root: &Root,
         listed: &[BlobMeta],
         recorded: &CommitVector,
     ) -> Result<Vec<Loss>, CatalogError> {
-        let mut heads = root.consumed.clone();
+        let mut watermarks = root.consumed.clone();
         let mut gaps = Vec::new();
         let positions: Vec<_> = listed.iter().filter_map(|meta| keys::parse_log_key(&meta.key)).collect();
         for (writer, seq) in positions {
-            let unlisted = heads.get(&writer) + 1..=seq.saturating_sub(1);
+            let unlisted = watermarks.get(&writer) + 1..=seq.saturating_sub(1);
             gaps.extend(self.gap(root, &writer, unlisted, &format!("{writer}/{seq} is")).await?);
-            heads.raise(&writer, seq);
+            watermarks.raise(&writer, seq);
         }
         for (writer, seq) in recorded.iter() {
-            gaps.extend(self.gap(root, writer, heads.get(writer) + 1..=seq, "its writer has committed it").await?);
-            heads.raise(writer, seq);
+            gaps.extend(self.gap(root, writer, watermarks.get(writer) + 1..=seq, "its writer has committed it").await?);
+            watermarks.raise(writer, seq);
         }
         for record in root.losses.iter().filter(|record| record.state == LossState::Suspected) {
             let Some((writer, seq)) = record.subject.object().and_then(keys::parse_log_key) else { continue };
-            if seq > heads.get(&writer) {
+            if seq > watermarks.get(&writer) {
                 let reason = "is not there, though its writer has committed it";
                 gaps.push(Loss::new(keys::log_key(&writer, seq), reason, LossKind::Flushed(record.subject.clone())));
             }

@@ -4,7 +4,7 @@ use skald_model::Timestamp;
 
 use super::*;
 use crate::{
-    Change, ClusterId, CommitId, HeadRecord, LossSubject, encode_seal,
+    Change, ClusterId, CommitId, LossSubject, WatermarkRecord, encode_seal,
     samples::{entry, section, vector, writer},
 };
 
@@ -103,13 +103,13 @@ async fn missing_objects_are_reported() {
     assert_eq!(bucket(&["seg/0/20261118/old", "log/a/00000000000000000002"], &[]).await.losses, []);
 }
 
-/// A bucket with a cluster id, a loss record, and the first object of a log whose head record is at `seq`.
+/// A bucket with a cluster id, a loss record, and the first object of a log whose watermark record is at `seq`.
 async fn with_records(seq: u64) -> (Catalog, LossRecord) {
     let catalog = Catalog::new(Arc::new(MemoryStore::new()), 0);
     let cluster = catalog.name_cluster(ClusterId(7)).await.unwrap();
     catalog.register_writer(&writer("a")).await.unwrap();
     catalog.store().put(&keys::log_key(&writer("a"), 1), "rows".into()).await.unwrap();
-    catalog.store().put("heads/a", HeadRecord { cluster, seq, wal_position: 0 }.encode()).await.unwrap();
+    catalog.store().put("heads/a", WatermarkRecord { cluster, seq, wal_position: 0 }.encode()).await.unwrap();
     let loss = LossRecord::new(LossSubject::Object("x".into()), "gone", LossState::Healed, Vec::new(), Timestamp(0));
     catalog.report_loss(&loss, CommitId(1)).await.unwrap();
     (catalog, loss)
@@ -117,12 +117,12 @@ async fn with_records(seq: u64) -> (Catalog, LossRecord) {
 
 #[tokio::test]
 async fn the_missing_end_of_a_log_is_reported() {
-    for (head, expect) in [
+    for (watermark, expect) in [
         (1, None),
         (2, Some(LossSubject::Object(keys::log_key(&writer("a"), 2)))),
         (4, Some(LossSubject::Gap { writer: writer("a"), seqs: 2..=4 })),
     ] {
-        let audit = with_records(head).await.0.audit(HOUR).await.unwrap();
+        let audit = with_records(watermark).await.0.audit(HOUR).await.unwrap();
         let found: Vec<LossKind> = audit.losses.into_iter().map(|loss| loss.kind).collect();
         assert_eq!(found, Vec::from_iter(expect.map(LossKind::Flushed)));
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use skald_model::Writer;
 
-use crate::{client::Catalog, error::CatalogError, head::HeadRecord, keys, root::Root, view::LogObject};
+use crate::{client::Catalog, error::CatalogError, keys, root::Root, view::LogObject, watermark::WatermarkRecord};
 
 /// Size of a SEAL with the longest writer id, rounded up. Larger objects need not be read to rule one out.
 const SEAL_BYTES_MAX: u64 = 128;
@@ -25,7 +25,7 @@ pub(super) struct StoredLog {
     pub(super) consumed: u64,
     /// Positions of the existing flushed objects.
     objects: BTreeSet<u64>,
-    pub(super) head: Option<HeadRecord>,
+    pub(super) watermark: Option<WatermarkRecord>,
     pub(super) is_sealed: bool,
     /// Flush id of the object after `committed`, if there is a readable one.
     pub(super) next_flush_id: Option<u128>,
@@ -68,7 +68,7 @@ impl Inventory {
 
 impl StoredLog {
     async fn list(catalog: &Catalog, writer: &Writer, committed: u64) -> Result<Self, CatalogError> {
-        let head = catalog.head_record(writer).await?;
+        let watermark = catalog.watermark_record(writer).await?;
         let mut objects = BTreeSet::new();
         let mut is_sealed = false;
         let mut next_flush_id = None;
@@ -91,12 +91,12 @@ impl StoredLog {
             }
             objects.insert(seq);
         }
-        Ok(Self { writer: writer.clone(), committed, consumed: 0, objects, head, is_sealed, next_flush_id })
+        Ok(Self { writer: writer.clone(), committed, consumed: 0, objects, watermark, is_sealed, next_flush_id })
     }
 
     /// Position of the last flushed object that is known to have existed.
     pub(super) fn last(&self) -> u64 {
-        let recorded = self.head.map_or(0, |head| head.seq);
+        let recorded = self.watermark.map_or(0, |watermark| watermark.seq);
         self.objects.last().copied().unwrap_or(0).max(self.consumed).max(recorded)
     }
 
@@ -106,15 +106,15 @@ impl StoredLog {
         listed.max(self.consumed.min(self.committed))
     }
 
-    /// Whether the head record knows all commits, so that the bucket is not older than the volume.
-    pub(super) fn has_current_head(&self) -> bool {
-        self.head.is_some_and(|head| head.seq >= self.committed)
+    /// Whether the watermark record knows all commits, so that the bucket is not older than the volume.
+    pub(super) fn has_current_watermark(&self) -> bool {
+        self.watermark.is_some_and(|watermark| watermark.seq >= self.committed)
     }
 
-    /// Whether the head record has gone back together with the objects. A copy of a running bucket may have one object
+    /// Whether the watermark record has gone back together with the objects. A copy of a running bucket may have one object
     /// more than its record. A record further behind is merely stale, because an older release wrote the log.
-    pub(super) fn has_earlier_head(&self) -> bool {
-        self.head.is_some_and(|head| head.seq < self.committed && head.seq + 1 >= self.last_kept())
+    pub(super) fn has_earlier_watermark(&self) -> bool {
+        self.watermark.is_some_and(|watermark| watermark.seq < self.committed && watermark.seq + 1 >= self.last_kept())
     }
 
     /// Whether each of the volume's commits exists or is consumed.

@@ -143,8 +143,8 @@ async fn a_former_log_is_demanded_as_far_as_the_bucket_has_it() {
 
 #[tokio::test]
 async fn missing_objects_are_a_gap_only_with_proof_of_a_restore() {
-    // log of five commits | its head record | creation time of the bucket's directory | verdict
-    for (log, head, created_ms, expect) in [
+    // log of five commits | its watermark record | creation time of the bucket's directory | verdict
+    for (log, watermark, created_ms, expect) in [
         ("oooo", None, 0, "Broken, need 5"),
         ("oo", None, 0, "Broken, need 5"),
         ("", None, 0, "Broken, need 5"),
@@ -157,21 +157,21 @@ async fn missing_objects_are_a_gap_only_with_proof_of_a_restore() {
         ("ooooo", Some(7), 0, "Overtaken, need 7"),
     ] {
         let bucket = Rig::with(log).await;
-        if let Some(seq) = head {
-            let record = HeadRecord { cluster: CLUSTER, seq, wal_position: 0 };
-            bucket.store.put(&keys::head_key(&writer("a")), record.encode()).await.unwrap();
+        if let Some(seq) = watermark {
+            let record = WatermarkRecord { cluster: CLUSTER, seq, wal_position: 0 };
+            bucket.store.put(&keys::watermark_key(&writer("a")), record.encode()).await.unwrap();
         }
         let verdict = bucket.log_writer().with_directory_created_at(created_ms).check(&volume(5)).await.unwrap();
-        assert_eq!(show(&verdict), expect, "{log} {head:?} {created_ms}");
+        assert_eq!(show(&verdict), expect, "{log} {watermark:?} {created_ms}");
     }
 }
 
 #[tokio::test]
-async fn the_head_record_outlasts_the_last_object() {
+async fn the_watermark_record_outlasts_the_last_object() {
     let bucket = Rig::with("o").await;
     assert_eq!(commit(&mut bucket.log_writer(), 2).await, "committed");
     bucket.set("--").await;
-    assert_eq!(bucket.catalog().log_heads(&Root::genesis(0)).await.unwrap(), vector("a2"));
+    assert_eq!(bucket.catalog().log_watermarks(&Root::genesis(0)).await.unwrap(), vector("a2"));
 }
 
 #[tokio::test]

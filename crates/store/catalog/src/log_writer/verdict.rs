@@ -128,7 +128,7 @@ fn end_of(log: &StoredLog, pending: Option<u128>, wal_end: u64) -> Option<LogEnd
     let next = log.committed + 1;
     let is_taken = log.last() >= next;
     let may_be_own = pending.is_some_and(|own| log.next_flush_id.is_none_or(|found| found == own));
-    let wal_went_on = log.head.is_some_and(|head| head.wal_position > wal_end);
+    let wal_went_on = log.watermark.is_some_and(|watermark| watermark.wal_position > wal_end);
     if wal_went_on || log.last() > next || (is_taken && !may_be_own) {
         return Some(LogEnd::Overtaken);
     }

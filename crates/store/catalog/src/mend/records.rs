@@ -1,4 +1,4 @@
-//! Checks the small records beside the catalog: the cluster id, head records and loss records.
+//! Checks the small records beside the catalog: the cluster id, watermark records and loss records.
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -17,11 +17,11 @@ use crate::{
 impl Catalog {
     /// Finds the damaged records, and a missing cluster id. `root` has copies of the recent loss records.
     pub(crate) async fn record_flaws(&self, root: &Root) -> Result<Vec<Flaw>, CatalogError> {
-        let mut listed = self.list_all(keys::HEADS_PREFIX).await?;
-        listed.retain(|meta| keys::parse_head_key(&meta.key).is_some());
-        let newest_head = listed.iter().max_by_key(|meta| meta.modified_ms);
-        let id_copy = match newest_head.and_then(|meta| keys::parse_head_key(&meta.key)) {
-            Some(writer) => self.head_record(&writer).await?.map(|head| head.cluster),
+        let mut listed = self.list_all(keys::WATERMARKS_PREFIX).await?;
+        listed.retain(|meta| keys::parse_watermark_key(&meta.key).is_some());
+        let newest_watermark = listed.iter().max_by_key(|meta| meta.modified_ms);
+        let id_copy = match newest_watermark.and_then(|meta| keys::parse_watermark_key(&meta.key)) {
+            Some(writer) => self.watermark_record(&writer).await?.map(|watermark| watermark.cluster),
             None => None,
         };
         let mut records = vec![(keys::CLUSTER_KEY.to_owned(), id_copy.map(ClusterId::encode))];

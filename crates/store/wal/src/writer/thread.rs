@@ -166,11 +166,11 @@ impl Writer {
                 other => AppendError::Failed(other.to_string()),
             });
         }
-        let heads: Vec<_> = group.iter().map(|append| append.record.head(open.salt)).collect();
+        let headers: Vec<_> = group.iter().map(|append| append.record.header(open.salt)).collect();
         let pieces: Vec<&[u8]> = group
             .iter()
-            .zip(&heads)
-            .flat_map(|(append, head)| std::iter::once(&head[..]).chain(append.record.pieces()))
+            .zip(&headers)
+            .flat_map(|(append, header)| std::iter::once(&header[..]).chain(append.record.pieces()))
             .collect();
         // The directory's state must not be locked while this guard is held: its holder may be waiting for the guard.
         let Some(guard) = self.dir.append_guard() else {

@@ -34,14 +34,14 @@ pub(super) struct Order {
 impl Order {
     /// Chooses among the `planned` jobs, which are sorted by urgency.
     pub(super) fn next(&mut self, planned: Vec<MergeJob>) -> Option<MergeJob> {
-        let mut heads = self.heads(planned);
-        self.overtakes.retain(|queue, _| heads.contains_key(queue));
+        let mut firsts = self.firsts(planned);
+        self.overtakes.retain(|queue, _| firsts.contains_key(queue));
         let overdue = self.overtakes.iter().filter(|(_, overtakes)| **overtakes >= OVERTAKES_MAX);
         let overdue = overdue.max_by_key(|(_, overtakes)| **overtakes).map(|(queue, _)| queue);
-        let chosen = *overdue.or(heads.keys().next())?;
-        let job = heads.remove(&chosen);
+        let chosen = *overdue.or(firsts.keys().next())?;
+        let job = firsts.remove(&chosen);
         self.overtakes.remove(&chosen);
-        heads.into_keys().for_each(|queue| *self.overtakes.entry(queue).or_default() += 1);
+        firsts.into_keys().for_each(|queue| *self.overtakes.entry(queue).or_default() += 1);
         job
     }
 
@@ -55,14 +55,14 @@ impl Order {
     }
 
     /// The first job of each queue. Forgets the failures of windows that are no longer planned.
-    fn heads(&mut self, planned: Vec<MergeJob>) -> BTreeMap<Queue, MergeJob> {
+    fn firsts(&mut self, planned: Vec<MergeJob>) -> BTreeMap<Queue, MergeJob> {
         let known = std::mem::take(&mut self.failures);
-        let mut heads = BTreeMap::new();
+        let mut firsts = BTreeMap::new();
         let mut retries: Vec<(Failures, MergeJob)> = Vec::new();
         for MergeJob { reason, mut groups } in planned {
             let mut failed: Vec<_> = groups.extract_if(.., |group| known.contains_key(&group.key)).collect();
             if !groups.is_empty() {
-                heads.entry(Queue::Planned(reason)).or_insert(MergeJob { reason, groups });
+                firsts.entry(Queue::Planned(reason)).or_insert(MergeJob { reason, groups });
             }
             self.failures.extend(failed.iter().map(|group| (group.key.clone(), known[&group.key])));
             if let Some(fewest) = failed.iter().map(|group| known[&group.key]).min_by_key(|failures| failures.count) {
@@ -72,8 +72,8 @@ impl Order {
             }
         }
         let retry = retries.into_iter().min_by_key(|(failures, _)| failures.count);
-        heads.extend(retry.map(|(_, job)| (Queue::Failed, job)));
-        heads
+        firsts.extend(retry.map(|(_, job)| (Queue::Failed, job)));
+        firsts
     }
 }
 

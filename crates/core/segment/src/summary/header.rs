@@ -29,13 +29,13 @@ impl SectionSpan {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Head {
+pub(super) struct Header {
     pub(super) sections: Vec<SectionSpan>,
     pub(super) inexact: TimeSet,
     pub(super) metadata_keys: Vec<Arc<str>>,
 }
 
-impl Head {
+impl Header {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         varint::put_u64(&mut out, self.sections.len() as u64);

@@ -1,6 +1,6 @@
-//! Head records: how far each writer has come, according to the bucket.
+//! Watermark records: how far each writer has come, according to the bucket.
 //!
-//! A listing cannot show that the last objects of a log are missing, but a head record beyond them does. It also tells
+//! A listing cannot show that the last objects of a log are missing, but a watermark record beyond them does. It also tells
 //! such a loss from a restore, which puts the record back together with the log.
 
 use std::collections::HashMap;
@@ -22,7 +22,7 @@ const ENVELOPE: Envelope = Envelope { kind: "head record", magic: b"SKALDHED", v
 
 /// The progress of one writer. The record may lag behind, but is never ahead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct HeadRecord {
+pub struct WatermarkRecord {
     /// A copy of the bucket's id.
     pub cluster: ClusterId,
     /// The last commit.
@@ -31,7 +31,7 @@ pub struct HeadRecord {
     pub wal_position: u64,
 }
 
-impl HeadRecord {
+impl WatermarkRecord {
     /// The stored bytes.
     pub fn encode(&self) -> Bytes {
         let sealed = ENVELOPE.seal(|out| {
@@ -60,7 +60,7 @@ impl HeadRecord {
 #[derive(Clone, Debug, Default)]
 pub struct LogListing {
     /// The last known object of each log, even if it or earlier ones are missing.
-    pub heads: CommitVector,
+    pub watermarks: CommitVector,
     /// The bucket's time at which each object above the root was written.
     pub written: HashMap<(Writer, u64), Timestamp>,
 }
@@ -70,19 +70,19 @@ impl Catalog {
     ///
     /// # Errors
     /// If the bucket fails.
-    pub async fn log_heads(&self, root: &Root) -> Result<CommitVector, CatalogError> {
-        Ok(self.list_logs(root).await?.heads)
+    pub async fn log_watermarks(&self, root: &Root) -> Result<CommitVector, CatalogError> {
+        Ok(self.list_logs(root).await?.watermarks)
     }
 
-    /// Lists the logs and their head records.
+    /// Lists the logs and their watermark records.
     ///
     /// # Errors
     /// If the bucket fails.
     pub async fn list_logs(&self, root: &Root) -> Result<LogListing, CatalogError> {
-        let mut listing = LogListing { heads: self.recorded_heads(root).await?, written: HashMap::new() };
+        let mut listing = LogListing { watermarks: self.recorded_watermarks(root).await?, written: HashMap::new() };
         for meta in self.list_all(keys::LOGS_PREFIX).await? {
             let Some((writer, seq)) = keys::parse_log_key(&meta.key) else { continue };
-            listing.heads.raise(&writer, seq);
+            listing.watermarks.raise(&writer, seq);
             if seq > root.consumed.get(&writer) {
                 listing.written.insert((writer, seq), Timestamp::from_millis(meta.modified_ms));
             }
@@ -90,27 +90,27 @@ impl Catalog {
         Ok(listing)
     }
 
-    /// The positions in the head records of the logs that have not ended in `root`.
-    pub(crate) async fn recorded_heads(&self, root: &Root) -> Result<CommitVector, CatalogError> {
-        let listed = self.list_all(keys::HEADS_PREFIX).await?;
-        let mut writers: Vec<Writer> = listed.iter().filter_map(|meta| keys::parse_head_key(&meta.key)).collect();
+    /// The positions in the watermark records of the logs that have not ended in `root`.
+    pub(crate) async fn recorded_watermarks(&self, root: &Root) -> Result<CommitVector, CatalogError> {
+        let listed = self.list_all(keys::WATERMARKS_PREFIX).await?;
+        let mut writers: Vec<Writer> = listed.iter().filter_map(|meta| keys::parse_watermark_key(&meta.key)).collect();
         writers.retain(|writer| !root.ended.contains(writer));
         let reads = stream::iter(writers)
-            .map(|writer| async move { self.head_record(&writer).await.map(|record| (writer, record)) });
+            .map(|writer| async move { self.watermark_record(&writer).await.map(|record| (writer, record)) });
         let mut reads = reads.buffered(READS_MAX);
-        let mut heads = CommitVector::new();
+        let mut watermarks = CommitVector::new();
         while let Some((writer, record)) = reads.try_next().await? {
             if let Some(record) = record.filter(|record| record.seq > 0) {
-                heads.raise(&writer, record.seq);
+                watermarks.raise(&writer, record.seq);
             }
         }
-        Ok(heads)
+        Ok(watermarks)
     }
 
     /// Returns `None` if the record is missing or unreadable.
-    pub(crate) async fn head_record(&self, writer: &Writer) -> Result<Option<HeadRecord>, CatalogError> {
-        let stored = self.bytes_of(&keys::head_key(writer)).await?;
-        Ok(stored.and_then(|bytes| HeadRecord::decode(&bytes).ok()))
+    pub(crate) async fn watermark_record(&self, writer: &Writer) -> Result<Option<WatermarkRecord>, CatalogError> {
+        let stored = self.bytes_of(&keys::watermark_key(writer)).await?;
+        Ok(stored.and_then(|bytes| WatermarkRecord::decode(&bytes).ok()))
     }
 }
 
@@ -121,8 +121,8 @@ mod tests {
     #[test]
     fn the_stored_sample_is_read_and_written() {
         let sample = b"SKALDHED\x01\x02\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x04\x09\x33\xea\x80\x89";
-        let record = HeadRecord { cluster: ClusterId(0x0102), seq: 4, wal_position: 9 };
-        assert_eq!(HeadRecord::decode(sample), Ok(record));
+        let record = WatermarkRecord { cluster: ClusterId(0x0102), seq: 4, wal_position: 9 };
+        assert_eq!(WatermarkRecord::decode(sample), Ok(record));
         assert_eq!(record.encode(), sample[..]);
     }
 }

@@ -1,11 +1,11 @@
-//! Tests of single heads: their rewriting, their rejection and their framing.
+//! Tests of single preambles: their rewriting, their rejection and their framing.
 
 use super::*;
 
 /// The request line and body after normalization, or the status and message of the rejection.
-fn outcome(head: &str) -> Result<String, String> {
-    let read = read(head.as_bytes()).map_err(|error| error.to_string())?;
-    let bytes = read.rewritten.unwrap_or_else(|| head.as_bytes().to_vec());
+fn outcome(preamble: &str) -> Result<String, String> {
+    let read = read(preamble.as_bytes()).map_err(|error| error.to_string())?;
+    let bytes = read.rewritten.unwrap_or_else(|| preamble.as_bytes().to_vec());
     let text = String::from_utf8(bytes).unwrap();
     let (line, rest) = text.split_once("\r\n").unwrap();
     Ok(format!("{line} {}", rest.split_once("\r\n\r\n").unwrap().1))
@@ -50,7 +50,7 @@ fn long_queries_become_forms() {
 fn rejections_give_a_reason() {
     let many = "a: b\r\n".repeat(HEADERS_MAX + 1);
     let large = format!("cookie: {}\r\n", "x".repeat(HEADERS_BYTES_MAX));
-    for (head, expect) in [
+    for (preamble, expect) in [
         ("GET /q?query={a=\"b c\"} HTTP/1.1\r\n\r\n", "400: not a request of HTTP/1.1: write a space in a URL as %20"),
         ("GET /\r\n\r\n", "400: not a request of HTTP/1.1: its first line must be a method, a URL and HTTP/1.1"),
         ("\u{16}\u{3}\u{1}\r\n\r\n", "400: not a request of HTTP/1.1: this port speaks HTTP without TLS"),
@@ -64,7 +64,7 @@ fn rejections_give_a_reason() {
         (&format!("GET / HTTP/1.1\r\n{many}\r\n"), "431: the request has more than 100 headers"),
         (&format!("GET / HTTP/1.1\r\n{large}\r\n"), "431: the request's headers have 262156 bytes, at most 262144"),
     ] {
-        let error = outcome(head).unwrap_err();
+        let error = outcome(preamble).unwrap_err();
         assert!(error.starts_with(expect), "{error}\n{expect}");
     }
 }
@@ -80,7 +80,7 @@ fn headers_declare_the_framing() {
         ("content-length: 4\r\ncontent-length: 4\r\n", Framing::Rest),
         ("connection: upgrade\r\nupgrade: websocket\r\n", Framing::Rest),
     ] {
-        let head = format!("POST / HTTP/1.1\r\n{headers}\r\n");
-        assert_eq!(read(head.as_bytes()), Ok(Head { rewritten: None, body: expect }), "{headers}");
+        let preamble = format!("POST / HTTP/1.1\r\n{headers}\r\n");
+        assert_eq!(read(preamble.as_bytes()), Ok(Preamble { rewritten: None, body: expect }), "{headers}");
     }
 }

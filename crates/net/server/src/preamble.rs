@@ -1,4 +1,4 @@
-//! Normalization of HTTP/1 request heads before hyper parses them.
+//! Normalization of HTTP/1 request preambles before hyper parses them.
 //!
 //! URLs as written by people, browsers and dashboards are rewritten to the form that hyper accepts. Requests that hyper
 //! would reject without explanation are rejected here with a message. The grammar is that of `httparse`, which
@@ -15,8 +15,8 @@ use crate::{ApiError, framing::Framing};
 /// The longest URL that hyper accepts. A GET with a longer one gets its parameters as a form body.
 pub(crate) const URL_BYTES_MAX: usize = u16::MAX as usize - 1;
 
-/// Limit on the size of a head. A query may have 128 KiB, escaping triples that, and selectors add more.
-pub(crate) const HEAD_BYTES_MAX: usize = 4 << 20;
+/// Limit on the size of a preamble. A query may have 128 KiB, escaping triples that, and selectors add more.
+pub(crate) const PREAMBLE_BYTES_MAX: usize = 4 << 20;
 
 /// Limit on the size of the headers. This much fits in hyper's buffer beside the longest URL.
 const HEADERS_BYTES_MAX: usize = 256 << 10;
@@ -27,7 +27,7 @@ const HEADERS_MAX: usize = 100;
 /// Limit on the URL and the headers together, after normalization. HTTP/2 requests have the same limit.
 pub(crate) const NORMALIZED_BYTES_MAX: usize = URL_BYTES_MAX.next_power_of_two() + HEADERS_BYTES_MAX;
 
-/// Bytes at the start of an incomplete head in which another protocol is recognised.
+/// Bytes at the start of an incomplete preamble in which another protocol is recognised.
 const START_BYTES: usize = 128;
 
 /// Header that marks a GET whose parameters were moved to its body. Its value is the length of the URL.
@@ -35,21 +35,21 @@ pub(crate) const LONG_URL: &str = "x-skald-long-url";
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
-/// A head that hyper accepts.
+/// A preamble that hyper accepts.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Head {
-    /// The rewritten head, followed by the form body if the query became one. `None` if the head is unchanged.
+pub(crate) struct Preamble {
+    /// The rewritten preamble, followed by the form body if the query became one. `None` if the preamble is unchanged.
     pub(crate) rewritten: Option<Vec<u8>>,
     /// Framing of the body that follows.
     pub(crate) body: Framing,
 }
 
-/// Parses and normalizes `head`, which includes the final empty line.
+/// Parses and normalizes `preamble`, which includes the final empty line.
 ///
 /// # Errors
 /// The response to send if the request cannot be served.
-pub(crate) fn read(head: &[u8]) -> Result<Head, ApiError> {
-    let (raw_line, fields) = split_first_line(head);
+pub(crate) fn read(preamble: &[u8]) -> Result<Preamble, ApiError> {
+    let (raw_line, fields) = split_first_line(preamble);
     let line = normalize_line(raw_line);
     let request = request_line(&line)?.ok_or_else(|| bad_request_line(&line))?;
     let mut slots = [EMPTY_HEADER; HEADERS_MAX];
@@ -58,7 +58,7 @@ pub(crate) fn read(head: &[u8]) -> Result<Head, ApiError> {
     if request.url.len() > URL_BYTES_MAX {
         let form = if request.method == "GET" && body == Framing::NONE { as_form(&request, headers) } else { None };
         let form = form.ok_or_else(|| url_too_long(url_range(raw_line).len(), URL_BYTES_MAX))?;
-        return Ok(Head { rewritten: Some(form), body });
+        return Ok(Preamble { rewritten: Some(form), body });
     }
     if !request.url.starts_with('/') && !Uri::try_from(request.url).is_ok_and(|url| url.path_and_query().is_some()) {
         return Err(malformed("its URL must begin with a slash"));
@@ -67,20 +67,20 @@ pub(crate) fn read(head: &[u8]) -> Result<Head, ApiError> {
         Cow::Borrowed(_) => None,
         Cow::Owned(line) => Some([&line, fields].concat()),
     };
-    Ok(Head { rewritten, body })
+    Ok(Preamble { rewritten, body })
 }
 
-/// Upper bound on the length of `head` once its URL is escaped.
-pub(crate) fn escaped_len(head: &[u8]) -> usize {
-    head.len() + 2 * head[url_range(head)].iter().filter(|byte| needs_escape(byte)).count()
+/// Upper bound on the length of `preamble` once its URL is escaped.
+pub(crate) fn escaped_len(preamble: &[u8]) -> usize {
+    preamble.len() + 2 * preamble[url_range(preamble)].iter().filter(|byte| needs_escape(byte)).count()
 }
 
-/// Checks an incomplete head, of which the first `checked` bytes have passed before.
+/// Checks an incomplete preamble, of which the first `checked` bytes have passed before.
 ///
 /// # Errors
-/// If the input is another protocol, such as TLS or syslog, which may never send the empty line that ends a head.
+/// If the input is another protocol, such as TLS or syslog, which may never send the empty line that ends a preamble.
 pub(crate) fn check_start(input: &[u8], checked: usize) -> Result<(), ApiError> {
-    // Input that starts like a method gets a better message once its head is complete.
+    // Input that starts like a method gets a better message once its preamble is complete.
     if checked >= START_BYTES || input.first().is_none_or(u8::is_ascii_alphabetic) {
         return Ok(());
     }
@@ -104,9 +104,9 @@ fn rejection(status: StatusCode, text: String) -> ApiError {
     ApiError::push(status, text)
 }
 
-/// Splits `head` after its first line break.
-fn split_first_line(head: &[u8]) -> (&[u8], &[u8]) {
-    head.split_at(head.iter().position(|&byte| byte == b'\n').map_or(head.len(), |at| at + 1))
+/// Splits `preamble` after its first line break.
+fn split_first_line(preamble: &[u8]) -> (&[u8], &[u8]) {
+    preamble.split_at(preamble.iter().position(|&byte| byte == b'\n').map_or(preamble.len(), |at| at + 1))
 }
 
 /// The first line of a request.
