@@ -1,8 +1,8 @@
 //! `skald-bench live`: the CPU time of whole clusters under steady pushes, a refreshing dashboard and alerting rules.
 //!
 //! All clusters run at once, so that changes in the machine's speed affect them alike. They get the same pushes
-//! ([`traffic`]) and queries ([`queries`]). A cluster that falls behind skips nothing ([`clients`]). Answers are checked
-//! against the acknowledged pushes ([`tally`]) and against the first cluster's.
+//! ([`traffic`]) and queries ([`queries`]). A cluster that falls behind skips nothing ([`clients`]). Answers are
+//! checked against the acknowledged pushes ([`tally`]) and against the first cluster's.
 
 mod clients;
 mod clock;

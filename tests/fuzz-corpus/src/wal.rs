@@ -25,7 +25,7 @@ pub fn wal_record(data: &[u8]) {
 /// Checks that a record that decodes on its own is also found in a file. The bytes after it may contain further valid
 /// records, because a fuzzer eventually finds valid checksums.
 fn in_a_file(body: &[u8]) {
-    let with_header = [&header(body), body].concat();
+    let with_header = [&record_header(body), body].concat();
     let alone = record::decode(&Bytes::from(with_header.clone()), 0, SALT);
     let file = Bytes::from([&header(SALT)[..], &with_header, body, &with_header].concat());
     let found: Vec<Found> = Scan::new(file.clone(), SALT).collect();
@@ -42,7 +42,7 @@ fn in_a_file(body: &[u8]) {
     }
 }
 
-fn header(body: &[u8]) -> [u8; HEADER_BYTES] {
+fn record_header(body: &[u8]) -> [u8; HEADER_BYTES] {
     let mut header = [0; HEADER_BYTES];
     header[..4].copy_from_slice(&MARKER);
     (header[4], header[5]) = (VERSION, TYPE_PUSH);

@@ -3,8 +3,8 @@
 //! A [`Frame`] holds the compressed batches of one push that have the same replicas. Its first replica, the *owner*,
 //! decodes and flushes it. The others, the *standbys*, only keep its bytes.
 //!
-//! A standby has a [`Tracker`] of its frames, and asks the owners for their [`Receipts`]. It leaves confirmed frames out
-//! of its answers, and readers check that [`Reliance`] against the owners' own answers.
+//! A standby has a [`Tracker`] of its frames, and asks the owners for their [`Receipts`]. It leaves confirmed frames
+//! out of its answers, and readers check that [`Reliance`] against the owners' own answers.
 //!
 //! Not here: copies of rows. Retries and takeovers make them, and readers recognise them by their content.
 

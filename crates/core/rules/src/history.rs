@@ -8,8 +8,8 @@
 //!     └───────────────────────────────────────────────┘ the ruler was paused, so another may have taken over
 //! ```
 //!
-//! The caller does what [`History::poll`] returns, and reports back with [`History::merge_saved`], [`History::restored`] and
-//! [`History::finish`]. Times are in nanoseconds since the epoch.
+//! The caller does what [`History::poll`] returns, and reports back with [`History::merge_saved`],
+//! [`History::restored`] and [`History::finish`]. Times are in nanoseconds since the epoch.
 
 mod cursor;
 mod missed;

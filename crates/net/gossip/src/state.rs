@@ -136,7 +136,7 @@ impl SharedState {
     fn notice_cluster(&self, cluster: ClusterTag, theirs: &Rings) {
         let own = *self.cluster.borrow();
         match own {
-            None if self.snapshot().shares_a_member_with(theirs) => self.set_cluster(cluster),
+            None if self.snapshot().shares_a_member_with(theirs) => self.learn_cluster(cluster),
             None => self.id_seen.notify_one(),
             Some(own) if own == cluster => {}
             Some(own) => {
@@ -149,7 +149,7 @@ impl SharedState {
     }
 
     /// Takes the cluster's id from peers, unless it is known.
-    pub(crate) fn set_cluster(&self, cluster: ClusterTag) {
+    pub(crate) fn learn_cluster(&self, cluster: ClusterTag) {
         self.cluster.send_if_modified(|own| own.is_none() && self.enter(own, cluster));
     }
 

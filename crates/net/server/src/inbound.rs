@@ -1,5 +1,5 @@
-//! The read side of a connection. It passes complete, normalized preambles to hyper (see `preamble`) and all other bytes
-//! unchanged.
+//! The read side of a connection. It passes complete, normalized preambles to hyper (see `preamble`) and all other
+//! bytes unchanged.
 //!
 //! A rejected request is replaced by a placeholder request, so that hyper writes its response in the usual way and
 //! order. The error is handed to the service through a [`Rejection`].
@@ -52,8 +52,8 @@ const PASSED_BYTES_MAX: usize = 63 << 10;
 /// Copies of a preamble that exist while it is rewritten.
 const PREAMBLE_COPIES: usize = 4;
 
-/// Limit on the bytes of an oversized preamble that are read and discarded. Responding while the client is still sending
-/// may reset the connection and lose the response.
+/// Limit on the bytes of an oversized preamble that are read and discarded. Responding while the client is still
+/// sending may reset the connection and lose the response.
 const DROPPED_BYTES_MAX: usize = 64 << 20;
 
 /// A connection whose request preambles are normalized as they are read.
@@ -81,7 +81,8 @@ pub struct Inbound<S> {
 }
 
 impl<S: AsyncRead + Unpin> Inbound<S> {
-    /// Wraps a new connection without a memory limit. It must be read within the runtime, which times stalled preambles.
+    /// Wraps a new connection without a memory limit. It must be read within the runtime, which times stalled
+    /// preambles.
     pub fn new(io: S, rejection: Rejection) -> Self {
         Self::within(io, rejection, Connections::unlimited().open(0))
     }
@@ -172,7 +173,8 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
         }
     }
 
-    /// Discards the buffered part of a preamble, and rejects the preamble at its end. Returns `false` if more input is needed.
+    /// Discards the buffered part of a preamble, and rejects the preamble at its end. Returns `false` if more input is
+    /// needed.
     fn drop_oversized_preamble(&mut self) -> bool {
         let end = preamble_end(&self.input, self.searched);
         if end.is_some() || self.dropped > DROPPED_BYTES_MAX {

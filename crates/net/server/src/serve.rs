@@ -42,7 +42,8 @@ const HTTP2_STREAMS_MAX: u32 = 1024;
 /// Number of HTTP/2 streams that can use their whole receive window at once.
 const HTTP2_FULL_STREAMS: u32 = 4;
 
-/// Largest HTTP/2 frame of a request. Each frame costs the client a write, and most compressed pushes fit into this one.
+/// Largest HTTP/2 frame of a request. Each frame costs the client a write, and most compressed pushes fit into this
+/// one.
 const HTTP2_FRAME_BYTES: u32 = 64 << 10;
 
 /// Memory of the encoder of a response that is compressed while the client reads it.

@@ -34,9 +34,9 @@ pub(crate) struct CatalogState {
     writers: BTreeSet<Writer>,
     /// Schedule for listing the registered writers.
     writers_probe: Schedule,
-    /// Time at which each object of the unfolded logs was first seen.
+    /// Time at which each unfolded object was first seen.
     first_seen: HashMap<(Writer, u64), Duration>,
-    /// The bucket's time of each object of the unfolded logs that was listed. Unlike `first_seen`, it outlasts a restart.
+    /// The bucket's time of each unfolded object that was listed. Unlike `first_seen`, it outlasts a restart.
     written: HashMap<(Writer, u64), Timestamp>,
     /// Whether the logs have been listed since the start.
     has_listed_logs: bool,

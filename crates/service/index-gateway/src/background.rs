@@ -47,8 +47,8 @@ impl Background {
         shutdown.run_until_cancelled(work).await;
     }
 
-    /// Catches up with the gossiped generation and watermarks. `followed` holds the watermarks of the last success, to skip the
-    /// many ring changes that are only heartbeats.
+    /// Catches up with the gossiped generation and watermarks. `followed` holds the watermarks of the last success, to
+    /// skip the many ring changes that are only heartbeats.
     async fn follow_gossip(&mut self, followed: &mut CommitVector) {
         let (watermarks, generation) = {
             let rings = self.rings.borrow_and_update();

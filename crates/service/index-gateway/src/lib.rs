@@ -19,8 +19,8 @@
 //!
 //! Memory: each section of the root takes 300 to 1300 bytes (50 MB for a hundred days at 1 TB a day), up to
 //! [`GatewayConfig::entry_bytes_max`]. Beyond that, older days are read on demand. Each flushed section above the root
-//! takes 400 bytes, up to [`GatewayConfig::unfolded_bytes_max`]. These pile up while compactors are stalled, and those with
-//! the oldest rows are then read on demand.
+//! takes 400 bytes, up to [`GatewayConfig::unfolded_bytes_max`]. These pile up while compactors are stalled, and those
+//! with the oldest rows are then read on demand.
 //!
 //! The gateway starts even if the bucket is down, and is ready once it has read the catalog.
 //!

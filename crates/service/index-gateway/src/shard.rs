@@ -126,7 +126,8 @@ impl ShardReader {
         }
     }
 
-    /// Storage usage per tenant. Calls run one at a time, because each may walk the whole catalog and queries come first.
+    /// Storage usage per tenant. Calls run one at a time, because each may walk the whole catalog and queries come
+    /// first.
     pub(crate) async fn usage(
         &self,
         tenant: Option<&TenantId>,

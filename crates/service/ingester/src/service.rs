@@ -75,8 +75,8 @@ impl Ingester {
         ))
     }
 
-    /// Shuts down as configured: either flushes all rows and leaves the ring, or flushes its own and stays. Returns when
-    /// the ingester has stopped, even if another caller started the shutdown.
+    /// Shuts down as configured: either flushes all rows and leaves the ring, or flushes its own and stays. Returns
+    /// when the ingester has stopped, even if another caller started the shutdown.
     pub async fn shutdown(&self) {
         let leaves = self.shared.settings.unregister_on_shutdown || self.is_prepared();
         let flush = if leaves { FinalFlush::All } else { FinalFlush::Own };

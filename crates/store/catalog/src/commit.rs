@@ -77,8 +77,8 @@ impl Catalog {
         Ok(RootOutcome::Committed(Arc::new(self.content(Arc::new(root), Some(base)).await?)))
     }
 
-    /// Writes the pages of `root` and tries to create it. Returns it as it is stored. `hint` is the generation of the copy,
-    /// if the caller has just read it.
+    /// Writes the pages of `root` and tries to create it. Returns it as it is stored. `hint` is the generation of the
+    /// copy, if the caller has just read it.
     pub(crate) async fn offer(
         &self,
         mut root: Root,

@@ -28,7 +28,8 @@ pub enum FlushBody<'a> {
 pub enum FlushOutcome {
     /// The object is in the log.
     Committed,
-    /// An earlier attempt has put the object in the log. If another process made it, it has the same rows in other bytes.
+    /// An earlier attempt has put the object in the log. If another process made it, it has the same rows in other
+    /// bytes.
     Found,
     /// A SEAL or a foreign object occupies the position, so this log has ended. The rows must be flushed again under a
     /// new writer id.
@@ -95,8 +96,8 @@ impl Catalog {
         })
     }
 
-    /// Ends a log with a SEAL at `position`, one past its watermark. Returns `false` if a flushed object is there, which
-    /// means that the writer is alive.
+    /// Ends a log with a SEAL at `position`, one past its watermark. Returns `false` if a flushed object is there,
+    /// which means that the writer is alive.
     ///
     /// # Errors
     /// If the bucket fails or the outcome stays unknown.

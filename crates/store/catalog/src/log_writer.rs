@@ -193,8 +193,8 @@ impl LogWriter {
         self.changes(volume).await
     }
 
-    /// Brings the watermark record up to date, after a probe without a verdict. Writes a new `wal_position` at most once a
-    /// minute.
+    /// Brings the watermark record up to date, after a probe without a verdict. Writes a new `wal_position` at most
+    /// once a minute.
     ///
     /// # Errors
     /// If the bucket fails.

@@ -219,7 +219,8 @@ impl Catalog {
     }
 }
 
-/// Reinstated sections may hold deleted rows. Readers and compactors apply the requests of the ledger that a root lacks.
+/// Reinstated sections may hold deleted rows. Readers and compactors apply the requests of the ledger that a root
+/// lacks.
 fn forget_finished_deletes(root: &mut Root, ledger: &DeleteLedger) {
     root.deletes.retain(|request| !ledger.has_finished(request.id()));
     root.delete_history.known.retain(|&id| !ledger.has_finished(id));

@@ -1,8 +1,8 @@
 //! A view of a shard: a root's content plus the directories of all flushed objects that it has not consumed.
 //!
-//! A view advances by root ([`View::install`]) and by directory ([`View::insert`]), and never goes backwards. It rejects
-//! older roots, and drops a directory only when a root has consumed it. It covers each log up to the first gap: a
-//! writer creates object `n + 1` only after object `n`, so a gap is an unseen object. A view does no I/O; its owner
+//! A view advances by root ([`View::install`]) and by directory ([`View::insert`]), and never goes backwards. It
+//! rejects older roots, and drops a directory only when a root has consumed it. It covers each log up to the first gap:
+//! a writer creates object `n + 1` only after object `n`, so a gap is an unseen object. A view does no I/O; its owner
 //! fetches.
 //!
 //! A reader with little memory leaves out the directories with the oldest rows ([`View::leave_out`]), and
@@ -75,7 +75,7 @@ pub struct View {
 }
 
 impl View {
-    /// Creates a view of `content` with an empty unfolded logs.
+    /// Creates a view of `content` without unfolded objects.
     pub fn new(content: Arc<Content>) -> Self {
         Self { content, logs: BTreeMap::new() }
     }
@@ -146,8 +146,8 @@ impl View {
         covers
     }
 
-    /// Per writer, the range from its watermark to the position in `need`. The view may already have some positions in a
-    /// range.
+    /// Per writer, the range from its watermark to the position in `need`. The view may already have some positions in
+    /// a range.
     pub fn gaps(&self, need: &CommitVector) -> Vec<(Writer, RangeInclusive<u64>)> {
         let span = |(writer, seq): (&Writer, u64)| (writer.clone(), self.watermark(writer) + 1..=seq);
         need.iter().map(span).filter(|(_, span)| !span.is_empty()).collect()

@@ -1,7 +1,7 @@
 //! Watermark records: how far each writer has come, according to the bucket.
 //!
-//! A listing cannot show that the last objects of a log are missing, but a watermark record beyond them does. It also tells
-//! such a loss from a restore, which puts the record back together with the log.
+//! A listing cannot show that the last objects of a log are missing, but a watermark record beyond them does. It also
+//! tells such a loss from a restore, which puts the record back together with the log.
 
 use std::collections::HashMap;
 

@@ -17,7 +17,7 @@ use crate::{append::deletes_applied, context::Context, error::Result, part::day_
 /// Logs read concurrently.
 const LOG_READS_MAX: usize = 8;
 
-/// The catalog and the unfolded unfolded logs, as far as they concern one day.
+/// The catalog and the unfolded logs, as far as they concern one day.
 pub(crate) struct Snapshot {
     day: Stretch,
     content: Arc<Content>,

@@ -1,5 +1,5 @@
-//! Records. Each is one push as the ingester received it, after a header with which a reader can detect damage and find the next
-//! record. See `docs/format/wal.md` for the layout and sample bytes.
+//! Records. Each is one push as the ingester received it, after a header with which a reader can detect damage and find
+//! the next record. See `docs/format/wal.md` for the layout and sample bytes.
 //!
 //! Encoding does not copy the batches: [`EncodedRecord`] shares them and adds a header and a prefix. The header's
 //! checksum includes the salt of the file, which clients do not know, so a log line that looks like a record is never

@@ -1,7 +1,7 @@
 //! Scanning of a whole file, which yields records, damaged regions and a torn write.
 //!
-//! A crash can leave only the last write incomplete, so invalid bytes at the end of the file may be a torn write. Invalid
-//! bytes before a valid record are damage, such as a bad sector or a bug. The records after them are kept.
+//! A crash can leave only the last write incomplete, so invalid bytes at the end of the file may be a torn write.
+//! Invalid bytes before a valid record are damage, such as a bad sector or a bug. The records after them are kept.
 
 use std::ops::Range;
 

@@ -1,8 +1,8 @@
 //! Seeded simulation of owners and standbys, one message at a time.
 //!
-//! The trackers, the receipts and the readers' check are those of `skald-replica`. Around them are models of the WAL, the
-//! flush and the bucket, so a history takes milliseconds and any two steps can meet. `disasters` runs the same protocol
-//! in the real services.
+//! The trackers, the receipts and the readers' check are those of `skald-replica`. Around them are models of the WAL,
+//! the flush and the bucket, so a history takes milliseconds and any two steps can meet. `disasters` runs the same
+//! protocol in the real services.
 //!
 //! - `variant`: the protocol, and broken ones that must be caught.
 //! - `history`: the client, the network and the faults. `ingester`, `reader`, `bucket`: the models.

@@ -6,11 +6,11 @@ use super::*;
 
 const BYTES_MAX: usize = 12;
 
-fn describe(raw: &RawMessage) -> String {
-    format!("{}{}", String::from_utf8_lossy(&raw.bytes), if raw.truncated { "…" } else { "" })
+fn describe(message: &RawMessage) -> String {
+    format!("{}{}", String::from_utf8_lossy(&message.bytes), if message.truncated { "…" } else { "" })
 }
 
-fn messages(stream: &[u8], read_bytes: usize) -> Vec<String> {
+fn frames(stream: &[u8], read_bytes: usize) -> Vec<String> {
     messages_within(BYTES_MAX, stream, read_bytes)
 }
 
@@ -28,7 +28,7 @@ fn messages_within(bytes_max: usize, stream: &[u8], read_bytes: usize) -> Vec<St
 }
 
 fn drain(decoder: &mut Decoder) -> Vec<String> {
-    std::iter::from_fn(|| decoder.next_message()).map(|raw| describe(&raw)).collect()
+    std::iter::from_fn(|| decoder.next_message()).map(|message| describe(&message)).collect()
 }
 
 /// Replaces `@` and `#` with the headers of two hosts, of 28 bytes each, and `*` with 60 letters.
@@ -59,7 +59,7 @@ fn messages_with_several_lines_or_without_terminators() {
         (" @a", &[" @a"]),
     ];
     for (stream, expect) in cases {
-        let expect: Vec<_> = expect.iter().map(|raw| expand(raw)).collect();
+        let expect: Vec<_> = expect.iter().map(|message| expand(message)).collect();
         for read_bytes in [1, 7, 100, 1000] {
             let messages = messages_within(208, expand(stream).as_bytes(), read_bytes);
             assert_eq!(messages, expect, "{stream:?} in reads of {read_bytes}");
@@ -83,11 +83,11 @@ fn silence_ends_a_message() {
         decoder.push(expand(stream).as_bytes());
         let mut messages = Vec::new();
         for tick in 0..=TERMINATOR_TICKS {
-            messages.extend(drain(&mut decoder).into_iter().map(|raw| (tick, raw)));
+            messages.extend(drain(&mut decoder).into_iter().map(|message| (tick, message)));
             decoder.tick();
         }
         assert!(!decoder.needs_ticks());
-        assert_eq!(messages, expect.iter().map(|(tick, raw)| (*tick, expand(raw))).collect::<Vec<_>>());
+        assert_eq!(messages, expect.iter().map(|(tick, message)| (*tick, expand(message))).collect::<Vec<_>>());
     }
 }
 
@@ -113,7 +113,7 @@ fn streams() {
     ];
     for (stream, expect) in cases {
         for read_bytes in 1..=stream.len() {
-            assert_eq!(messages(stream.as_bytes(), read_bytes), *expect, "{stream:?} in reads of {read_bytes}");
+            assert_eq!(frames(stream.as_bytes(), read_bytes), *expect, "{stream:?} in reads of {read_bytes}");
         }
     }
 }
@@ -132,7 +132,8 @@ fn datagrams() {
         ("", &[]),
     ];
     for (datagram, expect) in cases {
-        let messages: Vec<_> = datagram_messages(datagram.as_bytes(), BYTES_MAX).map(|raw| describe(&raw)).collect();
+        let messages: Vec<_> =
+            datagram_messages(datagram.as_bytes(), BYTES_MAX).map(|message| describe(&message)).collect();
         assert_eq!(messages, *expect, "{datagram:?}");
     }
 }
@@ -155,6 +156,6 @@ proptest! {
             false => text.clone(),
         };
         let stream: String = messages.iter().map(framed).collect();
-        prop_assert_eq!(messages(stream.as_bytes(), read_bytes), messages.iter().map(limited).collect::<Vec<_>>());
+        prop_assert_eq!(frames(stream.as_bytes(), read_bytes), messages.iter().map(limited).collect::<Vec<_>>());
     }
 }

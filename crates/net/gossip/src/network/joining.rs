@@ -1,7 +1,8 @@
 //! Joining, and how a process without access to the bucket learns the id of its cluster.
 //!
-//! Another cluster keeps sending to an address that one of its members had, so a message alone proves nothing. A process
-//! takes the id that most of its join members have. If none has one, it takes that of a process that has joined it.
+//! Another cluster keeps sending to an address that one of its members had, so a message alone proves nothing. A
+//! process takes the id that most of its join members have. If none has one, it takes that of a process that has joined
+//! it.
 
 use super::{exchange::JOINED_PEER, node::LocalNode};
 use crate::{GossipConfig, resolve, state::SharedState};
@@ -102,7 +103,7 @@ impl Joiner<'_> {
         let elected = votes.into_iter().max_by_key(|(_, count)| *count).map(|(cluster, _)| cluster);
         let joined_by = *self.shared.joined_by.lock();
         if let Some(cluster) = elected.or(joined_by) {
-            self.shared.set_cluster(cluster);
+            self.shared.learn_cluster(cluster);
         }
         joined
     }

@@ -39,10 +39,10 @@ fn only_messages_of_the_own_cluster_are_merged() {
 #[test]
 fn the_bucket_overrules_the_join_members() {
     let shared = SharedState::new(Clock::fixed(0), None);
-    shared.set_cluster(OTHER);
+    shared.learn_cluster(OTHER);
     shared.receive(&message(Sender::Of(Some(OTHER)), "log", 1), true);
     shared.set_cluster(OWN);
-    shared.set_cluster(OTHER);
+    shared.learn_cluster(OTHER);
     assert!(shared.snapshot().is_empty());
     assert_eq!(*shared.cluster.borrow(), Some(OWN));
 }

@@ -4,7 +4,8 @@
 //! the sections that nothing else would rewrite. A section's streams show whether it can hold matching rows. If so it
 //! is rewritten, or dropped if a request matches every row.
 //!
-//! Each compactor rewrites the sections of its own days. The leader looks at all, and finishes a request once none is left.
+//! Each compactor rewrites the sections of its own days. The leader looks at all, and finishes a request once none is
+//! left.
 
 mod awaited;
 mod dead_sections;

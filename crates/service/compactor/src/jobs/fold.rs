@@ -15,7 +15,8 @@ use crate::{
     summary::FoldSummary,
 };
 
-/// Time from finding copies to their fold. Further replicas flush meanwhile, and copies in different folds stay until a merge.
+/// Time from finding copies to their fold. Further replicas flush meanwhile, and copies in different folds stay until a
+/// merge.
 const COPIES_DELAY: Duration = Duration::from_secs(30);
 
 /// Folds the unfolded logs. The catalog records how far each log is consumed.
@@ -48,7 +49,7 @@ impl CopyWatch {
         false
     }
 
-    /// Returns the sections that are not probed yet, once the unfolded logs has more than one writer.
+    /// Returns the sections that are not probed yet, once more than one log has unfolded objects.
     fn new_sections(&mut self, view: &View, division: &Division) -> Vec<Input> {
         let mut new = Vec::new();
         let mut writers = view.unfolded().map(|(writer, ..)| writer).filter(|writer| division.owns_log(writer));

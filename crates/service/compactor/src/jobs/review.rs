@@ -1,4 +1,5 @@
-//! Reviews the root's loss records: keeps their states true, stores each in an object, and drops old ones from the root.
+//! Reviews the root's loss records: keeps their states true, stores each in an object, and drops old ones from the
+//! root.
 
 use std::{collections::HashMap, time::Duration};
 

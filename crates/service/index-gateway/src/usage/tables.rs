@@ -89,7 +89,8 @@ impl DailyTables {
             .collect()
     }
 
-    /// Notes that the first `batches` of `saved_day` are in the bucket, and forgets the other days that are complete there.
+    /// Notes that the first `batches` of `saved_day` are in the bucket, and forgets the other days that are complete
+    /// there.
     pub(super) fn mark_saved(&mut self, saved_day: u32, batches: u64) {
         self.days.entry(saved_day).and_modify(|day| day.saved_batches = batches);
         self.days.retain(|number, day| *number == saved_day || day.batches > day.saved_batches);

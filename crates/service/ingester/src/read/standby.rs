@@ -1,7 +1,7 @@
 //! Takes the snapshot of a read, with the standby frames that the reader gets from nobody else.
 //!
-//! A frame moves from the tracker to the kept files, and from either into a memtable. It arrives in the new place before
-//! it leaves the old one, so a read that visits the three in this order finds it.
+//! A frame moves from the tracker to the kept files, and from either into a memtable. It arrives in the new place
+//! before it leaves the old one, so a read that visits the three in this order finds it.
 
 use skald_model::{StreamBatch, TenantId, Timestamp, Writer};
 use skald_replica::Progress;

@@ -1,5 +1,5 @@
-//! Startup: lock and inspect the WAL, register in the ring as PENDING, check the volume against the bucket, replay, open
-//! the WAL for writing, become ACTIVE.
+//! Startup: lock and inspect the WAL, register in the ring as PENDING, check the volume against the bucket, replay,
+//! open the WAL for writing, become ACTIVE.
 
 use std::{
     io,

@@ -66,7 +66,8 @@ fn catalog_items(root: &Arc<Root>) -> Vec<Item> {
     items
 }
 
-/// The SEALs that the root needs, and every position from the root to the end of its log. `listed` has the size of each key.
+/// The SEALs that the root needs, and every position from the root to the end of its log. `listed` has the size of each
+/// key.
 fn log_items(root: &Root, listed: &BTreeMap<String, u64>) -> Vec<Item> {
     let mut items = Vec::new();
     for seal in root.seals() {

@@ -37,7 +37,8 @@ impl Live {
         Ok(Self { bucket, appender, content, unfolded: Vec::new(), unreadable: BTreeSet::new(), ledger, backed_up })
     }
 
-    /// Reads the repository's delete requests, returns to the cluster those that it has lost, and cancels those in `undo`.
+    /// Reads the repository's delete requests, returns to the cluster those that it has lost, and cancels those in
+    /// `undo`.
     pub(super) async fn carry_over_deletes(
         &mut self,
         repository: &Repository,
@@ -107,7 +108,8 @@ impl Live {
         all.filter(|entry| !self.unreadable.contains(&*entry.object)).cloned().collect()
     }
 
-    /// The requests whose rows must be left out. The cluster applies its pending ones itself, unless they are cancelled.
+    /// The requests whose rows must be left out. The cluster applies its pending ones itself, unless they are
+    /// cancelled.
     pub(super) fn requests_to_apply(&self) -> Vec<DeleteRequest> {
         let root = self.content.root();
         let own: BTreeSet<_> = self.ledger.in_force(root).iter().map(|delete| delete.request.id()).collect();

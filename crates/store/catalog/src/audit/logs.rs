@@ -76,8 +76,8 @@ pub(super) fn is_given_up(root: &Root, key: &str) -> bool {
     keys::parse_log_key(key).is_some_and(|(writer, seq)| root.has_given_up(&LogPosition { writer, seq }))
 }
 
-/// Whether `meta` is at a log position that was garbage-collected, or lies behind a SEAL. An ingester of Skald 0.2 writes
-/// there after its volume was put back.
+/// Whether `meta` is at a log position that was garbage-collected, or lies behind a SEAL. An ingester of Skald 0.2
+/// writes there after its volume was put back.
 pub(super) fn is_unread(root: &Root, meta: &BlobMeta) -> bool {
     let Some((writer, seq)) = keys::parse_log_key(&meta.key) else { return false };
     if root.is_retired(&writer) && seq == root.consumed.get(&writer) {

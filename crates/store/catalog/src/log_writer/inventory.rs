@@ -111,8 +111,8 @@ impl StoredLog {
         self.watermark.is_some_and(|watermark| watermark.seq >= self.committed)
     }
 
-    /// Whether the watermark record has gone back together with the objects. A copy of a running bucket may have one object
-    /// more than its record. A record further behind is merely stale, because an older release wrote the log.
+    /// Whether the watermark record has gone back together with the objects. A copy of a running bucket may have one
+    /// object more than its record. A record further behind is merely stale, because an older release wrote the log.
     pub(super) fn has_earlier_watermark(&self) -> bool {
         self.watermark.is_some_and(|watermark| watermark.seq < self.committed && watermark.seq + 1 >= self.last_kept())
     }

@@ -1,7 +1,8 @@
 //! Plans the next fold as a pure function of the unfolded logs.
 //!
-//! Folding waits until the unfolded logs is old or large enough, then takes the oldest objects of all writers first. The
-//! duplicates of a row reach the bucket at about the same time, so they end up in one fold, which deduplicates them.
+//! Folding waits until the unfolded logs are old or large enough, then takes the oldest objects of all writers first.
+//! The duplicates of a row reach the bucket at about the same time, so they end up in one fold, which deduplicates
+//! them.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -10,7 +11,7 @@ use skald_model::{CommitVector, Writer};
 /// Thresholds and limits of a fold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoldPolicy {
-    /// Age of the unfolded logs's oldest object at which a fold begins. A shorter one removes duplicates sooner, and queries
+    /// Age of the oldest unfolded object at which a fold begins. A shorter one removes duplicates sooner, and queries
     /// read fewer objects. A longer one yields fewer, larger segments.
     pub fold_age: Duration,
     /// Stored bytes in the unfolded logs at which a fold begins regardless of age.
@@ -27,7 +28,7 @@ impl Default for FoldPolicy {
     }
 }
 
-/// One object of a unfolded logs without gaps, or the SEAL at its end (0 bytes).
+/// An unfolded object, or the SEAL at the end of its log (0 bytes).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnfoldedItem {
     /// Writer of the log.

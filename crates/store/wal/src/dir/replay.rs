@@ -9,8 +9,8 @@ use crate::{
 
 impl WalDir {
     /// Passes the records of a file to `each`, in order. The file is synced first, because a retried push may be
-    /// acknowledged on the strength of these records. A torn write is truncated. Damage stays, so that every start finds
-    /// it until the file's other rows are flushed.
+    /// acknowledged on the strength of these records. A torn write is truncated. Damage stays, so that every start
+    /// finds it until the file's other rows are flushed.
     ///
     /// # Errors
     /// If the disk fails. A damaged or missing file is not an error, see [`FileReport`].
