@@ -10,13 +10,11 @@
 //! - `service`: [`Ingester`] with its startup, maintenance, shutdown and [`skald_wire::api::IngesterApi`].
 //! - `push`: the write path. `read` and `tail`: the read path. `flush`: encoding and upload. `replay`: recovery from
 //!   the WAL.
-//! - `confirm`: the exchange between standbys and owners. `takeover`: moves frames into a memtable.
-//! - `keeper`: releases the files of covered frames after a fold, or heals lost objects from them.
 //! - `shared`: the state that these modules share. It depends on none of them.
+//! - `replication`: the frames of other owners, from their arrival until a fold or a takeover.
 //! - `integrity`: the volume's check and losses. `volume`: writer ids, and the volume as the catalog sees it.
 //! - `sections`: rows that are encoded for queriers before their flush. `encoding`: rows in the object format.
-//! - `standby`: the frames of other owners that no commit covers yet. `kept`: those that one does.
-//! - `tables`: the memtables and the commit vector. `flush_file`: an encoded memtable.
+//! - `tables`: the memtables and the commit vector. `flush_file`: an encoded memtable. `wal_handle`: the open WAL.
 //! - `dedup`: recent pushes. `streams`: active streams. `listeners`: queues of live tails. `gateways`: commit
 //!   notifications.
 //!
@@ -29,7 +27,6 @@
 //!
 //! Other crates define the WAL format (`wal`), the object format (`segment`) and placement (`ring`).
 mod arrivals;
-mod confirm;
 mod dedup;
 mod encoding;
 mod flush;
@@ -37,24 +34,22 @@ mod flush_file;
 mod gateways;
 mod http;
 mod integrity;
-mod keeper;
-mod kept;
 mod listeners;
 mod metrics;
 mod push;
 mod read;
 mod replay;
+mod replication;
 mod sections;
 mod service;
 mod settings;
 mod shared;
-mod standby;
 mod streams;
 mod tables;
 mod tail;
-mod takeover;
 mod tenant_list;
 mod volume;
+mod wal_handle;
 
 pub use gateways::Gateways;
 pub use service::{ForeignVolume, Ingester, IngesterError, IngesterParts};

@@ -1,14 +1,13 @@
 //! The write path: check a push, append it to the WAL, then show it to readers and live tails.
 //!
-//! `prepare` decodes a push and decides what to store. `store` makes that durable and visible. `unlogged`
-//! does so for a takeover that the disk has no room for.
+//! `prepare` decodes a push and decides what to store. `store` makes that durable and visible.
 
 mod prepare;
 mod store;
-mod unlogged;
 
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use bytes::Bytes;
 use skald_model::{BatchId, TenantId};
 use skald_replica::Frame;
@@ -20,7 +19,7 @@ use self::{
     prepare::{PushBuilder, Sender, invalid},
     store::store,
 };
-use crate::{integrity::Check, shared::Shared};
+use crate::{integrity::Check, replication::WritePath, shared::Shared};
 
 /// Larger pushes are decoded on the blocking pool. The handoff costs about 20 µs, as much as decoding 64 KiB.
 const INLINE_BYTES_MAX: usize = 64 << 10;
@@ -58,15 +57,16 @@ pub(crate) async fn push_frames(shared: &Arc<Shared>, request: pb::FramePush) ->
     store_frames(shared, PushBuilder::new(shared.clone(), tenant, id, sender), frames).await
 }
 
-/// Stores `frames`, which the WAL has as standby frames, as this ingester's own. That is the way to free their space,
-/// so it also works on a full disk and during shutdown.
-pub(crate) async fn take_over(shared: &Arc<Shared>, tenant: TenantId, frames: Vec<Frame>) -> Result<(), RpcError> {
-    let count = frames.len() as u64;
-    shared.tenant_list.add(&tenant, shared.clock.now_ms()).await;
-    let id = BatchId { distributor: String::new(), number: 0 };
-    store_frames(shared, PushBuilder::new(shared.clone(), tenant, id, Sender::Itself), frames).await?;
-    shared.metrics.frames_taken_over.inc_by(count);
-    Ok(())
+#[async_trait]
+impl WritePath for Arc<Shared> {
+    async fn store_as_own(&self, tenant: TenantId, frames: Vec<Frame>) -> Result<(), RpcError> {
+        let count = frames.len() as u64;
+        self.tenant_list.add(&tenant, self.clock.now_ms()).await;
+        let id = BatchId { distributor: String::new(), number: 0 };
+        store_frames(self, PushBuilder::new(self.clone(), tenant, id, Sender::Itself), frames).await?;
+        self.metrics.frames_taken_over.inc_by(count);
+        Ok(())
+    }
 }
 
 async fn store_frames(

@@ -9,7 +9,6 @@ mod limited;
 mod query;
 mod restored;
 mod rows;
-mod standby;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -30,7 +29,6 @@ pub(crate) use limited::limited;
 pub(crate) use query::query;
 use restored::Split;
 pub(crate) use rows::{EncodedParts, select_rows};
-pub(crate) use standby::{StandbyRead, snapshot_with_times};
 
 use crate::{
     flush_file::{FileError, Pages},

@@ -6,7 +6,7 @@
 
 mod push;
 
-use std::sync::{Arc, atomic::Ordering::Relaxed};
+use std::sync::Arc;
 
 use skald_memtable::Memtable;
 use skald_model::Timestamp;
@@ -142,7 +142,9 @@ pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result
             replay_file(&dir, file, Some(&active), &job.integrity, &mut |push| {
                 push.restore(&job);
                 // The age of the memtable starts anew, so a process that is killed often would never flush it.
-                job.must_freeze.fetch_or(push.is_overdue(&job), Relaxed);
+                if push.is_overdue(&job) {
+                    job.replication.request_freeze();
+                }
                 job.pushes.add(&push.tenant, &push.id);
                 push.owned.iter().for_each(|frame| job.tables.receipts().stored(*frame, file));
             })

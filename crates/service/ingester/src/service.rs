@@ -85,7 +85,7 @@ impl Ingester {
 
     /// Freezes the active memtable, and asks the owners of standby frames to do the same.
     pub async fn freeze(&self) {
-        self.shared.standby.urge();
+        self.shared.replication.urge();
         self.shared.freeze().await;
     }
 
@@ -97,10 +97,10 @@ impl Ingester {
 
     /// Waits until all rows that are acknowledged now are in the bucket or in a frozen memtable.
     async fn freeze_all(&self) {
-        let has_frames = !self.shared.standby.is_empty();
+        let has_frames = self.shared.replication.has_uncovered();
         self.freeze().await;
         if has_frames {
-            self.shared.standby.wait_until(|tracker| !tracker.has_urgent()).await;
+            self.shared.replication.urged_frames_left().await;
             // Some may have been taken over.
             self.shared.freeze().await;
         }

@@ -2,8 +2,8 @@
 
 use std::{
     sync::{
-        Arc, OnceLock,
-        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed},
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -11,10 +11,9 @@ use std::{
 use skald_config::LimitsHandle;
 use skald_memory::Part;
 use skald_model::{Labels, StreamBatch, TenantId};
-use skald_replica::{Frame, FrameId};
 use skald_ring::RingConfig;
 use skald_runtime::Clock;
-use skald_wal::{Location, Wal, WalDir};
+use skald_wal::{Wal, WalDir};
 use skald_wire::RpcError;
 use tokio::{
     sync::{Notify, OwnedSemaphorePermit, RwLock, Semaphore},
@@ -22,9 +21,9 @@ use tokio::{
 };
 
 use crate::{
-    arrivals::Arrivals, dedup::RecentPushes, integrity::Integrity, kept::Kept, listeners::Listeners, metrics::Metrics,
-    sections::Sections, settings::Settings, standby::Standby, streams::Streams, tables::Tables,
-    tenant_list::TenantList,
+    arrivals::Arrivals, dedup::RecentPushes, integrity::Integrity, listeners::Listeners, metrics::Metrics,
+    replication::Replication, sections::Sections, settings::Settings, streams::Streams, tables::Tables,
+    tenant_list::TenantList, wal_handle::WalHandle,
 };
 
 /// Size at which a new WAL file is started. Replay reads each file into memory as a whole.
@@ -45,10 +44,7 @@ pub(crate) struct Shared {
     pub(crate) sections: Arc<Sections>,
     pub(crate) dir: Arc<WalDir>,
     pub(crate) integrity: Arc<Integrity>,
-    pub(crate) standby: Standby,
-    /// Set when overdue rows, or frames that a flush waits for, have entered the active memtable.
-    pub(crate) must_freeze: AtomicBool,
-    pub(crate) kept: Kept,
+    pub(crate) replication: Arc<Replication>,
     pub(crate) pushes: RecentPushes,
     pub(crate) streams: Streams,
     pub(crate) arrivals: Arrivals,
@@ -60,14 +56,12 @@ pub(crate) struct Shared {
     pub(crate) clock: Clock,
     /// False once shutdown has begun. Every push holds a read lock until it ends.
     pub(crate) accepts_pushes: RwLock<bool>,
-    wal: OnceLock<Wal>,
+    wal: Arc<WalHandle>,
     pub(crate) disk_full: AtomicBool,
     /// Whether a burst could fill the disk between two ticks. Each push then notifies `disk_check`.
     pub(crate) disk_tight: AtomicBool,
     pub(crate) disk_check: Notify,
     pub(crate) healthy: AtomicUsize,
-    /// [`skald_ring::RingView::flush_up_to_ms`].
-    pub(crate) flush_up_to_ms: AtomicU64,
     push_permits: Semaphore,
     pub(crate) query_permits: Arc<Semaphore>,
 }
@@ -84,18 +78,19 @@ impl Shared {
         instance_id: &str,
     ) -> Self {
         let metrics = integrity.metrics.clone();
+        let (tables, wal) = (Arc::new(tables), Arc::<WalHandle>::default());
+        let replication =
+            Replication::new(instance_id, &settings, ring, tables.clone(), dir.clone(), wal.clone(), integrity.clone());
         Self {
             tails: Listeners::new(tables.memory.clone(), metrics.clone()),
-            standby: Standby::new(instance_id, settings.memtable_age, &tables.memory),
-            must_freeze: AtomicBool::new(false),
-            tables: Arc::new(tables),
+            replication: Arc::new(replication),
+            tables,
             sections: Arc::new(Sections::new(
                 settings.field_columns,
                 ring.replication_factor > 1,
                 limits.clone(),
                 integrity.clock.clone(),
             )),
-            kept: Kept::new(dir.clone()),
             dir,
             pushes: RecentPushes::default(),
             streams: Streams::default(),
@@ -107,12 +102,11 @@ impl Shared {
             clock: integrity.clock.clone(),
             integrity,
             accepts_pushes: RwLock::new(true),
-            wal: OnceLock::new(),
+            wal,
             disk_full: AtomicBool::new(false),
             disk_tight: AtomicBool::new(false),
             disk_check: Notify::new(),
             healthy: AtomicUsize::new(1),
-            flush_up_to_ms: AtomicU64::new(0),
             push_permits: Semaphore::new(PUSH_BYTES_MAX),
             query_permits: Arc::new(Semaphore::new(QUERIES_MAX)),
             settings,
@@ -121,41 +115,23 @@ impl Shared {
 
     /// Makes the WAL available to pushes, after replay.
     pub(crate) fn set_wal(&self, wal: Wal) {
-        // Cannot fail: only startup calls this, once.
-        let _ = self.wal.set(wal);
+        self.wal.set(wal);
     }
 
     /// The WAL. Fails until replay has ended.
     pub(crate) fn wal(&self) -> Result<&Wal, RpcError> {
-        self.wal.get().ok_or_else(|| RpcError::Unavailable("ingester is starting".into()))
+        self.wal.get()
     }
 
     /// Freezes the active memtable, so that it is flushed as soon as possible.
     pub(crate) async fn freeze(&self) {
-        if let Ok(wal) = self.wal() {
-            // Fails only if the WAL is closed, and then there is nothing to freeze.
-            let _ = wal.rotate().await;
-        }
-    }
-
-    /// Notes the frames of the record at `location`. The active memtable must have the rows of the `owned` ones.
-    pub(crate) fn note_frames(&self, tenant: &TenantId, owned: &[FrameId], standby: &[Frame], location: Location) {
-        for &frame in owned {
-            self.tables.receipts().stored(frame, location.file);
-            self.standby.update(|tracker, _| {
-                self.must_freeze.fetch_or(tracker.is_urgent(frame), Relaxed);
-                tracker.remove(frame)
-            });
-        }
-        for frame in standby {
-            self.standby.insert(tenant, frame, location, self.clock.now_ns());
-        }
+        self.wal.freeze().await;
     }
 
     /// Arrival time of the oldest acknowledged row that is not known to be in the bucket.
     pub(crate) fn unflushed_since_ns(&self) -> Option<i64> {
         // Frames move from the first to the second.
-        let in_standby = self.standby.uncovered().since_ns;
+        let in_standby = self.replication.uncovered().since_ns;
         in_standby.into_iter().chain(self.tables.unflushed_since_ns()).min()
     }
 

@@ -86,7 +86,7 @@ impl PushBuilder {
             let is_owned = self.shared.tables.receipts().contains(frame.id());
             match self.push.sender {
                 Sender::Standby if is_owned => {}
-                Sender::Distributor if is_owned || self.shared.standby.contains(frame.id()) => {
+                Sender::Distributor if is_owned || self.shared.replication.stands_by_for(frame.id()) => {
                     self.shared.metrics.repeated_pushes.inc();
                     self.push.undecoded.push(frame);
                 }
@@ -104,7 +104,7 @@ impl PushBuilder {
 
     /// Returns false if this ingester is the owner, or must decode the frame to apply a limit.
     fn admit_as_standby(&self, frame: &Frame) -> bool {
-        !self.shared.standby.must_own(frame)
+        !self.shared.replication.must_own(frame)
             && frame.batch_bytes() <= ROW_BYTES_MAX
             && self.shared.admit_standby_streams(&self.push.tenant, frame.streams(), self.stream_limit)
     }

@@ -21,9 +21,8 @@ use super::{
     on_worker,
     rows::{CACHED_BYTES, EncodedParts, select_rows},
     select,
-    standby::StandbyRead,
 };
-use crate::{flush_file::FileError, sections::Offer, shared::Shared};
+use crate::{flush_file::FileError, replication::StandbyRead, sections::Offer, shared::Shared};
 
 /// Parts buffered ahead of a slow caller. Every stalled query holds this many in memory, and their number is unbounded.
 const PARTS_AHEAD: usize = 4;
@@ -44,7 +43,7 @@ pub(crate) async fn query(
     request: pb::QueryRows,
 ) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
     let permit = shared.query_permit().await?;
-    let standby = StandbyRead::begin(shared, selection_of(&request)?)?;
+    let standby = StandbyRead::begin(&shared.replication, selection_of(&request)?)?;
     let for_job = shared.clone();
     let (first, begun) = if standby.needs_frames() {
         let job = on_worker(workers, move |time_slice| {
@@ -89,7 +88,7 @@ struct Opened {
 impl Opened {
     fn new(shared: &Shared, standby: StandbyRead, request: &pb::QueryRows) -> Result<Self, RpcError> {
         let selection = selection_of(request)?;
-        let snapshot = standby.snapshot(shared, selection)?;
+        let snapshot = standby.snapshot(&shared.replication, selection)?;
         let mut offer =
             if request.sections { shared.sections.offer(&snapshot, selection) } else { Offer::of_rows(&snapshot) };
         let first = pb::QueryRowsPart {

@@ -44,15 +44,11 @@ impl ReplayedPush {
         ages.any(|age| age >= shared.settings.memtable_age)
     }
 
-    /// Restores the active streams and the tracker.
+    /// Restores the active streams and the standby frames.
     pub(super) fn restore(&self, shared: &Shared) {
         shared.admit_streams(&self.tenant, &self.batches, 0);
-        for frame in &self.owned {
-            shared.standby.update(|tracker, _| tracker.remove(*frame));
-        }
-        for frame in self.standby.iter().filter(|_| !shared.kept.is_settled(self.location.file)) {
+        for frame in shared.replication.restore_frames(&self.tenant, &self.owned, &self.standby, self.location) {
             shared.admit_standby_streams(&self.tenant, frame.streams(), 0);
-            shared.standby.insert(&self.tenant, frame, self.location, shared.clock.now_ns());
         }
     }
 }

@@ -11,9 +11,9 @@ use skald_wire::{
 
 use super::Ingester;
 use crate::{
-    confirm::confirm,
     push::{push, push_frames},
     read::{self, RowSelector},
+    replication::StandbyRead,
     tail::tail,
 };
 
@@ -28,7 +28,7 @@ impl IngesterApi for Ingester {
     }
 
     async fn confirm(&self, request: pb::ConfirmRequest) -> Result<pb::ConfirmResponse, RpcError> {
-        confirm(&self.shared, request).await
+        self.shared.replication.confirm(request).await
     }
 
     async fn query(&self, request: pb::QueryRows) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
@@ -41,10 +41,10 @@ impl IngesterApi for Ingester {
 
     async fn streams(&self, request: pb::Selection) -> Result<pb::StreamsResponse, RpcError> {
         let _permit = self.shared.query_permit().await?;
-        let standby = read::StandbyRead::begin(&self.shared, &request)?;
+        let standby = StandbyRead::begin(&self.shared.replication, &request)?;
         let shared = self.shared.clone();
         let find = move |_: &TimeSlice| {
-            let snapshot = standby.snapshot(&shared, &request)?;
+            let snapshot = standby.snapshot(&shared.replication, &request)?;
             let selector = RowSelector::parse(&request)?;
             let found = match &request.labels {
                 Some(labels) => read::labels(&snapshot, selector, labels),
@@ -59,7 +59,7 @@ impl IngesterApi for Ingester {
 
     async fn bounds(&self, request: pb::BoundsRequest) -> Result<pb::BoundsResponse, RpcError> {
         self.shared.integrity.admit_read().await?;
-        let (snapshot, standby) = read::snapshot_with_times(&self.shared, &request)?;
+        let (snapshot, standby) = self.shared.replication.snapshot_with_times(&request)?;
         let bounds = standby.into_iter().chain(read::bounds(&snapshot, &request.tenant));
         let bounds = bounds.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
         let (min_ns, max_ns) = bounds.map_or((0, 0), |(min, max)| (min.0, max.0));
@@ -77,7 +77,7 @@ impl IngesterApi for Ingester {
     async fn tenants(&self, request: pb::TenantsRequest) -> Result<pb::TenantList, RpcError> {
         self.shared.integrity.admit_read().await?;
         let list = self.shared.tenant_list.lease(request.known_version);
-        let mut need = self.shared.kept.need();
+        let mut need = self.shared.replication.need();
         need.merge(&self.shared.tables.snapshot().need);
         Ok(pb::TenantList { need: Some((&need).into()), ..list })
     }

@@ -25,9 +25,9 @@ impl fmt::Debug for SizeCollector {
 impl Collector for SizeCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let shared = &self.0;
-        let standby = shared.standby.uncovered();
+        let standby = shared.replication.uncovered();
         // Scripts wait for an empty queue after `/flush`, so the frames that it concerns count as one memtable.
-        let awaits_frames = shared.standby.has_urgent() || shared.must_freeze.load(Relaxed);
+        let awaits_frames = shared.replication.delays_flush();
         let active = shared.tables.active().stats();
         let frozen = shared.tables.frozen();
         let mut gauge = |name: &str, help: &str, value: u64| {

@@ -37,21 +37,22 @@ impl Ingester {
             // Rows may have arrived at any earlier time if they carry that of the replay, or of a clock that was ahead.
             let arrived_ms =
                 move |first_ns: i64| if first_ns <= started_ns || first_ns > now_ns { 0 } else { millis(first_ns) };
-            self.shared.standby.decoded.sweep();
-            let standby_since_ms = self.shared.standby.uncovered().since_ns.map(arrived_ms);
-            if standby_since_ms.is_some_and(|since_ms| self.may_be_last_replica(since_ms, millis(now_ns))) {
-                self.shared.standby.urge();
+            let replication = &self.shared.replication;
+            replication.sweep();
+            let standby_since_ms = replication.uncovered().since_ns.map(arrived_ms);
+            if standby_since_ms.is_some_and(|since_ms| replication.may_be_last_replica(since_ms, millis(now_ns))) {
+                replication.urge();
             }
-            let must_freeze = self.shared.must_freeze.swap(false, Relaxed);
+            let must_freeze = replication.take_freeze_request();
             if let Some(first_ns) = self.shared.tables.active().first_insert_ns() {
                 let old = Duration::from_nanos(now_ns.abs_diff(first_ns)) >= self.shared.settings.memtable_age;
-                if old || must_freeze || self.may_be_last_replica(arrived_ms(first_ns), millis(now_ns)) {
+                if old || must_freeze || replication.may_be_last_replica(arrived_ms(first_ns), millis(now_ns)) {
                     self.shared.freeze().await;
                 }
             }
             let flushed_ms = self.shared.unflushed_since_ns().map_or(millis(now_ns), arrived_ms);
             self.shared.tenant_list.set_flushed(flushed_ms);
-            self.lifecycler.set_flushed(flushed_ms.min(self.shared.kept.flushed_ms_max()));
+            self.lifecycler.set_flushed(flushed_ms.min(replication.flushed_ms_max()));
             if self.shared.settings.sync == SyncMode::Interval
                 && let Ok(wal) = self.shared.wal()
             {
@@ -65,18 +66,11 @@ impl Ingester {
         }
     }
 
-    /// Returns true if rows that arrived since `arrived_ms` had their other replica on a disk that another ingester has
-    /// lost. Stays false until the affected period is over, so that one flush is enough.
-    fn may_be_last_replica(&self, arrived_ms: u64, now_ms: u64) -> bool {
-        let up_to_ms = self.shared.flush_up_to_ms.load(Relaxed);
-        up_to_ms > 0 && arrived_ms <= up_to_ms && up_to_ms < now_ms
-    }
-
     /// Refreshes the cached state of the ring and the disk.
     pub(super) async fn refresh_status(&self) {
         let ring = self.gossip.view(INGESTER_RING, &self.shared.ring);
         self.shared.healthy.store(ring.healthy_count(), Relaxed);
-        self.shared.flush_up_to_ms.store(ring.flush_up_to_ms(), Relaxed);
+        self.shared.replication.set_flush_up_to_ms(ring.flush_up_to_ms());
         self.refresh_disk().await;
     }
 

@@ -10,7 +10,7 @@ use skald_wire::RpcError;
 use tokio::time::{sleep, timeout};
 
 use super::Ingester;
-use crate::{confirm::ASKED_WITHIN, gateways, integrity::Check, keeper, takeover};
+use crate::{gateways, integrity::Check, replication::ASKED_WITHIN};
 
 /// Bound on the flush of an ingester that stays in the ring, as a multiple of the wait for one commit. The chart and the
 /// systemd unit allow for the resulting two minutes.
@@ -55,10 +55,11 @@ impl Ingester {
 
     /// Flushes all rows, also those of other owners: their objects can heal only while this replica exists.
     async fn flush_for_good(&self) -> Result<(), RpcError> {
-        takeover::take_over(&self.shared, self.shared.standby.frames()).await?;
-        keeper::take_over_covered(&self.shared).await?;
+        let replication = &self.shared.replication;
+        replication.take_over_uncovered(&self.shared).await?;
+        replication.take_over_kept(&self.shared).await?;
         self.flush().await;
-        keeper::settle(&self.shared).await;
+        replication.settle().await;
         Ok(())
     }
 
@@ -67,8 +68,7 @@ impl Ingester {
         let shared = &self.shared;
         let commits = shared.metrics.flushes.get();
         shared.freeze().await;
-        let frames = shared.standby.without_owner(ASKED_WITHIN).await;
-        let taken_over = takeover::take_over(shared, frames).await;
+        let taken_over = shared.replication.take_over_unconfirmed(shared, ASKED_WITHIN).await;
         shared.freeze().await;
         shared.tables.wait_until(|tables| tables.frozen().is_empty()).await;
         let has_standbys = shared.ring.replication_factor > 1 && shared.healthy.load(Relaxed) > 0;
@@ -130,7 +130,8 @@ impl Ingester {
                 );
             }
         }
-        flushed &= self.shared.standby.is_empty() && self.shared.kept.is_empty() && self.shared.tables.is_empty();
+        let replication = &self.shared.replication;
+        flushed &= !replication.has_uncovered() && !replication.has_kept() && self.shared.tables.is_empty();
         self.lifecycler.set_wal_position(self.shared.dir.position());
         let manifest = self.shared.dir.manifest();
         // Readers would look for the end of a foreign log in vain.

@@ -29,13 +29,12 @@ use super::{
     inspect::{Accepted, BUCKET_WAIT, Evidence, ForeignVolume},
 };
 use crate::{
-    confirm::Confirmer,
     flush::Flusher,
     gateways::Gateways,
     integrity::{Check, Integrity},
-    keeper::{Keeper, Roots},
     metrics::Metrics,
     replay::replay,
+    replication::{Confirmer, Keeper, Roots},
     sections::Builder,
     settings::{BucketKind, DiskUsage, Entropy, Settings, random128},
     shared::Shared,
@@ -201,16 +200,24 @@ impl Ingester {
         let wal = Wal::start(shared.dir.clone(), active, options, Box::new(owner))?;
         shared.set_wal(wal);
         ingester.refresh_status().await;
-        if shared.unflushed_since_ns().is_none() && shared.kept.is_empty() {
+        if shared.unflushed_since_ns().is_none() && !shared.replication.has_kept() {
             // An import waits only for ingesters whose record has this time.
             ingester.lifecycler.set_flushed(ingester.gossip.now_ms());
         }
         ingester.spawn("maintenance", ingester.clone(), |this, _| Box::pin(this.clone().maintenance_loop()));
         let tick = shared.settings.tick;
         ingester.spawn("memory sections", builder, move |builder, stop| Box::pin(builder.clone().run(tick, stop)));
-        let confirmer = Confirmer::new(shared.clone(), ingester.gossip.clone(), parts.ingesters);
+        let (replication, write_path) = (shared.replication.clone(), Arc::new(shared.clone()));
+        let confirmer =
+            Confirmer::new(replication.clone(), write_path.clone(), ingester.gossip.clone(), parts.ingesters);
         ingester.spawn("confirmer", confirmer, |confirmer, stop| Box::pin(confirmer.run(stop)));
-        let keeper = Keeper { shared, roots, disk_usage: ingester.disk_usage.clone() };
+        let keeper = Keeper {
+            replication,
+            write_path,
+            settings: shared.settings.clone(),
+            roots,
+            disk_usage: ingester.disk_usage.clone(),
+        };
         ingester.spawn("keeper", keeper, |keeper, stop| Box::pin(keeper.run(stop)));
         Ok(ingester)
     }

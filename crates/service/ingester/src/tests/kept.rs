@@ -73,10 +73,16 @@ impl Covered {
     fn lost_rows(&self, tenant: &str, from: i64) -> Result<u64, RpcError> {
         let mut rows = 0;
         let writers = [self.object.writer.clone()];
-        self.standby().shared().kept.read_lost(&writers, tenant, Timestamp(from), Timestamp::MAX, &mut |frame| {
-            rows += frame.rows();
-            Ok(())
-        })?;
+        self.standby().shared().replication.kept().read_lost(
+            &writers,
+            tenant,
+            Timestamp(from),
+            Timestamp::MAX,
+            &mut |frame| {
+                rows += frame.rows();
+                Ok(())
+            },
+        )?;
         Ok(rows)
     }
 }
@@ -107,7 +113,7 @@ async fn a_fold_releases_the_file_and_only_a_restore_lowers_the_position() {
     cluster.delete("cat/").await;
     cluster.delete("cluster/root/").await;
     cluster.restart().await;
-    until(|| cluster.standby().shared().kept.need().is_empty()).await;
+    until(|| cluster.standby().shared().replication.kept().need().is_empty()).await;
 }
 
 #[tokio::test]
@@ -140,10 +146,10 @@ async fn a_standby_that_has_not_seen_a_loss_does_not_claim_to_have_flushed() {
     let before_ms = cluster.world().now_ns.fetch_add(10_000_000_000, Relaxed) as u64 / 1_000_000;
     cluster.delete("log/").await;
     cluster.commit(true, Some((LossSubject::flushed(&cluster.object), LossState::Covered))).await;
-    assert!(standby.shared().kept.flushed_ms_max() <= before_ms);
+    assert!(standby.shared().replication.kept().flushed_ms_max() <= before_ms);
 
     cluster.world().store.reject_next(0);
-    until(|| standby.shared().kept.flushed_ms_max() > before_ms).await;
+    until(|| standby.shared().replication.kept().flushed_ms_max() > before_ms).await;
     assert_eq!(cluster.trio.bucket_rows().await, cluster.rows);
 }
 

@@ -13,7 +13,12 @@ fn record(world: &World) -> Arc<Instance> {
 }
 
 async fn confirmed(standby: &Ingester) {
-    standby.shared().standby.wait_until(|tracker| tracker.serve("t", &Trust::All).frames.is_empty()).await;
+    standby
+        .shared()
+        .replication
+        .standby()
+        .wait_until(|tracker| tracker.serve("t", &Trust::All).frames.is_empty())
+        .await;
 }
 
 #[tokio::test]
@@ -62,7 +67,7 @@ async fn a_shutdown_flushes_no_frame_that_a_running_owner_has() {
 
     trio.terminate(0).await;
     assert_eq!(trio.bucket_rows().await, rows);
-    assert!(trio.ingester(1).shared().standby.is_empty(), "the standby has learned of the commit");
+    assert!(trio.ingester(1).shared().replication.standby().is_empty(), "the standby has learned of the commit");
 }
 
 #[tokio::test]

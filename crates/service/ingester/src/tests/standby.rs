@@ -8,7 +8,12 @@ use super::{replicas::Trio, *};
 const ALL: &[usize] = &[0, 1, 2];
 
 async fn confirmed(standby: &Ingester) {
-    standby.shared().standby.wait_until(|tracker| tracker.serve("t", &Trust::All).frames.is_empty()).await;
+    standby
+        .shared()
+        .replication
+        .standby()
+        .wait_until(|tracker| tracker.serve("t", &Trust::All).frames.is_empty())
+        .await;
 }
 
 /// The rows that a reader gets if it trusts all owners.
@@ -32,7 +37,7 @@ async fn only_the_owner_returns_and_flushes_a_confirmed_frame() {
 
     standby.freeze().await;
     let is_queued = trio.worlds[1].metrics().contains("loki_ingester_flush_queue_length 1\n");
-    assert_eq!(is_queued, !standby.shared().standby.is_empty());
+    assert_eq!(is_queued, !standby.shared().replication.standby().is_empty());
     standby.flush().await;
     assert_eq!(trio.bucket_rows().await, rows);
     let (need, in_memory) = query(&standby, all()).await.unwrap();
@@ -101,8 +106,8 @@ async fn a_frame_keeps_its_age_in_a_takeover() {
     let standby = trio.ingester(1);
     let shared = standby.shared();
     assert_eq!(shared.unflushed_since_ns(), Some(arrived_ns));
-    crate::takeover::take_over(shared, shared.standby.frames()).await.unwrap();
-    assert!(shared.standby.is_empty());
+    shared.replication.take_over_uncovered(shared).await.unwrap();
+    assert!(shared.replication.standby().is_empty());
     assert_eq!(shared.unflushed_since_ns(), Some(arrived_ns));
 }
 

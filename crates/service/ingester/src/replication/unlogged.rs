@@ -7,36 +7,32 @@ use skald_model::{StreamBatch, TenantId};
 use skald_replica::FrameId;
 use skald_wire::RpcError;
 
-use super::prepare::Prepared;
-use crate::shared::Shared;
+use super::Replication;
 
-pub(super) struct Unlogged {
-    tenant: TenantId,
-    batches: Vec<StreamBatch>,
-    frames: Vec<FrameId>,
+/// The rows of a takeover, and their frames.
+pub(crate) struct Unlogged {
+    pub(crate) tenant: TenantId,
+    pub(crate) batches: Vec<StreamBatch>,
+    pub(crate) frames: Vec<FrameId>,
 }
 
 impl Unlogged {
-    pub(super) fn of(push: &Prepared) -> Self {
-        Self { tenant: push.tenant.clone(), batches: push.batches.clone(), frames: push.owned.clone() }
-    }
-
     /// Returns when the rows are in the bucket.
-    pub(super) async fn flush(self, shared: &Shared) -> Result<(), RpcError> {
-        let tables = &shared.tables;
-        let writer = shared.dir.manifest().writer;
+    pub(crate) async fn flush(self, replication: &Replication) -> Result<(), RpcError> {
+        let tables = &replication.tables;
+        let writer = replication.dir.manifest().writer;
         // Replay tells frozen memtables apart by their files, so only one at a time may have none.
-        while !tables.insert_if_none_frozen(&self.tenant, &self.batches, shared.clock.now_ns()) {
+        while !tables.insert_if_none_frozen(&self.tenant, &self.batches, replication.integrity.clock.now_ns()) {
             tables.wait_until(|tables| tables.frozen().is_empty()).await;
         }
-        shared.wal()?.rotate().await.map_err(|error| RpcError::Unavailable(error.to_string()))?;
+        replication.wal.get()?.rotate().await.map_err(|error| RpcError::Unavailable(error.to_string()))?;
         tables.frozen_committed().await;
-        if shared.dir.manifest().writer != writer {
+        if replication.dir.manifest().writer != writer {
             // For a new log, a memtable may be rebuilt from its files.
             return Err(RpcError::Unavailable("the log ended during a takeover".into()));
         }
         for frame in self.frames {
-            shared.standby.update(|tracker, _| tracker.remove(frame));
+            replication.standby.update(|tracker, _| tracker.remove(frame));
         }
         Ok(())
     }

@@ -15,13 +15,14 @@ use skald_wal::{KeptFile, WalError};
 use skald_wire::RpcError;
 use tokio_util::sync::CancellationToken;
 
+use super::{
+    Replication, WritePath,
+    kept::{Frames, Selection},
+    takeover::PUSH_BYTES,
+};
 use crate::{
     integrity::Check,
-    kept::{Frames, Selection},
-    push,
-    settings::DiskUsage,
-    shared::Shared,
-    takeover::PUSH_BYTES,
+    settings::{DiskUsage, Settings},
 };
 pub(crate) use roots::Roots;
 
@@ -34,7 +35,9 @@ const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 /// State of the keeper's loop.
 pub(crate) struct Keeper {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) replication: Arc<Replication>,
+    pub(crate) write_path: Arc<dyn WritePath>,
+    pub(crate) settings: Settings,
     pub(crate) roots: Roots,
     pub(crate) disk_usage: DiskUsage,
 }
@@ -53,10 +56,10 @@ enum RoundError {
 impl Keeper {
     /// Runs until `stop`, which never interrupts a change to the directory. The WAL must have been replayed.
     pub(crate) async fn run(&mut self, stop: CancellationToken) {
-        let tick = self.shared.settings.tick;
+        let tick = self.settings.tick;
         let mut backoff = Backoff::new(tick, BACKOFF_MAX.max(tick));
         while !stop.is_cancelled() {
-            let round = match settle_files(&self.shared).await {
+            let round = match settle_files(&self.replication).await {
                 Ok(files) => stop.run_until_cancelled(self.take_over_due(&files)).await.unwrap_or(Ok(())),
                 Err(error) => Err(error.into()),
             };
@@ -75,18 +78,30 @@ impl Keeper {
     }
 
     async fn take_over_due(&mut self, files: &[KeptFile]) -> Result<(), RoundError> {
-        if self.shared.integrity.check() != Check::Passed {
+        if self.replication.integrity.check() != Check::Passed {
             return Ok(());
         }
-        self.roots.follow(&self.shared).await?;
-        take_over(&self.shared, self.shared.kept.lost(), "the object that covers them is lost").await?;
+        self.roots.follow(&self.replication).await?;
+        take_over(
+            &self.replication,
+            &*self.write_path,
+            self.replication.kept.lost(),
+            "the object that covers them is lost",
+        )
+        .await?;
         let excess = self.excess(files).await;
-        Ok(take_over(&self.shared, excess, "no fold has come, and they take too much of the disk").await?)
+        Ok(take_over(
+            &self.replication,
+            &*self.write_path,
+            excess,
+            "no fold has come, and they take too much of the disk",
+        )
+        .await?)
     }
 
     /// The oldest files that wait only for a fold, if those are too many or too large.
     async fn excess(&self, files: &[KeptFile]) -> Vec<Selection> {
-        let kept = &self.shared.kept;
+        let kept = &self.replication.kept;
         let waiting: Vec<KeptFile> =
             files.iter().copied().filter(|file| !file.is_in_memtable && kept.is_settled(file.number)).collect();
         if waiting.is_empty() {
@@ -96,7 +111,7 @@ impl Keeper {
         let space = blocking(move || usage()).await.expect("the disk check does not panic");
         // A takeover writes the frames once more, and pushes must go on meanwhile.
         let bytes: u64 = waiting.iter().map(|file| file.bytes).sum();
-        let is_short = space.is_some_and(|space| self.shared.settings.is_full(space.after_writing(bytes)));
+        let is_short = space.is_some_and(|space| self.settings.is_full(space.after_writing(bytes)));
         if !is_short && waiting.len() <= KEPT_FILES_MAX {
             return Vec::new();
         }
@@ -106,77 +121,84 @@ impl Keeper {
     }
 }
 
-/// Flushes all covered frames, so that their objects have copies without this volume.
-pub(crate) async fn take_over_covered(shared: &Arc<Shared>) -> Result<(), RpcError> {
-    take_over(shared, shared.kept.all(), "the ingester leaves the ring").await
-}
+impl Replication {
+    /// Flushes all covered frames, so that their objects have copies without this volume.
+    pub(crate) async fn take_over_kept(self: &Arc<Self>, write_path: &dyn WritePath) -> Result<(), RpcError> {
+        take_over(self, write_path, self.kept.all(), "the ingester leaves the ring").await
+    }
 
-/// Stores the coverage and releases the files that nothing needs, ahead of the loop.
-pub(crate) async fn settle(shared: &Arc<Shared>) {
-    if let Err(error) = settle_files(shared).await {
-        tracing::warn!(%error, "cannot release kept files");
+    /// Stores the coverage and releases the files that nothing needs, ahead of the loop.
+    pub(crate) async fn settle(self: &Arc<Self>) {
+        if let Err(error) = settle_files(self).await {
+            tracing::warn!(%error, "cannot release kept files");
+        }
     }
 }
 
 /// Returns the files that stay.
-async fn settle_files(shared: &Arc<Shared>) -> Result<Vec<KeptFile>, WalError> {
-    let mut files = settle_closed_files(shared).await?;
+async fn settle_files(replication: &Arc<Replication>) -> Result<Vec<KeptFile>, WalError> {
+    let mut files = settle_closed_files(replication).await?;
     // Only a flush closes files otherwise, and an ingester that owns no frames never flushes.
     let mut active = files.iter().filter(|file| file.is_in_memtable).map(|file| file.number);
-    let should_close = active.any(|file| shared.kept.knows(file) || !shared.standby.has_uncovered(file));
-    if should_close && shared.tables.is_empty() {
-        shared.freeze().await;
-        files = settle_closed_files(shared).await?;
+    let should_close = active.any(|file| replication.kept.knows(file) || !replication.standby.has_uncovered(file));
+    if should_close && replication.tables.is_empty() {
+        replication.wal.freeze().await;
+        files = settle_closed_files(replication).await?;
     }
-    shared.metrics.kept_bytes.set(files.iter().map(|file| file.bytes as i64).sum());
+    replication.integrity.metrics.kept_bytes.set(files.iter().map(|file| file.bytes as i64).sum());
     Ok(files)
 }
 
-async fn settle_closed_files(shared: &Arc<Shared>) -> Result<Vec<KeptFile>, WalError> {
-    let dir = shared.dir.clone();
+async fn settle_closed_files(replication: &Arc<Replication>) -> Result<Vec<KeptFile>, WalError> {
+    let dir = replication.dir.clone();
     let files = blocking(move || dir.kept_files()).await.expect("listing does not panic");
     let closed = files.iter().filter(|file| file.is_closed).map(|file| file.number);
     let due: Vec<u64> =
-        closed.filter(|&file| !shared.kept.is_settled(file) && !shared.standby.has_uncovered(file)).collect();
+        closed.filter(|&file| !replication.kept.is_settled(file) && !replication.standby.has_uncovered(file)).collect();
     if !due.is_empty()
-        && let Ok(wal) = shared.wal()
+        && let Ok(wal) = replication.wal.get()
     {
         // Replay skips these frames from now on, so the records of their takeovers must be durable.
         wal.sync().await;
     }
     // A damaged file is the evidence of its loss until the bucket has the record.
-    let may_release = shared.integrity.is_settled();
-    let shared = shared.clone();
-    blocking(move || shared.kept.settle(&due, may_release)).await.expect("settling does not panic")
+    let may_release = replication.integrity.is_settled();
+    let replication = replication.clone();
+    blocking(move || replication.kept.settle(&due, may_release)).await.expect("settling does not panic")
 }
 
 /// Takes the selected frames over and waits until they are in the bucket.
-async fn take_over(shared: &Arc<Shared>, selections: Vec<Selection>, reason: &str) -> Result<(), RpcError> {
+async fn take_over(
+    replication: &Arc<Replication>,
+    write_path: &dyn WritePath,
+    selections: Vec<Selection>,
+    reason: &str,
+) -> Result<(), RpcError> {
     let selections: Vec<Arc<Selection>> = selections.into_iter().map(Arc::new).collect();
     for some in selections.chunks(FILES_PER_FLUSH) {
         tracing::info!(files = some.len(), "takes over kept frames: {reason}");
         for selection in some {
-            let job = shared.clone();
+            let job = replication.clone();
             let selection = selection.clone();
             let pushes = blocking(move || read(&job, &selection)).await.expect("reading does not panic")?;
             for (tenant, frames) in pushes {
-                push::take_over(shared, tenant, frames).await?;
+                write_path.store_as_own(tenant, frames).await?;
             }
         }
-        shared.wal()?.rotate().await.map_err(|error| RpcError::Unavailable(error.to_string()))?;
-        shared.tables.frozen_committed().await;
+        replication.wal.get()?.rotate().await.map_err(|error| RpcError::Unavailable(error.to_string()))?;
+        replication.tables.frozen_committed().await;
         // Frames that could not be read must be on record before the ingester claims to have flushed them.
-        shared.integrity.settled().await;
-        some.iter().for_each(|selection| shared.kept.remove(selection));
+        replication.integrity.settled().await;
+        some.iter().for_each(|selection| replication.kept.remove(selection));
     }
     Ok(())
 }
 
 /// Reads the frames of `selection`, grouped by tenant and size, and reports damage. Blocking.
-fn read(shared: &Shared, selection: &Selection) -> Result<Vec<(TenantId, Vec<Frame>)>, RpcError> {
-    let Frames { mut intact, damage } = shared.kept.read(selection)?;
+fn read(replication: &Replication, selection: &Selection) -> Result<Vec<(TenantId, Vec<Frame>)>, RpcError> {
+    let Frames { mut intact, damage } = replication.kept.read(selection)?;
     if let Some(damage) = damage {
-        shared.integrity.damaged(shared.dir.manifest().writer, damage);
+        replication.integrity.damaged(replication.dir.manifest().writer, damage);
     }
     intact.sort_by(|a, b| a.0.cmp(&b.0));
     let mut pushes: Vec<(TenantId, Vec<Frame>)> = Vec::new();

@@ -15,8 +15,8 @@ use skald_wire::{
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
-use crate::{
-    shared::Shared,
+use super::{
+    Replication, WritePath,
     standby::StandbyFrame,
     takeover::{hand_over, take_over},
 };
@@ -34,15 +34,17 @@ pub(crate) const ASKED_WITHIN: Duration = COMMIT_POLL.saturating_add(ROUND);
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 const TAKEOVER_RETRY: Duration = Duration::from_secs(2);
 
-/// Answers a standby.
-pub(crate) async fn confirm(shared: &Shared, request: pb::ConfirmRequest) -> Result<pb::ConfirmResponse, RpcError> {
-    // An owner that cannot show its rows to readers must be passed over.
-    shared.integrity.admit_read().await?;
-    let question = Question::try_from(request)?;
-    if question.flush_file.is_some_and(|file| shared.tables.has_active_frames(file)) {
-        shared.freeze().await;
+impl Replication {
+    /// Answers a standby.
+    pub(crate) async fn confirm(&self, request: pb::ConfirmRequest) -> Result<pb::ConfirmResponse, RpcError> {
+        // An owner that cannot show its rows to readers must be passed over.
+        self.integrity.admit_read().await?;
+        let question = Question::try_from(request)?;
+        if question.flush_file.is_some_and(|file| self.tables.has_active_frames(file)) {
+            self.wal.freeze().await;
+        }
+        Ok(self.tables.receipts().confirm(&question).into())
     }
-    Ok(shared.tables.receipts().confirm(&question).into())
 }
 
 /// The last question to an owner.
@@ -53,7 +55,8 @@ struct Call {
 
 /// Asks the owners of this ingester's standby frames.
 pub(crate) struct Confirmer {
-    shared: Arc<Shared>,
+    replication: Arc<Replication>,
+    write_path: Arc<dyn WritePath>,
     gossip: Gossip,
     clients: ClientFactory<dyn IngesterApi>,
     calls: HashMap<ReplicaId, Call>,
@@ -61,20 +64,25 @@ pub(crate) struct Confirmer {
 }
 
 impl Confirmer {
-    pub(crate) fn new(shared: Arc<Shared>, gossip: Gossip, clients: ClientFactory<dyn IngesterApi>) -> Self {
-        Self { shared, gossip, clients, calls: HashMap::new(), takeover: None }
+    pub(crate) fn new(
+        replication: Arc<Replication>,
+        write_path: Arc<dyn WritePath>,
+        gossip: Gossip,
+        clients: ClientFactory<dyn IngesterApi>,
+    ) -> Self {
+        Self { replication, write_path, gossip, clients, calls: HashMap::new(), takeover: None }
     }
 
     /// Runs rounds until `stop`. Any step may be cancelled, because the WAL keeps the frames.
     pub(crate) async fn run(&mut self, stop: CancellationToken) {
         let rounds = async {
             loop {
-                self.shared.standby.wait_until(|tracker| !tracker.is_empty()).await;
+                self.replication.standby.wait_until(|tracker| !tracker.is_empty()).await;
                 sleep(ROUND_MIN.max(ROUND_PER_OWNER * self.calls.len() as u32)).await;
                 // The round follows in either case.
-                let _ = timeout(ROUND - ROUND_MIN, self.shared.standby.round_wanted()).await;
+                let _ = timeout(ROUND - ROUND_MIN, self.replication.standby.round_wanted()).await;
                 // Frames must not leave a volume that may be another cluster's.
-                if self.shared.integrity.serves_reads() {
+                if self.replication.integrity.serves_reads() {
                     self.round();
                 }
             }
@@ -83,23 +91,24 @@ impl Confirmer {
     }
 
     fn round(&mut self) {
-        let round = self.shared.standby.update(Tracker::round);
+        let round = self.replication.standby.update(Tracker::round);
         self.calls.retain(|owner, call| round.questions.contains_key(owner) || !call.task.is_finished());
-        let ring = self.gossip.view(INGESTER_RING, &self.shared.ring);
+        let ring = self.gossip.view(INGESTER_RING, &self.replication.ring);
         let instances = ring.members().iter().map(|member| &member.instance);
         let instances: HashMap<_, _> = instances.map(|instance| (ReplicaId::of(&instance.id), instance)).collect();
         for (owner, question) in round.questions {
             let Some(instance) = instances.get(&owner) else {
-                self.shared.standby.update(|tracker, now_ms| tracker.left(owner, now_ms));
+                self.replication.standby.update(|tracker, now_ms| tracker.left(owner, now_ms));
                 continue;
             };
             if self.is_due(owner, &question) {
-                let task = tokio::spawn(ask(self.shared.clone(), owner, (self.clients)(instance), question));
+                let task = tokio::spawn(ask(self.replication.clone(), owner, (self.clients)(instance), question));
                 self.calls.insert(owner, Call { began: Instant::now(), task: AbortOnDropHandle::new(task) });
             }
         }
         if !round.to_take_over.is_empty() && self.takeover.as_ref().is_none_or(AbortOnDropHandle::is_finished) {
-            let task = tokio::spawn(replace_owners(self.shared.clone(), round.to_take_over));
+            let task =
+                tokio::spawn(replace_owners(self.replication.clone(), self.write_path.clone(), round.to_take_over));
             self.takeover = Some(AbortOnDropHandle::new(task));
         }
     }
@@ -111,29 +120,29 @@ impl Confirmer {
     }
 }
 
-async fn ask(shared: Arc<Shared>, owner: ReplicaId, client: Arc<dyn IngesterApi>, question: Question) {
+async fn ask(replication: Arc<Replication>, owner: ReplicaId, client: Arc<dyn IngesterApi>, question: Question) {
     let answer = match call(&*client, &question).await {
         Ok(answer) => answer,
         Err(error) => {
             tracing::debug!(%error, "an owner did not confirm its frames");
-            return shared.standby.update(|tracker, now_ms| tracker.failed(owner, now_ms));
+            return replication.standby.update(|tracker, now_ms| tracker.failed(owner, now_ms));
         }
     };
-    let missing = shared.standby.update(|tracker, now_ms| {
+    let missing = replication.standby.update(|tracker, now_ms| {
         let outcome = tracker.answered(owner, &question, answer, now_ms);
         // Under the tracker's lock, so that a read finds each frame there or is sent to its objects.
         for mut covered in outcome.covered {
             covered.frames.sort_unstable_by_key(|frame| frame.location);
             for frames in covered.frames.chunk_by(|a, b| a.location.file == b.location.file) {
                 let ids: Vec<_> = frames.iter().map(|frame| frame.id).collect();
-                shared.kept.cover(frames[0].location.file, &ids, &covered.objects);
+                replication.kept.cover(frames[0].location.file, &ids, &covered.objects);
             }
         }
         outcome.to_hand_over
     });
-    if let Err(error) = hand_over(&shared, &*client, missing).await {
+    if let Err(error) = hand_over(&replication, &*client, missing).await {
         tracing::info!(%error, "an owner did not take the frames that it lacks");
-        shared.standby.update(|tracker, now_ms| tracker.refused(owner, now_ms));
+        replication.standby.update(|tracker, now_ms| tracker.refused(owner, now_ms));
     }
 }
 
@@ -142,9 +151,9 @@ async fn call(client: &dyn IngesterApi, question: &Question) -> Result<Confirmat
     response.map_err(|_| RpcError::Deadline(format!("no answer within {CONFIRM_TIMEOUT:?}")))??.try_into()
 }
 
-async fn replace_owners(shared: Arc<Shared>, frames: Vec<StandbyFrame>) {
+async fn replace_owners(replication: Arc<Replication>, write_path: Arc<dyn WritePath>, frames: Vec<StandbyFrame>) {
     tracing::info!(frames = frames.len(), "takes over frames whose owner is gone or late");
-    if let Err(error) = take_over(&shared, frames).await {
+    if let Err(error) = take_over(&replication, &*write_path, frames).await {
         tracing::warn!(%error, "cannot take frames over yet");
         sleep(TAKEOVER_RETRY).await;
     }

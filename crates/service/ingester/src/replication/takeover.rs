@@ -8,36 +8,57 @@ use skald_wal::{Damage, WalError};
 use skald_wire::{RpcError, api::IngesterApi, pb};
 use tokio::time::timeout;
 
-use crate::{push, shared::Shared, standby::StandbyFrame};
+use super::{Replication, WritePath, standby::StandbyFrame};
 
 /// Decoded size of the frames that are moved in one push.
-pub(crate) const PUSH_BYTES: u64 = 4 << 20;
+pub(super) const PUSH_BYTES: u64 = 4 << 20;
 /// Longer than an owner lets a push wait for memory.
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(10);
 
+impl Replication {
+    /// Takes over all uncovered frames.
+    pub(crate) async fn take_over_uncovered(self: &Arc<Self>, write_path: &dyn WritePath) -> Result<(), RpcError> {
+        take_over(self, write_path, self.standby.frames()).await
+    }
+
+    /// Takes over the uncovered frames that no owner confirms anew within `wait`.
+    pub(crate) async fn take_over_unconfirmed(
+        self: &Arc<Self>,
+        write_path: &dyn WritePath,
+        wait: Duration,
+    ) -> Result<(), RpcError> {
+        let frames = self.standby.without_owner(wait).await;
+        take_over(self, write_path, frames).await
+    }
+}
+
 /// Sends `frames` to an owner that lacks them. They stay in the tracker until it confirms them.
-pub(crate) async fn hand_over(
-    shared: &Arc<Shared>,
+pub(super) async fn hand_over(
+    replication: &Arc<Replication>,
     owner: &dyn IngesterApi,
     frames: Vec<StandbyFrame>,
 ) -> Result<(), RpcError> {
     for frames in into_pushes(frames) {
         let tenant = frames[0].tenant.to_string();
-        let frames: Vec<_> = read(shared, frames).await?.iter().map(|frame| frame.bytes().clone()).collect();
+        let frames: Vec<_> = read(replication, frames).await?.iter().map(|frame| frame.bytes().clone()).collect();
         let count = frames.len() as u64;
         let request = pb::FramePush { tenant, frames, hand_over: true, ..pb::FramePush::default() };
         let sent = timeout(HAND_OVER_TIMEOUT, owner.push_frames(request)).await;
         sent.map_err(|_| RpcError::Deadline(format!("no answer within {HAND_OVER_TIMEOUT:?}")))??;
-        shared.metrics.frames_handed_over.inc_by(count);
+        replication.integrity.metrics.frames_handed_over.inc_by(count);
     }
     Ok(())
 }
 
 /// Stores `frames` as this ingester's own, which removes them from the tracker.
-pub(crate) async fn take_over(shared: &Arc<Shared>, frames: Vec<StandbyFrame>) -> Result<(), RpcError> {
+pub(super) async fn take_over(
+    replication: &Arc<Replication>,
+    write_path: &dyn WritePath,
+    frames: Vec<StandbyFrame>,
+) -> Result<(), RpcError> {
     for frames in into_pushes(frames) {
         let tenant = frames[0].tenant.clone();
-        push::take_over(shared, tenant, read(shared, frames).await?).await?;
+        write_path.store_as_own(tenant, read(replication, frames).await?).await?;
     }
     Ok(())
 }
@@ -61,16 +82,16 @@ fn into_pushes(mut frames: Vec<StandbyFrame>) -> Vec<Vec<StandbyFrame>> {
 }
 
 /// Reads those of `frames` that are still in the tracker.
-async fn read(shared: &Arc<Shared>, frames: Vec<StandbyFrame>) -> Result<Vec<Frame>, RpcError> {
-    let shared = shared.clone();
+async fn read(replication: &Arc<Replication>, frames: Vec<StandbyFrame>) -> Result<Vec<Frame>, RpcError> {
+    let replication = replication.clone();
     let job = blocking(move || {
         let mut intact = Vec::with_capacity(frames.len());
         for frame in frames {
-            match frame.read(&shared.dir) {
+            match frame.read(&replication.dir) {
                 // The file of such a frame may be gone for good reason.
-                _ if !shared.standby.contains(frame.id) => {}
+                _ if !replication.standby.contains(frame.id) => {}
                 Ok(frame) => intact.push(frame),
-                Err(error) if is_damage(&error) => give_up(&shared, frame),
+                Err(error) if is_damage(&error) => give_up(&replication, frame),
                 Err(error) => return Err(RpcError::Unavailable(error.to_string())),
             }
         }
@@ -85,10 +106,10 @@ fn is_damage(error: &WalError) -> bool {
 }
 
 /// Records that this replica of a frame is lost.
-fn give_up(shared: &Shared, frame: StandbyFrame) {
+fn give_up(replication: &Replication, frame: StandbyFrame) {
     let StandbyFrame { id, location, .. } = frame;
     // A file has one loss record, which must hold for any further frames that turn out to be damaged.
     let damage = Damage { file: location.file.to_string(), cause: "a standby frame cannot be read", lost: None };
-    shared.integrity.damaged(shared.dir.manifest().writer, damage);
-    shared.standby.update(|tracker, _| tracker.remove(id));
+    replication.integrity.damaged(replication.dir.manifest().writer, damage);
+    replication.standby.update(|tracker, _| tracker.remove(id));
 }

@@ -7,7 +7,7 @@ use skald_gossip::Gossip;
 use skald_runtime::MonotonicClock;
 use tokio::time::Instant;
 
-use crate::shared::Shared;
+use crate::replication::Replication;
 
 /// Time between two reads of the root while all covered frames are folded. They notice a bucket that was put back.
 const IDLE_INTERVAL: Duration = Duration::from_secs(300);
@@ -34,11 +34,12 @@ impl Roots {
         Self { catalog: catalog.with_memory_limit(0), clock, gossip, cursor: None, last: None }
     }
 
-    /// Passes the newest root to [`Shared::kept`], if that is due.
-    pub(super) async fn follow(&mut self, shared: &Shared) -> Result<(), CatalogError> {
+    /// Passes the newest root to the kept frames, if that is due.
+    pub(super) async fn follow(&mut self, replication: &Replication) -> Result<(), CatalogError> {
         let announced = self.gossip.snapshot().generation(&self.catalog.shard().to_string());
         let now = Reading { at: Instant::now(), at_ms: self.gossip.now_ms(), announced };
-        if shared.kept.need().is_empty() || self.last.as_ref().is_some_and(|last| !is_due(shared, last, &now)) {
+        if replication.kept.need().is_empty() || self.last.as_ref().is_some_and(|last| !is_due(replication, last, &now))
+        {
             return Ok(());
         }
         let mut cursor =
@@ -48,15 +49,15 @@ impl Roots {
         if !root.is_stand_in() {
             self.cursor = Some(cursor);
         }
-        shared.kept.set_root(root, now.at_ms);
+        replication.kept.set_root(root, now.at_ms);
         self.last = Some(now);
         Ok(())
     }
 }
 
-fn is_due(shared: &Shared, last: &Reading, now: &Reading) -> bool {
+fn is_due(replication: &Replication, last: &Reading, now: &Reading) -> bool {
     // An ingester that lost its disk stays no witness until this one claims to have flushed beyond that time.
-    let is_awaited = (last.at_ms..now.at_ms).contains(&shared.flush_up_to_ms.load(Relaxed));
-    let interval = if shared.kept.is_empty() { IDLE_INTERVAL } else { shared.ring.heartbeat_timeout / 2 };
+    let is_awaited = (last.at_ms..now.at_ms).contains(&replication.flush_up_to_ms.load(Relaxed));
+    let interval = if replication.kept.is_empty() { IDLE_INTERVAL } else { replication.ring.heartbeat_timeout / 2 };
     is_awaited || now.announced != last.announced || now.at - last.at >= interval
 }
