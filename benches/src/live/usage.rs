@@ -25,7 +25,7 @@ impl Usage {
         self.set("bucket", BUCKET_REQUESTS, cluster.s3().counts().total() as f64);
         let http = cluster.http()?;
         for process in cluster.processes() {
-            ensure!(!process.has_ended(), "{} has ended\n{}", process.name(), process.log_tail());
+            ensure!(!process.has_ended(), "{} has ended\n{}", process.name(), process.log_end());
             self.read_process(&http, process).await?;
             if process.service() == Service::Ingester {
                 self.read_connections(&format!("{}:{}", process.address(), cluster.grpc_port())).await?;

@@ -18,7 +18,7 @@ async fn a_namesake_is_refused_and_a_cold_start_names_the_missing() -> Result<()
     let namesake = cluster.add(Service::Ingester)?;
     let namesake = cluster.process(&namesake)?;
     ensure!(namesake.wait_ready(TIMEOUT).await.is_err(), "the namesake is ready");
-    ensure!(namesake.log_tail().contains("its own common.ring.instance_id"), "{}", namesake.log_tail());
+    ensure!(namesake.log_end().contains("its own common.ring.instance_id"), "{}", namesake.log_end());
     namesake.kill();
 
     cluster.process("ingester-0")?.kill();

@@ -265,7 +265,7 @@ impl Drop for Cluster {
         // Show the end of each log when a test fails.
         if std::thread::panicking() {
             for process in &self.processes {
-                eprintln!("--- {}\n{}", process.name(), process.log_tail());
+                eprintln!("--- {}\n{}", process.name(), process.log_end());
             }
         }
     }

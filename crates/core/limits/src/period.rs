@@ -101,13 +101,13 @@ impl FromStr for Period {
         let mut nanos = 0_u64;
         while !rest.is_empty() {
             let number_len = rest.bytes().take_while(|b| b.is_ascii_digit() || *b == b'.').count();
-            let (number, tail) = rest.split_at(number_len);
-            let unit_len = tail.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(tail.len());
-            let (unit, tail) = tail.split_at(unit_len);
+            let (number, suffix) = rest.split_at(number_len);
+            let unit_len = suffix.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(suffix.len());
+            let (unit, suffix) = suffix.split_at(unit_len);
             let factor = UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(error)?.1;
             let part = scaled(number, factor).ok_or_else(error)?;
             nanos = nanos.checked_add(part).ok_or_else(error)?;
-            rest = tail;
+            rest = suffix;
         }
         Ok(Self(Duration::from_nanos(nanos)))
     }

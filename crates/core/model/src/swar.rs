@@ -40,7 +40,7 @@ pub fn find(bytes: &[u8], start: usize, test: impl Fn(u64) -> u64) -> usize {
         }
         at += WORD;
     }
-    find_in_tail(bytes, at, test)
+    find_in_suffix(bytes, at, test)
 }
 
 /// Like [`find`], for a byte that may be far away. After a few words, `search` looks for it in the remaining bytes.
@@ -53,7 +53,7 @@ pub(crate) fn find_far(
 ) -> usize {
     let mut at = start;
     for _ in 0..SHORT_WORDS {
-        let Some(word) = word_at(bytes, at) else { return find_in_tail(bytes, at, test) };
+        let Some(word) = word_at(bytes, at) else { return find_in_suffix(bytes, at, test) };
         let flags = test(word);
         if flags != 0 {
             return at + first_flagged(flags);
@@ -76,12 +76,12 @@ fn first_flagged(flags: u64) -> usize {
 
 /// Like [`find`], where less than a word remains.
 #[inline(always)]
-fn find_in_tail(bytes: &[u8], at: usize, test: impl Fn(u64) -> u64) -> usize {
+fn find_in_suffix(bytes: &[u8], at: usize, test: impl Fn(u64) -> u64) -> usize {
     if at >= bytes.len() {
         return bytes.len();
     }
     let word = match bytes.last_chunk() {
-        // The tail is the upper part of the last eight bytes.
+        // The suffix is the upper part of the last eight bytes.
         Some(last) => u64::from_le_bytes(*last) >> (8 * (at + WORD - bytes.len())),
         None => bytes[at..].iter().rfold(0, |word, &byte| word << 8 | u64::from(byte)),
     };

@@ -14,7 +14,7 @@ const GROUP_MIN: usize = 16;
 #[derive(Clone, Copy)]
 struct Item {
     /// The eight bytes of its key that are being compared.
-    head: u64,
+    prefix: u64,
     index: u32,
 }
 
@@ -39,7 +39,7 @@ pub(crate) fn sort_by_labels<'l, T: Copy>(items: &mut [T], labels: impl Fn(&T) -
 
 /// Returns the indexes below `count`, sorted by their keys.
 fn order<'k>(count: u32, key: impl Fn(u32) -> &'k [u8]) -> Vec<Item> {
-    let mut items: Vec<Item> = (0..count).map(|index| Item { head: 0, index }).collect();
+    let mut items: Vec<Item> = (0..count).map(|index| Item { prefix: 0, index }).collect();
     // Unsorted groups, each with the length of its keys' common prefix.
     let mut groups = vec![(0..items.len(), 0)];
     while let Some((range, depth)) = groups.pop() {
@@ -53,18 +53,18 @@ fn order<'k>(count: u32, key: impl Fn(u32) -> &'k [u8]) -> Vec<Item> {
         let common =
             group[1..].iter().fold(first.len(), |common, item| common_prefix_len(&first[..common], rest(item)));
         for item in &mut *group {
-            item.head = head(&key(item.index)[depth + common..]);
+            item.prefix = prefix(&key(item.index)[depth + common..]);
         }
-        group.sort_unstable_by_key(|item| item.head);
+        group.sort_unstable_by_key(|item| item.prefix);
         let mut start = range.start;
-        for same in group.chunk_by(|a, b| a.head == b.head) {
+        for same in group.chunk_by(|a, b| a.prefix == b.prefix) {
             let part = start..start + same.len();
             start = part.end;
             if same.len() > 1 {
                 groups.push((part, depth + common));
             }
         }
-        // Keys that end here or continue with zeros have equal heads, so another round would not split them.
+        // Keys that end here or continue with zeros have equal prefixes, so another round would not split them.
         if let Some((part, _)) = groups.last()
             && *part == range
         {
@@ -81,11 +81,11 @@ fn common_prefix_len(a: &[u8], b: &[u8]) -> usize {
 }
 
 /// Returns the first eight bytes, padded with zeros, as an integer with the same ordering.
-fn head(bytes: &[u8]) -> u64 {
-    let mut head = [0; 8];
-    let len = bytes.len().min(head.len());
-    head[..len].copy_from_slice(&bytes[..len]);
-    u64::from_be_bytes(head)
+fn prefix(bytes: &[u8]) -> u64 {
+    let mut prefix = [0; 8];
+    let len = bytes.len().min(prefix.len());
+    prefix[..len].copy_from_slice(&bytes[..len]);
+    u64::from_be_bytes(prefix)
 }
 
 #[cfg(test)]

@@ -102,7 +102,7 @@ impl Pipeline {
         let url = format!("{}/{page}", process.http_url());
         let description = format!("{consumer} shows {what}");
         let waited = until(&description, async || Ok(holds(&http.get(&url).send().await?.text().await?))).await;
-        waited.map_err(|error| error.context(process.log_tail()))
+        waited.map_err(|error| error.context(process.log_end()))
     }
 
     /// Checks that exactly the expected lines arrive, each once.

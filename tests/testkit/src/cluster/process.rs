@@ -155,7 +155,7 @@ impl Process {
         let deadline = Instant::now() + timeout;
         let mut last = String::new();
         while Instant::now() < deadline {
-            ensure!(!self.has_ended(), "{} ended while it started\n{}", self.name, self.log_tail());
+            ensure!(!self.has_ended(), "{} ended while it started\n{}", self.name, self.log_end());
             match client.get(&url).send().await {
                 Ok(response) if response.status().is_success() && !self.has_ended() => return Ok(()),
                 Ok(response) => last = response.text().await.unwrap_or_default(),
@@ -163,7 +163,7 @@ impl Process {
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
-        bail!("{} is not ready after {timeout:?}: {last}\n{}", self.name, self.log_tail())
+        bail!("{} is not ready after {timeout:?}: {last}\n{}", self.name, self.log_end())
     }
 
     /// Waits until this process's ring page shows the ingester or index gateway `id` in `state`. A ready process is
@@ -211,10 +211,10 @@ impl Process {
             let Some(child) = self.child.as_mut() else { bail!("{name} does not run") };
             if let Some(status) = child.try_wait().context("waiting for a process")? {
                 self.child = None;
-                ensure!(status.success(), "{name} ended with {status}\n{}", self.log_tail());
+                ensure!(status.success(), "{name} ended with {status}\n{}", self.log_end());
                 return Ok(());
             }
-            ensure!(Instant::now() < deadline, "{name} does not stop\n{}", self.log_tail());
+            ensure!(Instant::now() < deadline, "{name} does not stop\n{}", self.log_end());
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
@@ -265,7 +265,7 @@ impl Process {
     }
 
     /// Returns the end of the log.
-    pub fn log_tail(&self) -> String {
+    pub fn log_end(&self) -> String {
         let read = || -> std::io::Result<String> {
             let mut file = File::open(self.log())?;
             let len = file.metadata()?.len();

@@ -72,10 +72,10 @@ pub(super) fn open<'a>(
     code_page: Option<CodePage>,
 ) -> io::Result<(Vec<&'static str>, Box<dyn Read + 'a>)> {
     let mut formats = Vec::new();
-    let head = head(&mut input, |head| COMPRESSIONS.iter().any(|(mark, _)| may_match(mark, head)))?;
+    let prefix = prefix(&mut input, |prefix| COMPRESSIONS.iter().any(|(mark, _)| may_match(mark, prefix)))?;
     let compression =
-        COMPRESSIONS.iter().find(|(mark, _)| starts_with(&head, mark)).map(|(_, compression)| *compression);
-    let buffered = BufReader::with_capacity(READ_BYTES, Cursor::new(head).chain(input));
+        COMPRESSIONS.iter().find(|(mark, _)| starts_with(&prefix, mark)).map(|(_, compression)| *compression);
+    let buffered = BufReader::with_capacity(READ_BYTES, Cursor::new(prefix).chain(input));
     let mut text: Box<dyn Read + 'a> = match compression {
         None => Box::new(buffered),
         Some(Compression::Gzip) => Box::new(MultiGzDecoder::new(buffered)),
@@ -91,9 +91,9 @@ pub(super) fn open<'a>(
         Some(Compression::Bzip2) => Some("bzip2"),
         Some(Compression::Unsupported(..)) | None => None,
     });
-    let head = self::head(&mut text, is_encoding_undecided)?;
-    let (encoding, mark) = encoding(&head).map_or((None, 0), |(encoding, mark)| (Some(encoding), mark));
-    let mut rest = Cursor::new(head);
+    let prefix = self::prefix(&mut text, is_encoding_undecided)?;
+    let (encoding, mark) = encoding(&prefix).map_or((None, 0), |(encoding, mark)| (Some(encoding), mark));
+    let mut rest = Cursor::new(prefix);
     rest.set_position(mark as u64);
     let text = rest.chain(text);
     let text: Box<dyn Read + 'a> = match encoding {
@@ -129,28 +129,29 @@ fn unsupported(reason: &str) -> io::Error {
 }
 
 /// Reads single bytes while `wants_more` holds. Reading ahead would delay the first line of a slow source.
-fn head(input: &mut impl Read, wants_more: impl Fn(&[u8]) -> bool) -> io::Result<Vec<u8>> {
-    let mut head = Vec::new();
-    while wants_more(&head) && input.by_ref().take(1).read_to_end(&mut head)? > 0 {}
-    Ok(head)
+fn prefix(input: &mut impl Read, wants_more: impl Fn(&[u8]) -> bool) -> io::Result<Vec<u8>> {
+    let mut prefix = Vec::new();
+    while wants_more(&prefix) && input.by_ref().take(1).read_to_end(&mut prefix)? > 0 {}
+    Ok(prefix)
 }
 
-fn matches_so_far(mark: Magic, head: &[u8]) -> bool {
-    mark.iter().zip(head).all(|(mark, byte)| *mark == ANY || *mark == u16::from(*byte))
+fn matches_so_far(mark: Magic, prefix: &[u8]) -> bool {
+    mark.iter().zip(prefix).all(|(mark, byte)| *mark == ANY || *mark == u16::from(*byte))
 }
 
-fn starts_with(head: &[u8], mark: Magic) -> bool {
-    head.len() >= mark.len() && matches_so_far(mark, head)
+fn starts_with(prefix: &[u8], mark: Magic) -> bool {
+    prefix.len() >= mark.len() && matches_so_far(mark, prefix)
 }
 
-fn may_match(mark: Magic, head: &[u8]) -> bool {
-    head.len() < mark.len() && matches_so_far(mark, head)
+fn may_match(mark: Magic, prefix: &[u8]) -> bool {
+    prefix.len() < mark.len() && matches_so_far(mark, prefix)
 }
 
 /// The encoding and the length of its byte order mark, or `None` for plain UTF-8.
-fn encoding(head: &[u8]) -> Option<(Encoding, usize)> {
-    let marked = MARKS.iter().find(|(mark, _)| starts_with(head, mark)).map(|(mark, encoding)| (*encoding, mark.len()));
-    marked.or(match *head {
+fn encoding(prefix: &[u8]) -> Option<(Encoding, usize)> {
+    let marked =
+        MARKS.iter().find(|(mark, _)| starts_with(prefix, mark)).map(|(mark, encoding)| (*encoding, mark.len()));
+    marked.or(match *prefix {
         // Without a mark, look for two ASCII characters, with which most lines start.
         [1..=255, 0, 1..=255, 0] => Some((Encoding::Utf16(Order::Little), 0)),
         [0, 1..=255, 0, 1..=255] => Some((Encoding::Utf16(Order::Big), 0)),
@@ -159,15 +160,15 @@ fn encoding(head: &[u8]) -> Option<(Encoding, usize)> {
 }
 
 /// Whether more bytes are needed to detect the encoding.
-fn is_encoding_undecided(head: &[u8]) -> bool {
-    let unmarked = match *head {
+fn is_encoding_undecided(prefix: &[u8]) -> bool {
+    let unmarked = match *prefix {
         [] => true,
         // After an empty line, the next byte may be long in coming.
         [first] => first != b'\n',
         [first, second] | [first, second, _] => (first == 0) != (second == 0),
         _ => false,
     };
-    unmarked || MARKS.iter().any(|(mark, _)| may_match(mark, head))
+    unmarked || MARKS.iter().any(|(mark, _)| may_match(mark, prefix))
 }
 
 #[cfg(test)]

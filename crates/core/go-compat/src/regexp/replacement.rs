@@ -7,30 +7,30 @@ use super::{Regex, groups::Groups};
 pub struct Replacement<'a> {
     /// Each reference to a group, with the text before it. `None` expands to nothing.
     references: Vec<(&'a str, Option<usize>)>,
-    tail: &'a str,
+    suffix: &'a str,
 }
 
 impl<'a> Replacement<'a> {
     /// Creates a replacement in which `$` has no meaning.
     pub fn literal(text: &'a str) -> Self {
-        Self { references: Vec::new(), tail: text }
+        Self { references: Vec::new(), suffix: text }
     }
 
     /// Parses `text`. Groups that `regex` lacks are empty, and a `$` without a name stands for itself.
     pub fn parse(regex: &Regex, text: &'a str) -> Self {
         let mut references = Vec::new();
-        let mut tail = text;
-        while let Some((before, after)) = tail.split_once('$') {
+        let mut suffix = text;
+        while let Some((before, after)) = suffix.split_once('$') {
             if let Some((name, rest)) = split_name(after) {
                 let group = name.parse::<usize>().ok().or_else(|| regex.group_named(name));
                 references.push((before, group.filter(|group| *group < regex.groups_len())));
-                tail = rest;
+                suffix = rest;
             } else {
-                references.push((&tail[..=before.len()], None));
-                tail = after.strip_prefix('$').unwrap_or(after);
+                references.push((&suffix[..=before.len()], None));
+                suffix = after.strip_prefix('$').unwrap_or(after);
             }
         }
-        Self { references, tail }
+        Self { references, suffix }
     }
 
     /// Returns the number of references.
@@ -42,7 +42,7 @@ impl<'a> Replacement<'a> {
     pub fn expanded_len(&self, groups: &Groups) -> usize {
         skald_job::spend(self.references.len());
         let parts = self.references.iter().map(|(text, group)| text.len() + group.map_or(0, |i| groups.range(i).len()));
-        parts.sum::<usize>() + self.tail.len()
+        parts.sum::<usize>() + self.suffix.len()
     }
 
     /// Appends the expansion for a match in `source`.
@@ -51,7 +51,7 @@ impl<'a> Replacement<'a> {
             out.push_str(text);
             out.push_str(group.and_then(|group| source.get(groups.range(group))).unwrap_or_default());
         }
-        out.push_str(self.tail);
+        out.push_str(self.suffix);
     }
 }
 

@@ -14,7 +14,7 @@ const KEYS_MAX: usize = 1024;
 /// Maximum length of a cached token.
 const TOKEN_BYTES_MAX: usize = 64;
 /// Bytes of a token that are compared as integers.
-const HEAD_BYTES: usize = 32;
+const PREFIX_BYTES: usize = 32;
 
 /// The position of a key in the cache.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -71,27 +71,27 @@ impl CachedKey {
 struct Token {
     bytes: Box<[u8]>,
     /// The first bytes as integers, and the masks of the bits they occupy.
-    head: [u128; 2],
+    prefix: [u128; 2],
     mask: [u128; 2],
 }
 
 impl Token {
     fn new(bytes: &[u8]) -> Self {
-        let len = bytes.len().min(HEAD_BYTES);
-        let mut head = [0; HEAD_BYTES];
-        head[..len].copy_from_slice(&bytes[..len]);
-        let mut mask = [0; HEAD_BYTES];
+        let len = bytes.len().min(PREFIX_BYTES);
+        let mut prefix = [0; PREFIX_BYTES];
+        prefix[..len].copy_from_slice(&bytes[..len]);
+        let mut mask = [0; PREFIX_BYTES];
         mask[..len].fill(u8::MAX);
-        Self { bytes: bytes.into(), head: halves(&head), mask: halves(&mask) }
+        Self { bytes: bytes.into(), prefix: halves(&prefix), mask: halves(&mask) }
     }
 
     /// Returns whether `text` starts with this token.
     #[inline(always)]
     fn is_prefix_of(&self, text: &[u8]) -> bool {
         match text.first_chunk() {
-            Some(first) if self.bytes.len() <= HEAD_BYTES => {
+            Some(first) if self.bytes.len() <= PREFIX_BYTES => {
                 let [low, high] = halves(first);
-                ((low ^ self.head[0]) & self.mask[0]) | ((high ^ self.head[1]) & self.mask[1]) == 0
+                ((low ^ self.prefix[0]) & self.mask[0]) | ((high ^ self.prefix[1]) & self.mask[1]) == 0
             }
             _ => text.starts_with(&self.bytes),
         }
@@ -99,7 +99,7 @@ impl Token {
 }
 
 #[inline(always)]
-fn halves(bytes: &[u8; HEAD_BYTES]) -> [u128; 2] {
+fn halves(bytes: &[u8; PREFIX_BYTES]) -> [u128; 2] {
     let (halves, _) = bytes.as_chunks::<16>();
     [u128::from_le_bytes(halves[0]), u128::from_le_bytes(halves[1])]
 }

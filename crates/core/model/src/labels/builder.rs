@@ -17,7 +17,7 @@ pub struct LabelsBuilder {
 #[derive(Clone, Copy, Debug)]
 struct Pair {
     /// The first eight bytes of the name as a number. It is enough to sort most names.
-    head: u64,
+    prefix: u64,
     start: u32,
     name_end: u32,
     value_end: u32,
@@ -29,7 +29,7 @@ impl Pair {
     }
 
     fn cmp_names(self, other: Self, text: &str) -> Ordering {
-        self.head.cmp(&other.head).then_with(|| self.name(text).cmp(other.name(text)))
+        self.prefix.cmp(&other.prefix).then_with(|| self.name(text).cmp(other.name(text)))
     }
 }
 
@@ -52,7 +52,7 @@ impl LabelsBuilder {
         self.text.push_str(name);
         let name_end = self.text.len() as u32;
         self.text.push_str(value);
-        self.pairs.push(Pair { head: head(name), start, name_end, value_end: self.text.len() as u32 });
+        self.pairs.push(Pair { prefix: prefix(name), start, name_end, value_end: self.text.len() as u32 });
     }
 
     /// The value last given to `name`.
@@ -91,9 +91,9 @@ impl LabelsBuilder {
 }
 
 /// The first eight bytes of a name as an order-preserving number.
-fn head(name: &str) -> u64 {
-    let mut head = [0; 8];
-    let len = name.len().min(head.len());
-    head[..len].copy_from_slice(&name.as_bytes()[..len]);
-    u64::from_be_bytes(head)
+fn prefix(name: &str) -> u64 {
+    let mut prefix = [0; 8];
+    let len = name.len().min(prefix.len());
+    prefix[..len].copy_from_slice(&name.as_bytes()[..len]);
+    u64::from_be_bytes(prefix)
 }

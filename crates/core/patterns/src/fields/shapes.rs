@@ -73,13 +73,13 @@ impl Fields {
         if texts.iter().any(|text| memchr::memmem::find(text, MARK.as_bytes()).is_some()) {
             return None;
         }
-        let (tail, befores) = texts.split_last()?;
+        let (suffix, befores) = texts.split_last()?;
         let mut line = Vec::new();
         for (slot, before) in befores.iter().enumerate() {
             line.extend_from_slice(before);
             line.extend_from_slice(format!("{MARK}{slot}").as_bytes());
         }
-        line.extend_from_slice(tail);
+        line.extend_from_slice(suffix);
         let (parser, found) = parse(&[(labels, &line)]).ok()?.pop()??;
         let slot_of =
             |value: &str| value.strip_prefix(MARK)?.parse::<usize>().ok().filter(|&slot| slot < befores.len());

@@ -10,7 +10,7 @@ fn describe(message: &RawMessage) -> String {
     format!("{}{}", String::from_utf8_lossy(&message.bytes), if message.truncated { "…" } else { "" })
 }
 
-fn frames(stream: &[u8], read_bytes: usize) -> Vec<String> {
+fn decode_all(stream: &[u8], read_bytes: usize) -> Vec<String> {
     messages_within(BYTES_MAX, stream, read_bytes)
 }
 
@@ -113,7 +113,7 @@ fn streams() {
     ];
     for (stream, expect) in cases {
         for read_bytes in 1..=stream.len() {
-            assert_eq!(frames(stream.as_bytes(), read_bytes), *expect, "{stream:?} in reads of {read_bytes}");
+            assert_eq!(decode_all(stream.as_bytes(), read_bytes), *expect, "{stream:?} in reads of {read_bytes}");
         }
     }
 }
@@ -156,6 +156,6 @@ proptest! {
             false => text.clone(),
         };
         let stream: String = messages.iter().map(framed).collect();
-        prop_assert_eq!(frames(stream.as_bytes(), read_bytes), messages.iter().map(limited).collect::<Vec<_>>());
+        prop_assert_eq!(decode_all(stream.as_bytes(), read_bytes), messages.iter().map(limited).collect::<Vec<_>>());
     }
 }

@@ -174,7 +174,7 @@ fn binary(n: f64) -> String {
 /// Applies the `#` flag: always prints a decimal point, and keeps trailing zeros for `%g`.
 fn with_point(text: &str, verb: char, precision: Option<usize>) -> String {
     let split = text.find(['e', 'E', 'p', 'P']).unwrap_or(text.len());
-    let (digits, tail) = text.split_at(split);
+    let (digits, suffix) = text.split_at(split);
     let mut out = digits.to_owned();
     let point = digits.contains('.');
     if !point {
@@ -187,5 +187,5 @@ fn with_point(text: &str, verb: char, precision: Option<usize>) -> String {
         let missing = precision.unwrap_or(6).saturating_sub(significant);
         out.extend(std::iter::repeat_n('0', missing));
     }
-    out + tail
+    out + suffix
 }

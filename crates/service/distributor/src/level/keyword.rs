@@ -37,7 +37,7 @@ const MARKED_WORDS: [&[u8]; 16] = [
 
 /// Length of the start of a line, where loggers write the level. [`MARKED_WORDS`] and colours are recognised only
 /// there.
-const HEAD_BYTES: usize = 2 * LANES;
+const START_BYTES: usize = 2 * LANES;
 
 /// [`pair_hash`] of the first two letters of each of [`WORDS`].
 const PLAIN: [u8; 7] = prefixes(&[&WORDS]);
@@ -120,7 +120,7 @@ fn scan(line: &[u8]) -> Option<&'static str> {
         // The last window overlaps the previous one. No word can start at the last byte.
         let next = line[at - 1..].first_chunk();
         let (from, window) = next.map_or((line.len() - 1 - LANES, last), |window| (at, window));
-        let found = match at < HEAD_BYTES {
+        let found = match at < START_BYTES {
             true => in_window::<true>(line, from, word_begins(window, ALL, b'm')),
             false => in_window::<false>(line, from, word_begins(window, PLAIN, 0)),
         };
@@ -133,18 +133,18 @@ fn scan(line: &[u8]) -> Option<&'static str> {
 
 /// Checks the candidate offsets in `begins`, which are relative to `at`, and returns the first level found.
 #[inline(always)]
-fn in_window<const HEAD: bool>(line: &[u8], at: usize, begins: [u8; LANES]) -> Option<&'static str> {
-    if begins == [0; LANES] { None } else { first_candidate::<HEAD>(line, at, &begins) }
+fn in_window<const NEAR_START: bool>(line: &[u8], at: usize, begins: [u8; LANES]) -> Option<&'static str> {
+    if begins == [0; LANES] { None } else { first_candidate::<NEAR_START>(line, at, &begins) }
 }
 
 /// The rare part of [`in_window`]. Not inlined, so that the loop over windows keeps its constants in registers.
 #[inline(never)]
-fn first_candidate<const HEAD: bool>(line: &[u8], at: usize, begins: &[u8; LANES]) -> Option<&'static str> {
+fn first_candidate<const NEAR_START: bool>(line: &[u8], at: usize, begins: &[u8; LANES]) -> Option<&'static str> {
     for (word, lanes) in begins.as_chunks().0.iter().enumerate() {
         let mut positions = u64::from_le_bytes(*lanes);
         while positions != 0 {
             let position = word * 8 + positions.trailing_zeros() as usize / 8;
-            if let Some(level) = word_at::<HEAD>(line, at + position) {
+            if let Some(level) = word_at::<NEAR_START>(line, at + position) {
                 return Some(level);
             }
             // Each candidate is a single set bit.
@@ -175,12 +175,12 @@ fn word_begins<const N: usize>(window: &[u8; LANES + 2], prefixes: [u8; N], colo
     found
 }
 
-/// Level of the word that starts at `at`, if any. `HEAD` is true near the start of the line.
-fn word_at<const HEAD: bool>(line: &[u8], at: usize) -> Option<&'static str> {
+/// Level of the word that starts at `at`, if any. `NEAR_START` is true near the start of the line.
+fn word_at<const NEAR_START: bool>(line: &[u8], at: usize) -> Option<&'static str> {
     let (before, coloured) = match line[..at].last() {
         None => (b' ', false),
         Some(&byte) if opens(byte) => (byte, false),
-        _ if HEAD && ends_with_colour(&line[..at]) => (b' ', true),
+        _ if NEAR_START && ends_with_colour(&line[..at]) => (b' ', true),
         _ => return None,
     };
     let rest = &line[at..];
@@ -198,7 +198,7 @@ fn word_at<const HEAD: bool>(line: &[u8], at: usize) -> Option<&'static str> {
             coloured || after == b':' || (before, after) == (b'[', b']') || word.iter().all(u8::is_ascii_uppercase);
         marked && MARKED_WORDS.iter().any(is)
     };
-    if WORDS.iter().any(is) || (HEAD && is_marked_word()) { normalise(word) } else { None }
+    if WORDS.iter().any(is) || (NEAR_START && is_marked_word()) { normalise(word) } else { None }
 }
 
 #[cfg(test)]
@@ -260,14 +260,14 @@ mod tests {
     #[test]
     fn short_forms_are_found_near_the_beginning() {
         for (word, level) in [("NOTICE", "info"), ("ALERT", "critical"), ("VRB", "trace"), ("\x1b[31mdbug", "debug")] {
-            for before in 0..super::HEAD_BYTES {
+            for before in 0..super::START_BYTES {
                 for after in [0, 1, 20, 100] {
                     let line = format!("{} {word}:{}", "-".repeat(before), "-".repeat(after));
-                    let is_head = before + word.len() < super::HEAD_BYTES;
-                    assert!(!is_head || find(line.as_bytes()) == Some(level), "{line}");
+                    let is_near_start = before + word.len() < super::START_BYTES;
+                    assert!(!is_near_start || find(line.as_bytes()) == Some(level), "{line}");
                 }
             }
-            let line = format!("{} {word}:{}", "-".repeat(super::HEAD_BYTES), "-".repeat(100));
+            let line = format!("{} {word}:{}", "-".repeat(super::START_BYTES), "-".repeat(100));
             assert_eq!(find(line.as_bytes()), None, "{line}");
         }
     }

@@ -132,31 +132,31 @@ impl<B: Bucket> Store<B> {
         let offset = first_block * len;
         let size = (last_block - first_block + 1) * len;
         let at = |i: usize| buckets.get(offset + i).cloned().unwrap_or_default();
-        let mut heads: Vec<B> = Vec::with_capacity(size);
+        let mut prefixes: Vec<B> = Vec::with_capacity(size);
         for i in 0..size {
-            let mut head = if i % len == 0 { B::default() } else { heads[i - 1].clone() };
-            head.merge(&at(i));
-            heads.push(head);
+            let mut prefix = if i % len == 0 { B::default() } else { prefixes[i - 1].clone() };
+            prefix.merge(&at(i));
+            prefixes.push(prefix);
         }
-        let mut tails: Vec<B> = vec![B::default(); size];
+        let mut suffixes: Vec<B> = vec![B::default(); size];
         for i in (0..size).rev() {
-            let mut tail = at(i);
+            let mut suffix = at(i);
             if i % len != len - 1 {
-                tail.merge(&tails[i + 1]);
+                suffix.merge(&suffixes[i + 1]);
             }
-            tails[i] = tail;
+            suffixes[i] = suffix;
         }
         for (i, value) in (out.first..).zip(&mut out.values) {
             let start = self.grid.window_start(i);
             // A window that starts before the first block ends inside it.
             let mut window = match start.checked_sub(offset) {
-                Some(start) => tails[start].clone(),
+                Some(start) => suffixes[start].clone(),
                 None => B::default(),
             };
             let last = start + len - 1;
             let begins_block = start >= offset && (start - offset).is_multiple_of(len);
             if !begins_block && last - offset < size {
-                window.merge(&heads[last - offset]);
+                window.merge(&prefixes[last - offset]);
             }
             *value = window.value(&self.finish(i));
         }
