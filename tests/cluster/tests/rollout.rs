@@ -91,7 +91,7 @@ async fn scale_down_with_prepare_shutdown() -> Result<()> {
     oracle.check_counts(&client).await
 }
 
-/// Prepares a rollback under load. Afterwards the WALs have only what releases before 0.4 can read.
+/// Turns frames off under load. Afterwards no WAL keeps a file for them.
 #[tokio::test(flavor = "multi_thread")]
 async fn turning_frames_off() -> Result<()> {
     let mut cluster = cluster().await;
@@ -99,7 +99,16 @@ async fn turning_frames_off() -> Result<()> {
     let client = cluster.client("t")?;
     let http = cluster.http()?;
     load.wait_for(200, TIMEOUT).await?;
-    ensure!(has_frames(&cluster)?, "a new cluster uses frames");
+    let kept = async {
+        while !has_kept_files(&cluster)? {
+            for name in cluster.names(Service::Ingester) {
+                http.post(format!("{}/flush", cluster.process(&name)?.http_url())).send().await?.error_for_status()?;
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        anyhow::Ok(())
+    };
+    tokio::time::timeout(TIMEOUT, kept).await.context("a new cluster uses no frames")??;
 
     cluster.set("distributor.send_frames", "false");
     for name in cluster.names(Service::Distributor) {
@@ -111,7 +120,7 @@ async fn turning_frames_off() -> Result<()> {
     }
     let fold = format!("{}/compactor/run", cluster.process("compactor-0")?.http_url());
     let released = async {
-        while has_frames(&cluster)? {
+        while has_kept_files(&cluster)? {
             http.post(&fold).send().await?.error_for_status()?;
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -124,11 +133,11 @@ async fn turning_frames_off() -> Result<()> {
     oracle.check_counts(&client).await
 }
 
-/// Whether the WAL of any ingester is closed to older releases.
-fn has_frames(cluster: &Cluster) -> Result<bool> {
+/// Whether the WAL of any ingester keeps a file for its standby frames.
+fn has_kept_files(cluster: &Cluster) -> Result<bool> {
     for ingester in cluster.processes().iter().filter(|process| process.service() == Service::Ingester) {
         let wal = ingester.data().join("wal");
-        if wal.join("writer.new").exists() || !std::fs::read(wal.join("writer"))?.starts_with(b"skald-wal 1\n") {
+        if std::fs::read_to_string(wal.join("writer"))?.contains("\nkept ") {
             return Ok(true);
         }
     }

@@ -172,7 +172,7 @@ async fn stored_at(world: &World, at: usize, selector: Selector, need: &CommitVe
         labels: stream_labels.iter().flat_map(|labels| labels.iter().map(label)).collect(),
         ..pb::ViewRequest::default()
     };
-    let response = gateway.view(request).await.ok()?;
+    let response = gateway.view(request).await.ok().filter(|response| response.lost_rows.is_empty())?;
     let covers = response.covers.as_ref().and_then(|v| CommitVector::try_from(v).ok()).unwrap_or_default();
     world.checks.borrow_mut().covers.answered(at, &gateway, need, response.generation, &covers);
     world.watch.lock().served_from(response.generation, world.time.now_ms() as i64);

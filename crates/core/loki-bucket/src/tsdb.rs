@@ -74,13 +74,13 @@ pub fn read_tsdb(file: impl Read + Seek, mut visit: impl FnMut(Series) -> io::Re
     let mut position = toc.series.next_multiple_of(SERIES_ALIGNMENT);
     while position < toc.series_end {
         // The table of contents follows, so the longest varint is always within the file.
-        let header = file.read(position, 10, "series")?;
-        let mut header = Reader::new(&header);
-        let len = header.u64().ok_or(FormatError::Malformed("series"))?;
+        let length_field = file.read(position, 10, "series")?;
+        let mut length_field = Reader::new(&length_field);
+        let len = length_field.u64().ok_or(FormatError::Malformed("series"))?;
         if len > SERIES_BYTES_MAX {
             return Err(FormatError::TooLarge("a series", SERIES_BYTES_MAX));
         }
-        position += header.position() as u64;
+        position += length_field.position() as u64;
         let framed = file.read(position, len + 4, "series")?;
         let content = checked(&framed, 0, len, "series")?;
         visit(decode_series(content, version, &symbols).ok_or(FormatError::Malformed("series"))?)?;

@@ -71,6 +71,10 @@ pub use tenant::{TenantId, TenantIdError};
 pub use time::Timestamp;
 pub use time_set::{Stretch, TimeSet};
 
+/// Length of the windows in which ingesters and imports write rows. A section never crosses the boundary of a window,
+/// so merges never have to split one.
+pub const WINDOW_NS: i64 = 2 * 3600 * 1_000_000_000;
+
 /// The label that names a stream's service. It is the primary sort key of streams, so the rows of one service are
 /// adjacent in a segment.
 pub const SERVICE_NAME_LABEL: &str = "service_name";

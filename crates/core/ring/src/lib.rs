@@ -12,7 +12,7 @@
 //! - [`LostLog`]: rows lost with a disk.
 //! - [`Callee`], [`Sender`], [`Rival`]: telling members from strangers.
 //! - [`Rings::restore`], [`Rings::is_cut_off`]: cold starts and isolation.
-//! - [`PROTOCOL`], [`Rings::supports_frames`]: rolling upgrades.
+//! - [`PROTOCOL`], [`Rings::supports_archives`]: rolling upgrades.
 //!
 //! Invariants: nothing here reads a clock, draws a random number or does I/O. A record is never larger than
 //! [`RECORD_BYTES_MAX`], and [`decode`] never panics. The transport and heartbeats belong to `gossip`.

@@ -1,5 +1,4 @@
-//! The alerts of one group in the format of Skald 0.2, which knows no other state. Rulers read and write it, so that
-//! alerts carry over in an upgrade and in a rollback.
+//! The alerts of one group, without the rest of its state. Backups have these, but no checkpoints.
 
 use std::{collections::BTreeMap, sync::Arc};
 

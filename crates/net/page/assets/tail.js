@@ -38,7 +38,7 @@ const AGAIN_MS = 2000;
 export async function follow(text, start, shown, view, signal) {
   const position = new Position(`0_${start}_${nanos(now() + LATE_MS)}`, shown);
   for (const transport of settings.tenant ? [overEvents] : [overWebSocket, overEvents]) {
-    await listen(transport, text, start, position, view, signal);
+    await listen(transport, text, position, view, signal);
   }
   await poll(text, start, position, view, signal);
 }
@@ -46,12 +46,11 @@ export async function follow(text, start, shown, view, signal) {
 /**
  * Returns when `signal` aborts, or if the first connection fails.
  *
- * @param {import('./transports.js').Transport} transport @param {string} text @param {bigint} start
+ * @param {import('./transports.js').Transport} transport @param {string} text
  * @param {Position} position @param {View} view @param {AbortSignal} signal
  */
-async function listen(transport, text, start, position, view, signal) {
+async function listen(transport, text, position, view, signal) {
   let hasOpened = false;
-  let newest = start;
   const opened = () => {
     hasOpened = true;
     view.state('');
@@ -59,15 +58,12 @@ async function listen(transport, text, start, position, view, signal) {
   const received = (/** @type {string} */ json) => {
     const { streams, dropped_entries: listed, dropped_count: dropped, cursor } = JSON.parse(json);
     const lines = linesOf(streams ?? []);
-    if (lines.length && BigInt(lines[0].ns) > newest) newest = BigInt(lines[0].ns);
-    if (!cursor) view.warn('an older querier may have left out lines');
-    view.got(position.accept(lines, cursor ?? `0_${newest}_0`), dropped ?? listed?.length ?? 0);
+    view.got(position.accept(lines, cursor), dropped ?? listed?.length ?? 0);
   };
   while (!signal.aborted) {
     position.rewind();
-    // Only queriers without cursors use `start` and `limit`.
-    const resume = { cursor: position.cursor, start: String(newest), limit: LIMIT };
-    const reason = await transport({ query: text, categorize_labels: true, ...resume }, { opened, received }, signal);
+    const request = { query: text, categorize_labels: true, cursor: position.cursor };
+    const reason = await transport(request, { opened, received }, signal);
     if (signal.aborted || !hasOpened) return;
     view.state(reason || 'The connection has ended. Trying again …');
     await pause(AGAIN_MS, signal);

@@ -29,6 +29,5 @@ pub mod pb {
     tonic::include_proto!("skald.v1");
 }
 
-/// Error message of a querier for a kind of task that it or its scheduler does not support. Frontends detect older
-/// versions by this text, so it must never change.
+/// Error message of a querier for a kind of task that it or its scheduler does not support.
 pub const UNKNOWN_TASK: &str = "a request without a task";

@@ -13,7 +13,7 @@ pub struct CompactorConfig {
     pub merge: MergePolicy,
     /// Enables retention by the tenants' limits, and delete requests.
     pub retention_enabled: bool,
-    /// Whether structured lines are stored as columns of their fields, which older versions cannot read.
+    /// Whether structured lines are stored as columns of their fields.
     pub field_columns: bool,
     /// Directory for packs until their upload. If `None`, or if the disk fails, they are buffered in memory, up to
     /// about 60 MB.

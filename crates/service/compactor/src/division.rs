@@ -11,9 +11,6 @@ use skald_model::Writer;
 use skald_ring::{COMPACTOR_RING, Health, INGESTER_RING, Instance, RingView, Rings, State, token_for};
 use skald_segment::SectionKey;
 
-/// The first protocol version whose compactors share the work. Of the earlier ones, only a leader works.
-const SHARES_FROM: u32 = 1;
-
 /// One compactor's share.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Division {
@@ -56,20 +53,19 @@ impl Place {
 }
 
 impl Division {
-    /// The share of the compactor `id`, by its view of the `compactors` in `rings`.
+    /// The share of the compactor `id`, by its view of the `compactors` in `rings`. Only active members have one.
     pub(crate) fn new(rings: &Rings, compactors: &RingView, id: &str, has_frames: bool) -> Self {
         let Some(leader) = compactors.assignee(SHARD_ZERO) else { return Self::default().undivided() };
         let healthy = compactors.members().iter().filter(|member| member.takes_writes());
         let mut working: Vec<Arc<Instance>> = healthy.map(|member| member.instance.clone()).collect();
-        working.retain(|member| member.protocol >= SHARES_FROM && leader.protocol >= SHARES_FROM);
         working.sort_by(|a, b| a.id.cmp(&b.id));
-        let index = working.iter().position(|member| member.id == id);
+        let Some(index) = working.iter().position(|member| member.id == id) else { return Self::default() };
         let healths: Vec<Health> = working.iter().map(|member| member.health).collect();
-        let place = index.and_then(|index| Place::new(index, &healths));
+        let place = Place::new(index, &healths);
         // Each compactor asks its successors for help first.
-        working.rotate_left(index.unwrap_or(0));
+        working.rotate_left(index);
         working.retain(|member| member.id != id && !compactors.has_yielded(&member.id));
-        let logs = if has_frames && rings.supports_frames() { numbered_logs(rings) } else { BTreeMap::new() };
+        let logs = if has_frames { numbered_logs(rings) } else { BTreeMap::new() };
         Self { is_leader: leader.id == id, peers: working, place, logs }
     }
 

@@ -19,8 +19,6 @@ pub(crate) enum Behaviour {
     Store,
     /// Stores one push after the other, at this many bytes per second.
     Slow(f64),
-    /// Stores like an older release.
-    WithoutFrames,
     Reject,
     Fail,
     Silent,
@@ -39,7 +37,7 @@ struct Fake {
 impl IngesterApi for Fake {
     async fn push(&self, request: pb::PushBatches) -> Result<pb::PushOutcome, RpcError> {
         match self.behaviour {
-            Behaviour::Store | Behaviour::WithoutFrames => {
+            Behaviour::Store => {
                 self.stored.lock().push(request);
                 Ok(pb::PushOutcome::default())
             }
@@ -65,9 +63,6 @@ impl IngesterApi for Fake {
     }
 
     async fn push_frames(&self, request: pb::FramePush) -> Result<pb::PushOutcome, RpcError> {
-        if matches!(self.behaviour, Behaviour::WithoutFrames) {
-            return Err(RpcError::Invalid(String::new()));
-        }
         let pb::FramePush { tenant, distributor, number, frames, .. } = request;
         let batches = frames.into_iter().flat_map(|frame| Frame::decode(frame).unwrap().batches().unwrap());
         let batches = batches.map(|batch| batch.bytes().clone()).collect();

@@ -55,7 +55,7 @@ pub(crate) enum ReplicateError {
 /// Sends pushes to ingesters.
 pub(crate) struct Replicator {
     clients: ClientFactory<dyn IngesterApi>,
-    may_send_frames: Arc<dyn Fn() -> bool + Send + Sync>,
+    send_frames: bool,
     failures: Arc<Failures>,
     timeout: Duration,
     distributor: String,
@@ -73,14 +73,14 @@ struct Response {
 impl Replicator {
     pub(crate) fn new(
         clients: ClientFactory<dyn IngesterApi>,
-        may_send_frames: Arc<dyn Fn() -> bool + Send + Sync>,
+        send_frames: bool,
         timeout: Duration,
         distributor: String,
         metrics: Arc<Metrics>,
     ) -> Self {
         Self {
             clients,
-            may_send_frames,
+            send_frames,
             failures: Arc::default(),
             timeout,
             distributor,
@@ -106,7 +106,7 @@ impl Replicator {
             batches.iter().zip(&plan.trackers).map(|(b, &tracker)| Stream::new(b, tracker)).collect();
         let id = BatchId { distributor: self.distributor.clone(), number };
         // Without standbys, compression would only cost time.
-        let contents = if view.config().replication_factor > 1 && (self.may_send_frames)() {
+        let contents = if view.config().replication_factor > 1 && self.send_frames {
             self.metrics.frames.inc_by(plan.groups.len() as u64);
             Content::frames(&plan, &batches, tenant, &id).await
         } else {

@@ -45,8 +45,8 @@ pub struct DistributorParts<'r> {
     pub place: Arc<dyn Fn() -> Place + Send + Sync>,
     /// Clients of ingesters by address.
     pub ingesters: ClientFactory<dyn IngesterApi>,
-    /// Returns whether the configuration and the other members currently allow frames.
-    pub may_send_frames: Arc<dyn Fn() -> bool + Send + Sync>,
+    /// Whether replicated pushes travel as frames.
+    pub send_frames: bool,
     /// Timeout for a request to an ingester.
     pub remote_timeout: Duration,
     /// Maximum size of a body, before and after decompression (`distributor.max_recv_msg_size`).
@@ -91,7 +91,7 @@ impl Distributor {
         // keeps ids unique if the clock is set back or two distributors have the same instance id.
         let name = format!("{}-{:016x}", parts.id, rand::random::<u64>());
         let replicator =
-            Replicator::new(parts.ingesters, parts.may_send_frames, parts.remote_timeout, name, Arc::clone(&metrics));
+            Replicator::new(parts.ingesters, parts.send_frames, parts.remote_timeout, name, Arc::clone(&metrics));
         let meter = Arc::new(Meter::new(parts.memory.limit()));
         let delivery = Delivery::new(parts.ingester_ring, catch_up, replicator, reporter.clone(), Arc::clone(&meter));
 

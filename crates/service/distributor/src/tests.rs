@@ -62,7 +62,7 @@ impl World {
             place: Arc::new(Default::default),
             healthy_distributors: Arc::new(|| 4),
             ingesters: clients,
-            may_send_frames: Arc::new(|| true),
+            send_frames: true,
             remote_timeout: Duration::from_secs(60),
             body_bytes_max: self.body_bytes_max.unwrap_or(1000),
             elasticsearch_labels: skald_config::DistributorConfig::default().elasticsearch_labels,

@@ -96,7 +96,7 @@ impl Detours {
             }
         }
         let spare = query.request.write_quorum.saturating_sub(1) as usize;
-        match lost_replicas(query.view, &flushed, &query.extent(), spare, query.request.reads_kept_frames) {
+        match lost_replicas(query.view, &flushed, &query.extent(), spare) {
             Ok(writers) => detour.lost_replicas = writers.iter().map(ToString::to_string).collect(),
             Err(message) => detour.lost_rows = Some(message),
         }

@@ -9,14 +9,12 @@ use skald_model::Writer;
 /// which this query has failed, and `spare` is the number of replicas that a row can lose.
 ///
 /// # Errors
-/// The message for the client, if some rows may have no replica left, or only in kept frames that the querier
-/// does not read.
+/// The message for the client, if some rows may have no replica left.
 pub(crate) fn lost_replicas(
     view: &View,
     unreadable: &[LossRecord],
     queried: &Extent,
     spare: usize,
-    reads_kept_frames: bool,
 ) -> Result<BTreeSet<Writer>, String> {
     let root = view.root();
     // Folded sections stay in the view, so a query fails on them only if it reads them.
@@ -29,12 +27,6 @@ pub(crate) fn lost_replicas(
             let Some(needed) = extent.intersection(queried) else { continue };
             if loss.state == LossState::Open || !replicas_cover(&needed, losses.iter().copied(), spare) {
                 return Err(loss.query_error(&Extent { tenant: needed.tenant, ..extent.clone() }));
-            }
-            if !reads_kept_frames && loss.subject.object().is_some() {
-                return Err(format!(
-                    "{}: {}. Until this loss has healed, only queriers of Skald 0.4 or later can read its lines",
-                    loss.subject, loss.cause
-                ));
             }
             writers.extend(loss.subject.writer());
         }

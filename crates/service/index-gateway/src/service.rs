@@ -159,10 +159,6 @@ impl IndexGateway {
         if !response.lost_rows.is_empty() && self.shard()?.recheck_lost().await.map_err(rpc_error)? {
             response = self.view_of(request.clone()).await?;
         }
-        // An older querier would ignore the field and answer without the rows.
-        if !response.lost_rows.is_empty() && request.write_quorum == 0 {
-            return Err(RpcError::Internal(response.lost_rows));
-        }
         Ok(response)
     }
 

@@ -105,6 +105,7 @@ fn request(tenant: &str, need: &[(&str, u64)]) -> pb::ViewRequest {
 
 async fn objects(gateway: &IndexGateway, tenant: &str, need: &[(&str, u64)]) -> Result<Vec<String>, RpcError> {
     let response = gateway.view(request(tenant, need)).await?;
+    assert_eq!(response.lost_rows, "");
     let covers = CommitVector::try_from(&response.covers.unwrap()).unwrap();
     assert!(covers.covers(&vector(need)));
     Ok(response.sections.into_iter().map(|section| section.object).collect())

@@ -11,7 +11,7 @@ use skald_wire::task::{LogTask, PickTask};
 
 use crate::{
     context::RequestContext, engine::Engine, error::QueryError, log_query::task_for, merge::log_entries,
-    pick::explain_old_version, request::RangeRequest, split::LogSplit, stats::Stats, tenant_label::TENANT,
+    request::RangeRequest, split::LogSplit, stats::Stats, tenant_label::TENANT,
 };
 
 /// The position of the first line that has not been returned.
@@ -174,7 +174,7 @@ impl Engine {
         let log =
             LogTask { query: expr.to_string(), ..task_for(instant, LogSplit { from_ns: time_ns, to_ns: time_ns }) };
         let task = PickTask { log, pick: Pick::HashedFrom(from.hash) };
-        let (outcome, cost) = self.tasks.run(request, task).await.map_err(explain_old_version)?;
+        let (outcome, cost) = self.tasks.run(request, task).await?;
         page.stats.add(&cost);
         let next = match outcome.next_hash {
             Some(hash) => Within { hash, ..from },

@@ -14,17 +14,12 @@ use skald_wire::pb;
 pub(crate) struct Freshness(Vec<pb::Stamps>);
 
 impl Freshness {
-    /// Takes the stamps within `part` from each tenant's outcome. An outcome without stamps must be that of a task for
-    /// exactly this part.
+    /// Takes the stamps within `part` from each tenant's outcome.
     pub(crate) fn of(outcomes: &[pb::FreshnessOutcome], (from, to): Stretch) -> Self {
+        let whole = pb::Stamp { from_ns: from.0, to_ns: to.0, fingerprint: 0 };
         let tenants = outcomes.iter().map(|outcome| {
-            let whole = pb::Stamp { from_ns: from.0, to_ns: to.0, fingerprint: outcome.fingerprint };
-            let stamps = match &outcome.stamps {
-                Some(all) => all.stamps.iter().filter_map(|stamp| clip(stamp, &whole)).collect(),
-                None if outcome.rows_in_memory => Vec::new(),
-                None => vec![whole],
-            };
-            pb::Stamps { stamps }
+            let all = outcome.stamps.iter().flat_map(|all| &all.stamps);
+            pb::Stamps { stamps: all.filter_map(|stamp| clip(stamp, &whole)).collect() }
         });
         Self(tenants.collect())
     }

@@ -1,8 +1,8 @@
 //! Patterns of a selection's lines, for Grafana's Logs Drilldown.
 //!
 //! Patterns are computed on request, so they exist for all stored data and for queries with filters. Normally queriers
-//! find and count them ([`surveyed`]). The fallback applies if a query with stages has too many pages, or a querier is
-//! too old: [`sample`] reads some lines of each time slice, and [`count`] scales up their counts.
+//! find and count them ([`surveyed`]). The fallback applies if a query with stages has too many pages: [`sample`] reads
+//! some lines of each time slice, and [`count`] scales up their counts.
 
 mod costly;
 mod count;

@@ -3,7 +3,7 @@
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql::{LogEntries, eval::merge_picked};
 use skald_model::Pick;
-use skald_wire::{UNKNOWN_TASK, task::PickTask};
+use skald_wire::task::PickTask;
 
 use crate::{
     context::RequestContext, engine::Engine, error::QueryError, log_query::task_for, merge::log_entries,
@@ -44,7 +44,7 @@ impl Engine {
         let Some(first) = tasks.first().cloned() else { return Ok(best) };
         let running = tasks.into_iter().map(|task| self.tasks.run(request, task));
         let mut running = stream::iter(running).buffered(request.parallelism);
-        while let Some((outcome, cost)) = running.try_next().await.map_err(explain_old_version)? {
+        while let Some((outcome, cost)) = running.try_next().await? {
             stats.add(&cost);
             let charged = best.bytes() + outcome.memory_bytes();
             // The merge copies both.
@@ -58,12 +58,4 @@ impl Engine {
         }
         Ok(best)
     }
-}
-
-pub(crate) fn explain_old_version(error: QueryError) -> QueryError {
-    if !error.message.contains(UNKNOWN_TASK) {
-        return error;
-    }
-    let message = "top, context, cursors and exports need schedulers and queriers of version 0.4.0 or later";
-    QueryError { status: 503, message: message.to_owned() }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::{StreamExt, TryStreamExt, future::try_join_all, stream};
-use skald_model::{Direction, LabelTexts, Labels};
+use skald_model::{Direction, LabelTexts, Labels, WINDOW_NS};
 use skald_wire::{
     pb,
     task::{LISTED_BYTES_MAX, Listing, StreamsTask, TimeRange, TooLarge},
@@ -18,9 +18,6 @@ use crate::{
     request::StreamsRequest,
     split::{self, LogSplit},
 };
-
-/// Listings are split at the ends of windows in storage, so that no index is read twice.
-const WINDOW_NS: i64 = split::DAY_NS / 12;
 
 /// Rows and bytes by stream.
 pub(crate) type StreamSizes = BTreeMap<Labels, (u64, u64)>;
@@ -55,10 +52,6 @@ impl Engine {
         self.work(move || {
             for outcome in outcomes {
                 outcome.labels.iter().for_each(|text| texts.add_text(text));
-                // Older queriers return streams instead of labels.
-                for stream in &outcome.streams {
-                    texts.add(&label_set(&stream.labels)?);
-                }
             }
             Ok(texts.into_sorted())
         })
@@ -120,6 +113,7 @@ impl Engine {
                 Limited::TooLarge(_) => return Err(unexpected_outcome()),
             };
         let count = bytes.div_ceil(LISTED_BYTES_MAX).max(2) as i64;
+        // Listings are split at the ends of windows, so that no index is read twice.
         let part_ns = (length_ns / count / WINDOW_NS).max(1) * WINDOW_NS;
         let mut parts = Vec::new();
         for LogSplit { from_ns, to_ns } in split::log_splits(from.0, to.0, part_ns, Direction::Forward) {

@@ -1,7 +1,7 @@
 //! Survey tasks: splitting of the range, and the read limit of each part.
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_model::Direction;
+use skald_model::{Direction, WINDOW_NS};
 use skald_wire::{
     pb,
     task::{SurveyKind, SurveyTask, TimeRange},
@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Minimum length of a part: one storage window, so that no page is read by two tasks.
-const PART_NS_MIN: i64 = split::DAY_NS / 12;
+const PART_NS_MIN: i64 = WINDOW_NS;
 /// Number of parts above which parts get longer. `PARTS` applies to parts shorter than a day, `DAYS` to longer ones.
 const PARTS: i64 = 8;
 const DAYS: i64 = 32;
@@ -38,14 +38,14 @@ pub(crate) fn parts(range: &RangeRequest) -> Vec<SurveySplit> {
 }
 
 impl Engine {
-    /// Runs a survey task for each part. Returns `None` if a querier or scheduler is too old to support surveys.
+    /// Runs a survey task for each part.
     pub(crate) async fn survey(
         &self,
         request: &RequestContext,
         query: &str,
         parts: &[SurveySplit],
         kind: SurveyKind,
-    ) -> Result<Option<Vec<pb::SurveyOutcome>>, QueryError> {
+    ) -> Result<Vec<pb::SurveyOutcome>, QueryError> {
         let mut tasks = Vec::with_capacity(parts.len());
         for &(LogSplit { from_ns, to_ns }, bytes_max) in parts {
             let range = TimeRange::from_ns(from_ns, to_ns);
@@ -53,15 +53,6 @@ impl Engine {
             tasks.push(self.tasks.run(request, task));
         }
         self.metrics.partitions.inc_by(tasks.len() as u64);
-        let (mut running, mut outcomes) = (stream::iter(tasks).buffered(request.parallelism), Vec::new());
-        loop {
-            match running.try_next().await {
-                Ok(Some((outcome, _))) => outcomes.push(outcome),
-
-                Ok(None) => return Ok(Some(outcomes)),
-                Err(error) if error.message == skald_wire::UNKNOWN_TASK => return Ok(None),
-                Err(error) => return Err(error),
-            }
-        }
+        stream::iter(tasks).buffered(request.parallelism).map_ok(|(outcome, _)| outcome).try_collect().await
     }
 }

@@ -1,4 +1,4 @@
-//! `rules-state/<tenant>/<namespace>/<group>`: the alerts of one group, for and from rulers that know no checkpoints.
+//! `rules-state/<tenant>/<namespace>/<group>`: the alerts of one group, which a backup copies in place of checkpoints.
 
 use std::sync::Arc;
 

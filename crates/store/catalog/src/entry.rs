@@ -6,16 +6,12 @@
 use std::{collections::HashMap, sync::Arc};
 
 use skald_model::{
-    TenantId, Timestamp,
+    TenantId, Timestamp, WINDOW_NS,
     varint::{self, Reader},
 };
 use skald_segment::{SectionEntry, SectionKey};
 
 use crate::keys;
-
-/// Length of the windows in which ingesters and imports write rows. A section never crosses the boundary of a window,
-/// so merges never have to split one.
-pub const WINDOW_NS: i64 = 2 * 3600 * 1_000_000_000;
 
 /// Length of the longest window, to which the windows of a day are promoted. Entries are ordered by day first.
 pub(crate) const DAY_NS: i64 = 86_400 * 1_000_000_000;

@@ -5,9 +5,8 @@
 //! crash between dropping and removing leaves unreferenced files, which the next startup removes.
 //!
 //! `open` locks the directory. `reserve` lets a flush free space even on a full disk. `replay` reads the files
-//! back. `kept` holds the files with standby frames, and `fence` keeps older releases away from frames.
+//! back. `kept` holds the files with standby frames.
 
-mod fence;
 mod kept;
 mod open;
 mod origin;
@@ -106,8 +105,6 @@ struct State {
     /// Salt and length of each file, by number.
     files: BTreeMap<u64, (u32, u64)>,
     next_file: u64,
-    /// No later file has frames.
-    last_with_frames: u64,
     coverage: Coverage,
     salts: u64,
 }
@@ -192,9 +189,6 @@ impl WalDir {
         self.write_manifest(&manifest)?;
         state.manifest = manifest;
         self.remove_unneeded(&mut state);
-        if let Err(error) = self.lift_fence(&mut state) {
-            tracing::warn!(%error, "the write-ahead log stays closed to older releases");
-        }
         self.take_reserve();
         Ok(())
     }

@@ -36,8 +36,6 @@ pub struct Manifest {
     pub frozen: Vec<FrozenFiles>,
     /// Files with standby frames. One that belongs to a memtable may be missing here until it is replayed.
     pub kept: BTreeSet<u64>,
-    /// Whether a file may have frames. The manifest then has version 2, which releases before 0.4 do not accept.
-    pub has_frames: bool,
 }
 
 /// The files of one frozen memtable.
@@ -76,15 +74,7 @@ impl Part {
 impl Manifest {
     /// The manifest of a new directory.
     pub fn new(writer: Writer) -> Self {
-        Self {
-            writer,
-            committed: 0,
-            active_from: 1,
-            former: Vec::new(),
-            frozen: Vec::new(),
-            kept: BTreeSet::new(),
-            has_frames: false,
-        }
+        Self { writer, committed: 0, active_from: 1, former: Vec::new(), frozen: Vec::new(), kept: BTreeSet::new() }
     }
 
     /// The next unassigned sequence number.
@@ -104,7 +94,7 @@ impl Manifest {
 
     /// Encodes the manifest as text.
     pub fn encode(&self) -> String {
-        let version = if self.has_frames { 2 } else { 1 };
+        let version = if self.kept.is_empty() { 1 } else { 2 };
         let mut out = format!(
             "skald-wal {version}\nwriter {}\ncommitted {}\nactive-from {}\n",
             self.writer, self.committed, self.active_from
@@ -139,13 +129,10 @@ impl Manifest {
 
     fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
-        let has_frames = match lines.next()? {
-            "skald-wal 1" => false,
-            "skald-wal 2" => true,
-            _ => return None,
-        };
+        if !matches!(lines.next()?, "skald-wal 1" | "skald-wal 2") {
+            return None;
+        }
         let mut manifest = Self::new(Writer::new(lines.next()?.strip_prefix("writer ")?)?);
-        manifest.has_frames = has_frames;
         manifest.committed = lines.next()?.strip_prefix("committed ")?.parse().ok()?;
         manifest.active_from = lines.next()?.strip_prefix("active-from ")?.parse().ok()?;
         for line in lines {
@@ -178,7 +165,6 @@ pub(crate) fn sample() -> Manifest {
         committed: 17,
         active_from: 42,
         kept: BTreeSet::new(),
-        has_frames: false,
         former: vec![(writer("ing0-00aa11bb22cc33dd"), 311)],
         frozen: vec![
             FrozenFiles {

@@ -60,7 +60,7 @@ pub struct Location {
 pub struct EncodedRecord {
     prefix: Vec<u8>,
     items: Vec<Bytes>,
-    pub(crate) has_frames: bool,
+    has_frames: bool,
     pub(crate) has_standby: bool,
     body_len: u32,
     body_crc: u32,
@@ -137,7 +137,7 @@ impl Record {
         })
     }
 
-    pub(crate) fn has_frames(&self) -> bool {
+    fn has_frames(&self) -> bool {
         !self.owned.is_empty() || !self.standby.is_empty()
     }
 

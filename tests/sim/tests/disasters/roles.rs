@@ -94,7 +94,7 @@ impl Start {
             place: Arc::new(Default::default),
             healthy_distributors: Arc::new(|| 1),
             ingesters: network.ingester_clients(),
-            may_send_frames: Arc::new(|| true),
+            send_frames: true,
             remote_timeout: Duration::from_secs(1),
             body_bytes_max: 1 << 20,
             elasticsearch_labels: Vec::new(),

@@ -36,8 +36,6 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
         let index = view.members().iter().position(|member| member.instance.id == own.identity.id);
         index.map_or_else(Place::default, |index| Place { index, count: view.members().len() })
     });
-    let gossip = shared.gossip.clone();
-    let send_frames = shared.config.distributor.send_frames;
     let distributor = process.metrics.register(|registry| {
         Distributor::new(DistributorParts {
             id: shared.identity.id.clone(),
@@ -46,7 +44,7 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
             healthy_distributors: Arc::new(move || members.view(DISTRIBUTOR_RING).healthy_count()),
             place,
             ingesters: shared.peers.ingesters(),
-            may_send_frames: Arc::new(move || send_frames && gossip.snapshot().supports_frames()),
+            send_frames: shared.config.distributor.send_frames,
             remote_timeout: INGESTER_TIMEOUT,
             body_bytes_max: shared.config.distributor.max_recv_msg_size.as_usize(),
             elasticsearch_labels: shared.config.distributor.elasticsearch_labels.clone(),

@@ -16,9 +16,6 @@ use crate::{process::Process, shared::Shared};
 /// Timeout of the call to the holder of the name. If a slower one is alive, the heartbeats reveal it.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Heartbeat periods within which a running holder of the name shows a heartbeat.
-const WATCHED_HEARTBEATS: u32 = 3;
-
 /// Time that an ingester gets for flushing after it has given up its name.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -38,16 +35,7 @@ pub(super) async fn check_free(shared: &Shared, member: &LifecyclerConfig) -> Re
 async fn is_running(shared: &Shared, holder: &Instance) -> bool {
     let client = shared.peers.ingesters()(holder);
     let call = client.bounds(pb::BoundsRequest { tenant: NO_AUTH_TENANT.to_owned(), standby: None });
-    let answers = matches!(timeout(PROBE_TIMEOUT, call).await, Ok(Ok(_)));
-    if !answers || holder.incarnation.is_some() {
-        return answers;
-    }
-    // An older version does not name itself, so the answer may come from another ingester at that address.
-    let mut rings = shared.gossip.subscribe();
-    let heartbeat = rings.wait_for(|rings| {
-        rings.get(INGESTER_RING, &holder.id).is_some_and(|record| record.instance.heartbeat_ms > holder.heartbeat_ms)
-    });
-    timeout(shared.heartbeat_period() * WATCHED_HEARTBEATS, heartbeat).await.is_ok()
+    matches!(timeout(PROBE_TIMEOUT, call).await, Ok(Ok(_)))
 }
 
 /// Flushes and stops the process with an error once the ingester is `displaced` by an older one of its name.

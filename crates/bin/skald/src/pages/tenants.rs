@@ -57,7 +57,7 @@ async fn stored(shared: &Shared) -> Stored {
         reason = match timeout(GATEWAY_TIMEOUT, shared.peers.usage(&gateway.instance).stored(Default::default())).await
         {
             Ok(Ok(all)) => return Ok(all.into_iter().map(|one| (one.tenant, (one.rows, one.bytes))).collect()),
-            Ok(Err(error)) => format!("the index gateway {addr} is of an older version or has failed. {error}"),
+            Ok(Err(error)) => format!("the index gateway {addr} has failed. {error}"),
             Err(_) => format!("the index gateway {addr} does not answer in time."),
         };
     }

@@ -12,14 +12,12 @@ pub struct Distinct {
     least: Vec<u64>,
     /// The sketch of a set of at least [`KEPT`] hashes.
     large: Option<HyperLogLog>,
-    /// True if only the smallest hashes of some large part are known, so that `large` lacks the others.
-    is_partial: bool,
 }
 
 impl Distinct {
-    /// Creates the set that a querier reports. Without a sketch, it reports only the smallest hashes of a large set.
+    /// Creates the set that a querier reports: the hashes of a small one, or the sketch of a large one.
     pub fn from_parts(least: &[u64], large: Option<HyperLogLog>) -> Self {
-        let mut distinct = Self { least: Vec::new(), is_partial: large.is_none() && least.len() >= KEPT, large };
+        let mut distinct = Self { least: Vec::new(), large };
         least.iter().for_each(|&hash| _ = distinct.insert(hash));
         distinct
     }
@@ -50,7 +48,6 @@ impl Distinct {
     pub fn merge(&mut self, other: &Self) {
         other.least.iter().for_each(|&hash| _ = self.insert(hash));
         other.large.iter().for_each(|large| self.insert_large(large));
-        self.is_partial |= other.is_partial;
     }
 
     /// An upper bound on the hashes that can still change the sketch.
@@ -68,17 +65,10 @@ impl Distinct {
         self.large.as_ref()
     }
 
-    /// Returns whether the count may be too low, because a large part came without a sketch.
-    pub fn is_partial(&self) -> bool {
-        self.is_partial
-    }
-
     /// The number of values.
     pub fn count(&self) -> u64 {
         let Some(large) = &self.large else { return self.least.len() as u64 };
-        // Hashes are uniform, so the density of the smallest ones is an estimate, too.
-        let by_least = (KEPT - 1) as f64 * (u64::MAX as f64 / self.least_max() as f64);
-        large.estimate().max(if self.is_partial { by_least as u64 } else { 0 }).max(KEPT as u64)
+        large.estimate().max(KEPT as u64)
     }
 
     fn least_max(&self) -> u64 {
@@ -109,15 +99,8 @@ mod tests {
             let (mut union, other) = (of(first), of(second));
             let least = if other.large().is_some() { &[] } else { other.least() };
             union.merge(&Distinct::from_parts(least, other.large().cloned()));
-            assert_eq!((union.count(), union.is_partial()), (of(0..100_000).count(), false));
+            assert_eq!(union.count(), of(0..100_000).count());
             assert!(union.count().abs_diff(100_000) < 9000, "{}", union.count());
         }
-    }
-
-    #[test]
-    fn large_parts_without_a_sketch_are_estimated_from_their_smallest_hashes() {
-        let mut union = Distinct::from_parts(of(0..70_000).least(), None);
-        union.merge(&Distinct::from_parts(of(30_000..100_000).least(), None));
-        assert!(union.is_partial() && union.count().abs_diff(100_000) < 9000, "{}", union.count());
     }
 }

@@ -69,17 +69,17 @@ fn number(text: &str, fixed: bool) -> Option<(i64, &str)> {
 }
 
 fn digits(text: &str, count: usize) -> Option<(i64, &str)> {
-    let prefix = text.get(..count)?;
-    prefix.bytes().all(|b| b.is_ascii_digit()).then_some(())?;
-    Some((prefix.parse().ok()?, &text[count..]))
+    let leading = text.get(..count)?;
+    leading.bytes().all(|b| b.is_ascii_digit()).then_some(())?;
+    Some((leading.parse().ok()?, &text[count..]))
 }
 
 /// Finds the name that `text` starts with, ignoring case. Returns its index and the remaining text.
 fn name<'a>(names: &[&str], len: Option<usize>, text: &'a str) -> Option<(usize, &'a str)> {
     names.iter().enumerate().find_map(|(index, name)| {
         let name = &name[..len.unwrap_or(name.len())];
-        let (prefix, rest) = text.split_at_checked(name.len())?;
-        prefix.eq_ignore_ascii_case(name).then_some((index, rest))
+        let (leading, rest) = text.split_at_checked(name.len())?;
+        leading.eq_ignore_ascii_case(name).then_some((index, rest))
     })
 }
 
@@ -151,11 +151,11 @@ fn read<'a>(chunk: Chunk, text: &'a str, layout: &str, parts: &mut Parts) -> Opt
             if expected { rest } else { optional_fraction(rest, parts) }
         }
         Chunk::UpperPm | Chunk::LowerPm => {
-            let (prefix, rest) = text.split_at_checked(2)?;
+            let (leading, rest) = text.split_at_checked(2)?;
             let names = if chunk == Chunk::UpperPm { ["AM", "PM"] } else { ["am", "pm"] };
-            parts.am |= prefix == names[0];
-            parts.pm |= prefix == names[1];
-            names.contains(&prefix).then_some(rest)?
+            parts.am |= leading == names[0];
+            parts.pm |= leading == names[1];
+            names.contains(&leading).then_some(rest)?
         }
         Chunk::Offset(form) => offset(text, form, parts)?,
         Chunk::ZoneName => {

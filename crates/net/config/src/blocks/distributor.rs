@@ -17,8 +17,7 @@ pub struct DistributorConfig {
     /// without a trailing date, and becomes the label `index`.
     pub elasticsearch_labels: Vec<String>,
     /// Default `true`. Compresses each push once, and lets one replica of each stream decode and flush it while the
-    /// others keep the bytes. It takes effect at a replication factor above 1, once all ingesters, index gateways and
-    /// compactors run Skald 0.4 or later. Turn it off before going back to an earlier release.
+    /// others keep the bytes. It takes effect at a replication factor above 1.
     pub send_frames: bool,
 }
 

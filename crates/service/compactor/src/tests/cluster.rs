@@ -69,7 +69,7 @@ impl Cluster {
 
     pub(super) fn on(store: Arc<dyn BlobStore>) -> Self {
         let catalog = Catalog::new(store.clone(), 0);
-        // A compactor of an earlier release leads, so the compactors run only on request.
+        // Another compactor is the only member, so these run only on request.
         let mut rings = Rings::new();
         let owner = Instance { state: State::Active, ..Instance::new(COMPACTOR_RING, "owner", "o:1") };
         rings.update(COMPACTOR_RING, owner, NOW_MS).expect("a new instance");

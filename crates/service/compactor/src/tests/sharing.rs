@@ -257,24 +257,17 @@ async fn one_collection_deletes_any_number_of_roots() {
 }
 
 #[test]
-fn during_a_rollout_everything_has_one_owner_and_the_leader_folds() {
-    for upgraded in 0..8u32 {
-        let protocols = [0, 1, 2].map(|number| ((upgraded >> number) & 1) * PROTOCOL);
-        let rings = rings(&protocols);
-        let view = RingView::new(&rings, COMPACTOR_RING, NOW_MS, &RingConfig::default());
-        let mut shares = Vec::new();
-        for (number, protocol) in protocols.into_iter().enumerate() {
-            let id = format!("m{number}");
-            shares.push(match protocol {
-                0 if view.is_owner(0, 1, &id) => Division::default().undivided(),
-                0 => Division::default(),
-                _ => Division::new(&rings, &view, &id, true),
-            });
-        }
+fn everything_has_one_owner_and_without_frames_the_leader_folds() {
+    // The last release announces 1.
+    let rings = rings(&[1, PROTOCOL, 1]);
+    let view = RingView::new(&rings, COMPACTOR_RING, NOW_MS, &RingConfig::default());
+    for has_frames in [false, true] {
+        let shares = ["m0", "m1", "m2", "joining"].map(|id| Division::new(&rings, &view, id, has_frames));
+        assert!(!shares[3].has_share() && !shares[3].is_leader);
         for name in ["m0", "m1", "m2", "m3", "gone"] {
-            assert_eq!(shares.iter().filter(|share| share.owns_object(name)).count(), 1, "{protocols:?}");
+            assert_eq!(shares.iter().filter(|share| share.owns_object(name)).count(), 1, "{name}");
             let folding: Vec<_> = shares.iter().filter(|share| share.owns_log(&Writer::new(name).unwrap())).collect();
-            assert!(folding.len() == 1 && (folding[0].is_leader || upgraded == 7), "{protocols:?}");
+            assert!(folding.len() == 1 && (folding[0].is_leader || has_frames), "{name} {has_frames}");
         }
     }
 }

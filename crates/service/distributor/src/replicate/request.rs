@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use skald_model::{BatchId, StreamBatch, TenantId};
-use skald_replica::{Frame, FrameError, FrameId, ReplicaId};
+use skald_replica::{Frame, FrameId, ReplicaId};
 use skald_runtime::blocking;
 use skald_wire::{RpcError, api::IngesterApi, pb};
 
@@ -64,29 +64,17 @@ impl Content {
 }
 
 impl Request {
-    /// Calls the ingester. If it does not know frames, because it has just been rolled back, it gets their batches.
+    /// Calls the ingester.
     pub(super) async fn send(self, client: &dyn IngesterApi) -> Result<pb::PushOutcome, RpcError> {
         let tenant = self.tenant.to_string();
         let BatchId { distributor, number } = self.id;
-        let batches = match self.content {
-            Content::Batches(batches) => batches,
+        match self.content {
+            Content::Batches(batches) => client.push(pb::PushBatches { tenant, distributor, number, batches }).await,
             Content::Frames(frames) => {
-                let push = pb::FramePush {
-                    tenant: tenant.clone(),
-                    distributor: distributor.clone(),
-                    number,
-                    frames: frames.iter().map(|frame| frame.bytes().clone()).collect(),
-                    ..pb::FramePush::default()
-                };
-                let outcome = client.push_frames(push).await;
-                if !matches!(outcome, Err(RpcError::Invalid(_))) {
-                    return outcome;
-                }
-                let unpacked = blocking(move || unpack(&frames)).await.expect("decompression does not panic");
-                unpacked.map_err(|error| RpcError::Internal(error.to_string()))?
+                let frames = frames.iter().map(|frame| frame.bytes().clone()).collect();
+                client.push_frames(pb::FramePush { tenant, distributor, number, frames, ..Default::default() }).await
             }
-        };
-        client.push(pb::PushBatches { tenant, distributor, number, batches }).await
+        }
     }
 }
 
@@ -98,12 +86,4 @@ struct FrameInput {
 
 fn compress(inputs: &[FrameInput]) -> Vec<Frame> {
     inputs.iter().map(|input| Frame::encode(input.id, &input.replicas, &input.batches)).collect()
-}
-
-fn unpack(frames: &[Frame]) -> Result<Vec<Bytes>, FrameError> {
-    let mut batches = Vec::new();
-    for frame in frames {
-        batches.extend(frame.batches()?.iter().map(|batch| batch.bytes().clone()));
-    }
-    Ok(batches)
 }

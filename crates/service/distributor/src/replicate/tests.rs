@@ -21,8 +21,7 @@ fn run(behaviours: [Behaviour; 3], frames: bool) -> (Result<(), ReplicateError>,
     runtime.block_on(async {
         let (clients, stored) = ingesters(behaviours);
         let metrics = Arc::new(Metrics::register(&mut Registry::default(), 3));
-        let replicator =
-            Replicator::new(clients, Arc::new(move || frames), Duration::from_secs(1), "d".into(), metrics);
+        let replicator = Replicator::new(clients, frames, Duration::from_secs(1), "d".into(), metrics);
         let tenant = TenantId::new("t").expect("valid");
         let outcome = replicator.replicate(&ring(3), &tenant, 1, vec![batch("a"), batch("b")]).await;
         replicator.drain(Duration::from_secs(5)).await;
@@ -33,14 +32,13 @@ fn run(behaviours: [Behaviour; 3], frames: bool) -> (Result<(), ReplicateError>,
 
 #[test]
 fn a_quorum_of_each_stream_decides() {
-    use Behaviour::{Fail, Reject, Silent, Store, WithoutFrames};
+    use Behaviour::{Fail, Reject, Silent, Store};
     let rejected = || {
         let (reason, text) = ("stream_limit".into(), "too many".into());
         Err(ReplicateError::Rejected { status: 429, reason, text, lines: 2, bytes: 8 })
     };
     let cases = [
         ([Store, Store, Store], Ok(()), 6),
-        ([WithoutFrames, Store, WithoutFrames], Ok(()), 6),
         ([Store, Store, Fail], Ok(()), 4),
         ([Store, Silent, Store], Ok(()), 4),
         ([Reject, Store, Store], Ok(()), 4),

@@ -7,12 +7,7 @@ use super::*;
 /// A request at replication factor 3, after the query has failed on the `unreadable` objects.
 fn replicated(tenant: &str, need: &[(&str, u64)], unreadable: &[&str]) -> pb::ViewRequest {
     let unreadable = unreadable.iter().map(|&key| pb::UnreadableObject { object: key.into(), cause: "bad".into() });
-    pb::ViewRequest {
-        write_quorum: 2,
-        reads_kept_frames: true,
-        unreadable: unreadable.collect(),
-        ..request(tenant, need)
-    }
+    pb::ViewRequest { write_quorum: 2, unreadable: unreadable.collect(), ..request(tenant, need) }
 }
 
 fn keys(response: &pb::ViewResponse) -> Vec<String> {
@@ -35,8 +30,6 @@ async fn a_lost_replica_is_named_and_its_log_goes_on() {
         let affected = gateway.view(replicated("t", &[], &[])).await.unwrap();
         assert_eq!(keys(&affected), [log("b", 1)]);
         assert_eq!(affected.lost_replicas, ["a"]);
-        let older = pb::ViewRequest { reads_kept_frames: false, ..replicated("t", &[], &[]) };
-        assert!(gateway.view(older).await.unwrap().lost_rows.contains("only queriers of Skald 0.4"));
         let other = gateway.view(replicated("u", &[], &[])).await.unwrap();
         assert_eq!(keys(&other), [log("a", 2)]);
         assert!(other.lost_replicas.is_empty());
@@ -59,7 +52,6 @@ async fn without_replicas_only_the_tenant_and_time_of_a_lost_object_fail() {
     for part in [&log("a", 2), "tenant t", range, "skaldctl bucket repair", "skaldctl backup restore"] {
         assert!(error.contains(part), "{error}");
     }
-    assert_eq!(objects(&gateway, "t", &need).await, Err(RpcError::Internal(error)), "an older querier");
     assert_eq!(objects(&gateway, "u", &need).await.unwrap(), [log("a", 1)]);
     let later = pb::ViewRequest { from_ns: 1000, to_ns: 2000, ..single };
     assert_eq!(gateway.view(later).await.unwrap().lost_rows, "");

@@ -59,7 +59,7 @@ impl Covered {
     }
 
     async fn released(&self) {
-        until(|| !self.standby().shared().dir.manifest().has_frames).await;
+        until(|| self.standby().shared().dir.kept_files().is_empty()).await;
     }
 
     /// The position in the owner's log to which the standby sends readers.

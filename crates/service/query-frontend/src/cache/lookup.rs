@@ -101,8 +101,7 @@ impl Engine {
         Ok((stamped, stats))
     }
 
-    /// Gets the stamps of consecutive splits with one task. There are none if the querier is an older one, or if an
-    /// object in the range is lost.
+    /// Gets the stamps of consecutive splits with one task. There are none if an object in the range is lost.
     async fn stamp(
         &self,
         request: &RequestContext,

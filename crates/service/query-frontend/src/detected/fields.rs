@@ -10,8 +10,6 @@ use skald_wire::task::SurveyKind;
 use crate::{context::RequestContext, engine::Engine, error::QueryError, request::FieldsRequest, survey};
 
 const SAMPLED: &str = "not every line of the range was read: fields may have more values; a shorter range has all";
-const PARTIAL: &str = "fields may have more values: a querier or query scheduler is of an earlier version";
-const NEWEST_ONLY: &str = "only the newest lines were read: a querier or query scheduler is of an earlier version";
 
 /// The fields of a selection's lines.
 #[derive(Debug, Default)]
@@ -34,20 +32,17 @@ impl Engine {
         // Also read the newest lines, because a survey may miss the few matches of a selective filter.
         let (newest, stats) = self.log(request, &lines, expr).await?;
         let outcomes = if stats.entries < lines.limit {
-            Some(Vec::new())
+            Vec::new()
         } else {
             let kind = SurveyKind::Fields { name: name.clone(), limit, accepts_sketches: true };
             self.survey(request, &lines.query, &survey::parts(&lines), kind).await?
         };
-        let warning = match &outcomes {
-            Some(outcomes) => outcomes.iter().any(|outcome| outcome.sampled).then_some(SAMPLED),
-            None => Some(NEWEST_ONLY),
-        };
+        let warning = outcomes.iter().any(|outcome| outcome.sampled).then_some(SAMPLED);
         self.work_cancellable(move |time_slice| {
             let limit = usize::try_from(limit).unwrap_or(usize::MAX);
             let mut fields = Fields::new(name, limit);
             newest.iter().try_for_each(|entries| fields.add_entries(entries, 1)).map_err(QueryError::internal)?;
-            for found in outcomes.into_iter().flatten().flat_map(|outcome| outcome.fields) {
+            for found in outcomes.into_iter().flat_map(|outcome| outcome.fields) {
                 time_slice.check()?;
                 let field = Field {
                     kind: Kind::from_code(found.kind),
@@ -62,7 +57,6 @@ impl Engine {
                 fields.merge(&found.name, field);
             }
             let fields = fields.finish();
-            let warning = warning.or(fields.values().any(|field| field.distinct.is_partial()).then_some(PARTIAL));
             Ok(Detected { fields, limit, warnings: warning.into_iter().map(str::to_owned).collect() })
         })
         .await

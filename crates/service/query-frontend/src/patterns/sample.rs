@@ -49,7 +49,7 @@ impl Sample {
 }
 
 impl Engine {
-    /// Reads the lines of a query, or a sample if there are too many.
+    /// Reads the lines of a query with stages, or a sample if there are too many.
     pub(super) async fn sample(
         &self,
         request: &RequestContext,
@@ -60,18 +60,16 @@ impl Engine {
         let lines_max = LINES_MAX.min(BYTES_MAX / (bytes / rows.max(1)).max(1)).max(SLICES as u64);
         let step_ns = whole_steps(range.step_ns, SECOND_NS);
         let mut stats = Stats::default();
-        // Try to read all lines first. The estimate ignores filters and may count duplicates in memory several times.
-        if !expr.stages.is_empty() || rows / 4 <= lines_max {
-            let before = request.memory.used();
-            let all = RangeRequest { limit: lines_max, interval_ns: 0, ..range.clone() };
-            let (entries, cost) = self.log(request, &all, expr).await?;
-            stats.merge(&cost);
-            if count(&entries) < lines_max {
-                return Ok((Sample { parts: vec![WeightedLines { entries, weight: 1.0 }], step_ns }, stats));
-            }
-            drop(entries);
-            request.release_since(before, 0)?;
+        // Try to read all lines first. The estimate ignores filters.
+        let before = request.memory.used();
+        let all = RangeRequest { limit: lines_max, interval_ns: 0, ..range.clone() };
+        let (entries, cost) = self.log(request, &all, expr).await?;
+        stats.merge(&cost);
+        if count(&entries) < lines_max {
+            return Ok((Sample { parts: vec![WeightedLines { entries, weight: 1.0 }], step_ns }, stats));
         }
+        drop(entries);
+        request.release_since(before, 0)?;
         let length_ns = range.end_ns.saturating_sub(range.start_ns);
         let step_ns = whole_steps(length_ns / SLICES, step_ns);
         let slices = log_splits(range.start_ns, range.end_ns, step_ns, Direction::Backward);
@@ -119,9 +117,8 @@ impl Engine {
         slice: LogSplit,
     ) -> Result<(f64, Stats), QueryError> {
         // Lines with pipeline errors count too.
-        let checked = if expr.stages.is_empty() { "" } else { " | drop __error__, __error_details__" };
         let length_ms = slice.from_ns.abs_diff(slice.to_ns).div_ceil(1_000_000);
-        let query = format!("sum(count_over_time({expr}{checked}[{length_ms}ms]))");
+        let query = format!("sum(count_over_time({expr} | drop __error__, __error_details__[{length_ms}ms]))");
         let text = query.clone();
         let Expr::Metric(counting) = self.work(move || Ok(skald_logql::parse_allow_empty(&text)?)).await? else {
             return Err(unexpected_outcome());

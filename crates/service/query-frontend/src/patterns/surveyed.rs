@@ -34,7 +34,7 @@ impl Engine {
     ) -> Result<Option<Patterns>, QueryError> {
         let (mut parts, before) = (survey::parts(range), request.memory.used());
         let kind = SurveyKind::Examples { limit: EXAMPLES.min(EXAMPLES_SENT / parts.len().max(1)) as u32 };
-        let Some(outcomes) = self.survey(request, &range.query, &parts, kind).await? else { return Ok(None) };
+        let outcomes = self.survey(request, &range.query, &parts, kind).await?;
         let all = outcomes.iter().map(|outcome| outcome.stored_bytes).sum::<u64>().max(1) as f64;
         for ((_, bytes_max), outcome) in parts.iter_mut().zip(&outcomes) {
             let share = COUNTED_BYTES as f64 * outcome.stored_bytes as f64 / all;
@@ -57,7 +57,7 @@ impl Engine {
         let step_ns = whole_steps(range.step_ns, SECOND_NS);
         let texts = patterns.iter().map(|(text, _)| text.clone()).collect();
         let kind = SurveyKind::Counts { patterns: texts, step_ns };
-        let Some(outcomes) = self.survey(request, &range.query, &parts, kind).await? else { return Ok(None) };
+        let outcomes = self.survey(request, &range.query, &parts, kind).await?;
         self.work(move || Ok(Some(add_up(patterns, &outcomes, step_ns)))).await
     }
 }

@@ -43,9 +43,16 @@ async fn instants_series_and_labels() {
                 bytes: 20,
             };
             let streams = if selection.matchers == "{}" { vec![stream("x"), stream("y")] } else { vec![stream("x")] };
-            // Older queriers return streams even if labels are requested.
-            let labels = if selection.labels.is_some() { vec!["ns".to_owned()] } else { Vec::new() };
-            Ok(Outcome::Streams(pb::StreamsOutcome { streams, chunks: 3, labels }))
+            Ok(Outcome::Streams(match &selection.labels {
+                Some(request) => {
+                    let texts = match request.name.as_str() {
+                        "" => ["ns", "app"],
+                        _ => ["y", "x"],
+                    };
+                    pb::StreamsOutcome { labels: texts.map(str::to_owned).into(), ..Default::default() }
+                }
+                None => pb::StreamsOutcome { streams, chunks: 3, labels: Vec::new() },
+            }))
         }
         other => panic!("unexpected task {other:?}"),
     });
@@ -60,9 +67,8 @@ async fn instants_series_and_labels() {
         ),
         ("/loki/api/v1/labels", "{\"status\":\"success\",\"data\":[\"app\",\"ns\"]}\n"),
         ("/loki/api/v1/label?query={app=%22x%22}", "{\"status\":\"success\",\"data\":[\"app\",\"ns\"]}\n"),
-        ("/loki/api/v1/label/app/values", "{\"status\":\"success\",\"data\":[\"ns\",\"x\",\"y\"]}\n"),
-        ("/loki/api/v1/label/nope/values", "{\"status\":\"success\",\"data\":[\"ns\"]}\n"),
-        ("/api/prom/label/app/values", "{\"values\":[\"ns\",\"x\",\"y\"]}\n"),
+        ("/loki/api/v1/label/app/values", "{\"status\":\"success\",\"data\":[\"x\",\"y\"]}\n"),
+        ("/api/prom/label/app/values", "{\"values\":[\"x\",\"y\"]}\n"),
         (
             "/loki/api/v1/series?match[]={app=%22x%22}&match[]={app=%22x%22}",
             "{\"status\":\"success\",\"data\":[{\"app\":\"x\",\"ns\":\"n\"}]}\n",

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// A fake querier without support for surveys. Log tasks find one line "job N done" per second, the stream has `rows`
+/// A fake querier with too many pages to survey. Log tasks find one line "job N done" per second, the stream has `rows`
 /// rows of `bytes` bytes each, and every count is 100.
 pub(super) fn jobs(rows: u64, bytes: u64) -> impl Fn(&Task) -> Result<Outcome, RpcError> {
     move |task| {
@@ -18,7 +18,8 @@ pub(super) fn jobs(rows: u64, bytes: u64) -> impl Fn(&Task) -> Result<Outcome, R
                 return Ok(Outcome::Metric(pb::MetricOutcome { scalar: false, series }));
             }
             Task::Survey(_) => {
-                return Ok(Outcome::Error(pb::TaskError { status: 400, message: "a request without a task".into() }));
+                let outcome = pb::SurveyOutcome { sampled: true, stored_bytes: 1 << 40, ..Default::default() };
+                return Ok(Outcome::Survey(outcome));
             }
             other => panic!("unexpected task {other:?}"),
         };
@@ -47,7 +48,6 @@ async fn patterns_are_counted_in_steps() {
     };
     let now = NOW / SECOND;
     let expect = body(&format!("[{},5],[{},10]", now - 20, now - 10));
-    assert_eq!(world.get(&of(15, ""), &[]).await, (200, expect.clone()));
     assert_eq!(world.get(&of(15, "|=%22job%22"), &[]).await, (200, expect));
     let (status, _) = world.get("/loki/api/v1/patterns?query=rate({app=%22x%22}[1m])", &[]).await;
     assert_eq!(status, 400);
@@ -60,7 +60,7 @@ async fn patterns_are_counted_in_steps() {
 #[tokio::test]
 async fn patterns_of_many_lines_are_scaled_up() {
     let world = World::new(Limits::default(), jobs(1_000_000, 50_000));
-    for filter in ["", "|=%22job%22"] {
+    for filter in ["|=%22job%22", "|logfmt"] {
         let uri =
             format!("/loki/api/v1/patterns?query={{app=%22x%22}}{filter}&start={}&end={NOW}&step=60s", NOW - HOUR);
         let (status, body) = world.get(&uri, &[]).await;

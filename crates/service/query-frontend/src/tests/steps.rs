@@ -17,11 +17,13 @@ fn clockwork(
             let series = pb::MetricSeries { labels: app(), timestamps_ms, values };
             Ok(Outcome::Metric(pb::MetricOutcome { scalar: false, series: vec![series] }))
         }
-        Task::Freshness(selection) => Ok(Outcome::Freshness(pb::FreshnessOutcome {
-            fingerprint: fingerprint.load(Ordering::Relaxed) as u64,
-            rows_in_memory: selection.to_ns > memory_from,
-            stamps: None,
-        })),
+        Task::Freshness(task) => {
+            let fingerprint = fingerprint.load(Ordering::Relaxed) as u64;
+            let flushed = task.parts.iter().filter(|part| part.to_ns <= memory_from);
+            let stamps =
+                flushed.map(|part| pb::Stamp { from_ns: part.from_ns, to_ns: part.to_ns, fingerprint }).collect();
+            Ok(Outcome::Freshness(pb::FreshnessOutcome { stamps: Some(pb::Stamps { stamps }), ..Default::default() }))
+        }
         other => panic!("unexpected task {other:?}"),
     }
 }

@@ -59,38 +59,28 @@ async fn fields_of_all_days_join_those_of_the_newest_lines() {
     let values = of_three_days(&world(true, 0), "detected_field/took/values", "").await;
     assert_eq!(values["values"], json!(["1", "2", "3"]));
     assert!(values["warnings"][0].as_str().unwrap().starts_with("not every line"));
-
-    let earlier = of_three_days(&World::new(Limits::default(), jobs(0, 0)), "detected_fields", "").await;
-    assert_eq!(earlier["fields"], json!([level]));
-    assert!(earlier["warnings"][0].as_str().unwrap().starts_with("only the newest"));
 }
 
 #[tokio::test]
-async fn many_values_are_estimated_from_sketches_or_from_the_hashes_of_earlier_queriers() {
-    for is_earlier in [false, true] {
-        let world = World::new(Limits::default(), move |task| {
-            let Task::Survey(task) = task else { return jobs(1_000_000, 50_000)(task) };
-            // Neighbouring days share half of their values.
-            let first = (MIDNIGHT - task.from_ns) / DAY * 10_000;
-            let (mut distinct, mut field) = (Distinct::default(), pb::DetectedField::default());
-            for n in first..first + 20_000 {
-                distinct.insert(BuildHasherDefault::<DefaultHasher>::new().hash_one(n));
-            }
-            match is_earlier {
-                true => field.least_hashes = distinct.least().to_vec(),
-                false => {
-                    let mut encoded = Vec::new();
-                    distinct.large().unwrap().encode(&mut encoded);
-                    field.hyper_log_log = encoded.into();
-                }
-            }
-            let fields = vec![pb::DetectedField { name: "user".into(), ..field }];
-            Ok(Outcome::Survey(pb::SurveyOutcome { fields, ..Default::default() }))
-        });
-        let body = of_three_days(&world, "detected_fields", "").await;
-        assert!(body["fields"][1]["cardinality"].as_u64().unwrap().abs_diff(40_000) < 5000, "{body}");
-        assert_eq!(body["warnings"][0].as_str().is_some_and(|text| text.contains("earlier version")), is_earlier);
-    }
+async fn many_values_are_estimated_from_sketches() {
+    let world = World::new(Limits::default(), move |task| {
+        let Task::Survey(task) = task else { return jobs(1_000_000, 50_000)(task) };
+        // Neighbouring days share half of their values.
+        let first = (MIDNIGHT - task.from_ns) / DAY * 10_000;
+        let (mut distinct, mut field) = (Distinct::default(), pb::DetectedField::default());
+        for n in first..first + 20_000 {
+            distinct.insert(BuildHasherDefault::<DefaultHasher>::new().hash_one(n));
+        }
+
+        let mut encoded = Vec::new();
+        distinct.large().unwrap().encode(&mut encoded);
+        field.hyper_log_log = encoded.into();
+        let fields = vec![pb::DetectedField { name: "user".into(), ..field }];
+        Ok(Outcome::Survey(pb::SurveyOutcome { fields, ..Default::default() }))
+    });
+    let body = of_three_days(&world, "detected_fields", "").await;
+    assert!(body["fields"][1]["cardinality"].as_u64().unwrap().abs_diff(40_000) < 5000, "{body}");
+    assert_eq!(body["warnings"], Value::Null);
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! Reads what other rulers have saved of a group, and saves its alerts for those that know no checkpoints.
+//! Reads what other rulers have saved of a group, and saves its alerts for backups.
 
 use std::time::Duration;
 

@@ -27,6 +27,9 @@ use crate::{
     text::TextError,
 };
 
+/// An empty directory with which releases up to 0.6.1 kept still earlier ones away from frames.
+const FENCE: &str = "writer.new";
+
 /// A locked directory that has not been changed.
 pub struct Inspected {
     dir: WalDir,
@@ -80,11 +83,10 @@ impl WalDir {
         let active_from = files.keys().next().copied().unwrap_or(1);
         let manifest = found.unwrap_or_else(|| Manifest { active_from, ..Manifest::new(new_writer) });
         let next_file = files.keys().last().map_or(1, |last| last + 1).max(manifest.active_from);
-        let last_with_frames = if manifest.has_frames { next_file - 1 } else { 0 };
         // Without it, the frames are covered again or taken over.
         let mut coverage = read_text(&*disk, path, COVERAGE, Coverage::decode, &mut damage)?.unwrap_or_default();
         coverage.settled.retain(|settled| files.get(&settled.number).is_some_and(|&(salt, _)| salt == settled.salt));
-        let state = State { manifest, cluster, files, next_file, last_with_frames, coverage, salts: entropy };
+        let state = State { manifest, cluster, files, next_file, coverage, salts: entropy };
         let dir = Self {
             disk,
             path: path.to_path_buf(),
@@ -94,6 +96,15 @@ impl WalDir {
             reserve_released: RwLock::new(false),
         };
         Ok(Inspected { dir, has_manifest, damage })
+    }
+
+    fn remove_fence(&self) {
+        let path = self.path.join(FENCE);
+        if self.disk.metadata(&path).is_ok_and(|found| found.is_dir)
+            && let Err(error) = self.disk.remove_dir(&path)
+        {
+            tracing::warn!(file = %path.display(), %error, "cannot remove a directory of the write-ahead log");
+        }
     }
 }
 
@@ -142,6 +153,7 @@ impl Inspected {
             dir.write_manifest(&state.manifest)?;
         }
         dir.remove_unneeded(&mut state);
+        dir.remove_fence();
         dir.advance(state.manifest.active_from, 0);
         dir.take_reserve();
         let active = state.files.range(state.manifest.active_from..).map(|(&number, _)| number).collect();

@@ -34,9 +34,6 @@ impl WalDir {
         }
         file.sync_data().map_err(WalError::io("sync", &path))?;
         self.set_len(number, len);
-        if records.iter().any(|(record, _)| record.has_frames()) {
-            self.admit_frames(number)?;
-        }
         if records.iter().any(|(record, _)| !record.standby.is_empty()) {
             self.keep(number);
         }

@@ -21,15 +21,11 @@ fn commit(rig: &Rig, dir: &WalDir) -> Option<()> {
     dir.record_committed(dir.record_frozen(files, active_from, 1).ok()?.seq).ok()
 }
 
-fn has_fence(disk: &SimDisk) -> bool {
-    disk.metadata(&Path::new(DIR).join("writer.new")).is_ok()
-}
-
 #[test]
 fn the_stored_samples_open() {
     let page = include_str!("../../../../../docs/format/wal.md");
     let [own, one, two] = ["ing0", "ing1", "ing2"].map(|id| Writer::new(id).unwrap());
-    let manifest = Manifest { active_from: 42, kept: [41].into(), has_frames: true, ..Manifest::new(own) };
+    let manifest = Manifest { active_from: 42, kept: [41].into(), ..Manifest::new(own) };
     assert!(page.contains(&manifest.encode()));
     assert_eq!(Manifest::decode(manifest.encode().as_bytes()), Ok(manifest));
     let objects = vec![LogPosition { writer: one.clone(), seq: 7 }, LogPosition { writer: two, seq: 9 }];
@@ -53,7 +49,6 @@ fn standby_frames_survive_a_commit_and_a_crash_at_any_step() {
         disk.crash(Loss::Some);
 
         let Recovered { dir, frozen, active, kept, .. } = open(&disk);
-        assert!(acknowledged.is_empty() || (has_fence(&disk) && dir.manifest().has_frames), "after {operations}");
         let mut replayed = Vec::new();
         for &file in kept.iter().chain(frozen.iter().flat_map(|frozen| &frozen.files)).chain(&active) {
             dir.replay(file, &mut |record, at| replayed.push((record, at))).unwrap();
@@ -67,23 +62,38 @@ fn standby_frames_survive_a_commit_and_a_crash_at_any_step() {
 }
 
 #[test]
-fn the_last_release_opens_the_directory_to_older_versions() {
+fn a_kept_file_is_released_only_after_its_memtable() {
     let disk = SimDisk::new(1);
     let recovered = open(&disk);
     let dir = &recovered.dir;
     let rig = Rig::start(&recovered, SyncMode::Always);
-    assert!(block_on(rig.append(1)) && !has_fence(&disk));
+    assert!(block_on(rig.append(1)));
     let location = append(&rig, &standby(2)).unwrap();
     assert_eq!(dir.read(location).unwrap(), standby(2));
 
     dir.release(&[location.file]).unwrap();
     commit(&rig, dir).unwrap();
     assert_eq!(dir.read(location).unwrap(), standby(2), "the file of a memtable is not released");
-    assert!(block_on(rig.append(3)) && has_fence(&disk));
+    assert!(block_on(rig.append(3)));
 
     dir.release(&[location.file]).unwrap();
     assert!(dir.read(location).is_err());
-    assert!(!has_fence(&disk) && !dir.manifest().has_frames);
+    assert!(dir.manifest().kept.is_empty());
+}
+
+/// Skald 0.6.1 leaves a manifest of version 2 without kept files, and a directory beside it.
+#[test]
+fn a_volume_with_frames_of_the_last_release_opens() {
+    let disk = SimDisk::new(1);
+    let fence = Path::new(DIR).join("writer.new");
+    disk.create_dir_all(&fence).unwrap();
+    let manifest = crate::text::seal("skald-wal 2\nwriter ing0\ncommitted 3\nactive-from 7\n");
+    disk.create(&Path::new(DIR).join("writer")).unwrap().append(manifest.as_bytes()).unwrap();
+
+    let recovered = open(&disk);
+    assert!(recovered.damage.is_empty());
+    assert_eq!(recovered.dir.manifest().committed, 3);
+    assert!(disk.metadata(&fence).is_err());
 }
 
 #[test]

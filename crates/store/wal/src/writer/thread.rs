@@ -157,15 +157,6 @@ impl Writer {
             Some(open) => open,
             None => self.create().map_err(|e| self.failure(&e))?,
         };
-        if group.iter().any(|append| append.record.has_frames)
-            && let Err(error) = self.dir.admit_frames(open.number)
-        {
-            self.current = Some(open);
-            return Err(match error {
-                WalError::Io { source, .. } => self.failure(&source),
-                other => AppendError::Failed(other.to_string()),
-            });
-        }
         let headers: Vec<_> = group.iter().map(|append| append.record.header(open.salt)).collect();
         let pieces: Vec<&[u8]> = group
             .iter()

@@ -45,7 +45,7 @@ impl Position {
 
     /// The cursor at which to resume, or `None` before the first message.
     pub(super) fn cursor(&self) -> Option<String> {
-        // During an upgrade, a server with cursors may follow one without.
+        // When Skald replaces Loki, a server with cursors follows one without.
         self.cursor.clone().or_else(|| self.newest.map(|newest| format!("0_{newest}_0")))
     }
 
