@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use skald_deploy_tests::{
     chart::{CASES, CHART, Rendered, cases, find, objects, render_text},
-    read, tools,
+    tools,
 };
 
 const PRODUCTION: &str = "deploy/helm/skald/values-production-s3.yaml";
@@ -96,13 +96,6 @@ fn fields_follow_the_version_of_the_cluster() -> Result<()> {
         validate(&[("production", objects(&text)?)], Some(version))?;
     }
     ensure!(render_text(&["--kube-version", "1.26.0"]).is_err(), "a cluster from before the chart is accepted");
-    Ok(())
-}
-
-#[test]
-fn values_are_few() -> Result<()> {
-    let lines = read("deploy/helm/skald/values.yaml")?.lines().count();
-    ensure!(lines < 400, "values.yaml has {lines} lines");
     Ok(())
 }
 

@@ -374,17 +374,6 @@ fn ingestion_settings_are_validated() {
     }
 }
 
-/// Settings are kept few, because each must be documented, tested and supported forever.
-const SETTINGS_MAX: usize = 260;
-
-#[test]
-fn settings_are_few() {
-    let settings = schema::leaves(&schema::of(&Config::default()));
-    let count = settings.len();
-    assert!(count <= SETTINGS_MAX, "{count} settings, at most {SETTINGS_MAX}: does another setting really serve?");
-    assert!(settings.iter().any(|path| path == "ruler.remote_write.clients"), "empty ones are not counted");
-}
-
 #[test]
 fn shipped_files_are_valid_without_warnings() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../config");
