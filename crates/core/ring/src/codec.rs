@@ -10,8 +10,7 @@
 //! Strings are length-prefixed and numbers are LEB128. Unknown bytes at the end of a record are ignored, so a newer
 //! version may add fields. A record's bounds are checked both when it is sent and when it is received.
 //!
-//! The watermark `cluster-<id>` with number 0 names the sender's cluster. Older versions neither keep nor pass on such
-//! a watermark.
+//! The watermark `cluster-<id>` with number 0 names the sender's cluster.
 
 use crate::{
     ClusterTag, Record, Rings, Sender,

@@ -77,7 +77,7 @@ impl Callee {
         cluster.into_iter().chain([(INCARNATION_HEADER, incarnation)])
     }
 
-    /// True if this process may serve a call with these header values. Clients and older versions send neither, and
+    /// True if this process may serve a call with these header values. Clients send neither, and
     /// calls through a load balancer name only the cluster.
     pub fn accepts(&self, cluster: Option<&str>, incarnation: Option<&str>) -> bool {
         let cluster = cluster.and_then(ClusterTag::parse);
@@ -93,7 +93,7 @@ impl Callee {
 /// The sender of a gossip message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sender {
-    /// A version that does not name its cluster.
+    /// Nobody: the message is a value in a ring's store.
     Unnamed,
     /// A process of this cluster. `None` if it has not learned the id yet.
     Of(Option<ClusterTag>),
@@ -102,6 +102,6 @@ pub enum Sender {
 impl Sender {
     /// True if a process of the cluster `own` merges this sender's messages.
     pub fn is_admitted_by(self, own: Option<ClusterTag>) -> bool {
-        self == Self::Unnamed || self == Self::Of(own)
+        self == Self::Of(own)
     }
 }

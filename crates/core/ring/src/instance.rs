@@ -79,7 +79,7 @@ impl State {
 pub struct Instance {
     /// Stable name, unique in its ring. It survives restarts and address changes.
     pub id: String,
-    /// The run of the process that wrote the record; `None` for older versions.
+    /// The run of the process that wrote the record; `None` in stored records of early releases.
     pub incarnation: Option<Incarnation>,
     /// gRPC address, `host:port`.
     pub addr: String,

@@ -21,7 +21,7 @@ fn message(sender: Sender, log: &str, generation: u64) -> Vec<u8> {
 fn only_messages_of_the_own_cluster_are_merged() {
     for (own, sender, log, merged) in [
         (Some(OWN), Sender::Of(Some(OWN)), "new", true),
-        (Some(OWN), Sender::Unnamed, "new", true),
+        (Some(OWN), Sender::Unnamed, "new", false),
         (Some(OWN), Sender::Of(Some(OTHER)), "known", false),
         (Some(OWN), Sender::Of(None), "new", false),
         (None, Sender::Of(None), "new", true),
@@ -30,7 +30,7 @@ fn only_messages_of_the_own_cluster_are_merged() {
     ] {
         let shared = SharedState::new(Clock::fixed(0), None);
         shared.cluster.send_replace(own);
-        shared.receive(&message(Sender::Unnamed, "known", 1), false);
+        shared.receive(&message(Sender::Of(own), "known", 1), false);
         shared.receive(&message(sender, log, 2), false);
         assert_eq!(shared.snapshot().generation("0") == 2, merged, "{own:?} {sender:?} {log}");
     }

@@ -9,7 +9,7 @@ use skald_disk::DiskFile;
 use tokio::sync::mpsc;
 
 use super::{Append, AppendError, Command, Owner, Rotated, SyncMode, WalOptions, WalStats};
-use crate::{WalDir, WalError, dir::is_full, index, record::Location, scan::HEADER_BYTES};
+use crate::{WalDir, dir::is_full, index, record::Location, scan::HEADER_BYTES};
 
 /// Size at which a group is closed, so that its last append does not delay its first for too long.
 const GROUP_BYTES_MAX: usize = 16 << 20;
