@@ -216,7 +216,7 @@ impl Worker {
         let search = self.mend.due(now, forced);
         let observation =
             Observation { watermarks: self.notifier.neighbours.watermarks(), lists_writers: forced, search };
-        let mut findings = self.observe(round, &observation).await?;
+        let mut findings = self.read_findings(round, &observation).await?;
         let context = &mut self.context;
         if let Some(search) = search {
             self.mend.searched(search, now, findings.flaws.is_ok());
@@ -241,12 +241,12 @@ impl Worker {
     async fn observe(&mut self, round: &mut Round) -> Result<(), CompactError> {
         let observation =
             Observation { watermarks: self.notifier.neighbours.watermarks(), lists_writers: false, search: None };
-        let findings = self.observe(round, &observation).await?;
+        let findings = self.read_findings(round, &observation).await?;
         round.check(findings.logs);
         Ok(())
     }
 
-    async fn observe(&mut self, round: &mut Round, observation: &Observation) -> Result<Findings, CompactError> {
+    async fn read_findings(&mut self, round: &mut Round, observation: &Observation) -> Result<Findings, CompactError> {
         let context = &mut self.context;
         let early = observation.refresh_and_read(context).await?;
         if context.division.is_leader {

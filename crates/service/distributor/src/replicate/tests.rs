@@ -60,7 +60,7 @@ fn a_quorum_of_each_stream_decides() {
 async fn a_hung_ingester_does_not_use_up_the_bytes_in_flight() {
     let (clients, stored) = ingesters([Behaviour::Store, Behaviour::Silent, Behaviour::Store]);
     let metrics = Arc::new(Metrics::register(&mut Registry::default(), 3));
-    let replicator = Replicator::new(clients, Arc::new(|| false), Duration::from_secs(5), "d".into(), metrics);
+    let replicator = Replicator::new(clients, false, Duration::from_secs(5), "d".into(), metrics);
     let tenant = TenantId::new("t").unwrap();
     let mut builder = StreamBatchBuilder::with_capacity(8);
     builder.push(Timestamp(1), &vec![b'x'; 1 << 20], []);

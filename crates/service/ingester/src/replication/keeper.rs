@@ -82,21 +82,10 @@ impl Keeper {
             return Ok(());
         }
         self.roots.follow(&self.replication).await?;
-        take_over(
-            &self.replication,
-            &*self.write_path,
-            self.replication.kept.lost(),
-            "the object that covers them is lost",
-        )
-        .await?;
+        let (replication, write_path) = (&self.replication, &*self.write_path);
+        take_over(replication, write_path, replication.kept.lost(), "the object that covers them is lost").await?;
         let excess = self.excess(files).await;
-        Ok(take_over(
-            &self.replication,
-            &*self.write_path,
-            excess,
-            "no fold has come, and they take too much of the disk",
-        )
-        .await?)
+        Ok(take_over(replication, write_path, excess, "no fold has come, and they take too much of the disk").await?)
     }
 
     /// The oldest files that wait only for a fold, if those are too many or too large.
