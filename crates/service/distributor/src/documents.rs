@@ -142,7 +142,8 @@ impl Documents {
         if matches!(upload.format, Format::Lines) {
             DocumentMapping::check_names(&params)?;
         }
-        DocumentMapping::of_request(&params, &self.label_fields)
+        let header = |name| upload.headers.get(name).and_then(|value| str::from_utf8(value.as_bytes()).ok());
+        DocumentMapping::of_request(&params, |name| header(name).unwrap_or_default(), &self.label_fields)
     }
 
     /// Gives serial numbers to the documents that have neither an ID nor a fine timestamp.

@@ -6,6 +6,7 @@
 //! Format: <https://www.elastic.co/docs/api/doc/elasticsearch/operation/operation-bulk>.
 
 mod document;
+mod edits;
 mod index_name;
 mod mapping;
 mod response;

@@ -118,3 +118,22 @@ async fn rules_see_the_fields_of_every_document() {
         assert_eq!(stored_rows(&distributor, &stored).await, expect.as_slice());
     }
 }
+
+#[tokio::test]
+async fn headers_of_victoria_logs_apply() {
+    use tower::ServiceExt;
+
+    for (path, action) in [(LINES, ""), ("/elasticsearch/_bulk", "{\"create\":{}}\n")] {
+        let (distributor, stored) = World::default().distributor();
+        let request = axum::http::Request::post(path)
+            .header("X-Scope-OrgID", "t")
+            .header("VL-Msg-Field", "text")
+            .header("VL-Stream-Fields", "app")
+            .header("VL-Ignore-Fields", "password")
+            .header("VL-Extra-Fields", "env=prod,malformed")
+            .body(axum::body::Body::from(format!("{action}{}\n", json!({"text": "a", "app": "x", "password": "p"}))));
+        let response = distributor.router().oneshot(request.expect("valid")).await.expect("never fails");
+        assert!(response.status().is_success(), "{path}: {}", response.status());
+        assert_eq!(stored_rows(&distributor, &stored).await, ["{app=x} a env=prod"], "{path}");
+    }
+}

@@ -7,7 +7,11 @@ use std::borrow::Cow;
 use jiff::{civil::DateTime, tz::Offset};
 use skald_model::{SERVICE_NAME_LABEL, Timestamp, UNKNOWN_SERVICE};
 
-use super::{Budget, BulkOptions, index_name::without_date, mapping::DocumentMapping};
+use super::{
+    Budget, BulkOptions,
+    index_name::without_date,
+    mapping::{DocumentMapping, VICTORIA_MESSAGE, VICTORIA_TIME},
+};
 use crate::push::{
     Pair, PushBodyError,
     json_lenient::into_bytes,
@@ -50,21 +54,29 @@ impl<'a> Document<'a> {
         budget: &mut Budget<'a>,
     ) -> Result<Self, PushBodyError> {
         let (mut reader, mut fields) = (Reader::new(source, budget.allowance), Fields(Vec::new()));
-        fields.flatten(&mut reader, "", 1, budget)?;
+        let (mapping, edits) = (options.mapping, &options.mapping.edits);
+        fields.flatten(&mut reader, "", 1, mapping, budget)?;
         reader.end()?;
-        let timestamp = fields.take_time(options)?.unwrap_or(options.now);
-        let labels = fields.take_labels(options.mapping, index);
-        let message = fields.take_message(&options.mapping.message_fields);
-        let line = match message {
-            Some(message) => {
+        let has_ignored = fields.0.iter().any(|(name, _)| mapping.ignores(name));
+        let timestamp = match fields.take_victoria_time(options) {
+            Some(timestamp) => timestamp,
+            None => fields.take_time(options)?.unwrap_or(options.now),
+        };
+        fields.0.retain(|(name, _)| !mapping.ignores(name));
+        fields.0.iter_mut().for_each(|(name, value)| edits.decolorize(name, value));
+        edits.add_extra(&mut fields.0, budget)?;
+        let labels = fields.take_labels(mapping, index);
+        let line = match fields.take_message(mapping) {
+            Some(mut message) => {
                 // Logstash repeats the message in this field.
                 fields.0.retain(|(name, value)| name != "event.original" || *value != message);
+                edits.decolorize(VICTORIA_MESSAGE, &mut message);
                 into_bytes(message)
             }
             None => {
-                // The line has all fields, so metadata would only repeat them.
-                fields.0.clear();
-                Cow::Borrowed(source)
+                // The line has all of the document's fields, so metadata would only repeat them.
+                fields.0.retain(|(name, _)| edits.is_extra(name));
+                if has_ignored { Cow::Owned(without_ignored(source, mapping, budget)?) } else { Cow::Borrowed(source) }
             }
         };
         // Level detection sees sanitized names, and does not know `log_level`.
@@ -80,6 +92,17 @@ impl<'a> Document<'a> {
     }
 }
 
+fn without_ignored(
+    source: &[u8],
+    mapping: &DocumentMapping,
+    budget: &mut Budget<'_>,
+) -> Result<Vec<u8>, PushBodyError> {
+    budget.add(source.len())?;
+    let mut line = Vec::with_capacity(source.len());
+    mapping.edits.copy_kept(&mut Reader::new(source, budget.allowance), "", DEPTH_MAX, &mut line)?;
+    Ok(line)
+}
+
 impl<'a> Fields<'a> {
     /// Appends the members of the next object, whose own name is `parent`. Nulls are dropped.
     fn flatten(
@@ -87,6 +110,7 @@ impl<'a> Fields<'a> {
         reader: &mut Reader<'a>,
         parent: &str,
         depth: usize,
+        mapping: &DocumentMapping,
         budget: &mut Budget<'a>,
     ) -> Result<(), PushBodyError> {
         reader.members(|reader, name| {
@@ -94,7 +118,9 @@ impl<'a> Fields<'a> {
             let name = if parent.is_empty() { name } else { Cow::Owned([parent, &name].join(".")) };
             match reader.kind()? {
                 Kind::Null => _ = reader.skip()?,
-                Kind::Object if depth < DEPTH_MAX => self.flatten(reader, &name, depth + 1, budget)?,
+                Kind::Object if depth < DEPTH_MAX && !mapping.edits.preserved.contains(&name) => {
+                    self.flatten(reader, &name, depth + 1, mapping, budget)?
+                }
                 _ => self.0.push((name, reader.any_text()?)),
             }
             Ok(())
@@ -109,11 +135,35 @@ impl<'a> Fields<'a> {
         self.position(name).map(|position| self.0.remove(position).1)
     }
 
-    fn take_message(&mut self, names: &[String]) -> Option<Cow<'a, str>> {
-        match names {
-            [] => MESSAGE_FIELDS.into_iter().find_map(|name| self.take(name)),
-            names => names.iter().find_map(|name| self.take(name)),
-        }
+    /// Takes the first candidate for the line that is not empty, or else an empty one.
+    fn take_message(&mut self, mapping: &DocumentMapping) -> Option<Cow<'a, str>> {
+        let (named, usual) = match &mapping.message_fields[..] {
+            [] => (&mapping.header_message_fields[..], &MESSAGE_FIELDS[..]),
+            named => (named, &[][..]),
+        };
+        let names = named.iter().map(String::as_str).chain([VICTORIA_MESSAGE]).chain(usual.iter().copied());
+        let mut present = names.filter_map(|name| self.position(name));
+        let first = present.next()?;
+        let filled = std::iter::once(first).chain(present).find(|position| !self.0[*position].1.is_empty());
+        Some(self.0.remove(filled.unwrap_or(first)).1)
+    }
+
+    /// Takes the time as VictoriaLogs' clients state it: in `_time` or the field of a header, with 0 for the present.
+    fn take_victoria_time(&mut self, options: BulkOptions<'_>) -> Option<Timestamp> {
+        let DocumentMapping { time_fields, header_time_fields, .. } = options.mapping;
+        let is_stated = !time_fields.is_empty();
+        let named = if is_stated { time_fields } else { header_time_fields };
+        let mut names = named.iter().map(String::as_str).chain((!is_stated).then_some(VICTORIA_TIME));
+        let position = names.find_map(|name| self.position(name))?;
+        let (oldest, newest) = options.accepted;
+        let timestamp = match &*self.0[position].1 {
+            "0" | "" => options.now,
+            // A field that a parameter names must be readable, which `take_time` checks.
+            _ if is_stated => return None,
+            text => field_time(text).or_else(|| date(text)).filter(|time| (oldest..newest).contains(time))?,
+        };
+        self.0.remove(position);
+        Some(timestamp)
     }
 
     fn take_time(&mut self, options: BulkOptions<'_>) -> Result<Option<Timestamp>, PushBodyError> {
@@ -141,7 +191,12 @@ impl<'a> Fields<'a> {
     fn take_labels(&mut self, mapping: &'a DocumentMapping, index: &str) -> Vec<Pair<'a>> {
         let label = |name: &'a String| match name.as_str() {
             "_index" => Some(("index".into(), without_date(index).to_owned().into())),
-            name => Some((name.into(), self.take(name)?)),
+            name => {
+                let fits =
+                    |position: &usize| mapping.label_bytes_max.is_none_or(|max| self.0[*position].1.len() <= max);
+                let position = self.position(name).filter(fits)?;
+                Some((name.into(), self.0.remove(position).1))
+            }
         };
         let fixed = mapping.labels.iter().map(|(name, value)| (Cow::from(name), Cow::from(value)));
         let mut labels: Vec<Pair<'a>> =

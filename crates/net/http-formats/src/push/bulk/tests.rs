@@ -16,22 +16,26 @@ fn parse<T>(body: &[u8], inspect: impl FnOnce(Result<Bulk<'_>, PushBodyError>) -
 
 /// Formats each item as `labels|timestamp|line|metadata` or its error, or returns the error of the request.
 fn outcome(body: &str) -> String {
+    parse(body.as_bytes(), describe)
+}
+
+fn describe(bulk: Result<Bulk<'_>, PushBodyError>) -> String {
     let text = |(name, value): &Pair<'_>| format!("{name}={value}");
-    parse(body.as_bytes(), |bulk| {
-        let bulk = bulk.map_err(|error| error.to_string())?;
-        let items = bulk.items.iter().map(|item| match &item.entry {
-            Err(error) => error.clone(),
-            Ok((stream, entry)) => {
-                let stream = &bulk.body.streams[*stream];
-                let entry = &stream.entries[*entry];
-                let labels = stream.labels.iter().map(text).collect::<Vec<_>>().join(",");
-                let metadata = stream.metadata_of(entry).map(text).collect::<Vec<_>>().join(",");
-                format!("{labels}|{}|{}|{metadata}", entry.timestamp.0, String::from_utf8_lossy(&entry.line))
-            }
-        });
-        Ok(items.collect::<Vec<_>>().join("; "))
-    })
-    .unwrap_or_else(|error: String| error)
+    let bulk = match bulk {
+        Ok(bulk) => bulk,
+        Err(error) => return error.to_string(),
+    };
+    let items = bulk.items.iter().map(|item| match &item.entry {
+        Err(error) => error.clone(),
+        Ok((stream, entry)) => {
+            let stream = &bulk.body.streams[*stream];
+            let entry = &stream.entries[*entry];
+            let labels = stream.labels.iter().map(text).collect::<Vec<_>>().join(",");
+            let metadata = stream.metadata_of(entry).map(text).collect::<Vec<_>>().join(",");
+            format!("{labels}|{}|{}|{metadata}", entry.timestamp.0, String::from_utf8_lossy(&entry.line))
+        }
+    });
+    items.collect::<Vec<_>>().join("; ")
 }
 
 #[test]
@@ -65,6 +69,65 @@ fn documents() {
         (r#"{"a":1} x"#, "malformed JSON: expected nothing behind the first JSON value at byte 8"),
     ] {
         assert_eq!(outcome(&format!("{{\"create\":{{\"_index\":\"i\"}}}}\n{document}\n")), expect, "{document}");
+    }
+}
+
+#[test]
+fn requests_for_victoria_logs() {
+    let long = format!(r#"{{"msg":"a","h":"x","big":"{}"}}"#, "y".repeat(3000));
+    let long_row = format!("h=x|7|a|big={}", "y".repeat(3000));
+    // Parameters, headers, document and row.
+    let cases: &[(&str, &[(&str, &str)], &str, &str)] = &[
+        ("", &[], r#"{"_msg":"a","_time":"1970-01-01T00:00:01Z","n":1}"#, "l=x|1000000000|a|n=1"),
+        ("", &[], r#"{"_msg":"a","_time":"0"}"#, "l=x|7|a|"),
+        ("", &[], r#"{"_msg":"a","_time":"soon"}"#, "l=x|7|a|_time=soon"),
+        ("", &[], r#"{"_msg":"a","_time":"2100-01-01T00:00:00Z"}"#, "l=x|7|a|_time=2100-01-01T00:00:00Z"),
+        ("", &[], r#"{"message":""}"#, "l=x|7||"),
+        ("_time_field=date", &[], r#"{"msg":"a","date":"0"}"#, "l=x|7|a|"),
+        ("_msg_field=m,n", &[], r#"{"m":"","n":"a"}"#, "l=x|7|a|m="),
+        ("_msg_field=m", &[], r#"{"_msg":"a"}"#, "l=x|7|a|"),
+        (
+            "",
+            &[("vl-msg-field", "m"), ("vl-time-field", "at"), ("vl-stream-fields", "h, k.app")],
+            r#"{"m":"a","at":1700000000,"h":"x","k":{"app":"y"}}"#,
+            "h=x,k_app=y|1700000000000000000|a|",
+        ),
+        ("", &[("vl-msg-field", "m"), ("vl-time-field", "at")], r#"{"msg":"a","at":"?"}"#, "l=x|7|a|at=?"),
+        ("_msg_field=n", &[("vl-msg-field", "m")], r#"{"m":"b","n":"a"}"#, "l=x|7|a|m=b"),
+        ("", &[("vl-stream-fields", "h,big")], &long, &long_row),
+        (
+            "",
+            &[("vl-ignore-fields", "pw,k.*,k.a.*")],
+            r#"{"msg":"a","pw":1,"pw2":2,"k":{"a":{"b":3},"c":4}}"#,
+            "l=x|7|a|pw2=2",
+        ),
+        ("ignore_fields=a", &[("vl-ignore-fields", "b")], r#"{"msg":"m","a":1,"b":2}"#, "l=x|7|m|b=2"),
+        ("ignore_fields=*&_msg_field=m", &[], r#"{"m":"a","n":1}"#, "l=x|7|a|"),
+        (
+            "ignore_fields=pw,u.pw",
+            &[],
+            r#"{"pw":1,"u":{"pw":"s","\"":[1, 2]},"n":1.50}"#,
+            r#"l=x|7|{"u":{"\"":[1, 2]},"n":1.50}|"#,
+        ),
+        ("extra_fields=env=prod,n=2&_stream_fields=env", &[], r#"{"msg":"a","n":1}"#, "env=prod|7|a|n=2"),
+        ("", &[("vl-extra-fields", "broken,=1,n=2")], r#"{"k":1}"#, r#"l=x|7|{"k":1}|n=2"#),
+        (
+            "decolorize_fields=_msg,c",
+            &[],
+            r#"{"msg":"\u001b[1;31ma\u001b[0m","c":"\u001b[mb\u001b["}"#,
+            "l=x|7|a|c=b\x1b[",
+        ),
+        ("preserve_json_keys=k", &[], r#"{"msg":"a","k":{"b":1},"o":{"b":1}}"#, r#"l=x|7|a|k={"b":1},o.b=1"#),
+    ];
+    for (query, headers, document, expect) in cases {
+        let params = crate::params::Params::parse("", query).unwrap();
+        DocumentMapping::check_names(&params).unwrap();
+        let header = |name| headers.iter().find(|header| header.0 == name).map_or("", |header| header.1);
+        let mapping = DocumentMapping::of_request(&params, header, &[]).unwrap();
+        let accepted = (Timestamp(0), Timestamp::from_secs(1_800_000_000));
+        let options = BulkOptions { index: "", mapping: &mapping, accepted, now: Timestamp(7) };
+        let row = describe(Bulk::parse_lines(document.as_bytes(), options, Allowance::unlimited()));
+        assert_eq!(row, expect.replace("l=x|", "service_name=unknown_service|"), "{query} {headers:?}");
     }
 }
 
