@@ -39,6 +39,12 @@ impl Arguments {
         if let Some((name, _, description)) = tool.required.iter().find(|(name, ..)| !given.contains_key(*name)) {
             return Err(format!("the argument {name} is missing: {description}"));
         }
+        // In JSON Schema, 5.0 is an integer.
+        if let Some(limit) = given.get_mut("limit")
+            && let Some(whole) = limit.as_f64().filter(|number| *number >= 0.0 && number.fract() == 0.0)
+        {
+            *limit = Value::from(whole as u64);
+        }
         serde_json::from_value(Value::Object(given)).map_err(|error| error.to_string())
     }
 
@@ -57,4 +63,26 @@ impl Arguments {
 
 pub(crate) fn time(text: &str, default_ns: i64) -> Result<i64, String> {
     params::time(text, default_ns).map_err(|_| format!("{text:?} is no time like 2026-01-02T15:04:05Z"))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::schema::TOOLS;
+
+    #[test]
+    fn a_limit_is_any_whole_number() {
+        for (limit, expect) in [
+            (json!(5), Some(5)),
+            (json!(5.0), Some(5)),
+            (json!(1e30), Some(LIMIT_MAX)),
+            (json!(5.5), None),
+            (json!(-1.0), None),
+        ] {
+            let parsed = Arguments::parse(&TOOLS[0], &json!({"limit": limit}));
+            assert_eq!(parsed.ok().map(|arguments| arguments.limit()), expect, "{limit}");
+        }
+    }
 }

@@ -101,10 +101,13 @@ impl Call<'_> {
         }
         // Lines on which a parser fails count, too.
         let lenient = if query.has_stages { " | drop __error__, __error_details__" } else { "" };
-        let window = format!("{}ms", step_ns.unwrap_or(self.range.end.abs_diff(self.range.start)).div_ceil(1_000_000));
+        let window_ms = step_ns.unwrap_or(self.range.end.abs_diff(self.range.start)).div_ceil(1_000_000);
+        let window = format!("{window_ms}ms");
         let sum = format!("sum by ({}) (count_over_time({}{lenient} [{window}]))", by.join(","), query.text);
         if step_ns.is_some() {
-            let mut answer = self.answer("query_range", &[("query", &sum), ("step", &window)], render::counts).await?;
+            let ends = interval_ends(&self.range, window_ms.saturating_mul(1_000_000));
+            let response = self.api.get("query_range", &ends, &[("query", &sum), ("step", &window)]).await?;
+            let mut answer = self.render(response, render::counts).await?;
             answer.notes.push("the first and the last interval may reach beyond the range".to_owned());
             return Ok(answer);
         }
@@ -160,6 +163,14 @@ impl Call<'_> {
         to_answer: impl FnOnce(&Value, usize) -> Answer + Send + 'static,
     ) -> Result<Answer, String> {
         let response = self.api.get(path, &self.range, params).await?;
+        self.render(response, to_answer).await
+    }
+
+    async fn render(
+        &self,
+        response: Value,
+        to_answer: impl FnOnce(&Value, usize) -> Answer + Send + 'static,
+    ) -> Result<Answer, String> {
         let limit = self.limit;
         let range = format!("range: {} to {}", render::timestamp(self.range.start), render::timestamp(self.range.end));
         let rendering = self.api.work(move || {
@@ -214,5 +225,30 @@ impl Call<'_> {
             stats["streams"],
             bytes as f64 / bytes_max as f64
         ))
+    }
+}
+
+/// The ends of the first and the last interval that overlap `range`.
+///
+/// Both are multiples of the step. `query_range.align_queries_with_step` would round any other end down, which loses the
+/// newest lines.
+fn interval_ends(range: &Range<i64>, step_ns: u64) -> Range<i64> {
+    let step_ns = i64::try_from(step_ns).unwrap_or(i64::MAX);
+    let round_up = |time_ns: i64| time_ns.saturating_add((step_ns - time_ns.rem_euclid(step_ns)) % step_ns);
+    round_up(range.start)..round_up(range.end - 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn intervals_cover_the_range() {
+        for (range, expect) in
+            [(3..27, (10, 30)), (10..30, (10, 30)), (11..31, (20, 30)), (11..32, (20, 40)), (-13..-3, (-10, 0))]
+        {
+            let ends = interval_ends(&range, 10);
+            assert_eq!((ends.start, ends.end), expect, "{range:?}");
+        }
     }
 }

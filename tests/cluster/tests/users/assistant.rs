@@ -19,13 +19,30 @@ fn stream(app: &str, env: &str, lines: i64, start_ns: i64) -> Value {
     json!({"stream": {"app": app, "env": env}, "values": values.collect::<Value>()})
 }
 
+/// The settings of `config/cluster.yaml` that affect the answers of queries, as flags.
+fn shipped_settings() -> Result<Vec<String>> {
+    let text = std::fs::read_to_string(workspace_root().join("config/cluster.yaml"))?;
+    let config: Value = yaml_serde::from_str(&text)?;
+    let mut flags = Vec::new();
+    for block in ["query_range", "querier", "limits_config"] {
+        for (key, value) in config[block].as_object().context(block)? {
+            flags.push(format!("-{block}.{key}={}", value.as_str().map_or_else(|| value.to_string(), str::to_owned)));
+        }
+    }
+    Ok(flags)
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn tools_answer_briefly_within_the_rights_of_the_user() -> Result<()> {
     let users = vec![user("bot", &["t"], &["query"], &json!({"t": "{env=`prod`}"}))];
-    let skald = Skald::start(users, &["-frontend.mcp_max_query_bytes_read=5000"]).await?;
+    let shipped = shipped_settings()?;
+    let mut settings: Vec<&str> = shipped.iter().map(String::as_str).collect();
+    settings.push("-frontend.mcp_max_query_bytes_read=5000");
+    let skald = Skald::start(users, &settings).await?;
     let start_ns = now() - 600_000_000_000;
     let streams = [("shop", "prod", 30), ("shop", "secret", 500), ("big", "prod", 500)];
     skald.as_user("admin", "t").push(&streams.map(|(app, env, lines)| stream(app, env, lines, start_ns))).await?;
+    skald.as_user("admin", "t").push(&[stream("new", "prod", 100, now())]).await?;
 
     let shop = "{app=`shop`}";
     // Tool, arguments, whether it fails, and a part of its answer.
@@ -44,6 +61,8 @@ async fn tools_answer_briefly_within_the_rights_of_the_user() -> Result<()> {
         ("count", json!({"query": "{app=`big`}"}), false, "500 {}"),
         ("count", json!({"query": "{app=`shop`} | logfmt", "by": "status"}), false, "20 {status=\"200\"}\n10 {"),
         ("count", json!({"query": shop, "step": "5m"}), false, "30 {}\n  until "),
+        ("count", json!({"query": "{app=`new`}", "step": "5m"}), false, "100 {}\n  until "),
+        ("count", json!({"query": "{app=`new`}", "step": "1h"}), false, "100 {}\n  until "),
         ("fields", json!({"query": shop}), false, "status: int, 2 values, needs | logfmt"),
         ("fields", json!({"query": shop, "name": "status"}), false, "200\n500\n"),
         ("patterns", json!({"query": shop}), false, " info \"level=info env=prod "),
