@@ -161,7 +161,7 @@ components:
     resources: {requests: {cpu: "1", memory: 1Gi}, limits: {memory: 3Gi}}
   # -- Serves the query API and the search page.
   queryFrontend:
-    paths: [/loki/api/v1/, /api/prom/, /assets/, /mcp]
+    paths: [/loki/api/v1/, /api/prom/, /assets/, /mcp, /.well-known/oauth-protected-resource, /.well-known/oauth-protected-resource/mcp]
     pages: [/, /status]
     resources: {requests: {cpu: 200m, memory: 512Mi}, limits: {memory: 2Gi}}
   # -- Queues query tasks fairly among tenants.
@@ -198,7 +198,7 @@ single:
   replicas: 1
   volume: {size: 20Gi}
   terminationGracePeriodSeconds: 300
-  paths: [/loki/api/v1/, /api/prom/, /assets/, /mcp, /otlp/v1/logs, /insert/jsonline, /elasticsearch, /elasticsearch/, /prometheus/api/v1/rules, /prometheus/api/v1/alerts]
+  paths: [/loki/api/v1/, /api/prom/, /assets/, /mcp, /.well-known/oauth-protected-resource, /.well-known/oauth-protected-resource/mcp, /otlp/v1/logs, /insert/jsonline, /elasticsearch, /elasticsearch/, /prometheus/api/v1/rules, /prometheus/api/v1/alerts]
   pages: [/, /status, /ring]
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
 

@@ -328,7 +328,8 @@ async fn every_path_is_routed_to_its_role(gateway: &Gateway) -> Result<()> {
             _ => "",
         };
         let (status, text) = get(format!("{}{path}{inside}", gateway.url)).await?;
-        let known = !matches!(status, 404 | 502) || text.contains("no rule groups found");
+        let is_empty = text.contains("no rule groups found") || text.contains("has no identity provider");
+        let known = !matches!(status, 404 | 502) || is_empty;
         ensure!(known, "{path} leads to nobody who knows it: {status} {text}");
         checked += 1;
     }

@@ -39,6 +39,8 @@ pub struct Provider {
     pub issuer: String,
     /// A value of `aud`.
     pub audience: String,
+    /// Whether `client_id` stands in for a missing `aud`.
+    pub client_id_as_audience: bool,
     /// The value of `azp`; empty for any.
     pub authorized_party: String,
     /// The claim with the name.
@@ -94,11 +96,7 @@ impl Provider {
         if claims.text("iss") != Some(self.issuer.as_str()) {
             return reject("its issuer is not auth.jwt.issuer");
         }
-        let is_ours = |audience: &Value| audience.as_str() == Some(self.audience.as_str());
-        if !claims
-            .get("aud")
-            .is_some_and(|aud| is_ours(aud) || aud.as_array().is_some_and(|all| all.iter().any(is_ours)))
-        {
+        if !self.is_audience_of(&claims) {
             return reject("auth.jwt.audience is not among its audiences");
         }
         if !self.authorized_party.is_empty() && claims.text("azp") != Some(self.authorized_party.as_str()) {
@@ -120,6 +118,16 @@ impl Provider {
             return reject("it is not valid yet");
         }
         Ok(Verified { identity: self.identity(&claims).map_err(JwtError::Claims)?, until_secs, signer })
+    }
+
+    fn is_audience_of(&self, claims: &Claims) -> bool {
+        let is_ours = |audience: &Value| audience.as_str() == Some(self.audience.as_str());
+        match claims.get("aud") {
+            Some(Value::Array(all)) => all.iter().any(is_ours),
+            Some(one) => is_ours(one),
+            // Only without `aud`: the same client may also get tokens that are meant for other programs.
+            None => self.client_id_as_audience && claims.get("client_id").is_some_and(is_ours),
+        }
     }
 
     fn identity(&self, claims: &Claims) -> Result<Identity, String> {

@@ -111,6 +111,8 @@ pub const ROUTES: &[(&str, Need)] = &[
     ("/loki/api/v1/status/buildinfo", Need::Login),
     ("/openapi.json", Need::Login),
     ("/ready", Need::Nothing),
+    ("/.well-known/oauth-protected-resource", Need::Nothing),
+    ("/.well-known/oauth-protected-resource/mcp", Need::Nothing),
     ("/assets/{*path}", Need::Nothing),
 ];
 

@@ -3,7 +3,7 @@
 //! Each request is matched to a user, and the user's rights are checked against the route. `skald-access` makes the
 //! decisions. This module reads the headers (`login`), verifies and caches passwords (`passwords`) and JWTs
 //! (`provider`), loads users and keys (`source`), tells live tails when their access ends (`lease`), and writes the
-//! audit log (`audit`). Calls between services have no users.
+//! audit log (`audit`). `resource` tells assistants where to sign in. Calls between services have no users.
 
 mod audit;
 mod denial;
@@ -12,6 +12,7 @@ mod login;
 mod passwords;
 mod provider;
 mod recent;
+mod resource;
 mod source;
 #[cfg(test)]
 mod tests;
@@ -31,12 +32,14 @@ use skald_access::{AccessError, Browser, Need, Right, User};
 pub use audit::{Audit, AuditLine};
 pub use lease::{Lease, Revoked};
 pub use login::{Logins, RULER_TOKEN, RulerToken};
+pub(crate) use resource::Resource;
 pub use source::verify_auth;
 
 use crate::{
     ApiError, NO_AUTH_TENANT,
     tenant::{Grant, TenantPolicy},
 };
+use denial::Denial;
 use login::Login;
 
 /// State of the auth [`middleware`].
@@ -49,6 +52,8 @@ pub(crate) struct Guard {
     pub(crate) prefix: Arc<str>,
     /// True when `/` is the search page.
     pub(crate) has_page: bool,
+    /// `None` without an identity provider.
+    pub(crate) resource: Option<Arc<Resource>>,
 }
 
 /// Attaches a [`Grant`] to the request and passes it on, or rejects it.
@@ -69,7 +74,14 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
     let is_cross_site = browser(&parts).is_cross_site(route.unwrap_or_default());
     let login = match logins.log_in(&parts.headers, client, is_cross_site).await {
         Ok(login) => login,
-        Err(denial) => return logins.deny(denial, client).await,
+        Err(denial) => {
+            let has_credentials = denial != Denial::Missing;
+            let mut response = logins.deny(denial, client).await;
+            if let (Some(resource), Some(resource::ASSISTANTS)) = (&guard.resource, route) {
+                resource.challenge(&parts, has_credentials, &mut response);
+            }
+            return response;
+        }
     };
     let grant = guard.grant(&login, need, &parts.headers);
     let line = audit::Line::begin(&login, client, need, &grant, &parts).map(audit::AuditLine::new);

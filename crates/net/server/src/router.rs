@@ -10,7 +10,7 @@ use crate::{
     ApiError, ServerParts,
     admin::{self, Admin},
     admin_port::{self, PortRouting},
-    auth::{self, Guard, Logins},
+    auth::{self, Guard, Logins, Resource},
     body_memory::{self, BodyMemory},
     body_timeout, grpc_error,
     instrument::{self, Instrument},
@@ -40,6 +40,7 @@ pub(crate) fn http_router(
     let has_page = home.is_some();
     let admin = Admin { parts: Arc::clone(parts), links: links.to_vec() };
     let routes = admin::router(admin, home.clone())
+        .merge(Resource::router(&parts.config))
         .merge(services)
         .method_not_allowed_fallback(|| async { ApiError::method_not_allowed() });
     let prefix = parts.config.server.http_path_prefix.as_str();
@@ -58,7 +59,8 @@ pub(crate) fn http_router(
     };
     let state = Instrument::new(parts.metrics.clone(), prefix);
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
-    let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page };
+    let resource = Resource::of(&parts.config).map(Arc::new);
+    let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page, resource };
     let routing =
         PortRouting { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
     let bodies = BodyMemory { memory: parts.memory.clone(), tenants: Arc::clone(&tenants), prefix: prefix.into() };
@@ -82,7 +84,7 @@ pub(crate) fn http_router(
 /// Adds the logins, rights, tenants and timeouts of the HTTP port to the gRPC `calls` of external clients.
 pub(crate) fn guard_external(parts: &ServerParts, logins: Option<Arc<Logins>>, calls: Router) -> Router {
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
-    let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: "".into(), has_page: false };
+    let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: "".into(), has_page: false, resource: None };
     let bodies = BodyMemory { memory: parts.memory.clone(), tenants: Arc::clone(&tenants), prefix: "".into() };
     calls.layer((
         middleware::from_fn(grpc_error::middleware),

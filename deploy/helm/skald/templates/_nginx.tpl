@@ -37,6 +37,15 @@ http {
     default upgrade;
     '' '';
   }
+  # Skald names its address to assistants. A load balancer in front may know it better than this gateway.
+  map $http_x_forwarded_proto $client_scheme {
+    default $http_x_forwarded_proto;
+    '' $scheme;
+  }
+  map $http_x_forwarded_host $client_host {
+    default $http_x_forwarded_host;
+    '' $http_host;
+  }
   # A Service is one address for all of its pods, so each attempt may reach a different pod.
   {{- range $key, $c := include "skald.components" . | fromYaml }}
   {{- if or $c.paths $c.pages }}
@@ -64,7 +73,10 @@ http {
     proxy_ssl_verify_depth 4;
     proxy_ssl_trusted_certificate /etc/skald-tls/ca.crt;
     proxy_ssl_name {{ $closed.serverName }};
+    {{- else }}
+    proxy_set_header X-Forwarded-Host $client_host;
     {{- end }}
+    proxy_set_header X-Forwarded-Proto $client_scheme;
     # Written when the container starts.
     include /tmp/listen*.conf;
     {{- if .Values.gateway.basicAuthSecret }}

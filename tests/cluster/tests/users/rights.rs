@@ -28,7 +28,9 @@ async fn every_route_refuses_those_without_its_right() -> Result<()> {
                 Ok(())
             };
             let passes = |status| !matches!(status, 401 | 403);
-            check("", "t", &|status| status == if need == "none" { 200 } else { 401 }).await?;
+            // This server has no identity provider to name.
+            let open = if path.starts_with("/.well-known/") { 404 } else { 200 };
+            check("", "t", &|status| status == if need == "none" { open } else { 401 }).await?;
             match need {
                 "none" | "login" => check("push", "", &passes).await?,
                 "ruler" => check("admin", "t", &|status| status == 403).await?,

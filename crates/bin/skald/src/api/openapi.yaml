@@ -154,10 +154,14 @@ paths:
       summary: Push JSON lines
       x-roles: [distributor]
       parameters:
-        - {name: message_field, in: query, schema: {type: string}, description: "Fields that may hold the line, separated by commas. By default `message`, `log` and `msg`."}
+        - {name: message_field, in: query, schema: {type: string}, description: "Fields that may hold the line, separated by commas. By default `_msg`, `message`, `log` and `msg`."}
         - {name: time_field, in: query, schema: {type: string}, description: "Fields that may hold the time, before `@timestamp`, `timestamp` and `time`."}
         - {name: label_fields, in: query, schema: {type: string}, description: "Fields that become labels. By default `distributor.elasticsearch_labels`."}
         - {name: labels, in: query, schema: {type: string}, description: "Labels of all lines, such as `app=shop,env=prod`."}
+        - {name: ignore_fields, in: query, schema: {type: string}, description: "Fields that are not stored, such as `password,k8s.*`."}
+        - {name: extra_fields, in: query, schema: {type: string}, description: "Fields that are added to each document, such as `env=prod`."}
+        - {name: decolorize_fields, in: query, schema: {type: string}, description: "Fields that lose their ANSI colours. `_msg` names the line."}
+        - {name: preserve_json_keys, in: query, schema: {type: string}, description: "Objects that are not flattened."}
       requestBody: {required: true, content: {application/x-ndjson: {}}}
       responses:
         "204": {description: "All lines are stored."}
@@ -933,6 +937,16 @@ paths:
       summary: Get the authenticated user
       responses: {"200": {description: "`user`, `tenants`, `rights` and `selectors`; without users, `user` is `null`.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
+  /.well-known/oauth-protected-resource:
+    x-needs: none
+    x-paths: [/.well-known/oauth-protected-resource/mcp]
+    get:
+      tags: [Process status]
+      summary: Find the identity provider
+      responses:
+        "200": {description: "Protected resource metadata (RFC 9728). `authorization_servers` holds `auth.jwt.issuer`.", content: {application/json: {}}}
+        "404": {description: "`auth.jwt.issuer` is not set."}
+      x-examples: [{params: {}, status: 404}]
   /openapi.json:
     x-needs: login
     get:

@@ -40,6 +40,7 @@ fn provider() -> Provider {
     Provider {
         issuer: "https://id".into(),
         audience: "skald".into(),
+        client_id_as_audience: false,
         authorized_party: String::new(),
         name_claim: "sub".into(),
         groups_claim: "groups".into(),
@@ -215,5 +216,24 @@ fn the_file_gives_roles_to_subjects_and_groups() {
     ] {
         let got = access(provider, &changes, right).unwrap_or_else(|error| error.to_string());
         assert!(got.contains(expect), "{changes}: {got}");
+    }
+}
+
+#[test]
+fn the_client_stands_in_for_a_missing_audience_on_request() {
+    let (private, public) = key("1");
+    // The claims, and whether they pass without and with the setting.
+    for (changes, expect) in [
+        (json!({"aud": null, "client_id": "skald"}), [false, true]),
+        (json!({"aud": null, "client_id": "other"}), [false, false]),
+        (json!({"aud": null}), [false, false]),
+        (json!({"aud": "other", "client_id": "skald"}), [false, false]),
+        (json!({"client_id": "other"}), [true, true]),
+    ] {
+        let token = sign(Algorithm::ES256, "1", &private, &claims(&changes));
+        let passes = [false, true].map(|client_id_as_audience| {
+            Provider { client_id_as_audience, ..provider() }.verify(&set_of(&public), &token, NOW).is_ok()
+        });
+        assert_eq!(passes, expect, "{changes}");
     }
 }

@@ -25,6 +25,12 @@ pub struct JwtConfig {
     pub issuer: String,
     /// Default empty. A token's `aud` claim must contain this value. It is required if `issuer` is set.
     pub audience: String,
+    /// Default `false`. If true, a token without an `aud` claim is accepted if its `client_id` claim equals `audience`,
+    /// as in the access tokens of Amazon Cognito.
+    pub client_id_as_audience: bool,
+    /// Default empty. A request that has this header logs in with the JWT in it, and its `Authorization` is ignored.
+    /// Grafana sends the ID token of its user in `X-ID-Token`.
+    pub token_header: String,
     /// Default empty. If set, a token's `azp` claim must have this value, which names the client that the token was
     /// issued to. Set it if several clients share the audience, as they do Keycloak's `account`.
     pub authorized_party: String,
@@ -62,6 +68,8 @@ impl Default for JwtConfig {
         Self {
             issuer: String::new(),
             audience: String::new(),
+            client_id_as_audience: false,
+            token_header: String::new(),
             authorized_party: String::new(),
             jwks_file: PathBuf::new(),
             jwks_url: String::new(),

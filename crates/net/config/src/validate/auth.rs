@@ -22,6 +22,10 @@ impl Config {
             "exactly one of auth.jwt.jwks_file and auth.jwt.jwks_url must be set",
         );
         check(jwt.jwks_url.is_empty() || is_url(&jwt.jwks_url), "auth.jwt.jwks_url must be a URL");
+        check(
+            jwt.token_header.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_')),
+            "auth.jwt.token_header must be the name of a header, such as X-ID-Token",
+        );
         let url_files = [&jwt.jwks_ca_file, &jwt.jwks_bearer_token_file];
         check(
             !jwt.jwks_url.is_empty() || url_files.iter().all(|path| path.as_os_str().is_empty()),

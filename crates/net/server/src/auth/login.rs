@@ -9,7 +9,7 @@ use std::{
 use arc_swap::ArcSwap;
 use axum::response::{IntoResponse, Response};
 use base64::{Engine, engine::general_purpose::STANDARD};
-use http::{HeaderMap, HeaderValue, header};
+use http::{HeaderMap, HeaderName, HeaderValue, header};
 use parking_lot::Mutex;
 use prometheus_client::metrics::{counter::Counter, family::Family};
 use skald_access::{
@@ -98,6 +98,8 @@ pub struct Logins {
     users: ArcSwap<Users>,
     passwords: Arc<Passwords>,
     provider: Option<Arc<Provider>>,
+    /// `auth.jwt.token_header`
+    token_header: Option<HeaderName>,
     ruler: Arc<User>,
     is_ruler: OnceLock<IsRuler>,
     failures: Family<[(&'static str, &'static str); 1], Counter>,
@@ -127,6 +129,8 @@ impl Logins {
             users: ArcSwap::default(),
             passwords: Arc::default(),
             provider: Provider::start(&config.jwt, &loaded, shutdown.clone()).await?,
+            // `Authorization` is read anyway, and may also hold a password.
+            token_header: config.jwt.token_header.parse().ok().filter(|name| *name != header::AUTHORIZATION),
             ruler: Arc::new(User::ruler()),
             is_ruler: OnceLock::new(),
             failures,
@@ -185,10 +189,17 @@ impl Logins {
         {
             return Ok(Login { user: Arc::clone(&self.ruler), proof: Proof::Ruler });
         }
+        // This includes tokens, since an authenticating proxy may add one to a browser's request.
+        if is_cross_site {
+            return Err(Denial::CrossSite);
+        }
+        if let Some(value) = self.token_header.as_ref().and_then(|name| headers.get(name)).filter(|v| !v.is_empty()) {
+            let text = value.to_str().map_err(|_| Denial::Token)?;
+            let with_scheme = text.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+            return self.bearer(with_scheme.map_or(text, |(_, token)| token).trim()).await;
+        }
         let sent = headers.get(header::AUTHORIZATION).map(|value| value.to_str().ok()?.split_once(' '));
         match sent {
-            // This includes tokens, since an authenticating proxy may add one to a browser's request.
-            _ if is_cross_site => Err(Denial::CrossSite),
             None => Err(Denial::Missing),
             Some(Some((scheme, token))) if scheme.eq_ignore_ascii_case("bearer") => self.bearer(token.trim()).await,
             Some(Some((scheme, pair))) if scheme.eq_ignore_ascii_case("basic") => self.basic(pair.trim(), client).await,

@@ -147,6 +147,7 @@ fn rules(config: JwtConfig) -> jwt::Provider {
     jwt::Provider {
         issuer: config.issuer,
         audience: config.audience,
+        client_id_as_audience: config.client_id_as_audience,
         authorized_party: config.authorized_party,
         name_claim: config.name_claim,
         groups_claim: config.groups_claim,

@@ -45,6 +45,7 @@ impl Fixture {
             .route("/loki/api/v1/labels", tenant.clone())
             .route("/loki/api/v1/push", tenant.clone())
             .route("/ruler/groups", tenant.clone())
+            .route("/mcp", tenant.clone())
             .route("/unlisted", tenant);
         server.mount(Mount { http, ..Mount::default() }).await;
         Ok(Self { server, metrics, client: reqwest::Client::new() })
@@ -259,4 +260,68 @@ async fn keys_may_be_in_a_file() {
     fs::write(&file, r#"{"keys": []}"#).unwrap();
     assert_eq!(tail.text().await.unwrap(), "Ended");
     assert!(send(fixture.get("/loki/api/v1/query").bearer_auth(sign("t", 600))).await.starts_with("401 "));
+}
+
+/// Starts a server that trusts the key `set`.
+async fn with_provider(set: &str, token_header: &str) -> (Fixture, tempfile::NamedTempFile) {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, set).unwrap();
+    let jwt = skald_config::JwtConfig {
+        issuer: "i".into(),
+        audience: "a".into(),
+        jwks_file: file.path().into(),
+        token_header: token_header.into(),
+        ..Default::default()
+    };
+    (Fixture::start(|config| config.auth.jwt = jwt).await.unwrap(), file)
+}
+
+#[tokio::test]
+async fn a_token_may_come_in_a_header_of_its_own() {
+    let (set, sign) = key("1");
+    let ((named, _file), (unnamed, _other_file)) =
+        (with_provider(&set, "X-ID-Token").await, with_provider(&set, "").await);
+    let query = |fixture: &Fixture, token: String| fixture.get("/loki/api/v1/query").header("x-id-token", token);
+    for (request, expect) in [
+        (query(&named, sign("t", 600)).bearer_auth("opaque"), "200 t{}"),
+        (query(&named, format!("Bearer {}", sign("t", 600))), "200 t{}"),
+        (query(&named, sign("t", -600)).bearer_auth(sign("u", 600)), "401 the token has expired"),
+        (query(&named, String::new()).bearer_auth(sign("u", 600)), "200 u{}"),
+        (query(&named, sign("t", 600)).header("sec-fetch-site", "cross-site"), "403 a browser's request"),
+        (named.get("/loki/api/v1/query").bearer_auth(sign("u", 600)), "200 u{}"),
+        (query(&unnamed, sign("t", 600)), "401 this server has users"),
+    ] {
+        let got = send(request).await;
+        assert!(got.starts_with(expect), "{got}, expected {expect}");
+    }
+}
+
+#[tokio::test]
+async fn assistants_learn_where_to_sign_in() {
+    const METADATA: &str = "/.well-known/oauth-protected-resource";
+    let (set, sign) = key("1");
+    let (fixture, _file) = with_provider(&set, "").await;
+    let (own, public) = (format!("http://{}{PREFIX}", fixture.server.http_addr()), format!("https://x:8443{PREFIX}"));
+    let proxied =
+        |path: &str| fixture.get(path).header("x-forwarded-host", "x:8443, y").header("x-forwarded-proto", "https");
+    let bearer =
+        |error: &str, url: &str| format!("Bearer realm=\"Skald\"{error}, resource_metadata=\"{url}{METADATA}/mcp\"");
+    for (request, expect) in [
+        (fixture.get("/mcp"), bearer("", &own)),
+        (proxied("/mcp").bearer_auth(sign("t", -600)), bearer(", error=\"invalid_token\"", &public)),
+        (fixture.get("/loki/api/v1/query"), "Basic realm=\"Skald\", charset=\"UTF-8\"".to_owned()),
+    ] {
+        let response = request.send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::UNAUTHORIZED);
+        assert_eq!(response.headers()["www-authenticate"], expect.as_str());
+    }
+    for (request, resource) in
+        [(fixture.get(METADATA), own.clone()), (proxied(&format!("{METADATA}/mcp")), format!("{public}/mcp"))]
+    {
+        let document: Value = request.send().await.unwrap().json().await.unwrap();
+        assert_eq!((&document["resource"], &document["authorization_servers"]), (&json!(resource), &json!(["i"])));
+    }
+    assert!(send(fixture.get(METADATA).header("x-forwarded-host", "a\"b")).await.starts_with("400 "));
+    let open = Fixture::start(|_| {}).await.unwrap();
+    assert!(send(open.get(METADATA)).await.starts_with("404 this server has no identity provider"));
 }
