@@ -8,7 +8,6 @@
 
 mod data;
 mod queries;
-mod response;
 
 use std::{
     collections::BTreeMap,
@@ -17,9 +16,9 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use skald_compare::Response;
 
 use self::queries::Case;
-pub(crate) use self::response::{Response, numbers_agree};
 
 #[derive(Args)]
 pub(crate) struct Options {

@@ -2,16 +2,14 @@
 
 use std::time::Duration;
 
+use skald_compare::Response;
 use skald_testkit::Service;
 
 use super::{
     contender::Contender,
     usage::{BUCKET_REQUESTS, BYTES_RECEIVED, BYTES_SENT, CPU_SECONDS},
 };
-use crate::{
-    compare::Response,
-    table::{head, number, row},
-};
+use crate::table::{head, number, row};
 
 /// Formats the figures of all clusters. The first is the baseline.
 pub(super) fn table(contenders: &[Contender]) -> String {

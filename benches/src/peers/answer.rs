@@ -7,7 +7,7 @@ use super::{
     address::Product,
     suite::{Check, Form},
 };
-use crate::compare::numbers_agree;
+use skald_compare::numbers_agree;
 
 pub(super) struct Answer {
     product: Product,

@@ -3,6 +3,8 @@
 
 mod backup;
 mod bucket;
+mod compare;
+mod delete;
 mod explore;
 mod import;
 mod push;
@@ -24,6 +26,8 @@ pub(crate) use bucket::{
     BucketArgs, BucketCommand, CatalogCommand, CatalogInspectArgs, CompactArgs, InspectArgs, RepairArgs,
     SegmentCommand, VerifyArgs,
 };
+pub(crate) use compare::CompareArgs;
+pub(crate) use delete::{DeleteCommand, DeleteCreateArgs};
 pub(crate) use explore::{DetectedFieldsArgs, FormatArgs, PatternsArgs, SeriesArgs, StatsArgs, UsageArgs, VolumeArgs};
 pub(crate) use import::{ImportCommand, ImportLokiArgs};
 pub(crate) use push::{PushArgs, TryRulesArgs};
@@ -65,6 +69,12 @@ pub(crate) struct Global {
     /// logcli's name for --color=always
     #[arg(long, global = true, hide = true)]
     pub(crate) colored_output: bool,
+    /// Print results as Loki's logcli does. Called by that name, the program also takes all of its flags
+    #[arg(long, global = true)]
+    pub(crate) logcli_output: bool,
+    /// Whether the result of `skaldctl login` is left unused.
+    #[arg(skip)]
+    pub(crate) ignores_saved_login: bool,
     /// Timezone of printed times, and of times given without an offset: Local, UTC or a name like Europe/Oslo
     #[arg(long, short = 'z', global = true, value_name = "ZONE", default_value = "Local")]
     pub(crate) timezone: String,
@@ -94,6 +104,9 @@ pub(crate) enum Command {
     Stats(StatsArgs),
     /// Show the log volume in bytes by label
     Volume(VolumeArgs),
+    /// Show the log volume over time, by default for each hour
+    #[command(alias = "volume_range")]
+    VolumeRange(VolumeArgs),
     /// List the fields detected in lines, or the values of one field
     DetectedFields(DetectedFieldsArgs),
     /// Show common patterns of lines, with the number of lines that match each
@@ -107,6 +120,11 @@ pub(crate) enum Command {
     Push(PushArgs),
     /// Show what the ingestion rules of a configuration make of sample lines; needs no server
     TryRules(TryRulesArgs),
+    /// Create, list or cancel delete requests
+    #[command(subcommand)]
+    Delete(DeleteCommand),
+    /// Send the queries of Loki's log or of Grafana's dashboards to Loki and to Skald, and compare the answers
+    Compare(CompareArgs),
     /// Show the members of a ring
     Ring(RingArgs),
     /// Preview the effect of retention periods

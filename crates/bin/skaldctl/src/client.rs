@@ -37,6 +37,8 @@ pub(crate) struct Client {
     base: Url,
     timeout: Duration,
     retries: u32,
+    /// The shortest and the longest delay between retries, as the user gave them.
+    delays: (Option<Duration>, Option<Duration>),
 }
 
 /// An error response.
@@ -78,7 +80,7 @@ impl Client {
     /// If the address or a header is invalid (usage errors), or a file named by an option is unusable.
     pub(crate) fn new(args: &ServerArgs) -> anyhow::Result<Self> {
         let headers = headers(args)?;
-        let http = access::tls(args, reqwest::Client::builder())?
+        let http = access::tls(args, with_proxy(args)?)?
             .user_agent(concat!("skaldctl/", env!("CARGO_PKG_VERSION")))
             .default_headers(headers)
             // Websockets start as HTTP/1.1, and sequential requests gain nothing from HTTP/2.
@@ -86,7 +88,8 @@ impl Client {
             .connect_timeout(args.timeout)
             .build()
             .context("cannot set up the HTTP client")?;
-        Ok(Self { http, base: base(&args.addr())?, timeout: args.timeout, retries: args.retries })
+        let delays = (args.min_backoff, args.max_backoff);
+        Ok(Self { http, base: base(&args.addr())?, timeout: args.timeout, retries: args.retries, delays })
     }
 
     /// Requests `path` and decodes the JSON response. Retries up to `--retries` times.
@@ -94,6 +97,16 @@ impl Client {
     /// # Errors
     /// If the server is unreachable, or returns an error ([`ServerError`]) or unexpected JSON.
     pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str, params: Params<'_>) -> anyhow::Result<T> {
+        let body = self.get_bytes(path, params).await?;
+        serde_json::from_slice(&body)
+            .with_context(|| format!("{} answered something else than expected: {}", self.base, excerpt(&body)))
+    }
+
+    /// Like [`Client::get`], but returns the body as it is.
+    ///
+    /// # Errors
+    /// If the server is unreachable or returns an error ([`ServerError`]).
+    pub(crate) async fn get_bytes(&self, path: &str, params: Params<'_>) -> anyhow::Result<Bytes> {
         let mut url = self.url(path);
         let request = match query_string(&params) {
             query if query.len() <= QUERY_STRING_BYTES_MAX => {
@@ -106,19 +119,17 @@ impl Client {
             }
         };
         let request = request.header(header::ACCEPT, "application/json").timeout(self.timeout);
-        let (mut retries, mut backoff) = (0, retry::backoff());
-        let body = loop {
+        let (mut retries, mut backoff) = (0, retry::backoff_within(self.delays.0, self.delays.1));
+        loop {
             let attempt = request.try_clone().expect("a body in memory can be sent again");
             match self.read(attempt).await {
                 Err(error) if retries < self.retries && !is_permanent(&error) => {
                     retries += 1;
                     backoff.sleep().await;
                 }
-                outcome => break outcome?,
+                outcome => return outcome,
             }
-        };
-        serde_json::from_slice(&body)
-            .with_context(|| format!("{} answered something else than expected: {}", self.base, excerpt(&body)))
+        }
     }
 
     /// Requests `path` and returns once the response begins. Its body has no timeout.
@@ -155,6 +166,14 @@ impl Client {
     pub(crate) async fn write(&self, method: Method, path: &str, body: String) -> anyhow::Result<()> {
         let request = self.http.request(method, self.url(path)).body(body).timeout(self.timeout);
         error_for_status(self.send(request).await?).await.map(|_| ())
+    }
+
+    /// Sends a request whose parameters are in the URL, and ignores the response body.
+    ///
+    /// # Errors
+    /// If the server is unreachable or returns an error ([`ServerError`]).
+    pub(crate) async fn call(&self, method: Method, path: &str, params: Params<'_>) -> anyhow::Result<()> {
+        self.write(method, &format!("{path}?{}", query_string(&params)), String::new()).await
     }
 
     /// Posts an empty body to `path` and returns the response as text. There is no timeout.
@@ -225,6 +244,17 @@ impl Client {
             root_cause(error.without_url()).context(context)
         })
     }
+}
+
+/// Begins a client that uses the chosen proxy.
+fn with_proxy(args: &ServerArgs) -> anyhow::Result<reqwest::ClientBuilder> {
+    let builder = reqwest::Client::builder();
+    let Some(url) = access::non_empty(&args.proxy_url) else {
+        return Ok(if args.ignores_proxy_variables { builder.no_proxy() } else { builder });
+    };
+    // The address may hold a password, so the message leaves it out.
+    let proxy = reqwest::Proxy::all(url).map_err(|_| anyhow!(Usage("--proxy-url is no address of a proxy".into())))?;
+    Ok(builder.proxy(proxy))
 }
 
 /// The innermost cause. The layers added by reqwest and hyper say only that something failed.
@@ -302,8 +332,18 @@ fn headers(args: &ServerArgs) -> anyhow::Result<HeaderMap> {
     if let Some(text) = access::authorization(args)? {
         let value =
             HeaderValue::from_str(&text).map_err(|_| usage("a bearer token is one line of ASCII".to_owned()))?;
+        let name = access::non_empty(&args.auth_header).unwrap_or("authorization");
+        let name: HeaderName =
+            name.parse().map_err(|_| usage(format!("--auth-header {name:?} is no name of a header")))?;
         // An explicit `--header` overrides credentials from the environment.
-        headers.entry(header::AUTHORIZATION).or_insert(value);
+        headers.entry(name).or_insert(value);
+    }
+    if let Some(tags) = access::non_empty(&args.query_tags) {
+        let value = HeaderValue::from_str(tags).map_err(|_| usage(format!("--query-tags {tags:?} is not one line")))?;
+        headers.insert("x-query-tags", value);
+    }
+    if args.nocache {
+        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     }
     Ok(headers)
 }

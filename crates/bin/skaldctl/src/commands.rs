@@ -3,6 +3,8 @@
 mod backup;
 mod bucket;
 mod catalog;
+mod compare;
+mod delete;
 mod detected_fields;
 mod export;
 mod format;
@@ -32,7 +34,7 @@ use crate::{
 
 /// Runs the command of `cli`.
 pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
-    if !matches!(cli.command, Command::Login | Command::Logout) {
+    if !matches!(cli.command, Command::Login | Command::Logout) && !cli.global.ignores_saved_login {
         let needs_user = cli.needs_user();
         login::apply_saved(&mut cli.global.server, needs_user)?;
     }
@@ -46,6 +48,9 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::Series(args) => series::run(&session, &args).await,
         Command::Stats(args) => stats::run(&session, &args).await,
         Command::Volume(args) => volume::run(&session, &args).await,
+        Command::VolumeRange(args) => volume::run_range(&session, args).await,
+        Command::Delete(command) => delete::run(&session, &command).await,
+        Command::Compare(args) => compare::run(&session, &cli.global.server, &args).await,
         Command::DetectedFields(args) => detected_fields::run(&session, &args).await,
         Command::Patterns(args) => patterns::run(&session, &args).await,
         Command::Usage(args) => usage::run(&session, &args).await,

@@ -8,6 +8,7 @@
 //! - `session`: the state shared by all commands.
 //! - `client`, with `access`, `params`, `response` and `retry`: all HTTP.
 //! - `bucket`, `secret`: direct access to buckets, and prompts for passwords.
+//! - `logcli`: the command line when the program is called by that name.
 //! - `cli`: the options of each command.
 //! - `values`: the types and parsers of option values.
 //! - `time`, `error`, `terminal`: timestamps, exit statuses, and the escaping of all output.
@@ -15,6 +16,7 @@
 //! Results go to stdout and all other messages to stderr, so that pipes carry only data.
 //!
 //! Exit status: 0 for success, 1 for an error, 2 for wrong usage. A reader that closes the pipe early is not an error.
+//! Under the name `logcli`, every failure is 1.
 
 mod access;
 mod bucket;
@@ -23,6 +25,7 @@ mod client;
 mod commands;
 mod error;
 mod input;
+mod logcli;
 mod notes;
 mod output;
 mod paging;
@@ -47,10 +50,14 @@ use crate::cli::Cli;
 fn main() -> ExitCode {
     // This fails only if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let cli = Cli::parse();
-    match run(cli) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => error::report(&failure),
+    let is_logcli = logcli::is_own_name();
+    let outcome = match is_logcli {
+        true => logcli::parse(std::env::args_os()).and_then(|cli| cli.map_or(Ok(()), run)),
+        false => run(Cli::parse()),
+    };
+    match outcome.map_or_else(|failure| error::report(&failure), |()| ExitCode::SUCCESS) {
+        status if is_logcli && status != ExitCode::SUCCESS => ExitCode::FAILURE,
+        status => status,
     }
 }
 

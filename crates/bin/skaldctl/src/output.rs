@@ -5,7 +5,7 @@
 
 mod default;
 mod jsonl;
-
+mod logcli;
 mod raw;
 
 use std::io::{self, BufWriter, Stdout, Write};
@@ -54,6 +54,8 @@ impl LabelView {
 /// Prints results to `out`.
 pub(crate) struct Printer<W: Write> {
     mode: Mode,
+    /// Whether each mode looks as it does in `logcli`.
+    is_logcli: bool,
     palette: Palette,
     zone: TimeZone,
     time_format: Option<TimestampFormat>,
@@ -82,12 +84,22 @@ impl<W: Write> Printer<W> {
             length_min: args.labels_length,
         };
         let plain = Self::new(session.mode, session.palette, session.zone.clone(), view, out);
-        Self { time_format: session.time_format, ..plain }
+        Self { time_format: session.time_format, is_logcli: session.is_logcli, ..plain }
     }
 
     /// A printer with the default timestamp format.
     pub(crate) fn new(mode: Mode, palette: Palette, zone: TimeZone, view: LabelView, out: W) -> Self {
-        Self { mode, palette, zone, time_format: None, view, common: Labels::empty(), labels_width: 0, out }
+        Self {
+            mode,
+            is_logcli: false,
+            palette,
+            zone,
+            time_format: None,
+            view,
+            common: Labels::empty(),
+            labels_width: 0,
+            out,
+        }
     }
 
     /// Returns the writer.
@@ -102,8 +114,14 @@ impl<W: Write> Printer<W> {
     /// If writing fails.
     pub(crate) fn page(&mut self, lines: &[Line]) -> io::Result<Option<Labels>> {
         let mut changed = None;
-        if self.mode == Mode::Default && !self.view.hidden && !self.view.common && !lines.is_empty() {
-            let common = common(lines);
+        let omits_common = self.mode == Mode::Default || (self.mode == Mode::Jsonl && self.is_logcli);
+        if omits_common && !self.view.hidden && !self.view.common && !lines.is_empty() {
+            let mut common = common(lines);
+            if self.is_logcli {
+                // It prints a label that `--include-label` names, even if all lines have it.
+                common =
+                    Labels::from_pairs(common.iter().filter(|(name, _)| !self.view.include.iter().any(|i| i == name)));
+            }
             if common != self.common {
                 changed = Some(self.view.select(&common, &Labels::empty()));
                 self.common = common;
@@ -127,6 +145,7 @@ impl<W: Write> Printer<W> {
     /// If writing fails, or for [`QueryResult::Streams`], whose lines must be sorted first.
     pub(crate) fn metric(&mut self, result: &QueryResult) -> io::Result<()> {
         match self.mode {
+            _ if self.is_logcli => logcli::metric(&mut self.out, result),
             Mode::Default => default::metric(&mut self.out, &self.palette, &self.zone, result),
             Mode::Raw => raw::metric(&mut self.out, result),
             Mode::Jsonl => jsonl::metric(&mut self.out, result),
@@ -143,12 +162,14 @@ impl<W: Write> Printer<W> {
                     false => lines.iter().map(|l| self.view.select(&l.labels, &self.common).to_string()).collect(),
                 };
                 let longest = labels.iter().map(|text| text.chars().count()).max().unwrap_or(0);
-                self.labels_width = self.labels_width.max(longest).max(self.view.length_min);
+                let earlier = if self.is_logcli { 0 } else { self.labels_width };
+                self.labels_width = earlier.max(longest).max(self.view.length_min);
                 let columns = default::Columns {
                     width: self.labels_width,
                     palette: &self.palette,
                     zone: &self.zone,
                     time_format: self.time_format,
+                    trims: self.is_logcli,
                 };
                 for (i, line) in lines.iter().enumerate() {
                     columns.line(&mut self.out, line, labels.get(i).map(String::as_str))?;
@@ -156,8 +177,11 @@ impl<W: Write> Printer<W> {
             }
             Mode::Raw => lines.iter().try_for_each(|line| raw::line(&mut self.out, line))?,
             Mode::Jsonl => lines.iter().try_for_each(|line| {
-                let labels = (!self.view.hidden).then(|| self.view.select(&line.labels, &Labels::empty()));
-                jsonl::line(&mut self.out, &self.zone, line, labels.as_ref())
+                let labels = (!self.view.hidden).then(|| self.view.select(&line.labels, &self.common));
+                match self.is_logcli {
+                    true => jsonl::line(&mut logcli::HtmlSafe(&mut self.out), &self.zone, line, labels.as_ref()),
+                    false => jsonl::line(&mut self.out, &self.zone, line, labels.as_ref()),
+                }
             })?,
         }
         self.out.flush()

@@ -14,6 +14,13 @@ pub(crate) fn backoff() -> Backoff {
     Backoff::new(DELAY_MIN, DELAY_MAX)
 }
 
+/// The backoff between the user's bounds. One that is absent or zero has its default.
+pub(crate) fn backoff_within(min: Option<Duration>, max: Option<Duration>) -> Backoff {
+    let [min, max] = [min, max].map(|bound| bound.filter(|bound| !bound.is_zero()));
+    let min = min.unwrap_or(DELAY_MIN);
+    Backoff::new(min, max.unwrap_or(DELAY_MAX).max(min))
+}
+
 /// The next delay of `backoff`, extended to the server's `Retry-After` if that is longer.
 pub(crate) fn next_delay(backoff: &mut Backoff, retry_after: Option<Duration>) -> Duration {
     backoff.next_delay().max(retry_after.unwrap_or_default()).min(DELAY_MAX)

@@ -25,6 +25,8 @@ pub(crate) struct Session {
     pub(crate) notes: Notes,
     /// Output mode.
     pub(crate) mode: Mode,
+    /// Whether results are printed as `logcli` does.
+    pub(crate) is_logcli: bool,
     /// Colours of stdout.
     pub(crate) palette: Palette,
     /// Timestamp format of the default output; `None` for RFC 3339 with milliseconds.
@@ -56,7 +58,8 @@ impl Session {
             notes: Notes { quiet: global.quiet },
             mode: global.output,
             palette: Palette::new(coloured),
-            time_format: global.output_timestamp_format,
+            is_logcli: global.logcli_output,
+            time_format: global.output_timestamp_format.or(global.logcli_output.then_some(TimestampFormat::Rfc3339)),
             stdin: global.stdin,
             stats: global.stats,
             zone: zone(&global.timezone)?,

@@ -59,6 +59,33 @@ pub(crate) struct ServerArgs {
         hide_env_values = true
     )]
     pub(crate) retries: u32,
+    /// Seconds before the first retry of a query; 0 for half a second
+    #[arg(long, global = true, value_name = "SECONDS", env = "LOKI_CLIENT_MIN_BACKOFF", hide_env_values = true, value_parser = parse_backoff)]
+    pub(crate) min_backoff: Option<Duration>,
+    /// Most seconds between two retries of a query; 0 for 30
+    #[arg(long, global = true, value_name = "SECONDS", env = "LOKI_CLIENT_MAX_BACKOFF", hide_env_values = true, value_parser = parse_backoff)]
+    pub(crate) max_backoff: Option<Duration>,
+    /// The header that carries the credentials [default: Authorization]
+    #[arg(long, global = true, value_name = "NAME", env = "LOKI_AUTH_HEADER", hide_env_values = true)]
+    pub(crate) auth_header: Option<String>,
+    /// Tags of queries, sent as X-Query-Tags
+    #[arg(long, global = true, value_name = "TEXT", env = "LOKI_QUERY_TAGS", hide_env_values = true)]
+    pub(crate) query_tags: Option<String>,
+    /// Ask for results that do not come from a cache
+    #[arg(long, global = true, env = "LOKI_NO_CACHE", hide_env_values = true, value_parser = FalseyValueParser::new())]
+    pub(crate) nocache: bool,
+    /// A proxy for all requests
+    #[arg(long, global = true, value_name = "URL", env = "LOKI_HTTP_PROXY_URL", hide_env_values = true)]
+    pub(crate) proxy_url: Option<String>,
+    /// Use HTTP_PROXY and HTTPS_PROXY also when called as logcli
+    #[arg(long, global = true, hide = true, env = "LOKI_ENV_PROXY", value_parser = FalseyValueParser::new())]
+    pub(crate) envproxy: bool,
+    /// Whether `HTTP_PROXY` and `HTTPS_PROXY` are left unused.
+    #[arg(skip)]
+    pub(crate) ignores_proxy_variables: bool,
+    /// Has no effect, since compressed responses are always accepted
+    #[arg(long = "compress", global = true, hide = true)]
+    pub(crate) _compress: bool,
 }
 
 impl ServerArgs {
@@ -76,6 +103,10 @@ impl ServerArgs {
     pub(crate) fn org_id(&self) -> Option<String> {
         option_or_env(&self.org_id, &["SKALD_ORG_ID", "LOKI_ORG_ID"])
     }
+}
+
+fn parse_backoff(text: &str) -> Result<Duration, String> {
+    if text.is_empty() { Ok(Duration::ZERO) } else { values::parse_duration(text) }
 }
 
 fn option_or_env(option: &Option<String>, names: &[&str]) -> Option<String> {

@@ -53,6 +53,12 @@ pub(crate) async fn run(session: &Session, args: &DetectedFieldsArgs) -> anyhow:
         Some(field) => format!("loki/api/v1/detected_field/{}/values", path_segment(field)),
         None => "loki/api/v1/detected_fields".to_owned(),
     };
+    if session.is_logcli && session.mode == Mode::Raw {
+        let body = session.client.get_bytes(&path, params).await?;
+        return Ok(terminal::stdout()
+            .write_all(&[body.trim_ascii_end(), b"\n"].concat())
+            .map_err(mark_closed_output)?);
+    }
     let found: Detected = session.client.get(&path, params).await?;
     session.report(&found.warnings, None);
     let mut fields = found.fields.unwrap_or_default();
@@ -61,6 +67,7 @@ pub(crate) async fn run(session: &Session, args: &DetectedFieldsArgs) -> anyhow:
     values.sort_unstable();
     let text = match session.mode {
         _ if args.field.is_some() => values.iter().map(|value| format!("{value}\n")).collect(),
+        _ if session.is_logcli => fields.iter().map(logcli_line).collect(),
         Mode::Default => render_table(&fields, session.palette.heading()),
         Mode::Raw => fields.iter().map(|field| format!("{}\n", field.label)).collect(),
         Mode::Jsonl => {
@@ -70,6 +77,10 @@ pub(crate) async fn run(session: &Session, args: &DetectedFieldsArgs) -> anyhow:
     };
     terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
     Ok(())
+}
+
+fn logcli_line(field: &Field) -> String {
+    format!("label: {}\t\ttype: {}\t\tcardinality: {}\n", field.label, field.kind, field.cardinality)
 }
 
 fn render_table(fields: &[Field], heading: Style) -> String {

@@ -1,4 +1,4 @@
-//! `format`: has the server format a query.
+//! `format`: has the server format a query. For the output of `logcli`, which needs no server, it does so itself.
 
 use std::io::{self, Read, Write};
 
@@ -26,6 +26,15 @@ pub(crate) async fn run(session: &Session, args: &FormatArgs) -> anyhow::Result<
         query.clear();
         io::stdin().read_to_string(&mut query).context("cannot read stdin")?;
     }
+    let text = match session.is_logcli {
+        true => skald_logql::pretty(&skald_logql::parse(query.trim_start_matches('\u{feff}'))?),
+        false => ask_server(session, query).await?,
+    };
+    terminal::stdout().write_all(format!("{text}\n").as_bytes()).map_err(mark_closed_output)?;
+    Ok(())
+}
+
+async fn ask_server(session: &Session, query: String) -> anyhow::Result<String> {
     let response: Envelope<String> =
         session.client.get("loki/api/v1/format_query", vec![("query", query)]).await.map_err(|error| {
             let bad_request =
@@ -35,6 +44,5 @@ pub(crate) async fn run(session: &Session, args: &FormatArgs) -> anyhow::Result<
                 None => error,
             }
         })?;
-    terminal::stdout().write_all(format!("{}\n", response.data).as_bytes()).map_err(mark_closed_output)?;
-    Ok(())
+    Ok(response.data)
 }

@@ -33,7 +33,9 @@ pub(crate) async fn run(session: &Session, args: &SeriesArgs) -> anyhow::Result<
     let response: Envelope<Vec<Stream>> = session.client.get("loki/api/v1/series", params).await?;
     let streams: BTreeSet<Labels> = response.data.into_iter().map(|stream| stream.0).collect();
     let text = match args.analyze_labels {
-        true => analysis(&streams, session.palette.heading()),
+        true => {
+            analysis(&streams, session.palette.heading(), if session.is_logcli { Align::Left } else { Align::Right })
+        }
         false => {
             let style = |labels: &Labels| session.palette.stream(labels);
             streams.iter().map(|l| format!("{}{l}{:#}\n", style(l), style(l))).collect()
@@ -44,7 +46,7 @@ pub(crate) async fn run(session: &Session, args: &SeriesArgs) -> anyhow::Result<
 }
 
 /// A table of the labels, highest cardinality first, since those multiply the streams.
-fn analysis(streams: &BTreeSet<Labels>, heading: Style) -> String {
+fn analysis(streams: &BTreeSet<Labels>, heading: Style, numbers: Align) -> String {
     let mut by_name: BTreeMap<&str, (BTreeSet<&str>, usize)> = BTreeMap::new();
     for (name, value) in streams.iter().flat_map(Labels::iter) {
         let (values, found) = by_name.entry(name).or_default();
@@ -54,7 +56,7 @@ fn analysis(streams: &BTreeSet<Labels>, heading: Style) -> String {
     let mut labels: Vec<(&str, usize, usize)> =
         by_name.into_iter().map(|(name, (values, found))| (name, values.len(), found)).collect();
     labels.sort_by_key(|&(name, values, _)| (std::cmp::Reverse(values), name));
-    let headings = [("Label Name", Align::Left), ("Unique Values", Align::Right), ("Found In Streams", Align::Right)];
+    let headings = [("Label Name", Align::Left), ("Unique Values", numbers), ("Found In Streams", numbers)];
     let plain = |text: String| (text, Style::new());
     let row = |&(name, values, found): &(&str, usize, usize)| {
         vec![plain(name.to_owned()), plain(values.to_string()), plain(found.to_string())]
@@ -73,7 +75,7 @@ mod tests {
         let of = |pairs: &[(&str, &str)]| Labels::from_pairs(pairs.iter().copied());
         let streams = [of(&[("app", "x"), ("pod", "1")]), of(&[("app", "x"), ("pod", "2")]), of(&[("app", "x")])];
         assert_eq!(
-            analysis(&streams.into(), Style::new()),
+            analysis(&streams.into(), Style::new(), Align::Right),
             "Total Streams:  3\nUnique Labels:  2\n\n\
              Label Name  Unique Values  Found In Streams\n\
              pod                     2                 2\n\

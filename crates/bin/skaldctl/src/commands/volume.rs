@@ -1,6 +1,6 @@
 //! `volume`: shows bytes of lines by label, in total or over time.
 
-use std::io::Write;
+use std::{io::Write, time::Duration};
 
 use anstyle::Style;
 
@@ -15,6 +15,17 @@ use crate::{
     terminal,
     values::Mode,
 };
+
+/// Step of `volume-range`, unless one is given.
+const STEP_DEFAULT: Duration = Duration::from_secs(3600);
+
+/// Runs `volume-range`.
+///
+/// # Errors
+/// If a request fails, or writing to stdout fails.
+pub(crate) async fn run_range(session: &Session, args: VolumeArgs) -> anyhow::Result<()> {
+    run(session, &VolumeArgs { step: args.step.or(Some(STEP_DEFAULT)), ..args }).await
+}
 
 /// Runs `volume`.
 ///
@@ -40,7 +51,7 @@ pub(crate) async fn run(session: &Session, args: &VolumeArgs) -> anyhow::Result<
     let response: Envelope<QueryData> = session.client.get(path, params).await?;
     session.report(&response.warnings, response.data.stats.as_ref());
     match &response.data.result {
-        QueryResult::Vector(samples) if session.mode == Mode::Default => {
+        QueryResult::Vector(samples) if session.mode == Mode::Default && !session.is_logcli => {
             let text = text(session, samples);
             terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
         }

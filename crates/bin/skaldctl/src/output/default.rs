@@ -21,6 +21,8 @@ pub(super) struct Columns<'a> {
     pub(super) zone: &'a TimeZone,
     /// `None`: RFC 3339 with milliseconds.
     pub(super) time_format: Option<TimestampFormat>,
+    /// Whether a line loses all white space around it, and not only its line break.
+    pub(super) trims: bool,
 }
 
 impl Columns<'_> {
@@ -36,7 +38,8 @@ impl Columns<'_> {
             let style = self.palette.stream(&line.labels);
             write!(out, "{style}{labels:<width$}{style:#} ", width = self.width)?;
         }
-        writeln!(out, "{}", line.line.strip_suffix('\n').unwrap_or(&line.line))
+        let text = if self.trims { line.line.trim() } else { line.line.strip_suffix('\n').unwrap_or(&line.line) };
+        writeln!(out, "{text}")
     }
 }
 

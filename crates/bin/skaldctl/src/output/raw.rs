@@ -1,4 +1,4 @@
-//! The `raw` mode: bare lines, and metrics as the server's JSON, indented as scripts written for `logcli` expect.
+//! The `raw` mode: bare lines, and metrics as the server's JSON, indented.
 
 use std::io::{self, Write};
 
@@ -12,6 +12,12 @@ pub(super) fn line(out: &mut impl Write, line: &Line) -> io::Result<()> {
 
 /// Prints the `result` member of the response.
 pub(super) fn metric(out: &mut impl Write, result: &QueryResult) -> io::Result<()> {
+    metric_json(out, result)?;
+    writeln!(out)
+}
+
+/// Like [`metric`], without a final line break.
+pub(super) fn metric_json(out: &mut impl Write, result: &QueryResult) -> io::Result<()> {
     let json: serde_json::Value = match result {
         QueryResult::Streams(_) => return Err(io::Error::other("lines are no series")),
         QueryResult::Matrix(all) => all.iter().map(|s| series_json(&s.metric, &s.values, false)).collect(),
@@ -20,6 +26,5 @@ pub(super) fn metric(out: &mut impl Write, result: &QueryResult) -> io::Result<(
         }
         QueryResult::Scalar(point) => point_json(point),
     };
-    serde_json::to_writer_pretty(&mut *out, &json)?;
-    writeln!(out)
+    Ok(serde_json::to_writer_pretty(out, &json)?)
 }

@@ -3,8 +3,10 @@
 
 mod buckets;
 mod command_line;
+mod comparing;
 mod exploring;
 mod importing;
+mod logcli;
 mod pushing;
 mod querying;
 mod support;

@@ -12,7 +12,7 @@ use jiff::tz::TimeZone;
 
 use crate::{
     cli::{OutputArgs, PartsArgs, QueryArgs},
-    error::mark_closed_output,
+    error::{Usage, mark_closed_output},
     output::Printer,
     session::Session,
     terminal,
@@ -25,10 +25,16 @@ use crate::{
 /// If a request fails, or writing to a file or stdout fails.
 pub(crate) async fn run(session: &Session, args: &QueryArgs, range: Range) -> anyhow::Result<()> {
     let PartsArgs { part_path_prefix: prefix, merge_parts, keep_parts, .. } = &args.parts;
-    let parts = stream::iter(split(range, &args.parts, args.forward));
+    anyhow::ensure!(!args.parts.parallel_duration.is_zero(), Usage("--parallel-duration must not be 0".into()));
+    // With one worker, `logcli` writes the result of an ordinary query into one file.
+    let (parts, limit) = match session.is_logcli && args.parts.parallel_max_workers.get() == 1 {
+        true => (vec![range], args.limit),
+        false => (split(range, &args.parts, args.forward), 0),
+    };
+    let parts = stream::iter(parts);
     let read = parts.map(|part| async move {
         let file = prefix.as_ref().map(|prefix| part_file(prefix, part));
-        anyhow::Ok((read(session, args, part, file.as_deref()).await?, file))
+        anyhow::Ok((read(session, args, part, limit, file.as_deref()).await?, file))
     });
     let mut read = read.buffered(args.parts.parallel_max_workers.get());
     while let Some((text, file)) = read.try_next().await? {
@@ -43,14 +49,21 @@ pub(crate) async fn run(session: &Session, args: &QueryArgs, range: Range) -> an
 }
 
 /// Returns the text of one part, reusing its file if that exists.
-async fn read(session: &Session, args: &QueryArgs, part: Range, file: Option<&Path>) -> anyhow::Result<Vec<u8>> {
+async fn read(
+    session: &Session,
+    args: &QueryArgs,
+    part: Range,
+    limit: u64,
+    file: Option<&Path>,
+) -> anyhow::Result<Vec<u8>> {
     if let Some(file) = file.filter(|file| file.exists() && !args.parts.overwrite_completed_parts) {
         return fs::read(file).with_context(|| format!("cannot read {}", file.display()));
     }
-    // Common labels can differ between parts, so every line gets all its labels.
-    let output = OutputArgs { include_common_labels: true, ..args.output.clone() };
+    // Common labels can differ between parts, so every line gets all its labels, except in the output of `logcli`.
+    let include_common_labels = args.output.include_common_labels || !session.is_logcli;
+    let output = OutputArgs { include_common_labels, ..args.output.clone() };
     let mut printer = Printer::with_options(session, &output, Vec::new());
-    super::print_pages(session, args, part, 0, &mut printer).await?;
+    super::print_pages(session, args, part, limit, &mut printer).await?;
     let text = printer.into_inner();
     if let Some(file) = file {
         // Renaming ensures that a file with the final name is complete.

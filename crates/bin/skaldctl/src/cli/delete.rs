@@ -1,0 +1,34 @@
+//! Options of `delete`.
+
+use clap::{Args, Subcommand};
+
+use super::RangeArgs;
+
+/// Subcommands of `delete`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum DeleteCommand {
+    /// Delete the lines of a log query in a range, including its end
+    Create(DeleteCreateArgs),
+    /// List the tenant's delete requests
+    List,
+    /// Cancel a request that has not been carried out
+    Cancel {
+        /// The request's ID, from `delete list`
+        #[arg(long, value_name = "ID")]
+        request_id: String,
+        /// Also cancel it after the cancel period, or when it is partly done
+        #[arg(long)]
+        force: bool,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DeleteCreateArgs {
+    /// For example '{app="shop"} |= "password"'
+    pub(crate) query: String,
+    /// Longest part into which Loki splits the request
+    #[arg(long, value_name = "DURATION")]
+    pub(crate) max_interval: Option<String>,
+    #[command(flatten)]
+    pub(crate) range: RangeArgs,
+}

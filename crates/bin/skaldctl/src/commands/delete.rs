@@ -1,0 +1,68 @@
+//! `delete`: creates, lists and cancels delete requests.
+
+use std::{io::Write, time::Duration};
+
+use jiff::tz::TimeZone;
+use reqwest::Method;
+use serde_json::Value;
+
+use crate::{
+    cli::{DeleteCommand, DeleteCreateArgs},
+    error::mark_closed_output,
+    session::Session,
+    terminal,
+    time::rfc3339_nanos,
+    values::{Mode, Moment, TimestampFormat},
+};
+
+const PATH: &str = "loki/api/v1/delete";
+
+/// Runs `delete`.
+///
+/// # Errors
+/// If a request fails, or writing to stdout fails.
+pub(crate) async fn run(session: &Session, command: &DeleteCommand) -> anyhow::Result<()> {
+    match command {
+        DeleteCommand::Create(args) => create(session, args).await,
+        DeleteCommand::List => list(session).await,
+        DeleteCommand::Cancel { request_id, force } => {
+            let mut params = vec![("request_id", request_id.clone())];
+            params.extend(force.then(|| ("force", "true".to_owned())));
+            session.client.call(Method::DELETE, PATH, params).await?;
+            session.notes.print(&format!("the delete request {request_id} is cancelled"));
+            Ok(())
+        }
+    }
+}
+
+async fn create(session: &Session, args: &DeleteCreateArgs) -> anyhow::Result<()> {
+    let range = args.range.resolve(session.now, &session.zone)?;
+    let [start, end] = [range.start, range.end].map(|nanos| rfc3339_nanos(nanos, &TimeZone::UTC));
+    let mut params = vec![("query", args.query.clone()), ("start", start.clone())];
+    // The server refuses an end in its future, so the present is left to its own clock.
+    params.extend((args.range.to != Moment::BeforeNow(Duration::ZERO)).then(|| ("end", end.clone())));
+    params.extend(args.max_interval.iter().filter(|text| !text.is_empty()).map(|text| ("max_interval", text.clone())));
+    session.client.call(Method::POST, PATH, params).await?;
+    session.notes.print(&format!("a delete request from {start} to {end} is created"));
+    Ok(())
+}
+
+async fn list(session: &Session) -> anyhow::Result<()> {
+    let requests: Option<Vec<Value>> = session.client.get(PATH, Vec::new()).await?;
+    let requests = requests.unwrap_or_default();
+    let text: String = match session.mode {
+        Mode::Default => requests.iter().map(|request| describe(request, &session.zone)).collect(),
+        Mode::Jsonl if !session.is_logcli => requests.iter().map(|request| format!("{request}\n")).collect(),
+        Mode::Jsonl | Mode::Raw => format!("{:#}\n", Value::Array(requests)),
+    };
+    Ok(terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
+}
+
+fn describe(request: &Value, zone: &TimeZone) -> String {
+    let [id, query, status] = ["request_id", "query", "status"].map(|name| request[name].as_str().unwrap_or_default());
+    let [start, end] = ["start_time", "end_time"].map(|name| {
+        let seconds = request[name].as_f64().unwrap_or_default() as i64;
+        TimestampFormat::Rfc3339.show(seconds.saturating_mul(1_000_000_000), zone)
+    });
+    format!("Request ID: {id}\nQuery: {query}\nStart Time: {start}\nEnd Time: {end}\nStatus: {status}\n---\n")
+}
