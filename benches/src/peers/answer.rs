@@ -2,12 +2,12 @@
 
 use anyhow::{Context, Result};
 use serde_json::{Map, Value};
+use skald_compare::numbers_agree;
 
 use super::{
     address::Product,
     suite::{Check, Form},
 };
-use skald_compare::numbers_agree;
 
 pub(super) struct Answer {
     product: Product,

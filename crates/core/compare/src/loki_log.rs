@@ -56,7 +56,7 @@ impl LokiLog {
         Self { range, keeps_times, found: HashMap::new(), has_frontend: false, lines_read: 0, lines_left_out: 0 }
     }
 
-    /// Reads the line `number` of `file`. Returns whether it is about a log query or a metric query.
+    /// Reads the line `number` of `file`. Returns whether it has a log query or a metric query.
     pub fn add(&mut self, line: &str, file: &str, number: usize) -> bool {
         if !line.contains("range_type") && !line.contains("executing query") {
             return false;
@@ -69,7 +69,7 @@ impl LokiLog {
         }
         if text("query").trim().is_empty() {
             self.lines_left_out += 1;
-            return true;
+            return false;
         }
         let query = self.query(&fields, kind == "instant", format!("{file}:{number}"));
         let is_of_frontend = text("component") == "frontend" || text("caller").starts_with("roundtrip.go");
