@@ -24,10 +24,6 @@ const BATCHES_MAX: usize = 1024;
 const QUEUED_BYTES_MAX: u64 = 4 << 20;
 /// Bytes that a queue accepts even while memory is short. Reading them with a query would take more.
 const SMALL_QUEUE_BYTES: u64 = 16 << 10;
-/// Maximum number of dropped rows that one part identifies. A message to the client lists no more.
-pub(crate) const DROPPED_ROWS_MAX: usize = 1000;
-/// Maximum size of the dropped batches that are kept to identify their rows.
-const DROPPED_BYTES_MAX: usize = 1 << 20;
 
 struct Listener {
     matchers: Vec<Matcher>,
@@ -81,20 +77,12 @@ impl Backlog {
 pub(crate) struct Dropped {
     pub(crate) rows: u64,
     pub(crate) span: Option<pb::RowSpan>,
-    /// The first dropped batches, kept until they reach [`DROPPED_ROWS_MAX`] rows or [`DROPPED_BYTES_MAX`].
-    pub(crate) batches: Vec<StreamBatch>,
-    bytes: usize,
 }
 
 impl Dropped {
-    pub(crate) fn add(&mut self, batch: StreamBatch) {
-        self.widen_span(&batch);
-        let earlier_rows = self.rows;
+    pub(crate) fn add(&mut self, batch: &StreamBatch) {
+        self.widen_span(batch);
         self.rows += batch.len() as u64;
-        if earlier_rows < DROPPED_ROWS_MAX as u64 && self.bytes + batch.bytes().len() <= DROPPED_BYTES_MAX {
-            self.bytes += batch.bytes().len();
-            self.batches.push(batch);
-        }
     }
 
     fn widen_span(&mut self, batch: &StreamBatch) {
@@ -141,7 +129,7 @@ impl Listeners {
                 }
                 if !listener.batches.is_closed() {
                     self.metrics.tail_dropped.inc_by(batch.len() as u64);
-                    listener.backlog.dropped.lock().add(batch.clone());
+                    listener.backlog.dropped.lock().add(batch);
                 }
             }
         }

@@ -6,11 +6,11 @@ use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql::{Matcher, Pipeline, demoted, parse_log_selector_allow_empty};
 use skald_model::{Rows, StreamBatch, TenantId, Timestamp};
 use skald_server::Workers;
-use skald_wire::{RpcError, api::RpcStream, labels_to_bytes, pb};
+use skald_wire::{RpcError, api::RpcStream, pb};
 use tokio::time::{Instant, timeout};
 
 use crate::{
-    listeners::{DROPPED_ROWS_MAX, Dropped, Listeners, Subscription},
+    listeners::{Dropped, Listeners, Subscription},
     read::{EncodedParts, on_worker, select_rows},
 };
 
@@ -79,7 +79,7 @@ impl Tail {
         let mut ready = Vec::new();
         if !batches.is_empty() || lost.rows > 0 {
             let workers = self.workers.clone();
-            (ready, self) = on_worker(&workers, move |_| Ok((self.encode(batches, lost)?, self))).await?;
+            (ready, self) = on_worker(&workers, move |_| Ok((self.encode(&batches, lost)?, self))).await?;
         }
         if ready.is_empty() && self.reported.elapsed() >= IDLE_PERIOD {
             ready.push(pb::TailPart::default());
@@ -92,13 +92,13 @@ impl Tail {
     }
 
     /// Returns the parts for `batches`. Without memory to keep them, it reports their rows as dropped.
-    fn encode(&mut self, batches: Vec<StreamBatch>, mut lost: Dropped) -> Result<Vec<pb::TailPart>, RpcError> {
-        let ready = parts(&batches, &lost, &mut self.filter)?;
+    fn encode(&mut self, batches: &[StreamBatch], mut lost: Dropped) -> Result<Vec<pb::TailPart>, RpcError> {
+        let ready = parts(batches, &lost, &mut self.filter)?;
         let bytes: usize = ready.iter().map(|part| part.rows.len()).sum();
         if bytes <= SMALL_PART_BYTES || self.subscription.outgoing.hold_if_free(bytes as u64) {
             return Ok(ready);
         }
-        batches.into_iter().for_each(|batch| lost.add(batch));
+        batches.iter().for_each(|batch| lost.add(batch));
         Ok(vec![pb::TailPart { dropped: lost.rows, dropped_span: lost.span, ..pb::TailPart::default() }])
     }
 
@@ -123,26 +123,11 @@ impl Tail {
     }
 }
 
-/// Filters the new and the dropped rows and encodes them as parts.
+/// Filters the rows of `batches` and encodes them as parts. The first one reports the `lost` rows.
 fn parts(batches: &[StreamBatch], lost: &Dropped, filter: &mut Filter) -> Result<Vec<pb::TailPart>, RpcError> {
-    let mut scratch = Vec::new();
-    let mut selected = |batches: &[StreamBatch]| {
-        let matching = batches.iter().filter(|batch| demoted::may_match(&filter.matchers, batch.labels()));
-        let rows: Rows = matching.map(StreamBatch::rows).collect();
-        select_rows(rows, &filter.matchers, Some(&mut filter.pipeline), &mut scratch)
-    };
-    let rows = selected(batches)?;
-    let lost_rows = selected(&lost.batches)?;
-    let dropped_rows = lost_rows.streams().flat_map(|(labels, range)| {
-        let labels = labels_to_bytes(labels);
-        let lost_rows = &lost_rows;
-        range.map(move |i| pb::DroppedRow {
-            labels: labels.clone(),
-            timestamp_ns: lost_rows.timestamps[i],
-            row_hash: lost_rows.row_hash(i),
-        })
-    });
-    let dropped_rows = dropped_rows.take(DROPPED_ROWS_MAX).collect();
+    let matching = batches.iter().filter(|batch| demoted::may_match(&filter.matchers, batch.labels()));
+    let rows: Rows = matching.map(StreamBatch::rows).collect();
+    let rows = select_rows(rows, &filter.matchers, Some(&mut filter.pipeline), &mut Vec::new())?;
     let mut parts: Vec<_> =
         EncodedParts::new(rows).map(|rows| pb::TailPart { rows, ..pb::TailPart::default() }).collect();
     if lost.rows > 0 {
@@ -150,7 +135,6 @@ fn parts(batches: &[StreamBatch], lost: &Dropped, filter: &mut Filter) -> Result
             parts.push(pb::TailPart::default());
         }
         parts[0].dropped = lost.rows;
-        parts[0].dropped_rows = dropped_rows;
         parts[0].dropped_span = lost.span;
     }
     Ok(parts)

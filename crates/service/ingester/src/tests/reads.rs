@@ -1,7 +1,7 @@
 //! Tests of the read path: order, limits, filters and live tails.
 
 use futures::StreamExt;
-use skald_model::{Direction, RowsBuilder};
+use skald_model::Direction;
 use skald_server::GrpcPool;
 use skald_wire::api::{IngesterGrpc, ingester_server};
 use tokio_stream::wrappers::TcpListenerStream;
@@ -242,14 +242,6 @@ async fn tails_receive_matching_rows_and_count_dropped_ones() {
     assert_eq!(part.dropped, 1100 - 1024);
     let span = part.dropped_span.unwrap();
     assert_eq!((span.oldest_ns, span.newest_ns), (100 + 3 * 1025, 100 + 3 * 1100));
-    // Dropped rows that pass the filter are identified.
-    let lost: Vec<_> = part.dropped_rows.iter().map(|row| row.timestamp_ns).collect();
-    let expect: Vec<_> = (1025..=1100).map(|i| 100 + 3 * i).filter(|n: &i64| n.to_string().contains('7')).collect();
-    assert_eq!(lost, expect);
-    assert_eq!(labels_from_bytes(&part.dropped_rows[0].labels).unwrap().get("app"), Some("app1"));
-    let mut row = RowsBuilder::new();
-    row.push(&Labels::empty(), Timestamp(lost[0]), 0, format!("line {}", lost[0]).as_bytes(), []);
-    assert_eq!(part.dropped_rows[0].row_hash, row.finish().row_hash(0));
     // Once the queue is empty, parts without rows report progress.
     let idle = tail.by_ref().map(Result::unwrap).filter(|part| std::future::ready(part.rows.is_empty())).next().await;
     assert!(idle.unwrap().progress_ns > part.progress_ns);
