@@ -113,7 +113,7 @@ struct Block {
 }
 
 fn reseal_index(object: &mut [u8], index: Range<usize>, data: Range<usize>) {
-    let Some((blocks, head_end)) = blocks(&object[index.clone()]) else { return };
+    let Some((blocks, header_end)) = blocks(&object[index.clone()]) else { return };
     let at = |range: &Range<usize>| index.start + range.start..index.start + range.end;
     for block in &blocks {
         let content = at(&block.content);
@@ -127,8 +127,8 @@ fn reseal_index(object: &mut [u8], index: Range<usize>, data: Range<usize>) {
         let sum = crc(&object[content]);
         object[index.start + block.crc_at..index.start + block.crc_at + 4].copy_from_slice(&sum);
     }
-    let sum = crc(&object[index.start..index.start + head_end]);
-    object[index.start + head_end..index.start + head_end + 4].copy_from_slice(&sum);
+    let sum = crc(&object[index.start..index.start + header_end]);
+    object[index.start + header_end..index.start + header_end + 4].copy_from_slice(&sum);
 }
 
 /// Offsets `part` by the start of `whole`. Returns `None` if the result is not within `whole`.
@@ -142,21 +142,21 @@ fn within(whole: &Range<usize>, part: &Range<usize>) -> Option<Range<usize>> {
 fn blocks(region: &[u8]) -> Option<(Vec<Block>, usize)> {
     let mut reader = Reader::new(region);
     reader.u8()?;
-    let mut heads = Vec::new();
+    let mut headers = Vec::new();
     for _ in 0..reader.count()? {
         let (tag, codec, stored, _raw) = (reader.u64()?, reader.u8()?, reader.usize()?, reader.u64()?);
-        heads.push((tag, codec, stored, reader.position()));
+        headers.push((tag, codec, stored, reader.position()));
         reader.take(4)?;
     }
-    let head_end = reader.position();
+    let header_end = reader.position();
     reader.take(4)?;
-    let mut blocks = Vec::with_capacity(heads.len());
-    for (tag, codec, stored, crc_at) in heads {
+    let mut blocks = Vec::with_capacity(headers.len());
+    for (tag, codec, stored, crc_at) in headers {
         let start = reader.position();
         reader.take(stored)?;
         blocks.push(Block { tag, codec, crc_at, content: start..start + stored });
     }
-    Some((blocks, head_end))
+    Some((blocks, header_end))
 }
 
 /// Returns each chunk of a page table: the offset of its checksum, and its range in the section's data.

@@ -137,11 +137,11 @@ impl<'de> Visitor<'de> for SelectorsVisitor {
 
 /// Removes the quoted value from a parser error, since it may be a misplaced secret.
 fn without_values(error: &str) -> String {
-    let Some((head, expected)) = error.rsplit_once(", expected") else { return error.to_owned() };
-    if let Some((location, _)) = head.split_once("invalid type: ").or_else(|| head.split_once("invalid value: ")) {
+    let Some((found, expected)) = error.rsplit_once(", expected") else { return error.to_owned() };
+    if let Some((location, _)) = found.split_once("invalid type: ").or_else(|| found.split_once("invalid value: ")) {
         return format!("{location}expected{expected}");
     }
-    match head.split_once('`') {
+    match found.split_once('`') {
         Some((location, word)) if !word.chars().all(|c| c.is_ascii_lowercase() || "_`".contains(c)) => {
             format!("{}, expected{expected}", location.trim_end())
         }

@@ -211,8 +211,8 @@ mod tests {
             let parts = split(&mut extractor, line.as_bytes());
             assert_eq!(parts, if text.is_empty() { Extracted::None } else { Extracted::Identifiers }, "{line}");
             if !text.is_empty() {
-                let tail = &extractor.text[extractor.text.len() - text.len()..];
-                assert_eq!(String::from_utf8_lossy(tail).replace('\u{1}', "*"), text, "{line}");
+                let suffix = &extractor.text[extractor.text.len() - text.len()..];
+                assert_eq!(String::from_utf8_lossy(suffix).replace('\u{1}', "*"), text, "{line}");
                 assert_eq!(joined(&extractor, parts, line.len()).unwrap(), line);
             }
         }

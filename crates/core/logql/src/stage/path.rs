@@ -129,9 +129,9 @@ fn token(rest: &mut &str) -> Token {
 
 /// Removes the first `len` bytes from `rest` and returns them.
 fn take(rest: &mut &str, len: usize) -> String {
-    let (head, tail) = rest.split_at(len);
-    *rest = tail;
-    head.to_owned()
+    let (taken, remainder) = rest.split_at(len);
+    *rest = remainder;
+    taken.to_owned()
 }
 
 fn word_len(text: &str) -> usize {

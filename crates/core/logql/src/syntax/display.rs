@@ -200,7 +200,7 @@ impl Display for LogRange {
 
 impl Unwrap {
     /// Returns the text without the filters that follow.
-    pub(super) fn head(&self) -> String {
+    pub(super) fn without_filters(&self) -> String {
         let label = &self.label;
         match self.conversion {
             Conversion::Number | Conversion::Hash => format!("| unwrap {label}"),
@@ -213,7 +213,7 @@ impl Unwrap {
 
 impl Display for Unwrap {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.head())?;
+        f.write_str(&self.without_filters())?;
         self.filters.iter().try_for_each(|filter| write!(f, " | {filter}"))
     }
 }

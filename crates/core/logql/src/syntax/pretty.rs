@@ -51,7 +51,7 @@ fn range_lines(range: &LogRange, level: usize) -> String {
     let mut out = log_lines(&range.selector, level);
     if let Some(unwrap) = range.written_unwrap() {
         let pad = indent(level + 1);
-        out += &format!("\n{pad}{}", unwrap.head());
+        out += &format!("\n{pad}{}", unwrap.without_filters());
         out.extend(unwrap.filters.iter().map(|filter| format!("\n{pad}| {filter}")));
     }
     out += &format!(" [{}]", format_prometheus(range.range_ns));

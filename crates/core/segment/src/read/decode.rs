@@ -71,14 +71,16 @@ impl PageRead {
 
         let timestamps = self.all_timestamps(fetched)?;
         let picked = self.selected_ranges(&timestamps, passing.as_deref());
-        let Some(((_, head), (_, tail))) = picked.first().zip(picked.last()) else { return Ok(Matching::default()) };
+        let Some(((_, first_run), (_, last_run))) = picked.first().zip(picked.last()) else {
+            return Ok(Matching::default());
+        };
         if let Some(hits) = hits {
             let ranges: Vec<_> = picked.into_iter().map(|(_, rows)| rows).collect();
             return self.decode_found(fetched, page, &hits, timestamps, &ranges);
         }
 
         // Streams share pages, so the rows before the first selected one and after the last are often most of them.
-        page.span = head.start..tail.end;
+        page.span = first_run.start..last_run.end;
         self.decode_chunks(fetched, &mut page, |column| match column {
             Column::Timestamps => false,
             Column::Lines => !is_search,

@@ -129,7 +129,7 @@ fn crc32(bytes: &[u8]) -> [u8; 4] {
 fn reseal_index(region: &mut [u8]) {
     let mut reader = skald_model::varint::Reader::new(region);
     let mut heads = Vec::new();
-    let head = (|| {
+    let header_len = (|| {
         reader.take(2)?;
         for _ in 0..2 {
             reader.take(2)?;
@@ -140,16 +140,16 @@ fn reseal_index(region: &mut [u8]) {
         }
         Some(reader.position())
     })();
-    let Some(head) = head.filter(|&h| h + 4 <= region.len()) else { return };
-    let mut content = head + 4;
+    let Some(header_len) = header_len.filter(|&h| h + 4 <= region.len()) else { return };
+    let mut content = header_len + 4;
     for (crc_at, len) in heads {
         let Some(end) = content.checked_add(len).filter(|&end| end <= region.len()) else { return };
         let crc = crc32(&region[content..end]);
         region[crc_at..crc_at + 4].copy_from_slice(&crc);
         content = end;
     }
-    let crc = crc32(&region[..head]);
-    region[head..head + 4].copy_from_slice(&crc);
+    let crc = crc32(&region[..header_len]);
+    region[header_len..header_len + 4].copy_from_slice(&crc);
 }
 
 #[test]

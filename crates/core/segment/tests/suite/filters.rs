@@ -156,12 +156,12 @@ fn filters_of_block_130_are_read() {
         reader.u64().and(reader.u64()).unwrap();
         reader.take(4).unwrap();
     }
-    let head = reader.position();
+    let header_len = reader.position();
     let mut before = object.to_vec();
     let index = &mut before[region];
     index[tag_at.unwrap()] -= 1;
-    let crc = crc32fast::hash(&index[..head]);
-    index[head..head + 4].copy_from_slice(&crc.to_le_bytes());
+    let crc = crc32fast::hash(&index[..header_len]);
+    index[header_len..header_len + 4].copy_from_slice(&crc.to_le_bytes());
     let wanted = literal(&id(700));
     assert!(probe(&object, &wanted).is_some());
     assert_eq!(probe(&before.into(), &wanted), probe(&object, &wanted));
