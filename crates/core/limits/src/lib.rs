@@ -41,6 +41,7 @@ pub use rate::RateLimiter;
 pub use relabel::Relabeling;
 pub use ruler::{
     AlertmanagerClientConfig, AlertmanagerConfig, Authorization, BasicAuth, QueueConfig, RemoteWriteTarget, TlsConfig,
+    WebhookFormat,
 };
 pub use secret::Secret;
 pub use table::LimitsTable;

@@ -17,11 +17,33 @@ pub struct AlertmanagerConfig {
     /// Default empty. Alerts are also posted to this [webhook](rules.md#a-webhook-without-alertmanager) when they fire
     /// and when they resolve. It needs no Alertmanager.
     pub webhook_url: Secret,
+    /// Default `alertmanager`. The webhook gets the messages of this service: `slack`, `discord`, `teams` or `ntfy`.
+    /// `alertmanager` is the JSON of Alertmanager's webhooks.
+    pub webhook_format: WebhookFormat,
+    /// Default none. These HTTP headers are added to every request to the webhook, such as `Authorization: Bearer …`.
+    pub webhook_headers: BTreeMap<String, Secret>,
     /// Default none. Connections to the Alertmanagers use these TLS settings and credentials.
     pub alertmanager_client: Option<AlertmanagerClientConfig>,
     /// Default none. These [relabelling steps](rules.md#relabelling) change or drop alerts before they are sent, after
     /// `external_labels` are added.
     pub alert_relabel_configs: Relabeling,
+}
+
+/// Format of the messages to a webhook.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum WebhookFormat {
+    /// Version 4 of Alertmanager's message.
+    #[default]
+    Alertmanager,
+    /// Slack's incoming webhooks.
+    Slack,
+    /// Discord's webhooks.
+    Discord,
+    /// Workflows of Microsoft Teams.
+    Teams,
+    /// A topic of ntfy.
+    Ntfy,
 }
 
 impl AlertmanagerConfig {

@@ -4,7 +4,7 @@
 //! - [`Config::load`]: turns arguments into a configuration, or reports all problems at once with their lines.
 //! - `keys/`: classifies keys as Skald's, Loki's without effect (counted, warned about, or rejected if ignoring them
 //!   is dangerous), or unknown (rejected, with the nearest known name).
-//! - `validate`, `derive`: checks across settings, and derived defaults.
+//! - `validate`, `derive`, `ruler`: checks across settings, and derived defaults.
 //! - [`LimitsHandle`]: the current limits. [`overrides`] parses a new set.
 //!
 //! This crate watches no files (`skald-server` reloads them), opens no sockets, and has no machine-dependent defaults.
@@ -26,6 +26,7 @@ mod load_tests;
 #[cfg(test)]
 mod loki_tests;
 pub mod overrides;
+mod ruler;
 mod steps;
 mod store;
 mod text;
@@ -43,5 +44,5 @@ pub use keys::{
     aliases::key_aliases,
     foreign::{Condition, Severity, foreign_keys},
 };
-pub use load::Loaded;
+pub use load::{FileTraits, Loaded};
 pub use skald_limits::{Secret, mask_urls};

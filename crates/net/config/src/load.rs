@@ -21,6 +21,7 @@ use crate::{
         walk::{Walk, from_url, unknown},
     },
     leaves::{Locations, add, in_order, with_leaves},
+    ruler,
     store::StoreChoice,
     text::{first_existing, parse_yaml, read_file},
 };
@@ -38,10 +39,23 @@ pub struct Loaded {
     pub harmless: Vec<Problem>,
     /// The file that was read. `None` means that the defaults for running without a file apply.
     pub file: Option<PathBuf>,
+    /// Facts about that file which `config` does not show.
+    pub file_traits: FileTraits,
     /// Whether to print the effective configuration.
     pub print_config: bool,
     /// The URL for [`Command::Health`], if one was given.
     pub health_url: Option<String>,
+}
+
+/// Facts about a configuration file, for the notices of a start. All are false without a file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct FileTraits {
+    /// `auth_enabled` is true only because a file is given: neither the file nor a flag sets it.
+    pub implies_tenants: bool,
+    /// The file has Loki's `schema_config`, so an import can read it.
+    pub has_schema: bool,
+    /// Environment variables in the file are expanded.
+    pub is_expanded: bool,
 }
 
 /// The settings from the file and the flags, before merging.
@@ -86,6 +100,7 @@ impl Config {
                 warnings,
                 harmless,
                 file: None,
+                file_traits: FileTraits::default(),
                 print_config,
                 health_url: flags.health_url,
             });
@@ -114,11 +129,16 @@ impl Config {
             inputs.read_file(&tree, &name, text, value);
         }
         inputs.read_flags(&tree, &flags.settings);
+        let file_traits = FileTraits {
+            implies_tenants: file.is_some() && !inputs.sets("auth_enabled"),
+            has_schema: inputs.store != StoreChoice::Unset,
+            is_expanded: file.is_some() && flags.expand_env,
+        };
         let (config, Findings { problems, warnings, harmless }) = inputs.resolve(&tree);
         match config {
             Some(config) if problems.is_empty() => {
                 let file = file.map(|(path, _)| path);
-                Ok(Loaded { config, command, warnings, harmless, file, print_config, health_url: None })
+                Ok(Loaded { config, command, warnings, harmless, file, file_traits, print_config, health_url: None })
             }
             _ => Err(ConfigError { problems, warnings }),
         }
@@ -159,8 +179,8 @@ impl Inputs {
             if schema::node(tree, &path).is_none()
                 && let Some(entry) = foreign::find(&path)
             {
-                let unsupported = entry.is_unsupported(&Value::from(setting.value.as_str()));
-                self.ineffective.push(Ineffective { entry, location, written: written.join("."), unsupported });
+                let value = Value::from(setting.value.as_str());
+                self.ineffective.push(Ineffective { entry, location, written: written.join("."), value });
                 continue;
             }
             match flag_value(tree, &written, &path, &setting.value) {
@@ -171,12 +191,16 @@ impl Inputs {
         self.leaves.extend(in_order(leaves));
     }
 
+    /// Whether the file or a flag has the setting with the canonical path `name`.
+    fn sets(&self, name: &str) -> bool {
+        self.leaves.iter().any(|leaf| leaf.path.join(".") == name)
+    }
+
     /// Merges and validates the settings. Returns the configuration with its errors and warnings.
     fn resolve(mut self, tree: &Value) -> (Option<Config>, Findings) {
         client_tls::merge(&mut self.leaves, &mut self.problems);
-        let is_set = |name: &str| self.leaves.iter().any(|leaf| leaf.path.join(".") == name);
         let (replicas_are_set, backend_is_set) =
-            (is_set("common.replication_factor"), is_set("storage_config.backend"));
+            (self.sets("common.replication_factor"), self.sets("storage_config.backend"));
         let backends = Backends::of(&self.leaves);
         let mut locations = Locations::of(&self.leaves);
         if let Some(location) = self.store_location {
@@ -192,7 +216,7 @@ impl Inputs {
             // While the unsupported store's settings exist, a bucket in another block may be a leftover.
             StoreChoice::Unsupported(_) => false,
         };
-        let has_foreign_store = self.ineffective.iter().any(|key| key.unsupported && key.entry.is_store());
+        let has_foreign_store = self.ineffective.iter().any(|key| key.is_unsupported() && key.entry.is_store());
         if let StoreChoice::Unsupported(store) = &self.store
             && !has_store
             && !has_foreign_store
@@ -201,7 +225,9 @@ impl Inputs {
             let text = format!("schema_config: there is no object_store '{store}', see storage_config.backend");
             self.problems.push(Problem::new("", text));
         }
-        let disabled = backends.apply(&mut config);
+        let mut disabled = backends.apply(&mut config);
+        disabled.extend(ruler::choose_rules_directory(&mut config.ruler, &self.ineffective));
+        disabled.extend(ruler::hints(&config.ruler));
         derive(&mut config, replicas_are_set);
         let context = Context {
             has_store,

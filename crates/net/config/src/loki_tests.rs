@@ -100,13 +100,33 @@ tracing: {enabled: false}
 
 #[test]
 fn files_for_one_process_start() {
-    for file in SINGLE {
+    let warned: [&[&str]; 4] = [
+        &["metric_aggregation_enabled", "enable_multi_variant_queries"],
+        &[],
+        &[],
+        &["ruler.storage.s3", "ruler.storage.type"],
+    ];
+    for (file, keys) in SINGLE.into_iter().zip(warned) {
         let loaded = load("-config.file=c.yaml", file).unwrap_or_else(|error| panic!("{file}\n{error}"));
         assert!(!loaded.harmless.is_empty(), "{file}");
         let warnings: Vec<String> = loaded.warnings.iter().map(ToString::to_string).collect();
-        // That file stored its rules in a separate bucket.
-        assert!(warnings.iter().all(|warning| warning.contains("ruler.storage.s3")), "{file}\n{warnings:?}");
+        assert_eq!(warnings.len(), keys.len(), "{file}\n{warnings:?}");
+        assert!(warnings.iter().zip(keys).all(|(warning, key)| warning.contains(key)), "{file}\n{warnings:?}");
         assert_eq!(loaded.config.roles(), Role::ALL);
+    }
+}
+
+#[test]
+fn only_a_file_that_is_silent_about_tenants_implies_them() {
+    for (flags, file, expect) in [
+        ("", "", false),
+        ("-auth_enabled", "", false),
+        ("-config.file=c.yaml", "compactor: {retention_enabled: true}", true),
+        ("-config.file=c.yaml", "auth_enabled:", true),
+        ("-config.file=c.yaml", "auth_enabled: true", false),
+        ("-config.file=c.yaml -auth.enabled=false", "", false),
+    ] {
+        assert_eq!(load(flags, file).unwrap().file_traits.implies_tenants, expect, "{flags} {file}");
     }
 }
 
@@ -177,7 +197,27 @@ fn dangerous_keys_are_harmless_unless_their_condition_applies() {
 fn replaced_keys_warn_with_their_replacement() {
     let cases = [
         ("", "limits_config:\n  retention_period: 744h", "c.yaml line 2: limits_config.retention_period and"),
-        ("", "ruler_storage: {backend: s3, s3: {region: eu}}", ""),
+        (
+            "",
+            "ruler: {alertmanager_client: {tls_ca_path: /c, tls_min_version: VersionTLS13}}",
+            "tls_min_version has no",
+        ),
+        (
+            "",
+            "limits_config: {ruler_alertmanager_config: {webhook_fromat: a, webhook_url: b}}",
+            "webhook_fromat has no",
+        ),
+        ("", "limits_config: {ruler_alertmanager_config: {enable_alertmanager_v2: true}}", ""),
+        ("", "ruler_storage: {backend: local}", ""),
+        ("", "ruler_storage: {backend: s3}", "skaldctl rules pull"),
+        ("", "ruler_storage: {s3: {region: eu}}", "skaldctl rules pull"),
+        ("", "internal_server: {enable: true, http_listen_port: 3101}", "no second port"),
+        ("", "internal_server: {enable: false, http_listen_port: 3101}", ""),
+        ("", "distributor: {kafka_writes_enabled: true}", "consumers of the topics get none"),
+        ("", "limits_config: {max_querier_bytes_read: 1GB}", "see limits_config.max_query_bytes_read"),
+        ("", "limits_config: {max_querier_bytes_read: 150GB, volume_enabled: true, unordered_writes: true}", ""),
+        ("", "server: {register_instrumentation: false}", "always there"),
+        ("", "ruler: {resend_delay: 1h, poll_interval: 1m0s}", "sent again every minute"),
         (
             "",
             "table_manager: {retention_deletes_enabled: true, retention_period: 48h}",

@@ -154,6 +154,13 @@ impl Config {
         );
         let webhook = &ruler.alertmanager.webhook_url;
         check(webhook.is_empty() || is_url(webhook.reveal()), "ruler.webhook_url must begin with http:// or https://");
+        for (name, value) in &ruler.alertmanager.webhook_headers {
+            check(is_header(name, value.reveal()), &format!("ruler.webhook_headers: '{name}' is no valid HTTP header"));
+        }
+        check(
+            is_proxy_url(&ruler.search_page_url),
+            "ruler.search_page_url must be of the form https://host/path, without a password or parameters",
+        );
         for url in ruler.alertmanager.alertmanager_url.split(',').map(str::trim).filter(|url| !url.is_empty()) {
             check(is_url(url), &format!("ruler.alertmanager_url: '{url}' is not of the form http://host:port"));
         }
@@ -176,6 +183,11 @@ pub(crate) fn rule_problems(limits: &Limits) -> Vec<String> {
 fn is_url(url: &str) -> bool {
     let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
     rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/') && rest.bytes().all(|b| b.is_ascii_graphic()))
+}
+
+fn is_header(name: &str, value: &str) -> bool {
+    let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
+    !name.is_empty() && name.bytes().all(is_token) && !value.contains(char::is_control)
 }
 
 /// Whether `url` is empty, or an HTTP URL to which a path and a query can be appended.

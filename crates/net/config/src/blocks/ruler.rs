@@ -13,6 +13,9 @@ pub struct RulerConfig {
     pub evaluation_interval: Period,
     /// Storage of the rules.
     pub storage: RulerStorageConfig,
+    /// Default empty. Rules are also [read from files](rules.md#load-rules-from-files) in this directory, while the
+    /// rules API stays writable. It is Loki's `common.storage.filesystem.rules_directory`.
+    pub rules_directory: PathBuf,
     /// Default `true`. If false, rules cannot be read or changed over HTTP.
     pub enable_api: bool,
     /// Default none. Only the rules of these tenants are evaluated. The rules of other tenants are only listed. If
@@ -20,8 +23,11 @@ pub struct RulerConfig {
     pub enabled_tenants: Vec<String>,
     /// Default none. The rules of these tenants are not evaluated, even if the tenants are in `enabled_tenants`.
     pub disabled_tenants: Vec<String>,
-    /// Default empty. Each alert links to its query in the Grafana at this URL.
+    /// Default empty. Each alert links to its query in the Grafana at this URL. If empty, it links to the search page.
     pub external_url: String,
+    /// Default empty. The links in alerts open the search page at this URL. If empty, they use the address at which the
+    /// ruler reaches the query frontends.
+    pub search_page_url: String,
     /// Default empty. The links in alerts open the Grafana data source with this UID.
     pub datasource_uid: String,
     /// Default none. These labels are added to every alert that is sent.
@@ -40,10 +46,12 @@ impl Default for RulerConfig {
         Self {
             evaluation_interval: Period::minutes(1),
             storage: RulerStorageConfig::default(),
+            rules_directory: PathBuf::new(),
             enable_api: true,
             enabled_tenants: Vec::new(),
             disabled_tenants: Vec::new(),
             external_url: String::new(),
+            search_page_url: String::new(),
             datasource_uid: String::new(),
             external_labels: BTreeMap::new(),
             alertmanager: AlertmanagerConfig::default(),

@@ -6,6 +6,7 @@
 const ALIASES: &[(&str, &str)] = &[
     ("common.storage", "storage_config"),
     ("storage_config.filesystem.chunks_directory", "storage_config.filesystem.directory"),
+    ("storage_config.filesystem.rules_directory", "ruler.rules_directory"),
     ("storage_config.aws", "storage_config.s3"),
     ("storage_config.object_store.s3", "storage_config.s3"),
     ("storage_config.object_store.gcs", "storage_config.gcs"),

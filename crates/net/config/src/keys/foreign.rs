@@ -17,6 +17,7 @@ mod server;
 mod storage;
 mod write;
 
+use skald_limits::AlertmanagerConfig;
 use yaml_serde::Value;
 
 /// A Loki key without effect.
@@ -33,7 +34,7 @@ pub(crate) struct Foreign {
 /// The severity of ignoring a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
-    /// Skald does not need the key.
+    /// Skald does not need the key: no answer, stored line, alert, limit, port or protection changes without it.
     Harmless,
     /// The feature is missing, or another setting controls it.
     Replaced,
@@ -143,6 +144,14 @@ pub(crate) fn find(path: &[String]) -> Option<&'static Foreign> {
     all().filter(|entry| entry.covers(&path)).max_by_key(|entry| entry.path.len())
 }
 
+/// The entry for `key` in a tenant's `ruler_alertmanager_config`, unless that has an effect. Loki's keys there are those
+/// of the block `ruler`.
+pub(crate) fn of_tenants_receivers(key: &str) -> Option<&'static Foreign> {
+    static UNKNOWN: Foreign = replaced("limits_config.ruler_alertmanager_config", NO_SUCH_SETTING);
+    let settings = yaml_serde::to_value(AlertmanagerConfig::default()).unwrap_or_default();
+    settings.get(key).is_none().then(|| find(&["ruler".to_owned(), key.to_owned()]).unwrap_or(&UNKNOWN))
+}
+
 /// Whether there is an entry below `path`.
 pub(crate) fn has_children(path: &[String]) -> bool {
     let prefix = format!("{}.", path.join("."));
@@ -168,12 +177,16 @@ const VERIFIED: &str = "certificates are always verified, see tls_ca_path and tl
 const LATER: &str = "not part of this version";
 const CONSTANT: &str = "not configurable, a fixed value serves";
 const NO_KAFKA: &str = "Kafka is not used between components; to consume topics, see the kafka block";
-const RULES: &str = "rules lie in the bucket below rules/, see ruler.storage";
+const AGGREGATES: &str = "there are no __aggregated_metric__ streams: query the lines themselves";
+const CIPHERS: &str = "only suites with forward secrecy and authenticated encryption are spoken";
+const TLS_VERSIONS: &str = "TLS 1.2 and 1.3 are spoken";
+const PORT: &str = "other processes are told server.grpc_listen_port";
+const REQUEST_LOG: &str = "the fields of the log are fixed";
 const PATTERNS: &str = "patterns are found when somebody asks for them";
 const PARALLEL: &str = "see limits_config.max_query_parallelism";
 const OVERRIDES: &str = "a changed runtime_config.file takes effect within ten seconds";
 const MESSAGES: &str = "messages between services may have 128MB";
-const VARIANTS: &str = "a query has one variant";
+const VARIANTS: &str = "queries with variants() are refused";
 const ONE_ENGINE: &str = "there is one engine";
 const FILTERS: &str = "every segment holds text filters, nothing needs building";
 const RECORDED: &str = "recorded samples wait in ruler-wal below common.path_prefix, up to 256MB for each receiver";

@@ -1,5 +1,7 @@
 //! Turns keys without effect into errors, warnings, or harmless notes that a summary counts.
 
+use yaml_serde::Value;
+
 use crate::{
     Problem,
     keys::foreign::{Condition, Foreign, Severity},
@@ -11,8 +13,14 @@ pub(crate) struct Ineffective {
     pub(crate) location: String,
     /// The path as written.
     pub(crate) written: String,
+    pub(crate) value: Value,
+}
+
+impl Ineffective {
     /// Whether the value requests behaviour that Skald lacks.
-    pub(crate) unsupported: bool,
+    pub(crate) fn is_unsupported(&self) -> bool {
+        self.entry.is_unsupported(&self.value)
+    }
 }
 
 /// The facts that decide whether a dangerous key prevents startup.
@@ -40,7 +48,7 @@ pub(crate) struct Findings {
 pub(crate) fn classify(keys: &[Ineffective], context: Context) -> Findings {
     let mut findings = Findings::default();
     let mut reported: Vec<&Foreign> = Vec::new();
-    for key in keys.iter().filter(|key| key.unsupported) {
+    for key in keys.iter().filter(|key| key.is_unsupported()) {
         let Foreign { text, weight, .. } = key.entry;
         let problem = |text: String| Problem::new(key.location.clone(), text);
         // Report a block only once, however many of its keys are set.

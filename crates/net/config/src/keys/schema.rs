@@ -10,10 +10,11 @@ pub(crate) fn of(config: &Config) -> Value {
 }
 
 /// Settings whose value is a mapping, either with user-chosen names or replaced as a whole.
-const MAPPINGS: [&str; 5] = [
+const MAPPINGS: [&str; 6] = [
     "ruler.alertmanager_client",
     "ruler.external_labels",
     "ruler.remote_write.clients",
+    "ruler.webhook_headers",
     "limits_config.ruler_alertmanager_config",
     "limits_config.ruler_remote_write_config",
 ];

@@ -67,8 +67,7 @@ impl<'a> Walk<'a> {
             }
             if store.canonical() == ours {
                 let (entry, location) = (&foreign::UNNAMED_STORE, self.location(written));
-                let unsupported = entry.is_unsupported(&value);
-                self.ineffective.push(Ineffective { entry, location, written: written.join("."), unsupported });
+                self.ineffective.push(Ineffective { entry, location, written: written.join("."), value });
                 return;
             }
         }
@@ -76,6 +75,7 @@ impl<'a> Walk<'a> {
             Some(node) if schema::is_block(&ours, node) => self.block(written, &ours, value),
             Some(default) => {
                 if !value.is_null() {
+                    self.ignored_inside(written, &ours, &value);
                     let value = schema::coerce(value, default);
                     let location = self.location(written);
                     self.leaves.push(Leaf { path: ours, value, location, written: written.join("."), renamed });
@@ -89,6 +89,28 @@ impl<'a> Walk<'a> {
                 }
             }
             None => self.not_ours(written, &ours, value),
+        }
+    }
+
+    /// Classifies the keys that a setting of the ruler accepts in its value, but ignores.
+    fn ignored_inside(&mut self, written: &[String], ours: &[String], value: &Value) {
+        for (key, value) in value.as_mapping().into_iter().flatten() {
+            let key = key.as_str().unwrap_or_default();
+            let entry = match ours.join(".").as_str() {
+                "ruler.alertmanager_client" => foreign::find(&child(ours, key)),
+                "limits_config.ruler_alertmanager_config" => foreign::of_tenants_receivers(key),
+                _ => return,
+            };
+            if let Some(entry) = entry {
+                let written = child(written, key);
+                let location = self.location(&written);
+                self.ineffective.push(Ineffective {
+                    entry,
+                    location,
+                    written: written.join("."),
+                    value: value.clone(),
+                });
+            }
         }
     }
 
@@ -107,8 +129,8 @@ impl<'a> Walk<'a> {
             return self.block(written, ours, value);
         }
         if let Some(entry) = foreign::find(ours) {
-            let (location, unsupported) = (self.location(written), entry.is_unsupported(&value));
-            self.ineffective.push(Ineffective { entry, location, written: written.join("."), unsupported });
+            let location = self.location(written);
+            self.ineffective.push(Ineffective { entry, location, written: written.join("."), value });
             return;
         }
         if value.is_null() && has_known_children {

@@ -1,8 +1,8 @@
 //! Whole blocks and top-level keys.
 
 use super::{
-    CACHE, CONSTANT, Condition, FILTERS, Foreign, LATER, MESSAGES, NO_KAFKA, OVERRIDES, PATTERNS, dangerous, harmless,
-    replaced,
+    AGGREGATES, CACHE, CONSTANT, Condition, FILTERS, Foreign, MESSAGES, NO_KAFKA, OVERRIDES, PATTERNS, dangerous,
+    harmless, replaced,
 };
 
 pub(super) const KEYS: &[Foreign] = &[
@@ -18,6 +18,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("bloom_build", FILTERS),
     harmless("bloom_gateway", FILTERS),
     harmless("bloom_compactor", FILTERS),
+    replaced("pattern_ingester.metric_aggregation.enabled", AGGREGATES).unless(&["false"]),
     harmless("pattern_ingester", PATTERNS),
     harmless("analytics", "nothing is reported to anybody"),
     harmless("dataobj", "segments are the only format"),
@@ -32,17 +33,18 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("partition_ring", NO_KAFKA),
     harmless("metastore", NO_KAFKA),
     harmless("metastore_client", NO_KAFKA),
+    replaced("ui.enabled", "there is no /ui: the search page is at /, the status pages at /status").unless(&["false"]),
     harmless("ui", "the status page is at /"),
-    harmless("operational_config", LATER),
+    replaced("operational_config", "pushes and new streams are not logged one by one").unless(&["false"]),
     dangerous(
         "lbac.enabled",
         Condition::Always,
         "no header bounds what a reader sees: give users selectors in auth.users_file",
     ),
-    harmless("tenant_limits_allow_publish", LATER),
+    replaced("tenant_limits_allow_publish", "the limits that a tenant may read are fixed"),
     harmless("profiling", CONSTANT),
     harmless("ballast_bytes", "there is no garbage collector to trick"),
-    harmless("metrics_namespace", "metrics are named as in Loki"),
+    replaced("metrics_namespace", "the names of metrics begin with loki_ or skald_").unless(&["loki"]),
     replaced("http_prefix", "see server.http_path_prefix"),
     replaced("shutdown_delay", "see server.graceful_shutdown_timeout"),
     replaced("legacy_read_mode", "name the roles in target").unless(&["false"]),
@@ -56,7 +58,7 @@ pub(super) const KEYS: &[Foreign] = &[
     replaced("no_auth_tenant", "without auth_enabled everything belongs to the tenant fake").unless(&["fake"]),
     harmless("runtime_config.period", OVERRIDES).unless(&["10s"]),
     harmless("runtime_config.http_client_*", "runtime_config.file is read from a disk"),
-    harmless("cache.redis.db", "all keys begin with skald/, so that others may use the same database").unless(&["0"]),
+    replaced("cache.redis.db", "database 0 is used; all keys begin with skald/, so that others may share it").unless(&["0"]),
     harmless("cache.redis.timeout", "an answer that takes longer than 200ms counts as a miss"),
     harmless("cache.redis.expiration", "entries are kept for an hour"),
     harmless("cache.redis.pool_size", "one connection carries all calls"),

@@ -8,8 +8,8 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("compactor.compactor_ring", ONE_RING),
     harmless("compactor.working_directory", "objects under way lie in compactor below common.path_prefix"),
     harmless("compactor.apply_retention_interval", "retention is applied with every compaction"),
-    harmless("compactor.retention_delete_delay", "objects stay for two hours after nothing names them any more")
-        .unless(&["2h"]),
+    replaced("compactor.retention_delete_delay", "objects stay for two hours after nothing names them any more")
+        .unless(&["2h", "2h0m0s"]),
     harmless("compactor.retention_delete_worker_count", CONSTANT),
     harmless("compactor.retention_table_timeout", CONSTANT),
     harmless("compactor.retention_backoff_config", CONSTANT),
@@ -23,7 +23,8 @@ pub(super) const KEYS: &[Foreign] = &[
     replaced("compactor.deletion_mode", "see limits_config.deletion_mode"),
     harmless("compactor.max_compaction_parallelism", CONSTANT),
     harmless("compactor.upload_parallelism", CONSTANT),
-    harmless("compactor.run_once", CONSTANT),
+    replaced("compactor.run_once", "the compactor runs until it is stopped, see `skaldctl bucket compact`")
+        .unless(&["false"]),
     harmless("compactor.tables_to_compact", CONSTANT),
     harmless("compactor.skip_latest_n_tables", CONSTANT),
     harmless("compactor.horizontal_scaling_mode", CONSTANT),

@@ -1,8 +1,8 @@
 //! `limits_config`.
 
 use super::{
-    CONSTANT, Foreign, LATER, NO_KAFKA, ONE_ENGINE, OVERRIDES, PARALLEL, PATTERNS, RECORDED, VARIANTS, harmless,
-    replaced,
+    AGGREGATES, CONSTANT, Foreign, LATER, NO_KAFKA, ONE_ENGINE, OVERRIDES, PARALLEL, PATTERNS, RECORDED, VARIANTS,
+    harmless, replaced,
 };
 
 const FAIR: &str = "queriers serve the tenants in turn, see limits_config.max_query_parallelism";
@@ -10,30 +10,34 @@ const FAIR: &str = "queriers serve the tenants in turn, see limits_config.max_qu
 pub(super) const KEYS: &[Foreign] = &[
     replaced("limits_config.max_streams_per_user", "see limits_config.max_global_streams_per_user"),
     harmless("limits_config.use_owned_stream_count", CONSTANT),
-    harmless(
+    replaced(
         "limits_config.allow_structured_metadata",
         "it is always allowed, see limits_config.max_structured_metadata_size",
     )
     .unless(&["true"]),
     replaced("limits_config.block_ingestion_status_code", "the status is 260, for which agents drop the lines")
         .unless(&["260"]),
-    harmless("limits_config.max_line_size_truncate_identifier", CONSTANT),
-    harmless("limits_config.log_level_from_json_max_depth", CONSTANT),
+    replaced(
+        "limits_config.max_line_size_truncate_identifier",
+        "lines that limits_config.max_line_size_truncate cuts get no such mark",
+    ),
+    replaced("limits_config.log_level_from_json_max_depth", "see limits_config.log_level_fields").unless(&["2"]),
     replaced("limits_config.discover_generic_fields", LATER),
     replaced("limits_config.block_ingestion_policy_until", LATER),
     replaced("limits_config.policy_stream_mapping", LATER),
     replaced("limits_config.policy_enforced_labels", LATER),
     replaced("limits_config.policy_override_limits", LATER),
-    harmless("limits_config.unordered_writes", "lines are accepted in any order"),
-    harmless("limits_config.max_chunks_per_query", "see limits_config.max_query_bytes_read"),
+    replaced("limits_config.unordered_writes", "lines are accepted in any order").unless(&["true"]),
+    replaced("limits_config.max_chunks_per_query", "see limits_config.max_query_bytes_read").unless(&["0", "2000000"]),
     harmless("limits_config.cardinality_limit", "see limits_config.max_query_series"),
-    harmless("limits_config.max_querier_bytes_read", "see limits_config.max_query_bytes_read"),
+    replaced("limits_config.max_querier_bytes_read", "see limits_config.max_query_bytes_read")
+        .unless(&["0", "0B", "150GB"]),
     replaced("limits_config.max_queriers_per_tenant", FAIR).unless(&["0"]),
-    harmless("limits_config.max_queriers_per_user", FAIR).unless(&["0"]),
-    harmless("limits_config.max_query_capacity", FAIR).unless(&["0"]),
-    harmless("limits_config.max_streams_matchers_per_query", "a selector may have 1000 matchers").unless(&["1000"]),
-    harmless("limits_config.volume_enabled", "log volumes are always there, Grafana asks for them").unless(&["true"]),
-    harmless("limits_config.volume_max_series", "an answer has the 1000 largest volumes").unless(&["1000"]),
+    replaced("limits_config.max_queriers_per_user", FAIR).unless(&["0"]),
+    replaced("limits_config.max_query_capacity", FAIR).unless(&["0"]),
+    replaced("limits_config.max_streams_matchers_per_query", "a selector may have 1000 matchers").unless(&["1000"]),
+    replaced("limits_config.volume_enabled", "log volumes are always there, Grafana asks for them").unless(&["true"]),
+    replaced("limits_config.volume_max_series", "an answer has the 1000 largest volumes").unless(&["1000"]),
     harmless(
         "limits_config.max_cache_freshness_per_query",
         "a cached result is used only while nothing was added to it",
@@ -63,31 +67,37 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("limits_config.shard_streams.logging_enabled", CONSTANT),
     replaced("limits_config.allow_deletes", "see limits_config.deletion_mode"),
     harmless("limits_config.per_tenant_override_period", OVERRIDES),
-    harmless("limits_config.ruler_tenant_shard_size", "all rulers share the groups of every tenant").unless(&["0"]),
+    replaced("limits_config.ruler_tenant_shard_size", "all rulers share the groups of every tenant").unless(&["0"]),
     replaced("limits_config.ruler_remote_write_disabled", "see ruler.remote_write.enabled").unless(&["false"]),
     harmless("limits_config.ruler_enable_wal_replay", "what was not sent is always sent after a restart"),
     replaced("limits_config.ruler_remote_write_url", "see limits_config.ruler_remote_write_config"),
-    harmless("limits_config.ruler_remote_write_timeout", "see limits_config.ruler_remote_write_config"),
+    replaced("limits_config.ruler_remote_write_timeout", "see limits_config.ruler_remote_write_config")
+        .unless(&["0s", "30s"]),
     replaced("limits_config.ruler_remote_write_headers", "see limits_config.ruler_remote_write_config"),
     replaced("limits_config.ruler_remote_write_relabel_configs", "see limits_config.ruler_remote_write_config"),
     replaced("limits_config.ruler_remote_write_sigv4_config", "see limits_config.ruler_remote_write_config"),
     harmless("limits_config.ruler_remote_write_queue_*", RECORDED),
-    harmless("limits_config.ruler_remote_evaluation_timeout", "see limits_config.query_timeout"),
-    harmless("limits_config.ruler_remote_evaluation_max_response_size", "see limits_config.max_query_series"),
+    replaced("limits_config.ruler_remote_evaluation_timeout", "see limits_config.query_timeout").unless(&["0s"]),
+    replaced("limits_config.ruler_remote_evaluation_max_response_size", "see limits_config.max_query_series")
+        .unless(&["0"]),
     harmless("limits_config.pattern_ingester_tokenizable_json_fields_default", PATTERNS),
     harmless("limits_config.pattern_ingester_tokenizable_json_fields_append", PATTERNS),
     harmless("limits_config.pattern_ingester_tokenizable_json_fields_delete", PATTERNS),
-    harmless("limits_config.metric_aggregation_enabled", LATER),
-    harmless("limits_config.pattern_persistence_enabled", PATTERNS),
+    replaced("limits_config.metric_aggregation_enabled", AGGREGATES).unless(&["false"]),
+    replaced(
+        "limits_config.pattern_persistence_enabled",
+        "there are no __pattern__ streams: patterns are found when somebody asks for them",
+    )
+    .unless(&["false"]),
     harmless("limits_config.pattern_persistence_granularity", PATTERNS),
     harmless("limits_config.pattern_rate_threshold", PATTERNS),
     harmless("limits_config.bloom_*", "every segment holds text filters"),
     harmless("limits_config.dataobj_*", "segments are the only format"),
     harmless("limits_config.debug_engine_*", ONE_ENGINE),
     harmless("limits_config.engine_results_cache_time_bucket_interval", ONE_ENGINE),
-    harmless("limits_config.enable_multi_variant_queries", VARIANTS),
-    harmless("limits_config.enforce_metric_name", "a stream needs no label __name__").unless(&["false"]),
-    harmless("limits_config.simulated_push_latency", CONSTANT),
+    replaced("limits_config.enable_multi_variant_queries", VARIANTS).unless(&["false"]),
+    replaced("limits_config.enforce_metric_name", "a stream needs no label __name__").unless(&["false"]),
+    replaced("limits_config.simulated_push_latency", "pushes are not delayed").unless(&["0", "0s"]),
     replaced("limits_config.s3_sse_*", LATER),
     harmless("limits_config.ingestion_partitions_tenant_shard_size", NO_KAFKA),
 ];

@@ -1,6 +1,6 @@
 //! The rest of Loki's `memcached_client`, for both blocks that it maps to.
 
-use super::{CONSTANT, Foreign, NO_SUCH_SETTING, VERIFIED, harmless, replaced};
+use super::{CIPHERS, CONSTANT, Foreign, NO_SUCH_SETTING, TLS_VERSIONS, VERIFIED, harmless, replaced};
 
 macro_rules! keys {
     ($($block:literal),*) => {
@@ -13,8 +13,8 @@ macro_rules! keys {
             harmless(concat!($block, ".batch*"), CONSTANT),
             harmless(concat!($block, ".parallelism"), CONSTANT),
             harmless(concat!($block, ".circuit_breaker_*"), CONSTANT),
-            harmless(concat!($block, ".tls_cipher_suites"), CONSTANT),
-            harmless(concat!($block, ".tls_min_version"), CONSTANT),
+            replaced(concat!($block, ".tls_cipher_suites"), CIPHERS),
+            replaced(concat!($block, ".tls_min_version"), TLS_VERSIONS).unless(&["VersionTLS10", "VersionTLS11", "VersionTLS12"]),
             replaced(concat!($block, ".tls_insecure_skip_verify"), VERIFIED).unless(&["false"]),
             replaced(concat!($block, ".*"), NO_SUCH_SETTING),
         )*]

@@ -1,8 +1,8 @@
 //! `querier`, `frontend`, `query_range` and `query_scheduler`.
 
 use super::{
-    CACHE, CONSTANT, Condition, Foreign, GOSSIP, LATER, MESSAGES, NO_KAFKA, ONE_ENGINE, ONE_RING, PARALLEL, VARIANTS,
-    dangerous, harmless, replaced,
+    CACHE, CONSTANT, Condition, Foreign, GOSSIP, MESSAGES, NO_KAFKA, ONE_ENGINE, ONE_RING, PARALLEL, PORT, REQUEST_LOG,
+    VARIANTS, dangerous, harmless, replaced,
 };
 
 const SCHEDULERS: &str = "query schedulers are found in the ring";
@@ -12,21 +12,22 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("query_engine", ONE_ENGINE),
     harmless("query_scheduler.scheduler_ring", ONE_RING),
     harmless("querier.query_ingesters_within", "every query asks the ingesters, which know what they hold"),
-    harmless("querier.tail_max_duration", "a live tail ends after an hour, and clients reconnect").unless(&["1h"]),
+    replaced("querier.tail_max_duration", "a live tail ends after an hour, and clients reconnect")
+        .unless(&["1h", "1h0m0s"]),
     harmless("querier.extra_query_delay", CONSTANT),
-    harmless("querier.query_store_only", "every query asks ingesters and the store"),
-    harmless("querier.query_ingester_only", "every query asks ingesters and the store"),
+    replaced("querier.query_store_only", "every query asks ingesters and the store").unless(&["false"]),
+    replaced("querier.query_ingester_only", "every query asks ingesters and the store").unless(&["false"]),
     harmless("querier.query_partition_ingesters", NO_KAFKA),
     harmless("querier.per_request_limits_enabled", "the header X-Loki-Query-Limits always applies"),
     harmless("querier.engine.max_count_min_sketch_heap_size", CONSTANT),
     harmless("querier.engine.max_look_back_period", "instant queries are metric queries"),
     replaced("querier.engine.timeout", "see limits_config.query_timeout"),
-    harmless("querier.engine.enable_multi_variant_queries", VARIANTS),
+    replaced("querier.engine.enable_multi_variant_queries", VARIANTS).unless(&["false"]),
     harmless("querier.engine_v2", ONE_ENGINE),
     harmless("querier.ingester_query_store_max_look_back_period", "every query asks ingesters and the store"),
     harmless("frontend.compress_responses", "clients that accept gzip get it").unless(&["true"]),
     harmless("frontend.max_outstanding_per_tenant", WAITING_PARTS),
-    harmless("frontend.max_body_size", CONSTANT),
+    replaced("frontend.max_body_size", CONSTANT).unless(&["10485760"]),
     harmless("frontend.query_stats_enabled", CONSTANT),
     harmless("frontend.querier_forget_delay", CONSTANT),
     dangerous("frontend.scheduler_address", Condition::Incomplete, GOSSIP),
@@ -34,12 +35,14 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("frontend.scheduler_worker_concurrency", CONSTANT),
     harmless("frontend.graceful_shutdown_timeout", "see server.graceful_shutdown_timeout"),
     harmless("frontend.grpc_client_config", MESSAGES),
-    harmless("frontend.log_query_request_headers", CONSTANT),
-    harmless("frontend.port", "see server.grpc_listen_port"),
+    replaced("frontend.log_query_request_headers", REQUEST_LOG),
+    replaced("frontend.port", PORT).unless(&["0", "9095"]),
     dangerous("frontend.downstream_url", Condition::Incomplete, GOSSIP),
-    harmless("frontend.tail_tls_config", "live tails are passed on with the certificates of cluster_tls"),
+    replaced("frontend.tail_tls_config", "live tails are passed on with the certificates of cluster_tls")
+        .unless(&["false"]),
     harmless("frontend.encoding", CONSTANT).unless(&["protobuf"]),
-    harmless("frontend.support_parquet_encoding", LATER),
+    replaced("frontend.support_parquet_encoding", "results are never Parquet, see /loki/api/v1/export")
+        .unless(&["false"]),
     dangerous("frontend_worker.scheduler_address", Condition::Incomplete, GOSSIP),
     dangerous("frontend_worker.frontend_address", Condition::Incomplete, GOSSIP),
     harmless("frontend_worker", CONSTANT),

@@ -1,6 +1,9 @@
 //! `common` and `memberlist`.
 
-use super::{CONSTANT, Condition, Foreign, GOSSIP, NO_SUCH_SETTING, VERIFIED, dangerous, harmless, replaced};
+use super::{
+    CIPHERS, CONSTANT, Condition, Foreign, GOSSIP, NO_SUCH_SETTING, PORT, TLS_VERSIONS, VERIFIED, dangerous, harmless,
+    replaced,
+};
 
 const GOSSIP_KEYS: &str = "gossip is encrypted with shared keys in place of TLS, see memberlist.keys_file";
 const STORE_TIMES: &str = "timeouts and intervals follow from common.ring.heartbeat_timeout";
@@ -14,15 +17,19 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("common.ring.kvstore.etcd.dial_timeout", STORE_TIMES),
     harmless("common.ring.kvstore.etcd.dial_keep*", STORE_TIMES),
     harmless("common.ring.kvstore.etcd.max_retries", "requests are retried until they succeed"),
-    harmless("common.ring.kvstore.etcd.tls_cipher_suites", CONSTANT),
-    harmless("common.ring.kvstore.etcd.tls_min_version", CONSTANT),
+    replaced("common.ring.kvstore.etcd.tls_cipher_suites", CIPHERS),
+    replaced("common.ring.kvstore.etcd.tls_min_version", TLS_VERSIONS).unless(&[
+        "VersionTLS10",
+        "VersionTLS11",
+        "VersionTLS12",
+    ]),
     replaced("common.ring.kvstore.etcd.tls_insecure_skip_verify", VERIFIED).unless(&["false"]),
     harmless("common.ring.kvstore.multi.mirror_*", "both stores of multi are always read and written"),
     replaced("common.ring.kvstore.*", NO_SUCH_SETTING),
     harmless("common.ring.heartbeat_period", "there are twelve heartbeats in common.ring.heartbeat_timeout")
         .unless(&["5s"]),
     harmless("common.ring.tokens_file_path", "the place in the ring is remembered in ingester.wal.dir"),
-    harmless("common.ring.instance_port", "see server.grpc_listen_port"),
+    replaced("common.ring.instance_port", PORT).unless(&["0", "9095"]),
     harmless("common.ring.num_tokens", "every process has the same number of tokens, spread evenly"),
     replaced("common.ring.replication_factor", "see common.replication_factor"),
     harmless("common.scratch_path", "nothing is kept there"),
@@ -47,12 +54,12 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("memberlist.watch_prefix_buffer_size", CONSTANT),
     harmless("memberlist.propagation_delay_tracker", CONSTANT),
     harmless("memberlist.notify_interval", CONSTANT),
-    harmless("memberlist.cluster_label_verification_disabled", "the label is always verified"),
+    replaced("memberlist.cluster_label_verification_disabled", "the label is always verified").unless(&["false"]),
     harmless("memberlist.min_join_backoff", CONSTANT),
     harmless("memberlist.max_join_backoff", CONSTANT),
     harmless("memberlist.max_join_retries", "joining is tried until it succeeds"),
-    harmless("memberlist.abort_if_cluster_join_fails", "joining is tried until it succeeds"),
-    harmless("memberlist.abort_if_cluster_fast_join_fails", "joining is tried until it succeeds"),
+    replaced("memberlist.abort_if_cluster_join_fails", "joining is tried until it succeeds").unless(&["false"]),
+    replaced("memberlist.abort_if_cluster_fast_join_fails", "joining is tried until it succeeds").unless(&["false"]),
     harmless("memberlist.abort_if_cluster_fast_join_fails_min_nodes", "joining is tried until it succeeds"),
     harmless("memberlist.rejoin_seed_nodes", "see memberlist.join_members"),
     harmless("memberlist.rejoin_interval", CONSTANT),

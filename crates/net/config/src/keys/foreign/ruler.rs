@@ -1,25 +1,36 @@
 //! `ruler`.
 
-use super::{CONSTANT, Condition, Foreign, ONE_RING, OVERRIDES, RECORDED, RULES, dangerous, harmless, replaced};
+use super::{
+    CIPHERS, CONSTANT, Condition, Foreign, ONE_RING, OVERRIDES, RECORDED, TLS_VERSIONS, dangerous, harmless, replaced,
+};
+
+const RULES: &str = "rules that Loki keeps in an object store are not read: copy them with `skaldctl rules pull` from Loki and `skaldctl rules push`";
 
 pub(super) const KEYS: &[Foreign] = &[
-    harmless("ruler_storage", RULES),
+    replaced("ruler_storage", RULES),
+    replaced("ruler.alertmanager_client.tls_cipher_suites", CIPHERS),
+    replaced("ruler.alertmanager_client.tls_min_version", TLS_VERSIONS).unless(&[
+        "VersionTLS10",
+        "VersionTLS11",
+        "VersionTLS12",
+    ]),
     harmless("ruler.rule_path", "rules are read without copies on disk"),
-    harmless("ruler.poll_interval", "changed rules take effect within a minute").unless(&["1m"]),
+    replaced("ruler.poll_interval", "changed rules take effect within a minute").unless(&["1m", "1m0s", "60s"]),
     harmless("ruler.flush_period", "changed rules take effect within a minute"),
-    harmless("ruler.resend_delay", "alerts that go on firing are sent again every minute").unless(&["1m"]),
-    harmless("ruler.for_outage_tolerance", "alerts keep their state however long no ruler runs").unless(&["1h"]),
+    replaced("ruler.resend_delay", "alerts that go on firing are sent again every minute")
+        .unless(&["1m", "1m0s", "60s"]),
+    replaced("ruler.for_outage_tolerance", "alerts keep their state however long no ruler runs")
+        .unless(&["1h", "1h0m0s"]),
     harmless(
         "ruler.enable_alertmanager_discovery",
         "names in ruler.alertmanager_url that begin with an underscore are looked up as SRV records",
     )
     .unless(&["true", "false"]),
     harmless("ruler.alertmanager_refresh_interval", "SRV records are looked up again every minute").unless(&["1m"]),
-    harmless("ruler.notification_queue_capacity", "10000 alerts may wait for each Alertmanager").unless(&["10000"]),
-    harmless("ruler.notification_timeout", "an Alertmanager may take ten seconds to answer").unless(&["10s"]),
-    replaced("ruler.storage.type", "rules lie in the bucket, or in ruler.storage.local.directory when it is set")
-        .unless(&["local", "s3", "gcs", "azure", "filesystem", "swift", "cos", "bos", "alibabacloud"]),
-    harmless("ruler.storage.s3", RULES),
+    replaced("ruler.notification_queue_capacity", "10000 alerts may wait for each Alertmanager").unless(&["10000"]),
+    replaced("ruler.notification_timeout", "an Alertmanager may take ten seconds to answer").unless(&["10s"]),
+    replaced("ruler.storage.type", RULES).unless(&["local"]),
+    replaced("ruler.storage.s3", RULES),
     replaced("ruler.storage.gcs", RULES),
     replaced("ruler.storage.azure", RULES),
     replaced("ruler.storage.swift", RULES),
@@ -34,9 +45,9 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("ruler.search_pending_for", CONSTANT),
     harmless("ruler.enable_alertmanager_v2", "the second version of the interface is the only one").unless(&["true"]),
     harmless("ruler.ring", ONE_RING),
-    harmless("ruler.for_grace_period", "the state of alerts is kept in the bucket"),
-    harmless("ruler.query_stats_enabled", CONSTANT),
-    harmless("ruler.disable_rule_group_label", CONSTANT),
+    replaced("ruler.for_grace_period", "a restart does not prolong the `for` of an alert").unless(&["10m", "10m0s"]),
+    replaced("ruler.query_stats_enabled", "see the metrics loki_prometheus_rule_*").unless(&["false"]),
+    replaced("ruler.disable_rule_group_label", "metrics of rules always have the label rule_group").unless(&["false"]),
     harmless("ruler.client", ONE_RING),
     harmless("ruler.ruler_client", ONE_RING),
     harmless("ruler.evaluation.mode", "rules are always evaluated by query frontends").unless(&["remote"]),
@@ -46,6 +57,8 @@ pub(super) const KEYS: &[Foreign] = &[
         Condition::Always,
         "write https:// in front of ruler.evaluation.query_frontend.address in its place",
     ),
+    replaced("ruler.evaluation.query_frontend.tls_*", "query frontends are asked with the certificates of cluster_tls")
+        .unless(&["false"]),
     harmless("ruler.evaluation.query_frontend.*", "query frontends are asked over HTTP"),
     harmless("ruler.wal_cleaner", "what was sent is removed at once"),
     harmless("ruler.wal", RECORDED),

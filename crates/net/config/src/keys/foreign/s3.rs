@@ -14,9 +14,9 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("storage_config.s3.max_retries", CONSTANT),
     harmless("storage_config.s3.trace", CONSTANT),
     harmless("storage_config.s3.http_config.*", CONSTANT),
-    harmless("storage_config.s3.signature_version", CONSTANT),
+    replaced("storage_config.s3.signature_version", "requests are always signed with version 4").unless(&["v4"]),
     harmless("storage_config.s3.backoff_config", CONSTANT),
     harmless("storage_config.s3.disable_dualstack", CONSTANT),
-    harmless("storage_config.s3.dynamodb", "there is no DynamoDB"),
+    replaced("storage_config.s3.dynamodb", "there is no DynamoDB, and an index in it cannot be imported"),
     harmless("storage_config.s3.chunk_delimiter", CONSTANT),
 ];

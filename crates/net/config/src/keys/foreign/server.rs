@@ -1,24 +1,28 @@
 //! `server`.
 
-use super::{CONSTANT, Foreign, LATER, MESSAGES, harmless, replaced};
+use super::{CIPHERS, CONSTANT, Foreign, LATER, MESSAGES, REQUEST_LOG, harmless, replaced};
 
 pub(super) const KEYS: &[Foreign] = &[
+    replaced("internal_server.enable", "no second port is opened: /ready is on server.http_listen_port")
+        .unless(&["false"]),
     harmless("internal_server", "status pages share the HTTP port"),
-    harmless("server.http_listen_network", CONSTANT),
-    harmless("server.grpc_listen_network", CONSTANT),
-    harmless("server.http_listen_conn_limit", CONSTANT),
-    harmless("server.grpc_listen_conn_limit", CONSTANT),
+    replaced("server.http_listen_network", "see server.http_listen_address").unless(&["tcp"]),
+    replaced("server.grpc_listen_network", "see server.grpc_listen_address").unless(&["tcp"]),
+    replaced("server.http_listen_conn_limit", "the limit follows from the memory and the open files of the process")
+        .unless(&["0"]),
+    replaced("server.grpc_listen_conn_limit", "the limit follows from the memory and the open files of the process")
+        .unless(&["0"]),
     harmless("server.http_server_read_timeout", CONSTANT),
     harmless("server.http_server_read_header_timeout", CONSTANT),
     harmless("server.http_server_write_timeout", "see limits_config.query_timeout"),
-    harmless("server.tls_cipher_suites", "only suites with forward secrecy and authenticated encryption are spoken"),
+    replaced("server.tls_cipher_suites", CIPHERS),
     replaced(
         "cluster_tls.insecure_skip_verify",
         "certificates are always verified: set cluster_tls.server_name to a name that those of all processes have",
     )
     .unless(&["false"]),
     replaced("server.proxy_protocol_enabled", LATER).unless(&["false"]),
-    harmless("server.cluster_validation", "see memberlist.cluster_label"),
+    replaced("server.cluster_validation", "see memberlist.cluster_label").unless(&["false"]),
     harmless("server.http_log_closed_connections_without_response_enabled", CONSTANT),
     harmless("server.grpc_server_max_recv_msg_size", MESSAGES),
     harmless("server.grpc_server_max_send_msg_size", MESSAGES),
@@ -37,15 +41,19 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("server.grpc_server_write_buffer_size", CONSTANT),
     harmless("server.grpc_collect_max_streams_by_conn", CONSTANT),
     harmless("server.report_grpc_codes_in_instrumentation_label_enabled", CONSTANT),
-    harmless("server.log_source_ips_enabled", CONSTANT),
+    replaced("server.log_source_ips_enabled", REQUEST_LOG).unless(&["false"]),
     harmless("server.log_source_ips_full", CONSTANT),
     harmless("server.log_source_ips_header", CONSTANT),
     harmless("server.log_source_ips_regex", CONSTANT),
-    harmless("server.log_request_headers", CONSTANT),
+    replaced("server.log_request_headers", REQUEST_LOG).unless(&["false"]),
     harmless("server.log_request_exclude_headers_list", CONSTANT),
-    harmless("server.log_request_at_info_level_enabled", CONSTANT),
+    replaced("server.log_request_at_info_level_enabled", REQUEST_LOG).unless(&["false"]),
     harmless("server.trace_request_headers", CONSTANT),
     harmless("server.trace_request_exclude_headers_list", CONSTANT),
     harmless("server.create_new_traces", CONSTANT),
-    harmless("server.register_instrumentation", "status pages are always there").unless(&["true"]),
+    replaced(
+        "server.register_instrumentation",
+        "/metrics and the status pages are always there, see auth.users_file to protect them",
+    )
+    .unless(&["true"]),
 ];

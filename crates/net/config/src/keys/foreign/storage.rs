@@ -1,6 +1,6 @@
 //! `storage_config`, except for the blocks of the supported backends.
 
-use super::{CACHE, CONSTANT, Condition, FILTERS, Foreign, GOSSIP, LATER, RULES, dangerous, harmless};
+use super::{CACHE, CONSTANT, Condition, FILTERS, Foreign, GOSSIP, LATER, dangerous, harmless, replaced};
 
 const NO_SUCH_STORE: &str = "Skald has no such store, and its lines would go to the local disk: name the bucket in storage_config.s3 if the service has an S3 interface, and choose it by storage_config.backend";
 const PREFIX: &str =
@@ -11,7 +11,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("storage_config.tsdb_shipper", "there is no index to ship, see the cache block"),
     dangerous("storage_config.boltdb_shipper.index_gateway_client.server_address", Condition::Incomplete, GOSSIP),
     harmless("storage_config.boltdb_shipper", "there is no index to ship, see the cache block"),
-    harmless("storage_config.boltdb", "there is no index to ship"),
+    replaced("storage_config.boltdb", "an index outside the object store cannot be imported"),
     harmless("storage_config.bloom_shipper", FILTERS),
     harmless("storage_config.index_queries_cache_config", CACHE),
     harmless("storage_config.index_cache_validity", CACHE),
@@ -36,7 +36,6 @@ pub(super) const KEYS: &[Foreign] = &[
     dangerous("storage_config.bigtable", Condition::NoStore, NO_SUCH_STORE),
     dangerous("storage_config.cassandra", Condition::NoStore, NO_SUCH_STORE),
     dangerous("storage_config.grpc_store", Condition::NoStore, NO_SUCH_STORE),
-    harmless("storage_config.filesystem.rules_directory", RULES),
     harmless("storage_config.filesystem.admin_directory", LATER),
     harmless("storage_config.filesystem.admin_api_directory", LATER),
 ];

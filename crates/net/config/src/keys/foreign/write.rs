@@ -1,6 +1,8 @@
 //! `distributor`, `ingester` and its clients.
 
-use super::{CONSTANT, Foreign, LATER, NO_KAFKA, ONE_RING, SEGMENTS, harmless, replaced};
+use super::{CONSTANT, Foreign, LATER, NO_KAFKA, ONE_RING, PORT, SEGMENTS, harmless, replaced};
+
+const NOT_TO_KAFKA: &str = "lines are written only to ingesters, so consumers of the topics get none";
 
 pub(super) const KEYS: &[Foreign] = &[
     harmless("distributor.kafka_config", NO_KAFKA),
@@ -13,14 +15,15 @@ pub(super) const KEYS: &[Foreign] = &[
         "distributor.otlp_config",
         "limits_config.otlp_config.resource_attributes, with ignore_defaults: true, says which are index labels",
     ),
+    replaced("distributor.tenant_topic.enabled", NOT_TO_KAFKA).unless(&["false"]),
     harmless("distributor.tenant_topic", NO_KAFKA),
     harmless("distributor.dataobj_tee", NO_KAFKA),
     harmless("distributor.ingest_limits_enabled", NO_KAFKA),
     harmless("distributor.ingest_limits_dry_run_enabled", NO_KAFKA),
-    harmless("distributor.kafka_writes_enabled", NO_KAFKA),
-    harmless("distributor.ingester_writes_enabled", "ingesters are always written to"),
-    harmless("distributor.max_decompressed_size", "see distributor.max_recv_msg_size"),
-    harmless("distributor.max_inflight_bytes", CONSTANT),
+    replaced("distributor.kafka_writes_enabled", NOT_TO_KAFKA).unless(&["false"]),
+    replaced("distributor.ingester_writes_enabled", "ingesters are always written to").unless(&["true"]),
+    replaced("distributor.max_decompressed_size", "see distributor.max_recv_msg_size"),
+    replaced("distributor.max_inflight_bytes", "see common.memory_limit").unless(&["0"]),
     harmless("distributor.circuit_breaker", "an ingester that does not answer a push within 5s counts as failed"),
     harmless("distributor.otlp_attribute_logging", CONSTANT),
     replaced("distributor.default_policy_stream_mappings", LATER),
@@ -34,7 +37,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("ingester.lifecycler.observe_period", CONSTANT),
     harmless("ingester.lifecycler.join_after", CONSTANT),
     harmless("ingester.lifecycler.final_sleep", CONSTANT),
-    harmless("ingester.lifecycler.port", "see server.grpc_listen_port"),
+    replaced("ingester.lifecycler.port", PORT).unless(&["0", "9095"]),
     harmless("ingester.lifecycler.readiness_check_ring_health", CONSTANT),
     harmless("ingester.concurrent_flushes", CONSTANT),
     harmless("ingester.flush_check_period", CONSTANT),
@@ -57,9 +60,11 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("ingester.shutdown_marker_path", "the marker lies in ingester.wal.dir"),
     harmless("ingester.owned_streams_check_interval", CONSTANT),
     harmless("ingester.tee", NO_KAFKA),
+    replaced("ingester.kafka_ingestion.enabled", NO_KAFKA).unless(&["false"]),
     harmless("ingester.kafka_ingestion", NO_KAFKA),
     harmless("ingester.chunk_filterer", CONSTANT),
-    harmless("ingester.wal.enabled", "the write-ahead log is always on").unless(&["true"]),
+    replaced("ingester.wal.enabled", "the write-ahead log is always on, and needs room in ingester.wal.dir")
+        .unless(&["true"]),
     harmless("ingester.wal.replay_memory_ceiling", "replay holds at most 256MB of rows"),
     harmless("ingester.wal.checkpoint_duration", "the log needs no checkpoints"),
     harmless("ingester.wal.flush_on_shutdown", "ingesters flush when they leave"),

@@ -1,0 +1,128 @@
+//! The choice between the ruler's stores, and warnings about its settings that have no effect.
+
+use std::path::PathBuf;
+
+use skald_limits::WebhookFormat;
+
+use crate::{Problem, RulerConfig, keys::ineffective::Ineffective};
+
+/// Domains of services that refuse Alertmanager's message, at the latest in a storm of alerts, and their formats.
+const CHAT_DOMAINS: [(&str, &str); 5] = [
+    ("discord.com", "discord"),
+    ("discordapp.com", "discord"),
+    ("logic.azure.com", "teams"),
+    ("api.powerplatform.com", "teams"),
+    ("ntfy.sh", "ntfy"),
+];
+
+/// Clears `rules_directory` if `ruler.storage` names a store, because Loki does not read the directory then. Returns a
+/// warning unless that store is the same directory.
+pub(crate) fn choose_rules_directory(ruler: &mut RulerConfig, ineffective: &[Ineffective]) -> Option<Problem> {
+    let kind = ineffective.iter().rfind(|key| key.entry.path == "ruler.storage.type");
+    let names_bucket = kind.is_some_and(Ineffective::is_unsupported);
+    let local = &ruler.storage.local.directory;
+    if !names_bucket && local.as_os_str().is_empty() {
+        return None;
+    }
+    let unread: PathBuf = std::mem::take(&mut ruler.rules_directory);
+    let text = format!(
+        "ruler.rules_directory has no effect: the rules in {} are not read while ruler.storage names a store",
+        unread.display()
+    );
+    (!unread.as_os_str().is_empty() && unread != *local).then(|| Problem::new("", text))
+}
+
+/// Warnings about links and webhooks.
+pub(crate) fn hints(ruler: &RulerConfig) -> Vec<Problem> {
+    let receivers = &ruler.alertmanager;
+    let has_default_format = receivers.webhook_format == WebhookFormat::Alertmanager;
+    let (has_grafana, has_webhook) = (!ruler.external_url.is_empty(), !receivers.webhook_url.is_empty());
+    let idle = [
+        ("search_page_url", !ruler.search_page_url.is_empty() && has_grafana, "beside ruler.external_url"),
+        ("datasource_uid", !ruler.datasource_uid.is_empty() && !has_grafana, "without ruler.external_url"),
+        ("webhook_format", !has_default_format && !has_webhook, "without ruler.webhook_url"),
+        ("webhook_headers", !receivers.webhook_headers.is_empty() && !has_webhook, "without ruler.webhook_url"),
+    ];
+    let idle = idle.into_iter().filter(|(_, is_idle, _)| *is_idle);
+    let mut texts: Vec<String> = idle.map(|(key, _, reason)| format!("ruler.{key} has no effect {reason}")).collect();
+    if has_default_format && let Some(format) = format_of(receivers.webhook_url.reveal()) {
+        texts.push(format!(
+            "ruler.webhook_url names a service that may refuse alerts: set ruler.webhook_format: {format}"
+        ));
+    }
+    texts.into_iter().map(|text| Problem::new("", text)).collect()
+}
+
+/// The format that the service at `url` needs, if its domain is known.
+fn format_of(url: &str) -> Option<&'static str> {
+    let authority = url.split(['/', '?']).nth(2)?;
+    let host = authority.rsplit('@').next()?.split(':').next()?;
+    let is_below = |domain: &str| host.strip_suffix(domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'));
+    CHAT_DOMAINS.into_iter().find(|(domain, _)| is_below(domain)).map(|(_, format)| format)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use crate::{Loaded, as_yaml, load_tests::load};
+
+    fn assert_warnings(loaded: &Loaded, expect: &[&str]) {
+        let warnings: Vec<String> = loaded.warnings.iter().map(ToString::to_string).collect();
+        assert_eq!(warnings.len(), expect.len(), "{warnings:?}");
+        assert!(warnings.iter().zip(expect).all(|(warning, part)| warning.contains(part)), "{warnings:?}");
+    }
+
+    #[test]
+    fn rules_directory_is_read_unless_another_store_is_named() {
+        const UNREAD: &str = "line 1: ruler.rules_directory has no effect: the rules in /r are not read";
+        for (storage, directory, warnings) in [
+            ("{}", "/r", &[][..]),
+            ("{type: local}", "/r", &[]),
+            ("{type: local, local: {directory: /r/}}", "", &[]),
+            ("{local: {directory: /other}}", "", &[UNREAD]),
+            ("{type: s3}", "", &["skaldctl rules pull", UNREAD]),
+        ] {
+            let file =
+                format!("common: {{storage: {{filesystem: {{rules_directory: /r}}}}}}\nruler: {{storage: {storage}}}");
+            let loaded = load("-config.file=c.yaml", &file).unwrap();
+            assert_eq!(loaded.config.ruler.rules_directory, Path::new(directory), "{storage}");
+            assert_warnings(&loaded, warnings);
+        }
+        let loaded = load("-common.storage.filesystem.rules-directory=/r", "").unwrap();
+        assert_eq!(loaded.config.ruler.rules_directory, Path::new("/r"));
+    }
+
+    #[test]
+    fn settings_of_links_and_webhooks_that_miss_their_aim_warn() {
+        for (ruler, warnings) in [
+            ("webhook_url: 'https://discord.com/api/webhooks/1/k/slack'", &["webhook_format: discord"][..]),
+            ("webhook_url: 'https://a.b.logic.azure.com:443/workflows/k'", &["webhook_format: teams"]),
+            ("webhook_url: 'https://:token@ntfy.sh/topic'", &["webhook_format: ntfy"]),
+            ("webhook_url: 'https://ntfy.sh/topic', webhook_format: ntfy", &[]),
+            ("webhook_url: 'https://myntfy.sh/discord.com'", &[]),
+            ("webhook_format: slack, webhook_headers: {A: b}", &["webhook_format has no", "webhook_headers has no"]),
+            ("external_url: 'http://g', search_page_url: 'http://s'", &["search_page_url has no effect"]),
+            ("datasource_uid: loki", &["datasource_uid has no effect"]),
+        ] {
+            assert_warnings(&load("-config.file=c.yaml", &format!("ruler: {{{ruler}}}")).unwrap(), warnings);
+        }
+    }
+
+    #[test]
+    fn headers_are_checked_and_stay_secret() {
+        let file = "ruler: {webhook_url: 'http://h', webhook_headers: {Authorization: Bearer hunter2}}";
+        let config = load("-config.file=c.yaml", file).unwrap().config;
+        assert_eq!(config.ruler.alertmanager.webhook_headers["Authorization"].reveal(), "Bearer hunter2");
+        assert!(!as_yaml(&config).contains("hunter2"));
+        for (ruler, expect) in [
+            ("webhook_headers: {'A b': hunter2}", "'A b' is no valid HTTP header"),
+            ("webhook_headers: {A: \"hunter2\\n\"}", "'A' is no valid HTTP header"),
+            ("webhook_format: irc", "expected one of `alertmanager`, `slack`"),
+            ("search_page_url: logs.example", "ruler.search_page_url must be"),
+        ] {
+            let error = load("-config.file=c.yaml", &format!("ruler: {{{ruler}}}")).unwrap_err();
+            assert!(error.contains(expect) && !error.contains("hunter2"), "{error}");
+        }
+    }
+}
