@@ -1,6 +1,7 @@
 //! HTTP clients for Alertmanagers and remote write receivers, with their TLS settings and credentials.
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -74,12 +75,19 @@ impl ClientAuth {
         Self { tls, headers: Vec::new(), basic, token }
     }
 
+    pub(crate) fn of_headers(headers: &BTreeMap<String, Secret>) -> Self {
+        Self {
+            headers: headers.clone().into_iter().filter(|(name, _)| !is_reserved(name)).collect(),
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn of_target(target: &RemoteWriteTarget) -> Self {
         Self {
             tls: target.tls_config.clone().unwrap_or_default(),
-            headers: target.headers.clone().into_iter().filter(|(name, _)| !is_reserved(name)).collect(),
             basic: target.basic_auth.clone(),
             token: target.authorization.clone(),
+            ..Self::of_headers(&target.headers)
         }
     }
 

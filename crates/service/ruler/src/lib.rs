@@ -4,7 +4,7 @@
 //! Modules, in the order in which a rule passes through them:
 //!
 //! - `api`: the rules API, and the state of rules and alerts for Grafana.
-//! - `rules`: the rule store, in the bucket or in local files.
+//! - `rules`: the rule store, in the bucket, in local files or in both.
 //! - `manager`: starts and stops the groups that the ring assigns to this ruler. `reload` reads them for it.
 //! - `worker`: drives the history of one `group`. `evaluate` runs one rule, with queries through `frontend`, and
 //!   `render` its templates. `quota` bounds the memory of groups and alerts.

@@ -3,7 +3,13 @@
 //! Each of a tenant's Alertmanagers has its own queue and task (`queue`), so one that hangs does not delay the others.
 //! Each `target` finds their addresses through `discovery`. Queues are bounded. Dropped alerts are counted, and those
 //! that still fire are sent again in the next round.
+//!
+//! A `webhook` gets each change once: as Alertmanager would post it, or as a `digest` in the format of a `chat` service.
 
+mod chat;
+#[cfg(test)]
+mod chat_tests;
+mod digest;
 mod discovery;
 mod queue;
 mod target;
@@ -27,8 +33,9 @@ use crate::{
     metrics::{Metrics, user},
     senders::Senders,
 };
+use chat::Chat;
 use discovery::Discovery;
-use queue::{AlertQueue, AlertQueueParts};
+use queue::{AlertQueue, AlertQueueParts, Receiver};
 use target::Target;
 
 /// An alert is dropped after waiting for this many resend intervals. Alertmanager would take a much older one for
@@ -72,6 +79,10 @@ impl WireAlert {
             // Alertmanager judges by its clock too.
             is_resolved: i128::from(notice.ends_at) <= jiff::Timestamp::now().as_nanosecond(),
         }
+    }
+
+    fn status(&self) -> &'static str {
+        if self.is_resolved { "resolved" } else { "firing" }
     }
 
     /// Applies the relabelling rules, which can read the tenant. Returns `None` if they drop the alert.
@@ -160,7 +171,11 @@ impl Notifier {
     }
 
     fn webhook(&self, tenant: &TenantId, config: &AlertmanagerConfig) -> Option<AlertQueue> {
-        let parts = AlertQueueParts { is_webhook: true, ..self.queue_parts(tenant, config.webhook_url.reveal()) };
+        let parts = AlertQueueParts {
+            auth: ClientAuth::of_headers(&config.webhook_headers),
+            receiver: Chat::of(config.webhook_format).map_or(Receiver::Webhook, Receiver::Chat),
+            ..self.queue_parts(tenant, config.webhook_url.reveal())
+        };
         (!parts.url.is_empty()).then(|| AlertQueue::start(parts, &self.senders))
     }
 
@@ -168,7 +183,7 @@ impl Notifier {
         AlertQueueParts {
             auth: ClientAuth::default(),
             url: url.to_owned(),
-            is_webhook: false,
+            receiver: Receiver::Alertmanager,
             tenant: tenant.clone(),
             capacity: QUEUE_MAX,
             age_max: self.resend * ROUNDS_QUEUED_MAX,

@@ -5,11 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use skald_runtime::Backoff;
 use tokio::{sync::watch, time::timeout};
 
-use crate::{
-    metrics::user,
-    rules::{Loaded, RuleStore},
-    shared::Shared,
-};
+use crate::{metrics::user, rules::Loaded, shared::Shared};
 
 /// Delay after the first failure. It doubles for each further one.
 const BACKOFF_MIN: Duration = Duration::from_millis(500);
@@ -31,15 +27,20 @@ pub(crate) async fn run(shared: &Shared, latest: watch::Sender<Arc<Reloaded>>) {
     let mut backoff = Backoff::new(BACKOFF_MIN.min(shared.renewal), shared.renewal);
     let successful = &shared.metrics.reload_successful;
     let mut previous = None;
+    let mut warned = BTreeSet::new();
     loop {
         let time = shared.clock.now_ns();
         let delay = match shared.rules.load(None).await {
-            Ok(loaded) if previous.as_ref().is_some_and(|previous| *previous != loaded.rules) => {
-                previous = Some(loaded.rules);
+            Ok(loaded) if previous.as_ref().is_some_and(|previous| *previous != loaded.in_files) => {
+                previous = Some(loaded.in_files);
                 SETTLE_TIME
             }
             Ok(loaded) => {
-                previous = matches!(shared.rules, RuleStore::Local(_)).then(|| loaded.rules.clone());
+                previous = Some(loaded.in_files.clone());
+                for warning in loaded.warnings.difference(&warned) {
+                    tracing::warn!(%warning, "rule files");
+                }
+                warned.clone_from(&loaded.warnings);
                 successful.clear();
                 for tenant in loaded.rules.keys().map(|key| &key.tenant).chain(&loaded.broken) {
                     successful.get_or_create(&user(tenant)).set((!loaded.broken.contains(tenant)).into());

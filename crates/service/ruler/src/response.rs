@@ -48,10 +48,10 @@ pub(crate) async fn check_status(mut response: Response) -> Result<(), Rejection
     Err(Rejection { status, retry_after, text: String::from_utf8_lossy(&text).trim().to_owned() })
 }
 
-/// Parses `Retry-After`, which is a number of seconds or a date (RFC 9110, 10.2.3).
+/// Parses `Retry-After`, which is a number of seconds or a date (RFC 9110, 10.2.3). Some services add a fraction.
 fn parse_retry_after(value: &str, now: Timestamp) -> Option<Duration> {
     let delay = match value.trim().parse() {
-        Ok(seconds) => Duration::from_secs(seconds),
+        Ok(seconds) => Duration::try_from_secs_f64(seconds).ok()?,
         Err(_) => {
             let at = rfc2822::DateTimeParser::new().parse_timestamp(value.trim()).ok()?;
             Duration::try_from(at.duration_since(now)).unwrap_or_default()
@@ -90,5 +90,6 @@ mod tests {
         ] {
             assert_eq!(parse_retry_after(value, now), expect.map(Duration::from_secs), "{value}");
         }
+        assert_eq!(parse_retry_after("1.5", now), Some(Duration::from_millis(1500)));
     }
 }

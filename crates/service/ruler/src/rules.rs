@@ -1,9 +1,13 @@
-//! The rule store, in the bucket or in local files.
+//! The rule store, in the bucket, in local files or in both.
 
 mod bucket;
 mod local;
 
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
+};
 
 use skald_blob::BlobError;
 use skald_model::TenantId;
@@ -52,11 +56,15 @@ pub(crate) type RuleSet = BTreeMap<GroupKey, Arc<RuleGroup>>;
 #[derive(Debug, Default)]
 pub(crate) struct Loaded {
     pub(crate) rules: RuleSet,
+    /// Those of `rules` that come from files.
+    pub(crate) in_files: RuleSet,
+    /// Warnings about files that do not have the effect that their author expects.
+    pub(crate) warnings: BTreeSet<String>,
     /// Tenants with unreadable rules. The last valid version of those rules stays in effect.
-    pub(crate) broken: std::collections::BTreeSet<TenantId>,
+    pub(crate) broken: BTreeSet<TenantId>,
     /// The groups in the bucket that are unreadable.
     pub(crate) broken_groups: Vec<GroupKey>,
-    unreadable: std::collections::BTreeSet<Source>,
+    unreadable: BTreeSet<Source>,
 }
 
 /// The place of a group in the store.
@@ -73,7 +81,26 @@ impl Loaded {
             return false;
         }
         let file = Source::File { tenant: key.tenant.clone(), namespace: key.namespace.clone() };
-        self.unreadable.contains(&file) || self.unreadable.contains(&Source::Object(key_of(ROOT, key)))
+        let is_in_bucket = self.rules.contains_key(key) && !self.in_files.contains_key(key);
+        self.unreadable.contains(&file) && !is_in_bucket || self.unreadable.contains(&Source::Object(key_of(ROOT, key)))
+    }
+
+    /// Adds the groups in `files` to those of the bucket, which win for equal names.
+    fn add_files(&mut self, files: Self) {
+        self.broken.extend(files.broken);
+        self.unreadable.extend(files.unreadable);
+        self.warnings.extend(files.warnings);
+        for (key, group) in files.rules {
+            let stored = self.rules.get(&key);
+            if stored.is_none() && !self.broken_groups.contains(&key) {
+                self.rules.insert(key.clone(), Arc::clone(&group));
+                self.in_files.insert(key, group);
+            } else if stored != Some(&group) {
+                self.warnings.insert(format!(
+                    "the group {key} in ruler.rules_directory has no effect until its namesake is deleted through the API"
+                ));
+            }
+        }
     }
 }
 
@@ -84,6 +111,8 @@ pub(crate) enum RuleStoreError {
     Blob(#[from] BlobError),
     #[error("rules are read from files (ruler.storage.local.directory): change them there")]
     ReadOnly,
+    #[error("these rules are read from a file in ruler.rules_directory: remove them there")]
+    InFiles,
     #[error("{0}")]
     Files(#[from] std::io::Error),
     #[error(transparent)]
@@ -94,7 +123,9 @@ pub(crate) enum RuleStoreError {
 
 /// Storage of rule groups.
 pub(crate) enum RuleStore {
-    Bucket(Box<BucketRules>),
+    /// The API writes to the bucket. `files` are those of `ruler.rules_directory`.
+    Bucket { bucket: Box<BucketRules>, files: Option<LocalRules> },
+    /// Only files. The API is read-only.
     Local(LocalRules),
 }
 
@@ -102,15 +133,21 @@ impl RuleStore {
     /// Loads the groups of one tenant, or of all tenants.
     pub(crate) async fn load(&self, tenant: Option<&TenantId>) -> Result<Loaded, RuleStoreError> {
         match self {
-            Self::Bucket(rules) => within(LOAD, ROOT, rules.load(tenant)).await,
-            Self::Local(rules) => tokio::time::timeout(LOAD, rules.load(tenant)).await.map_err(std::io::Error::from)?,
+            Self::Bucket { bucket, files } => {
+                let mut loaded = within(LOAD, ROOT, bucket.load(tenant)).await?;
+                if let Some(files) = files {
+                    loaded.add_files(files.load_or_recall(tenant).await);
+                }
+                Ok(loaded)
+            }
+            Self::Local(files) => Ok(files.load(tenant).await?),
         }
     }
 
     /// Creates or replaces a group.
     pub(crate) async fn put(&self, key: &GroupKey, group: &RuleGroup) -> Result<(), RuleStoreError> {
         match self {
-            Self::Bucket(rules) => within(REQUEST, ROOT, rules.put(key, group)).await,
+            Self::Bucket { bucket, .. } => within(REQUEST, ROOT, bucket.put(key, group)).await,
             Self::Local(_) => Err(RuleStoreError::ReadOnly),
         }
     }
@@ -118,7 +155,7 @@ impl RuleStore {
     /// Removes groups.
     pub(crate) async fn delete(&self, keys: &[GroupKey]) -> Result<(), RuleStoreError> {
         match self {
-            Self::Bucket(rules) => within(LOAD, ROOT, rules.delete(keys)).await,
+            Self::Bucket { bucket, .. } => within(LOAD, ROOT, bucket.delete(keys)).await,
             Self::Local(_) => Err(RuleStoreError::ReadOnly),
         }
     }

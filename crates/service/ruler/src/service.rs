@@ -41,6 +41,8 @@ pub struct RulerParts<'r> {
     pub id: String,
     /// The `ruler` configuration block.
     pub config: RulerConfig,
+    /// Whether requests name their tenant, as `auth_enabled` says.
+    pub has_tenants: bool,
     /// The URL of the query frontends, such as `http://query-frontend:3100`.
     pub frontend_url: String,
     /// Credential for the frontends and the other rulers, see [`skald_server::RulerToken`].
@@ -103,15 +105,16 @@ impl Ruler {
         // Not those of queries, so that neither waits for the other.
         let workers = Workers::for_each_core().with_memory(parts.memory.clone());
         let groups = Quota::of_groups(parts.memory.limit());
-        let folder = &config.storage.local.directory;
-        let rules = match folder.as_os_str().is_empty() {
-            true => RuleStore::Bucket(Box::new(BucketRules::new(
-                Arc::clone(&parts.store),
-                parts.clock.clone(),
-                workers.clone(),
-                groups.clone(),
-            ))),
-            false => RuleStore::Local(LocalRules::new(folder.clone())),
+        let files = |directory: &PathBuf| {
+            (!directory.as_os_str().is_empty()).then(|| LocalRules::new(directory.clone(), parts.has_tenants))
+        };
+        let rules = match files(&config.storage.local.directory) {
+            Some(files) => RuleStore::Local(files),
+            None => {
+                let store = Arc::clone(&parts.store);
+                let bucket = BucketRules::new(store, parts.clock.clone(), workers.clone(), groups.clone());
+                RuleStore::Bucket { bucket: Box::new(bucket), files: files(&config.rules_directory) }
+            }
         };
         let targets = Targets { config: Arc::clone(&config), limits: parts.limits.clone() };
         let remote = RemoteWriter::start(parts.wal_dir.clone(), targets, metrics.clone())
@@ -145,7 +148,7 @@ impl Ruler {
             saved_alerts: AlertStore::new(parts.store),
             frontend: Frontend::new(parts.dialer, &parts.frontend_url, parts.token)?,
             in_effect: Mutex::default(),
-            links: Links::new(&config.external_url, &config.datasource_uid),
+            links: Links::new(&config, &parts.frontend_url, parts.has_tenants),
             notifier: Notifier::new(config.alertmanager.clone(), parts.limits.clone(), parts.renewal, metrics.clone()),
             limits: parts.limits,
             remote,

@@ -3,6 +3,7 @@
 
 mod costs;
 mod failures;
+mod files;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -145,6 +146,7 @@ impl Member {
         let parts = RulerParts {
             id: instance.id,
             config,
+            has_tenants: true,
             frontend_url: url.to_owned(),
             token: token.header,
             dialer: skald_server::Dialer::default(),

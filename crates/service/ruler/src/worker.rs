@@ -92,7 +92,8 @@ fn finish(group: &Group, shared: &Shared, evaluated: Evaluated, batch: &mut Batc
 fn notify(group: &Group, shared: &Shared, notifications: Vec<(usize, Notification)>) {
     let mut alerts = Vec::new();
     for (rule, notification) in notifications {
-        let link = shared.links.of(&group.definition.rules[rule].expr);
+        let (query, start_ms) = (&group.definition.rules[rule].expr, notification.starts_at / 1_000_000);
+        let link = shared.links.of(&group.key.tenant, query, start_ms, shared.clock.now_ms());
         alerts.push(WireAlert::new(notification, &shared.config.external_labels, link));
     }
     if !alerts.is_empty() {

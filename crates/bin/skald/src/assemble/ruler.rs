@@ -23,6 +23,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let ruler = Ruler::start(RulerParts {
         id: shared.identity.id.clone(),
         config: shared.config.ruler.clone(),
+        has_tenants: shared.config.auth_enabled,
         frontend_url: frontend_url(&shared),
         token: token.header,
         dialer: shared.dialer.clone(),

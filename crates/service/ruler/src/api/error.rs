@@ -11,7 +11,7 @@ pub(super) fn api_error(status: StatusCode, text: impl Into<std::borrow::Cow<'st
 
 pub(super) fn store_error(error: RuleStoreError) -> ApiError {
     let status = match &error {
-        RuleStoreError::ReadOnly => StatusCode::METHOD_NOT_ALLOWED,
+        RuleStoreError::ReadOnly | RuleStoreError::InFiles => StatusCode::METHOD_NOT_ALLOWED,
         RuleStoreError::Quota(_) => StatusCode::BAD_REQUEST,
         RuleStoreError::Job(error) => StatusCode::from_u16(error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
         _ => StatusCode::INTERNAL_SERVER_ERROR,

@@ -26,7 +26,7 @@ use super::{
     prometheus::Envelope,
 };
 use crate::{
-    rules::{GroupKey, RuleSet, RuleStore},
+    rules::{GroupKey, RuleSet, RuleStore, RuleStoreError},
     shared::Shared,
 };
 
@@ -126,7 +126,7 @@ async fn read(
             });
             text.await.map(yaml).map_err(job_error)
         }
-        (None, RuleStore::Bucket(_)) => Err(api_error(StatusCode::NOT_FOUND, "group does not exist")),
+        (None, RuleStore::Bucket { .. }) => Err(api_error(StatusCode::NOT_FOUND, "group does not exist")),
         // Grafana requests an arbitrary group, and concludes from this text of Loki's that rules are read-only.
         (None, RuleStore::Local(_)) => {
             Err(api_error(StatusCode::BAD_REQUEST, "GetRuleGroup unsupported in rule local store"))
@@ -181,8 +181,9 @@ async fn check_limits(shared: &Shared, key: &GroupKey, group: &RuleGroup) -> Res
         group.rules.len(),
     )?;
     if limits.ruler_max_rule_groups_per_tenant > 0 {
-        let existing = shared.rules.load(Some(&key.tenant)).await.map_err(store_error)?.rules;
-        let actual = existing.len() + usize::from(!existing.contains_key(key));
+        let loaded = shared.rules.load(Some(&key.tenant)).await.map_err(store_error)?;
+        let others = loaded.rules.keys().filter(|other| *other != key && !loaded.in_files.contains_key(other));
+        let actual = others.count() + 1;
         check_limit(
             "rule groups",
             "ruler_max_rule_groups_per_tenant",
@@ -237,6 +238,10 @@ async fn remove(
     let keys: Vec<GroupKey> = existing.into_iter().filter(predicate).collect();
     if keys.is_empty() {
         return Ok(false);
+    }
+    let keys: Vec<GroupKey> = keys.into_iter().filter(|key| !loaded.in_files.contains_key(key)).collect();
+    if keys.is_empty() && matches!(shared.rules, RuleStore::Bucket { .. }) {
+        return Err(store_error(RuleStoreError::InFiles));
     }
     shared.rules.delete(&keys).await.map_err(store_error)?;
     shared.forget(&keys).await;

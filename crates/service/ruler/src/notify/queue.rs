@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     WireAlert,
+    chat::Chat,
     webhook::{self, Delivered},
 };
 use crate::{
@@ -32,14 +33,47 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delay before the first retry. It doubles for each further one.
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
 
-/// Longest delay, even if `Retry-After` asks for more. Firing alerts are resent every minute anyway.
+/// Longest delay, unless a webhook's `Retry-After` asks for more. Firing alerts are resent every minute anyway.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
+
+/// Kind of server at the end of a queue.
+#[derive(Clone, Copy)]
+pub(super) enum Receiver {
+    Alertmanager,
+    /// A webhook that takes Alertmanager's message.
+    Webhook,
+    Chat(Chat),
+}
+
+impl Receiver {
+    fn is_webhook(self) -> bool {
+        !matches!(self, Self::Alertmanager)
+    }
+
+    /// Maximum number of alerts per request. A chat message counts any number of them.
+    fn batch_max(self) -> usize {
+        if matches!(self, Self::Chat(_)) { usize::MAX } else { BATCH }
+    }
+
+    /// Least time from a request, which may have ended in `error`, to the next request. Services ban senders that ignore their limits.
+    fn pause_after(self, error: Option<&ClientError>) -> Duration {
+        let asked = match error {
+            Some(ClientError::Rejected(rejection)) => rejection.retry_after.unwrap_or_default(),
+            _ => Duration::ZERO,
+        };
+        match self {
+            Self::Alertmanager => asked.min(BACKOFF_MAX),
+            Self::Webhook => asked,
+            Self::Chat(chat) => asked.max(chat.interval),
+        }
+    }
+}
 
 #[derive(Clone)]
 pub(super) struct AlertQueueParts {
     pub(super) auth: ClientAuth,
     pub(super) url: String,
-    pub(super) is_webhook: bool,
+    pub(super) receiver: Receiver,
     pub(super) tenant: TenantId,
     /// Maximum number of queued alerts.
     pub(super) capacity: usize,
@@ -55,7 +89,7 @@ pub(super) struct AlertQueueParts {
 impl AlertQueueParts {
     /// The receiver, for the log. The path of a webhook is usually its key.
     fn name(&self) -> &str {
-        if self.is_webhook { "webhook_url" } else { &self.url }
+        if self.receiver.is_webhook() { "webhook_url" } else { &self.url }
     }
 }
 
@@ -137,13 +171,13 @@ impl Drop for InFlight<'_> {
 
 impl Shared {
     async fn run(&self) {
-        let AlertQueueParts { labels, metrics, drain, auth, .. } = &self.parts;
+        let AlertQueueParts { labels, metrics, drain, auth, receiver, .. } = &self.parts;
         let mut connection = Connection::new(auth.clone(), RESPONSE_TIMEOUT);
-        let mut delivered = self.parts.is_webhook.then(Delivered::default);
+        let mut delivered = receiver.is_webhook().then(Delivered::default);
         loop {
             let mut batch: Vec<Arc<WireAlert>> = {
                 let mut queue = self.queue.lock();
-                let size = queue.len().min(BATCH);
+                let size = queue.len().min(receiver.batch_max());
                 queue.drain(..size).collect()
             };
             if batch.is_empty() {
@@ -158,9 +192,16 @@ impl Shared {
             if let Some(delivered) = &mut delivered {
                 delivered.retain_new(&mut batch);
             }
+            if let Receiver::Chat(chat) = receiver {
+                self.put_back(chat.split_off_surplus(&mut batch));
+            }
+            if batch.is_empty() {
+                continue;
+            }
             let count = batch.len() as u64;
             let mut in_flight = InFlight { parts: &self.parts, alerts: count, sent: 0 };
-            match self.deliver(&mut connection, &mut batch).await {
+            let outcome = self.deliver(&mut connection, &mut batch).await;
+            match &outcome {
                 Ok(()) => {
                     in_flight.sent = batch.len() as u64;
                     if let Some(delivered) = &mut delivered {
@@ -171,6 +212,21 @@ impl Shared {
                     tracing::warn!(alertmanager = self.parts.name(), %error, count, "alerts could not be sent")
                 }
             }
+            drop(in_flight);
+            let pause = receiver.pause_after(outcome.as_ref().err());
+            if !pause.is_zero() {
+                // A shutdown has no time for the pause, and services tolerate a short burst.
+                drain.run_until_cancelled(sleep(pause)).await;
+            }
+        }
+    }
+
+    /// Returns alerts to the front of the queue.
+    fn put_back(&self, alerts: Vec<Arc<WireAlert>>) {
+        self.parts.metrics.queued.get_or_create(&self.parts.labels).inc_by(alerts.len() as i64);
+        let mut queue = self.queue.lock();
+        for alert in alerts.into_iter().rev() {
+            queue.push_front(alert);
         }
     }
 
@@ -192,16 +248,19 @@ impl Shared {
             if !is_retryable(&error) || attempt == ATTEMPTS {
                 return Err(error);
             }
-            let retry_after = if let ClientError::Rejected(rejection) = &error { rejection.retry_after } else { None };
-            sleep(backoff.next_delay().max(retry_after.unwrap_or_default()).min(BACKOFF_MAX)).await;
+            sleep(backoff.next_delay().max(self.parts.receiver.pause_after(Some(&error)))).await;
             attempt += 1;
         }
     }
 
     fn request(&self, client: &Client, batch: &[Arc<WireAlert>]) -> RequestBuilder {
-        let AlertQueueParts { url, tenant, is_webhook, .. } = &self.parts;
+        let AlertQueueParts { url, tenant, receiver, .. } = &self.parts;
         let request = client.post(url).header(ORG_ID, tenant.as_str());
-        if *is_webhook { request.json(&webhook::message(tenant, batch)) } else { request.json(batch) }
+        match receiver {
+            Receiver::Alertmanager => request.json(batch),
+            Receiver::Webhook => request.json(&webhook::message(tenant, batch)),
+            Receiver::Chat(chat) => chat.message(request, tenant, batch),
+        }
     }
 }
 
@@ -241,7 +300,7 @@ mod tests {
             let labels = user(&TenantId::new("t").unwrap());
             let parts = AlertQueueParts {
                 auth: ClientAuth::default(),
-                is_webhook: false,
+                receiver: Receiver::Alertmanager,
                 url: format!("{}/api/v2/alerts", server.url),
                 tenant: TenantId::new("t").unwrap(),
                 capacity: 500,
@@ -270,7 +329,7 @@ mod tests {
         let senders = Senders::default();
         let parts = AlertQueueParts {
             auth: ClientAuth::default(),
-            is_webhook: false,
+            receiver: Receiver::Alertmanager,
             url: server.url.clone(),
             tenant: TenantId::new("t").unwrap(),
             capacity: 500,
@@ -302,7 +361,7 @@ mod tests {
             let labels = user(&TenantId::new("t").unwrap());
             let parts = AlertQueueParts {
                 auth: ClientAuth::default(),
-                is_webhook: false,
+                receiver: Receiver::Alertmanager,
                 url: format!("{}/api/v2/alerts", proxy.url),
                 tenant: TenantId::new("t").unwrap(),
                 capacity: 500,

@@ -11,7 +11,11 @@ use std::{
 use serde_json::{Value, json};
 use skald_model::{Labels, TenantId};
 
-use super::WireAlert;
+use super::{
+    WireAlert,
+    chat::{for_slack, slack_links},
+    digest::links,
+};
 
 /// Time after which an alert that still fires is posted again. It is Alertmanager's default.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(4 * 3600);
@@ -60,7 +64,7 @@ pub(super) fn message(tenant: &TenantId, alerts: &[Arc<WireAlert>]) -> Value {
     json!({
         "version": "4",
         "receiver": tenant.as_str(),
-        "status": status(alerts.iter().all(|alert| alert.is_resolved)),
+        "status": if alerts.iter().all(|alert| alert.is_resolved) { "resolved" } else { "firing" },
         "groupKey": "{}:{}",
         "groupLabels": {},
         "commonLabels": common(alerts.iter().map(|alert| &alert.labels)),
@@ -74,7 +78,7 @@ pub(super) fn message(tenant: &TenantId, alerts: &[Arc<WireAlert>]) -> Value {
 
 fn entry(alert: &WireAlert) -> Value {
     json!({
-        "status": status(alert.is_resolved),
+        "status": alert.status(),
         "labels": alert.labels,
         "annotations": alert.annotations,
         "startsAt": alert.starts_at,
@@ -82,10 +86,6 @@ fn entry(alert: &WireAlert) -> Value {
         "generatorURL": alert.generator_url,
         "fingerprint": format!("{:016x}", hash(&alert.labels)),
     })
-}
-
-fn status(is_resolved: bool) -> &'static str {
-    if is_resolved { "resolved" } else { "firing" }
 }
 
 fn common<'a>(mut maps: impl Iterator<Item = &'a BTreeMap<String, String>>) -> BTreeMap<String, String> {
@@ -96,19 +96,21 @@ fn common<'a>(mut maps: impl Iterator<Item = &'a BTreeMap<String, String>>) -> B
     common
 }
 
-/// Describes the alerts in a block of code, in which a log line can neither mention anyone nor disguise a link.
+/// Describes the alerts in a block of code, in which a log line can neither mention anyone nor disguise a link. The
+/// links of their rules follow.
 fn text(alerts: &[Arc<WireAlert>]) -> String {
+    let links = slack_links(&links(alerts, TEXT_BYTES_MAX / 3));
     let shown = &alerts[..alerts.len().min(TEXT_ALERTS_MAX)];
-    let mut text: String = shown.iter().map(|alert| describe(alert, TEXT_BYTES_MAX / shown.len())).collect();
+    let share = (TEXT_BYTES_MAX - links.len()) / shown.len().max(1);
+    let mut text: String = shown.iter().map(|alert| describe(alert, share)).collect();
     if shown.len() < alerts.len() {
         let _ = writeln!(text, "and {} more", alerts.len() - shown.len());
     }
-    let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('`', "'");
-    format!("```\n{escaped}```")
+    format!("```\n{}```{links}", for_slack(&text))
 }
 
 fn describe(alert: &WireAlert, bytes_max: usize) -> String {
-    let mut text = format!("{}: {}\n", status(alert.is_resolved), Labels::from_pairs(&alert.labels));
+    let mut text = format!("{}: {}\n", alert.status(), Labels::from_pairs(&alert.labels));
     for (name, value) in &alert.annotations {
         let _ = writeln!(text, "{name}: {value}");
     }

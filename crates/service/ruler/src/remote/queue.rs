@@ -62,7 +62,9 @@ impl Queue {
                     waiting.push(Request { number, samples, bytes: entry.metadata()?.len() });
                 }
                 // A partial write from a previous process.
-                None => fs::remove_file(entry.path())?,
+                None if entry.path().extension().is_some_and(|it| it == "unfinished") => fs::remove_file(entry.path())?,
+                // On Loki's volume, its own log of samples lies in such a folder.
+                None => {}
             }
         }
         waiting.sort();
@@ -198,5 +200,14 @@ mod tests {
         // A request that exceeds the whole capacity is still queued.
         assert_eq!(queue.append(&[b'x'; 20], 1).unwrap(), 6);
         assert_eq!(queue.first().unwrap().unwrap().1.len(), 20);
+    }
+
+    #[test]
+    fn lokis_files_are_left_alone() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir(folder.path().join("checkpoint.00000001")).unwrap();
+        fs::write(folder.path().join("00000002"), "samples").unwrap();
+        assert!(Queue::open(folder.path().to_owned(), 100, Gauge::default()).unwrap().is_empty());
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
     }
 }

@@ -9,60 +9,121 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use skald_model::TenantId;
+use skald_model::{NO_AUTH_TENANT, TenantId};
 use skald_rules::{RuleFile, RuleGroup};
 use skald_runtime::blocking;
 
-use super::{GroupKey, Loaded, RuleStoreError, Source};
+use super::{GroupKey, Loaded, RuleSet, Source};
+use crate::deadline::LOAD;
 
 /// The rule files under one directory.
 pub(crate) struct LocalRules {
     shared: Arc<Shared>,
+    /// The groups of the last successful load of all tenants.
+    last: Mutex<RuleSet>,
 }
 
 struct Shared {
     directory: PathBuf,
+    has_tenants: bool,
     /// The last valid content of each file.
     cached: Mutex<HashMap<PathBuf, Vec<Arc<RuleGroup>>>>,
 }
 
 impl LocalRules {
-    pub(crate) fn new(directory: PathBuf) -> Self {
-        Self { shared: Arc::new(Shared { directory, cached: Mutex::default() }) }
+    pub(crate) fn new(directory: PathBuf, has_tenants: bool) -> Self {
+        Self { shared: Arc::new(Shared { directory, has_tenants, cached: Mutex::default() }), last: Mutex::default() }
     }
 
-    pub(super) async fn load(&self, tenant: Option<&TenantId>) -> Result<Loaded, RuleStoreError> {
+    pub(super) async fn load(&self, tenant: Option<&TenantId>) -> io::Result<Loaded> {
+        self.load_with(tenant, Shared::load).await
+    }
+
+    /// Loads files that only add to other rules, and so must not stop those. A missing directory is empty. After any
+    /// other failure, the groups of the last load stay.
+    pub(super) async fn load_or_recall(&self, tenant: Option<&TenantId>) -> Loaded {
+        match self.load_with(tenant, Shared::load_if_present).await {
+            Ok(loaded) => {
+                if tenant.is_none() {
+                    self.last.lock().clone_from(&loaded.rules);
+                }
+                loaded
+            }
+            Err(error) => {
+                let mut rules = self.last.lock().clone();
+                rules.retain(|key, _| tenant.is_none_or(|tenant| *tenant == key.tenant));
+                let broken = rules.keys().map(|key| key.tenant.clone()).collect();
+                let warning =
+                    format!("{} cannot be read, the last good rules hold: {error}", self.shared.directory.display());
+                Loaded { rules, broken, warnings: [warning].into(), ..Loaded::default() }
+            }
+        }
+    }
+
+    async fn load_with(
+        &self,
+        tenant: Option<&TenantId>,
+        load: fn(&Shared, Option<&TenantId>) -> io::Result<Loaded>,
+    ) -> io::Result<Loaded> {
         let (shared, tenant) = (Arc::clone(&self.shared), tenant.cloned());
-        let read = blocking(move || shared.load(tenant.as_ref()));
-        Ok(read.await.map_err(io::Error::from)??)
+        let read = blocking(move || load(&shared, tenant.as_ref()));
+        tokio::time::timeout(LOAD, read).await?.map_err(io::Error::from)?
     }
 }
 
 impl Shared {
+    fn load_if_present(&self, only: Option<&TenantId>) -> io::Result<Loaded> {
+        if self.directory.try_exists()? { self.load(only) } else { Ok(Loaded::default()) }
+    }
+
     fn load(&self, only: Option<&TenantId>) -> io::Result<Loaded> {
         let mut loaded = Loaded::default();
-        for (name, folder) in entries(&self.directory)? {
-            let Ok(tenant) = TenantId::new(&name) else { continue };
-            if !may_be(&folder, fs::Metadata::is_dir) || only.is_some_and(|only| *only != tenant) {
-                continue;
-            }
-            for (namespace, file) in entries(&folder)? {
-                if !may_be(&file, fs::Metadata::is_file) {
-                    continue;
+        for (name, path) in entries(&self.directory)? {
+            match TenantId::new(&name) {
+                Ok(tenant) if may_be(&path, fs::Metadata::is_dir) => {
+                    if only.is_none_or(|only| *only == tenant) {
+                        self.load_tenant(&tenant, &path, &mut loaded)?;
+                    }
                 }
-                let (groups, broken) = self.read(&file);
-                if broken {
-                    loaded.broken.insert(tenant.clone());
-                    loaded.unreadable.insert(Source::File { tenant: tenant.clone(), namespace: namespace.clone() });
-                }
-                loaded.rules.extend(groups.into_iter().map(|group| {
-                    let key =
-                        GroupKey { tenant: tenant.clone(), namespace: namespace.clone(), group: group.name.clone() };
-                    (key, group)
-                }));
+                _ => loaded.warnings.extend(self.misplaced(&path)),
             }
         }
+        loaded.in_files = loaded.rules.clone();
         Ok(loaded)
+    }
+
+    fn load_tenant(&self, tenant: &TenantId, folder: &Path, loaded: &mut Loaded) -> io::Result<()> {
+        for (namespace, file) in entries(folder)? {
+            if !may_be(&file, fs::Metadata::is_file) {
+                loaded.warnings.extend(self.misplaced(&file));
+                continue;
+            }
+            if !self.has_tenants && tenant.as_str() != NO_AUTH_TENANT {
+                loaded.warnings.insert(format!(
+                    "the rules in {} are not listed, because auth_enabled is false: move them to {}",
+                    folder.display(),
+                    self.directory.join(NO_AUTH_TENANT).display()
+                ));
+            }
+            let (groups, broken) = self.read(&file);
+            if broken {
+                loaded.broken.insert(tenant.clone());
+                loaded.unreadable.insert(Source::File { tenant: tenant.clone(), namespace: namespace.clone() });
+            }
+            loaded.rules.extend(groups.into_iter().map(|group| {
+                let key = GroupKey { tenant: tenant.clone(), namespace: namespace.clone(), group: group.name.clone() };
+                (key, group)
+            }));
+        }
+        Ok(())
+    }
+
+    /// The warning about a file or a folder in a place that is not read. An empty folder needs none.
+    fn misplaced(&self, path: &Path) -> Option<String> {
+        let has_content = path.is_file() || entries(path).is_ok_and(|entries| !entries.is_empty());
+        let place = self.directory.join(if self.has_tenants { "<tenant>" } else { NO_AUTH_TENANT });
+        has_content
+            .then(|| format!("{} has no effect: rule files must be directly in {}", path.display(), place.display()))
     }
 
     /// Reads the groups of a file. If that fails, returns the last valid groups and true.
@@ -121,9 +182,35 @@ mod tests {
         fs::create_dir(folder.path().join("t")).unwrap();
         let text = "groups: [{name: a}, {name: b, labels: {x: '{{'}, rules: [{alert: A, expr: '1'}]}]";
         fs::write(folder.path().join("t/f"), text).unwrap();
-        let loaded = LocalRules::new(folder.path().to_owned()).load(None).await.unwrap();
+        let loaded = LocalRules::new(folder.path().to_owned(), true).load(None).await.unwrap();
         assert_eq!(loaded.rules.keys().map(ToString::to_string).collect::<Vec<_>>(), ["t/f/a"]);
         assert_eq!(loaded.broken.len(), 1);
+    }
+
+    #[tokio::test]
+    async fn files_in_the_wrong_place_get_a_warning() {
+        for (path, has_tenants, expect) in [
+            ("fake/a.yaml", false, ""),
+            ("shop/a.yaml", true, ""),
+            ("..data/a.yaml", true, ""),
+            ("a.yaml", false, "./a.yaml has no effect: rule files must be directly in ./fake"),
+            ("shop/more/a.yaml", true, "./shop/more has no effect: rule files must be directly in ./<tenant>"),
+            ("my shop/a.yaml", true, "./my shop has no effect: rule files must be directly in ./<tenant>"),
+            (
+                "shop/a.yaml",
+                false,
+                "the rules in ./shop are not listed, because auth_enabled is false: move them to ./fake",
+            ),
+        ] {
+            let folder = tempfile::tempdir().unwrap();
+            let file = folder.path().join(path);
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::create_dir(folder.path().join("lost+found")).unwrap();
+            fs::write(file, "groups: [{name: a, rules: []}]").unwrap();
+            let loaded = LocalRules::new(folder.path().to_owned(), has_tenants).load(None).await.unwrap();
+            let warnings: String = loaded.warnings.into_iter().collect();
+            assert_eq!(warnings.replace(folder.path().to_str().unwrap(), "."), expect);
+        }
     }
 
     #[tokio::test]
@@ -137,7 +224,7 @@ mod tests {
         write("team/web.yaml", "groups: [{name: a, rules: []}, {name: b, rules: []}]");
         write("team/..data/web.yaml", "groups: [{name: c, rules: []}]");
         write("other/x.yaml", "groups: [{name: a, rules: []}]");
-        let rules = LocalRules::new(folder.path().to_owned());
+        let rules = LocalRules::new(folder.path().to_owned(), true);
         let names = |loaded: &Loaded| loaded.rules.keys().map(ToString::to_string).collect::<Vec<_>>();
         let loaded = rules.load(None).await.unwrap();
         assert_eq!(names(&loaded), ["other/x.yaml/a", "team/web.yaml/a", "team/web.yaml/b"]);
