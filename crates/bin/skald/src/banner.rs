@@ -36,6 +36,10 @@ pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_pag
         _ => "without a login as well",
     };
     let data = std::path::absolute(&config.common.path_prefix).unwrap_or_else(|_| config.common.path_prefix.clone());
+    let tenants = match config.auth_enabled {
+        true => String::new(),
+        false => format!("there are no tenants (everything belongs to \"{NO_AUTH_TENANT}\"), and "),
+    };
     let limits = &config.limits_config;
     println!(
         "\
@@ -48,7 +52,7 @@ Skald is running, everything in one process.
   listens   on {listens}. {access}{keep}
   gRPC      on {grpc}, for calls between processes, {callers}
 
-Without a configuration file there are no tenants (everything belongs to \"{NO_AUTH_TENANT}\"), and the limits are
+Without a configuration file {tenants}the limits are
 generous: {rate} MB/s and {streams} streams instead of 4 MB/s and 5000. Ctrl-C stops it; nothing is lost.
 ",
         data = data.display(),

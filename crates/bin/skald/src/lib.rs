@@ -4,7 +4,7 @@
 //!
 //! - [`run`]: the command line and the runtime. `health` is the command `-health`.
 //! - `serve`: startup and shutdown of a process.
-//! - [`assemble`]: one function per role. `pages` and `api` add the routes that every process has.
+//! - [`assemble`]: one function per role. `pages`, `notices` and `api` add the routes that every process has.
 //! - `process`: the process under construction. `shared` holds the resources of its roles.
 //! - `cache`, `identity`, `memory`, `peers`, `schedulers`, `secrets`, `store_check`, `usage`: one resource each.
 //!
@@ -22,6 +22,7 @@ mod failure;
 mod health;
 mod identity;
 mod memory;
+mod notices;
 mod pages;
 mod peers;
 mod process;
@@ -66,7 +67,7 @@ pub fn run(parts: &[Part]) -> ExitCode {
     memory::reuse_buffers();
     // This fails only if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let loaded = match Config::load(std::env::args().skip(1)) {
+    let mut loaded = match Config::load(std::env::args().skip(1)) {
         Ok(loaded) => loaded,
         Err(error) => {
             warn(&error.warnings);
@@ -74,6 +75,7 @@ pub fn run(parts: &[Part]) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+    loaded.warnings.extend(notices::tenants_warning(&loaded));
     if loaded.print_config {
         eprint!("{}", as_yaml(&loaded.config));
     }

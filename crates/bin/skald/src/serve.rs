@@ -7,7 +7,7 @@ use skald_config::{Loaded, Role};
 use skald_runtime::restarting;
 use skald_server::{Lifecycle, Metrics, Overrides, Server, ServerParts, ServiceState, logging};
 
-use crate::{Part, api, banner, failure, memory, pages, process::Process, shared::Shared};
+use crate::{Part, api, banner, failure, memory, notices, pages, process::Process, shared::Shared};
 
 /// Starts `parts`, waits for a shutdown request, and stops them.
 pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
@@ -52,6 +52,7 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
         service.set(ServiceState::Running);
     }
     pages::add(&mut process);
+    notices::add(&mut process, &loaded).await?;
     api::add(&mut process);
     let Process { shared, mount, when_serving, .. } = process;
     let has_page = mount.home.is_some();

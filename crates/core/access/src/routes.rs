@@ -109,6 +109,7 @@ pub const ROUTES: &[(&str, Need)] = &[
     ("/loki/api/v1/whoami", Need::Login),
     ("/loki/api/v1/format_query", Need::Login),
     ("/loki/api/v1/status/buildinfo", Need::Login),
+    ("/loki/api/v1/status/notices", Need::Login),
     ("/openapi.json", Need::Login),
     ("/ready", Need::Nothing),
     ("/.well-known/oauth-protected-resource", Need::Nothing),

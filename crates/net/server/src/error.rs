@@ -9,6 +9,11 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use skald_limits::mask_urls;
 
+/// Message for a request without a tenant. It begins like Loki's, which clients recognise.
+pub(crate) const NO_ORG_ID: &str = "no org id: requests name their tenant in the header X-Scope-OrgID, unless \
+                                    auth_enabled is false. A configuration file makes it true by default. The line \
+                                    `auth_enabled: false` restores the single tenant fake";
+
 /// An error as the client sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApiError {
@@ -40,8 +45,7 @@ impl ApiError {
 
     /// 401: the request names no tenant.
     pub fn no_org_id() -> Self {
-        let text = "no org id: requests name their tenant in the header X-Scope-OrgID, unless auth_enabled is false";
-        Self::push(StatusCode::UNAUTHORIZED, text)
+        Self::push(StatusCode::UNAUTHORIZED, NO_ORG_ID)
     }
 
     /// 404: no route matches.
@@ -128,7 +132,9 @@ mod tests {
             (
                 ApiError::no_org_id(),
                 401,
-                "no org id: requests name their tenant in the header X-Scope-OrgID, unless auth_enabled is false\n",
+                "no org id: requests name their tenant in the header X-Scope-OrgID, unless auth_enabled is false. A \
+                 configuration file makes it true by default. The line `auth_enabled: false` restores the single \
+                 tenant fake\n",
                 None,
             ),
             (ApiError::not_found(), 404, "404 page not found\n", None),

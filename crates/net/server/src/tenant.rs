@@ -171,13 +171,12 @@ fn policy(parts: &Parts) -> Arc<TenantPolicy> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::NO_ORG_ID;
 
     #[test]
     fn header_rules() {
         // The expected tenant, or the status and message of the error.
         type Expect<'a> = Result<&'a str, (u16, &'a str)>;
-        const NO_ORG_ID: &str =
-            "no org id: requests name their tenant in the header X-Scope-OrgID, unless auth_enabled is false";
         let cases: &[(Option<&str>, Expect<'_>)] = &[
             (None, Err((401, NO_ORG_ID))),
             (Some(""), Err((401, NO_ORG_ID))),

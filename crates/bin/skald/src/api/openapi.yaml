@@ -930,6 +930,13 @@ paths:
       summary: Get the version
       responses: {"200": {description: "`version`, `revision` and more.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
+  /loki/api/v1/status/notices:
+    x-needs: login
+    get:
+      tags: [Process status]
+      summary: List what the start has found
+      responses: {"200": {description: "`notices`, each with `kind`, `text` and `remedy`: Loki's data in the store, or tenants that a configuration file has turned on.", content: {application/json: {}}}}
+      x-examples: [{params: {}, status: 200}]
   /loki/api/v1/whoami:
     x-needs: login
     get:

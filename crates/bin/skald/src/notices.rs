@@ -1,0 +1,46 @@
+//! Notices: findings of the start that would otherwise surprise. They go to the log, and the search page shows them.
+
+mod loki;
+mod notice;
+mod tenants;
+
+use std::{sync::Arc, time::Duration};
+
+use anyhow::Result;
+use axum::{Json, Router, routing::get};
+use serde_json::{Value, json};
+use skald_config::{Loaded, Role};
+use tokio::time::timeout;
+
+use crate::process::Process;
+use loki::LokiData;
+use notice::Notice;
+pub(crate) use tenants::warning as tenants_warning;
+
+/// Longest wait for the bucket, in the start and in a request. A search that takes longer goes on in the background.
+const STORE_WAIT: Duration = Duration::from_secs(2);
+
+/// Looks for Loki's data, and adds `/loki/api/v1/status/notices`.
+pub(crate) async fn add(process: &mut Process, loaded: &Loaded) -> Result<()> {
+    // Compactors have the bucket open, and every installation has one.
+    let mut loki = None;
+    if process.runs(Role::Compactor) {
+        let address = format!("{}://{}", process.shared.dialer.scheme(), process.shared.identity.http);
+        let data = Arc::new(LokiData::new(loaded, process.store().await?, &address));
+        let (searching, shutdown) = (Arc::clone(&data), process.lifecycle.shutdown_token());
+        let search = tokio::spawn(async move { shutdown.run_until_cancelled(searching.announce()).await });
+        let _ = timeout(STORE_WAIT, search).await;
+        loki = Some(data);
+    }
+    let tenants = tenants::notice(loaded).map(Notice::into_json);
+    let list = move || async move {
+        let found = match &loki {
+            Some(loki) => timeout(STORE_WAIT, loki.notice()).await.ok().flatten(),
+            None => None,
+        };
+        let notices: Vec<Value> = tenants.into_iter().chain(found.map(Notice::into_json)).collect();
+        Json(json!({ "notices": notices }))
+    };
+    process.route(Router::new().route("/loki/api/v1/status/notices", get(list)));
+    Ok(())
+}
