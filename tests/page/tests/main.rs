@@ -5,6 +5,8 @@ mod files;
 mod finding;
 mod following;
 mod looking;
+mod notices;
 mod numbers;
+mod rules;
 mod trouble;
 mod users;

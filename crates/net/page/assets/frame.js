@@ -16,6 +16,7 @@ export const parts = {
   lines: part('lines'),
   metric: part('metric'),
   usage: part('usage'),
+  rules: part('rules'),
   views: part('views'),
   fields: part('fields'),
   patterns: part('patterns'),
@@ -42,11 +43,11 @@ export const buttons = {
   fields: button('show-fields'),
 };
 
-/** Shows the elements of one kind of result. @param {'start' | 'usage' | 'lines' | 'patterns' | 'metric'} name @param {boolean} [hasChart] */
+/** Shows the elements of one kind of result. @param {'start' | 'usage' | 'rules' | 'lines' | 'patterns' | 'metric'} name @param {boolean} [hasChart] */
 export function reveal(name, hasChart = false) {
-  for (const part of /** @type {const} */ (['start', 'usage', 'lines', 'patterns', 'metric']))
+  for (const part of /** @type {const} */ (['start', 'usage', 'rules', 'lines', 'patterns', 'metric']))
     parts[part].hidden = name !== part;
-  parts.found.hidden = name === 'start' || name === 'usage';
+  parts.found.hidden = name === 'start' || name === 'usage' || name === 'rules';
   for (const element of [parts.chart, parts.levels, buttons.fields]) element.hidden = !hasChart;
   for (const element of [parts.end, buttons.wrap]) element.hidden = name !== 'lines';
   for (const element of [parts.views, buttons.download]) element.hidden = name === 'metric';

@@ -1,8 +1,8 @@
 // Entry point of the page. It holds the state, runs queries and passes results to the views, each in its own module.
 //
-// `state` maps the state to the URL, and `query` sends a query. `search`, `patterns`, `live`, `metric`, `usage` and
-// `start` show results. `frame` has the fixed elements. `editor`, `words`, `filters`, `sidebar` and `details` edit the
-// query with the help of `logql`.
+// `state` maps the state to the URL, and `query` sends a query. `search`, `patterns`, `live`, `metric`, `usage`,
+// `rules` and `start` show results. `frame` has the fixed elements. `editor`, `words`, `filters`, `sidebar` and `details`
+// edit the query with the help of `logql`.
 
 import { ApiError, nanos } from './api.js';
 import { Chart } from './chart.js';
@@ -23,6 +23,7 @@ import { patterns } from './patterns.js';
 import { popup } from './popup.js';
 import { POINTS_MAX, query, sent } from './query.js';
 import { rangePanel } from './range.js';
+import { rules } from './rules.js';
 import { Search } from './search.js';
 import { choose, settings } from './settings.js';
 import { start } from './start.js';
@@ -37,13 +38,19 @@ import { isPlain, toLogQL } from './words.js';
 const AGAIN_MS = 3000;
 
 let state = read(location.search);
+// The link of an alert names its tenant. It then leaves the address, where it would undo a later choice.
+const linkedTenant = new URLSearchParams(location.search).get('tenant');
+if (linkedTenant) {
+  choose('tenant', linkedTenant);
+  history.replaceState(history.state, '', write(state));
+}
 /** The time range shown, resolved when a query runs. */
 let span = resolve(state);
 let running = new AbortController();
 /** Explanation of the last query: its execution and cost. */
 let account = '';
 
-const ask = (/** @type {string} */ text) => go({ query: text });
+const ask = (/** @type {string} */ text) => go({ query: text, view: state.view === 'rules' ? 'lines' : state.view });
 const times = () => resolve(state);
 const editor = new Editor(
   times,
@@ -100,7 +107,8 @@ async function run() {
     if (!signal.aborted) parts.progress.hidden = true;
   };
   try {
-    if (isPlain(text)) await translate(text, signal);
+    if (state.view === 'rules') await rules(parts.rules, run, signal);
+    else if (isPlain(text)) await translate(text, signal);
     else if (state.view === 'usage') await usage(parts.usage, state, span, go, signal);
     else if (!text) await start(parts.start, span, { run: ask, widen: go, again: run, shown }, signal);
     else if (!findsLines(text)) await calculate(text, signal);

@@ -2,6 +2,7 @@
 
 import { el } from './dom.js';
 import { popup } from './popup.js';
+import { rulesLink } from './rules.js';
 import { choose, settings } from './settings.js';
 import { whoami } from './tenants.js';
 import { usageLink } from './usage.js';
@@ -77,6 +78,7 @@ export function more(button, run) {
         el('button', null, 'Show them'),
       ),
       who,
+      el('p', null, rulesLink()),
       el('p', null, usageLink()),
       el('p', null, el('a', { href: 'status' }, 'Status of this server')),
       el('dl', { class: 'keys' }, ...KEYS.flatMap(([key, what]) => [el('dt', null, key), el('dd', null, what)])),

@@ -2,11 +2,13 @@
 // first line, and refreshes as soon as one arrives.
 
 import { ask, labelNames, within } from './api.js';
-import { copy, el, show } from './dom.js';
+import { el, show } from './dom.js';
 import { reveal } from './frame.js';
 import { quote } from './logql.js';
+import { command, lokiNotices } from './notices.js';
 import { now } from './now.js';
 import { bytes, several } from './numbers.js';
+import { rulesLink } from './rules.js';
 import { usageLink } from './usage.js';
 
 /** Interval for polling an empty server. */
@@ -30,8 +32,9 @@ const PAST_MS = 30 * 86400e3;
 export async function start(root, span, actions, signal) {
   show(root, el('p', { class: 'quiet' }, 'Looking for labels …'));
   reveal('start');
-  const names = (await labelNames(span, undefined, signal)).filter((name) => !name.startsWith('__'));
-  if (!names.length) return nothing(root, actions, signal);
+  const [labels, findings] = await Promise.all([labelNames(span, undefined, signal), lokiNotices(signal)]);
+  const names = labels.filter((name) => !name.startsWith('__'));
+  if (!names.length) return nothing(root, findings, actions, signal);
   const order = ['service_name', 'app', 'namespace', 'job', 'host', 'env', 'container', 'level'];
   const place = (/** @type {string} */ name) => (order.includes(name) ? order.indexOf(name) : order.length);
   names.sort((a, b) => place(a) - place(b) || a.localeCompare(b));
@@ -96,12 +99,14 @@ export async function start(root, span, actions, signal) {
     el('div', { class: 'choice tabs', role: 'group', 'aria-label': 'By label' }, ...tabs),
     list,
     all,
+    el('p', null, rulesLink()),
     el('p', null, usageLink()),
+    ...findings,
   );
 }
 
-/** @param {HTMLElement} root @param {Parameters<typeof start>[2]} actions @param {AbortSignal} signal */
-async function nothing(root, actions, signal) {
+/** @param {HTMLElement} root @param {HTMLElement[]} findings @param {Parameters<typeof start>[2]} actions @param {AbortSignal} signal */
+async function nothing(root, findings, actions, signal) {
   const earlier = await labelNames({ from: now() - PAST_MS, to: now() }, undefined, signal);
   if (earlier.length) {
     const widen = el(
@@ -109,29 +114,21 @@ async function nothing(root, actions, signal) {
       { class: 'main', onclick: () => actions.widen({ from: 'now-30d', to: 'now' }) },
       'Look at the last 30 days',
     );
-    return show(root, el('h2', null, 'No lines in this time'), el('p', null, 'There are older ones.'), widen);
+    return show(
+      root,
+      el('h2', null, 'No lines in this time'),
+      el('p', null, 'There are older ones.'),
+      widen,
+      ...findings,
+    );
   }
   const address = new URL('.', document.baseURI).href.replace(/\/$/, '');
   const line = `curl ${address}/loki/api/v1/push -H 'Content-Type: application/json' \\\n  -d '{"streams":[{"stream":{"app":"hello"},"values":[["'$(date +%s%N)'","level=info msg=\\"hello, skald\\""]]}]}'`;
   const file = `skaldctl --addr ${address} push --labels app=hello FILE`;
-  const command = (/** @type {string} */ title, /** @type {string} */ text) =>
-    el(
-      'div',
-      { class: 'command' },
-      el('h3', null, title),
-      el('pre', { tabindex: 0 }, text),
-      el(
-        'button',
-        {
-          onclick: (/** @type {MouseEvent} */ event) =>
-            copy(/** @type {HTMLButtonElement} */ (event.currentTarget), text),
-        },
-        'Copy',
-      ),
-    );
   show(
     root,
     el('h2', null, 'No lines yet'),
+    ...findings,
     el('p', null, 'Push a first one. It appears here by itself.'),
     command('One line', line),
     command('A file', file),

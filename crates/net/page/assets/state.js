@@ -5,7 +5,7 @@
  * @property {string} query
  * @property {string} from
  * @property {string} to
- * @property {import('./metric.js').View | 'patterns' | 'usage'} view
+ * @property {import('./metric.js').View | 'patterns' | 'usage' | 'rules'} view
  * @property {string} by the label by which usage is grouped
  * @property {boolean} live
  */
@@ -13,15 +13,17 @@
 /** @type {State} */
 const DEFAULTS = { query: '', from: 'now-1h', to: 'now', view: 'lines', by: 'service_name', live: false };
 
+/** @type {State['view'][]} */
+const VIEWS = ['bars', 'table', 'patterns', 'usage', 'rules'];
+
 /** @param {string} search @returns {State} */
 export function read(search) {
   const parameters = new URLSearchParams(search);
-  const view = parameters.get('view');
   return {
     query: parameters.get('query') ?? DEFAULTS.query,
     from: parameters.get('from') || DEFAULTS.from,
     to: parameters.get('to') || DEFAULTS.to,
-    view: view === 'bars' || view === 'table' || view === 'patterns' || view === 'usage' ? view : DEFAULTS.view,
+    view: VIEWS.find((view) => view === parameters.get('view')) ?? DEFAULTS.view,
     by: parameters.get('by') ?? DEFAULTS.by,
     live: parameters.get('live') === '1',
   };

@@ -2,7 +2,8 @@
 
 import { ask } from './api.js';
 import { el } from './dom.js';
-import { inquire, notify } from './frame.js';
+import { inquire, notify, parts } from './frame.js';
+import { notices } from './notices.js';
 import { choose, settings } from './settings.js';
 
 /**
@@ -25,7 +26,7 @@ export function isAboutTenant(status, text) {
 
 /** Prompts for the tenant above the result. @param {() => void} run @param {AbortSignal} signal */
 export async function askForTenant(run, signal) {
-  const { tenants } = await whoami();
+  const [{ tenants }, found] = await Promise.all([whoami(), notices(signal)]);
   if (signal.aborted) return;
   const take = (/** @type {string} */ tenant) => {
     choose('tenant', tenant);
@@ -33,6 +34,10 @@ export async function askForTenant(run, signal) {
   };
   if (tenants.length === 0) {
     inquire('Whose logs? This server keeps those of each tenant apart. Its name:', settings.tenant, take);
+    for (const { text, remedy } of found.filter(({ kind }) => kind === 'tenants')) {
+      const line = el('code', null, remedy);
+      parts.notice.append(el('p', null, text, ' To work without tenants, add the line ', line, ' to that file.'));
+    }
   } else if (tenants.length === 1 && settings.tenant) {
     // The stored tenant belongs to another user.
     take('');

@@ -1,10 +1,11 @@
 // Usage: bytes received, stored and read by label, and the patterns with the most bytes.
 
 import { ask, labelNames, within } from './api.js';
-import { copy, el, show, table } from './dom.js';
+import { el, show, table } from './dom.js';
 import { reveal } from './frame.js';
 import { parts } from './logql.js';
 import { COLOURS } from './metric.js';
+import { command } from './notices.js';
 import { bytes, count } from './numbers.js';
 import { paintedPattern } from './patterns.js';
 import { plot } from './plot.js';
@@ -131,12 +132,7 @@ function figure(report, names, step, width, go) {
 
 /** Renders a pattern that unfolds to its ingestion rules. @param {Costly} one @param {(change: Partial<State>) => void} go */
 function rules(one, go) {
-  const offers = Object.entries({ 'Drop these lines': one.drop_rule, 'Keep a tenth': one.sample_rule }).map(
-    ([title, rule]) => {
-      const button = el('button', { onclick: () => copy(button, rule) }, 'Copy');
-      return el('div', { class: 'command' }, el('h3', null, title), el('pre', { tabindex: 0 }, rule), button);
-    },
-  );
+  const offers = [command('Drop these lines', one.drop_rule), command('Keep a tenth', one.sample_rule)];
   return el(
     'details',
     null,

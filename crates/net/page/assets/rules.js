@@ -1,0 +1,123 @@
+// The tenant's rules with their alerts, the most urgent first.
+
+import { ApiError, ask } from './api.js';
+import { el, show, table } from './dom.js';
+import { reveal } from './frame.js';
+import { quote } from './logql.js';
+import { count, several, short } from './numbers.js';
+import { isAboutTenant } from './tenants.js';
+import { duration, writeTime } from './time.js';
+
+/** @typedef {Record<string, string>} Pairs */
+/** @typedef {{ labels: Pairs, annotations: Pairs, state: string, activeAt: string, value: string }} Alert */
+/**
+ * @typedef {object} Rule
+ * @property {string} name
+ * @property {string} query
+ * @property {string} [state] missing in a recording rule
+ * @property {number} [duration]
+ * @property {Alert[]} [alerts]
+ * @property {string} health
+ * @property {string} lastError
+ * @property {string} lastEvaluation
+ */
+/** @typedef {{ name: string, file: string, interval: number, rules: Rule[] }} Group */
+
+/** Alerts that are listed for one rule. A storm can have thousands. */
+const ALERTS_MAX = 50;
+
+/** States of a rule, the most urgent first. */
+const STATES = ['firing', 'failing', 'pending', 'unknown', 'inactive', 'recording'];
+
+/** Reasons for the statuses that a retry does not change. @type {Record<number, string>} */
+const REFUSALS = {
+  403: 'Listing rules needs the right read_rules.',
+  404: 'No ruler answers at this address. Open the page through the gateway, and check ruler.enable_api.',
+};
+
+/** Returns a link to this view. */
+export function rulesLink() {
+  return el('a', { href: '?view=rules' }, 'Rules and alerts');
+}
+
+/** @param {HTMLElement} root @param {() => void} again @param {AbortSignal} signal */
+export async function rules(root, again, signal) {
+  show(root);
+  reveal('rules');
+  const title = el('h2', null, 'Rules and alerts');
+  /** @type {Group[]} */
+  let groups;
+  try {
+    groups = (await ask('prometheus/api/v1/rules', {}, signal)).data.groups;
+  } catch (error) {
+    if (!(error instanceof ApiError) || !(error.status in REFUSALS) || isAboutTenant(error.status, error.message))
+      throw error;
+    return show(root, title, el('p', { class: 'problem' }, REFUSALS[error.status]));
+  }
+  const all = groups.flatMap((group) => group.rules.map((rule) => ({ group, rule, state: stateOf(rule) })));
+  all.sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
+  const counts = STATES.map((state) => ({ state, n: all.filter((one) => one.state === state).length }));
+  const summary = counts.filter(({ n }) => n > 0).map(({ state, n }) => `${count(n)} ${state}`);
+  show(
+    root,
+    title,
+    el(
+      'p',
+      null,
+      all.length ? `${several(all.length, 'rule')}: ${summary.join(', ')} ` : 'No rules yet. Add some with ',
+      !all.length && el('code', null, 'skaldctl rules push FILE'),
+      el('button', { onclick: again }, 'Refresh'),
+    ),
+    ...all.map(({ group, rule, state }) => card(group, rule, state)),
+  );
+}
+
+/** @param {Rule} rule */
+function stateOf({ state = 'recording', health }) {
+  if (state === 'firing' || health === 'ok') return state;
+  return health === 'err' ? 'failing' : 'unknown';
+}
+
+/** @param {Group} group @param {Rule} rule @param {string} state */
+function card(group, rule, state) {
+  const alerts = (rule.alerts ?? []).toSorted((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
+  const evaluated = Date.parse(rule.lastEvaluation);
+  const facts = [
+    `${group.file} / ${group.name}`,
+    `every ${duration(group.interval * 1000)}`,
+    rule.duration && `for ${duration(rule.duration * 1000)}`,
+    evaluated > 0 ? `evaluated ${toSecond(evaluated)}` : 'not evaluated yet',
+  ];
+  return el(
+    'article',
+    { class: `rule ${state}` },
+    el('h3', null, el('span', { class: 'state' }, state), ' ', rule.name),
+    el('a', { href: `?${new URLSearchParams({ query: rule.query.trim() })}` }, el('code', null, rule.query.trim())),
+    el('p', { class: 'quiet' }, facts.filter(Boolean).join(' · ')),
+    rule.lastError && el('p', { class: 'problem' }, rule.lastError),
+    alerts.length > 0 &&
+      el(
+        'div',
+        { class: 'alerts', tabindex: 0 },
+        table(['Alert', 'State', 'Since', 'Value'], alerts.slice(0, ALERTS_MAX).map(row)),
+      ),
+    alerts.length > ALERTS_MAX && el('p', { class: 'quiet' }, `and ${count(alerts.length - ALERTS_MAX)} more`),
+  );
+}
+
+/** @param {Alert} alert */
+function row({ labels, annotations, state, activeAt, value }) {
+  const own = Object.entries(labels).filter(([name]) => name !== 'alertname');
+  const description = el(
+    'div',
+    null,
+    el('code', null, `{${own.map(([name, text]) => `${name}=${quote(text)}`).join(', ')}}`),
+    ...Object.entries(annotations).map(([name, text]) => el('p', null, el('small', null, `${name}: `), text)),
+  );
+  return [description, state, toSecond(Date.parse(activeAt)), value.endsWith('Inf') ? value : short(Number(value))];
+}
+
+/** @param {number} ms */
+function toSecond(ms) {
+  return writeTime(Math.floor(ms / 1000) * 1000);
+}

@@ -1,0 +1,35 @@
+//! What the page says about the server's start.
+
+use anyhow::{Result, ensure};
+use skald_page_tests::{Browser, Skald};
+use skald_testkit::cluster::workspace_root;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_first_file_and_lokis_data_are_explained() -> Result<()> {
+    let volume = tempfile::tempdir()?;
+    let (file, index) = (volume.path().join("loki.yaml"), volume.path().join("chunks/index"));
+    std::fs::create_dir(volume.path().join("chunks"))?;
+    std::os::unix::fs::symlink(workspace_root().join("docs/example-loki/chunks/index"), &index)?;
+    let schema = "schema_config: {configs: [{object_store: filesystem}]}";
+    std::fs::write(&file, format!("{schema}\ncommon: {{path_prefix: {}}}", volume.path().display()))?;
+    let server = Skald::start(&[&format!("-config.file={}", file.display())]).await?;
+
+    let browser = Browser::start(1280, 900).await?;
+    browser.open(&server.url()).await?;
+    browser.shows("#notice", "belong to the tenant fake").await?;
+    browser.shows("#notice code", "auth_enabled: false").await?;
+    browser.write("fake").await?;
+    browser.click("#notice button", "Show them").await?;
+    let command = format!("skaldctl import loki --config {0} --config.file {0}", file.display());
+    browser.shows(".finding pre", &command).await?;
+
+    // New lines do not hide the notice, and the removal of the files ends it.
+    server.push_as("fake", &[("app", "a")], &[(0, "new")]).await?;
+    browser.shows("h2", "Where to look").await?;
+    browser.shows(".finding pre", &command).await?;
+    std::fs::remove_file(index)?;
+    browser.open(&server.url()).await?;
+    browser.shows("h2", "Where to look").await?;
+    ensure!(browser.value("document.querySelectorAll('.finding').length").await? == 0, "the notice stays");
+    Ok(())
+}
