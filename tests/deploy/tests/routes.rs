@@ -49,3 +49,23 @@ fn routes_have_the_paths_and_backends_of_the_ingresses() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn alerts_link_to_the_public_host() -> Result<()> {
+    for (values, expect) in [
+        ("", None),
+        ("ingress.enabled=true", Some("http://skald.example.com")),
+        ("ingress.enabled=true,ingress.tls[0].secretName=s,mode=single", Some("https://skald.example.com")),
+        (
+            "route.enabled=true,route.parentRefs[0].name=edge,route.hostnames={logs.example}",
+            Some("http://logs.example"),
+        ),
+        ("ingress.enabled=true,config.ruler.external_url=http://grafana", None),
+    ] {
+        let all = render(&["--set", values])?;
+        let arguments = all.iter().flat_map(|object| object.list("/spec/template/spec/containers/0/args"));
+        let urls: Vec<_> = arguments.filter_map(|it| it.as_str()?.strip_prefix("-ruler.search_page_url=")).collect();
+        ensure!(urls == expect.as_slice(), "{values}: {urls:?}");
+    }
+    Ok(())
+}

@@ -45,6 +45,9 @@ spec:
         {{- with .zone }}
         - -ingester.availability-zone={{ .name }}
         {{- end }}
+        {{- with and (has $c.role (list "ruler" "all")) (include "skald.searchPageUrl" $root) }}
+        - -ruler.search_page_url={{ . }}
+        {{- end }}
         {{- range $c.extraArgs }}
         - {{ . | quote }}
         {{- end }}
