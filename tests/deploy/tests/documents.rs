@@ -39,6 +39,7 @@ fn commands_that_can_run_do() -> Result<()> {
         "minikube",
         "production-s3",
         "migrating-from-loki",
+        "in-lokis-place",
         "upgrade-and-scale-down",
     ] {
         ensure!(ran.contains(&format!("docs/{page}.md")), "nothing of {page} is run");
