@@ -21,8 +21,8 @@ use super::notice::Notice;
 const INDEX: &str = "index/";
 const SEED: &str = "loki_cluster_seed.json";
 
-/// The ledger of imports, see `docs/format/import.md`.
-const LEDGER: &str = "import/loki/";
+/// The journal of imports, see `docs/format/import.md`.
+const JOURNAL: &str = "import/loki/";
 
 /// Delays between searches while the bucket fails.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
@@ -104,7 +104,7 @@ impl LokiData {
             }
         };
         let Some(place) = place else { return Ok(None) };
-        Ok(Some(Found { place, is_imported: self.has_keys(LEDGER).await? }))
+        Ok(Some(Found { place, is_imported: self.has_keys(JOURNAL).await? }))
     }
 
     async fn has_keys(&self, prefix: &str) -> Result<bool> {
