@@ -147,3 +147,23 @@ fn a_release_goes_to_the_chosen_registry() -> Result<()> {
     ensure!(error.to_string().contains("needs REGISTRY_USER"), "{error}");
     Ok(())
 }
+
+/// A shell function replaces Cargo: it lists one crate as built, and prints the arguments of the audit.
+#[test]
+fn advisories_are_ignored_only_for_a_crate_that_no_build_selects() -> Result<()> {
+    let script = r#"
+        export BUILT=$1
+        cargo() { if [[ $1 == tree ]]; then echo "$BUILT"; else echo "$*"; fi; }
+        cargo-audit() { :; }
+        export -f cargo cargo-audit
+        deploy/release/audit.sh --stale"#;
+    for (built, expect) in [
+        ("hickory-proto v0.26.4", "audit --ignore RUSTSEC-2026-0118 --ignore RUSTSEC-2026-0119 --stale"),
+        ("hickory-proto v0.26.0", "audit --stale"),
+        ("hickory-proto v0.25.2", "audit --stale"),
+    ] {
+        let called = shell(script, Path::new(built))?;
+        ensure!(called.trim() == expect, "{built}: {called}");
+    }
+    Ok(())
+}
