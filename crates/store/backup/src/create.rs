@@ -19,7 +19,7 @@ use crate::{
     bucket::Bucket,
     error::{BackupError, Result},
     lease::{Holder, Lease, POLL_INTERVAL},
-    manifest::{Fault, Manifest},
+    manifest::{Fault, Manifest, ObjectCopy},
     repository::{Repository, manifest_key},
 };
 
@@ -139,22 +139,26 @@ impl Creation<'_> {
 
     /// Writes the manifest. Returns false if a prune took some of its copies while this process was stalled.
     async fn publish(&self, id: &str, manifest: &Manifest) -> Result<bool> {
-        if !self.is_complete(manifest).await? {
+        let (object, parts) = self.repository.write_parts(manifest).await?;
+        if !self.is_complete(manifest, &parts).await? {
             return Ok(false);
         }
-        self.repository.bucket.put(&manifest_key(id), manifest.encode()).await?;
+        self.repository.bucket.put(&manifest_key(id), object).await?;
         // Every prune that begins from here on sees the manifest.
-        if self.is_complete(&self.repository.manifest(id).await?).await? {
+        if self.is_complete(manifest, &parts).await? {
+            // Like every write, it is read back.
+            self.repository.manifest(id).await?;
             return Ok(true);
         }
         self.repository.bucket.delete(&manifest_key(id)).await?;
         Ok(false)
     }
 
-    async fn is_complete(&self, manifest: &Manifest) -> Result<bool> {
+    async fn is_complete(&self, manifest: &Manifest, parts: &[ObjectCopy]) -> Result<bool> {
         self.wait_for_prunes().await?;
         let present = self.repository.copies().await?;
-        Ok(manifest.objects.values().all(|copy| present.get(&copy.name).is_some_and(|copies| copies.contains(copy))))
+        let mut needed = manifest.objects.values().chain(parts);
+        Ok(needed.all(|copy| present.get(&copy.name).is_some_and(|copies| copies.contains(copy))))
     }
 
     async fn wait_for_prunes(&self) -> Result<()> {

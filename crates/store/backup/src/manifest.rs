@@ -11,6 +11,8 @@ use xxhash_rust::xxh3::xxh3_128;
 
 const MAGIC: &[u8; 8] = b"SKALDBAK";
 const VERSION: u8 = 1;
+/// The version of an object that lists the parts of a manifest.
+const PARTS_VERSION: u8 = 2;
 
 /// Prefix of all copies in a repository.
 pub(crate) const DATA_PREFIX: &str = "backup/data/";
@@ -95,9 +97,7 @@ impl Manifest {
             varint::put_bytes(&mut out, fault.key.as_bytes());
             varint::put_bytes(&mut out, fault.reason.as_bytes());
         }
-        let checksum = crc32fast::hash(&out);
-        out.extend_from_slice(&checksum.to_le_bytes());
-        out.into()
+        with_checksum(out)
     }
 
     /// Decodes a manifest.
@@ -105,14 +105,9 @@ impl Manifest {
     /// # Errors
     /// What is wrong with it.
     pub fn decode(bytes: &[u8]) -> Result<Self, &'static str> {
-        let (covered, checksum) = bytes.split_last_chunk().ok_or("is damaged")?;
-        if crc32fast::hash(covered) != u32::from_le_bytes(*checksum) {
-            return Err("is damaged");
-        }
-        match covered.strip_prefix(MAGIC).and_then(<[u8]>::split_first) {
-            Some((&VERSION, body)) => Self::read(&mut Reader::new(body)).ok_or("is malformed"),
-            Some(_) => Err("was written by a newer release"),
-            None => Err("is not a manifest"),
+        match version_and_body(bytes)? {
+            (VERSION, body) => Self::read(&mut Reader::new(body)).ok_or("is malformed"),
+            _ => Err("was written by a newer release"),
         }
     }
 
@@ -134,6 +129,45 @@ impl Manifest {
     }
 }
 
+/// The object that stands for a manifest too large for one object. Its `parts`, in order, hold the manifest's bytes.
+pub(crate) fn encode_parts(parts: &[ObjectCopy]) -> Bytes {
+    let mut out = MAGIC.to_vec();
+    out.push(PARTS_VERSION);
+    varint::put_u64(&mut out, parts.len() as u64);
+    for part in parts {
+        out.extend_from_slice(&part.hash.to_le_bytes());
+        varint::put_u64(&mut out, part.size);
+    }
+    with_checksum(out)
+}
+
+/// The parts that `bytes` list, or `None` if they are no such list.
+pub(crate) fn decode_parts(bytes: &[u8]) -> Option<Vec<ObjectCopy>> {
+    let (PARTS_VERSION, body) = version_and_body(bytes).ok()? else { return None };
+    let mut reader = Reader::new(body);
+    let mut parts = Vec::new();
+    for _ in 0..reader.count()? {
+        let hash = u128::from_le_bytes(reader.take(16)?.try_into().ok()?);
+        parts.push(ObjectCopy { name: ObjectCopy::UNNAMED.to_owned(), hash, size: reader.u64()? });
+    }
+    Some(parts)
+}
+
+fn with_checksum(mut out: Vec<u8>) -> Bytes {
+    let checksum = crc32fast::hash(&out);
+    out.extend_from_slice(&checksum.to_le_bytes());
+    out.into()
+}
+
+fn version_and_body(bytes: &[u8]) -> Result<(u8, &[u8]), &'static str> {
+    let (covered, checksum) = bytes.split_last_chunk().ok_or("is damaged")?;
+    if crc32fast::hash(covered) != u32::from_le_bytes(*checksum) {
+        return Err("is damaged");
+    }
+    let (&version, body) = covered.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or("is not a manifest")?;
+    Ok((version, body))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -153,6 +187,15 @@ mod tests {
         assert_eq!(manifest.objects["k"].key(), key);
         assert_eq!(manifest.encode(), SAMPLE);
         assert_eq!(Manifest::decode(SAMPLE), Ok(manifest));
+    }
+
+    #[test]
+    fn the_stored_list_of_parts_is_read_and_written() {
+        let sample = b"SKALDBAK\x02\x01\x02\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x03\xed\xcc\x6e\x40";
+        let parts = [ObjectCopy::parse("backup/data/other/object.00000000000000000000000000000102-3").unwrap()];
+        assert_eq!(encode_parts(&parts), &sample[..]);
+        assert_eq!(decode_parts(sample).unwrap(), parts);
+        assert_eq!(decode_parts(SAMPLE), None);
     }
 
     #[test]

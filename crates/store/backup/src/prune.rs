@@ -80,7 +80,8 @@ impl Plan {
         let mut needed = HashSet::new();
         let mut has_faultless = false;
         for id in ids.into_iter().rev() {
-            let manifest = repository.manifest(&id).await.map_err(|error| with_remedy(error, &id))?;
+            let (manifest, parts) =
+                repository.manifest_and_parts(&id).await.map_err(|error| with_remedy(error, &id))?;
             let is_first_faultless = !has_faultless && manifest.faults.is_empty();
             has_faultless |= is_first_faultless;
             let is_kept = match *policy {
@@ -88,7 +89,7 @@ impl Plan {
                 Policy::Remove(_) => true,
             };
             if is_kept || is_first_faultless {
-                needed.extend(manifest.objects.into_values());
+                needed.extend(manifest.objects.into_values().chain(parts));
                 plan.kept.insert(id);
             } else {
                 plan.removed.push(id);

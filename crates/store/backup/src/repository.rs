@@ -8,14 +8,14 @@ use std::{
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_blob::{BlobMeta, BlobStore};
+use skald_blob::{BlobMeta, BlobStore, OBJECT_BYTES_MAX};
 use skald_catalog::{Catalog, CatalogError, Content, Root, SHARD_ZERO, decode_page, keys};
 use skald_runtime::blocking;
 
 use crate::{
     bucket::Bucket,
     error::{BackupError, Result},
-    manifest::{DATA_PREFIX, Fault, Manifest, ObjectCopy},
+    manifest::{DATA_PREFIX, Fault, Manifest, ObjectCopy, decode_parts, encode_parts},
     progress::Progress,
 };
 
@@ -30,6 +30,8 @@ pub struct Repository {
     /// Objects in transfer at a time. Each is in memory in full.
     pub(crate) concurrency: usize,
     pub(crate) progress: Arc<dyn Progress>,
+    /// Size above which a manifest is stored in parts.
+    pub(crate) manifest_bytes_max: usize,
 }
 
 /// The key of the manifest of backup `id`.
@@ -40,7 +42,12 @@ pub(crate) fn manifest_key(id: &str) -> String {
 impl Repository {
     /// The repository in `store`. Makes no request.
     pub fn new(store: Arc<dyn BlobStore>, concurrency: NonZeroUsize, progress: Arc<dyn Progress>) -> Self {
-        Self { bucket: Bucket::repository(Catalog::new(store, SHARD_ZERO)), concurrency: concurrency.get(), progress }
+        Self {
+            bucket: Bucket::repository(Catalog::new(store, SHARD_ZERO)),
+            concurrency: concurrency.get(),
+            progress,
+            manifest_bytes_max: OBJECT_BYTES_MAX as usize,
+        }
     }
 
     /// The ids of all backups, oldest first.
@@ -71,10 +78,42 @@ impl Repository {
     /// # Errors
     /// [`BackupError::Damaged`] if it cannot be decoded.
     pub async fn manifest(&self, id: &str) -> Result<Manifest> {
+        Ok(self.manifest_and_parts(id).await?.0)
+    }
+
+    /// Reads the manifest of backup `id`, with the copies that hold its parts if it has any.
+    pub(crate) async fn manifest_and_parts(&self, id: &str) -> Result<(Manifest, Vec<ObjectCopy>)> {
         let key = manifest_key(id);
-        let bytes = self.bucket.get(&key).await?;
-        let decoded = blocking(move || Manifest::decode(&bytes.ok_or("is missing")?)).await?;
-        decoded.map_err(|problem| BackupError::Damaged { key, problem })
+        let Some(mut bytes) = self.bucket.get(&key).await? else {
+            return Err(BackupError::Damaged { key, problem: "is missing" });
+        };
+        let stored = bytes.clone();
+        let parts = blocking(move || decode_parts(&stored)).await?.unwrap_or_default();
+        if !parts.is_empty() {
+            let mut joined = Vec::new();
+            for part in &parts {
+                joined.extend_from_slice(&self.read(part).await?);
+            }
+            bytes = joined.into();
+        }
+        let decoded = blocking(move || Manifest::decode(&bytes)).await?;
+        Ok((decoded.map_err(|problem| BackupError::Damaged { key, problem })?, parts))
+    }
+
+    /// Writes the parts of `manifest` as copies, if it is too large for one object. Returns the object to store under
+    /// the manifest's key, and the parts.
+    pub(crate) async fn write_parts(&self, manifest: &Manifest) -> Result<(Bytes, Vec<ObjectCopy>)> {
+        let bytes = manifest.encode();
+        if bytes.len() <= self.manifest_bytes_max {
+            return Ok((bytes, Vec::new()));
+        }
+        let mut parts = Vec::new();
+        for body in bytes.chunks(self.manifest_bytes_max).map(|chunk| bytes.slice_ref(chunk)) {
+            let part = identify(ObjectCopy::UNNAMED, &body).await?;
+            self.write(&part, body).await?;
+            parts.push(part);
+        }
+        Ok((encode_parts(&parts), parts))
     }
 
     /// Reads the copies of `manifest` and returns the damaged ones. Skips the `intact` keys, and adds to them.

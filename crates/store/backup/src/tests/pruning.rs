@@ -102,3 +102,25 @@ async fn a_killed_prune_blocks_nothing_for_good() {
         assert_eq!(site.restored(&backup.id).await.rows().await, "a3", "{request}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_manifest_larger_than_an_object_is_stored_in_parts_that_stay_with_it() {
+    let mut site = Site::new();
+    site.repository.manifest_bytes_max = 64;
+    site.cluster.rewrite("a1").await;
+    let old = site.create().await.id;
+    let (_, old_parts) = site.repository.manifest_and_parts(&old).await.unwrap();
+    site.cluster.rewrite("a2").await;
+    let new = site.create().await;
+
+    assert_eq!(pruned(&site, &NEWEST).await.removed, [old]);
+    let (manifest, parts) = site.repository.manifest_and_parts(&new.id).await.unwrap();
+    assert_eq!(manifest, new.manifest);
+    assert!(parts.len() > 1 && parts.iter().all(|part| part.size <= 64), "{parts:?}");
+    assert_eq!(site.restored(&new.id).await.rows().await, "a2");
+    assert!(site.repository.read(&old_parts[0]).await.is_err());
+
+    Damage::Flipped.apply(&site.store, &parts[0].key()).await;
+    let error = site.repository.manifest(&new.id).await.unwrap_err().to_string();
+    assert!(error.ends_with("is damaged"), "{error}");
+}
