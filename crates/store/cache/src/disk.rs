@@ -6,7 +6,7 @@
 //!
 //! One thread writes and evicts files, in queue order. A reader that finds a file missing or damaged drops its entry.
 //!
-//! On a disk with more important data, the cache shrinks to the [room](DiskConfig::spare_bytes) that this data leaves.
+//! On a disk that runs low, the cache shrinks to the [room](DiskConfig::spare_bytes) that other data leaves.
 
 mod files;
 

@@ -1,4 +1,5 @@
-//! The room of the disk cache on a disk that also holds the write-ahead log or a directory store.
+//! The room of the disk cache on its disk, which it shares with the machine, and perhaps the write-ahead log or a
+//! directory store.
 
 use std::{
     fs,
@@ -16,11 +17,13 @@ const MARGIN_PART: u64 = 10;
 const MARGIN_BYTES_MAX: u64 = 4 << 30;
 /// Free bytes with which an ingester takes pushes, whatever part of the disk they are.
 const WAL_FREE_BYTES: u64 = 2 << 30;
+/// Part of a node's disk that must be free, or the kubelet evicts pods: the larger of its two default thresholds.
+const NODE_FREE_PART: f64 = 0.15;
 
 /// A directory whose data matters more than the cache.
 struct Neighbour {
     directory: PathBuf,
-    /// Part of the disk that must be free, or pushes are refused or lines removed.
+    /// Part of the disk that must be free, or pushes are refused, lines removed or pods evicted.
     free_part: f64,
     /// Free bytes that are enough on a disk of any size.
     free_bytes_max: u64,
@@ -37,7 +40,8 @@ impl Neighbour {
 /// Returns the bytes that the cache of `config` may still write to its disk.
 pub(super) fn spare_bytes(config: &Config) -> SpareBytes {
     let cache = PathBuf::from(&config.cache.disk.directory);
-    let neighbours = neighbours(config);
+    let mut neighbours = neighbours(config);
+    neighbours.push(machine(cache.clone(), std::env::var_os("KUBERNETES_SERVICE_HOST").is_some()));
     Arc::new(move || {
         let disk = rustix::fs::statvfs(&cache).ok()?;
         let (size, free) = (disk.f_blocks.saturating_mul(disk.f_frsize), disk.f_bavail.saturating_mul(disk.f_frsize));
@@ -47,6 +51,12 @@ pub(super) fn spare_bytes(config: &Config) -> SpareBytes {
         let kept_free = on_this_disk.map(|neighbour| neighbour.kept_free(size)).max()?;
         free.checked_signed_diff(kept_free)
     })
+}
+
+/// The other users of the disk with the `cache`. Outside a pod, the margin is enough for them.
+fn machine(cache: PathBuf, is_pod: bool) -> Neighbour {
+    let free_part = if is_pod { NODE_FREE_PART } else { 0.0 };
+    Neighbour { directory: cache, free_part, free_bytes_max: u64::MAX }
 }
 
 fn neighbours(config: &Config) -> Vec<Neighbour> {
@@ -86,7 +96,16 @@ mod tests {
     }
 
     #[test]
-    fn only_data_on_the_same_disk_limits_the_cache() {
+    fn the_cache_gives_way_before_a_node_evicts_pods() {
+        const GB: u64 = 1 << 30;
+        // (in a pod, size of the disk, kept free)
+        for (is_pod, size, expected) in [(true, 20, 5), (true, 1000, 154), (false, 20, 2), (false, 1000, 4)] {
+            assert_eq!(machine(PathBuf::new(), is_pod).kept_free(size * GB), expected * GB, "{is_pod} {size}");
+        }
+    }
+
+    #[test]
+    fn the_disk_limits_the_cache_and_data_on_it_does_so_further() {
         let folder = tempfile::tempdir().unwrap();
         let mut config = Config::default();
         config.cache.disk.directory = folder.path().display().to_string();
@@ -95,7 +114,8 @@ mod tests {
         config.storage_config.filesystem.directory = folder.path().join("objects");
         config.compactor.retention_disk_percent = 1;
         let spare_bytes = spare_bytes(&config);
-        assert_eq!(spare_bytes(), None);
+        let disk = rustix::fs::statvfs(folder.path()).unwrap();
+        assert!(spare_bytes().unwrap() < i64::try_from(disk.f_bavail * disk.f_frsize).unwrap());
         fs::create_dir(&config.ingester.wal.dir).unwrap();
         let beside_wal = spare_bytes().unwrap();
         fs::create_dir(&config.storage_config.filesystem.directory).unwrap();
