@@ -60,8 +60,7 @@ impl Authority {
 
     /// Like [`Authority::issue`], with an extended key usage in `openssl` syntax.
     pub fn issue_for(&self, names: &[&str], usage: &str) -> Result<Issued> {
-        let entry = |name: &&str| format!("{}:{name}", if name.parse::<IpAddr>().is_ok() { "IP" } else { "DNS" });
-        let names = format!("subjectAltName={}", names.iter().map(entry).collect::<Vec<_>>().join(","));
+        let names = alternative_names(names);
         let extensions = ["basicConstraints=critical,CA:FALSE", &format!("extendedKeyUsage={usage}"), &names];
         let folder = tempfile::tempdir().context("a folder for a certificate")?;
         request(folder.path(), "skald", &extensions, Some(self.folder.path()))
@@ -94,6 +93,18 @@ impl Issued {
         fs::write(&cert, &self.cert).and_then(|()| fs::write(&key, &self.key)).context("writing a certificate")?;
         Ok((cert, key))
     }
+}
+
+/// Creates a self-signed certificate for `names` that is marked as a CA, as the usual `openssl req -x509` does.
+pub fn self_signed(names: &[&str]) -> Result<Issued> {
+    let folder = tempfile::tempdir().context("a folder for a certificate")?;
+    request(folder.path(), "self-signed", &["basicConstraints=critical,CA:TRUE", &alternative_names(names)], None)
+}
+
+/// The extension for `names`, which are host names or IP addresses.
+fn alternative_names(names: &[&str]) -> String {
+    let entry = |name: &&str| format!("{}:{name}", if name.parse::<IpAddr>().is_ok() { "IP" } else { "DNS" });
+    format!("subjectAltName={}", names.iter().map(entry).collect::<Vec<_>>().join(","))
 }
 
 /// Generates a gossip key: 32 random bytes in base64.

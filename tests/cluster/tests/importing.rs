@@ -12,7 +12,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use skald_blob::{AzureConfig, AzureLogin, GcsConfig, GcsLogin, S3Config, StoreConfig, open};
+use skald_blob::{AzureConfig, AzureLogin, GcsConfig, GcsLogin, S3Config, StoreConfig, StoreTls, open};
 use skald_loki_writer::{Bucket, DAY_NS, Entry, Format, Store};
 use skald_testkit::{
     Binaries, Client, Emulator, Line, Load, Topology,
@@ -244,6 +244,7 @@ async fn azure_is_imported() -> Result<()> {
         endpoint: format!("{}/{ACCOUNT}", emulator.url()),
         authority: None,
         login: AzureLogin::AccountKey(ACCOUNT_KEY.to_owned()),
+        tls: StoreTls::default(),
     });
     let storage = format!("azure: {{container_name: {BUCKET}, connection_string: '{}'}}", emulator.connection_string());
     import_from(Store::Azure, store, &storage, &emulator).await
@@ -252,7 +253,11 @@ async fn azure_is_imported() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn google_is_imported() -> Result<()> {
     let emulator = Emulator::google().await?;
-    let store =
-        StoreConfig::Gcs(GcsConfig { bucket: BUCKET.to_owned(), endpoint: emulator.url(), login: GcsLogin::Anonymous });
+    let store = StoreConfig::Gcs(GcsConfig {
+        bucket: BUCKET.to_owned(),
+        endpoint: emulator.url(),
+        login: GcsLogin::Anonymous,
+        tls: StoreTls::default(),
+    });
     import_from(Store::Gcs, store, &format!("gcs: {{bucket_name: {BUCKET}}}"), &emulator).await
 }

@@ -21,6 +21,7 @@ mod memcached;
 mod memory;
 mod memory_sections;
 mod overload;
+mod prefixes;
 mod reading;
 mod replacement;
 mod results_cache;

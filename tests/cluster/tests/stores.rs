@@ -4,7 +4,7 @@
 use std::{fs, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, ensure};
-use skald_blob::{AzureConfig, AzureLogin, BlobStore, GcsConfig, GcsLogin, StoreConfig, open};
+use skald_blob::{AzureConfig, AzureLogin, BlobStore, GcsConfig, GcsLogin, StoreConfig, StoreTls, open};
 use skald_testkit::{
     Binaries, Client, Emulator, Line, Load, Service, Topology,
     cluster::own_address,
@@ -21,10 +21,10 @@ use crate::{TIMEOUT, cluster_of, laptop::Started};
 /// Interval between polls of the bucket.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Waits until the bucket holds a folded segment. Its source objects remain for a while.
-async fn folded(store: Arc<dyn BlobStore>) -> Result<()> {
+/// Waits until the bucket holds a folded segment below `prefix`. Its source objects remain for a while.
+pub(crate) async fn folded(store: Arc<dyn BlobStore>, prefix: &str) -> Result<()> {
     let folding = async {
-        while store.list("seg/", None, 1).await?.is_empty() {
+        while store.list(&format!("{prefix}seg/"), None, 1).await?.is_empty() {
             sleep(POLL_INTERVAL).await;
         }
         anyhow::Ok(())
@@ -42,6 +42,7 @@ async fn azure_serves_a_cluster() -> Result<()> {
         endpoint: format!("{}/{ACCOUNT}", emulator.url()),
         authority: None,
         login: AzureLogin::AccountKey(ACCOUNT_KEY.to_owned()),
+        tls: StoreTls::default(),
     }))?;
     let topology = Topology::quick()
         .with("storage_config.backend", "azure")
@@ -53,7 +54,7 @@ async fn azure_serves_a_cluster() -> Result<()> {
     load.wait_for(300, TIMEOUT).await?;
     let oracle = load.finish().await?;
     oracle.check_lines(&client).await?;
-    folded(store).await?;
+    folded(store, "").await?;
     for name in cluster.names(Service::Ingester).into_iter().chain(cluster.names(Service::Querier)) {
         cluster.process(&name)?.restart(TIMEOUT).await?;
     }
@@ -66,7 +67,8 @@ async fn azure_serves_a_cluster() -> Result<()> {
 async fn google_serves_a_process() -> Result<()> {
     let emulator = Emulator::google().await?;
     let (endpoint, login) = (emulator.url(), GcsLogin::Anonymous);
-    let store = open(&StoreConfig::Gcs(GcsConfig { bucket: BUCKET.to_owned(), endpoint, login }))?;
+    let store =
+        open(&StoreConfig::Gcs(GcsConfig { bucket: BUCKET.to_owned(), endpoint, login, tls: StoreTls::default() }))?;
     let address = own_address();
     let url = format!("http://{address}:3100");
     let client = Client::new(vec![url.clone()], vec![url], "ignored")?;
@@ -92,7 +94,7 @@ async fn google_serves_a_process() -> Result<()> {
         let lines: Vec<_> = (0..100).map(|n| Line { timestamp: now(), text: format!("{life} {n}") }).collect();
         ensure!(client.push(&[("app", "a")], &lines, 100).await?, "pushes are refused");
         pushed.extend(lines);
-        folded(Arc::clone(&store)).await?;
+        folded(Arc::clone(&store), "").await?;
         let found = client.lines(r#"{app="a"}"#, begun, now(), 1000).await?;
         ensure!(found == pushed, "life {life}: {} lines of {}", found.len(), pushed.len());
         skald.interrupt().await?;

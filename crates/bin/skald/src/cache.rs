@@ -18,6 +18,7 @@ use skald_cache::{
 use skald_config::{CacheConfig, Config};
 use skald_memory::Memory;
 use skald_server::{Lifecycle, Metrics};
+use skald_tls::ClientFiles;
 
 pub(crate) use self::memcached::MemcachedTls;
 
@@ -80,11 +81,13 @@ fn redis(config: &CacheConfig) -> Result<Option<RedisCache>> {
         path if path.as_os_str().is_empty() => None,
         path => Some(fs::read(path).with_context(|| format!("cache.redis.tls_ca_path: {}", path.display()))?),
     };
+    let tls = redis.tls_enabled.then(|| ClientFiles::trusting("cache.redis.tls_ca_path", &redis.tls_ca_path).load());
     let settings = RedisConfig {
         username: non_empty(&redis.username),
         password: non_empty(redis.password.reveal()),
         sentinel_password: non_empty(redis.sentinel_password.reveal()),
-        authorities,
+        tls: tls.transpose()?.map(|tls| Arc::new(tls.config(&[]))),
+        cluster_authorities: authorities,
         ttl: SHARED_TTL,
         get_timeout: SHARED_TIMEOUT,
         ..RedisConfig::new(servers)

@@ -5,6 +5,7 @@ use std::{process::ExitCode, time::Duration};
 use anyhow::{Context, Result, ensure};
 use reqwest::{Client, StatusCode, Url};
 use skald_config::mask_urls;
+use skald_tls::{ClientTls, SYSTEM_CA_SETTING};
 
 const DEFAULT_URL: &str = "http://localhost:3100/ready";
 
@@ -28,11 +29,8 @@ pub(crate) fn run(url: Option<&str>) -> ExitCode {
 
 async fn check(url: &str) -> Result<()> {
     let url = Url::parse(url).context("-health.url")?;
-    let mut client = Client::builder().timeout(TIMEOUT).no_proxy();
-    if url.scheme() == "http" {
-        // Loading the system's certificates fails in an image that has none.
-        client = client.tls_certs_only([]);
-    }
+    let tls = ClientTls::system(SYSTEM_CA_SETTING).config(&["http/1.1"]);
+    let client = Client::builder().tls_backend_preconfigured(tls).timeout(TIMEOUT).no_proxy();
     let status = client.build()?.get(url.clone()).send().await?.status();
     ensure!(status == StatusCode::OK, "{url} responds with {status}");
     Ok(())

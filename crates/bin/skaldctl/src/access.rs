@@ -4,7 +4,8 @@ use std::fs;
 
 use anyhow::{Context, anyhow};
 use base64::{Engine, engine::general_purpose::STANDARD};
-use reqwest::{Certificate, ClientBuilder, Identity};
+use reqwest::ClientBuilder;
+use skald_tls::{ClientFiles, Source};
 
 use crate::{cli::ServerArgs, error::Usage};
 
@@ -33,24 +34,13 @@ pub(crate) fn authorization(args: &ServerArgs) -> anyhow::Result<Option<String>>
 ///
 /// # Errors
 /// If a file cannot be read or has the wrong content.
-pub(crate) fn tls(args: &ServerArgs, mut client: ClientBuilder) -> anyhow::Result<ClientBuilder> {
-    if args.tls_skip_verify {
-        client = client.tls_danger_accept_invalid_certs(true);
-    }
-    if let Some(file) = non_empty(&args.ca_cert) {
-        let trusted = Certificate::from_pem_bundle(&read(file)?);
-        client = client.tls_certs_only(trusted.with_context(|| format!("{file} holds no certificates"))?);
-    }
-    if let Some(file) = non_empty(&args.cert) {
-        let mut pem = read(file)?;
-        if let Some(key) = non_empty(&args.key) {
-            pem.push(b'\n');
-            pem.extend(read(key)?);
-        }
-        let own = Identity::from_pem(&pem);
-        client = client.identity(own.with_context(|| format!("{file} holds no certificate that --key fits"))?);
-    }
-    Ok(client)
+pub(crate) fn tls(args: &ServerArgs, client: ClientBuilder) -> anyhow::Result<ClientBuilder> {
+    let file = |option: &str, path: &Option<String>| Source::file(option, non_empty(path)?);
+    // Without --key, the certificate's file also holds the key.
+    let identity = file("--cert", &args.cert).map(|cert| (cert.clone(), file("--key", &args.key).unwrap_or(cert)));
+    let files = ClientFiles::trusting("--ca-cert", args.ca_cert.as_deref().unwrap_or_default());
+    let tls = ClientFiles { identity, skips_verification: args.tls_skip_verify, ..files }.load()?;
+    Ok(client.tls_backend_preconfigured(tls.config(&["http/1.1"])))
 }
 
 /// Value of an option, unless it is empty.

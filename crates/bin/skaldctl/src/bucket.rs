@@ -67,6 +67,9 @@ pub(crate) fn config(args: &BucketArgs) -> anyhow::Result<Config> {
         config.storage_config.backend = Backend::Filesystem;
         config.storage_config.filesystem.directory.clone_from(folder);
     }
+    if let Some(prefix) = &args.object_prefix {
+        config.storage_config.object_prefix.clone_from(prefix);
+    }
     Ok(config)
 }
 

@@ -9,6 +9,7 @@ use reqwest::{
     header::{self, HeaderMap, HeaderName, HeaderValue},
 };
 use serde::de::DeserializeOwned;
+use skald_tls::Refusal;
 use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::{
@@ -67,10 +68,11 @@ impl fmt::Display for ServerError {
 
 impl std::error::Error for ServerError {}
 
-/// Returns true for a permanent error, such as an invalid query or tenant.
+/// Returns true for a permanent error, such as an invalid query or tenant, or a refused certificate.
 pub(crate) fn is_permanent(error: &anyhow::Error) -> bool {
     let status = error.downcast_ref::<ServerError>().map(|e| e.status);
-    status.is_some_and(|status| status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS)
+    error.is::<Refusal>()
+        || status.is_some_and(|status| status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS)
 }
 
 impl Client {
@@ -259,6 +261,9 @@ fn with_proxy(args: &ServerArgs) -> anyhow::Result<reqwest::ClientBuilder> {
 
 /// The innermost cause. The layers added by reqwest and hyper say only that something failed.
 fn root_cause(error: reqwest::Error) -> anyhow::Error {
+    if let Some(refusal) = Refusal::find(&error) {
+        return refusal.clone().into();
+    }
     let mut root: &dyn std::error::Error = &error;
     while let Some(source) = root.source() {
         root = source;

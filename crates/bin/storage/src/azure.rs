@@ -1,7 +1,7 @@
 //! Conversion of `storage_config.azure` into the client's configuration.
 
 use anyhow::{Context, Result, ensure};
-use skald_blob::{AzureConfig, AzureLogin};
+use skald_blob::{AzureConfig, AzureLogin, StoreTls};
 use skald_config::AzureEnvironment;
 
 use crate::non_empty;
@@ -16,7 +16,7 @@ pub(crate) fn config(azure: &skald_config::AzureConfig) -> Result<AzureConfig> {
     if let Some(text) = non_empty(azure.connection_string.reveal()) {
         let connection = Connection::parse(&text).context("storage_config.azure.connection_string")?;
         let Connection { account, endpoint, login } = connection;
-        return Ok(AzureConfig { account, container, endpoint, authority, login });
+        return Ok(AzureConfig { account, container, endpoint, authority, login, tls: StoreTls::default() });
     }
     let suffix = non_empty(&azure.endpoint_suffix).unwrap_or_else(|| suffix.to_owned());
     let login = if azure.use_federated_token {
@@ -33,7 +33,14 @@ pub(crate) fn config(azure: &skald_config::AzureConfig) -> Result<AzureConfig> {
         non_empty(azure.account_key.reveal()).map_or(AzureLogin::Environment, AzureLogin::AccountKey)
     };
     let account = azure.account_name.clone();
-    Ok(AzureConfig { endpoint: format!("https://{account}.{suffix}"), account, container, authority, login })
+    Ok(AzureConfig {
+        endpoint: format!("https://{account}.{suffix}"),
+        account,
+        container,
+        authority,
+        login,
+        tls: StoreTls::default(),
+    })
 }
 
 /// The blob endpoint suffix of a cloud, and its token authority unless it is the public cloud.

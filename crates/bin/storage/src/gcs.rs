@@ -1,7 +1,7 @@
 //! Conversion of `storage_config.gcs` into the client's configuration.
 
 use anyhow::{Result, ensure};
-use skald_blob::{GcsConfig, GcsLogin};
+use skald_blob::{GcsConfig, GcsLogin, StoreTls};
 
 use crate::non_empty;
 
@@ -31,7 +31,7 @@ pub(crate) fn config(gcs: &skald_config::GcsConfig, variable: impl Fn(&str) -> O
     } else {
         GcsLogin::File(account.into())
     };
-    Ok(GcsConfig { bucket: gcs.bucket_name.clone(), endpoint, login })
+    Ok(GcsConfig { bucket: gcs.bucket_name.clone(), endpoint, login, tls: StoreTls::default() })
 }
 
 #[cfg(test)]
@@ -66,7 +66,11 @@ mod tests {
                 endpoint: endpoint.into(),
             };
             let got = config(&gcs, |name| (name == EMULATOR).then(|| emulator.to_owned())).unwrap();
-            assert_eq!(got, GcsConfig { bucket: "b".into(), endpoint: url.into(), login }, "{endpoint} {account}");
+            assert_eq!(
+                got,
+                GcsConfig { bucket: "b".into(), endpoint: url.into(), login, tls: StoreTls::default() },
+                "{endpoint} {account}"
+            );
         }
         for endpoint in ["gcs:4443", "http://", "https:///b", "ftp://gcs"] {
             let gcs = skald_config::GcsConfig { endpoint: endpoint.into(), ..Default::default() };

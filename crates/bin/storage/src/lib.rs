@@ -1,35 +1,48 @@
 //! Opens the bucket of a configuration. Servers and tools all use [`open`], so they interpret `storage_config` alike.
 //!
-//! `s3`, `gcs` and `azure` each convert the settings of one backend.
+//! `s3`, `gcs` and `azure` each convert the settings of one backend, `tls` loads its certificates, and `prefix` checks
+//! `object_prefix`.
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use skald_blob::{BlobStore, StoreConfig};
+use skald_blob::{BlobStore, PrefixedStore, StoreConfig};
 use skald_config::{Backend, StorageConfig};
 
 mod azure;
 mod gcs;
+mod prefix;
 mod s3;
+mod tls;
 
-/// Opens the bucket that `storage` names, without sending a request. Blocks on the disk for a filesystem store.
+/// Opens the bucket that `storage` names, without sending a request. Blocks on the disk.
 ///
 /// # Errors
 /// If the settings are invalid or the store cannot be opened.
 pub fn open(storage: &StorageConfig) -> Result<Arc<dyn BlobStore>> {
-    skald_blob::open(&store_config(storage)?).context("object store")
+    let prefix = prefix::of(storage)?;
+    let config = tls::add(store_config(storage)?, storage)?;
+    let bucket = skald_blob::open(&config).context("object store")?;
+    match prefix {
+        Some(prefix) => Ok(Arc::new(PrefixedStore::new(bucket, prefix)?)),
+        None => Ok(bucket),
+    }
 }
 
-/// Describes where the bucket of `storage` is, without credentials.
+/// Describes where the bucket of `storage` is, without credentials. Volumes record this text.
 ///
 /// # Errors
 /// If the settings are invalid.
 pub fn address(storage: &StorageConfig) -> Result<String> {
-    Ok(match store_config(storage)? {
+    let bucket = match store_config(storage)? {
         StoreConfig::Filesystem { directory } => format!("directory {}", std::path::absolute(directory)?.display()),
         StoreConfig::Memory => "memory".to_owned(),
         StoreConfig::S3(s3) => format!("s3 {} at {}", s3.bucket, s3.endpoint.as_deref().unwrap_or("AWS")),
         StoreConfig::Gcs(gcs) => format!("gcs {} at {}", gcs.bucket, gcs.endpoint),
         StoreConfig::Azure(azure) => format!("azure {} at {}", azure.container, azure.endpoint),
+    };
+    Ok(match prefix::of(storage)? {
+        Some(prefix) => format!("{bucket}, prefix {prefix}/"),
+        None => bucket,
     })
 }
 
@@ -52,7 +65,7 @@ fn store_config(storage: &StorageConfig) -> Result<StoreConfig> {
 pub fn verify(storage: &StorageConfig) -> Result<()> {
     match storage.backend {
         // Opening would create the directory.
-        Backend::Filesystem | Backend::Auto | Backend::InMemory => Ok(()),
+        Backend::Filesystem | Backend::Auto | Backend::InMemory => prefix::of(storage).map(drop),
         Backend::S3 | Backend::Gcs | Backend::Azure => open(storage).map(drop),
     }
 }
@@ -60,4 +73,40 @@ pub fn verify(storage: &StorageConfig) -> Result<()> {
 /// The value of a setting, or `None` if it is empty.
 fn non_empty(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn in_directory(directory: &std::path::Path, prefix: &str) -> StorageConfig {
+        let mut storage = StorageConfig { object_prefix: prefix.to_owned(), ..StorageConfig::default() };
+        storage.filesystem.directory = directory.to_owned();
+        storage
+    }
+
+    #[test]
+    fn only_a_prefix_changes_the_address() {
+        for (prefix, expect) in [("", "directory /d"), ("/", "directory /d"), ("a/b", "directory /d, prefix a/b/")] {
+            assert_eq!(address(&in_directory("/d".as_ref(), prefix)).unwrap(), expect);
+        }
+    }
+
+    #[tokio::test]
+    async fn objects_lie_below_the_prefix() {
+        let folder = tempfile::tempdir().unwrap();
+        let store = |prefix| open(&in_directory(folder.path(), prefix)).unwrap();
+        store("loki/").create("cluster/id", "1".into()).await.unwrap();
+        assert_eq!(store("").get("loki/cluster/id").await.unwrap(), "1");
+        assert_eq!(store("/loki").get("cluster/id").await.unwrap(), "1");
+        assert_eq!(store("lok").list("", None, 1).await.unwrap(), []);
+    }
+
+    #[test]
+    fn unusable_certificates_are_named() {
+        let mut storage = StorageConfig { backend: Backend::S3, ..StorageConfig::default() };
+        storage.s3.http_config.ca_file = "/nowhere".into();
+        let error = verify(&storage).unwrap_err().to_string();
+        assert!(error.starts_with("storage_config.s3.http_config.ca_file (/nowhere): "), "{error}");
+    }
 }

@@ -1,7 +1,5 @@
 //! Conversion of `storage_config.s3` into the client's configuration.
 
-use std::path::Path;
-
 use anyhow::{Result, anyhow};
 use skald_blob::{S3Checksum, S3Config, S3Encryption, S3Options};
 use skald_config::{S3BucketLookup, S3EncryptionType};
@@ -25,12 +23,7 @@ pub(crate) fn config(s3: &skald_config::S3Config) -> Result<S3Config> {
 }
 
 fn options(s3: &skald_config::S3Config) -> S3Options {
-    let file = |path: &Path| (!path.as_os_str().is_empty()).then(|| path.to_owned());
-    let http = &s3.http_config;
     S3Options {
-        ca_file: file(&http.ca_file),
-        identity_files: file(&http.cert_file).zip(file(&http.key_file)),
-        accept_any_certificate: http.insecure_skip_verify,
         encryption: match s3.sse.kind {
             S3EncryptionType::Bucket if s3.sse_encryption => S3Encryption::Store,
             S3EncryptionType::Bucket => S3Encryption::Bucket,
@@ -43,5 +36,6 @@ fn options(s3: &skald_config::S3Config) -> S3Options {
         sts_endpoint: non_empty(&s3.sts_endpoint)
             .map(|url| if url.contains("://") { url } else { format!("https://{url}") }),
         checksum: if s3.send_content_md5 { S3Checksum::Md5 } else { S3Checksum::Crc32 },
+        ..S3Options::default()
     }
 }

@@ -154,6 +154,8 @@ impl Inputs {
         }
         self.problems.append(&mut walk.problems);
         self.ineffective.append(&mut walk.ineffective);
+        // A file with all of Loki's keys has both names of the prefix, and the empty one must not win.
+        walk.leaves.retain(|leaf| leaf.path != ["storage_config", "object_prefix"] || leaf.value.as_str() != Some(""));
         self.leaves = in_order(walk.leaves);
         order_rings(&mut self.leaves);
     }

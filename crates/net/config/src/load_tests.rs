@@ -75,6 +75,15 @@ fn settings_from_file_and_flags() {
         ("", "common: {storage: {object_store: {s3: {bucket_name: a}}}}", "storage_config.s3.bucketnames.0", "a"),
         ("", "storage_config: {object_store: {gcs: {bucket_name: logs}}}", "storage_config.backend", "gcs"),
         ("", "common: {storage: {azure: {account_name: a, account_key: k}}}", "storage_config.backend", "azure"),
+        ("", "storage_config: {object_prefix: loki/}", "storage_config.object_prefix", "loki/"),
+        ("-store.object-prefix=a", "", "storage_config.object_prefix", "a"),
+        ("", "common: {storage: {object_store: {storage_prefix: a}}}", "storage_config.object_prefix", "a"),
+        (
+            "",
+            "storage_config: {object_store: {storage_prefix: a}, object_prefix: ''}",
+            "storage_config.object_prefix",
+            "a",
+        ),
         (
             "",
             "storage_config: {gcs: {bucket_name: logs}, aws: {bucketnames: b}}\nschema_config: {configs: [{object_store: gcs}]}",

@@ -152,7 +152,6 @@ fn dangerous_keys_are_rejected() {
         ("", "common: {storage: {swift: {container_name: c}}}".to_owned(), "common.storage.swift cannot"),
         ("", "storage_config: {object_store: {bos: {bucket: b}}}".to_owned(), "storage_config.object_store.bos cannot"),
         ("-swift.container-name=c", String::new(), "flag -swift.container-name: "),
-        ("", "storage_config: {object_prefix: loki/}".to_owned(), "storage_config.object_prefix cannot"),
         // Access control and encryption.
         ("", "server: {http_tls_config: {cert_file: /c}}".to_owned(), "must be set together"),
         ("", "server: {grpc_tls_config: {client_auth_type: RequireAndVerifyClientCert}}".to_owned(), "grpc_tls_config"),

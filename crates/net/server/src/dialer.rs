@@ -5,7 +5,7 @@ use std::{io, sync::Arc};
 use http::{HeaderMap, HeaderName, Uri};
 use rustls::{ClientConfig, pki_types::ServerName};
 use skald_ring::{CLUSTER_HEADER, ClusterTag, INCARNATION_HEADER, Instance};
-use skald_tls::ClientTls;
+use skald_tls::{ClientTls, SYSTEM_CA_SETTING};
 use tokio::{
     io::{AsyncRead, AsyncWrite, BufReader},
     net::TcpStream,
@@ -61,12 +61,13 @@ impl Dialer {
         if self.is_https { "https" } else { "http" }
     }
 
-    /// Returns an HTTP client builder with the cluster's certificates.
+    /// Returns an HTTP client builder with the cluster's certificates, or else the system's.
     pub fn http_client(&self) -> reqwest::ClientBuilder {
-        match &self.tls {
-            Some(tls) => reqwest::Client::builder().tls_backend_preconfigured(ClientConfig::clone(&tls.config)),
-            None => reqwest::Client::builder(),
-        }
+        let config = match &self.tls {
+            Some(tls) => ClientConfig::clone(&tls.config),
+            None => ClientTls::system(SYSTEM_CA_SETTING).config(&["h2", "http/1.1"]),
+        };
+        reqwest::Client::builder().tls_backend_preconfigured(config)
     }
 
     /// Connects to the host of `url`, using TLS for the schemes `https` and `wss`.
@@ -95,7 +96,7 @@ pub(crate) struct Connector {
 
 impl Connector {
     pub(crate) fn new(tls: &ClientTls, protocol: &str) -> Self {
-        Self { config: Arc::new(tls.config(protocol)), server_name: tls.server_name.clone() }
+        Self { config: Arc::new(tls.config(&[protocol])), server_name: tls.server_name.clone() }
     }
 
     /// Connects with TLS to the host of `url`, regardless of its scheme.

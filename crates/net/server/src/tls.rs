@@ -15,6 +15,8 @@ use crate::{
     syslog_tls::SyslogTls,
 };
 
+const CLUSTER_CA: &str = "cluster_tls.ca_file";
+
 /// The TLS setup of a process. Empty if TLS is not configured.
 pub struct Tls {
     http: Option<ServerTls>,
@@ -56,7 +58,8 @@ impl Tls {
             Some(tls) => Dialer::new(&ClientTls { identity: tls.identity.or(own.clone()), own, ..tls }, is_https),
             None if own.is_some() => {
                 let authorities = reloader.system_authorities().await;
-                let tls = ClientTls { identity: own.clone(), authorities, server_name: None, own, min_version };
+                let tls =
+                    ClientTls { identity: own.clone(), authorities, own, ..ClientTls::new(CLUSTER_CA, min_version) };
                 Dialer::new(&tls, is_https)
             }
             None => Dialer::default(),
@@ -104,15 +107,11 @@ impl Tls {
     /// If a file is unreadable or invalid.
     pub async fn backend(&self, block: &str, settings: &BackendTlsConfig) -> Result<ClientConfig, TlsError> {
         let loader = Loader { reloader: &self.reloader, min_version: MinVersion::Tls12 };
-        let file = |name: &str, path: &Path| {
-            (!path.as_os_str().is_empty()).then(|| Source::File(format!("{block}.tls_{name}_path"), path.to_owned()))
-        };
+        let file = |name: &str, path: &Path| Source::file(&format!("{block}.tls_{name}_path"), path);
         let server_name = server_name(&format!("{block}.tls_server_name"), &settings.tls_server_name)?;
         let (cert, key) = (file("cert", &settings.tls_cert_path), file("key", &settings.tls_key_path));
-        let tls = loader.client(cert, key, file("ca", &settings.tls_ca_path), server_name).await?;
-        let mut config = tls.config("");
-        config.alpn_protocols.clear();
-        Ok(config)
+        let tls = loader.client(cert, key, &format!("{block}.tls_ca_path"), &settings.tls_ca_path, server_name).await?;
+        Ok(tls.config(&[]))
     }
 
     /// Parses the file at `path` and reloads it like a certificate. `setting` is the key that names the file.
@@ -177,22 +176,23 @@ impl Loader<'_> {
         let file = |name: &str, path: &Path| source("cluster_tls", name, path, "");
         let server_name = server_name("cluster_tls.server_name", &cluster.server_name)?;
         let (cert, key) = (file("cert", &cluster.cert_file), file("key", &cluster.key_file));
-        self.client(cert, key, file("ca", &cluster.ca_file), server_name).await.map(Some)
+        self.client(cert, key, CLUSTER_CA, &cluster.ca_file, server_name).await.map(Some)
     }
 
     async fn client(
         &self,
         cert: Option<Source>,
         key: Option<Source>,
-        ca: Option<Source>,
+        ca_setting: &str,
+        ca_file: &Path,
         server_name: Option<ServerName<'static>>,
     ) -> Result<ClientTls, TlsError> {
         let identity = self.identity(cert, key).await?;
-        let authorities: Option<Live<Authorities>> = match ca {
+        let authorities: Option<Live<Authorities>> = match Source::file(ca_setting, ca_file) {
             Some(bundle) => Some(self.reloader.authorities(bundle).await?),
             None => self.reloader.system_authorities().await,
         };
-        Ok(ClientTls { identity, authorities, server_name, own: None, min_version: self.min_version })
+        Ok(ClientTls { identity, authorities, server_name, ..ClientTls::new(ca_setting, self.min_version) })
     }
 
     async fn identity(&self, cert: Option<Source>, key: Option<Source>) -> Result<Option<Live<Identity>>, TlsError> {

@@ -13,15 +13,19 @@ use rustls::{
     sign::CertifiedKey,
 };
 
-use crate::{Authorities, Identity, Live, MinVersion, ServerTls, provider};
+use crate::{Authorities, Identity, Live, MinVersion, Refusal, ServerTls, provider};
 
-/// TLS settings for calls to other processes.
+/// TLS settings for calls to servers.
 #[derive(Clone, Debug)]
 pub struct ClientTls {
     /// The client certificate, sent if the server requests one.
     pub identity: Option<Live<Identity>>,
-    /// The CAs trusted to sign server certificates.
+    /// The trusted certificates.
     pub authorities: Option<Live<Authorities>>,
+    /// The setting that names the trusted certificates, for the text of a [`Refusal`].
+    pub ca_setting: String,
+    /// Whether any server is accepted unchecked.
+    pub skips_verification: bool,
     /// The name that a server's certificate must have. `None` uses the dialled host.
     pub server_name: Option<ServerName<'static>>,
     /// This process's own server certificate. A server that proves it holds the key is accepted regardless of name and
@@ -32,17 +36,38 @@ pub struct ClientTls {
 }
 
 impl ClientTls {
-    /// Builds a client configuration that requests `protocol` through ALPN.
-    pub fn config(&self, protocol: &str) -> ClientConfig {
-        let provider = provider();
-        let current = Arc::new(Current { tls: self.clone(), algorithms: provider.signature_verification_algorithms });
-        let mut config = ClientConfig::builder_with_provider(provider)
+    /// A client that has no certificate and trusts no server.
+    pub fn new(ca_setting: &str, min_version: MinVersion) -> Self {
+        Self {
+            identity: None,
+            authorities: None,
+            ca_setting: ca_setting.to_owned(),
+            skips_verification: false,
+            server_name: None,
+            own: None,
+            min_version,
+        }
+    }
+
+    /// The check of servers alone, for a library that builds its own configuration.
+    pub fn verifier(&self) -> Arc<dyn ServerCertVerifier> {
+        self.current()
+    }
+
+    fn current(&self) -> Arc<Current> {
+        Arc::new(Current { tls: self.clone(), algorithms: provider().signature_verification_algorithms })
+    }
+
+    /// Builds a client configuration that requests `protocols` through ALPN, in order of preference.
+    pub fn config(&self, protocols: &[&str]) -> ClientConfig {
+        let current = self.current();
+        let mut config = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(&self.min_version.allowed())
             .expect("ring has cipher suites for both versions")
             .dangerous()
             .with_custom_certificate_verifier(current.clone())
             .with_client_cert_resolver(current);
-        config.alpn_protocols = vec![protocol.as_bytes().to_vec()];
+        config.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
         config.resumption = Resumption::disabled();
         config
     }
@@ -63,7 +88,7 @@ impl ClientTls {
         match (key.as_ref().and_then(|key| key.cert.split_first()), authorities) {
             // Skip the port's exception for its own certificate, which does not help calls from other processes.
             (Some((cert, chain)), Some(authorities)) => {
-                if let Err(error) = authorities.borrow().client_verifier.verify_client_cert(cert, chain, now) {
+                if let Err(error) = authorities.borrow().check_client(cert, chain, now) {
                     problems.push(format!("the port refuses callers' certificates: {error}"));
                 }
             }
@@ -81,13 +106,12 @@ impl ClientTls {
         chain: &[CertificateDer<'_>],
         dialled: &ServerName<'_>,
         now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        if self.own.as_ref().is_some_and(|own| own.borrow().is(cert)) {
-            return Ok(ServerCertVerified::assertion());
+    ) -> Result<(), Error> {
+        if self.skips_verification || self.own.as_ref().is_some_and(|own| own.borrow().is(cert)) {
+            return Ok(());
         }
         let authorities = self.authorities.as_ref().ok_or(CertificateError::UnknownIssuer)?;
-        let verifier = Arc::clone(&authorities.borrow().server_verifier);
-        verifier.verify_server_cert(cert, chain, self.server_name.as_ref().unwrap_or(dialled), &[], now)
+        authorities.borrow().check_server(cert, chain, self.server_name.as_ref().unwrap_or(dialled), now)
     }
 }
 
@@ -117,15 +141,22 @@ impl ServerCertVerifier for Current {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.tls.check_server(cert, chain, dialled, now)
+        match self.tls.check_server(cert, chain, dialled, now) {
+            Ok(()) => Ok(ServerCertVerified::assertion()),
+            Err(cause) => Err(Refusal { cause, setting: self.tls.ca_setting.clone() }.into()),
+        }
     }
 
+    /// A client that skips verification skips the signature too, since `rustls` cannot read every certificate's key.
     fn verify_tls12_signature(
         &self,
         message: &[u8],
         cert: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        if self.tls.skips_verification {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
         verify_tls12_signature(message, cert, signature, &self.algorithms)
     }
 
@@ -135,6 +166,9 @@ impl ServerCertVerifier for Current {
         cert: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        if self.tls.skips_verification {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
         verify_tls13_signature(message, cert, signature, &self.algorithms)
     }
 

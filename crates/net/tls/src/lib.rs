@@ -4,24 +4,32 @@
 //! - [`Identity`] and [`Authorities`]: a certificate with its key, and a bundle of CA certificates.
 //! - [`ServerTls`] and [`ClientTls`]: `rustls` configurations that read the current values at each handshake. A reload
 //!   does not affect open connections.
+//! - [`ClientFiles`]: the settings of a client that reads its files once.
+//! - [`Refusal`]: the reason why a client does not trust a server.
 //!
 //! Sessions are never resumed, because resumption would skip the check against the current CAs. All cryptography comes
 //! from `rustls` and `ring`. This crate knows nothing of sockets, HTTP or the configuration file.
 
+mod authorities;
 mod client;
-mod expiry;
+mod files;
 mod material;
+mod refusal;
 mod reload;
 mod server;
 #[cfg(test)]
 mod tests;
+mod validity;
 
 use std::sync::Arc;
 
 use rustls::{SupportedProtocolVersion, crypto::CryptoProvider, version};
 
+pub use authorities::Authorities;
 pub use client::ClientTls;
-pub use material::{Authorities, Identity};
+pub use files::{ClientFiles, SYSTEM_CA_SETTING};
+pub use material::Identity;
+pub use refusal::Refusal;
 pub use reload::{Live, Reloader, Source, TlsError};
 pub use server::{ClientAuth, ServerTls};
 

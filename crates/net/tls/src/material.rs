@@ -4,14 +4,11 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use rustls::{
-    RootCertStore,
-    client::WebPkiServerVerifier,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
-    server::{WebPkiClientVerifier, danger::ClientCertVerifier},
     sign::CertifiedKey,
 };
 
-use crate::{expiry::not_after, provider};
+use crate::{provider, validity::not_after};
 
 /// A certificate chain and the private key of its first certificate.
 #[derive(Debug)]
@@ -40,46 +37,7 @@ impl Identity {
     }
 }
 
-/// CA certificates, any of which may have signed a peer's certificate.
-#[derive(Debug)]
-pub struct Authorities {
-    pub(crate) server_verifier: Arc<WebPkiServerVerifier>,
-    pub(crate) client_verifier: Arc<dyn ClientCertVerifier>,
-    /// The latest expiry in the bundle, so that an old CA beside a new one does not trigger alerts.
-    pub(crate) expiry: Option<Timestamp>,
-}
-
-impl Authorities {
-    pub(crate) fn parse(bundle: &[u8]) -> Result<Self, String> {
-        let certificates = certificates(bundle)?;
-        let expiry = certificates.iter().filter_map(|cert| not_after(cert)).max();
-        let mut roots = RootCertStore::empty();
-        for cert in certificates {
-            roots.add(cert).map_err(|error| format!("a CA certificate cannot be used: {error}"))?;
-        }
-        Self::from_roots(roots, expiry)
-    }
-
-    /// Loads the operating system's CAs, if it has any. Blocks on file I/O.
-    pub(crate) fn from_system() -> Option<Self> {
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        Self::from_roots(roots, None).ok()
-    }
-
-    fn from_roots(roots: RootCertStore, expiry: Option<Timestamp>) -> Result<Self, String> {
-        let roots = Arc::new(roots);
-        let server_verifier = WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), provider()).build();
-        let client_verifier = WebPkiClientVerifier::builder_with_provider(roots, provider()).build();
-        Ok(Self {
-            server_verifier: server_verifier.map_err(|error| error.to_string())?,
-            client_verifier: client_verifier.map_err(|error| error.to_string())?,
-            expiry,
-        })
-    }
-}
-
-fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
+pub(crate) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
     match CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>() {
         Ok(all) if all.is_empty() => Err("no certificate in PEM form is found".to_owned()),
         Ok(all) => Ok(all),

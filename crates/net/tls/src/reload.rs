@@ -6,7 +6,7 @@ use std::{
     fs::File,
     io::Read,
     panic::{AssertUnwindSafe, catch_unwind},
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
@@ -41,19 +41,25 @@ pub enum Source {
 }
 
 impl Source {
+    /// The file `path` that `setting` names, or `None` if the setting is empty.
+    pub fn file(setting: &str, path: impl AsRef<Path>) -> Option<Self> {
+        let path = path.as_ref();
+        (!path.as_os_str().is_empty()).then(|| Self::File(setting.to_owned(), path.to_owned()))
+    }
+
     fn setting(&self) -> &str {
         let (Self::File(setting, _) | Self::Text(setting, _)) = self;
         setting
     }
 
-    fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         match self {
             Self::File(setting, path) => format!("{setting} ({})", path.display()),
             Self::Text(setting, _) => setting.clone(),
         }
     }
 
-    fn read(&self) -> Result<Vec<u8>, TlsError> {
+    pub(crate) fn read(&self) -> Result<Vec<u8>, TlsError> {
         let path = match self {
             Self::File(_, path) => path,
             Self::Text(_, text) => return Ok(text.clone().into_bytes()),

@@ -68,8 +68,7 @@ impl ServerTls {
     ) -> Result<ClientCertVerified, Error> {
         match self.clients.as_ref().and_then(|clients| clients.authorities.as_ref()) {
             Some(authorities) if !self.identity.borrow().is(cert) => {
-                let verifier = Arc::clone(&authorities.borrow().client_verifier);
-                verifier.verify_client_cert(cert, chain, now)
+                authorities.borrow().check_client(cert, chain, now).map(|()| ClientCertVerified::assertion())
             }
             // The handshake still proves that the client holds the certificate's key.
             _ => Ok(ClientCertVerified::assertion()),

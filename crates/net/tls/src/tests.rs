@@ -3,7 +3,8 @@
 use std::{fs, sync::Arc, time::Duration};
 
 use prometheus_client::{encoding::text, registry::Registry};
-use skald_certificates::{Authority, DAYS, Issued};
+use rustls::{pki_types::UnixTime, sign::CertifiedKey};
+use skald_certificates::{Authority, DAYS, Issued, self_signed};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio_rustls::{TlsConnector, client, server};
 
@@ -26,7 +27,7 @@ fn port(identity: Live<Identity>, clients: Option<ClientAuth>) -> ServerTls {
 
 fn caller(identity: Option<Live<Identity>>, authorities: Option<Live<Authorities>>) -> ClientTls {
     let server_name = Some("skald".try_into().unwrap());
-    ClientTls { identity, authorities, server_name, own: None, min_version: MinVersion::Tls12 }
+    ClientTls { identity, authorities, server_name, ..ClientTls::new("ca_file", MinVersion::Tls12) }
 }
 
 type Ends = (client::TlsStream<DuplexStream>, server::TlsStream<DuplexStream>);
@@ -34,7 +35,7 @@ type Ends = (client::TlsStream<DuplexStream>, server::TlsStream<DuplexStream>);
 /// Connects in memory as if dialling 127.0.0.9. Returns both ends, or the errors of both sides.
 async fn connect(client: &ClientTls, server: &ServerTls) -> Result<Ends, String> {
     let (near, far) = tokio::io::duplex(1 << 16);
-    let dialled = TlsConnector::from(Arc::new(client.config("h2"))).connect("127.0.0.9".try_into().unwrap(), near);
+    let dialled = TlsConnector::from(Arc::new(client.config(&["h2"]))).connect("127.0.0.9".try_into().unwrap(), near);
     match tokio::join!(dialled, server.acceptor(&["h2"]).accept(far)) {
         (Ok(near), Ok(far)) => Ok((near, far)),
         (near, far) => Err(format!("{:?} {:?}", near.err(), far.err())),
@@ -119,6 +120,85 @@ async fn expired_certificates_are_rejected() {
         let problems = client.problems(&server).concat();
         assert!(problems.starts_with(warning) && problems.is_empty() == warning.is_empty(), "case {case}: {problems}");
     }
+}
+
+#[tokio::test]
+async fn a_certificate_that_is_itself_trusted_is_accepted() {
+    let (usual, twin) = (self_signed(&["skald"]).unwrap(), self_signed(&["skald"]).unwrap());
+    let misnamed = self_signed(&["else"]).unwrap();
+    let authority = Authority::new("ours").unwrap();
+    let (leaf, expired) = (authority.issue(&["skald"]).unwrap(), authority.issue_expired(&["skald"]).unwrap());
+    let misused = authority.issue_for(&["skald"], "codeSigning").unwrap();
+    let both = format!("{}{}", twin.cert, usual.cert);
+    // (presented certificate, trusted bundle, expected error for a server, and for a client)
+    let cases = [
+        (&usual, &usual.cert, "", ""),
+        (&usual, &both, "", ""),
+        (&leaf, &leaf.cert, "", ""),
+        (&usual, &twin.cert, "CaUsedAsEndEntity", "CaUsedAsEndEntity"),
+        (&usual, &authority.pem, "CaUsedAsEndEntity", "CaUsedAsEndEntity"),
+        (&misnamed, &misnamed.cert, "NotValidForName", ""),
+        (&expired, &expired.cert, "Expired", "Expired"),
+        (&misused, &misused.cert, "InvalidPurpose", "InvalidPurpose"),
+    ];
+    let other = identity(&authority.issue(&["skald"]).unwrap()).await;
+    for (case, (presented, bundle, of_server, of_client)) in cases.into_iter().enumerate() {
+        let (presented, trusted) = (identity(presented).await, trusting(bundle).await);
+        let server = port(presented.clone(), None);
+        assert_outcome(connect(&caller(None, trusted.clone()), &server).await, of_server, case);
+
+        let server = port(other.clone(), Some(ClientAuth { required: true, authorities: trusted }));
+        let client = caller(Some(presented), trusting(&authority.pem).await);
+        assert_outcome(connect(&client, &server).await, of_client, case);
+    }
+}
+
+#[tokio::test]
+async fn a_trusted_certificate_needs_its_key_and_its_period() {
+    let usual = self_signed(&["skald"]).unwrap();
+    let client = caller(None, trusting(&usual.cert).await);
+    let chain = identity(&usual).await.borrow().key.cert.clone();
+    let wrong_key = Arc::clone(&identity(&self_signed(&["skald"]).unwrap()).await.borrow().key.key);
+    let keyless = Identity { key: Arc::new(CertifiedKey::new(chain.clone(), wrong_key)), expiry: None };
+    let server = port(tokio::sync::watch::channel(keyless).1, None);
+    assert_outcome(connect(&client, &server).await, "BadSignature", 0);
+
+    let now = UnixTime::now().as_secs();
+    let check = |seconds: u64| {
+        let time = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
+        let outcome = client.verifier().verify_server_cert(&chain[0], &[], &"skald".try_into().unwrap(), &[], time);
+        outcome.err().map(|error| error.to_string()).unwrap_or_default()
+    };
+    assert_eq!(check(now), "");
+    assert!(check(now - 3600).contains("it is not valid before 2"));
+    assert!(check(now + u64::from(DAYS + 1) * 86_400).contains("it expired at 2"));
+}
+
+#[tokio::test]
+async fn a_refusal_names_cause_and_setting() {
+    let authority = Authority::new("ours").unwrap();
+    let trusted =
+        ClientFiles { ca: Some(Source::Text("ca".into(), authority.pem.clone())), ..ClientFiles::trusting("ca", "") };
+    let stranger = Authority::new("other").unwrap().issue(&["127.0.0.9"]).unwrap();
+    for (issued, expect) in [
+        (stranger, "no trusted CA has signed it (UnknownIssuer); name its CA or the certificate itself in ca"),
+        (self_signed(&["127.0.0.9"]).unwrap(), "and not trusted; name the certificate itself in ca"),
+        (authority.issue_expired(&["127.0.0.9"]).unwrap(), "it expired at 2020-01-02T00:00:00Z; renew it (see ca)"),
+        (authority.issue(&["else"]).unwrap(), "not valid for name \"127.0.0.9\""),
+    ] {
+        let server = port(identity(&issued).await, None);
+        let (near, far) = tokio::io::duplex(1 << 16);
+        let connector = TlsConnector::from(Arc::new(trusted.load().unwrap().config(&[])));
+        let dialled = connector.connect("127.0.0.9".try_into().unwrap(), near);
+        let (dialled, _) = tokio::join!(dialled, server.acceptor(&[]).accept(far));
+        let error = std::io::Error::other(dialled.unwrap_err());
+        let text = Refusal::find(&error).unwrap().to_string();
+        assert!(text.starts_with("the server's certificate is refused: ") && text.contains(expect), "{text}");
+
+        let careless = ClientFiles { skips_verification: true, ..trusted.clone() };
+        connect(&careless.load().unwrap(), &server).await.unwrap();
+    }
+    assert!(Refusal::find(&std::io::Error::other("reset")).is_none());
 }
 
 #[tokio::test]

@@ -1,17 +1,14 @@
 //! HTTP clients for Alertmanagers and remote write receivers, with their TLS settings and credentials.
 
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use reqwest::{
-    Certificate, Client, Identity, RequestBuilder, StatusCode,
+    Client, RequestBuilder, StatusCode,
     redirect::{Attempt, Policy},
 };
 use skald_limits::{AlertmanagerClientConfig, Authorization, BasicAuth, RemoteWriteTarget, Secret, TlsConfig};
 use skald_runtime::{BlockingError, blocking};
+use skald_tls::{ClientFiles, SYSTEM_CA_SETTING, Source, TlsError};
 
 use crate::response::{Rejection, check_status, error_chain};
 
@@ -28,10 +25,10 @@ const RESERVED: [&str; 5] =
 /// Failure of a request.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ClientError {
-    /// A file named in the settings cannot be read.
-    #[error("{path}: {error}")]
-    File { path: PathBuf, error: std::io::Error },
-    /// The connection failed, or the TLS files are invalid.
+    /// A file named in the settings is unreadable or invalid.
+    #[error("{location}: {reason}")]
+    File { location: String, reason: String },
+    /// The connection failed.
     #[error("{}", error_chain(.0))]
     Http(#[from] reqwest::Error),
     #[error(transparent)]
@@ -44,10 +41,33 @@ pub(crate) enum ClientError {
     Rejected(Rejection),
 }
 
+/// The names of the settings in a [`TlsConfig`], for errors.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct TlsNames {
+    ca: &'static str,
+    cert: &'static str,
+    key: &'static str,
+}
+
+impl TlsNames {
+    const ALERTMANAGER: Self = Self {
+        ca: "ruler.alertmanager_client.tls_ca_path",
+        cert: "ruler.alertmanager_client.tls_cert_path",
+        key: "ruler.alertmanager_client.tls_key_path",
+    };
+    const REMOTE_WRITE: Self = Self {
+        ca: "tls_config.ca_file of ruler.remote_write",
+        cert: "tls_config.cert_file of ruler.remote_write",
+        key: "tls_config.key_file of ruler.remote_write",
+    };
+}
+
 /// Credentials and TLS settings for one server.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ClientAuth {
     tls: TlsConfig,
+    /// `None` for a server without TLS settings.
+    tls_names: Option<TlsNames>,
     headers: Vec<(String, Secret)>,
     basic: Option<BasicAuth>,
     token: Option<Authorization>,
@@ -72,7 +92,7 @@ impl ClientAuth {
             credentials: config.credentials.clone(),
             credentials_file: config.credentials_file.clone(),
         });
-        Self { tls, headers: Vec::new(), basic, token }
+        Self { tls, tls_names: Some(TlsNames::ALERTMANAGER), headers: Vec::new(), basic, token }
     }
 
     pub(crate) fn of_headers(headers: &BTreeMap<String, Secret>) -> Self {
@@ -85,6 +105,7 @@ impl ClientAuth {
     pub(crate) fn of_target(target: &RemoteWriteTarget) -> Self {
         Self {
             tls: target.tls_config.clone().unwrap_or_default(),
+            tls_names: Some(TlsNames::REMOTE_WRITE),
             basic: target.basic_auth.clone(),
             token: target.authorization.clone(),
             ..Self::of_headers(&target.headers)
@@ -98,21 +119,21 @@ impl ClientAuth {
             true => redirect.follow(),
             false => redirect.stop(),
         });
-        let mut builder = Client::builder().user_agent(USER_AGENT).redirect(redirects);
-        if !self.tls.ca_file.as_os_str().is_empty() {
-            builder = builder.tls_certs_only(Certificate::from_pem_bundle(&read(&self.tls.ca_file).await?)?);
+        let files = self.tls_files();
+        let tls = blocking(move || files.load()).await?;
+        let tls = tls.map_err(|TlsError { location, reason }| ClientError::File { location, reason })?;
+        let builder = Client::builder().user_agent(USER_AGENT).redirect(redirects);
+        Ok(builder.tls_backend_preconfigured(tls.config(&["h2", "http/1.1"])).build()?)
+    }
+
+    fn tls_files(&self) -> ClientFiles {
+        let Some(names) = self.tls_names else { return ClientFiles::trusting(SYSTEM_CA_SETTING, "") };
+        let key = Source::File(names.key.to_owned(), self.tls.key_file.clone());
+        ClientFiles {
+            identity: Source::file(names.cert, &self.tls.cert_file).map(|cert| (cert, key)),
+            skips_verification: self.tls.insecure_skip_verify,
+            ..ClientFiles::trusting(names.ca, &self.tls.ca_file)
         }
-        if !self.tls.cert_file.as_os_str().is_empty() {
-            let mut pem = read(&self.tls.cert_file).await?;
-            pem.push(b'\n');
-            pem.extend(read(&self.tls.key_file).await?);
-            builder = builder.identity(Identity::from_pem(&pem)?);
-        }
-        if self.tls.insecure_skip_verify {
-            builder = builder.tls_danger_accept_invalid_certs(true);
-        }
-        // This reads the system's certificates.
-        Ok(blocking(move || builder.build()).await??)
     }
 
     /// Adds the credentials and the configured headers to `request`.
@@ -199,7 +220,8 @@ async fn read_secret(text: &Secret, file: &Path) -> Result<Secret, ClientError> 
 }
 
 async fn read(path: &Path) -> Result<Vec<u8>, ClientError> {
-    tokio::fs::read(path).await.map_err(|error| ClientError::File { path: path.to_owned(), error })
+    let unreadable = |reason| ClientError::File { location: path.display().to_string(), reason };
+    tokio::fs::read(path).await.map_err(|error| unreadable(error.to_string()))
 }
 
 #[cfg(test)]

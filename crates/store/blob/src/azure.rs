@@ -16,9 +16,9 @@ use object_store::path::Path as ObjectPath;
 use reqwest::header::{CONTENT_LENGTH, IF_NONE_MATCH};
 use reqwest::{StatusCode, Url};
 
-use crate::remote::{self, CONNECT_TIMEOUT, Remote, object_path};
+use crate::remote::{self, Remote, object_path};
 use crate::upload::{self, Body, Mode, response_error};
-use crate::{BlobError, BlobMeta, BlobStore, check_key};
+use crate::{BlobError, BlobMeta, BlobStore, check_key, renewal};
 
 mod config;
 mod lister;
@@ -53,17 +53,16 @@ impl AzureStore {
         let build =
             |builder: MicrosoftAzureBuilder| builder.build().map(Arc::new).map_err(|e| fault(remote::chain_text(&e)));
         let environment = MicrosoftAzureBuilder::from_env();
-        let allow_http = container.scheme() == "http";
-        let (client, retry) = remote::read_options(allow_http);
-        let reads = build(config.builder(&environment).with_client_options(client).with_retry(retry))?;
-        let (client, retry) = remote::write_options(allow_http);
-        let credentials = reads.credentials().clone();
-        let writes = build(
-            config.builder(&environment).with_client_options(client).with_retry(retry).with_credentials(credentials),
-        )?;
-        // With HTTP/2 a hedged request would share the connection of the one that hangs.
-        let http = reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).http1_only().no_gzip().build();
-        let http = http.map_err(|e| fault(e.to_string()))?;
+        let login = config.builder(&environment).with_retry(remote::read_retry());
+        let login = build(login.with_client_options(remote::login_options(container.scheme() == "http")))?;
+        let credentials = renewal::keeping_old(login.credentials().clone());
+        let client = |timeout, retry| {
+            let builder = config.builder(&environment).with_credentials(credentials.clone()).with_retry(retry);
+            build(builder.with_http_connector(config.tls.connector(timeout).map_err(fault)?))
+        };
+        let reads = client(remote::READ_TIMEOUT, remote::read_retry())?;
+        let writes = client(remote::WRITE_TIMEOUT, remote::write_retry())?;
+        let http = config.tls.client().map_err(fault)?;
         let remote = Remote { reads: reads.clone(), writes, lister: Arc::new(lister::Lister(reads.clone())) };
         Ok(AzureStore { remote, client: reads, account: config.account.clone(), container, http })
     }

@@ -42,7 +42,7 @@ pub fn open(config: &StoreConfig) -> Result<Arc<dyn BlobStore>, BlobError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{AzureLogin, GcsLogin};
+    use crate::{AzureLogin, GcsLogin, StoreTls};
 
     #[test]
     fn secrets_are_not_printed() {
@@ -79,6 +79,7 @@ mod tests {
                 bucket: "logs".into(),
                 endpoint: "http://127.0.0.1:1".into(),
                 login: GcsLogin::Anonymous,
+                tls: StoreTls::default(),
             }),
             StoreConfig::Azure(AzureConfig {
                 account: "account".into(),
@@ -86,6 +87,7 @@ mod tests {
                 endpoint: "http://127.0.0.1:1/account".into(),
                 authority: None,
                 login: AzureLogin::AccountKey("c2VjcmV0".into()),
+                tls: StoreTls::default(),
             }),
         ];
         for config in table {

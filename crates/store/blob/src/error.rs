@@ -103,4 +103,21 @@ impl BlobError {
     pub fn is_transient(&self) -> bool {
         matches!(self, BlobError::Throttled { .. } | BlobError::Full { .. } | BlobError::Unavailable { .. })
     }
+
+    pub(crate) fn key_mut(&mut self) -> &mut String {
+        match self {
+            Self::NotFound { key }
+            | Self::AlreadyExists { key }
+            | Self::Ambiguous { key, .. }
+            | Self::Throttled { key, .. }
+            | Self::Full { key, .. }
+            | Self::Unavailable { key, .. }
+            | Self::Denied { key, .. }
+            | Self::Archived { key }
+            | Self::InvalidKey { key, .. }
+            | Self::InvalidRange { key, .. }
+            | Self::TooLarge { key, .. }
+            | Self::Other { key, .. } => key,
+        }
+    }
 }

@@ -243,11 +243,17 @@ impl BlobStore for GcsStore {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::StoreTls;
 
     #[test]
     fn an_endpoint_may_include_the_path_of_the_api() {
         for endpoint in ["http://gcs", "http://gcs/", "http://gcs/storage/v1/"] {
-            let config = GcsConfig { bucket: "logs".into(), endpoint: endpoint.into(), login: GcsLogin::Anonymous };
+            let config = GcsConfig {
+                bucket: "logs".into(),
+                endpoint: endpoint.into(),
+                login: GcsLogin::Anonymous,
+                tls: StoreTls::default(),
+            };
             let store = GcsStore::new(&config).unwrap();
             assert_eq!(store.objects.as_str(), "http://gcs/storage/v1/b/logs/o");
             assert_eq!(store.uploads.as_str(), "http://gcs/upload/storage/v1/b/logs/o");

@@ -5,8 +5,9 @@
 //! retried blindly, and an unknown outcome is reported as [`BlobError::Ambiguous`].
 //!
 //! - Backends: [`S3Store`], [`GcsStore`], [`AzureStore`], [`FilesystemStore`], [`MemoryStore`]; see [`open`].
-//! - Wrappers: [`MeteredStore`] counts requests, and [`FaultStore`] injects faults.
-//! - `remote`, `upload`, `hedge`: reads, writes and hedging, shared by the cloud backends.
+//! - Wrappers: [`PrefixedStore`] keeps to a part of a bucket, [`MeteredStore`] counts requests, and [`FaultStore`] injects faults.
+//! - `remote`, `upload`, `hedge`, `transport`, `renewal`: reads, writes, hedging, HTTP clients and credentials, shared
+//!   by the cloud backends.
 //! - `probe`: checks that a bucket supports the required operations.
 //! - `key`, `ranges`: portable keys, and coalescing of ranged reads.
 mod azure;
@@ -20,11 +21,14 @@ mod key;
 mod memory;
 mod metered;
 mod operation;
+mod prefixed;
 mod probe;
 mod ranges;
 mod remote;
+mod renewal;
 mod s3;
 mod store;
+mod transport;
 mod upload;
 
 pub use azure::{AzureConfig, AzureLogin, AzureStore};
@@ -37,7 +41,9 @@ pub use key::{KEY_BYTES_MAX, check_key, check_prefix};
 pub use memory::MemoryStore;
 pub use metered::{MeteredStore, OperationStats, StoreStats};
 pub use operation::Operation;
+pub use prefixed::PrefixedStore;
 pub use probe::{ProbeResult, probe_create_only, probe_delete, probe_read, probe_write};
 pub use ranges::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges, slice_joined};
 pub use s3::{S3Checksum, S3Config, S3Encryption, S3Options, S3Store};
 pub use store::{BlobMeta, BlobStore, OBJECT_BYTES_MAX};
+pub use transport::StoreTls;

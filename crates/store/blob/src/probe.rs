@@ -36,6 +36,8 @@ pub enum ProbeResult {
 }
 
 const CREATE: &str = "create an object only where there is none (If-None-Match: *, or hard links in a directory)";
+/// Other stores are suitable only in some versions or set-ups, so the message names none of them.
+const SUITABLE: &str = "such as Amazon S3; docs/object-stores.md lists others, with their conditions";
 const SUFFIX: &str = "read the end of an object";
 
 impl ProbeResult {
@@ -45,8 +47,8 @@ impl ProbeResult {
             Self::Atomic | Self::Unreachable(_) => return None,
             Self::Unsuitable { lacks, error } => {
                 return Some(format!(
-                    "the object store cannot be used, it does not {lacks}: {error}; use one that does (Amazon S3 and \
-                     MinIO do), or a volume with storage_config.backend: filesystem"
+                    "the object store cannot be used, it does not {lacks}: {error}; use one that does ({SUITABLE}), \
+                     or a volume with storage_config.backend: filesystem"
                 ));
             }
             Self::Ignored => "it overwrites an object although the request says If-None-Match: *".to_owned(),
@@ -58,8 +60,8 @@ impl ProbeResult {
         };
         Some(format!(
             "the object store cannot be shared by several writers, who would overwrite one another's commits: \
-             {finding}; use a store with conditional writes (Amazon S3 and MinIO have them), or a single process: \
-             target all, without memberlist.join_members"
+             {finding}; use a store with conditional creates ({SUITABLE}), a shared volume with \
+             storage_config.backend: filesystem, or a single process: target all, without memberlist.join_members"
         ))
     }
 

@@ -16,10 +16,8 @@ use object_store::{
 use skald_runtime::Backoff;
 
 use crate::hedge::{Attempt, Progress, hedged};
+use crate::transport::{CONNECT_TIMEOUT, connection_error};
 use crate::{BlobError, BlobMeta, check_key};
-
-/// Buckets are nearby, so a connection that takes longer will not open.
-pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A caller is waiting for each read. It is hedged if it hangs, and gets a few quick retries if it fails.
 pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(15);
@@ -35,25 +33,21 @@ pub(crate) const LIST_PAGE_KEYS_MAX: usize = 1000;
 /// Error codes for an object in an archive class. S3 sends its code with 403, and Azure sends the others with 409.
 const ARCHIVED_CODES: [&str; 3] = ["InvalidObjectState", "BlobArchived", "BlobBeingRehydrated"];
 
-pub(crate) fn read_options(allow_http: bool) -> (ClientOptions, RetryConfig) {
-    options(allow_http, READ_TIMEOUT, READ_RETRIES_MAX, Duration::from_millis(50), Duration::from_secs(1))
+pub(crate) fn read_retry() -> RetryConfig {
+    retry(READ_TIMEOUT, READ_RETRIES_MAX, Duration::from_millis(50), Duration::from_secs(1))
 }
 
-pub(crate) fn write_options(allow_http: bool) -> (ClientOptions, RetryConfig) {
-    options(allow_http, WRITE_TIMEOUT, WRITE_RETRIES_MAX, Duration::from_millis(100), Duration::from_secs(5))
+pub(crate) fn write_retry() -> RetryConfig {
+    retry(WRITE_TIMEOUT, WRITE_RETRIES_MAX, Duration::from_millis(100), Duration::from_secs(5))
 }
 
-fn options(
-    allow_http: bool,
-    timeout: Duration,
-    max_retries: usize,
-    init_backoff: Duration,
-    max_backoff: Duration,
-) -> (ClientOptions, RetryConfig) {
-    let client =
-        ClientOptions::new().with_allow_http(allow_http).with_connect_timeout(CONNECT_TIMEOUT).with_timeout(timeout);
-    let backoff = BackoffConfig { init_backoff, max_backoff, base: 2.0 };
-    (client, RetryConfig { backoff, max_retries, retry_timeout: timeout })
+fn retry(retry_timeout: Duration, max_retries: usize, init_backoff: Duration, max_backoff: Duration) -> RetryConfig {
+    RetryConfig { backoff: BackoffConfig { init_backoff, max_backoff, base: 2.0 }, max_retries, retry_timeout }
+}
+
+/// Options of the clients that `object_store` builds itself, to fetch credentials.
+pub(crate) fn login_options(allow_http: bool) -> ClientOptions {
+    ClientOptions::new().with_allow_http(allow_http).with_connect_timeout(CONNECT_TIMEOUT).with_timeout(READ_TIMEOUT)
 }
 
 /// A backoff whose mean delay doubles from `min` to `max`. Jitter spreads out processes that failed together.
@@ -144,6 +138,8 @@ impl Remote {
                 progress.record();
                 std::future::ready(match one {
                     Ok(_) | Err(object_store::Error::NotFound { .. }) => all,
+                    // Garage lists a missing key among the failures of a batch.
+                    Err(e) if chain_text(&e).contains("(code: NoSuchKey)") => all,
                     Err(e) => Err(e),
                 })
             })
@@ -209,7 +205,8 @@ pub(crate) fn map_error(key: &str, error: &object_store::Error) -> BlobError {
             Some(400..=499) => BlobError::Other { key, reason },
             // The server returns whole objects instead of ranges, which is permanent.
             None if reason.contains("non-partial response") => BlobError::Other { key, reason },
-            Some(_) | None => BlobError::Unavailable { key, reason },
+            Some(_) => BlobError::Unavailable { key, reason },
+            None => connection_error(key, reason),
         },
         _ => BlobError::Other { key, reason },
     }

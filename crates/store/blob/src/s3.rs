@@ -6,7 +6,6 @@ mod address;
 mod checksum;
 mod config;
 mod credentials;
-mod http;
 mod options;
 mod profile;
 mod write;
@@ -40,7 +39,7 @@ pub struct S3Store {
 }
 
 impl S3Store {
-    /// Creates the clients without sending a request. Blocks to read certificates and profiles. Installs the
+    /// Creates the clients without sending a request. Blocks to read profiles. Installs the
     /// process's TLS provider if there is none.
     pub fn new(config: &S3Config) -> Result<S3Store, BlobError> {
         // This fails only if a provider is already installed, which is fine.
@@ -63,26 +62,34 @@ impl S3Store {
         }
         let profile = profile::Profile::locate(|name| std::env::var(name).ok());
         let credentials = credentials::provider(config, &environment, &profile, &region)?;
-        let tls = http::Tls::read(&config.options)?;
+        let tls = &config.options.tls;
         let client = |timeout: Duration, retry: RetryConfig| -> Result<Arc<AmazonS3>, String> {
             let builder = environment.clone().with_bucket_name(&config.bucket).with_region(&region);
             // With virtual-hosted style the client uses the URL unchanged. It already contains the bucket.
             let builder =
                 builder.with_config(AmazonS3ConfigKey::S3Endpoint, &url).with_virtual_hosted_style_request(true);
             let builder = builder.with_credentials(credentials.clone()).with_retry(retry);
-            let builder = builder.with_http_connector(http::Connector(tls.client(Some(timeout))?));
+            let builder = builder.with_http_connector(tls.connector(timeout)?);
             builder.build().map(Arc::new).map_err(|e| remote::chain_text(&e))
         };
-        let reads = client(remote::READ_TIMEOUT, remote::read_options(false).1)?;
-        let writes = client(remote::WRITE_TIMEOUT, remote::write_options(false).1)?;
+        let reads = client(remote::READ_TIMEOUT, remote::read_retry())?;
+        let writes = client(remote::WRITE_TIMEOUT, remote::write_retry())?;
         let uploader = Uploader {
-            signer: reads.clone(),
-            http: tls.client(None)?,
+            requester_pays: variable(AmazonS3ConfigKey::RequestPayer).is_some_and(|value| is_requester(&value)),
+            bucket_url: url,
+            region,
+            credentials,
+            http: tls.client()?,
             headers: config.options.headers()?,
             checksum: config.options.checksum,
         };
         Ok(S3Store { remote: Remote { lister: reads.clone(), reads, writes }, uploader })
     }
+}
+
+/// Whether a value of `AWS_REQUEST_PAYER` lets the requester pay, as `object_store` reads it for the other requests.
+fn is_requester(value: &str) -> bool {
+    ["requester", "true", "1", "on", "yes", "y"].iter().any(|word| value.eq_ignore_ascii_case(word))
 }
 
 #[async_trait]

@@ -21,6 +21,7 @@ use crate::BlobError;
 use crate::hedge::Progress;
 use crate::remote::{chain_text, jittered_backoff};
 use crate::store::check_size;
+use crate::transport::connection_error;
 
 /// Time without progress after which a write is hedged. It is longer than for reads, because the store syncs its disks
 /// before responding.
@@ -43,11 +44,12 @@ pub(crate) enum Mode {
 }
 
 impl Mode {
-    /// Attempts per write. The flusher retries a create itself, so its attempts only bridge short failures.
-    fn tries_max(self) -> u32 {
-        match self {
-            Mode::Create => 4,
-            Mode::Replace => 7,
+    /// Attempts per write, if the last one ended in `error`. The flusher retries a create itself, so its attempts only
+    /// bridge short failures. Throttling lasts longer: Cloudflare R2 takes one write a second to a key.
+    fn tries_max(self, error: &BlobError) -> u32 {
+        match (self, error) {
+            (Mode::Replace, _) | (Mode::Create, BlobError::Throttled { .. }) => 7,
+            (Mode::Create, _) => 4,
         }
     }
 }
@@ -74,7 +76,7 @@ where
             Err(e) => {
                 let (key, unsent) = (key.to_owned(), e.is_connect() || e.is_builder());
                 let reason = chain_text(&e.without_url());
-                Err(if unsent { BlobError::Unavailable { key, reason } } else { BlobError::Ambiguous { key, reason } })
+                Err(if unsent { connection_error(key, reason) } else { BlobError::Ambiguous { key, reason } })
             }
         }
     };
@@ -126,7 +128,7 @@ where
             Err(error) => error,
         };
         // Space does not return within these few seconds, and the caller may be the one who can free it.
-        if !error.is_transient() || matches!(error, BlobError::Full { .. }) || tries == mode.tries_max() {
+        if !error.is_transient() || matches!(error, BlobError::Full { .. }) || tries >= mode.tries_max(&error) {
             return Err(error);
         }
         backoff.sleep().await;

@@ -4,10 +4,11 @@
 //! that damaged or foreign data is a miss.
 //!
 //! - `link`: a circuit breaker. After a few failures or timeouts it skips the server until a reconnect succeeds.
-//! - `connector`, `connection`: connecting to any of the three topologies.
+//! - `connector`, `dialer`, `connection`: connecting to any of the three topologies.
 
 mod connection;
 mod connector;
+mod dialer;
 mod link;
 
 use std::sync::Arc;
@@ -45,7 +46,7 @@ pub enum RedisServers {
 }
 
 /// Settings of a [`RedisCache`].
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone)]
 pub struct RedisConfig {
     /// The servers.
     pub servers: RedisServers,
@@ -55,8 +56,11 @@ pub struct RedisConfig {
     pub password: Option<String>,
     /// Password for the sentinels, which is separate.
     pub sentinel_password: Option<String>,
-    /// Certificate authorities (PEM) to trust instead of the system's.
-    pub authorities: Option<Vec<u8>>,
+    /// TLS for `rediss://` URLs. `None` trusts the system's certificate authorities.
+    pub tls: Option<Arc<rustls::ClientConfig>>,
+    /// Certificate authorities (PEM) that replace the system's for the nodes of a cluster. The client library opens
+    /// those connections itself, and cannot use `tls`.
+    pub cluster_authorities: Option<Vec<u8>>,
     /// Prepended to every key, for servers shared with others.
     pub key_prefix: String,
     /// Lifetime of an entry. The server's memory limit and eviction policy still apply.
@@ -77,7 +81,8 @@ impl RedisConfig {
             username: None,
             password: None,
             sentinel_password: None,
-            authorities: None,
+            tls: None,
+            cluster_authorities: None,
             key_prefix: "skald/".to_owned(),
             ttl: Duration::from_secs(24 * 60 * 60),
             get_timeout: Duration::from_millis(100),

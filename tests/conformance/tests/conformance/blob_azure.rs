@@ -17,7 +17,7 @@ use axum::{
 use bytes::Bytes;
 use futures::future::{join, join_all, try_join_all};
 use parking_lot::Mutex;
-use skald_blob::{AzureConfig, AzureLogin, AzureStore, BlobError, BlobStore};
+use skald_blob::{AzureConfig, AzureLogin, AzureStore, BlobError, BlobStore, StoreTls};
 use skald_conformance::blob::blob_suite;
 use skald_testkit::emulators::{ACCOUNT, ACCOUNT_KEY, BUCKET, Emulator};
 
@@ -28,6 +28,7 @@ fn config(emulator: &Emulator) -> AzureConfig {
         endpoint: format!("{}/{ACCOUNT}", emulator.url()),
         authority: None,
         login: AzureLogin::AccountKey(ACCOUNT_KEY.into()),
+        tls: StoreTls::default(),
     }
 }
 
@@ -125,7 +126,14 @@ async fn azure_gets_the_token_of_an_application() {
         client_secret: "secret".into(),
     };
     let (account, container) = (ACCOUNT.into(), BUCKET.into());
-    let config = AzureConfig { account, container, endpoint: url.clone(), authority: Some(url), login };
+    let config = AzureConfig {
+        account,
+        container,
+        endpoint: url.clone(),
+        authority: Some(url),
+        login,
+        tls: StoreTls::default(),
+    };
     let store = AzureStore::new(&config).unwrap();
     store.create("a/b", Bytes::from_static(b"x")).await.unwrap();
     store.create("a/c", Bytes::from_static(b"y")).await.unwrap();
@@ -173,7 +181,8 @@ async fn hanging_container(hang: Hang, blob: Option<Bytes>) -> (AzureStore, Arc<
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(async move { axum::serve(listener, Router::new().fallback(answer)).await });
     let (account, container, login) = (ACCOUNT.into(), BUCKET.into(), AzureLogin::AccountKey(ACCOUNT_KEY.into()));
-    (AzureStore::new(&AzureConfig { account, container, endpoint, authority: None, login }).unwrap(), blob)
+    let config = AzureConfig { account, container, endpoint, authority: None, login, tls: StoreTls::default() };
+    (AzureStore::new(&config).unwrap(), blob)
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,14 +5,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::try_join_all;
-use skald_blob::{BlobError, BlobStore, GcsConfig, GcsLogin, GcsStore, ProbeResult, probe_create_only};
+use skald_blob::{BlobError, BlobStore, GcsConfig, GcsLogin, GcsStore, ProbeResult, StoreTls, probe_create_only};
 use skald_conformance::blob::{blob_suite, blob_suite_without_conditions};
 use skald_testkit::emulators::{BUCKET, Emulator};
 
 use crate::gcs_server::{self, Bucket, Fault};
 
 fn store(endpoint: String) -> GcsStore {
-    GcsStore::new(&GcsConfig { bucket: BUCKET.into(), endpoint, login: GcsLogin::Anonymous }).unwrap()
+    GcsStore::new(&GcsConfig { bucket: BUCKET.into(), endpoint, login: GcsLogin::Anonymous, tls: StoreTls::default() })
+        .unwrap()
 }
 
 async fn server() -> (GcsStore, Arc<Bucket>) {

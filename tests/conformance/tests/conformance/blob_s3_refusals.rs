@@ -6,6 +6,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use skald_blob::{
@@ -19,9 +20,11 @@ struct Service {
     conditional: Option<(u16, &'static str)>,
     any: Option<(u16, &'static str)>,
     suffix: bool,
+    /// Whether it takes one write a second to a key, as Cloudflare R2 does.
+    throttles: bool,
 }
 
-const GOOD: Service = Service { conditional: None, any: None, suffix: true };
+const GOOD: Service = Service { conditional: None, any: None, suffix: true, throttles: false };
 
 #[derive(Clone, Debug, Default)]
 struct Request {
@@ -29,6 +32,9 @@ struct Request {
     headers: BTreeMap<String, String>,
     body: Vec<u8>,
 }
+
+/// The body of each object, and the time of its write.
+type Objects = Mutex<BTreeMap<String, (Vec<u8>, Instant)>>;
 
 type Log = Arc<Mutex<Vec<Request>>>;
 
@@ -55,7 +61,7 @@ fn serve(service: Service) -> (S3Config, Log) {
     (config, log)
 }
 
-fn respond(mut stream: TcpStream, service: Service, objects: &Mutex<BTreeMap<String, Vec<u8>>>, seen: &Log) {
+fn respond(mut stream: TcpStream, service: Service, objects: &Objects, seen: &Log) {
     let mut reader = BufReader::new(stream.try_clone().unwrap());
     let mut request = Request::default();
     reader.read_line(&mut request.line).unwrap();
@@ -76,17 +82,19 @@ fn respond(mut stream: TcpStream, service: Service, objects: &Mutex<BTreeMap<Str
     seen.lock().unwrap().push(request);
     let mut objects = objects.lock().unwrap();
     let rejection = service.any.or(service.conditional.filter(|_| conditional));
+    let is_recent = objects.get(&path).is_some_and(|(_, written)| written.elapsed() < Duration::from_secs(1));
     let (status, head, body) = match (method.as_str(), rejection) {
         (_, Some((status, code))) => {
             let text = format!("<Error><Code>{code}</Code><Message>No.</Message></Error>");
             (status, String::new(), text.into_bytes())
         }
+        ("PUT", None) if service.throttles && is_recent => (429, String::new(), Vec::new()),
         ("PUT", None) if conditional && objects.contains_key(&path) => (412, String::new(), Vec::new()),
         ("PUT", None) => {
-            objects.insert(path, body);
+            objects.insert(path, (body, Instant::now()));
             (200, String::new(), Vec::new())
         }
-        ("GET", None) => match (objects.get(&path).cloned(), range) {
+        ("GET", None) => match (objects.get(&path).map(|(body, _)| body.clone()), range) {
             (None, _) => (404, String::new(), b"<Error><Code>NoSuchKey</Code></Error>".to_vec()),
             (Some(body), Some(range)) if service.suffix => {
                 let last: usize = range.strip_prefix("bytes=-").unwrap().parse().unwrap();
@@ -95,6 +103,9 @@ fn respond(mut stream: TcpStream, service: Service, objects: &Mutex<BTreeMap<Str
             }
             (Some(body), _) => (200, String::new(), body),
         },
+        ("POST", None) => {
+            (200, String::new(), delete_all(&String::from_utf8(body).unwrap(), &mut objects).into_bytes())
+        }
         _ => (204, String::new(), Vec::new()),
     };
     let modified = "Last-Modified: Tue, 01 Dec 2026 00:00:00 GMT\r\nETag: \"1\"\r\nConnection: close\r\n";
@@ -103,16 +114,41 @@ fn respond(mut stream: TcpStream, service: Service, objects: &Mutex<BTreeMap<Str
     stream.write_all(&body).unwrap();
 }
 
+/// Answers `DeleteObjects` as Garage does, which lists a missing key as an error. The key `locked` is denied.
+fn delete_all(request: &str, objects: &mut BTreeMap<String, (Vec<u8>, Instant)>) -> String {
+    let keys = request.split("<Key>").skip(1).filter_map(|rest| rest.split('<').next());
+    let results = keys.map(|key| {
+        let error = |code| format!("<Error><Code>{code}</Code><Key>{key}</Key><Message>No.</Message></Error>");
+        match objects.remove(&format!("/logs/{key}")) {
+            Some(_) => format!("<Deleted><Key>{key}</Key></Deleted>"),
+            None if key == "locked" => error("AccessDenied"),
+            None => error("NoSuchKey"),
+        }
+    });
+    format!("<DeleteResult>{}</DeleteResult>", results.collect::<String>())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_key_among_the_errors_of_a_delete_is_no_failure() {
+    let store = S3Store::new(&serve(GOOD).0).unwrap();
+    store.put("a", Bytes::from_static(b"x")).await.unwrap();
+    store.delete(&["missing".into(), "a".into()]).await.unwrap();
+    assert_eq!(store.get("a").await, Err(BlobError::NotFound { key: "a".into() }));
+    let error = store.delete(&["locked".into(), "missing".into()]).await.unwrap_err();
+    assert!(error.to_string().contains("AccessDenied"), "{error}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_probe_classifies_missing_features() {
     let refusing = |status, code| Service { conditional: Some((status, code)), ..GOOD };
     let broken = |status, code| Service { any: Some((status, code)), ..GOOD };
     let table = [
         (GOOD, "atomic", ""),
+        (Service { throttles: true, ..GOOD }, "atomic", ""),
         // https://www.backblaze.com/docs/cloud-storage-s3-compatible-api: unknown headers are rejected.
         (refusing(501, "NotImplemented"), "unfit", "501 Not Implemented: NotImplemented: No."),
         (refusing(404, "NoSuchKey"), "unfit", "only where there is none"),
-        (refusing(403, "AccessDenied"), "unfit", "MinIO"),
+        (refusing(403, "AccessDenied"), "unfit", "docs/object-stores.md lists others, with their conditions"),
         (Service { suffix: false, ..GOOD }, "unfit", "the end of an object"),
         // https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html
         (broken(404, "NoSuchBucket"), "unreachable", "NoSuchBucket"),
@@ -152,8 +188,10 @@ async fn each_write_says_how_it_is_stored() {
             ("x-amz-checksum-crc32", "jNwWgw=="),
         ] {
             assert_eq!(request.headers.get(header).map(String::as_str), writes.then_some(value), "{request:?}");
-            assert_eq!(request.line.contains(header), writes, "signed: {}", request.line);
+            assert_eq!(request.headers["authorization"].contains(header), writes, "signed: {request:?}");
         }
+        // A bucket's policy may deny signatures in the URL.
+        assert!(!request.line.contains('?'), "{}", request.line);
     }
 }
 

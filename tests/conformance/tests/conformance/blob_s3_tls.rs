@@ -1,12 +1,13 @@
-//! The S3 store over TLS, with a private CA and client certificates. nginx terminates TLS in front of the test kit's
-//! server.
+//! The S3 store over TLS, with a private CA or a self-signed certificate, and client certificates. nginx terminates TLS
+//! in front of the test kit's server.
 
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use bytes::Bytes;
-use skald_blob::{BlobStore, S3Config, S3Options, S3Store};
+use skald_certificates::self_signed;
+use skald_config::{Backend, S3HttpConfig, Secret, StorageConfig};
 use skald_testkit::cluster::own_address;
 use skald_testkit::s3::{ACCESS_KEY_ID, S3Server, SECRET_ACCESS_KEY};
 
@@ -64,39 +65,68 @@ fn proxy(folder: &Path, address: Ipv4Addr, endpoint: &str) -> Proxy {
     proxy
 }
 
+/// Writes and reads an object with each of the settings. An expected error names a text that it must have.
+async fn check(folder: &Path, address: Ipv4Addr, table: Vec<(S3HttpConfig, Result<(), &str>)>) {
+    let server = S3Server::start((address, 9000).into()).await.unwrap();
+    let _proxy = proxy(folder, address, &server.endpoint);
+    for (i, (http_config, expect)) in table.into_iter().enumerate() {
+        let mut storage = StorageConfig { backend: Backend::S3, ..StorageConfig::default() };
+        storage.s3.bucketnames = vec!["logs".to_owned()];
+        storage.s3.endpoint = format!("https://{address}:{PORT}");
+        storage.s3.access_key_id = ACCESS_KEY_ID.into();
+        storage.s3.secret_access_key = Secret::new(SECRET_ACCESS_KEY);
+        storage.s3.http_config = http_config;
+        let store = skald_storage::open(&storage).unwrap();
+        let key = format!("k{i}");
+        let written = store.create(&key, Bytes::from_static(b"body")).await;
+        match (written, store.get(&key).await, expect) {
+            (Ok(()), Ok(body), Ok(())) => assert_eq!(body, "body"),
+            (Err(write), Err(read), Err(text)) => {
+                for error in [write, read] {
+                    assert!(error.to_string().contains(text) && !error.is_transient(), "case {i}: {error}");
+                }
+            }
+            got => panic!("case {i}: {got:?}"),
+        }
+    }
+}
+
+/// The settings of a client that presents its certificate from `folder` and trusts `ca_file`.
+fn client(folder: &Path, ca_file: PathBuf) -> S3HttpConfig {
+    let (cert_file, key_file) = (folder.join("client.crt"), folder.join("client.key"));
+    S3HttpConfig { ca_file, cert_file, key_file, ..S3HttpConfig::default() }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn private_ca_and_client_certificates() {
     let folder = tempfile::tempdir().unwrap();
-    let address = own_address();
-    let server = S3Server::start((address, 9000).into()).await.unwrap();
-    certificates(folder.path(), address);
-    let _proxy = proxy(folder.path(), address, &server.endpoint);
-
-    let file = |name: &str| -> PathBuf { folder.path().join(name) };
-    let ca_file = Some(file("ca.crt"));
-    let identity_files = Some((file("client.crt"), file("client.key")));
-    let none = S3Options::default;
-    let table = [
-        (S3Options { ca_file: ca_file.clone(), identity_files: identity_files.clone(), ..none() }, Ok(())),
-        (S3Options { accept_any_certificate: true, identity_files: identity_files.clone(), ..none() }, Ok(())),
-        (S3Options { ca_file, ..none() }, Err("No required SSL certificate was sent")),
-        (S3Options { identity_files, ..none() }, Err("certificate")),
+    let (folder, address) = (folder.path(), own_address());
+    certificates(folder, address);
+    let trusting = client(folder, folder.join("ca.crt"));
+    let anonymous = S3HttpConfig { ca_file: folder.join("ca.crt"), ..S3HttpConfig::default() };
+    let table = vec![
+        (trusting, Ok(())),
+        (S3HttpConfig { insecure_skip_verify: true, ..client(folder, PathBuf::new()) }, Ok(())),
+        (anonymous, Err("No required SSL certificate was sent")),
+        (
+            client(folder, PathBuf::new()),
+            Err("its CA or the certificate itself in storage_config.s3.http_config.ca_file"),
+        ),
     ];
-    for (i, (options, expect)) in table.into_iter().enumerate() {
-        let config = S3Config {
-            bucket: "logs".into(),
-            endpoint: Some(format!("https://{address}:{PORT}")),
-            access_key_id: Some(ACCESS_KEY_ID.into()),
-            secret_access_key: Some(SECRET_ACCESS_KEY.into()),
-            options,
-            ..S3Config::default()
-        };
-        let store = S3Store::new(&config).unwrap();
-        let key = format!("k{i}");
-        match (store.create(&key, Bytes::from_static(b"body")).await, expect) {
-            (Ok(()), Ok(())) => assert_eq!(store.get(&key).await.unwrap(), Bytes::from_static(b"body")),
-            (Err(error), Err(text)) => assert!(error.to_string().contains(text), "case {i}: {error}"),
-            (got, _) => panic!("case {i}: {got:?}"),
-        }
-    }
+    check(folder, address, table).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_self_signed_certificate_is_trusted_when_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, address) = (folder.path(), own_address());
+    certificates(folder, address);
+    let usual = self_signed(&[&address.to_string()]).unwrap();
+    std::fs::write(folder.join("server.crt"), usual.cert).unwrap();
+    std::fs::write(folder.join("server.key"), usual.key).unwrap();
+    let table = vec![
+        (client(folder, folder.join("server.crt")), Ok(())),
+        (client(folder, folder.join("ca.crt")), Err("it is self-signed")),
+    ];
+    check(folder, address, table).await;
 }

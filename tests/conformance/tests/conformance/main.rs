@@ -17,7 +17,7 @@ mod ring_stores;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use skald_blob::{BlobStore, FaultStore, FilesystemStore, MemoryStore, MeteredStore, StoreConfig, open};
+use skald_blob::{BlobStore, FaultStore, FilesystemStore, MemoryStore, MeteredStore, PrefixedStore, StoreConfig, open};
 use skald_conformance::blob::blob_suite;
 
 #[tokio::test]
@@ -41,6 +41,20 @@ async fn blob_filesystem() {
 async fn blob_wrappers_change_nothing() {
     let memory = Arc::new(MemoryStore::new());
     blob_suite(&MeteredStore::new(Arc::new(FaultStore::new(memory, 1)))).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn blob_below_a_prefix() {
+    let directory = tempfile::tempdir().unwrap();
+    let bucket = open(&StoreConfig::Filesystem { directory: directory.path().to_owned() }).unwrap();
+    let neighbours = ["a/a/1", "a/b-1/1", "a/b0", "z"];
+    for key in neighbours {
+        bucket.create(key, Bytes::new()).await.unwrap();
+    }
+    blob_suite(&PrefixedStore::new(bucket.clone(), "a/b").unwrap()).await;
+    let listed = bucket.list("", None, usize::MAX).await.unwrap();
+    let outside: Vec<_> = listed.iter().map(|meta| &meta.key).filter(|key| !key.starts_with("a/b/")).collect();
+    assert_eq!(outside, neighbours);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -17,6 +17,9 @@ pub(crate) struct BucketArgs {
     /// Folder of a filesystem bucket (storage_config.filesystem.directory)
     #[arg(long, value_name = "FOLDER", conflicts_with = "config_file")]
     pub(crate) folder: Option<PathBuf>,
+    /// Prefix of the cluster's objects in the bucket (storage_config.object_prefix)
+    #[arg(long, value_name = "PREFIX", conflicts_with = "config_file")]
+    pub(crate) object_prefix: Option<String>,
 }
 
 impl BucketArgs {

@@ -46,6 +46,7 @@ fn open(args: &RepositoryArgs, console: &Arc<Console>, may_be_new: bool) -> anyh
         config_file: args.repo_config.clone(),
         expand_env: args.repo.is_none(),
         folder: args.repo.clone(),
+        object_prefix: None,
     };
     let storage = bucket::config(&location).context("--repo-config")?.storage_config;
     let store = if may_be_new { bucket::create_storage(&storage) } else { bucket::open_storage(&storage) };

@@ -230,10 +230,13 @@ impl Pusher<'_> {
     /// Sends `body` once.
     ///
     /// # Errors
-    /// If the server returns an error that a retry cannot fix.
+    /// If a retry cannot fix the failure, such as the server's error or a refused certificate.
     async fn attempt(&self, body: bytes::Bytes) -> anyhow::Result<Outcome> {
         let response = match self.session.client.push(body).await {
             Ok(response) => response,
+            Err(error) if client::is_permanent(&error) => {
+                return Err(error.context(format!("stopped after {} lines", self.sent.lines)));
+            }
             Err(error) => return Ok(Outcome::Busy(error, None)),
         };
         let status = response.status();

@@ -1,4 +1,4 @@
-//! Tests against a server with a self-signed certificate, which requires the same certificate from clients.
+//! Tests against servers with a self-signed certificate, which may require the same certificate from clients.
 
 use std::{
     io::{BufRead, BufReader, Write},
@@ -16,24 +16,27 @@ use rustls::{
 use crate::support::{command, finish};
 
 /// Creates a self-signed certificate for 127.0.0.1, and its key.
-fn make_certificate(certificate: &str, key: &str) {
+fn make_certificate(certificate: &str, key: &str, constraints: &str) {
     let made = Command::new("openssl")
         .args(["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2"])
         .args(["-config", "/dev/null", "-subj", "/CN=skaldctl", "-addext", "subjectAltName=IP:127.0.0.1"])
-        .args(["-addext", "basicConstraints=critical,CA:FALSE", "-keyout", key, "-out", certificate])
+        .args(["-addext", &format!("basicConstraints=critical,{constraints}"), "-keyout", key, "-out", certificate])
         .output()
         .expect("openssl cannot be started; `cargo xtask test` installs it");
     assert!(made.status.success(), "no certificate: {}", String::from_utf8_lossy(&made.stderr));
 }
 
 /// Starts a server that responds with a list of one label, and returns its address.
-fn serve(certificate: &str, key: &str) -> String {
+fn serve(certificate: &str, key: &str, checks_clients: bool) -> String {
     // This fails only if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let own = CertificateDer::from_pem_file(certificate).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(own.clone()).unwrap();
-    let verifier = WebPkiClientVerifier::builder(roots.into()).build().unwrap();
+    let verifier = match checks_clients {
+        true => WebPkiClientVerifier::builder(roots.into()).build().unwrap(),
+        false => WebPkiClientVerifier::no_client_auth(),
+    };
     let config = ServerConfig::builder().with_client_cert_verifier(verifier);
     let config = Arc::new(config.with_single_cert(vec![own], PrivateKeyDer::from_pem_file(key).unwrap()).unwrap());
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -57,8 +60,8 @@ async fn private_authorities_are_trusted_when_named() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name| folder.path().join(name).display().to_string();
     let (certificate, key) = (&*path("certificate.pem"), &*path("key.pem"));
-    make_certificate(certificate, key);
-    let addr = serve(certificate, key);
+    make_certificate(certificate, key, "CA:FALSE");
+    let addr = serve(certificate, key, true);
     let own = ["--cert", certificate, "--key", key];
     // Environment, options, whether the request succeeds.
     let cases: &[(&[(&str, &str)], &[&str], bool)] = &[
@@ -86,4 +89,26 @@ async fn private_authorities_are_trusted_when_named() {
         let expect = if *succeeds { (Some(0), "a\n") } else { (Some(1), "") };
         assert_eq!((run.code, &*run.stdout), expect, "{env:?} {options:?}: {}", run.stderr);
     }
+}
+
+#[tokio::test]
+async fn the_usual_self_signed_certificate_is_trusted_when_named_and_else_refused_at_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name| folder.path().join(name).display().to_string();
+    let (certificate, key) = (&*path("certificate.pem"), &*path("key.pem"));
+    make_certificate(certificate, key, "CA:TRUE");
+    let addr = serve(certificate, key, false);
+
+    let by_option = command(&["labels", "--addr", &addr, "--ca-cert", certificate]);
+    let mut by_variable = command(&["labels", "--addr", &addr]);
+    by_variable.env("SSL_CERT_FILE", certificate);
+    for named in [by_option, by_variable] {
+        let run = finish(named, b"").await;
+        assert_eq!((run.code, &*run.stdout), (Some(0), "a\n"), "{}", run.stderr);
+    }
+
+    let run = finish(command(&["push", "--addr", &addr, "--labels", "app=a"]), b"line\n").await;
+    assert_eq!(run.code, Some(1), "{}", run.stderr);
+    assert!(run.stderr.contains("name the certificate itself in --ca-cert"), "{}", run.stderr);
+    assert!(!run.stderr.contains("trying again"), "{}", run.stderr);
 }

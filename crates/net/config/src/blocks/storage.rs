@@ -38,6 +38,9 @@ pub struct StorageConfig {
     /// Default `auto`. Data is kept in this kind of store: `filesystem`, `s3`, `gcs`, `azure` or, for tests,
     /// `inmemory`. `auto` selects the block below that names a bucket, or else `filesystem`.
     pub backend: Backend,
+    /// Default empty. All objects are stored below this folder of the bucket, such as `skald/`, so that clusters with
+    /// different prefixes can share a bucket. Changing it moves no objects.
+    pub object_prefix: String,
     /// A directory.
     pub filesystem: FilesystemConfig,
     /// S3, MinIO, Ceph and others.

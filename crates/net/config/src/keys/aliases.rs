@@ -11,6 +11,7 @@ const ALIASES: &[(&str, &str)] = &[
     ("storage_config.object_store.s3", "storage_config.s3"),
     ("storage_config.object_store.gcs", "storage_config.gcs"),
     ("storage_config.object_store.azure", "storage_config.azure"),
+    ("storage_config.object_store.storage_prefix", "storage_config.object_prefix"),
     ("storage_config.object_store.filesystem.dir", "storage_config.filesystem.directory"),
     ("common.ring.instance_addr", "common.instance_addr"),
     ("common.ring.instance_interface_names", "common.instance_interface_names"),

@@ -13,6 +13,7 @@ use prometheus_client::metrics::{family::Family, gauge::Gauge};
 use skald_access::{Users, jwt::Keys};
 use skald_config::{AuthConfig, JwtConfig};
 use skald_runtime::blocking;
+use skald_tls::ClientFiles;
 
 pub(super) const USERS_FILE: &str = "auth.users_file";
 pub(super) const JWKS_FILE: &str = "auth.jwt.jwks_file";
@@ -63,12 +64,12 @@ impl Source {
     }
 
     pub(super) async fn url(config: &JwtConfig, loaded: &Loaded) -> Result<Self, String> {
+        let files = ClientFiles::trusting(CA_FILE, &config.jwks_ca_file);
+        let tls = blocking(move || files.load()).await.map_err(|error| error.to_string())?;
+        let tls = tls.map_err(|error| error.to_string())?.config(&["h2", "http/1.1"]);
+        let client = reqwest::Client::builder().tls_backend_preconfigured(tls).timeout(FETCH_TIMEOUT);
         // A redirect could lead to a URL without TLS.
-        let mut client = reqwest::Client::builder().timeout(FETCH_TIMEOUT).redirect(reqwest::redirect::Policy::none());
-        if !config.jwks_ca_file.as_os_str().is_empty() {
-            let trusted = read_async(&config.jwks_ca_file).await.and_then(|text| certificates(&text));
-            client = client.tls_certs_only(trusted.map_err(|error| format!("{CA_FILE}: {error}"))?);
-        }
+        let client = client.redirect(reqwest::redirect::Policy::none());
         let client = client.build().map_err(|error| format!("{JWKS_URL}: {}", causes(&error)))?;
         let url = KeysUrl { client, url: config.jwks_url.clone(), token_file: config.jwks_bearer_token_file.clone() };
         Ok(Self::new(JWKS_URL, Origin::Url(url), loaded))
@@ -137,18 +138,13 @@ pub fn verify_auth(config: &AuthConfig) -> Result<(), String> {
         read(path).and_then(|text| parse(&text)).map(drop).map_err(|error| format!("{setting}: {error}"))
     }
     check(USERS_FILE, &config.users_file, Users::parse)?;
-    check(CA_FILE, &config.jwt.jwks_ca_file, certificates)?;
+    ClientFiles::trusting(CA_FILE, &config.jwt.jwks_ca_file).load().map_err(|error| error.to_string())?;
     check(TOKEN_FILE, &config.jwt.jwks_bearer_token_file, |_| Ok(()))?;
     check(JWKS_FILE, &config.jwt.jwks_file, Keys::parse)
 }
 
 fn is_blank(text: &str) -> bool {
     text.lines().map(str::trim).all(|line| line.is_empty() || line == "---" || line.starts_with('#'))
-}
-
-fn certificates(pem: &str) -> Result<Vec<reqwest::Certificate>, String> {
-    let found = reqwest::Certificate::from_pem_bundle(pem.as_bytes()).ok().filter(|found| !found.is_empty());
-    found.ok_or_else(|| "it holds no certificates".to_owned())
 }
 
 async fn read_async(path: &Path) -> Result<String, String> {

@@ -7,11 +7,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use opentelemetry::{KeyValue, trace::TracerProvider};
 use opentelemetry_otlp::{
-    SpanExporter, WithExportConfig, WithHttpConfig, WithTonicConfig,
-    tonic_types::{
-        metadata::MetadataMap,
-        transport::{Certificate, ClientTlsConfig, Identity},
-    },
+    SpanExporter, WithExportConfig, WithHttpConfig, WithTonicConfig, tonic_types::metadata::MetadataMap,
 };
 use opentelemetry_sdk::{
     Resource,
@@ -19,7 +15,9 @@ use opentelemetry_sdk::{
     trace::{SdkTracer, SdkTracerProvider, SpanData},
 };
 use reqwest::redirect::Policy;
+use skald_tls::{ClientFiles, ClientTls, Source};
 use tokio::runtime::Handle;
+use tonic::transport::{ClientTlsConfig, Endpoint, Identity};
 
 use super::environment::{Export, Protocol};
 
@@ -67,14 +65,14 @@ fn over_grpc(export: &Export) -> Result<SpanExporter, String> {
         .with_timeout(export.timeout)
         .with_metadata(MetadataMap::from_headers(export.headers.iter().cloned().collect()));
     if export.endpoint.scheme_str() == Some("https") {
-        let mut tls = match &export.certificate {
-            Some(path) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(read(path)?)),
-            None => ClientTlsConfig::new().with_enabled_roots(),
-        };
+        let verifier = client_tls(export)?.verifier();
+        let mut tls = ClientTlsConfig::new();
         if let Some((certificate, key)) = &export.identity {
             tls = tls.identity(Identity::from_pem(read(certificate)?, read(key)?));
         }
-        builder = builder.with_tls_config(tls);
+        let endpoint = Endpoint::from(export.endpoint.clone()).timeout(export.timeout);
+        let endpoint = endpoint.tls_config_with_verifier(tls, verifier).map_err(|error| error.to_string())?;
+        builder = builder.with_channel(endpoint.connect_lazy());
     }
     if let Some(compression) = export.compression {
         builder = builder.with_compression(compression);
@@ -84,15 +82,8 @@ fn over_grpc(export: &Export) -> Result<SpanExporter, String> {
 
 fn over_http(export: &Export) -> Result<SpanExporter, String> {
     // Following a redirect would lose the spans, because the client repeats the request as an empty GET.
-    let mut client = reqwest::Client::builder().timeout(export.timeout).redirect(Policy::none());
-    let invalid = |error: reqwest::Error| format!("certificates: {error}");
-    if let Some(path) = &export.certificate {
-        client = client.tls_certs_only(reqwest::Certificate::from_pem_bundle(&read(path)?).map_err(invalid)?);
-    }
-    if let Some((certificate, key)) = &export.identity {
-        let pem = [read(certificate)?, read(key)?].join(&b'\n');
-        client = client.identity(reqwest::Identity::from_pem(&pem).map_err(invalid)?);
-    }
+    let client = reqwest::Client::builder().timeout(export.timeout).redirect(Policy::none());
+    let client = client.tls_backend_preconfigured(client_tls(export)?.config(&["h2", "http/1.1"]));
     let headers =
         export.headers.iter().filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.into())));
     let mut builder = SpanExporter::builder()
@@ -101,11 +92,20 @@ fn over_http(export: &Export) -> Result<SpanExporter, String> {
         .with_endpoint(export.endpoint.to_string())
         .with_timeout(export.timeout)
         .with_headers(headers.collect())
-        .with_http_client(client.build().map_err(invalid)?);
+        .with_http_client(client.build().map_err(|error| error.to_string())?);
     if let Some(compression) = export.compression {
         builder = builder.with_compression(compression);
     }
     builder.build().map_err(|error| error.to_string())
+}
+
+fn client_tls(export: &Export) -> Result<ClientTls, String> {
+    let identity = export.identity.clone().map(|(certificate, key)| {
+        let certificate = Source::File("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE".to_owned(), certificate);
+        (certificate, Source::File("OTEL_EXPORTER_OTLP_CLIENT_KEY".to_owned(), key))
+    });
+    let files = ClientFiles::trusting("OTEL_EXPORTER_OTLP_CERTIFICATE", export.certificate.clone().unwrap_or_default());
+    ClientFiles { identity, ..files }.load().map_err(|error| error.to_string())
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, String> {
@@ -134,7 +134,7 @@ impl opentelemetry_sdk::trace::SpanExporter for OnRuntime {
 
 #[cfg(test)]
 mod tests {
-    use std::{io::Read, process::Command};
+    use std::io::Read;
 
     use axum::{
         Router,
@@ -145,6 +145,7 @@ mod tests {
         routing::post,
     };
     use parking_lot::Mutex;
+    use skald_certificates::self_signed;
     use skald_runtime::blocking;
     use tonic::{
         service::Routes,
@@ -191,18 +192,6 @@ mod tests {
         (url, requests)
     }
 
-    /// Creates a self-signed certificate for 127.0.0.1, and its key.
-    fn make_certificate(certificate: &Path, key: &Path) {
-        let made = Command::new("openssl")
-            .args(["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2"])
-            .args(["-config", "/dev/null", "-subj", "/CN=collector", "-addext", "subjectAltName=IP:127.0.0.1"])
-            .args(["-addext", "basicConstraints=critical,CA:FALSE", "-keyout"])
-            .args([key.as_os_str(), "-out".as_ref(), certificate.as_os_str()])
-            .output()
-            .expect("openssl cannot be started; `cargo xtask test` installs it");
-        assert!(made.status.success(), "no certificate: {}", String::from_utf8_lossy(&made.stderr));
-    }
-
     fn contains(bytes: &[u8], text: &str) -> bool {
         bytes.windows(text.len()).any(|window| window == text.as_bytes())
     }
@@ -211,8 +200,7 @@ mod tests {
     async fn spans_reach_the_collector_with_their_service_and_request() {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let folder = tempfile::tempdir().unwrap();
-        let (certificate, key) = (folder.path().join("certificate.pem"), folder.path().join("key.pem"));
-        make_certificate(&certificate, &key);
+        let (certificate, key) = self_signed(&["127.0.0.1"]).unwrap().write(folder.path()).unwrap();
         let identity = Identity::from_pem(read(&certificate).unwrap(), read(&key).unwrap());
         let tls = ServerTlsConfig::new().identity(identity);
         for (tls, protocol, path, compression) in [
@@ -270,7 +258,7 @@ mod tests {
                 _ => None,
             });
             let invalid = Traces::start(&export.unwrap()).err().unwrap();
-            assert!(invalid.starts_with("/nowhere/ca.pem: "), "{invalid}");
+            assert!(invalid.starts_with("OTEL_EXPORTER_OTLP_CERTIFICATE (/nowhere/ca.pem): "), "{invalid}");
         }
     }
 }

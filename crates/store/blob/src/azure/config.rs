@@ -4,6 +4,8 @@ use std::fmt;
 
 use object_store::azure::{AzureConfigKey as Key, MicrosoftAzureBuilder};
 
+use crate::StoreTls;
+
 /// A container of Azure Blob Storage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AzureConfig {
@@ -18,6 +20,8 @@ pub struct AzureConfig {
     pub authority: Option<String>,
     /// Credentials.
     pub login: AzureLogin,
+    /// TLS for the container.
+    pub tls: StoreTls,
 }
 
 /// Credentials for Azure.
@@ -159,6 +163,7 @@ mod tests {
                 endpoint: "https://account.blob.core.windows.net/".into(),
                 authority: None,
                 login,
+                tls: StoreTls::default(),
             };
             let builder = config.builder(&environment);
             let value = |key: Key| builder.get_config_value(&key).unwrap_or_default();

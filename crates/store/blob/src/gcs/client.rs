@@ -11,7 +11,8 @@ use tokio::time::Instant;
 
 use super::GcsConfig;
 use crate::BlobError;
-use crate::remote::{self, CONNECT_TIMEOUT, chain_text};
+use crate::remote::{self, chain_text};
+use crate::transport::connection_error;
 
 /// Idle timeout of a read. After it, a retry is faster than waiting.
 const READ_IDLE_TIMEOUT: Duration = Duration::from_secs(4);
@@ -33,10 +34,8 @@ pub(super) struct FullResponse {
 impl Client {
     pub(super) fn new(config: &GcsConfig) -> Result<Self, BlobError> {
         let fault = |e: &dyn std::error::Error| BlobError::Other { key: config.bucket.clone(), reason: chain_text(e) };
-        // With HTTP/2 a hedged request would share the connection of the one that hangs.
-        let http = || reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).http1_only().no_gzip();
-        let reads = http().read_timeout(READ_IDLE_TIMEOUT).build().map_err(|e| fault(&e))?;
-        let writes = http().build().map_err(|e| fault(&e))?;
+        let reads = config.tls.builder().read_timeout(READ_IDLE_TIMEOUT).build().map_err(|e| fault(&e))?;
+        let writes = config.tls.builder().build().map_err(|e| fault(&e))?;
         Ok(Self { reads, writes, credentials: config.credentials().map_err(|e| fault(&e))? })
     }
 
@@ -49,7 +48,7 @@ impl Client {
 
     /// Sends `request`, and retries transient failures.
     pub(super) async fn read(&self, key: &str, request: RequestBuilder) -> Result<FullResponse, BlobError> {
-        let (_, retry) = remote::read_options(false);
+        let retry = remote::read_retry();
         let deadline = Instant::now() + retry.retry_timeout;
         let mut backoff = remote::jittered_backoff(retry.backoff.init_backoff, retry.backoff.max_backoff);
         let mut tries = 0;
@@ -68,8 +67,7 @@ impl Client {
     }
 
     async fn send(&self, key: &str, request: RequestBuilder) -> Result<FullResponse, BlobError> {
-        let lost =
-            |e: reqwest::Error| BlobError::Unavailable { key: key.to_owned(), reason: chain_text(&e.without_url()) };
+        let lost = |e: reqwest::Error| connection_error(key.to_owned(), chain_text(&e.without_url()));
         let response = self.authorized(key, request).await?.send().await.map_err(lost)?;
         let (status, headers) = (response.status(), response.headers().clone());
         let response = FullResponse { status, headers, body: response.bytes().await.map_err(lost)? };

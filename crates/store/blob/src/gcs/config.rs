@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use object_store::gcp::{GcpCredentialProvider, GoogleCloudStorageBuilder};
 
-use crate::remote;
+use crate::{StoreTls, remote, renewal};
 
 /// A bucket on Google Cloud Storage.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,6 +16,8 @@ pub struct GcsConfig {
     pub endpoint: String,
     /// Credentials.
     pub login: GcsLogin,
+    /// TLS for the bucket.
+    pub tls: StoreTls,
 }
 
 /// Credentials for Google Cloud.
@@ -57,9 +59,10 @@ impl GcsConfig {
                 GoogleCloudStorageBuilder::new().with_application_credentials(path.display().to_string())
             }
         };
-        let (client, retry) = remote::read_options(false);
-        let builder = builder.with_bucket_name(&self.bucket).with_client_options(client).with_retry(retry);
-        Ok(Some(builder.build()?.credentials().clone()))
+        let builder = builder.with_bucket_name(&self.bucket);
+        let store =
+            builder.with_client_options(remote::login_options(false)).with_retry(remote::read_retry()).build()?;
+        Ok(Some(renewal::keeping_old(store.credentials().clone())))
     }
 }
 

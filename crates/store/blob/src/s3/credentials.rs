@@ -9,7 +9,7 @@ use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential, AwsCr
 use super::S3Config;
 use super::address::amazon_endpoint;
 use super::profile::Profile;
-use crate::remote;
+use crate::{remote, renewal, transport::Connector};
 
 /// The configured keys, or else the environment's credentials. Configured keys get the environment's session token only
 /// if they are the environment's own keys, as after expansion of variables.
@@ -26,8 +26,8 @@ pub(super) fn provider(
         let theirs = || variable(AmazonS3ConfigKey::Token).filter(|_| is_theirs);
         AwsCredential { token: config.session_token.clone().or_else(theirs), key_id, secret_key }
     });
-    let has_identity = variable(AmazonS3ConfigKey::AccessKeyId).is_some()
-        || variable(AmazonS3ConfigKey::WebIdentityTokenFile).is_some();
+    let has_web_identity = variable(AmazonS3ConfigKey::WebIdentityTokenFile).is_some();
+    let has_identity = has_web_identity || variable(AmazonS3ConfigKey::AccessKeyId).is_some();
     if own.is_none() && !has_identity {
         own = profile.keys()?;
     }
@@ -44,11 +44,16 @@ pub(super) fn provider(
     if let Some(own) = own {
         return Ok(Arc::new(StaticCredentialProvider::new(own)));
     }
-    let (client, retry) = remote::read_options(false);
     let builder = environment.clone().with_bucket_name(&config.bucket).with_region(region);
     let builder = builder.with_config(AmazonS3ConfigKey::StsEndpoint, sts_endpoint(config, environment, region));
-    let built = builder.with_client_options(client).with_retry(retry).build();
-    built.map(|store| store.credentials().clone()).map_err(|e| remote::chain_text(&e))
+    let mut builder = builder.with_client_options(remote::login_options(false)).with_retry(remote::read_retry());
+    if has_web_identity && variable(AmazonS3ConfigKey::RoleArn).is_some() {
+        // The identity is a secret, and never travels without TLS.
+        let client = config.options.sts_tls.builder().https_only(true).timeout(remote::READ_TIMEOUT);
+        builder = builder.with_http_connector(Connector::new(client)?);
+    }
+    let store = builder.build().map_err(|e| remote::chain_text(&e))?;
+    Ok(renewal::keeping_old(store.credentials().clone()))
 }
 
 /// The URL of the service that exchanges a web identity for keys.

@@ -1,23 +1,21 @@
 //! Optional settings of an S3 bucket.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 
 use super::S3Checksum;
+use crate::StoreTls;
 
 /// Certificates, encryption at rest and the storage class of objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct S3Options {
-    /// PEM file with the certificate authorities to trust. Defaults to the system's.
-    pub ca_file: Option<PathBuf>,
-    /// PEM files with the certificate of this client and its key.
-    pub identity_files: Option<(PathBuf, PathBuf)>,
-    /// Whether to skip verification of the server's certificate.
-    pub accept_any_certificate: bool,
+    /// TLS for the bucket.
+    pub tls: StoreTls,
+    /// TLS for the service that exchanges a web identity for keys.
+    pub sts_tls: StoreTls,
     /// Server-side encryption.
     pub encryption: S3Encryption,
     /// The storage class of long-lived objects. Defaults to the bucket's.

@@ -1,23 +1,19 @@
 //! S3 writes as one signed PUT each, and the mapping of their errors.
 
-use std::sync::Arc;
-use std::time::Duration;
-
-use object_store::aws::AmazonS3;
-use object_store::signer::{SignedUrlOptions, Signer};
+use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
+use object_store::client::HttpRequestBody;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::header::{HeaderMap, HeaderValue, IF_NONE_MATCH};
-use reqwest::{Method, RequestBuilder, Response, StatusCode};
+use reqwest::{RequestBuilder, Response, StatusCode};
 
 use super::S3Checksum;
 use super::options::STORAGE_CLASS;
-use crate::BlobError;
-use crate::remote::{self, object_path};
 use crate::store::check_size;
 use crate::upload::{self, Body, ERROR_TEXT_BYTES_MAX, Mode};
+use crate::{BlobError, check_key, remote};
 
-/// Lifetime of a signed write, the same as S3 gives all other signatures. It bounds how late a lost request can take
-/// effect.
-const SIGNATURE_LIFETIME: Duration = Duration::from_secs(15 * 60);
+/// The bytes of a key that a signed URL encodes.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
 
 /// Header in which Amazon names a bucket's region after a request to the wrong one.
 const BUCKET_REGION: &str = "x-amz-bucket-region";
@@ -27,7 +23,11 @@ const BILLED_BYTES_MIN: u64 = 128 << 10;
 
 /// Sends writes.
 pub(super) struct Uploader {
-    pub(super) signer: Arc<AmazonS3>,
+    /// Base URL of the objects, without a trailing slash.
+    pub(super) bucket_url: String,
+    pub(super) region: String,
+    pub(super) credentials: AwsCredentialProvider,
+    pub(super) requester_pays: bool,
     pub(super) http: reqwest::Client,
     /// Headers for a long-lived object. Other objects get them without the storage class.
     pub(super) headers: HeaderMap,
@@ -59,13 +59,21 @@ impl Uploader {
             .await
     }
 
+    /// Signs in a header, as Amazon's clients do, because a bucket's policy may deny signatures in the URL. The
+    /// signature covers the body through its checksum.
     async fn request(&self, key: &str, headers: HeaderMap) -> Result<RequestBuilder, BlobError> {
-        let path = object_path(key)?;
-        let mut options = SignedUrlOptions::new();
-        options.signed_headers = headers.clone();
-        let signed = self.signer.signed_url_opts(Method::PUT, &path, SIGNATURE_LIFETIME, &options).await;
-        let url = signed.map_err(|e| remote::map_error(key, &e))?;
-        Ok(self.http.put(url).headers(headers))
+        check_key(key)?;
+        let url = format!("{}/{}", self.bucket_url, utf8_percent_encode(key, ENCODED));
+        let unfit = |e: http::Error| BlobError::Other { key: key.to_owned(), reason: e.to_string() };
+        let mut request = http::Request::put(&url).body(HttpRequestBody::empty()).map_err(unfit)?;
+        *request.headers_mut() = headers;
+
+        let failed = |e: object_store::Error| remote::map_error(key, &e);
+        let credential = self.credentials.get_credential().await.map_err(failed)?;
+        let authorizer = AwsAuthorizer::new(&credential, "s3", &self.region);
+        let authorizer = authorizer.with_sign_payload(false).with_request_payer(self.requester_pays);
+        authorizer.try_authorize(&mut request, None).map_err(failed)?;
+        Ok(self.http.put(url).headers(request.into_parts().0.headers))
     }
 }
 

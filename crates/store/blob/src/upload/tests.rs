@@ -48,3 +48,17 @@ async fn outcome_reflects_both_attempts() {
         assert_eq!((got, start.elapsed().as_secs()), (outcome(expect), seconds), "{first:?}, {second:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_throttled_create_is_retried_for_seconds() {
+    let throttled = || BlobError::Throttled { key: String::new(), reason: String::new() };
+    let refused = || outcome("refused").unwrap_err();
+    // The error, the seconds for which it lasts, and the result.
+    for (error, seconds, expect) in
+        [(throttled(), 4, Ok(())), (throttled(), 10, Err(throttled())), (refused(), 2, Err(refused()))]
+    {
+        let end = Instant::now() + Duration::from_secs(seconds);
+        let attempt = || std::future::ready(if Instant::now() < end { Err(error.clone()) } else { Ok(()) });
+        assert_eq!(retry(Mode::Create, attempt).await, expect, "{error} for {seconds} s");
+    }
+}

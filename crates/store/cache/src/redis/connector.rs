@@ -1,67 +1,91 @@
 //! Connection setup: server discovery, logins and cluster detection.
 
-use std::time::Duration;
+use std::{io, time::Duration};
 
 use futures::future::select_ok;
 use redis::cluster::ClusterClient;
-use redis::sentinel::{SentinelClient, SentinelClientBuilder, SentinelServerType};
-use redis::{
-    AsyncConnectionConfig, Client, ConnectionAddr, ConnectionInfo, IntoConnectionInfo, RedisResult, TlsCertificates,
-    TlsMode, Value,
-};
+use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo, RedisResult, TlsCertificates, Value};
 
 use super::connection::Connection;
+use super::dialer::{CONNECT_TIMEOUT, Dialer};
 use super::{RedisConfig, RedisServers};
 
 /// Connections per server. Responses arrive in order, so a large value delays those behind it.
 const CONNECTIONS: usize = 2;
 
-/// Connect timeout. A running server accepts and responds within it.
-pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-
 pub(super) struct Connector {
     servers: Servers,
-    options: AsyncConnectionConfig,
+    dialer: Dialer,
+    login: Login,
 }
 
 enum Servers {
-    Nodes { nodes: Vec<Client>, cluster: Box<ClusterClient> },
-    Sentinel(Box<SentinelClient>),
+    Nodes { nodes: Vec<ConnectionInfo>, cluster: Box<ClusterClient> },
+    Sentinel { sentinels: Vec<ConnectionInfo>, master: String },
 }
 
 /// The discovered server or cluster.
-enum Target {
-    Server(Box<Client>),
-    Cluster(Box<ClusterClient>),
+enum Target<'a> {
+    Server(Box<ConnectionInfo>),
+    Cluster(&'a ClusterClient),
+}
+
+/// A user and a password that override those of a URL.
+struct Login {
+    username: Option<String>,
+    password: Option<String>,
+}
+
+impl Login {
+    fn at(&self, server: impl IntoConnectionInfo) -> RedisResult<ConnectionInfo> {
+        let server = server.into_connection_info()?;
+        let mut settings = server.redis_settings().clone();
+        if let Some(username) = &self.username {
+            settings = settings.set_username(username);
+        }
+        if let Some(password) = &self.password {
+            settings = settings.set_password(password);
+        }
+        Ok(server.set_redis_settings(settings))
+    }
+
+    fn at_all(&self, urls: &[String]) -> RedisResult<Vec<ConnectionInfo>> {
+        if urls.is_empty() {
+            return Err(io::Error::other("no server is named").into());
+        }
+        urls.iter().map(|url| self.at(url.as_str())).collect()
+    }
 }
 
 impl Connector {
     pub(super) fn new(config: &RedisConfig) -> RedisResult<Connector> {
-        // Each request has its own, shorter timeout. These only clean up abandoned requests.
-        let response = config.get_timeout.max(config.put_timeout) * 2;
-        let options = AsyncConnectionConfig::new()
-            .set_connection_timeout(Some(CONNECT_TIMEOUT))
-            .set_response_timeout(Some(response));
-        let authorities = config.authorities.clone();
-        let authorities = authorities.map(|pem| TlsCertificates { client_tls: None, root_cert: Some(pem) });
+        // Each request has its own, shorter timeout. This one only cleans up abandoned requests.
+        let response_timeout = config.get_timeout.max(config.put_timeout) * 2;
+        let (RedisServers::Nodes { urls } | RedisServers::Sentinel { urls, .. }) = &config.servers;
+        if config.cluster_authorities.is_some() && urls.iter().any(|url| !url.starts_with("rediss://")) {
+            return Err(io::Error::other("certificates are named, but TLS is not enabled").into());
+        }
+        let login = Login { username: config.username.clone(), password: config.password.clone() };
         let servers = match &config.servers {
-            RedisServers::Nodes { urls } => nodes(urls, response, authorities, config)?,
+            RedisServers::Nodes { urls } => {
+                let nodes = login.at_all(urls)?;
+                Servers::Nodes { cluster: Box::new(cluster(&nodes, response_timeout, config)?), nodes }
+            }
             RedisServers::Sentinel { urls, master } => {
-                Servers::Sentinel(Box::new(sentinels(urls, master, authorities, config)?))
+                let login = Login { username: None, password: config.sentinel_password.clone() };
+                Servers::Sentinel { sentinels: login.at_all(urls)?, master: master.clone() }
             }
         };
-        Ok(Connector { servers, options })
+        Ok(Connector { servers, dialer: Dialer::new(config.tls.clone(), response_timeout), login })
     }
 
     /// Opens the connections and checks each with a PING.
-    pub(super) async fn connect(&mut self) -> RedisResult<Vec<Connection>> {
+    pub(super) async fn connect(&self) -> RedisResult<Vec<Connection>> {
         let target = self.discover().await?;
         let mut connections = Vec::with_capacity(CONNECTIONS);
         for _ in 0..CONNECTIONS {
             let mut connection = match &target {
-                Target::Server(server) => {
-                    Connection::Server(server.get_multiplexed_async_connection_with_config(&self.options).await?)
-                }
+                Target::Server(server) => self.dialer.open(server).await?,
                 Target::Cluster(cluster) => Connection::Cluster(cluster.get_async_connection().await?),
             };
             redis::cmd("PING").query_async::<()>(&mut connection).await?;
@@ -70,90 +94,65 @@ impl Connector {
         Ok(connections)
     }
 
-    async fn discover(&mut self) -> RedisResult<Target> {
-        match &mut self.servers {
-            Servers::Sentinel(sentinels) => Ok(Target::Server(Box::new(sentinels.async_get_client().await?))),
+    async fn discover(&self) -> RedisResult<Target<'_>> {
+        match &self.servers {
+            Servers::Sentinel { sentinels, master } => {
+                let answers = sentinels.iter().map(|sentinel| Box::pin(self.master_named_by(sentinel, master)));
+                Ok(Target::Server(Box::new(select_ok(answers).await?.0)))
+            }
             Servers::Nodes { nodes, cluster } => {
-                let probes = nodes.iter().map(|node| Box::pin(is_clustered(node, &self.options)));
+                let probes = nodes.iter().map(|node| Box::pin(self.is_clustered(node)));
                 let ((node, clustered), _) = select_ok(probes).await?;
-                Ok(if clustered { Target::Cluster(cluster.clone()) } else { Target::Server(Box::new(node.clone())) })
+                Ok(if clustered { Target::Cluster(cluster) } else { Target::Server(Box::new(node.clone())) })
             }
         }
     }
+
+    /// The master that `sentinel` knows as `name`. Fails if that server is no master, as during a failover.
+    async fn master_named_by(&self, sentinel: &ConnectionInfo, name: &str) -> RedisResult<ConnectionInfo> {
+        let mut connection = self.dialer.open(sentinel).await?;
+        let found: Option<(String, u16)> =
+            redis::cmd("SENTINEL").arg("get-master-addr-by-name").arg(name).query_async(&mut connection).await?;
+        let (host, port) = found.ok_or_else(|| io::Error::other(format!("the sentinel knows no master '{name}'")))?;
+        // Sentinels return a host and port, but not whether it uses TLS.
+        let address = match sentinel.addr() {
+            ConnectionAddr::TcpTls { .. } => ConnectionAddr::TcpTls { host, port, insecure: false, tls_params: None },
+            _ => ConnectionAddr::Tcp(host, port),
+        };
+        let master = self.login.at(address)?;
+        match self.is_master(&master).await? {
+            true => Ok(master),
+            false => Err(io::Error::other(format!("the sentinel names {}, which is no master", master.addr())).into()),
+        }
+    }
+
+    async fn is_master(&self, server: &ConnectionInfo) -> RedisResult<bool> {
+        let mut connection = self.dialer.open(server).await?;
+        if let Ok(Value::Array(role)) = redis::cmd("ROLE").query_async(&mut connection).await {
+            return Ok(matches!(role.first(), Some(Value::BulkString(name)) if name == b"master"));
+        }
+        // Some services, and some users, lack the command.
+        let replication: String = redis::cmd("INFO").arg("replication").query_async(&mut connection).await?;
+        Ok(replication.contains("role:master"))
+    }
+
+    /// Whether a server is part of a cluster. Fails if it does not respond. Standalone servers and proxies reject the
+    /// command, some by closing the connection.
+    async fn is_clustered<'a>(&self, node: &'a ConnectionInfo) -> RedisResult<(&'a ConnectionInfo, bool)> {
+        let mut connection = self.dialer.open(node).await?;
+        redis::cmd("PING").query_async::<()>(&mut connection).await?;
+        let slots = redis::cmd("CLUSTER").arg("SLOTS").query_async(&mut connection).await;
+        Ok((node, matches!(slots, Ok(Value::Array(slots)) if !slots.is_empty())))
+    }
 }
 
-fn nodes(
-    urls: &[String],
-    response_timeout: Duration,
-    authorities: Option<TlsCertificates>,
-    config: &RedisConfig,
-) -> RedisResult<Servers> {
-    let nodes = urls.iter().map(|url| with_login(url, config)).collect::<RedisResult<Vec<_>>>()?;
-    let mut cluster = ClusterClient::builder(nodes.clone())
+fn cluster(nodes: &[ConnectionInfo], response_timeout: Duration, config: &RedisConfig) -> RedisResult<ClusterClient> {
+    let mut cluster = ClusterClient::builder(nodes.to_vec())
         .connection_timeout(CONNECT_TIMEOUT)
         .response_timeout(response_timeout)
         .retries(1);
-    if let Some(authorities) = &authorities {
-        cluster = cluster.certs(authorities.clone());
+    if let Some(pem) = &config.cluster_authorities {
+        cluster = cluster.certs(TlsCertificates { client_tls: None, root_cert: Some(pem.clone()) });
     }
-    let open = |node| match &authorities {
-        Some(authorities) => Client::build_with_tls(node, authorities.clone()),
-        None => Client::open(node),
-    };
-    Ok(Servers::Nodes {
-        cluster: Box::new(cluster.build()?),
-        nodes: nodes.into_iter().map(open).collect::<RedisResult<_>>()?,
-    })
-}
-
-fn sentinels(
-    urls: &[String],
-    master: &str,
-    authorities: Option<TlsCertificates>,
-    config: &RedisConfig,
-) -> RedisResult<SentinelClient> {
-    let addresses = urls.iter().map(|url| Ok(url.as_str().into_connection_info()?.addr().clone()));
-    let addresses = addresses.collect::<RedisResult<Vec<_>>>()?;
-    let over_tls = addresses.iter().any(|address| matches!(address, ConnectionAddr::TcpTls { .. }));
-    let mut builder = SentinelClientBuilder::new(addresses, master, SentinelServerType::Master)?;
-    if over_tls {
-        // Sentinels return a host and port, but not whether it uses TLS.
-        builder = builder.set_client_to_redis_tls_mode(TlsMode::Secure);
-    }
-    if let Some(authorities) = authorities {
-        builder = builder
-            .set_client_to_redis_certificates(authorities.clone())
-            .set_client_to_sentinel_certificates(authorities);
-    }
-    if let Some(username) = &config.username {
-        builder = builder.set_client_to_redis_username(username);
-    }
-    if let Some(password) = &config.password {
-        builder = builder.set_client_to_redis_password(password);
-    }
-    if let Some(password) = &config.sentinel_password {
-        builder = builder.set_client_to_sentinel_password(password);
-    }
-    builder.build()
-}
-
-fn with_login(url: &str, config: &RedisConfig) -> RedisResult<ConnectionInfo> {
-    let info = url.into_connection_info()?;
-    let mut settings = info.redis_settings().clone();
-    if let Some(username) = &config.username {
-        settings = settings.set_username(username);
-    }
-    if let Some(password) = &config.password {
-        settings = settings.set_password(password);
-    }
-    Ok(info.set_redis_settings(settings))
-}
-
-/// Whether a server is part of a cluster. Fails if it does not respond. Standalone servers and proxies reject the
-/// command, some by closing the connection.
-async fn is_clustered<'a>(node: &'a Client, options: &AsyncConnectionConfig) -> RedisResult<(&'a Client, bool)> {
-    let mut connection = node.get_multiplexed_async_connection_with_config(options).await?;
-    redis::cmd("PING").query_async::<()>(&mut connection).await?;
-    let slots = redis::cmd("CLUSTER").arg("SLOTS").query_async(&mut connection).await;
-    Ok((node, matches!(slots, Ok(Value::Array(slots)) if !slots.is_empty())))
+    cluster.build()
 }

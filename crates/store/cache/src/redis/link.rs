@@ -18,7 +18,8 @@ use tokio::task::AbortHandle;
 
 use super::RedisConfig;
 use super::connection::Connection;
-use super::connector::{CONNECT_TIMEOUT, Connector};
+use super::connector::Connector;
+use super::dialer::CONNECT_TIMEOUT;
 use crate::counters::Counters;
 use crate::health::{FAILURES_MAX, Health, Purpose, reconnect_backoff};
 
@@ -92,7 +93,7 @@ impl Link {
         let connections = self.state.borrow().clone()?;
         let sending = async {
             match connections.pick() {
-                Connection::Server(mut server) => {
+                Connection::Server { connection: mut server, _driver } => {
                     let mut pipeline = Pipeline::with_capacity(commands.len());
                     commands.into_iter().for_each(|command| _ = pipeline.add_command(command).ignore());
                     pipeline.exec_async(&mut server).await
@@ -171,7 +172,7 @@ async fn with_timeout<T>(timeout: Duration, request: impl Future<Output = RedisR
     tokio::time::timeout(timeout, request).await.unwrap_or_else(elapsed)
 }
 
-async fn connect_with_retries(connector: &mut Connector, counters: &Counters, health: &Health) -> Connections {
+async fn connect_with_retries(connector: &Connector, counters: &Counters, health: &Health) -> Connections {
     let mut backoff = reconnect_backoff();
     loop {
         // This timeout also covers name resolution and requests to sentinels.

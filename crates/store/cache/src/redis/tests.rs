@@ -129,7 +129,7 @@ async fn invalid_configurations_are_rejected() {
     for servers in table {
         assert!(RedisCache::start(RedisConfig::new(servers.clone())).is_err(), "{servers:?}");
     }
-    let plain = RedisConfig { authorities: Some(Vec::new()), ..config(1) };
+    let plain = RedisConfig { cluster_authorities: Some(Vec::new()), ..config(1) };
     assert!(RedisCache::start(plain).is_err(), "certificates for a server without TLS");
     let secret = Some("hunter2".to_owned());
     let secret = RedisConfig { password: secret.clone(), sentinel_password: secret, ..config(1) };

@@ -3,8 +3,6 @@
 use super::{CACHE, CONSTANT, Condition, FILTERS, Foreign, GOSSIP, LATER, dangerous, harmless, replaced};
 
 const NO_SUCH_STORE: &str = "Skald has no such store, and its lines would go to the local disk: name the bucket in storage_config.s3 if the service has an S3 interface, and choose it by storage_config.backend";
-const PREFIX: &str =
-    "objects lie at the top of the bucket: take the key out, and let no other cluster write to this bucket";
 
 pub(super) const KEYS: &[Foreign] = &[
     dangerous("storage_config.tsdb_shipper.index_gateway_client.server_address", Condition::Incomplete, GOSSIP),
@@ -20,10 +18,8 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("storage_config.max_chunk_batch_size", CONSTANT),
     harmless("storage_config.hedging", CONSTANT),
     harmless("storage_config.congestion_control", CONSTANT),
-    dangerous("storage_config.object_prefix", Condition::Always, PREFIX),
     harmless("storage_config.named_stores", "the one that schema_config names last is used"),
     harmless("storage_config.use_thanos_objstore", "both forms of the blocks are read").unless(&["true", "false"]),
-    dangerous("storage_config.object_store.storage_prefix", Condition::Always, PREFIX),
     dangerous("storage_config.object_store.swift", Condition::NoStore, NO_SUCH_STORE),
     dangerous("storage_config.object_store.alibaba", Condition::NoStore, NO_SUCH_STORE),
     dangerous("storage_config.object_store.bos", Condition::NoStore, NO_SUCH_STORE),

@@ -2,6 +2,8 @@
 
 use std::{path::Path, process::Command};
 
+use skald_tls::{ClientFiles, Source};
+
 use super::{
     servers::{Server, free_port, until},
     *,
@@ -9,13 +11,13 @@ use super::{
 use crate::health::FAILURES_MAX;
 
 /// Creates a self-signed certificate for 127.0.0.1. Returns it and the server arguments that use it.
-fn make_certificate(folder: &Path) -> (Vec<u8>, Vec<String>) {
+fn make_certificate(folder: &Path, constraints: &str) -> (Vec<u8>, Vec<String>) {
     let path = |name: &str| folder.join(name).to_str().unwrap().to_owned();
     let (certificate, key) = (path("certificate.pem"), path("key.pem"));
     let made = Command::new("openssl")
         .args(["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2"])
         .args(["-config", "/dev/null", "-subj", "/CN=redis", "-addext", "subjectAltName=IP:127.0.0.1"])
-        .args(["-addext", "basicConstraints=critical,CA:FALSE", "-keyout", &key, "-out", &certificate])
+        .args(["-addext", &format!("basicConstraints=critical,{constraints}"), "-keyout", &key, "-out", &certificate])
         .output()
         .expect("openssl cannot be started; `cargo xtask test` installs it");
     assert!(made.status.success(), "no certificate: {}", String::from_utf8_lossy(&made.stderr));
@@ -37,6 +39,13 @@ fn start_with_tls((authorities, certificate): &(Vec<u8>, Vec<String>), arguments
     server
 }
 
+/// The TLS configuration of a client that trusts the certificate `pem`.
+fn trusting(pem: &[u8]) -> Option<Arc<rustls::ClientConfig>> {
+    let certificate = Source::Text("ca".to_owned(), String::from_utf8(pem.to_vec()).unwrap());
+    let files = ClientFiles { ca: Some(certificate), ..ClientFiles::trusting("ca", "") };
+    Some(Arc::new(files.load().unwrap().config(&[])))
+}
+
 async fn works(cache: &RedisCache) -> bool {
     cache.put("k", Bytes::from_static(b"v")).await;
     cache.drain(DRAIN_TIMEOUT).await;
@@ -47,7 +56,7 @@ async fn works(cache: &RedisCache) -> bool {
 async fn sentinel_master_is_reached_over_tls_with_its_own_login() {
     let folder = tempfile::tempdir().unwrap();
     let dir = folder.path().to_str().unwrap();
-    let made = make_certificate(folder.path());
+    let made = make_certificate(folder.path(), "CA:TRUE");
     let master = start_with_tls(&made, &["--requirepass", "masters"]);
     let (port, file) = (free_port(), folder.path().join("sentinel.conf"));
     let tls: String = made.1.chunks(2).map(|pair| format!("{} {}\n", &pair[0][2..], pair[1])).collect();
@@ -64,7 +73,7 @@ async fn sentinel_master_is_reached_over_tls_with_its_own_login() {
         servers: RedisServers::Sentinel { urls, master: "skald".to_owned() },
         password: Some("masters".to_owned()),
         sentinel_password: Some("sentinels".to_owned()),
-        authorities: Some(made.0),
+        tls: trusting(&made.0),
         ..config(0)
     };
     let cache = RedisCache::start(right.clone()).unwrap();
@@ -74,7 +83,7 @@ async fn sentinel_master_is_reached_over_tls_with_its_own_login() {
     let table = [
         ("no password for the sentinel", RedisConfig { sentinel_password: None, ..right.clone() }, "login"),
         ("a wrong one for the master", RedisConfig { password: Some("x".into()), ..right.clone() }, "login"),
-        ("an unknown authority", RedisConfig { authorities: None, ..right }, "certificate"),
+        ("an unknown authority", RedisConfig { tls: None, ..right }, "certificate"),
     ];
     for (description, wrong, expect) in table {
         let cache = RedisCache::start(wrong).unwrap();
@@ -85,10 +94,21 @@ async fn sentinel_master_is_reached_over_tls_with_its_own_login() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_server_with_the_usual_self_signed_certificate_is_used() {
+    let folder = tempfile::tempdir().unwrap();
+    let made = make_certificate(folder.path(), "CA:TRUE");
+    let server = start_with_tls(&made, &[]);
+    let servers = RedisServers::Nodes { urls: vec![server.url()] };
+    let cache = RedisCache::start(RedisConfig { servers, tls: trusting(&made.0), ..config(0) }).unwrap();
+    cache.wait_up().await;
+    assert!(works(&cache).await, "{:?}", cache.problem());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn one_address_may_be_a_cluster_behind_tls() {
     let folder = tempfile::tempdir().unwrap();
     let dir = folder.path().to_str().unwrap();
-    let made = make_certificate(folder.path());
+    let made = make_certificate(folder.path(), "CA:FALSE");
     let mut nodes = Vec::new();
     for (first, last) in [("0", "8191"), ("8192", "16383")] {
         let (file, bus) = (format!("nodes-{first}.conf"), free_port().to_string());
@@ -105,7 +125,7 @@ async fn one_address_may_be_a_cluster_behind_tls() {
     }
 
     let servers = RedisServers::Nodes { urls: vec![nodes[0].0.url()] };
-    let config = RedisConfig { servers, authorities: Some(made.0), ..config(0) };
+    let config = RedisConfig { servers, tls: trusting(&made.0), cluster_authorities: Some(made.0), ..config(0) };
     let cache = RedisCache::start(config).unwrap();
     cache.wait_up().await;
     // Enough keys for both nodes to own some.

@@ -1,4 +1,6 @@
-//! Extracts a certificate's expiry time for a metric. `rustls` checks it in handshakes but does not expose it.
+//! The period in which a certificate is valid. `rustls` checks it in handshakes but does not expose it.
+
+use std::ops::RangeInclusive;
 
 use jiff::{Timestamp, civil::DateTime, tz::Offset};
 
@@ -6,8 +8,13 @@ use jiff::{Timestamp, civil::DateTime, tz::Offset};
 const VERSION: u8 = 0xa0;
 const UTC_TIME: u8 = 0x17;
 
-/// The `notAfter` field of the certificate `der` (RFC 5280, section 4.1), or `None` if it is malformed.
-pub(crate) fn not_after(mut der: &[u8]) -> Option<Timestamp> {
+/// The end of the [`period`] of the certificate `der`.
+pub(crate) fn not_after(der: &[u8]) -> Option<Timestamp> {
+    period(der).map(|period| *period.end())
+}
+
+/// The `validity` field of the certificate `der` (RFC 5280, section 4.1), or `None` if it is malformed.
+pub(crate) fn period(mut der: &[u8]) -> Option<RangeInclusive<Timestamp>> {
     let (_, mut certificate) = take(&mut der)?;
     let (_, mut fields) = take(&mut certificate)?;
     // Skip the optional version, the serial number, the algorithm and the issuer.
@@ -15,8 +22,12 @@ pub(crate) fn not_after(mut der: &[u8]) -> Option<Timestamp> {
         take(&mut fields)?;
     }
     let (_, mut validity) = take(&mut fields)?;
-    take(&mut validity)?;
-    let (tag, time) = take(&mut validity)?;
+    Some(take_time(&mut validity)?..=take_time(&mut validity)?)
+}
+
+/// Consumes a time from the front of `der`.
+fn take_time(der: &mut &[u8]) -> Option<Timestamp> {
+    let (tag, time) = take(der)?;
     let time = std::str::from_utf8(time).ok()?;
     let century = match tag {
         UTC_TIME if time < "50" => "20",

@@ -1,0 +1,125 @@
+//! HTTP clients of the cloud backends: TLS, redirects and name resolution.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use object_store::ClientOptions;
+use object_store::client::{HttpClient, HttpConnector};
+use rand::seq::SliceRandom;
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use reqwest::{Client, ClientBuilder, StatusCode, redirect};
+use rustls::ClientConfig;
+
+use crate::BlobError;
+use crate::remote::chain_text;
+
+/// Buckets are nearby, so a connection that takes longer will not open.
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Idle timeout of pooled connections. It closes them before servers or middleboxes silently drop them, which would
+/// make a request hang.
+const IDLE_MAX: Duration = Duration::from_secs(30);
+
+/// Redirects that one request may follow.
+const REDIRECTS_MAX: usize = 3;
+
+/// The words with which `skald-tls` begins the reason for refusing a server.
+const REFUSED_CERTIFICATE: &str = "the server's certificate is refused";
+
+/// The TLS configuration of a store's connections. The default is that of the HTTP library.
+#[derive(Clone, Debug, Default)]
+pub struct StoreTls(Option<Arc<ClientConfig>>);
+
+impl StoreTls {
+    /// Uses `config`, with HTTP/1.1 as its only protocol.
+    pub fn new(mut config: ClientConfig) -> Self {
+        config.alpn_protocols = vec![b"http/1.1".to_vec()];
+        Self(Some(Arc::new(config)))
+    }
+
+    /// The settings that all clients of a store share.
+    pub(crate) fn builder(&self) -> ClientBuilder {
+        let builder = Client::builder()
+            .user_agent(concat!("skald/", env!("CARGO_PKG_VERSION")))
+            .connect_timeout(CONNECT_TIMEOUT)
+            .pool_idle_timeout(IDLE_MAX)
+            .redirect(redirect::Policy::custom(follow))
+            .dns_resolver(Arc::new(Shuffled))
+            // One connection per request, so that neither a large response nor one that hangs blocks others.
+            .http1_only()
+            .no_gzip();
+        match &self.0 {
+            Some(config) => builder.tls_backend_preconfigured(ClientConfig::clone(config)),
+            None => builder,
+        }
+    }
+
+    /// A client whose requests bring their own timeouts.
+    pub(crate) fn client(&self) -> Result<Client, String> {
+        self.builder().build().map_err(|e| chain_text(&e))
+    }
+
+    /// A client for `object_store`, with `timeout` for each request.
+    pub(crate) fn connector(&self, timeout: Duration) -> Result<Connector, String> {
+        Connector::new(self.builder().timeout(timeout))
+    }
+}
+
+/// Configurations cannot be compared, so only clones are equal.
+impl PartialEq for StoreTls {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.as_ref().map(Arc::as_ptr) == other.0.as_ref().map(Arc::as_ptr)
+    }
+}
+
+impl Eq for StoreTls {}
+
+/// The error of a request that got no response and had no effect. A refused certificate is final, so that tools report
+/// it at once.
+pub(crate) fn connection_error(key: String, reason: String) -> BlobError {
+    match reason.contains(REFUSED_CERTIFICATE) {
+        true => BlobError::Other { key, reason },
+        false => BlobError::Unavailable { key, reason },
+    }
+}
+
+/// Follows only redirects that keep the method. Others turn a PUT into a GET, whose success proves nothing about the
+/// write.
+fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
+    let same_method = matches!(attempt.status(), StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT);
+    if same_method && attempt.previous().len() <= REDIRECTS_MAX { attempt.follow() } else { attempt.stop() }
+}
+
+/// Passes a prebuilt client to `object_store`, whose options take no TLS configuration.
+#[derive(Debug)]
+pub(crate) struct Connector(Client);
+
+impl Connector {
+    pub(crate) fn new(client: ClientBuilder) -> Result<Self, String> {
+        client.build().map(Self).map_err(|e| chain_text(&e))
+    }
+}
+
+impl HttpConnector for Connector {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.0.clone()))
+    }
+}
+
+/// A resolver that shuffles addresses. The system sorts them, which would send all connections to one of a service's
+/// hundreds of servers.
+struct Shuffled;
+
+impl Resolve for Shuffled {
+    fn resolve(&self, name: Name) -> Resolving {
+        Box::pin(async move {
+            let mut found: Vec<_> = tokio::net::lookup_host((name.as_str(), 0)).await?.collect();
+            if found.is_empty() {
+                return Err(io::Error::new(io::ErrorKind::NotFound, "the name has no address").into());
+            }
+            found.shuffle(&mut rand::rng());
+            Ok(Box::new(found.into_iter()) as Addrs)
+        })
+    }
+}
