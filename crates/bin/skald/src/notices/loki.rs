@@ -52,7 +52,9 @@ impl LokiData {
         let directories = match config.storage_config.backend {
             // Without a named directory, Loki and Skald have different defaults.
             Backend::Filesystem => {
-                vec![config.storage_config.filesystem.directory.clone(), config.common.path_prefix.join("chunks")]
+                let roots = [&config.storage_config.filesystem.directory, &config.common.path_prefix.join("chunks")];
+                let prefix = Path::new(config.storage_config.object_prefix.trim_matches('/'));
+                roots.iter().map(|root| root.components().chain(prefix.components()).collect()).collect()
             }
             _ => Vec::new(),
         };
@@ -138,7 +140,13 @@ fn command(loaded: &Loaded, address: &str) -> String {
     let source = file.as_deref().filter(|_| traits.has_schema).unwrap_or("LOKI_CONFIG_FILE");
     let destination = match &file {
         Some(file) => format!("--config.file {file}"),
-        None => format!("--folder {}", quoted(&config.storage_config.filesystem.directory)),
+        None => {
+            let folder = format!("--folder {}", quoted(&config.storage_config.filesystem.directory));
+            match config.storage_config.object_prefix.as_str() {
+                "" => folder,
+                prefix => format!("{folder} --object-prefix {}", quoted(Path::new(prefix))),
+            }
+        }
     };
     let expand = if traits.is_expanded { " --expand-env --config.expand-env" } else { "" };
     let prefix = &config.server.http_path_prefix;
@@ -175,10 +183,19 @@ mod tests {
             ),
             (&["-config.file=s.yaml"], "", "LOKI_CONFIG_FILE --config.file s.yaml"),
             (&[], "", "LOKI_CONFIG_FILE --folder data/objects"),
+            (&["-store.object-prefix=a/"], "", "LOKI_CONFIG_FILE --folder data/objects --object-prefix a/"),
         ] {
             let expect = format!("skaldctl import loki --config {expect} --to now --addr http://h:1");
             assert_eq!(command(&load(flags, file)?, "http://h:1"), expect);
         }
+        Ok(())
+    }
+
+    #[test]
+    fn lokis_files_are_looked_for_below_the_object_prefix() -> Result<()> {
+        let loaded = load(&["-common.path_prefix=/l", "-store.object-prefix=/a/"], "")?;
+        let data = LokiData::new(&loaded, Arc::new(MemoryStore::new()), "http://h:1");
+        assert_eq!(data.directories, [Path::new("/l/objects/a"), Path::new("/l/chunks/a")]);
         Ok(())
     }
 
