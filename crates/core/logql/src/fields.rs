@@ -3,10 +3,12 @@
 //! Storage groups rows by these slots, and the ordinary stages run on one line per group. Reporting an unnecessary slot
 //! only costs time.
 //!
-//! - `plan`: the filters, parsers and labels of a query.
+//! - `plan`: the sources and the role of each label, from one backward pass over the pipeline.
+//! - `parser`: the line that a parser reads, and the labels that it may set.
 //! - `label_test`: the filters on one label, which storage applies to a column before it groups rows.
 //! - `marks`, `probe`: the slots that `json` and `logfmt` turn into used labels.
-//! - `captures`: the same for `pattern`.
+//! - `within_values`: the labels that these two may find within a value.
+//! - `captures`: the slots that `pattern` turns into used labels.
 //! - `regexp_forms`, `shape_regex`, `regex_groups`: the same for `regexp`.
 //! - `reach`: the slots that the matches of a regular expression or of `|>` can reach.
 //! - `excerpt`: a shape without the keys that the query ignores.
@@ -15,12 +17,14 @@ mod captures;
 mod excerpt;
 mod label_test;
 mod marks;
+mod parser;
 mod plan;
 mod probe;
 mod reach;
 mod regex_groups;
 mod regexp_forms;
 mod shape_regex;
+mod within_values;
 
 use std::sync::Arc;
 
@@ -30,6 +34,7 @@ use skald_model::{
 
 use label_test::LabelTestExec;
 pub use plan::FieldPlan;
+use plan::Sample;
 use probe::Probe;
 
 use crate::{
@@ -84,17 +89,17 @@ impl FieldReader for FieldQuery {
     }
 
     fn reads_lengths(&self) -> bool {
-        self.plan.reads_lengths
+        self.plan.sample == Sample::Length
     }
 
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
         let plan = &*self.plan;
         // The slots that parsers read depend on the shape alone, and are cached. All the rest depends on the page.
         let parsed = self.probe.uses(plan, &self.taken, shape)?;
-        if !plan.parsers.iter().all(|parser| follows_shape(parser, shape)) {
+        if !plan.stored_logfmt().all(|parser| follows_shape(&parser.stage, shape)) {
             return None;
         }
-        if plan.text_parsers() == 0 {
+        if !plan.parses_text() {
             return Some(parsed);
         }
         let mut used = ShapeUse::clone(&parsed);
@@ -115,13 +120,14 @@ impl FieldReader for FieldQuery {
     }
 
     fn sample(&self, value: &[u8]) -> Option<f64> {
+        let Sample::Value(conversion) = self.plan.sample else { return None };
         // A number contains no backslash, so a value that converts needs no unescaping.
         let text = str::from_utf8(value).ok().filter(|text| !text.is_empty())?;
-        unwrap::convert(self.plan.unwrapped.as_ref()?.1, text).ok()
+        unwrap::convert(conversion, text).ok()
     }
 
     fn samples_numbers(&self) -> bool {
-        matches!(self.plan.unwrapped, Some((_, Conversion::Number)))
+        self.plan.sample == Sample::Value(Conversion::Number)
     }
 
     fn digest(&self, name_hash: u64, value: &[u8]) -> u128 {
@@ -156,7 +162,7 @@ impl FieldReader for FieldQuery {
     }
 
     fn exception(&self) -> Option<&LineCondition> {
-        self.plan.stray_pairs.as_ref()
+        self.probe.stray_pairs.as_ref()
     }
 
     fn sample_cache(&mut self) -> Option<&mut SampleCache> {

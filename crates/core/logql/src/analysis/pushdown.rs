@@ -50,6 +50,12 @@ impl Pushdown {
             Self::None | Self::Labels(_) => None,
         }
     }
+
+    /// Returns the labels that series must keep, if the others only tell them apart.
+    pub(crate) fn kept(&self) -> Option<&[String]> {
+        let Self::Labels(labels) = self else { return None };
+        Some(labels)
+    }
 }
 
 /// Rewrites `count(count by (user) (…))` to `count(sum by (user) (…))`. A count ignores the values of its series, and a

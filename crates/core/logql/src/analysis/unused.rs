@@ -10,7 +10,10 @@ use crate::{
     label_names::{ERROR_DETAILS_NAME, ERROR_NAME, stem},
     row::Names,
     stage::Needed,
-    syntax::ast::{LabelFormat, LabelFormatSource, NameOrMatcher, Stage},
+    syntax::{
+        ast::{LabelFormat, LabelFormatSource, NameOrMatcher, Stage},
+        pattern::bracketed,
+    },
 };
 
 /// The parts of a row that are read after some point of a pipeline.
@@ -76,10 +79,7 @@ impl Used {
                 extractions.truncate(1);
                 has_used_errors
             }
-            // Both write the names of their captures in angle brackets.
-            Stage::Regexp(text) | Stage::Pattern(text) => {
-                text.split('<').filter_map(|rest| rest.split_once('>')).any(|(name, _)| self.has(name))
-            }
+            Stage::Regexp(text) | Stage::Pattern(text) => bracketed(text).any(|name| self.has(name)),
             Stage::LineFormat(template) => self.line || self.has_errors_of(template),
             Stage::LabelFormat(formats) => formats.iter().any(|format| self.has_format(format)),
             Stage::Decolorize => self.line,

@@ -105,9 +105,10 @@ impl RangeState {
         if matches!(pushdown, Pushdown::Extreme(_)) {
             needed.add(ERROR);
         }
-        let series = match pushdown {
-            Pushdown::Labels(labels) => SeriesTable::Hashed(Box::new(HashedSeries::new(labels, &mut names))),
-            _ => SeriesTable::Labelled(LabelledSeries::default()),
+        let kept = pushdown.kept();
+        let series = match kept {
+            Some(labels) => SeriesTable::Hashed(Box::new(HashedSeries::new(labels, &mut names))),
+            None => SeriesTable::Labelled(LabelledSeries::default()),
         };
         if let Some(unwrap) = unwrap {
             needed.add_unwrap(unwrap, &mut names);
@@ -123,10 +124,7 @@ impl RangeState {
         if let (SampleKind::Unwrapped(unwrap), Keying::Without(labels)) = (&kind, &mut keying) {
             labels.push(unwrap.label);
         }
-        let fields = match pushdown {
-            Pushdown::Labels(kept) => FieldPlan::of_hashed_aggregation(&simple, kept),
-            _ => FieldPlan::of_aggregation(&simple, grouping),
-        };
+        let fields = FieldPlan::of_aggregation(&simple, grouping, kept);
         Ok(Self {
             keeps_errors: matches!(&keying, Keying::By(labels) if labels.contains(&ERROR)),
             program: Program::compile(&simple.range.selector, names, needed, now)?,

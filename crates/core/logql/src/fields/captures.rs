@@ -139,9 +139,10 @@ impl Matching<'_> {
             if role(token, plan, taken).is_some() {
                 found.push((at, within, matches!(within, [value] if value.whole == (start..end))));
             }
-            // All rows share the text before the first value. If the name is taken, though, filters test another label.
+            // All rows share the text before the first value.
             let fixed = &text[start..within.first().map_or(end, |value| value.varying.start)];
-            if name.as_ref().is_some_and(|name| !taken.contains(name) && is_dropped(plan, name, fixed)) {
+            let test = name.as_ref().and_then(|name| plan.test_of(name, taken));
+            if test.is_some_and(|test| plan.label_tests[test].drops_all_with(fixed)) {
                 return Matched::Dropped;
             }
             let Some(literal) = literal else { break };
@@ -173,10 +174,4 @@ fn role(token: &PatternToken, plan: &FieldPlan, taken: &[String]) -> Option<Role
         PatternToken::Capture(Some(name)) => plan.role(name, taken),
         _ => None,
     }
-}
-
-/// Returns whether a filter drops every row whose capture `name` starts with `fixed`.
-fn is_dropped(plan: &FieldPlan, name: &str, fixed: &[u8]) -> bool {
-    let mut filters = plan.prefixes.iter().filter(|(label, _)| label == name);
-    filters.any(|(_, prefixes)| !prefixes.iter().any(|prefix| prefix.starts_with(fixed) || fixed.starts_with(prefix)))
 }

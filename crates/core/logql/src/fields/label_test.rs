@@ -1,8 +1,11 @@
 //! The filters on one label, applied to stored values without parsing their lines.
 
+use std::sync::OnceLock;
+
 use skald_model::Outcome;
 
 use crate::{
+    analysis::value_prefixes,
     matcher::MatchOp,
     row::Names,
     stage::{LabelFilterExec, wildcard_bytes_min},
@@ -10,18 +13,47 @@ use crate::{
 };
 
 /// A class has one bit for each comparison.
-pub(super) const COMPARISONS_MAX: usize = Outcome::CLASSES.ilog2() as usize;
+const COMPARISONS_MAX: usize = Outcome::CLASSES.ilog2() as usize;
 
 /// The comparisons of a query with one label.
 #[derive(Debug)]
 pub(super) struct LabelTest {
     pub(super) label: String,
-    pub(super) comparisons: Vec<LabelFilter>,
+    comparisons: Vec<LabelFilter>,
     /// One bit for each comparison that the parsed value must pass, or the query drops the row.
     pub(super) required: u8,
+    /// For each required matcher that has any, the prefixes of the values that pass.
+    prefixes: OnceLock<Vec<Vec<Vec<u8>>>>,
 }
 
 impl LabelTest {
+    pub(super) fn new(label: &str) -> Self {
+        Self { label: label.to_owned(), comparisons: Vec::new(), required: 0, prefixes: OnceLock::new() }
+    }
+
+    /// Adds a comparison. Returns false if there is no room for it.
+    pub(super) fn add(&mut self, comparison: &LabelFilter, is_required: bool) -> bool {
+        let has_room = self.comparisons.len() < COMPARISONS_MAX;
+        if has_room {
+            self.required |= u8::from(is_required) << self.comparisons.len();
+            self.comparisons.push(comparison.clone());
+        }
+        has_room
+    }
+
+    /// Returns whether the query drops every row whose value begins with `start`.
+    pub(super) fn drops_all_with(&self, start: &[u8]) -> bool {
+        let of_matchers = self.prefixes.get_or_init(|| {
+            let of_comparison = |(bit, comparison): (usize, &LabelFilter)| match comparison {
+                LabelFilter::Matcher(matcher) if self.required & (1 << bit) != 0 => value_prefixes(matcher),
+                _ => None,
+            };
+            self.comparisons.iter().enumerate().filter_map(of_comparison).collect()
+        });
+        let fits = |prefix: &Vec<u8>| prefix.starts_with(start) || start.starts_with(prefix);
+        of_matchers.iter().any(|prefixes| !prefixes.iter().any(fits))
+    }
+
     /// Returns whether every value passes that is not empty.
     pub(super) fn only_needs_value(&self) -> bool {
         self.comparisons.iter().all(passes_any_value)

@@ -8,12 +8,14 @@
 use std::{convert::Infallible, sync::Arc};
 
 use hashbrown::HashMap;
-use skald_model::{Excerpt, Labels, LineKind, LineShape, Members, RowsBuilder, ShapeUse, Timestamp};
+use skald_model::{Excerpt, Labels, LineCondition, LineKind, LineShape, Members, RowsBuilder, ShapeUse, Timestamp};
 
 use super::{
     excerpt::excerpt,
     marks::{MarkedLine, SLOTS_MAX, only_slot, slots_in},
+    parser::{Input, Parser},
     plan::{FieldPlan, Role},
+    within_values::{may_look_into, may_use_pairs, members_read, stray_pairs},
 };
 use crate::{
     error::QueryError,
@@ -32,6 +34,7 @@ const SLOT_BYTES: usize = 128;
 /// A used label of a marked line.
 #[derive(PartialEq)]
 struct UsedLabel {
+    /// The position of its parser.
     parser: usize,
     name: Arc<str>,
     value: String,
@@ -62,29 +65,53 @@ impl Parsed {
         positions.next().filter(|_| positions.next().is_none())
     }
 
-    /// Returns whether the first parser sets every used label.
-    fn is_settled_by_first(&self, plan: &FieldPlan) -> bool {
-        let Some(names) = plan.labels() else { return false };
-        names.into_iter().all(|name| {
-            !label_names::may_be_generated(name)
-                && self.labels.iter().any(|label| label.parser == 0 && *label.name == *name)
-        })
+    /// Returns whether the parser at this position sets the label `name`.
+    fn is_set_by(&self, parser: usize, name: &str) -> bool {
+        self.labels.iter().any(|label| label.parser == parser && *label.name == *name)
     }
+
+    /// Removes the label `name`, and returns the JSON object in it. The shape shows its keys, unless all of it is one
+    /// value.
+    fn take_object(&mut self, name: &str) -> Option<String> {
+        let at = self.only(name).filter(|&at| self.labels[at].value.starts_with('{'))?;
+        Some(self.labels.remove(at).value)
+    }
+}
+
+/// A parser that runs on its own.
+#[derive(Debug)]
+struct CompiledParser {
+    position: usize,
+    input: Input,
+    syntax: LineKind,
+    program: Program,
 }
 
 /// The parsers of a query, with a cache of their results per shape.
 #[derive(Debug)]
 pub(super) struct Probe {
-    /// The plan's parsers and then its inner parsers, each with the syntax that it reads.
-    parsers: Vec<(Program, LineKind)>,
+    /// In the order of the pipeline, so those of the stored line come first.
+    parsers: Vec<CompiledParser>,
+    /// The lines that may have such pairs, if the query looks for any.
+    pub(super) stray_pairs: Option<LineCondition>,
     uses: HashMap<Box<[u8]>, Option<Arc<ShapeUse>>>,
     cached_bytes: usize,
 }
 
 impl Probe {
     pub(super) fn new(plan: &FieldPlan) -> Result<Self, QueryError> {
-        let parsers = plan.parsers.iter().chain(&plan.inner_parsers).map(|parser| compile(plan, parser));
-        Ok(Self { parsers: parsers.collect::<Result<_, _>>()?, uses: HashMap::new(), cached_bytes: 0 })
+        let probed = plan.parsers.iter().filter(|(_, parser)| parser.is_probed());
+        let parsers = probed.map(|(&position, parser)| CompiledParser::new(plan, position, parser));
+        Ok(Self {
+            parsers: parsers.collect::<Result<_, _>>()?,
+            stray_pairs: stray_pairs(plan),
+            uses: HashMap::new(),
+            cached_bytes: 0,
+        })
+    }
+
+    fn parses_stored_lines(&self) -> bool {
+        self.parsers.first().is_some_and(|parser| parser.input == Input::Stored)
     }
 
     pub(super) fn clear_cache(&mut self) {
@@ -95,7 +122,7 @@ impl Probe {
     /// Returns the slots that the parsers read, or `None` if any part of a line may matter.
     pub(super) fn uses(&mut self, plan: &FieldPlan, taken: &[String], shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
         // Without parsers, all shapes are equivalent here.
-        let id = if plan.parsers.is_empty() { &[] } else { shape.id() };
+        let id = if self.parses_stored_lines() { shape.id() } else { &[] };
         if let Some(cached) = self.uses.get(id) {
             return cached.clone();
         }
@@ -110,20 +137,16 @@ impl Probe {
     }
 
     fn probe(&mut self, plan: &FieldPlan, taken: &[String], shape: &dyn LineShape) -> Option<ShapeUse> {
-        if plan.parsers.is_empty() {
-            return Some(ShapeUse {
-                excerpt: (plan.text_parsers() == 0).then(Excerpt::default),
-                ..ShapeUse::default()
-            });
+        if !self.parses_stored_lines() {
+            return Some(ShapeUse { excerpt: (!plan.parses_text()).then(Excerpt::default), ..ShapeUse::default() });
         }
         let kind = shape.kind();
         let line = MarkedLine::new(shape, &[]);
         // `json` rejects most non-JSON lines at their first byte, regardless of the rest.
         let resembles_json = kind != LineKind::Json
             && line.text.first().is_none_or(|first| matches!(first, 0..=b' ' | b'{' | b'[' | b'"'));
-        if shape.slots() > SLOTS_MAX
-            || resembles_json && plan.parsers.iter().any(|parser| matches!(parser, Stage::Json(_)))
-        {
+        let is_stored_json = |parser: &CompiledParser| parser.syntax == LineKind::Json && parser.input == Input::Stored;
+        if shape.slots() > SLOTS_MAX || resembles_json && self.parsers.iter().any(is_stored_json) {
             return None;
         }
 
@@ -138,12 +161,12 @@ impl Probe {
             }
         }
         let objects = (0..shape.slots()).filter(|&slot| shape.is_object(slot));
-        let mut read: Vec<usize> = objects.filter(|&slot| plan.may_look_into(line.object_key(slot))).collect();
+        let mut read: Vec<usize> = objects.filter(|&slot| may_look_into(plan, line.object_key(slot))).collect();
         let is_partial = parsed.is_partial || !read.is_empty();
         // The mark of an object is in a label if a path selects all of it.
         let entered = read.iter().filter(|slot| occurrences.binary_search(slot).is_err());
         let members =
-            entered.filter_map(|&slot| Some(Members { slot, keys: plan.members_read(line.object_key(slot))? }));
+            entered.filter_map(|&slot| Some(Members { slot, keys: members_read(plan, line.object_key(slot))? }));
         let mut used = ShapeUse { members: members.collect(), ..ShapeUse::default() };
         read.extend(&occurrences);
         read.sort_unstable();
@@ -158,12 +181,14 @@ impl Probe {
                 None => used.compared.push(slot),
             }
         }
-        let is_settled = plan.is_json_first && parsed.is_settled_by_first(plan);
-        used.has_exceptions = plan.stray_pairs.is_some() && kind != LineKind::Logfmt && !is_settled;
+        used.has_exceptions = self.stray_pairs.is_some()
+            && kind != LineKind::Logfmt
+            && may_use_pairs(plan, |parser, name| parsed.is_set_by(parser, name));
 
         // Patterns and errors see the text between the values, and so does a parser that keeps keys without one.
-        let keeps_empty = plan.parsers.iter().any(|parser| matches!(parser, Stage::Logfmt { keep_empty: true, .. }));
-        if plan.text_parsers() == 0 && !parsed.has_error && !keeps_empty {
+        let keeps_empty =
+            plan.stored_logfmt().any(|parser| matches!(parser.stage, Stage::Logfmt { keep_empty: true, .. }));
+        if !plan.parses_text() && !parsed.has_error && !keeps_empty {
             // A path gives an empty label for `null` and for a missing key, but only the first replaces a value.
             let keeps_nulls = parsed.labels.iter().any(|label| label.value.is_empty());
             // Hashed slots are left out, and so must their labels be.
@@ -184,37 +209,56 @@ impl Probe {
     /// Runs each parser on its own.
     fn parse(&mut self, plan: &FieldPlan, taken: &[String], kind: LineKind, line: &[u8]) -> Parsed {
         let mut parsed = Parsed::default();
-        (0..plan.parsers.len()).for_each(|parser| self.run(parser, kind, line, &mut parsed));
-        if let Some(name) = &plan.inner_label {
-            // The shape shows the keys of the inner JSON, unless all of it is one value.
-            let is_only_line = kind == LineKind::Json && plan.role(name, taken) == Some(Role::Line);
-            match parsed.only(name).filter(|&at| is_only_line && parsed.labels[at].value.starts_with('{')) {
-                Some(at) => {
-                    let inner = parsed.labels.remove(at).value;
-                    (plan.parsers.len()..self.parsers.len())
-                        .for_each(|parser| self.run(parser, kind, inner.as_bytes(), &mut parsed));
+        for parsers in self.parsers.chunk_by_mut(|a, b| a.input == b.input) {
+            let inner;
+            let line = match &parsers[0].input {
+                Input::Label(name) => {
+                    let is_only_line = kind == LineKind::Json && plan.role(name, taken) == Some(Role::Line);
+                    inner = if is_only_line { parsed.take_object(name) } else { None };
+                    inner.as_ref().map(String::as_bytes)
                 }
+                Input::Stored | Input::Formatted => Some(line),
+            };
+            match line {
+                Some(line) => parsers.iter_mut().for_each(|parser| parser.run(kind, line, &mut parsed)),
                 None => parsed.is_partial = true,
             }
         }
         parsed.labels.retain(|label| !label_names::is_reserved(&label.name) && plan.role(&label.name, taken).is_some());
         parsed
     }
+}
 
-    fn run(&mut self, parser: usize, kind: LineKind, line: &[u8], parsed: &mut Parsed) {
+impl CompiledParser {
+    /// Compiles a parser that extracts the labels of `plan`.
+    fn new(plan: &FieldPlan, position: usize, parser: &Parser) -> Result<Self, QueryError> {
+        let mut names = Names::new();
+        let mut needed = Needed::All;
+        if let Some(labels) = plan.used_labels() {
+            needed = Needed::none();
+            needed.add(ERROR);
+            labels.for_each(|(name, _)| needed.add(names.id(name)));
+        }
+        let alone = LogExpr { matchers: Vec::new(), stages: vec![parser.stage.clone()] };
+        let program = Program::compile(&alone, names, needed, Timestamp(0))?;
+        let syntax = if parser.json_paths().is_some() { LineKind::Json } else { LineKind::Logfmt };
+        Ok(Self { position, input: parser.input.clone(), syntax, program })
+    }
+
+    fn run(&mut self, kind: LineKind, line: &[u8], parsed: &mut Parsed) {
         // Without stream labels or metadata, keys keep their names. `FieldPlan::role` allows for the taken ones.
         let stream = Labels::empty();
         let mut rows = RowsBuilder::new();
         rows.push(&stream, Timestamp(0), 0, line, []);
         let rows = rows.finish();
         let run = Run::new(&stream, &[0]);
-        let (program, syntax) = &mut self.parsers[parser];
+        let Self { position, syntax, program, .. } = self;
         let view = program.view(&rows, &run);
         let Ok(()) = program.run(&rows, &view, &[0], |passed| {
             parsed.has_error |= *syntax == kind && passed.labels.error().is_some();
             for (name, value) in passed.labels.parsed_pairs() {
                 parsed.labels.push(UsedLabel {
-                    parser,
+                    parser: *position,
                     name: passed.names.text(name).clone(),
                     value: value.to_owned(),
                 });
@@ -223,18 +267,4 @@ impl Probe {
         });
         program.end_batch();
     }
-}
-
-/// Compiles a parser that extracts the labels of `plan`. Returns it with the syntax that it reads.
-fn compile(plan: &FieldPlan, parser: &Stage) -> Result<(Program, LineKind), QueryError> {
-    let mut names = Names::new();
-    let mut needed = Needed::All;
-    if let Some(labels) = plan.labels() {
-        needed = Needed::none();
-        needed.add(ERROR);
-        labels.into_iter().for_each(|label| needed.add(names.id(label)));
-    }
-    let alone = LogExpr { matchers: Vec::new(), stages: vec![parser.clone()] };
-    let syntax = if matches!(parser, Stage::Json(_)) { LineKind::Json } else { LineKind::Logfmt };
-    Ok((Program::compile(&alone, names, needed, Timestamp(0))?, syntax))
 }

@@ -101,12 +101,7 @@ impl Needed {
                 // Unlisted labels are removed here, so later stages cannot need them. Errors survive.
                 let errors = !matches!(self, Self::Some { errors: false, .. });
                 *self = Self::Some { labels: SmallVec::new(), errors };
-                for item in items {
-                    self.add(names.id(match item {
-                        NameOrMatcher::Name(name) => name,
-                        NameOrMatcher::Matcher(matcher) => matcher.name(),
-                    }));
-                }
+                items.iter().for_each(|item| self.add(names.id(item.name())));
             }
             Stage::LineFilter(_)
             | Stage::Json(_)

@@ -33,6 +33,11 @@ pub(crate) fn tokens(pattern: &str) -> Result<Vec<PatternToken>, String> {
     Ok(out)
 }
 
+/// Returns the texts in angle brackets. They include the names of all captures of a pattern or a regular expression.
+pub(crate) fn bracketed(text: &str) -> impl Iterator<Item = &str> {
+    text.split('<').filter_map(|rest| rest.split_once('>')).map(|(name, _)| name)
+}
+
 /// Returns the literals of a pattern in order, or none if it does not parse.
 pub(crate) fn literals(pattern: &str) -> Vec<Vec<u8>> {
     let mut literals = Vec::new();

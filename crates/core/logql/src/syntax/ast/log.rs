@@ -182,3 +182,13 @@ pub enum NameOrMatcher {
     /// A label whose value matches.
     Matcher(Matcher),
 }
+
+impl NameOrMatcher {
+    /// Returns the name of the label.
+    pub(crate) fn name(&self) -> &str {
+        match self {
+            Self::Name(name) => name,
+            Self::Matcher(matcher) => matcher.name(),
+        }
+    }
+}

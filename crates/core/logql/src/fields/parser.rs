@@ -1,0 +1,67 @@
+//! A parser of a query: the line that it reads, and the labels that it may set.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    label_names::stem,
+    syntax::{
+        ast::{Extraction, Stage},
+        pattern::bracketed,
+    },
+};
+
+/// The line that a parser reads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Input {
+    Stored,
+    /// The value of this label. Shapes show the keys of JSON within JSON, so its fields have slots of their own.
+    Label(String),
+    /// A line that no shape describes.
+    Formatted,
+}
+
+#[derive(Debug)]
+pub(super) struct Parser {
+    pub(super) stage: Stage,
+    pub(super) input: Input,
+    /// The [stems](stem) of the labels that it sets, or `None` if the line names them.
+    outputs: Option<BTreeSet<String>>,
+}
+
+impl Parser {
+    pub(super) fn of_stored_lines(stage: &Stage) -> Self {
+        let owned_stem = |name: &str| stem(name).to_owned();
+        let outputs = match stage {
+            Stage::Json(extractions) | Stage::Logfmt { extractions, .. } if !extractions.is_empty() => {
+                Some(extractions.iter().map(|extraction| owned_stem(&extraction.label)).collect())
+            }
+            Stage::Pattern(text) | Stage::Regexp(text) => Some(bracketed(text).map(owned_stem).collect()),
+            _ => None,
+        };
+        Self { stage: stage.clone(), input: Input::Stored, outputs }
+    }
+
+    pub(super) fn may_set(&self, label: &str) -> bool {
+        self.outputs.as_ref().is_none_or(|outputs| outputs.contains(stem(label)))
+    }
+
+    /// Returns whether a [probe](super::probe) sees the labels that it sets.
+    pub(super) fn is_probed(&self) -> bool {
+        matches!(self.stage, Stage::Json(_) | Stage::Logfmt { .. }) && self.input != Input::Formatted
+    }
+
+    /// Returns whether it turns all keys of the stored line into labels.
+    pub(super) fn takes_all_keys(&self) -> bool {
+        self.is_probed() && self.input == Input::Stored && self.outputs.is_none()
+    }
+
+    /// Returns its paths if it is `json`. Without any, it reads all keys.
+    pub(super) fn json_paths(&self) -> Option<&[Extraction]> {
+        let Stage::Json(extractions) = &self.stage else { return None };
+        Some(extractions)
+    }
+
+    pub(super) fn is_stored_logfmt(&self) -> bool {
+        matches!(self.stage, Stage::Logfmt { .. }) && self.input == Input::Stored
+    }
+}
