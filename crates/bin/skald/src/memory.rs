@@ -8,7 +8,6 @@ mod limit;
 mod metrics;
 mod pace;
 mod pressure;
-mod recent_blocks;
 mod resident;
 mod trim_policy;
 

@@ -8,83 +8,46 @@ use std::alloc::{GlobalAlloc, Layout, System};
 
 use mimalloc::MiMalloc;
 
-use super::recent_blocks::{self, SizeClass};
+/// Size of the largest block that comes from mimalloc.
+const SMALL_BYTES_MAX: usize = 8 << 10;
 
 #[global_allocator]
 static ALLOCATOR: BySize = BySize;
 
 struct BySize;
 
-/// The allocator of a block.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Source {
-    /// mimalloc, behind the thread's recent blocks.
-    Small(SizeClass),
-    /// mimalloc, for the few small blocks that need more than its usual alignment.
-    SmallAligned,
-    System,
+#[inline(always)]
+fn is_small(bytes: usize) -> bool {
+    bytes <= SMALL_BYTES_MAX
 }
 
-impl Source {
-    #[inline(always)]
-    fn of(layout: Layout) -> Self {
-        match layout.size() {
-            bytes if bytes > recent_blocks::BYTES_MAX => Self::System,
-            _ if layout.align() > recent_blocks::ALIGN => Self::SmallAligned,
-            bytes => Self::Small(SizeClass::of(bytes)),
-        }
-    }
-}
-
-// SAFETY: callers name a block's current layout in every call, and that alone selects the source. So each block goes
-// back to the allocator that it came from, which gets the caller's guarantees unchanged. No layout has the size 0.
+// SAFETY: callers name a block's current size in every call, and that alone selects the allocator. So each block goes
+// back to the allocator that it came from, which gets the caller's guarantees unchanged.
 unsafe impl GlobalAlloc for BySize {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        match Source::of(layout) {
-            Source::Small(class) => recent_blocks::take(class),
-            // SAFETY: see above.
-            Source::SmallAligned => unsafe { MiMalloc.alloc(layout) },
-            // SAFETY: see above.
-            Source::System => unsafe { System.alloc(layout) },
-        }
+        // SAFETY: see above.
+        unsafe { if is_small(layout.size()) { alloc_small(layout) } else { System.alloc(layout) } }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: see above. A new block has the bytes of its layout.
-        unsafe {
-            // The system knows which of its pages are still zero.
-            if Source::of(layout) == Source::System {
-                return System.alloc_zeroed(layout);
-            }
-            let block = self.alloc(layout);
-            if !block.is_null() {
-                block.write_bytes(0, layout.size());
-            }
-            block
-        }
+        // SAFETY: see above.
+        unsafe { if is_small(layout.size()) { MiMalloc.alloc_zeroed(layout) } else { System.alloc_zeroed(layout) } }
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         // SAFETY: see above.
-        unsafe {
-            match Source::of(layout) {
-                Source::Small(class) => recent_blocks::put_back(block, class),
-                Source::SmallAligned => MiMalloc.dealloc(block, layout),
-                Source::System => System.dealloc(block, layout),
-            }
-        }
+        unsafe { if is_small(layout.size()) { MiMalloc.dealloc(block, layout) } else { System.dealloc(block, layout) } }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
         // SAFETY: see above. The caller guarantees that `new_size` is valid with the alignment of `layout`. Both blocks
         // have the bytes that are copied, and they do not overlap, because both are allocated.
         unsafe {
-            let new_layout = Layout::from_size_align_unchecked(new_size, layout.align());
-            match (Source::of(layout), Source::of(new_layout)) {
-                (Source::Small(class), Source::Small(new_class)) if class == new_class => block,
-                (Source::System, Source::System) => System.realloc(block, layout, new_size),
+            match (is_small(layout.size()), is_small(new_size)) {
+                (true, true) => MiMalloc.realloc(block, layout, new_size),
+                (false, false) => System.realloc(block, layout, new_size),
                 _ => {
-                    let moved = self.alloc(new_layout);
+                    let moved = self.alloc(Layout::from_size_align_unchecked(new_size, layout.align()));
                     if !moved.is_null() {
                         moved.copy_from_nonoverlapping(block, layout.size().min(new_size));
                         self.dealloc(block, layout);
@@ -96,9 +59,25 @@ unsafe impl GlobalAlloc for BySize {
     }
 }
 
+/// Allocates with mimalloc, which aligns every block to a word and takes a slower path if it is asked to align.
+///
+/// # Safety
+/// As for [`GlobalAlloc::alloc`].
+#[inline(always)]
+unsafe fn alloc_small(layout: Layout) -> *mut u8 {
+    // SAFETY: `mi_malloc` takes any size, and `MiMalloc` frees and resizes its blocks like its own.
+    unsafe {
+        if layout.align() <= align_of::<usize>() {
+            libmimalloc_sys::mi_malloc(layout.size()).cast()
+        } else {
+            MiMalloc.alloc(layout)
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::recent_blocks::BYTES_MAX as SMALL_BYTES_MAX;
+    use super::SMALL_BYTES_MAX;
 
     #[repr(align(256))]
     #[derive(Clone, Copy, PartialEq)]
