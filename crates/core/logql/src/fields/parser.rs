@@ -45,7 +45,7 @@ impl Parser {
         self.outputs.as_ref().is_none_or(|outputs| outputs.contains(stem(label)))
     }
 
-    /// Returns whether a [probe](super::probe) sees the labels that it sets.
+    /// Returns whether a probe sees the labels that it sets.
     pub(super) fn is_probed(&self) -> bool {
         matches!(self.stage, Stage::Json(_) | Stage::Logfmt { .. }) && self.input != Input::Formatted
     }

@@ -96,7 +96,7 @@ fn check(line: fn(u64) -> String, by: &str, stages: &str) -> (usize, usize) {
 
 #[test]
 fn common_queries_need_few_groups_and_no_whole_lines() {
-    let cases: [(fn(u64) -> String, &str, &str, usize); 18] = [
+    let cases: [(fn(u64) -> String, &str, &str, usize); 22] = [
         (json, "level", "| json | keep level, id, took | unwrap took", 3),
         (access, "method", r#"| regexp `"(?P<method>GET|POST) `"#, 2),
         (access, "status", r#"| regexp `^\S+ - "\w+ \S+ [^"]*" (?P<status>\d+) ".*?" (?P<took>\d+)` | unwrap took"#, 3),
@@ -113,6 +113,10 @@ fn common_queries_need_few_groups_and_no_whole_lines() {
         (wrapped, "level", "| json | line_format `{{.log}}` | json | took > 400", 6),
         (shuffled, "request_code", r#"| json | __error__="""#, 3),
         (logfmt, "level", r#"|= "level=warn" | json | logfmt | drop __error__ | took > 100ms"#, 1),
+        (json, "level", "| json | line_format `{{.level}}!` |= `warn` | took > 400", 1),
+        (json, "level", "| keep app | json | took > 400", 3),
+        (json, "level", "| json | level != `info` | logfmt | drop __error__", 3),
+        (access, "m", r#"| pattern `<_> "<_>" <_> "<_>" <took> <_>` | regexp `"(?P<m>GET|POST) ` | took > 400"#, 2),
         (access, "method, status", r#"| pattern `<_> - "<method> <_> <_>" <status> <_>`"#, 6),
         (access, "", r#"| pattern `<_> "<_>" <_> "<_>" <took> <_>` | took > 400 | unwrap took"#, 1),
     ];

@@ -163,6 +163,24 @@ fn loose_piece(choices: &mut Choices<'_>, rows: &Rows) -> String {
     [choices.pick(&["", "", r"\b", "[1-9].*"]), &middle, choices.pick(&["", "", r"\b", "[^0]", ".*[1-9]$"])].concat()
 }
 
+/// Generates a parser, mostly of this `syntax`.
+fn parser(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> String {
+    match if choices.once_in(3) { choices.below(5) } else { syntax } {
+        0 => choices
+            .pick(&[" | json", " | json", " | json n, level=\"o\", dur=\"n[1]\"", " | json n=\"o.n\", msg"])
+            .to_owned(),
+        1 => " | logfmt ".to_owned() + choices.pick(&["", "", "--strict", "--keep-empty", "n, level=\"msg\""]),
+        2 if choices.once_in(2) => format!(" | regexp {}", quote(&regexp(choices))),
+        2 => {
+            let captures = choices.pick(&[["n", "level", "dur"], ["level", "_", "n"], ["msg", "n", "app"]]);
+            format!(" | pattern {}", quote(&pattern(choices, rows, &captures)))
+        }
+        3 => " | json | logfmt | drop __error__, __error_details__".to_owned(),
+        _ if choices.once_in(2) => format!(" | regexp {}", quote(&regexp(choices))),
+        _ => String::new(),
+    }
+}
+
 /// Generates a log query over `rows`.
 pub(crate) fn log(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> String {
     let mut query = "{app=~\".+\"}".to_owned();
@@ -178,23 +196,15 @@ pub(crate) fn log(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> Stri
         9 => format!(" {} {}", choices.pick(&["|>", "!>"]), quote(&pattern(choices, rows, &["_", "_"]))),
         _ => String::new(),
     };
-    query += &match if choices.once_in(3) { choices.below(5) } else { syntax } {
-        0 => choices
-            .pick(&[" | json", " | json", " | json n, level=\"o\", dur=\"n[1]\"", " | json n=\"o.n\", msg"])
-            .to_owned(),
-        1 => " | logfmt ".to_owned() + choices.pick(&["", "", "--strict", "--keep-empty", "n, level=\"msg\""]),
-        2 if choices.once_in(2) => format!(" | regexp {}", quote(&regexp(choices))),
-        2 => {
-            let captures = choices.pick(&[["n", "level", "dur"], ["level", "_", "n"], ["msg", "n", "app"]]);
-            format!(" | pattern {}", quote(&pattern(choices, rows, &captures)))
-        }
-        3 => " | json | logfmt | drop __error__, __error_details__".to_owned(),
-        _ if choices.once_in(2) => format!(" | regexp {}", quote(&regexp(choices))),
-        _ => String::new(),
-    };
-    for _ in 0..choices.below(3) {
+    query += &parser(choices, rows, syntax);
+    for _ in 0..choices.pick(&[0, 0, 0, 1, 1, 1, 2, 2, 2, 5]) {
         let name = choices.pick(&NAMES);
-        query += &match choices.below(12) {
+        query += &match choices.below(14) {
+            12 => parser(choices, rows, syntax),
+            13 => {
+                let other = choices.below(3);
+                parser(choices, rows, other)
+            }
             9 => format!(" | label_format other=`{{{{ substr 0 1 .{name} }}}}`"),
             10 => format!(" | line_format `{{{{.{name}}}}}` {}", choices.pick(&["| json", "| logfmt", "!= `7`"])),
             11 => format!(" | {name} > 130 or {} = `info`", choices.pick(&NAMES)),
