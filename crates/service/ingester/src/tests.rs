@@ -46,7 +46,7 @@ use skald_wal::SyncMode;
 use skald_wire::{
     RpcError,
     api::{GatewayApi, IngesterApi},
-    labels_from_bytes, pb,
+    pb,
 };
 use tokio_util::sync::CancellationToken;
 

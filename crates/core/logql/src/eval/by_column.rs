@@ -9,7 +9,7 @@ const CACHE_SLOTS: usize = 64;
 /// A cached value and its number.
 #[derive(Clone, Copy)]
 struct CacheEntry {
-    head: u64,
+    prefix: u64,
     len: usize,
     number: u32,
 }
@@ -18,15 +18,15 @@ struct CacheEntry {
 pub(super) fn numbers<'a>(column: &'a LineColumn, selected: &[u32]) -> (Vec<u32>, Vec<&'a [u8]>) {
     let mut values: Vec<&[u8]> = Vec::new();
     let mut all: HashMap<&[u8], u32, rapidhash::fast::RandomState> = HashMap::default();
-    let mut cache = [CacheEntry { head: 0, len: usize::MAX, number: 0 }; CACHE_SLOTS];
+    let mut cache = [CacheEntry { prefix: 0, len: usize::MAX, number: 0 }; CACHE_SLOTS];
     let number = |row: &u32| {
         let row = *row as usize;
         let len = column.ends()[row] as usize - column.start(row);
-        let head = head(column, row, len);
+        let prefix = prefix(column, row, len);
         // Fibonacci hashing: the upper bits of the product depend on all bytes.
-        let slot = (head ^ len as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - CACHE_SLOTS.ilog2());
+        let slot = (prefix ^ len as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - CACHE_SLOTS.ilog2());
         let cached = &mut cache[slot as usize];
-        let same = cached.head == head
+        let same = cached.prefix == prefix
             && cached.len == len
             && (len <= size_of::<u64>() || values[cached.number as usize] == column.get(row));
         if !same {
@@ -35,7 +35,7 @@ pub(super) fn numbers<'a>(column: &'a LineColumn, selected: &[u32]) -> (Vec<u32>
             if number as usize == values.len() {
                 values.push(value);
             }
-            *cached = CacheEntry { head, len, number };
+            *cached = CacheEntry { prefix, len, number };
         }
         cached.number
     };
@@ -45,7 +45,7 @@ pub(super) fn numbers<'a>(column: &'a LineColumn, selected: &[u32]) -> (Vec<u32>
 
 /// Returns the first eight bytes of a value of `len` bytes as an integer, padded with zeros.
 #[inline]
-fn head(values: &LineColumn, row: usize, len: usize) -> u64 {
+fn prefix(values: &LineColumn, row: usize, len: usize) -> u64 {
     let start = values.start(row);
     // Usually eight bytes can be read from the start of a value, even if some belong to later values.
     match values.buffer().get(start..start + 8) {

@@ -38,7 +38,7 @@ struct Entry {
     text: Range<u32>,
     slots: Range<u32>,
     /// Range of the text after the last value.
-    tail: Range<u32>,
+    trailer: Range<u32>,
 }
 
 impl Entry {
@@ -55,7 +55,7 @@ pub(super) struct Shape<'a> {
     /// The text of all shapes.
     pub(super) text: &'a [u8],
     pub(super) slots: &'a [Slot],
-    pub(super) tail: (u32, u32),
+    pub(super) trailer: (u32, u32),
 }
 
 impl<'a> Shape<'a> {
@@ -82,7 +82,7 @@ impl<'a> Shape<'a> {
 
     /// Returns the text after the last value.
     pub(super) fn after(&self) -> &'a [u8] {
-        &self.text[self.tail.0 as usize..self.tail.1 as usize]
+        &self.text[self.trailer.0 as usize..self.trailer.1 as usize]
     }
 }
 
@@ -113,7 +113,7 @@ impl Shapes {
             kind: entry.kind,
             text: &self.text,
             slots: &self.slots[entry.slots.start as usize..entry.slots.end as usize],
-            tail: (entry.tail.start, entry.tail.end),
+            trailer: (entry.trailer.start, entry.trailer.end),
         })
     }
 
@@ -161,7 +161,7 @@ impl Shapes {
         self.text.extend_from_slice(written);
         let end = self.text.len() as u32;
         let slots = first as u32..self.slots.len() as u32;
-        self.entries.push(Entry { kind, text: base..end, slots, tail: base + start as u32..end });
+        self.entries.push(Entry { kind, text: base..end, slots, trailer: base + start as u32..end });
         Some(())
     }
 }

@@ -180,7 +180,7 @@ impl LineShape for PageShape<'_> {
                 varying: start..end,
             });
         }
-        line.text.extend_from_slice(&template.text[template.tail.clone()]);
+        line.text.extend_from_slice(&template.text[template.trailer.clone()]);
         line
     }
 

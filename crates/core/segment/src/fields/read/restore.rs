@@ -103,7 +103,7 @@ impl OpenPage<'_> {
                 Some(ShapeUse { excerpt: Some(excerpt), .. }) => Template::of_excerpt(&self.head, code, excerpt),
                 used => Template::new(&self.head, code, |slot| used.is_none_or(|used| used.reads(slot))),
             };
-            budget = budget.checked_sub(templates[code].tail.end).ok_or(MALFORMED)?;
+            budget = budget.checked_sub(templates[code].trailer.end).ok_or(MALFORMED)?;
             templates[code].steps.iter().try_for_each(|step| self.load(step.column))?;
         }
         let steps = templates.iter().map(|template| self.loaded_steps(template)).collect::<Result<Vec<_>, _>>()?;
@@ -116,14 +116,14 @@ impl OpenPage<'_> {
         for (&row, &timestamp) in selection.rows().iter().zip(selection.timestamps()) {
             cursor.seek(row);
             let code = self.code(row);
-            let Template { text, tail, .. } = &templates[code];
+            let Template { text, trailer, .. } = &templates[code];
             let written = out.write_growing(bytes_max, |out| {
                 for step in &steps[code] {
                     out.put_first(step.len, step.text)?;
                     let position = step.sparse.map_or(row, |column| cursor.position(column));
                     step.values.write(position as usize, timestamp, head, out)?;
                 }
-                out.put(text, tail.start, tail.end)
+                out.put(text, trailer.start, trailer.end)
             });
             written.and_then(|()| end_line(out)).ok_or(MALFORMED)?;
         }

@@ -21,7 +21,7 @@ pub(super) struct Template {
     pub(super) text: Vec<u8>,
     pub(super) steps: Vec<Step>,
     /// The text after the last value.
-    pub(super) tail: Range<usize>,
+    pub(super) trailer: Range<usize>,
 }
 
 impl Template {
@@ -66,13 +66,13 @@ impl Template {
             text.extend_from_slice(suffix.of(bytes));
         }
         text.extend_from_slice(after);
-        let tail = start..text.len();
+        let trailer = start..text.len();
         text.resize(text.len() + SHORT, 0);
-        Self { text, steps, tail }
+        Self { text, steps, trailer }
     }
 
-    /// Returns the range of the text before step `at`, or of the tail if `at` is past the last step.
+    /// Returns the range of the text before step `at`, or of the trailer if `at` is past the last step.
     pub(super) fn before(&self, at: usize) -> Range<usize> {
-        self.steps.get(at).map_or(&self.tail, |step| &step.before).clone()
+        self.steps.get(at).map_or(&self.trailer, |step| &step.before).clone()
     }
 }

@@ -58,21 +58,21 @@ struct Branch {
 }
 
 impl FormatTree {
-    /// Adds a format: each slot with the text before it, and the `tail` after the last. Earlier formats are tried first.
-    pub(super) fn add(&mut self, number: usize, slots: &[(&[u8], Varying)], tail: &[u8]) {
-        let [(text, slot), further @ ..] = slots else { return self.ends.push((tail.into(), number)) };
+    /// Adds a format: each slot with the text before it, and the `trailer` after the last. Earlier ones are tried first.
+    pub(super) fn add(&mut self, number: usize, slots: &[(&[u8], Varying)], trailer: &[u8]) {
+        let [(text, slot), further @ ..] = slots else { return self.ends.push((trailer.into(), number)) };
         let known = self.branches.iter().position(|branch| branch.text.bytes() == *text && branch.slot == *slot);
         let at = known.unwrap_or_else(|| {
             self.branches.push(Branch { text: Literal::new(text), slot: *slot, rest: Self::default() });
             self.branches.len() - 1
         });
-        self.branches[at].rest.add(number, further, tail);
+        self.branches[at].rest.add(number, further, trailer);
     }
 
     /// Returns the number of the format that `line` has from `at` on, and appends its values to `found`.
     pub(super) fn find(&self, line: &[u8], at: usize, found: &mut Vec<Found>) -> Option<usize> {
         let rest = &line[at..];
-        if let Some(&(_, number)) = self.ends.iter().find(|(tail, _)| **tail == *rest) {
+        if let Some(&(_, number)) = self.ends.iter().find(|(trailer, _)| **trailer == *rest) {
             return Some(number);
         }
         for branch in self.branches.iter().filter(|branch| branch.text.begins(rest)) {

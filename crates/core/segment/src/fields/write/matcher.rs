@@ -13,7 +13,7 @@ const PREFIX_BYTES: usize = size_of::<u128>();
 pub(super) struct Matcher {
     steps: Vec<Step>,
     /// The text after the last value.
-    tail: Box<[u8]>,
+    trailer: Box<[u8]>,
 }
 
 /// The text before a value, and the value's ending.
@@ -36,7 +36,7 @@ impl Matcher {
     pub(super) fn new(shape: &Shape<'_>) -> Self {
         let slots = shape.slots.iter().enumerate();
         let steps = slots.map(|(at, slot)| Step { text: Literal::new(shape.before(at)), ending: slot.ending });
-        Self { steps: steps.collect(), tail: shape.after().into() }
+        Self { steps: steps.collect(), trailer: shape.after().into() }
     }
 
     /// Returns whether `line` has the shape. If so, appends the ranges of its values, shifted by `offset`, to `values`.
@@ -68,8 +68,8 @@ impl Matcher {
             at = step.ending.find(line, start)?;
             *value = (start as u32 + offset, at as u32 + offset);
         }
-        // Most tails have a few bytes, which is too short to pay for a call to `memcmp`.
-        line[at..].iter().eq(&self.tail).then_some(())
+        // Most trailers have a few bytes, which is too short to pay for a call to `memcmp`.
+        line[at..].iter().eq(&self.trailer).then_some(())
     }
 }
 
