@@ -1,16 +1,20 @@
 //! Regular expressions of Go's dialect (RE2), compiled with the `regex` crate.
 //!
 //! The dialects differ subtly. In Go, `\d`, `\w`, `\s` and `\b` are ASCII only, `[a&&b]` and `\<` have another meaning,
-//! and a stray `{` is literal. [`translate`] rewrites a Go pattern to an equivalent one and rejects the patterns that
-//! Go rejects.
+//! and a stray `{` is literal. [`translate`] rewrites a Go pattern to an equivalent one, and reports mistakes in Go's
+//! words. The example `compare_with_go` checks it against Go itself.
 
 mod class;
+mod escape;
+mod group;
+
+use std::collections::HashSet;
 
 use regex::{Regex, RegexBuilder};
 use regex_syntax::hir::Hir;
 use skald_job::Reservation;
 
-use class::{NAME_END, perl_class, push_literal};
+use class::{NAME_END, push_literal};
 
 /// Size limit of a compiled program, so that hostile patterns fail instead of exhausting memory.
 pub(crate) const COMPILED_BYTES_MAX: usize = 10 << 20;
@@ -26,21 +30,29 @@ const FOLDED_CLASSES_MAX: usize = 50;
 const TREE_BYTES: usize = 128;
 const WIDE_CLASS_BYTES: usize = 16 << 10;
 
-/// Compiles an unanchored pattern from the configuration. Users' patterns need [`crate::regexp`].
-///
-/// # Errors
-/// The pattern is invalid or too large.
-pub fn compile_text(pattern: &str) -> Result<Regex, String> {
-    let translated = translate(pattern)?;
-    RegexBuilder::new(&translated).size_limit(COMPILED_BYTES_MAX).build().map_err(|error| match error {
-        regex::Error::CompiledTooBig(_) => too_large(pattern),
-        error => syntax_error(pattern, &error.to_string()),
-    })
+/// A pattern in the dialect of the `regex` crate.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Translation {
+    /// The pattern. The crate needs distinct names of groups that begin with no digit, so a repeated name is left out,
+    /// and `1st` becomes `_1st`.
+    pub text: String,
+    /// The number and the original name of each named group.
+    pub names: Vec<(usize, String)>,
+}
+
+impl Translation {
+    /// Compiles the translation of `pattern` for texts.
+    pub(crate) fn compile(&self, pattern: &str) -> Result<Regex, String> {
+        RegexBuilder::new(&self.text).size_limit(COMPILED_BYTES_MAX).build().map_err(|error| match error {
+            regex::Error::CompiledTooBig(_) => too_large(pattern),
+            error => syntax_error(pattern, &error.to_string()),
+        })
+    }
 }
 
 /// Parses a pattern into its high-level syntax tree. Returns `None` if it is invalid.
 pub fn tree(pattern: &str) -> Option<Hir> {
-    parse(pattern, &translate(pattern).ok()?).ok()
+    parse(pattern, &translate(pattern).ok()?.text).ok()
 }
 
 /// Parses the `translated` form of `pattern`.
@@ -81,15 +93,16 @@ fn syntax_error(pattern: &str, message: &str) -> String {
 ///
 /// # Errors
 /// The pattern has a construct that Go rejects.
-pub fn translate(pattern: &str) -> Result<String, String> {
+pub fn translate(pattern: &str) -> Result<Translation, String> {
     let chars: Vec<char> = pattern.chars().collect();
     let last_name_end = chars.windows(2).rposition(|pair| pair == NAME_END).unwrap_or(0);
     let out = String::with_capacity(pattern.len() + 16);
-    let mut scanner = Scanner { pattern, chars, last_name_end, at: 0, out };
+    let mut scanner = Scanner { pattern, chars, last_name_end, out, ..Scanner::default() };
     scanner.run()?;
-    Ok(scanner.out)
+    Ok(Translation { text: scanner.out, names: scanner.names })
 }
 
+#[derive(Default)]
 struct Scanner<'a> {
     pattern: &'a str,
     chars: Vec<char>,
@@ -97,6 +110,26 @@ struct Scanner<'a> {
     last_name_end: usize,
     at: usize,
     out: String,
+    /// The end of `out`, to which a repetition operator applies.
+    operand: Operand,
+    /// Flags that are written before the next operand. In Go, the `*` of `a(?i)*` repeats the `a`.
+    pending_flags: String,
+    /// The flag `U`. It is applied here, because it also affects a repetition that overtakes pending flags.
+    is_ungreedy: bool,
+    /// The flag `U` outside of each open group.
+    open_groups: Vec<bool>,
+    /// Number of capturing groups so far.
+    groups: usize,
+    names: Vec<(usize, String)>,
+    written_names: HashSet<String>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Operand {
+    #[default]
+    Missing,
+    Plain,
+    Repeated,
 }
 
 impl Scanner<'_> {
@@ -107,8 +140,11 @@ impl Scanner<'_> {
 
     /// Returns an error that quotes the characters `from..to`.
     fn error_at<T>(&self, reason: &str, from: usize, to: usize) -> Result<T, String> {
-        let shown: String = self.chars[from..to.min(self.chars.len())].iter().collect();
-        Err(format!("error parsing regexp: {reason}: `{shown}`"))
+        Err(format!("error parsing regexp: {reason}: `{}`", self.text(from, to)))
+    }
+
+    fn text(&self, from: usize, to: usize) -> String {
+        self.chars[from..to.min(self.chars.len())].iter().collect()
     }
 
     fn peek(&self, ahead: usize) -> Option<char> {
@@ -118,73 +154,75 @@ impl Scanner<'_> {
     fn run(&mut self) -> Result<(), String> {
         // Start of the previous piece if it is a repetition operator, which cannot be repeated again.
         let mut repeated: Option<usize> = None;
-        // True while there is no preceding operand to repeat.
-        let mut no_operand = true;
-        let mut depth = 0usize;
         while let Some(c) = self.peek(0) {
             let start = self.at;
-            let mut repeats = false;
-            let opens = c == '(' || c == '|';
-            match c {
-                '\\' => self.escape()?,
-                '[' => self.class()?,
-                '(' => {
-                    // Bare flags such as `(?i)` do not open a group.
-                    depth += usize::from(self.group()?);
-                }
-                ')' => {
-                    let Some(outer) = depth.checked_sub(1) else { return self.error("unexpected )") };
-                    depth = outer;
-                    self.copy(1);
-                }
-                '*' | '+' | '?' => {
-                    self.check_repetition(no_operand, repeated, 1)?;
-                    self.repetition_end(1);
-                    repeats = true;
-                }
-                '{' => match self.counted()? {
-                    Some(len) => {
-                        self.check_repetition(no_operand, repeated, len)?;
-                        self.repetition_end(len);
-                        repeats = true;
-                    }
-                    None => {
-                        self.out.push_str("\\{");
+            let operator_len = match c {
+                '*' | '+' | '?' => Some(1),
+                '{' => self.counted()?,
+                _ => None,
+            };
+            match operator_len {
+                Some(len) => self.repetition(len, repeated)?,
+                None => self.piece(c)?,
+            }
+            repeated = operator_len.map(|_| start);
+        }
+        if self.open_groups.is_empty() { Ok(()) } else { self.error("missing closing )") }
+    }
+
+    /// Translates anything but a repetition operator. `c` is at the cursor.
+    fn piece(&mut self, c: char) -> Result<(), String> {
+        match c {
+            '\\' if self.peek(1) == Some('Q') => self.quoted(),
+            '(' => self.open_group()?,
+            ')' => self.close_group()?,
+            '|' => {
+                self.begin(Operand::Missing);
+                self.copy(1);
+            }
+            _ => {
+                self.begin(Operand::Plain);
+                match c {
+                    '\\' => self.escape()?,
+                    '[' => self.class()?,
+                    '{' | '}' => {
+                        push_literal(&mut self.out, c);
                         self.at += 1;
                     }
-                },
-                '}' => {
-                    self.out.push_str("\\}");
-                    self.at += 1;
-                }
-                // An unmatched `]` is literal in both dialects, as are spaces and `#`.
-                c => {
-                    self.out.push(c);
-                    self.at += 1;
+                    // An unmatched `]` is literal in both dialects, as are spaces and `#`.
+                    _ => self.copy(1),
                 }
             }
-            repeated = repeats.then_some(start);
-            no_operand = opens;
         }
-        if depth > 0 { self.error("missing closing )") } else { Ok(()) }
+        Ok(())
     }
 
-    /// Checks that the repetition operator of `len` characters at the cursor has an operand.
-    fn check_repetition(&self, no_operand: bool, repeated: Option<usize>, len: usize) -> Result<(), String> {
-        let end = self.at + len + usize::from(self.peek(len) == Some('?'));
-        match repeated {
-            Some(start) => self.error_at("invalid nested repetition operator", start, end),
-            None if no_operand => self.error_at("missing argument to repetition operator", self.at, end),
-            None => Ok(()),
-        }
+    /// Prepares for a piece that leaves `operand` at the end of the output.
+    fn begin(&mut self, operand: Operand) {
+        self.out.push_str(&self.pending_flags);
+        self.pending_flags.clear();
+        self.operand = operand;
     }
 
-    /// Copies a repetition of `len` characters and the `?` that makes it lazy.
-    fn repetition_end(&mut self, len: usize) {
-        self.copy(len);
-        if self.peek(0) == Some('?') {
-            self.copy(1);
+    /// Translates the repetition operator of `len` characters at the cursor, and the `?` that makes it lazy.
+    fn repetition(&mut self, len: usize, repeated: Option<usize>) -> Result<(), String> {
+        let is_marked = self.peek(len) == Some('?');
+        let end = self.at + len + usize::from(is_marked);
+        if let Some(start) = repeated {
+            return self.error_at("invalid nested repetition operator", start, end);
         }
+        match self.operand {
+            Operand::Missing => return self.error_at("missing argument to repetition operator", self.at, end),
+            // The `?` of `a*(?i)?` must not make the `*` lazy.
+            Operand::Repeated if self.peek(0) == Some('?') => self.out.push_str("{0,1}"),
+            Operand::Plain | Operand::Repeated => self.copy(len),
+        }
+        if is_marked != self.is_ungreedy {
+            self.out.push('?');
+        }
+        self.at = end;
+        self.operand = Operand::Repeated;
+        Ok(())
     }
 
     fn copy(&mut self, len: usize) {
@@ -202,7 +240,8 @@ impl Scanner<'_> {
             return Ok(None);
         }
         let (low, high) = body.split_once(',').map_or((body.as_str(), None), |(low, high)| (low, Some(high)));
-        let digits = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
+        // A number has no leading zeros.
+        let digits = |text: &str| text == "0" || text.starts_with(|c| matches!(c, '1'..='9')) && !text.contains(',');
         if !digits(low) || high.is_some_and(|high| !high.is_empty() && !digits(high)) {
             return Ok(None);
         }
@@ -212,123 +251,6 @@ impl Scanner<'_> {
             (low, _) => low.is_some(),
         };
         if valid { Ok(Some(len + 1)) } else { self.error_at("invalid repeat count", self.at, self.at + len + 1) }
-    }
-
-    /// Copies the opening of a group. Returns false for bare flags, which do not open one.
-    fn group(&mut self) -> Result<bool, String> {
-        if self.peek(1) != Some('?') {
-            self.copy(1);
-            return Ok(true);
-        }
-        let named = match (self.peek(2), self.peek(3)) {
-            (Some('P'), Some('<')) if self.peek(4).is_some() => Some(4),
-            (Some('<'), Some(_)) => Some(3),
-            _ => None,
-        };
-        if let Some(start) = named {
-            let name: String = self.chars[self.at + start..].iter().take_while(|c| **c != '>').collect();
-            let end = self.at + start + name.chars().count();
-            let valid = !name.is_empty() && name.chars().all(|c| c == '_' || c.is_ascii_alphanumeric());
-            if !valid || end == self.chars.len() {
-                return self.error_at("invalid named capture", self.at, end + 1);
-            }
-            if name.starts_with(|c: char| c.is_ascii_digit()) {
-                return self.error("named capture that starts with a digit is not supported");
-            }
-            self.copy(start + name.chars().count() + 1);
-            return Ok(true);
-        }
-        // Flags or a plain group: `(?i)`, `(?is-m:`, `(?:`. Extended mode does not exist in Go.
-        let flags: String = self.chars[self.at + 2..].iter().take_while(|c| **c != ':' && **c != ')').collect();
-        if let Some(odd) = flags.chars().position(|c| !"imsU-".contains(c)) {
-            return self.error_at("invalid or unsupported Perl syntax", self.at, self.at + 3 + odd);
-        }
-        let len = 2 + flags.len();
-        let Some(end) = self.peek(len) else {
-            return self.error_at("invalid or unsupported Perl syntax", self.at, self.at + len);
-        };
-        self.copy(len + 1);
-        Ok(end == ':')
-    }
-
-    fn escape(&mut self) -> Result<(), String> {
-        let Some(c) = self.peek(1) else { return self.error_at("trailing backslash at end of expression", 0, 0) };
-        match c {
-            'Q' => {
-                let rest = &self.chars[self.at + 2..];
-                let end = rest.windows(2).position(|pair| pair == ['\\', 'E']);
-                let body: String = rest[..end.unwrap_or(rest.len())].iter().collect();
-                self.out.push_str(&regex_syntax::escape(&body));
-                self.at += 2 + end.map_or(rest.len(), |end| end + 2);
-                return Ok(());
-            }
-            'b' | 'B' => self.out.push_str(if c == 'b' { "(?-u:\\b)" } else { "(?-u:\\B)" }),
-            'd' | 'D' | 's' | 'S' | 'w' | 'W' => self.out.push_str(&format!("[{}]", perl_class(c))),
-            'A' | 'z' => self.out.extend(['\\', c]),
-            _ => return self.character_escape(c),
-        }
-        self.at += 2;
-        Ok(())
-    }
-
-    /// Translates an escape that is the same inside and outside of classes. `c` follows the backslash.
-    fn character_escape(&mut self, c: char) -> Result<(), String> {
-        match c {
-            'a' | 'f' | 't' | 'n' | 'r' | 'v' => self.copy(2),
-            'x' => return self.hex(),
-            'p' | 'P' => return self.property(),
-            '0'..='7' => return self.octal(),
-            c if c.is_ascii_punctuation() => {
-                push_literal(&mut self.out, c);
-                self.at += 2;
-            }
-            _ => return self.error_at("invalid escape sequence", self.at, self.at + 2),
-        }
-        Ok(())
-    }
-
-    /// `\x41`, `\x{1F600}`
-    fn hex(&mut self) -> Result<(), String> {
-        let rest = &self.chars[self.at + 2..];
-        let digits = |from: usize| rest[from.min(rest.len())..].iter().take_while(|c| c.is_ascii_hexdigit()).count();
-        let (len, valid) = match rest.first() {
-            Some('{') => (digits(1) + 2, digits(1) > 0 && rest.get(digits(1) + 1) == Some(&'}')),
-            _ => (2, digits(0) >= 2),
-        };
-        if !valid {
-            return self.error_at("invalid escape sequence", self.at, self.at + 2 + len);
-        }
-        self.copy(2 + len);
-        Ok(())
-    }
-
-    /// `\pL`, `\p{Greek}`
-    fn property(&mut self) -> Result<(), String> {
-        let rest = &self.chars[self.at + 2..];
-        let name_len = match rest.first() {
-            Some('{') => rest.iter().take_while(|c| **c != '}').count() + 1,
-            _ => 1,
-        };
-        let end = (self.at + 2 + name_len).min(self.chars.len());
-        let text: String = self.chars[self.at..end].iter().collect();
-        if regex_syntax::parse(&text).is_err() {
-            return self.error_at("invalid character class range", self.at, end);
-        }
-        self.copy(end - self.at);
-        Ok(())
-    }
-
-    /// Translates an octal escape (`\123`). It needs two digits or a leading zero, since `\1` would be a backreference.
-    fn octal(&mut self) -> Result<(), String> {
-        let digits: String =
-            self.chars[self.at + 1..].iter().take(3).take_while(|c| ('0'..='7').contains(*c)).collect();
-        if !digits.starts_with('0') && digits.len() < 2 {
-            return self.error_at("invalid escape sequence", self.at, self.at + 1 + digits.len());
-        }
-        let code = u32::from_str_radix(&digits, 8).unwrap_or_default();
-        self.out.push_str(&format!("\\x{{{code:x}}}"));
-        self.at += 1 + digits.len();
-        Ok(())
     }
 }
 

@@ -12,19 +12,21 @@ mod size;
 mod stepwise;
 #[cfg(test)]
 mod tests;
+mod text_regex;
 
 use std::{fmt, sync::Arc};
 
 use regex_automata::{Input, PatternID, meta, nfa::thompson::WhichCaptures, util::pool::Pool};
 use skald_job::Reservation;
 
-use crate::regex_dialect::{COMPILED_BYTES_MAX, parse, too_large, translate};
+use crate::regex_dialect::{COMPILED_BYTES_MAX, Translation, parse, too_large, translate};
 
 pub use groups::Groups;
 pub use matches::{Matches, NotLinear};
-pub use replacement::Replacement;
+pub use replacement::{Replacement, backslash_mistake};
 pub use size::size;
 use stepwise::Stepwise;
+pub use text_regex::TextRegex;
 
 /// Maximum operations of a search that cannot be interrupted: about a tenth of a second.
 const UNINTERRUPTED_MAX: usize = 16 << 20;
@@ -41,7 +43,7 @@ pub struct Regex(Arc<Compiled>);
 
 struct Compiled {
     pattern: String,
-    translated: String,
+    translated: Translation,
     captures: WhichCaptures,
     library: meta::Regex,
     weight: usize,
@@ -86,11 +88,13 @@ impl Regex {
     /// The pattern is invalid or too large.
     pub fn anchored(pattern: &str, dot_matches_newline: bool) -> Result<Self, String> {
         let flags = if dot_matches_newline { "(?s)" } else { "" };
-        Self::compile(pattern, format!("{flags}^(?:{})$", translate(pattern)?), WhichCaptures::Implicit)
+        let mut translated = translate(pattern)?;
+        translated.text = format!("{flags}^(?:{})$", translated.text);
+        Self::compile(pattern, translated, WhichCaptures::Implicit)
     }
 
-    fn compile(pattern: &str, translated: String, captures: WhichCaptures) -> Result<Self, String> {
-        let tree = parse(pattern, &translated)?;
+    fn compile(pattern: &str, translated: Translation, captures: WhichCaptures) -> Result<Self, String> {
+        let tree = parse(pattern, &translated.text)?;
         let groups = if matches!(captures, WhichCaptures::All) { tree.properties().explicit_captures_len() } else { 0 };
         let group_tables_bytes = size::group_tables_bytes(&tree, groups);
         if group_tables_bytes > GROUP_TABLES_BYTES_MAX {
@@ -139,7 +143,7 @@ impl Regex {
         is_found.then_some(groups)
     }
 
-    /// Returns the names of the groups in index order. Group 0 is the whole match.
+    /// Returns the names of the groups in index order, as [`Translation::text`] has them. Group 0 is the whole match.
     pub fn group_names(&self) -> impl Iterator<Item = Option<&str>> {
         self.0.library.group_info().pattern_names(PatternID::ZERO)
     }
@@ -148,8 +152,11 @@ impl Regex {
         self.0.library.group_info().group_len(PatternID::ZERO)
     }
 
-    fn group_named(&self, name: &str) -> Option<usize> {
-        self.0.library.group_info().to_index(PatternID::ZERO, name)
+    /// Returns the first name that two groups share.
+    pub fn repeated_name(&self) -> Option<&str> {
+        let written: Vec<Option<&str>> = self.group_names().collect();
+        let repeated = self.0.translated.names.iter().find(|(group, _)| written.get(*group) == Some(&None));
+        repeated.map(|(_, name)| name.as_str())
     }
 
     /// Returns the worst cost of searching `bytes`, if the library may do it.
@@ -188,7 +195,7 @@ impl Regex {
         let Compiled { pattern, translated, captures, caches, .. } = &*self.0;
         let mut caches = caches.get();
         let engines = caches.stepwise.get_or_insert_with(|| {
-            let tree = parse(pattern, translated).expect("the pattern has been parsed before");
+            let tree = parse(pattern, &translated.text).expect("the pattern has been parsed before");
             Box::new(Stepwise::new(&tree, *captures))
         });
         search(engines)

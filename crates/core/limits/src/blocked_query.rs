@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use regex::Regex;
 use serde::{Deserialize, Serialize};
+use skald_go_compat::regexp::TextRegex;
 
 /// Each rule refuses the queries that meet all of its conditions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +35,7 @@ impl BlockedQuery {
         if let Some(unknown) = self.types().find(|listed| !["metric", "filter", "limited"].contains(listed)) {
             return Some(format!("blocked_queries has the type '{unknown}', expected metric, filter or limited"));
         }
-        let error = self.regex.then(|| Regex::new(&self.pattern))?.err()?;
+        let error = self.regex.then(|| TextRegex::of_either_dialect(&self.pattern))?.err()?;
         Some(format!("blocked_queries has a pattern that is no regular expression: {error}"))
     }
 
@@ -45,7 +45,7 @@ impl BlockedQuery {
 
     fn matches(&self, query: &str) -> bool {
         if self.regex {
-            return Regex::new(&self.pattern).is_ok_and(|regex| regex.is_match(query));
+            return TextRegex::of_either_dialect(&self.pattern).is_ok_and(|regex| regex.is_match(query));
         }
         self.pattern.is_empty() || without_space(&self.pattern).eq(without_space(query))
     }

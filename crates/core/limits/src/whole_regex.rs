@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use regex::Regex;
 use serde::{Deserialize, Serialize, de};
+use skald_go_compat::regexp::TextRegex;
 
 /// A regular expression that must match a whole text.
 #[derive(Clone, Debug)]
 pub struct WholeRegex {
     text: String,
-    compiled: Regex,
+    compiled: TextRegex,
 }
 
 impl WholeRegex {
@@ -17,10 +17,8 @@ impl WholeRegex {
     ///
     /// # Errors
     /// When `text` is not a valid regular expression.
-    pub fn new(text: &str) -> Result<Self, regex::Error> {
-        // Compile it alone first: `a)|(b` would be valid inside the parentheses.
-        Regex::new(text)?;
-        Ok(Self { text: text.to_owned(), compiled: Regex::new(&format!("^(?s:{text})$"))? })
+    pub fn new(text: &str) -> Result<Self, String> {
+        Ok(Self { text: text.to_owned(), compiled: TextRegex::of_either_dialect(text)?.anchored()? })
     }
 
     /// Whether it matches all of `text`.
@@ -32,11 +30,7 @@ impl WholeRegex {
     /// Returns `None` if `text` does not match.
     pub fn expand<const N: usize>(&self, text: &str, templates: [&str; N]) -> Option<[String; N]> {
         let groups = self.compiled.captures(text)?;
-        Some(templates.map(|template| {
-            let mut expanded = String::new();
-            groups.expand(template, &mut expanded);
-            expanded
-        }))
+        Some(templates.map(|template| self.compiled.expand(&groups, text, template)))
     }
 }
 
@@ -62,5 +56,24 @@ impl<'de> Deserialize<'de> for WholeRegex {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         Self::new(&text).map_err(|error| de::Error::custom(format!("'{text}' is no regular expression: {error}")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_forms_of_go_are_accepted() {
+        for (pattern, text, expect) in [
+            (r"\Qa.b\E-(?P<n>\d)", "a.b-1", Some("1")),
+            (r"\Qa.b\E-(?P<n>\d)", "a.b-12", None),
+            (r"a(?P<n>\p{^L})|b(?P<n>.){", "b2{", Some("2")),
+            (r"(?P<n>\w+)", "größe", Some("größe")),
+        ] {
+            let expanded = WholeRegex::new(pattern).unwrap().expand(text, ["${n}"]);
+            assert_eq!(expanded.as_ref().map(|[text]| text.as_str()), expect, "{pattern}");
+        }
+        assert!(WholeRegex::new("a)|(b").is_err());
     }
 }

@@ -11,6 +11,13 @@ const NAMED: [&str; 14] = [
 /// Terminator of a named class such as `[:alpha:]`.
 pub(super) const NAME_END: [char; 2] = [':', ']'];
 
+/// A class without characters.
+pub(super) const NOTHING: &str = "[a&&b]";
+
+/// The code points on either side of the surrogates, which Go accepts in a pattern but no text has.
+const BEFORE_SURROGATES: u32 = 0xd7ff;
+const AFTER_SURROGATES: u32 = 0xe000;
+
 impl Scanner<'_> {
     /// Translates a class from its opening bracket to its closing bracket.
     pub(super) fn class(&mut self) -> Result<(), String> {
@@ -19,88 +26,116 @@ impl Scanner<'_> {
         if self.peek(0) == Some('^') {
             self.copy(1);
         }
-        let mut first = true;
-        loop {
-            let Some(c) = self.peek(0) else {
-                return self.error_at("missing closing ]", start, self.chars.len());
-            };
-            match c {
-                ']' if !first => {
-                    self.copy(1);
-                    return Ok(());
-                }
+        let first = self.at;
+        while self.at == first || self.peek(0) != Some(']') {
+            match (self.peek(0), self.peek(1)) {
                 // No named class can start after the last `:]`.
-                '[' if self.peek(1) == Some(':') && self.at + 2 <= self.last_name_end => {
-                    let name = &self.chars[self.at + 2..];
-                    let end = name.windows(2).position(|pair| pair == NAME_END).unwrap_or(name.len());
-                    let name: String = name[..end].iter().collect();
-                    if !NAMED.contains(&name.trim_start_matches('^')) {
-                        return self.error_at("invalid character class range", self.at, self.at + end + 4);
-                    }
-                    self.copy(end + 4);
-                }
-                '\\' => self.class_escape()?,
-                '-' if !self.range_follows(first) => {
-                    self.out.push_str("\\-");
-                    self.at += 1;
-                }
-                '-' => {
-                    if let (Some(low), Some(high)) = (self.chars.get(self.at - 1), self.peek(1))
-                        && low > &high
-                        && high != '\\'
-                        && self.chars.get(self.at.saturating_sub(2)) != Some(&'\\')
-                    {
-                        return self.error_at("invalid character class range", self.at - 1, self.at + 2);
-                    }
-                    self.copy(1);
-                    // The upper end of the range, which may itself be a dash.
-                    if self.peek(0) != Some('\\') {
-                        self.literal();
-                    }
-                }
-                _ => self.literal(),
+                (Some('['), Some(':')) if self.at + 2 <= self.last_name_end => self.named_class()?,
+                (Some('\\'), Some('p' | 'P')) => self.property()?,
+                (Some('\\'), Some(c @ ('d' | 'D' | 's' | 'S' | 'w' | 'W'))) => self.perl_class(c),
+                _ => self.range(start)?,
             }
-            first = false;
+        }
+        self.copy(1);
+        Ok(())
+    }
+
+    fn named_class(&mut self) -> Result<(), String> {
+        let rest = &self.chars[self.at + 2..];
+        let len = rest.windows(2).position(|pair| pair == NAME_END).unwrap_or(rest.len());
+        let name: String = rest[..len].iter().collect();
+        if !NAMED.contains(&name.strip_prefix('^').unwrap_or(&name)) {
+            return self.error_at("invalid character class range", self.at, self.at + len + 4);
+        }
+        self.copy(len + 4);
+        Ok(())
+    }
+
+    /// Translates a character or a range, in the class that begins at `class_start`.
+    fn range(&mut self, class_start: usize) -> Result<(), String> {
+        let start = self.at;
+        let low = self.class_character(class_start)?;
+        let mut high = low;
+        if self.is_range_dash() {
+            self.at += 1;
+            high = self.class_character(class_start)?;
+        }
+        if high < low {
+            return self.error_at("invalid character class range", start, self.at);
+        }
+        push_range(&mut self.out, low, high);
+        Ok(())
+    }
+
+    /// Returns whether the cursor is at a dash between the two ends of a range. Go rejects the dash in `[a-\d]`, but
+    /// stored rules and delete requests may have it.
+    fn is_range_dash(&self) -> bool {
+        let precedes_class = self.peek(1) == Some('\\') && self.peek(2).is_some_and(|c| "dDsSwWpP".contains(c));
+        self.peek(0) == Some('-') && self.peek(1).is_some_and(|c| c != ']') && !precedes_class
+    }
+
+    fn class_character(&mut self, class_start: usize) -> Result<u32, String> {
+        match self.peek(0) {
+            None => self.error_at("missing closing ]", class_start, self.chars.len()),
+            Some('\\') => self.escaped_character(),
+            Some(c) => {
+                self.at += 1;
+                Ok(c.into())
+            }
         }
     }
 
-    fn literal(&mut self) {
-        push_literal(&mut self.out, self.chars[self.at]);
-        self.at += 1;
-    }
-
-    /// Returns whether the dash at the cursor joins the two ends of a range.
-    fn range_follows(&self, first: bool) -> bool {
-        let before_is_class = self.at >= 2
-            && self.chars[self.at - 2] == '\\'
-            && "dDsSwW".contains(self.chars[self.at - 1])
-            && !(self.at >= 3 && self.chars[self.at - 3] == '\\');
-        let after = self.peek(1);
-        let after_is_class = after == Some('\\') && self.peek(2).is_some_and(|c| "dDsSwWpP".contains(c));
-        !first && !before_is_class && !after_is_class && after.is_some_and(|c| c != ']')
-    }
-
-    fn class_escape(&mut self) -> Result<(), String> {
-        let Some(c) = self.peek(1) else { return self.error_at("trailing backslash at end of expression", 0, 0) };
-        match c {
-            'd' | 's' | 'w' => self.out.push_str(perl_class(c)),
-            'D' | 'S' | 'W' => self.out.push_str(&format!("[{}]", perl_class(c))),
-            _ => return self.character_escape(c),
-        }
+    /// Translates `\d` and its like, which are ASCII only. `c` follows the backslash.
+    pub(super) fn perl_class(&mut self, c: char) {
+        self.out.push_str(match c {
+            'd' => "[0-9]",
+            'D' => "[^0-9]",
+            's' => r"[\t\n\f\r ]",
+            'S' => r"[^\t\n\f\r ]",
+            'w' => "[0-9A-Za-z_]",
+            _ => "[^0-9A-Za-z_]",
+        });
         self.at += 2;
+    }
+
+    /// Translates `\pL`, `\p{Greek}` or `\p{^Greek}`.
+    pub(super) fn property(&mut self) -> Result<(), String> {
+        let rest = &self.chars[self.at + 2..];
+        let (name, len) = match rest {
+            ['{', braced @ ..] => match braced.iter().position(|&c| c == '}') {
+                Some(len) => (&braced[..len], len + 2),
+                None => return self.error_at("invalid character class range", self.at, self.chars.len()),
+            },
+            [_, ..] => (&rest[..1], 1),
+            [] => (rest, 0),
+        };
+        let (name, is_inverted) = name.strip_prefix(&['^']).map_or((name, false), |name| (name, true));
+        let is_negated = (self.peek(1) == Some('P')) != is_inverted;
+        let name: String = name.iter().filter(|c| !matches!(c, ' ' | '_' | '-')).collect();
+        let end = self.at + 2 + len;
+        let class = if name.eq_ignore_ascii_case("Cs") || name.eq_ignore_ascii_case("Surrogate") {
+            if is_negated { r"\p{Any}" } else { NOTHING }.to_owned()
+        } else {
+            format!(r"\{}{{{name}}}", if is_negated { 'P' } else { 'p' })
+        };
+        if name.contains('}') || regex_syntax::parse(&class).is_err() {
+            return self.error_at("invalid character class range", self.at, end);
+        }
+        self.out.push_str(&class);
+        self.at = end;
         Ok(())
     }
 }
 
-/// Returns the characters of a Perl class in Go. Negated classes begin with `^`.
-pub(super) fn perl_class(c: char) -> &'static str {
-    match c {
-        'd' => "0-9",
-        'D' => "^0-9",
-        's' => "\\t\\n\\f\\r ",
-        'S' => "^\\t\\n\\f\\r ",
-        'w' => "0-9A-Za-z_",
-        _ => "^0-9A-Za-z_",
+/// Appends the characters `low..=high` to a class.
+fn push_range(out: &mut String, low: u32, high: u32) {
+    let low = char::from_u32(low).or(char::from_u32(AFTER_SURROGATES));
+    let high = char::from_u32(high).or(char::from_u32(BEFORE_SURROGATES));
+    let Some((low, high)) = low.zip(high).filter(|(low, high)| low <= high) else { return out.push_str(NOTHING) };
+    push_literal(out, low);
+    if low < high {
+        out.push('-');
+        push_literal(out, high);
     }
 }
 

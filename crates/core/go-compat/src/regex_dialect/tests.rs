@@ -1,4 +1,5 @@
 use super::*;
+use crate::regexp::TextRegex;
 
 #[test]
 fn same_meaning_as_go() {
@@ -40,10 +41,10 @@ fn same_meaning_as_go() {
     for (pattern, text, expect) in cases {
         if *pattern == "[a--b]" {
             // The range from `a` to `-` is reversed, so it is rejected, as in Go.
-            assert!(compile_text(pattern).is_err());
+            assert!(TextRegex::new(pattern).is_err());
             continue;
         }
-        let regex = compile_text(pattern).unwrap_or_else(|e| panic!("{pattern}: {e}"));
+        let regex = TextRegex::new(pattern).unwrap_or_else(|e| panic!("{pattern}: {e}"));
         assert_eq!(regex.find(text).is_some(), *expect, "{pattern} on {text}");
     }
 }
@@ -83,6 +84,6 @@ fn errors_match_go() {
 #[test]
 fn rejects_the_same_patterns_as_go() {
     for pattern in ["(", "a**", "a{1001}", r"\1", "(?=a)", "(?P<a.b>x)", r"\Z", r"\C", "[a", "a\\", "(?x)a", r"\y"] {
-        assert!(compile_text(pattern).is_err(), "{pattern}");
+        assert!(TextRegex::new(pattern).is_err(), "{pattern}");
     }
 }

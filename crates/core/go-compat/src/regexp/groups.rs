@@ -21,9 +21,15 @@ impl Groups {
     /// Returns the bytes of group `index` in the text. The range is empty if the group took no part in the match.
     #[inline]
     pub fn range(&self, index: usize) -> Range<usize> {
+        self.get(index).unwrap_or(0..0)
+    }
+
+    /// Returns the bytes of group `index`, if it took part in the match.
+    #[inline]
+    pub(super) fn get(&self, index: usize) -> Option<Range<usize>> {
         match self.slots.get(2 * index..) {
-            Some([Some(start), Some(end), ..]) => start.get()..end.get(),
-            _ => 0..0,
+            Some([Some(start), Some(end), ..]) => Some(start.get()..end.get()),
+            _ => None,
         }
     }
 }

@@ -1,7 +1,6 @@
 use skald_job::{Limits, TooCostly, limited};
 
 use super::*;
-use crate::regex_dialect::compile_text;
 
 /// Under a limit, all searches are stepwise.
 const LIMITS: Limits = Limits { operations: 1 << 30, bytes: 1 << 30 };
@@ -43,7 +42,7 @@ fn all_engines_agree_with_the_regex_crate() {
     let mut random = Random(1);
     for case in 0..600 {
         let pattern = random.pattern(1 + case % 3);
-        let reference = compile_text(&pattern).unwrap();
+        let reference = TextRegex::new(&pattern).unwrap();
         let regex = Regex::with_groups(&pattern).unwrap();
         for len in 0..10 {
             let text: String = (0..len).map(|_| random.pick(&["a", "a", "b", "é", " ", "\n"])).collect();
@@ -80,4 +79,21 @@ fn patterns_that_are_costly_to_prepare_are_refused() {
         assert!(Regex::with_groups(&pattern).unwrap_err().contains("expression too large"), "{}", &pattern[..20]);
     }
     assert!(Regex::new(&"(a?)".repeat(2000)).is_ok(), "its groups need no table");
+}
+
+#[test]
+fn a_name_stands_for_the_first_of_its_groups_that_took_part() {
+    for (pattern, replacement, text, expect) in [
+        (r"job (?P<id>\d)|task-(?P<id>\d)", "<$id>", "job 7 task-8", "<7> <8>"),
+        ("(?P<a>x)(?P<a>y)", "${a}$2", "xy", "xy"),
+        ("(?P<1st>x)", "<${1st}${_1st}>", "x", "<x>"),
+    ] {
+        let regex = Regex::with_groups(pattern).unwrap();
+        assert_eq!(replace_all(&regex, text, replacement).unwrap(), expect, "{pattern}");
+        let regex = TextRegex::new(pattern).unwrap();
+        assert_eq!(
+            regex.replace_all(text, |groups: &regex::Captures<'_>| regex.expand(groups, text, replacement)),
+            expect
+        );
+    }
 }
