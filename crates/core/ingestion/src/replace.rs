@@ -16,8 +16,7 @@ mod tests;
 use std::borrow::Cow;
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use regex::Regex;
-use skald_go_compat::{regex_dialect, text::text};
+use skald_go_compat::{regex_dialect, regexp::TextRegex, text::text};
 use skald_limits::IngestionRule;
 use skald_model::Labels;
 
@@ -49,7 +48,7 @@ const LABEL_BYTES_MAX: usize = 512;
 /// The compiled settings of a `replace` rule.
 #[derive(Debug)]
 pub struct Replacer {
-    regex: Regex,
+    regex: TextRegex,
     is_anchored: bool,
     is_whole: bool,
     replacement: String,
@@ -105,7 +104,7 @@ impl Replacer {
         if let Some(mistake) = mistakes::in_pattern(pattern) {
             return Err(format!("regex {pattern:?}: {mistake} (rule '{}')", rule.name));
         }
-        let regex = regex_dialect::compile_text(pattern).map_err(|error| format!("regex '{pattern}': {error}"))?;
+        let regex = TextRegex::new(pattern).map_err(|error| format!("regex '{pattern}': {error}"))?;
         let tree = regex_dialect::tree(pattern);
         let Some(tree) = tree.filter(|tree| tree.properties().minimum_len().is_some_and(|len| len > 0)) else {
             return Err(format!("regex '{pattern}': it matches the empty text, so it would change every line"));

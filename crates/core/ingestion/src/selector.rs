@@ -28,7 +28,8 @@ enum FieldTest {
 
 impl Selector {
     pub(crate) fn compile(query: &str) -> Result<Self, String> {
-        let log = parse_log_selector_allow_empty(query).map_err(|error| error.to_string())?;
+        let mut log = parse_log_selector_allow_empty(query).map_err(|error| error.to_string())?;
+        log.anchor_patterns();
         let mut selector = Self { matchers: log.matchers, ..Self::default() };
         for stage in log.stages {
             match stage {
@@ -93,6 +94,9 @@ mod tests {
             (r#"{} |= "GET" |= "POST""#, false),
             (r#"{} |= "POST" or ip("10.0.0.0/8")"#, true),
             (r#"{} |> "GET <_>""#, true),
+            (r#"{} |> "/healthz <_>""#, false),
+            (r#"{} !> "/healthz <_>""#, true),
+            (r#"{} |> "/healthz <_>" or "<_>/healthz <_>""#, true),
             (r#"{} | user="bob" or user=~"a.*""#, true),
             (r#"{} | user="ann" and team!="""#, false),
         ] {

@@ -23,6 +23,13 @@ pub struct Place {
     pub count: usize,
 }
 
+impl Place {
+    /// Returns how many numbers the distributor has.
+    fn numbers(self) -> u64 {
+        NANOS_PER_MILLI / (self.count as u64).clamp(1, NANOS_PER_MILLI)
+    }
+}
+
 /// The numbers of one tenant in one distributor.
 #[derive(Debug)]
 pub struct Serials {
@@ -64,7 +71,10 @@ impl Serials {
         {
             return range;
         }
-        let first = self.next.unwrap_or(random.into());
+        let next = self.next.unwrap_or(random.into());
+        // Numbers that wrap round within a request would put its last documents first.
+        let wraps = next % place.numbers() + count as u64 > place.numbers();
+        let first = if wraps { next.next_multiple_of(place.numbers()) } else { next };
         self.next = Some(first + count as u64);
         SerialRange { body, first, place }
     }
@@ -78,7 +88,7 @@ impl Serials {
 impl SerialRange {
     /// Returns `timestamp` with the number of the request's document at `position`.
     pub fn stamp(self, position: usize, timestamp: Timestamp) -> Timestamp {
-        let part = NANOS_PER_MILLI / (self.place.count as u64).clamp(1, NANOS_PER_MILLI);
+        let part = self.place.numbers();
         let nanos = self.place.index as u64 * part + (self.first + position as u64) % part;
         timestamp.saturating_add(nanos.cast_signed())
     }
@@ -102,6 +112,12 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn the_documents_of_a_request_keep_their_order() {
+        let range = Serials::default().take(7, 50, Place::default(), 999_990);
+        assert!((0..50).map(|position| range.stamp(position, Timestamp(0))).is_sorted());
     }
 
     #[test]

@@ -10,7 +10,8 @@
 //! 3. `required`: the literals that a line must contain to match a filter.
 //! 4. `stage`: the compiled stages, one file each, working on a `row`. [`PatternFilter`] is the `|>` filter on its own,
 //!    and [`LineTest`] any line filter.
-//! 5. [`parse()`] and its variants: parsing plus validation of the stages.
+//! 5. [`parse()`] and its variants: parsing plus validation of the stages. [`anchoring`] has the meaning of `|>` where
+//!    it destroys lines.
 //! 6. `analysis`: facts about a query that storage can prune with, such as [`LineConditions`].
 //! 7. [`Pipeline`]: runs the stages over a batch of rows. [`FieldPlan`] and [`FieldQuery`] find the fields that a query
 //!    reads from lines stored as columns.
@@ -21,6 +22,7 @@
 //! [`ParseError`] and [`QueryError`] use Loki's messages, because clients match on them.
 
 mod analysis;
+pub mod anchoring;
 mod budget;
 pub mod demoted;
 mod entries;
@@ -64,3 +66,6 @@ pub use syntax::{
     ast::{Expr, LogExpr, MetricExpr},
     format_value, pretty,
 };
+
+/// Version of the meaning of queries. Raise it when a query gets another result, so that no cache mixes the two.
+pub const SEMANTICS_VERSION: u32 = 1;

@@ -30,9 +30,13 @@ impl LineRegex {
         Ok(Self::of(pattern, Regex::new(pattern)?))
     }
 
-    /// Like [`Self::new`], for use with [`Self::captures`].
+    /// Like [`Self::new`], for use with [`Self::captures`]. The groups become labels, so their names must differ.
     pub(crate) fn with_groups(pattern: &str) -> Result<Self, String> {
-        Ok(Self::of(pattern, Regex::with_groups(pattern)?))
+        let regex = Regex::with_groups(pattern)?;
+        if let Some(name) = regex.repeated_name() {
+            return Err(format!("duplicate extracted label name '{name}'"));
+        }
+        Ok(Self::of(pattern, regex))
     }
 
     fn of(pattern: &str, regex: Regex) -> Self {

@@ -21,7 +21,7 @@ pub(crate) fn plain_texts(pattern: &str) -> Option<Vec<String>> {
                 texts.push(String::new());
                 continue;
             }
-            '\\' => chars.next().filter(char::is_ascii_punctuation)?,
+            '\\' => chars.next().filter(|c| c.is_ascii() && !c.is_ascii_alphanumeric())?,
             // U+FFFD is no plain literal, because it also matches any invalid UTF-8 byte.
             c if META.contains(c) || c == REPLACEMENT => return None,
             c => c,
@@ -63,6 +63,7 @@ mod tests {
             ("(?:a|b)", Some(&["a", "b"])),
             ("a||b", Some(&["a", "", "b"])),
             (r"10\.0\.0\.1|x\|y", Some(&["10.0.0.1", "x|y"])),
+            (r"all\ now", Some(&["all now"])),
             ("a.b", None),
             ("(a)|(b)", None),
             ("(?i:a)", None),

@@ -57,6 +57,9 @@ pub struct Fields {
     listed_bytes: usize,
     /// The fields of shapes and metadata keys, by a hash of these and the names of the stream's labels.
     named: HashMap<u64, Option<shapes::Slots>>,
+    /// The metadata keys of the current page, and their hash.
+    metadata_keys: Vec<String>,
+    metadata_hash: u64,
     /// Hashes of the keys of the lines that were parsed.
     key_sets: HashSet<u64>,
     /// Lines of JSON that were searched in vain for the path of a field.

@@ -37,8 +37,7 @@ impl Grams {
 #[derive(Debug)]
 struct Compiled {
     filter: PatternFilter,
-    /// The literals before the first gap and after the last.
-    start: Vec<u8>,
+    /// The literal after the last gap.
     end: Vec<u8>,
     /// All texts around gaps, the longest first.
     literals: Vec<memmem::Finder<'static>>,
@@ -61,12 +60,11 @@ impl PatternSet {
     pub fn new(patterns: &[String]) -> Result<Self, String> {
         let compile = |pattern: &String| {
             let mut texts: Vec<&[u8]> = pattern.split("<_>").map(str::as_bytes).collect();
-            let [start, end] =
-                [texts.first(), texts.last()].map(|text| text.map_or_else(Vec::new, |text| text.to_vec()));
+            let end = texts.last().map_or_else(Vec::new, |text| text.to_vec());
             texts.retain(|text| !text.is_empty());
             texts.sort_by_key(|text| std::cmp::Reverse(text.len()));
             let literals = texts.iter().map(|text| memmem::Finder::new(text).into_owned()).collect();
-            Ok(Compiled { filter: PatternFilter::compile(pattern)?, start, end, literals, grams: Grams::of(texts) })
+            Ok(Compiled { filter: PatternFilter::compile(pattern)?, end, literals, grams: Grams::of(texts) })
         };
         Ok(Self { patterns: patterns.iter().map(compile).collect::<Result<_, String>>()?, searches: 0 })
     }
@@ -82,11 +80,10 @@ impl PatternSet {
 }
 
 impl Compiled {
-    /// False if the text before the first value of `outline`, or after its last, rules out the pattern.
-    fn fits_ends(&self, outline: &[u8]) -> bool {
+    /// False if the text after the last value of `outline` rules out the pattern.
+    fn fits_end(&self, outline: &[u8]) -> bool {
         let is_text = |byte: &&u8| **byte != VALUE;
-        outline.iter().take_while(is_text).zip(&self.start).all(|(a, b)| a == b)
-            && outline.iter().rev().take_while(is_text).zip(self.end.iter().rev()).all(|(a, b)| a == b)
+        outline.iter().rev().take_while(is_text).zip(self.end.iter().rev()).all(|(a, b)| a == b)
     }
 
     /// Returns the slots whose values may contain part of a literal, or `None` if no line of the shape has all
@@ -135,7 +132,7 @@ impl FieldReader for PatternSet {
         // A gap takes at least one byte.
         let mut compared: Vec<usize> = (0..shape.slots()).filter(|&slot| shape.may_be_empty(slot)).collect();
         let is_filled = compared.is_empty();
-        for pattern in self.patterns.iter().filter(|pattern| pattern.fits_ends(&outline)) {
+        for pattern in self.patterns.iter().filter(|pattern| pattern.fits_end(&outline)) {
             let finds_all = is_filled && pattern.filter.matches(&outline);
             if !finds_all {
                 compared.extend(pattern.touched(shape, &outline, &mut self.searches).unwrap_or_default());

@@ -42,7 +42,8 @@ pub struct Deletion {
 }
 
 impl Deletion {
-    /// Compiles a deletion of the rows of `query` in `from..=through`.
+    /// Compiles a deletion of the rows of `query` in `from..=through`. Its patterns are
+    /// [anchored](skald_logql::anchoring).
     ///
     /// # Errors
     /// When the query is invalid.
@@ -50,7 +51,8 @@ impl Deletion {
         let (matchers, pipeline) = match limited(cost::COMPILING, || parse_log_selector_allow_empty(query)) {
             Ok(Err(error)) if error.message.contains(TOO_LARGE) => (Vec::new(), Some(Err(TOO_LARGE_LIMIT))),
             Ok(log) => {
-                let log = log?;
+                let mut log = log?;
+                log.anchor_patterns();
                 let pipeline = if log.stages.is_empty() { None } else { Some(compile(&log, through)?) };
                 (log.matchers, pipeline)
             }
@@ -201,5 +203,33 @@ fn compile(log: &LogExpr, now: Timestamp) -> Result<Result<Pipeline, TooCostly>,
         Ok(Err(error)) if error.to_string().contains(TOO_LARGE) => Ok(Err(TOO_LARGE_LIMIT)),
         Ok(compiled) => compiled.map(Ok),
         Err(limit) => Ok(Err(limit)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_logql::anchoring::widened;
+    use skald_model::RowsBuilder;
+
+    use super::*;
+
+    #[test]
+    fn a_stored_pattern_begins_the_line_and_a_new_one_may_not() {
+        let mut rows = RowsBuilder::new();
+        for line in ["card 1", "my card 2", "other"] {
+            rows.push(&Labels::from_pairs([("app", "a")]), Timestamp(1), 0, line.as_bytes(), []);
+        }
+        let rows = rows.finish();
+        let (finds, spares) = (r#"{app="a"} |> "card <_>""#, r#"{app="a"} !> "card <_>""#);
+        for (query, expect) in [
+            (finds.to_owned(), [true, false, false]),
+            (spares.to_owned(), [false, true, true]),
+            (widened(finds), [true, true, false]),
+            (widened(spares), [false, false, true]),
+        ] {
+            let mut hidden = [false; 3];
+            Deletion::new(&query, Timestamp(0), Timestamp(9)).unwrap().mark(&rows, &mut hidden).unwrap();
+            assert_eq!(hidden, expect, "{query}");
+        }
     }
 }

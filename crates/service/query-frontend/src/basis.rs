@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 
+use skald_logql::SEMANTICS_VERSION;
 use skald_model::{Stretch, TenantId};
 use skald_wire::pb;
 
@@ -38,6 +39,8 @@ pub(crate) enum Purpose {
 
 impl Bases {
     pub(crate) fn add(&mut self, tenant: &TenantId, purpose: Purpose, basis: Option<&pb::Basis>) {
+        // The results of a querier that reads queries differently belong under other keys.
+        let basis = basis.filter(|basis| basis.semantics_version == SEMANTICS_VERSION);
         let agrees = basis.is_some_and(|basis| {
             let agreement = self.tenants.entry(tenant.clone()).or_insert_with(|| Agreement::new(basis));
             agreement.add(purpose, basis)

@@ -13,6 +13,7 @@ pub(crate) use extents::Extent;
 pub(crate) use lookup::CachedQuery;
 
 use skald_cache::cache_key;
+use skald_logql::SEMANTICS_VERSION;
 use skald_model::TenantId;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -37,7 +38,8 @@ fn key(tenant: &TenantId, query: QueryHash, step_ns: i64, interval_ns: i64, spli
     let phase = split.start_ns.rem_euclid(step_ns);
     let cut = if interval_ns > 0 { split.start_ns.div_euclid(interval_ns) } else { 0 };
     let (tenant, QueryHash(query)) = (tenant.as_str(), query);
-    let text = format!("{KEY_VERSION}/{}:{tenant}:{query:032x}:{step_ns}:{phase}:{interval_ns}:{cut}", tenant.len());
+    let version = format_args!("{KEY_VERSION}.{SEMANTICS_VERSION}");
+    let text = format!("{version}/{}:{tenant}:{query:032x}:{step_ns}:{phase}:{interval_ns}:{cut}", tenant.len());
     cache_key("result", tenant, &format!("{:032x}", xxh3_128(text.as_bytes())), "")
 }
 

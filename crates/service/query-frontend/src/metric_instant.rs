@@ -41,7 +41,7 @@ impl Engine {
             Ok((series, scalar, warning))
         };
         let (series, scalar, warning) = self.work_on(bytes, merge).await?;
-        stats.warnings.extend(warning);
+        stats.warnings.extend(warning.into_iter().chain(expr.warning()));
         stats.entries = series.len() as u64;
         self.close(&mut stats, started);
         Ok((series, scalar, stats))

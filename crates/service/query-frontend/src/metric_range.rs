@@ -83,7 +83,7 @@ impl Engine {
             Ok((series, entries, warning))
         };
         let (series, entries, warning) = self.work(finish).await?;
-        stats.warnings.extend(warning);
+        stats.warnings.extend(warning.into_iter().chain(expr.warning()));
         if let Some(cache) = &self.cache {
             stats.cache_stored += entries.len() as u64;
             for (key, value) in entries {

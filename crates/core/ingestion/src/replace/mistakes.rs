@@ -1,12 +1,14 @@
 //! Mistakes that let a rule compile but not do what it says.
 
-use regex::Regex;
+use skald_go_compat::regexp::{TextRegex, backslash_mistake};
 use skald_limits::IngestionRule;
+use skald_logql::anchoring;
 
 const BACKSPACE: &str = r"it has a backspace, which is what \b means in double quotes; use single quotes or \\b";
 const LAST_LINE_BREAK: &str = r"it ends with a line break, as a YAML block does; begin the block with |- or >-";
 const LINE_BREAK: &str =
     r"it has a line break, which must be in the text too; keep it on one line, with \n if you mean one";
+const ANCHORED: &str = r#"unlike in a query, the text that begins a pattern must begin the line; write |> "a<_>" or "<_>a<_>" to find it anywhere, or |~ "^a" to keep this"#;
 const VARIABLE: &str = "it has a variable that was not expanded, see -config.expand-env";
 
 /// Returns the reason why `pattern` would match next to nothing.
@@ -17,16 +19,13 @@ pub(super) fn in_pattern(pattern: &str) -> Option<&'static str> {
 }
 
 /// Returns the first group that `replacement` refers to and `regex` lacks.
-pub(super) fn missing_group<'r>(regex: &Regex, replacement: &'r str) -> Option<&'r str> {
+pub(super) fn missing_group<'r>(regex: &TextRegex, replacement: &'r str) -> Option<&'r str> {
     let references = replacement.split("$$").flat_map(|part| part.split('$').skip(1));
     let names = references.filter_map(|rest| match rest.strip_prefix('{') {
         Some(braced) => braced.split_once('}').map(|(name, _)| name),
         None => rest.split(|c: char| c != '_' && !c.is_ascii_alphanumeric()).next(),
     });
-    names.filter(|name| !name.is_empty()).find(|&name| match name.parse::<usize>() {
-        Ok(number) => number >= regex.captures_len(),
-        Err(_) => !regex.capture_names().any(|group| group == Some(name)),
-    })
+    names.filter(|name| !name.is_empty()).find(|name| !regex.has_group(name))
 }
 
 /// Describes the parts of valid `rules` that are probably not meant. Each text starts with the key.
@@ -39,7 +38,12 @@ pub fn rule_warnings(rules: &[IngestionRule]) -> Vec<String> {
             ("regex", regex.contains('\n').then_some(LINE_BREAK)),
             ("regex", regex.replace(r"\$", "").contains("${").then_some(VARIABLE)),
             ("replacement", rule.replacement.as_deref().and_then(in_pattern)),
+            ("replacement", rule.replacement.as_deref().and_then(backslash_mistake)),
             ("selector", rule.selector.as_deref().and_then(in_selector)),
+            (
+                "selector",
+                rule.selector.as_deref().filter(|query| anchoring::widened(query) != *query).map(|_| ANCHORED),
+            ),
             ("relabel_configs", steps.as_array().into_iter().flatten().find_map(in_relabel_step)),
         ];
         for (key, text) in doubts {
@@ -58,10 +62,11 @@ fn in_selector(selector: &str) -> Option<&'static str> {
 
 fn in_relabel_step(step: &serde_json::Value) -> Option<&'static str> {
     let pattern = step["regex"].as_str()?;
-    in_pattern(pattern).or_else(|| {
+    let mut templates = ["replacement", "target_label"].into_iter().filter_map(|key| step[key].as_str());
+    in_pattern(pattern).or_else(|| templates.find_map(backslash_mistake)).or_else(|| {
         // `$1` is the default, also for steps that replace nothing.
         let replacement = step["replacement"].as_str().filter(|text| *text != "$1")?;
-        missing_group(&Regex::new(pattern).ok()?, replacement)
+        missing_group(&TextRegex::of_either_dialect(pattern).ok()?, replacement)
             .map(|_| "a replacement uses a group that its regex lacks")
     })
 }

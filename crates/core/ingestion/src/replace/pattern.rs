@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, ops::Range};
 
-use regex::Regex;
+use skald_go_compat::regexp::TextRegex;
 
 use super::splice::{Bounds, Replaced, Splice};
 
@@ -19,7 +19,7 @@ pub(super) struct Pattern<'p> {
 #[derive(Clone, Copy)]
 pub(super) enum Needle<'p> {
     /// An anchored one may match a value without matching the text around it.
-    Regex { regex: &'p Regex, is_anchored: bool },
+    Regex { regex: &'p TextRegex, is_anchored: bool },
     /// This text, unless it is a part of a longer word.
     Word(&'p str),
 }
@@ -54,9 +54,7 @@ impl<'p> Pattern<'p> {
             && self.replacement.contains('$')
             && let Some(groups) = regex.captures_at(text, start)
         {
-            let mut out = String::new();
-            groups.expand(self.replacement, &mut out);
-            return Cow::Owned(out);
+            return Cow::Owned(regex.expand(&groups, text, self.replacement));
         }
         Cow::Borrowed(self.replacement)
     }

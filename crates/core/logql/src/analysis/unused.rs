@@ -7,7 +7,7 @@ use skald_template::{LabelId, Template};
 
 use super::no_ops::may_fail;
 use crate::{
-    label_names::{ERROR_DETAILS_NAME, ERROR_NAME, stem},
+    label_names::{ERROR_DETAILS_NAME, ERROR_NAME, sanitize, stem},
     row::Names,
     stage::Needed,
     syntax::{
@@ -66,12 +66,17 @@ impl Used {
     /// Removes the unused parts of `stage`. Returns whether any part is left.
     fn reduce(&self, stage: &mut Stage) -> bool {
         let has_used_errors = may_fail(stage) && self.has_errors();
+        // Each path of `json` fails if the line is cut within its value.
+        let has_read_errors = matches!(stage, Stage::Json(_)) && (self.has(ERROR_NAME) || self.has(ERROR_DETAILS_NAME));
         match stage {
             // As in Loki, such a parser does not run for its errors alone, unless a stage reads them.
             Stage::Json(extractions) | Stage::Logfmt { extractions, .. } if extractions.is_empty() => {
                 self.labels.as_ref().is_none_or(|labels| !labels.is_empty())
             }
             Stage::Json(extractions) | Stage::Logfmt { extractions, .. } => {
+                if has_read_errors {
+                    return true;
+                }
                 if extractions.iter().any(|extraction| self.has(&extraction.label)) {
                     extractions.retain(|extraction| self.has(&extraction.label));
                     return true;
@@ -79,7 +84,7 @@ impl Used {
                 extractions.truncate(1);
                 has_used_errors
             }
-            Stage::Regexp(text) | Stage::Pattern(text) => bracketed(text).any(|name| self.has(name)),
+            Stage::Regexp(text) | Stage::Pattern(text) => bracketed(text).any(|name| self.has(&sanitize(name))),
             Stage::LineFormat(template) => self.line || self.has_errors_of(template),
             Stage::LabelFormat(formats) => formats.iter().any(|format| self.has_format(format)),
             Stage::Decolorize => self.line,

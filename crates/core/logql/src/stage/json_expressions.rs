@@ -3,7 +3,7 @@
 use super::{
     RowContext,
     json::ERROR_VALUE,
-    json_text::{Scanner, unescape},
+    json_text::{BAD_ARRAY, BAD_OBJECT, Scanner, unescape},
     path::{self, Step},
 };
 use crate::{
@@ -41,8 +41,12 @@ impl Expressions {
         }
         for (name, steps) in &self.extractions {
             skald_job::spend(line.len());
-            let Some(value) = lookup(line, steps) else {
-                // If the path is not found, the label is still created, empty unless it already has a value.
+            let found = lookup(line, steps);
+            if let Some(Err(details)) = found {
+                row.labels.replace_error(ERROR_VALUE, details.to_owned());
+            }
+            let Some(Ok(value)) = found else {
+                // Without a value, the label is still created, empty unless it already has a value.
                 if row.labels.get(row.view, *name).is_none() {
                     row.labels.set_parsed(*name, b"");
                 }
@@ -68,19 +72,17 @@ fn write_value(value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
     }
 }
 
-/// Returns the raw text of the value at the path `steps`.
-fn lookup<'a>(line: &'a [u8], steps: &[Step]) -> Option<&'a [u8]> {
+/// The raw text of a value, or the reason why it is broken.
+type Value<'a> = Result<&'a [u8], &'static str>;
+
+/// Returns the value at the path `steps`. As in Loki, a line that ends before that value merely lacks it.
+fn lookup<'a>(line: &'a [u8], steps: &[Step]) -> Option<Value<'a>> {
     find(&mut Scanner { bytes: line, at: 0 }, steps)
 }
 
 /// Like [`lookup`], starting at the scanner's position. If a key is repeated, each of its values is tried in turn.
-fn find<'a>(scanner: &mut Scanner<'a>, steps: &[Step]) -> Option<&'a [u8]> {
-    let Some((step, deeper)) = steps.split_first() else {
-        scanner.skip_blank();
-        let start = scanner.at;
-        scanner.skip_value().ok()?;
-        return Some(&scanner.bytes[start..scanner.at]);
-    };
+fn find<'a>(scanner: &mut Scanner<'a>, steps: &[Step]) -> Option<Value<'a>> {
+    let Some((step, deeper)) = steps.split_first() else { return Some(value(scanner)) };
     match step {
         Step::Field(name) => {
             if !scanner.accept(b'{') || scanner.accept(b'}') {
@@ -125,6 +127,23 @@ fn find<'a>(scanner: &mut Scanner<'a>, steps: &[Step]) -> Option<&'a [u8]> {
     }
 }
 
+/// Reads the value at the scanner's position.
+fn value<'a>(scanner: &mut Scanner<'a>) -> Value<'a> {
+    let first = scanner.peek();
+    let start = scanner.at;
+    match first {
+        Some(b'"') => scanner.skip_value()?,
+        Some(b'{') => scanner.skip_value().map_err(|_| BAD_OBJECT)?,
+        Some(b'[') => scanner.skip_value().map_err(|_| BAD_ARRAY)?,
+        // A word such as `NaN` is a value, unless the line ends within it.
+        _ => match scanner.bare() {
+            Err(details) if scanner.at == start || scanner.at == scanner.bytes.len() => return Err(details),
+            _ => {}
+        },
+    }
+    Ok(&scanner.bytes[start..scanner.at])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -144,7 +163,8 @@ mod tests {
         ];
         for (path, expect) in cases {
             let mut out = Vec::new();
-            let found = lookup(line, &path::parse(path).unwrap()).map(|value| write_value(value, &mut out).unwrap());
+            let found =
+                lookup(line, &path::parse(path).unwrap()).map(|value| write_value(value.unwrap(), &mut out).unwrap());
             assert_eq!(found.map(|()| String::from_utf8(out).unwrap()).as_deref(), expect, "{path}");
         }
     }

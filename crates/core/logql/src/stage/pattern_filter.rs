@@ -1,4 +1,5 @@
-//! `|> "<_> text <_>"`: matches the whole line against literals, with at least one byte for each `<_>`.
+//! `|> "text <_> text"`: finds literals in their order, with at least one byte for each `<_>`. A match may begin
+//! anywhere, but must end with the line.
 
 use memchr::memmem;
 
@@ -9,8 +10,17 @@ use crate::syntax::pattern::{PatternToken, tokens};
 pub struct PatternFilter {
     /// A searcher for each literal, in order.
     literals: Vec<memmem::Finder<'static>>,
-    starts_with_gap: bool,
+    start: Lead,
     ends_with_gap: bool,
+}
+
+/// The text that may precede a literal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Lead {
+    Nothing,
+    Anything,
+    /// At least one byte.
+    Gap,
 }
 
 impl PatternFilter {
@@ -32,43 +42,46 @@ impl PatternFilter {
         });
         Ok(Self {
             literals: literals.collect(),
-            starts_with_gap: matches!(tokens.first(), Some(PatternToken::Capture(_))),
+            start: if matches!(tokens.first(), Some(PatternToken::Capture(_))) { Lead::Gap } else { Lead::Anything },
             ends_with_gap: matches!(tokens.last(), Some(PatternToken::Capture(_))),
         })
+    }
+
+    /// Makes the leading text, if any, match only at the start of a line.
+    pub(crate) fn anchored(self) -> Self {
+        Self { start: if self.start == Lead::Gap { Lead::Gap } else { Lead::Nothing }, ..self }
     }
 
     /// Returns whether the pattern matches the line.
     pub fn matches(&self, line: &[u8]) -> bool {
         let Some((last, inner)) = self.literals.split_last() else {
-            return if self.starts_with_gap { !line.is_empty() } else { line.is_empty() };
+            return if self.start == Lead::Gap { !line.is_empty() } else { line.is_empty() };
         };
-        let mut at = 0;
-        for (i, finder) in inner.iter().enumerate() {
-            let gap = i > 0 || self.starts_with_gap;
-            match find(finder, line, at, gap) {
-                Some(end) => at = end,
-                None => return false,
-            }
+        let (mut rest, mut lead) = (line, self.start);
+        for finder in inner {
+            let Some(after) = after(finder, rest, lead) else { return false };
+            (rest, lead) = (after, Lead::Gap);
         }
-        let gap = !inner.is_empty() || self.starts_with_gap;
         if self.ends_with_gap {
-            return find(last, line, at, gap).is_some_and(|end| end < line.len());
+            return after(last, rest, lead).is_some_and(|after| !after.is_empty());
         }
-        // The last literal must end the line, so only that position matters. The gap before it may be of any length.
-        let needle = last.needle();
-        match (gap, line.len().checked_sub(needle.len())) {
-            (true, Some(start)) => start > at && line.ends_with(needle),
-            (false, Some(start)) => start == at && line.ends_with(needle),
-            (_, None) => false,
-        }
+        // The last literal must end the line, so only that position matters.
+        rest.strip_suffix(last.needle()).is_some_and(|before| match lead {
+            Lead::Nothing => before.is_empty(),
+            Lead::Anything => true,
+            Lead::Gap => !before.is_empty(),
+        })
     }
 }
 
-/// Returns the end of a literal that starts at `at`, or anywhere after `at` if `gap` is set.
-fn find(finder: &memmem::Finder<'_>, line: &[u8], at: usize, gap: bool) -> Option<usize> {
-    let rest = line.get(at + usize::from(gap)..)?;
-    let start = if gap { finder.find(rest)? } else { rest.starts_with(finder.needle()).then_some(0)? };
-    Some(at + usize::from(gap) + start + finder.needle().len())
+/// Returns the text after the first occurrence of a literal that follows `lead`.
+fn after<'t>(finder: &memmem::Finder<'_>, text: &'t [u8], lead: Lead) -> Option<&'t [u8]> {
+    let text = match lead {
+        Lead::Nothing => return text.strip_prefix(finder.needle()),
+        Lead::Anything => text,
+        Lead::Gap => text.get(1..)?,
+    };
+    Some(&text[finder.find(text)? + finder.needle().len()..])
 }
 
 #[cfg(test)]
@@ -82,7 +95,9 @@ mod tests {
             ("<_> bar <_>", " bar ", false),
             ("foo <_>", "foo ", false),
             ("foo <_>", "foo x", true),
-            ("foo <_>", "a foo x", false),
+            ("foo <_>", "a foo x", true),
+            ("door[<_>]: badge <_>", "09:00 gate door[7]: badge refused", true),
+            ("lit", "a lit", true),
             ("<_>foo", "foofoo", true),
             ("<_>foo", "foo", false),
             ("", "", true),

@@ -13,6 +13,14 @@ use super::{CACHED_MAX, Fields, json_paths::JsonPaths};
 /// Parsers that are tried on a line, in this order.
 pub const PARSERS: [&str; 2] = ["json", "logfmt"];
 
+/// A line, with the names that a parser finds taken.
+pub(super) struct Input<'a> {
+    pub(super) labels: &'a Labels,
+    /// The names of its structured metadata.
+    pub(super) metadata: Vec<&'a str>,
+    pub(super) line: &'a [u8],
+}
+
 impl Fields {
     /// Adds the fields of entries. Parses about one line in `stride`, and every line with a new set of keys.
     ///
@@ -21,7 +29,11 @@ impl Fields {
     pub fn add_entries(&mut self, entries: &LogEntries, stride: u64) -> Result<(), String> {
         let is_parsed: Vec<bool> = entries.iter().map(|entry| self.is_parsed(entry, stride)).collect();
         let lines = entries.iter().zip(&is_parsed).filter(|(_, is_parsed)| **is_parsed);
-        let lines: Vec<_> = lines.map(|(entry, _)| (entry.stream(), entry.line())).collect();
+        let lines = lines.map(|(entry, _)| {
+            let metadata = entry.structured_metadata().map(|(name, _)| name).collect();
+            Input { labels: entry.stream(), metadata, line: entry.line() }
+        });
+        let lines: Vec<Input<'_>> = lines.collect();
         let mut parsed = parse(&lines)?.into_iter();
         for (entry, is_parsed) in entries.iter().zip(is_parsed) {
             let (parser, labels) = if is_parsed { parsed.next().flatten().unzip() } else { (None, None) };
@@ -52,32 +64,35 @@ impl Fields {
 
     fn is_parsed(&mut self, entry: LogEntry<'_>, stride: u64) -> bool {
         stride <= 1
-            || self.key_sets.len() < CACHED_MAX && self.key_sets.insert(keys(entry.line()))
+            || self.key_sets.len() < CACHED_MAX && self.key_sets.insert(keys(entry))
             || xxh3_64_with_seed(entry.line(), entry.timestamp().0 as u64).is_multiple_of(stride)
     }
 }
 
-/// A hash of the words of a line that look like keys.
-fn keys(line: &[u8]) -> u64 {
+/// A hash of the words of a line that look like keys, and of the names of its metadata, which may rename them.
+fn keys(entry: LogEntry<'_>) -> u64 {
+    let line = entry.line();
     let befores = memchr::memchr2_iter(b'=', b':', line).filter_map(|at| match line[at] {
         b':' => line[..at].trim_ascii_end().strip_suffix(b"\""),
         _ => Some(&line[..at]),
     });
     let keys =
         befores.filter_map(|before| before.rsplit(|byte| matches!(byte, b' ' | b'"' | b'=' | b'?' | b'&')).next());
-    keys.fold(0, |hash, key| xxh3_64_with_seed(key, hash))
+    let names = entry.structured_metadata().map(|(name, _)| name.as_bytes());
+    keys.chain(names).fold(0, |hash, key| xxh3_64_with_seed(key, hash))
 }
 
 /// Returns, for each line, the first parser that accepts it and the extracted labels.
-pub(super) fn parse(lines: &[(&Labels, &[u8])]) -> Result<Vec<Option<(&'static str, Labels)>>, String> {
+pub(super) fn parse(lines: &[Input<'_>]) -> Result<Vec<Option<(&'static str, Labels)>>, String> {
     let mut out = vec![None; lines.len()];
     let mut bytes = 0;
     let mut reservation = Reservation::default();
     for parser in PARSERS {
         // Each line gets its index as timestamp, to map the results back.
         let mut rows = RowsBuilder::new();
-        for (i, (labels, line)) in lines.iter().enumerate().filter(|(i, _)| out[*i].is_none()) {
-            rows.push(labels, Timestamp(i as i64), i as u64, line, []);
+        for (i, Input { labels, metadata, line }) in lines.iter().enumerate().filter(|(i, _)| out[*i].is_none()) {
+            let metadata = metadata.iter().map(|name| (*name, &b"any"[..]));
+            rows.push(labels, Timestamp(i as i64), i as u64, line, metadata);
         }
         if rows.is_empty() {
             break;

@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
+use skald_logql::label_names::stem;
 use skald_model::{Labels, LineKind, RowsBuilder, Timestamp};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
     CACHED_MAX, Fields, PARSERS,
     json_paths::JsonPaths,
-    parse::{evaluate, parse},
+    parse::{Input, evaluate, parse},
 };
 
 /// Prefix of a marker, followed by the slot number. Digits are valid in every slot.
@@ -19,9 +20,16 @@ const MARK: &str = "90817263540";
 pub(super) type Slots = Arc<[Option<u32>]>;
 
 impl Fields {
-    /// Returns the field of each slot between the `texts` of a shape, or `None` if its fields are not whole values.
+    /// Sets the metadata keys of the page whose shapes follow.
+    pub fn begin_page(&mut self, metadata_keys: &[&str]) {
+        self.metadata_keys = metadata_keys.iter().map(|key| (*key).to_owned()).collect();
+        self.metadata_hash = metadata_keys.iter().fold(0, |hash, key| xxh3_64_with_seed(key.as_bytes(), hash));
+    }
+
+    /// Returns the field of each slot between the `texts` of a shape. Returns `None` if its fields are not whole values,
+    /// or if their names depend on the metadata of each row.
     pub fn of_shape(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Slots> {
-        self.cached(labels, kind as u64, texts, |fields, labels| fields.probe(labels, kind, texts))
+        self.cached(labels, self.metadata_hash ^ kind as u64, texts, |fields, labels| fields.probe(labels, kind, texts))
     }
 
     /// The field of a metadata key.
@@ -80,7 +88,14 @@ impl Fields {
             line.extend_from_slice(format!("{MARK}{slot}").as_bytes());
         }
         line.extend_from_slice(suffix);
-        let (parser, found) = parse(&[(labels, &line)]).ok()?.pop()??;
+        let parse_beside = |metadata| parse(&[Input { labels, metadata, line: &line }]).ok()?.pop()?;
+        let (parser, found) = parse_beside(Vec::new())?;
+        let is_named_alike = |key: &String| found.iter().any(|(name, _)| stem(name) == stem(key));
+        let alike: Vec<&str> =
+            self.metadata_keys.iter().filter(|key| is_named_alike(key)).map(String::as_str).collect();
+        if !alike.is_empty() && parse_beside(alike)?.1 != found {
+            return None;
+        }
         let slot_of =
             |value: &str| value.strip_prefix(MARK)?.parse::<usize>().ok().filter(|&slot| slot < befores.len());
         let is_partial =

@@ -119,3 +119,26 @@ fn a_wide_line_takes_linear_work() {
     let found = skald_job::limited(limits, || fields(&entries, 5000)).unwrap();
     assert_eq!(found["outer_k_4999"].json_path, ["outer", "k.4999"]);
 }
+
+#[test]
+fn a_key_that_is_named_like_metadata_has_the_name_that_parsers_give_it() {
+    let rows: &[Row<'_>] =
+        &[(3, "host=db-1", &[("host", "node")]), (2, r#"{"host":"db-2"}"#, &[("host", "node")]), (1, "host=db-3", &[])];
+    for query in [r#"{app="x"}"#, r#"{app="x"} | logfmt"#] {
+        for (name, expect) in [("host", ["db-3", "node"]), ("host_extracted", ["db-1", "db-2"])] {
+            let found = collect(&[answer(query, rows)], Some(name), 10);
+            assert_eq!(found[name].values.iter().collect::<Vec<_>>(), expect, "{query}");
+        }
+    }
+    assert_eq!(fields(&[answer(r#"{app="x"}"#, rows)], 10)["host_extracted"].json_path, ["host"]);
+}
+
+#[test]
+fn a_shape_with_a_key_that_is_named_like_metadata_needs_its_rows() {
+    let (mut fields, labels) = (Fields::new(None, 10), Labels::from_pairs([("app", "x")]));
+    for (keys, is_named) in [(&[][..], true), (&["host", "trace"], false), (&["app", "trace"], true)] {
+        fields.begin_page(keys);
+        let slots = fields.of_shape(&labels, skald_model::LineKind::Logfmt, &[b"host=", b" app=", b""]);
+        assert_eq!(slots.is_some(), is_named, "{keys:?}");
+    }
+}

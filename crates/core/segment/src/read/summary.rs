@@ -45,6 +45,7 @@ impl PageRead {
         if self.selects_every_row()
             && let Some((fields, planned)) = self.fields.as_ref().zip(self.chunk(Column::Fields))
         {
+            self.begin_page(sink);
             fields.page().summarise(planned.chunk.stored_len as usize, &self.streams_by_names(), sink);
         }
     }
@@ -56,6 +57,7 @@ impl PageRead {
 
     /// Feeds `sink` the values that the head lists. Returns the keys of the others, including all metadata.
     pub(crate) fn summarise_head(&self, sink: &mut dyn ValueSink) -> HeadSummary {
+        self.begin_page(sink);
         let streams = self.streams_by_names();
         let head = self.fields.as_ref().zip(self.chunk(Column::Fields));
         let mut summary = head
@@ -72,6 +74,11 @@ impl PageRead {
             summary.unlisted.push((SketchKey::Metadata(number), destination));
         }
         summary
+    }
+
+    fn begin_page(&self, sink: &mut dyn ValueSink) {
+        let keys: Vec<&str> = self.chunks.iter().filter_map(|planned| planned.key.as_deref()).collect();
+        sink.begin_page(&keys);
     }
 
     /// Drops the payloads of fields from `end` on.
@@ -131,6 +138,7 @@ impl ColumnPage<'_> {
             self.selection.retain(|index, _| self.fields.is_whole(rows[index]));
             return Ok(());
         }
+        self.read.begin_page(sink);
         // The name of a field depends on the stream's label names, so streams that share them are read together.
         let mut by_names: BTreeMap<Vec<(&str, bool)>, (&Labels, Vec<u32>)> = BTreeMap::new();
         for (labels, range) in &self.read.selection {

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use skald_access::Bound;
 use skald_catalog::DeleteRequest;
 use skald_limits::{DeletionMode, Period};
-use skald_logql::parse_log_selector_allow_empty;
+use skald_logql::{anchoring, parse_log_selector_allow_empty};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Deletion, check_cost};
 use skald_server::{ApiError, Bounded, JobError};
@@ -115,7 +115,7 @@ async fn add(
         .collect();
     let checked = api.deletions.workers.run(move |_| {
         let (from, through) = params.check(now).map_err(bad_request)?;
-        let query = restrict_query(params.query, &bound)?;
+        let query = anchoring::widened(&restrict_query(params.query, &bound)?);
         check_cost(&query, &pending)
             .map_err(|limit| bad_request(format!("the delete request is too costly: {limit}")))?;
         Ok::<_, ApiError>((query, from, through))

@@ -86,6 +86,7 @@ async fn a_result_is_cached_only_under_the_state_that_it_was_computed_from() {
             view: Some(pb::ViewBasis { generation, deletions }),
             retention,
             horizons_ns: vec![horizon_ns],
+            semantics_version: skald_logql::SEMANTICS_VERSION,
         })
     };
     let long_ago = NOW - 100 * HOUR;
@@ -98,6 +99,11 @@ async fn a_result_is_cached_only_under_the_state_that_it_was_computed_from() {
         ("other retention rules", basis(5, 1, 2, long_ago), false),
         ("a clock that is far ahead", basis(5, 1, 1, NOW + 100 * HOUR), false),
         ("an older querier", None, false),
+        (
+            "another meaning of queries",
+            of_stamps.clone().map(|basis| pb::Basis { semantics_version: 0, ..basis }),
+            false,
+        ),
     ] {
         let steps = Arc::new(AtomicUsize::new(0));
         let world = World::new(Limits::default(), clockwork(steps.clone(), Arc::default(), i64::MAX));
@@ -147,5 +153,16 @@ async fn tasks_follow_the_amount_of_data() {
         let (status, body) = world.get(uri, &[("cache-control", "no-cache")]).await;
         assert_eq!((status, body.matches("],[").count()), (200, 720), "{body}");
         assert_eq!((steps.load(Ordering::Relaxed), world.take_tasks().len()), (721, tasks));
+    }
+}
+
+#[tokio::test]
+async fn a_group_after_a_backslash_gets_a_warning() {
+    for (replacement, is_warned) in [("%5C1", true), ("$1", false)] {
+        let world = World::new(Limits::default(), clockwork(Arc::default(), Arc::default(), i64::MIN));
+        let query =
+            format!("sum(label_replace(rate({{app=%22x%22}}[1m]),%22a%22,%60{replacement}%60,%22b%22,%22(.)%22))");
+        let (status, body) = world.get(&format!("/loki/api/v1/query_range?query={query}&step=600&since=1h"), &[]).await;
+        assert_eq!((status, body.contains("label_replace: a backslash")), (200, is_warned), "{body}");
     }
 }

@@ -86,7 +86,9 @@ impl World {
             last_caller: Mutex::default(),
             last_actors: Mutex::default(),
             last_avoided: Mutex::default(),
-            bases: Mutex::new([Some(pb::Basis::default()), Some(pb::Basis::default())]),
+            bases: Mutex::new(std::array::from_fn(|_| {
+                Some(pb::Basis { semantics_version: skald_logql::SEMANTICS_VERSION, ..Default::default() })
+            })),
         });
         let api: Arc<dyn SchedulerApi> = scheduler.clone();
         let cache: Arc<dyn Cache> = Arc::new(MemoryCache::new(MemoryConfig::default()));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use skald_logql::anchoring;
 use skald_loki_bucket::FormatError;
 use skald_model::Rows;
 use skald_retention::{Deletion, Keep, Retention, Visible};
@@ -107,12 +108,13 @@ impl Decoder {
 fn compile_deletions(context: &Context, target: &Target) -> Result<Visible> {
     let (tenant, (start, end)) = (&target.key.tenant, target.times());
     let loki = context.loki_deletes.get(tenant.as_str()).into_iter().flatten();
-    let loki = loki.map(|request| (&request.query, request.from, request.through));
-    let skald = target.finished_deletes.iter().map(|request| (&request.query, request.from, request.through));
+    // Loki reads the patterns of a delete request as it does those of a query.
+    let loki = loki.map(|request| (anchoring::widened(&request.query), request.from, request.through));
+    let skald = target.finished_deletes.iter().map(|request| (request.query.clone(), request.from, request.through));
     let mut deletions = Vec::new();
     for (query, from, through) in loki.chain(skald).filter(|&(_, from, through)| from < end && through >= start) {
         let invalid = |error| ImportError::Deletes(format!("{query} of tenant {tenant}: {error}"));
-        deletions.push(Deletion::new(query, from, through).map_err(invalid)?);
+        deletions.push(Deletion::new(&query, from, through).map_err(invalid)?);
     }
     // The plan has applied retention already.
     Ok(Visible::new(Retention::forever(), context.now(), deletions))

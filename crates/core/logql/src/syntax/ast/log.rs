@@ -109,6 +109,8 @@ pub enum LineFilterText {
     Text(String),
     /// `ip("…")`: an address, range or network.
     Ip(String),
+    /// A pattern whose leading text must begin the line. No query has it: see [`LogExpr::anchor_patterns`].
+    Anchored(String),
 }
 
 /// The operators of line filters.

@@ -1,6 +1,6 @@
 //! Metric queries: log ranges, aggregations and operators.
 
-use skald_go_compat::regexp::Regex;
+use skald_go_compat::regexp::{Regex, backslash_mistake};
 
 use super::{BinaryOp, LabelFilter, LogExpr, RangeOp, VectorOp};
 
@@ -157,6 +157,19 @@ impl MetricExpr {
             }
             Self::LabelReplace(replace) => replace.inner.for_each_range(visit),
             Self::Literal(_) | Self::VectorLiteral(_) => {}
+        }
+    }
+
+    /// Describes the first part of the query that is valid, but probably not meant.
+    pub fn warning(&self) -> Option<String> {
+        match self {
+            Self::Vector(vector) => vector.inner.warning(),
+            Self::Binary(binary) => binary.left.warning().or_else(|| binary.right.warning()),
+            Self::LabelReplace(replace) => match backslash_mistake(&replace.replacement) {
+                Some(mistake) => Some(format!("label_replace: {mistake}")),
+                None => replace.inner.warning(),
+            },
+            Self::Range(_) | Self::Literal(_) | Self::VectorLiteral(_) => None,
         }
     }
 

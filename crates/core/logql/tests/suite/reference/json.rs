@@ -30,7 +30,8 @@ pub(super) fn object(text: &str, visit: &mut dyn FnMut(&[String], &Json)) -> Res
 }
 
 /// Returns the first value at `path`, even if the text after it is invalid. A step is `.name`, `["name"]` or `[n]`.
-pub(super) fn lookup(text: &str, path: &str) -> Option<Json> {
+/// Fails if the value is there, but has no end.
+pub(super) fn lookup(text: &str, path: &str) -> Result<Option<Json>, ()> {
     let steps: Vec<String> = super::regex(r#"\["[^"]*"\]|\[[0-9]+\]|[A-Za-z0-9_]+"#)
         .find_iter(path)
         .map(|step| step.as_str().strip_prefix("[\"").map_or(step.as_str(), |s| &s[..s.len() - 2]).to_owned())
@@ -42,8 +43,18 @@ pub(super) fn lookup(text: &str, path: &str) -> Option<Json> {
         }
     };
     // Errors after the value do not matter.
-    let _ = Reader { text, at: 0, into_arrays: true }.value(&mut Vec::new(), &mut visit);
-    found
+    let mut failed_in = Vec::new();
+    let _ = Reader { text, at: 0, into_arrays: true }.value(&mut failed_in, &mut visit);
+    match found {
+        None if failed_in.starts_with(&steps) => Err(()),
+        Some(Json::Bare(word)) if word.is_empty() || text.ends_with(&word) && !is_complete(&word) => Err(()),
+        found => Ok(found),
+    }
+}
+
+/// Returns whether a word without quotes needs no further character.
+fn is_complete(word: &str) -> bool {
+    super::regex("^(true|false|null|[-0-9].*)$").is_match(word)
 }
 
 /// Resolves the escapes of a string.

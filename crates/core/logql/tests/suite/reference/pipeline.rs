@@ -45,7 +45,11 @@ fn apply(stage: &Stage, record: &mut Record, lenient: bool) -> bool {
                 return true;
             }
             for extraction in extractions {
-                match json::lookup(&line, &extraction.source) {
+                let found = json::lookup(&line, &extraction.source);
+                if found.is_err() && !lenient {
+                    record.replace_error("JSONParserErr", true);
+                }
+                match found.unwrap_or_default() {
                     Some(value) => record.parse_overwriting(&extraction.label, &as_parsed(&value.text())),
                     None if record.get(&extraction.label).is_none() => record.set(&extraction.label, ""),
                     None => {}

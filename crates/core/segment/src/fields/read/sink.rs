@@ -22,6 +22,9 @@ const REPEATING: usize = 1 << 13;
 
 /// A collector of field values. It assigns the field numbers itself.
 pub trait ValueSink {
+    /// Announces the metadata keys of the page whose shapes follow. They affect the names of its fields.
+    fn begin_page(&mut self, _metadata_keys: &[&str]) {}
+
     /// Returns the field of each value between the `texts` of a shape, for streams with the label names of `labels`.
     /// Returns `None` if the sink needs these lines whole.
     fn slots(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>>;

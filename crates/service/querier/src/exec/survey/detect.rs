@@ -71,6 +71,10 @@ impl FieldSurvey {
 }
 
 impl ValueSink for FieldSurvey {
+    fn begin_page(&mut self, metadata_keys: &[&str]) {
+        self.fields.begin_page(metadata_keys);
+    }
+
     fn slots(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>> {
         self.fields.of_shape(labels, kind, texts)
     }

@@ -38,6 +38,7 @@ impl Attempt {
         Some(pb::Basis {
             view: views.oldest_generation.map(|generation| pb::ViewBasis { generation, deletions: deletions.digest() }),
             retention: retention.fingerprint(),
+            semantics_version: skald_logql::SEMANTICS_VERSION,
             horizons_ns: horizons.map(|horizon| horizon.0).collect(),
         })
     }
