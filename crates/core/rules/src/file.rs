@@ -6,7 +6,10 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
     RuleGroup, check_namespace,
-    yaml::mapping::{list, mapping, value},
+    yaml::{
+        mapping::{list, mapping, value},
+        quoting,
+    },
 };
 
 /// A file of rules.
@@ -57,7 +60,7 @@ impl RuleFile {
 
     /// Serializes the file as YAML.
     pub fn to_yaml(&self) -> String {
-        yaml(self)
+        quoting::to_string(self)
     }
 
     /// Returns all validation errors of the groups, with Loki's messages.
@@ -97,13 +100,13 @@ impl RuleGroup {
 
     /// Serializes the group in the format of the rules API.
     pub fn to_yaml(&self) -> String {
-        yaml(self)
+        quoting::to_string(self)
     }
 }
 
 /// Serializes groups by namespace, as the rules API lists them.
 pub fn listing_to_yaml(groups: &BTreeMap<String, Vec<RuleGroup>>) -> String {
-    yaml(groups)
+    quoting::to_string(groups)
 }
 
 /// Parses a listing in the format of [`listing_to_yaml`], from this or another server.
@@ -117,10 +120,6 @@ pub fn listing_from_yaml(text: &str) -> Result<BTreeMap<String, Vec<RuleGroup>>,
 /// Parses `text`, which may be empty.
 fn read<T: DeserializeOwned + Default>(text: &str) -> Result<T, RuleFileError> {
     crate::yaml::parse(text).map(Option::unwrap_or_default).map_err(|error| RuleFileError::Syntax(error.to_string()))
-}
-
-fn yaml(value: &impl Serialize) -> String {
-    yaml_serde::to_string(value).expect("rule groups are always serializable as YAML")
 }
 
 #[cfg(test)]

@@ -4,10 +4,12 @@
 //! - `anchors`: anchors that are defined more than once.
 //! - `walk`: the limit on expansion.
 //! - `effort`: the limits on the parser itself.
+//! - `quoting`: output that readers of YAML 1.1 understand too.
 
 mod anchors;
 mod effort;
 pub(crate) mod mapping;
+pub(crate) mod quoting;
 #[cfg(test)]
 mod tests;
 mod walk;
