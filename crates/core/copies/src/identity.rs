@@ -15,7 +15,10 @@ use skald_model::{
 use skald_segment::StreamMeta;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::variants::{Original, Variant, family};
+use crate::{
+    shifts::SHIFT_NS_MAX,
+    variants::{Original, Variant, family},
+};
 
 /// Labels with which a server splits a busy stream.
 const SHARD_LABELS: [&str; 2] = [STREAM_SHARD_LABEL, "__time_shard__"];
@@ -64,7 +67,8 @@ impl Identity {
         let mut by_hash: HashMap<u64, Vec<Stretch>> = HashMap::new();
         for stream in imported {
             for hash in self.streams(Form::Imported, &stream.labels) {
-                by_hash.entry(hash).or_default().push(times(stream));
+                let (from, to) = times(stream);
+                by_hash.entry(hash).or_default().push((from, to.saturating_add(SHIFT_NS_MAX)));
             }
         }
         let all = TimeSet::union(by_hash.values().flatten().copied());

@@ -15,6 +15,7 @@ mod collisions;
 mod comparison;
 mod identity;
 mod search;
+mod shifts;
 #[cfg(test)]
 mod tests;
 mod variants;

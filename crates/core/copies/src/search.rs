@@ -3,6 +3,8 @@
 //! Copies share stream and timestamp, and a new row seldom has the same nanosecond as another row of its stream. So
 //! only the timestamps of the stored pages are read at first, a small part of their bytes. Whole rows are read only from
 //! pages with a colliding timestamp.
+//!
+//! A pushed row may also lie a few nanoseconds after its imported copy: see [`crate::shifts`].
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
@@ -16,6 +18,7 @@ use skald_segment::{Columns, LineSelection, MetadataSelection, PageRead, Section
 
 use crate::{
     identity::{Candidate, Form, Identity},
+    shifts::{PushedRow, SHIFT_NS_MAX, unshifted},
     variants::{Variant, family},
 };
 
@@ -59,6 +62,10 @@ pub struct Search {
     instants: HashMap<(u64, i64), Variant>,
     /// Stream hash, timestamp and content hash of the stored rows at those instants, with their first variant.
     found: HashMap<(u64, i64, u64), Variant>,
+    /// The keys of `instants` in ascending order, if the stored rows may be shifted. Otherwise empty.
+    imported_instants: Vec<(u64, i64)>,
+    /// The stored, pushed rows at or shortly after those instants.
+    followers: Vec<PushedRow<Variant>>,
     /// Unread pages of the open section: the read of their timestamps, and that of their whole rows.
     unread: VecDeque<(PageRead, PageRead)>,
     /// Reads of whole rows that are due.
@@ -96,10 +103,14 @@ impl Search {
             });
         }
         let times = rows.iter().filter_map(Rows::time_range).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
-        let times = times.filter(|_| !instants.is_empty()).map(|(from, last)| (from, last.saturating_add(1)));
+        let is_imported = matches!(origin, Origin::Imported(_));
+        let reach = if is_imported { SHIFT_NS_MAX } else { 0 };
+        let times = times.filter(|_| !instants.is_empty()).map(|(from, last)| (from, last.saturating_add(1 + reach)));
+        let mut imported_instants: Vec<_> = if is_imported { instants.keys().copied().collect() } else { Vec::new() };
+        imported_instants.sort_unstable();
         let names = rows.iter().flat_map(|rows| &rows.runs).map(|run| service(&run.labels));
         let services = (names.clone().min().unwrap_or_default().into(), names.max().unwrap_or_default().into());
-        let (found, unread, colliding) = Default::default();
+        let (found, followers, unread, colliding) = Default::default();
         Self {
             rows,
             identity,
@@ -111,6 +122,8 @@ impl Search {
             finds_itself,
             instants,
             found,
+            imported_instants,
+            followers,
             unread,
             colliding,
         }
@@ -174,8 +187,10 @@ impl Search {
             for (timestamps, whole) in self.unread.drain(..self.unread.len().min(TIMESTAMP_PAGES_MAX)) {
                 let (rows, mut collides) = (next(&timestamps)?, false);
                 visit(&self.identity, self.stored, &rows, |Candidate { stream, row, variant, .. }| {
+                    let instant = (stream, rows.timestamps[row]);
                     collides = collides
-                        || self.instants.get(&(stream, rows.timestamps[row])).is_some_and(|bound| variant < *bound);
+                        || self.instants.get(&instant).is_some_and(|bound| variant < *bound)
+                        || follows(&self.imported_instants, instant) && imported::is_pushed(rows.arrivals[row]);
                 });
                 self.colliding.extend(collides.then_some(whole));
             }
@@ -188,6 +203,10 @@ impl Search {
                     let first = self.found.entry((stream, rows.timestamps[row], content(row))).or_insert(variant);
                     *first = variant.min(*first);
                 }
+                let timestamp = rows.timestamps[row];
+                if follows(&self.imported_instants, (stream, timestamp)) && imported::is_pushed(rows.arrivals[row]) {
+                    self.followers.push(PushedRow { stream, timestamp, content: content(row), reference: variant });
+                }
             });
         }
         Ok(self)
@@ -195,9 +214,15 @@ impl Search {
 
     /// Returns the batches without the rows whose copies were found, and the number of those rows.
     pub fn finish(mut self) -> (Vec<Rows>, u64) {
+        for row in unshifted(std::mem::take(&mut self.followers)) {
+            self.found.entry((row.stream, row.timestamp, row.content)).or_insert(row.reference);
+        }
+        if self.found.is_empty() {
+            return (self.rows, 0);
+        }
         let mut copies = 0;
-        for rows in self.rows.iter_mut().filter(|_| !self.found.is_empty()) {
-            let mut is_copy = vec![false; rows.len()];
+        let shifted_copies = self.shifted_copies();
+        for (rows, mut is_copy) in self.rows.iter_mut().zip(shifted_copies) {
             visit(&self.identity, self.searched, rows, |Candidate { stream, row, variant, content }| {
                 let first = self.found.get(&(stream, rows.timestamps[row], content(row)));
                 is_copy[row] |= first.is_some_and(|first| *first < bound(variant, self.finds_itself));
@@ -210,6 +235,34 @@ impl Search {
         }
         (self.rows, copies)
     }
+
+    /// Returns for each searched row whether it is a pushed one that was shifted away from its imported copy.
+    fn shifted_copies(&self) -> Vec<Vec<bool>> {
+        let mut is_copy: Vec<Vec<bool>> = self.rows.iter().map(|rows| vec![false; rows.len()]).collect();
+        if !self.searched.iter().any(|(form, _)| *form == Form::Pushed) {
+            return is_copy;
+        }
+        let mut pushed = Vec::new();
+        for (batch, rows) in self.rows.iter().enumerate() {
+            visit(&self.identity, self.searched, rows, |Candidate { stream, row, content, .. }| {
+                let timestamp = rows.timestamps[row];
+                let neighbours = [timestamp.saturating_sub(1), timestamp.saturating_add(1)];
+                if neighbours.iter().any(|&at| self.instants.contains_key(&(stream, at))) {
+                    pushed.push(PushedRow { stream, timestamp, content: content(row), reference: (batch, row) });
+                }
+            });
+        }
+        for PushedRow { stream, timestamp, content, reference: (batch, row) } in unshifted(pushed) {
+            is_copy[batch][row] |= self.found.contains_key(&(stream, timestamp, content));
+        }
+        is_copy
+    }
+}
+
+/// Returns whether a row of a stream is at one of the sorted `instants`, or may have been shifted from there.
+fn follows(instants: &[(u64, i64)], (stream, timestamp): (u64, i64)) -> bool {
+    let earlier = &instants[..instants.partition_point(|instant| *instant <= (stream, timestamp))];
+    earlier.last().is_some_and(|&(own, at)| own == stream && timestamp.saturating_sub(at) <= SHIFT_NS_MAX)
 }
 
 /// Returns the variant before which a stored row must sort to replace a searched row of `variant`.

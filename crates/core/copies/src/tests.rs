@@ -172,3 +172,24 @@ fn only_pages_with_a_colliding_timestamp_are_read_whole() {
     let (left, whole_pages) = search(&Origin::Pushed(Identity::default()), pushed, &stored);
     assert_eq!((left, whole_pages), ((3..1000).step_by(6).collect(), 167));
 }
+
+#[test]
+fn rows_that_were_shifted_behind_a_repeat_are_found() {
+    let texts = |rows: &str| rows.split(", ").map(|row| format!("app=a {row} -")).collect::<Vec<_>>();
+    // (imported rows, pushed rows, the imported and the pushed ones without a copy)
+    let cases: [(&str, &str, &[i64], &[i64]); 4] = [
+        ("5 a, 5 ok, 5 b, 5 c, 5 d", "5 a, 5 ok, 5 b, 6 ok, 6 c, 7 ok, 7 d", &[], &[6, 7]),
+        // An earlier search has left only the repeats, and a line that Loki lacks.
+        ("5 a, 5 ok", "5 x, 6 ok, 7 ok", &[5, 5], &[5, 6, 7]),
+        ("5 a, 5 b", "5 a, 6 b", &[5], &[6]),
+        ("5 a, 5 b", "5 a, 6 a, 8 b", &[5], &[6, 8]),
+    ];
+    for (from_loki, from_agent, new_imported, new_pushed) in cases {
+        let (imported, pushed) = (rows(&texts(from_loki), IMPORTED), rows(&texts(from_agent), PUSHED));
+        let (of_imported, of_pushed, identity) = (store(&imported), store(&pushed), Identity::default());
+        assert_eq!(search(&Origin::Imported(identity.clone()), imported, &of_pushed).0, new_imported, "{from_agent}");
+        assert_eq!(search(&Origin::Pushed(identity.clone()), pushed, &of_imported).0, new_pushed, "{from_agent}");
+        let times = identity.shared_times(of_pushed.index.streams(), of_imported.index.streams());
+        assert!(times.contains(Timestamp(5), Timestamp(7)), "{from_agent}");
+    }
+}

@@ -3,7 +3,7 @@
 //! - [`Decoder`] and [`datagram_messages`] split received bytes into messages.
 //! - [`parse()`] reads the header of a [`Message`]. It never fails, because few devices follow either RFC: bytes that
 //!   are not a known header remain part of the text.
-//! - [`Time::resolve`] supplies the year and the time zone that most timestamps lack.
+//! - [`skald_timestamps::Time::resolve`] supplies the year and the time zone that most timestamps lack.
 //! - [`Sequencer`] gives equal messages distinct timestamps, so that they are not stored as duplicates.
 //!
 //! This crate knows nothing of sockets, clocks, labels or limits.
@@ -14,7 +14,6 @@ mod parse;
 mod priority;
 mod sequencer;
 mod structured_data;
-mod time;
 
 pub use framing::{Decoder, RawMessage, datagram_messages};
 pub use message::Message;
@@ -22,4 +21,3 @@ pub use parse::parse;
 pub use priority::{Facility, Severity};
 pub use sequencer::Sequencer;
 pub use structured_data::{Parameter, StructuredData};
-pub use time::Time;

@@ -1,9 +1,10 @@
 //! A parsed message.
 
+use skald_timestamps::Time;
+
 use crate::{
     priority::{Facility, Severity},
     structured_data::StructuredData,
-    time::Time,
 };
 
 /// The header fields and the text of a message. They borrow from the received bytes.

@@ -38,7 +38,7 @@ use skald_model::Timestamp;
 pub use allowance::Allowance;
 pub use bulk::{Bulk, BulkFailure, BulkItem, BulkOptions, DocumentMapping, bulk_response, document_response};
 pub use content_encoding::decode as decompress;
-pub use json_object::{field_time, json_fields};
+pub use json_object::json_fields;
 pub use label_text::{LabelTextError, parse_label_text};
 pub use names::stored_name;
 pub use otlp::{GRPC_ENCODINGS, OtlpEncoding, grpc_frame};
@@ -64,6 +64,8 @@ pub struct PushBody<'a> {
     pub unread: UnreadableEntries,
     /// The form in which the entries were sent.
     pub origin: Origin,
+    /// The number of entries in whose records no usable time was found.
+    pub undated: u64,
 }
 
 /// The form in which entries were sent.

@@ -5,7 +5,7 @@
 //! The checks and their order are Loki's, because they determine which error a client sees.
 
 use parking_lot::Mutex;
-use skald_http_formats::push::PushStream;
+use skald_http_formats::push::{Origin, PushStream};
 use skald_ingestion::{Backlog, Cardinality, Demotion};
 use skald_limits::Limits;
 use skald_model::{
@@ -63,6 +63,7 @@ pub(crate) struct Context<'p> {
     pub(crate) now: Timestamp,
     /// The oldest and the newest timestamp that are accepted.
     pub(crate) accepted: (Timestamp, Timestamp),
+    pub(crate) origin: Origin,
 }
 
 /// Checks every stream and entry, and adds the rejected ones to `rejections`.
@@ -71,7 +72,7 @@ pub(crate) fn admit(streams: &[PushStream<'_>], rejections: Rejections, context:
     let bytes = entries.map(|entry| entry.line.len() + ENTRY_BYTES).sum::<usize>() + streams.len() * STREAM_BYTES;
     let out = Admitted { accepted: BatchEncoder::with_capacity(bytes), rejections, ..Admitted::default() };
     let limits = context.limits;
-    let levels = LevelDetector::of_tenant(limits);
+    let levels = LevelDetector::of_tenant(limits, context.origin);
     let mut admission = Admission { context, levels: levels.as_ref(), out };
     let mut buffers = Buffers::default();
     let mut label_pairs = LabelsBuilder::new();
@@ -269,8 +270,15 @@ mod tests {
     fn run(streams: Vec<PushStream<'_>>, limits: &Limits) -> Admitted {
         let tenant = TenantId::new("t").expect("valid");
         let accepted = crate::entries::accepted_times(limits, NOW, NOW);
-        let context =
-            Context { tenant: &tenant, limits, rates: &StreamRates::default(), cardinality: None, now: NOW, accepted };
+        let context = Context {
+            tenant: &tenant,
+            limits,
+            rates: &StreamRates::default(),
+            cardinality: None,
+            now: NOW,
+            accepted,
+            origin: Origin::Lines,
+        };
         admit(&streams, Rejections::default(), context)
     }
 

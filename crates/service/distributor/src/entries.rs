@@ -9,7 +9,7 @@ use skald_model::{DETECTED_LEVEL, Labels, Timestamp};
 
 use crate::{
     excerpt,
-    level::{LevelDetector, of_severity_number},
+    level::{LevelDetector, Stated, of_severity_number},
     rejection::Reason,
 };
 
@@ -19,8 +19,8 @@ pub(crate) struct EntryRules<'l> {
     oldest: Timestamp,
     newest: Timestamp,
     levels: Option<&'l LevelDetector<'l>>,
-    /// Level from the stream's labels. If set, lines are not inspected.
-    stream_level: Option<&'l str>,
+    /// Level from the stream's labels. If it is a word, lines are not inspected.
+    stream_level: Option<Stated<'l>>,
     labels: &'l Labels,
 }
 
@@ -71,10 +71,7 @@ impl<'l> EntryRules<'l> {
             stream.name_metadata(entry, metadata);
         }
         let detector = self.levels.filter(|_| !metadata.iter().any(|(name, _)| name == DETECTED_LEVEL));
-        let level = detector.map(|detector| match self.stream_level {
-            Some(level) => Cow::Borrowed(level),
-            None => level_of(detector, metadata, line),
-        });
+        let level = detector.map(|detector| self.level(detector, metadata, line));
         Ok(Checked { line, level })
     }
 
@@ -91,12 +88,33 @@ impl<'l> EntryRules<'l> {
         }
         match (self.levels.filter(|_| name == DETECTED_LEVEL), self.stream_level) {
             (None, _) => Cow::Borrowed(""),
-            (Some(_), Some(level)) => Cow::Borrowed(level),
-            (Some(detector), None) => {
+            (Some(_), Some(Stated::Word(level))) => Cow::Borrowed(level),
+            (Some(detector), _) => {
                 let mut metadata = Metadata::new();
                 stream.name_metadata(entry, &mut metadata);
-                level_of(detector, &metadata, &entry.line)
+                self.level(detector, &metadata, &entry.line)
             }
+        }
+    }
+
+    fn level(&self, detector: &LevelDetector<'_>, metadata: &Metadata<'_>, line: &[u8]) -> Cow<'l, str> {
+        let pairs = || metadata.iter().map(|(name, value)| (&**name, *value));
+        let stated = match self.stream_level {
+            Some(Stated::Word(level)) => return Cow::Borrowed(level),
+            None if metadata.is_empty() => return Cow::Borrowed(detector.of_line(line)),
+            number => number.or_else(|| detector.of_pairs(pairs())),
+        };
+        let of_others = || match pairs().find(|(name, _)| *name == "severity_number") {
+            Some((_, number)) => of_severity_number(number),
+            None => detector.of_line(line),
+        };
+        match stated {
+            Some(Stated::Word(level)) => Cow::Owned(level.to_owned()),
+            Some(Stated::Number) => {
+                let all = self.labels.iter().chain(pairs());
+                Cow::Borrowed(detector.of_numbered_pairs(all).unwrap_or_else(of_others))
+            }
+            None => Cow::Borrowed(of_others()),
         }
     }
 
@@ -225,17 +243,6 @@ pub(crate) fn make_room(metadata: &mut Metadata<'_>, demoted: &[(&str, &str)]) {
     }
 }
 
-fn level_of<'a>(detector: &LevelDetector<'_>, metadata: &Metadata<'_>, line: &[u8]) -> Cow<'a, str> {
-    if metadata.is_empty() {
-        return Cow::Borrowed(detector.of_line(line));
-    }
-    if let Some(level) = detector.of_pairs(metadata.iter().map(|(name, value)| (&**name, *value))) {
-        return Cow::Owned(level.to_owned());
-    }
-    let severity = metadata.iter().find(|(name, _)| name == "severity_number");
-    Cow::Borrowed(severity.map_or_else(|| detector.of_line(line), |(_, number)| of_severity_number(number)))
-}
-
 /// Truncates `line` to at most `max` bytes, at a UTF-8 character boundary.
 pub(crate) fn cut_at_character(line: &[u8], max: usize) -> &[u8] {
     let mut end = max;
@@ -289,7 +296,7 @@ mod tests {
         let metadata = pairs.iter().map(|&(n, v)| (Cow::Borrowed(n), Cow::Borrowed(v))).collect();
         let stream = PushStream { metadata, ..PushStream::default() };
         let mut out = Vec::new();
-        let levels = LevelDetector::of_tenant(limits);
+        let levels = LevelDetector::of_tenant(limits, skald_http_formats::push::Origin::Lines);
         let rules = EntryRules::new(limits, levels.as_ref(), &labels, accepted_times(limits, NOW, NOW));
         match rules.admit(&stream, &entry, &mut out) {
             Ok(checked) => {

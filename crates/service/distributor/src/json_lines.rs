@@ -6,7 +6,8 @@ use axum::{
     Router,
     body::Body,
     extract::{RawQuery, State},
-    http::{HeaderMap, StatusCode},
+    http::{HeaderMap, StatusCode, header},
+    response::{IntoResponse, Response},
     routing::post,
 };
 use skald_http_formats::push::Bulk;
@@ -29,14 +30,14 @@ async fn push(
     sender: Sender,
     headers: HeaderMap,
     body: Body,
-) -> Result<StatusCode, ApiError> {
+) -> Result<Response, ApiError> {
     let upload = Upload { format: Format::Lines, index: String::new(), query, headers };
     documents.store(sender, upload, body, respond).await?
 }
 
-fn respond(bulk: &Bulk<'_>, refused: &Refused) -> Result<StatusCode, ApiError> {
+fn respond(bulk: &Bulk<'_>, refused: &Refused) -> Result<Response, ApiError> {
     let text = match refused {
-        Refused::Entries(rejections) if rejections.is_empty() => return Ok(StatusCode::NO_CONTENT),
+        Refused::Entries(rejections) if rejections.is_empty() => return Ok(stored(bulk)),
         Refused::Entries(rejections) if rejections.has(Reason::PerStreamRateLimit) => {
             return Err(PushError::Limited(rejections.text()).into());
         }
@@ -47,4 +48,14 @@ fn respond(bulk: &Bulk<'_>, refused: &Refused) -> Result<StatusCode, ApiError> {
         Refused::All(lines) => lines.text.clone(),
     };
     Err(ApiError::push(StatusCode::BAD_REQUEST, text))
+}
+
+fn stored(bulk: &Bulk<'_>) -> Response {
+    let (undated, all) = (bulk.body.undated, bulk.items.len());
+    let warning = (undated > 0).then(|| {
+        let text =
+            format!("{undated} of {all} JSON lines have no usable time, and got that of their arrival; see time_field");
+        [(header::WARNING, format!("299 - \"{text}\""))]
+    });
+    (StatusCode::NO_CONTENT, warning, ()).into_response()
 }

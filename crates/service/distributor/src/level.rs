@@ -2,14 +2,20 @@
 //!
 //! The sources, in order, are: a label or metadata pair with a level name, OpenTelemetry's severity number, a JSON
 //! field, a logfmt field, and the first level word in the text. This runs for every pushed line, so the last three scan
-//! the line once and stop at the first match.
+//! the line once and stop at the first match. A number in place of a word takes a second look at the record: see `numbered`.
 
 mod json;
 mod keyword;
 mod logfmt;
+mod numbered;
+#[cfg(test)]
+mod tests;
 
+use skald_http_formats::push::Origin;
 use skald_limits::Limits;
 use skald_model::masks::find_map_byte;
+
+use self::numbered::{Field, Numbered, is_number, is_word_key};
 
 /// Level of lines in which none is found.
 const UNKNOWN: &str = "unknown";
@@ -31,12 +37,20 @@ pub(crate) struct LevelDetector<'n> {
     lengths: u64,
     /// The last byte of each name, in upper and lower case.
     endings: [bool; 256],
+    origin: Origin,
+}
+
+/// The value of a level field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stated<'a> {
+    Word(&'a str),
+    Number,
 }
 
 impl<'n> LevelDetector<'n> {
     /// Creates a detector. `names` are the label, metadata and field names that may hold the level, in order of
     /// preference.
-    pub(crate) fn new(names: &'n [String]) -> Self {
+    pub(crate) fn new(names: &'n [String], origin: Origin) -> Self {
         let all = names.iter().map(String::as_str).chain(FIELDS);
         let lengths = all.fold(0, |mask, name| mask | 1u64.checked_shl(name.len() as u32).unwrap_or(0));
         let mut endings = [false; 256];
@@ -44,50 +58,89 @@ impl<'n> LevelDetector<'n> {
             endings[usize::from(last.to_ascii_lowercase())] = true;
             endings[usize::from(last.to_ascii_uppercase())] = true;
         }
-        Self { names, lengths, endings }
+        Self { names, lengths, endings, origin }
     }
 
     /// Creates the detector for a tenant, or returns `None` if level detection is off.
-    pub(crate) fn of_tenant(limits: &'n Limits) -> Option<Self> {
-        limits.discover_log_levels.then(|| Self::new(&limits.log_level_fields))
+    pub(crate) fn of_tenant(limits: &'n Limits, origin: Origin) -> Option<Self> {
+        limits.discover_log_levels.then(|| Self::new(&limits.log_level_fields, origin))
     }
 
     /// Returns the level from the pair with the most preferred name. An unrecognised value is returned unchanged.
-    pub(crate) fn of_pairs<'p>(&self, pairs: impl Iterator<Item = (&'p str, &'p str)>) -> Option<&'p str> {
+    pub(crate) fn of_pairs<'p>(&self, pairs: impl Iterator<Item = (&'p str, &'p str)>) -> Option<Stated<'p>> {
         // A single pass, in which the length of the name rules out most pairs.
         let possible = pairs.filter(|(name, value)| self.has_length(name.len()) && !value.is_empty());
         let rank = |name: &str| self.names.iter().position(|candidate| candidate == name);
         let ranked = possible.filter_map(|(name, value)| Some((rank(name)?, value)));
         let (_, value) = ranked.min_by_key(|(rank, _)| *rank)?;
-        Some(of_value(value.as_bytes()).unwrap_or(value))
+        Some(stated(value.as_bytes()).unwrap_or(Stated::Word(value)))
+    }
+
+    /// Returns the level that the labels and metadata of a record show, if one of them is a [`Stated::Number`].
+    pub(crate) fn of_numbered_pairs<'p>(
+        &self,
+        pairs: impl Iterator<Item = (&'p str, &'p str)>,
+    ) -> Option<&'static str> {
+        let mut record = if self.origin == Origin::Documents { Numbered::of_document() } else { Numbered::default() };
+        for (name, value) in pairs {
+            let holds_level = self.has_length(name.len()) && self.names.iter().any(|candidate| candidate == name);
+            record.add(Field { key: name.as_bytes(), value: value.as_bytes(), depth: 1 }, holds_level);
+        }
+        record.level()
     }
 
     /// Detects the level from the content of a line. Returns `unknown` if there is none.
     pub(crate) fn of_line(&self, line: &[u8]) -> &'static str {
-        let first = line.iter().find(|b| !b.is_ascii_whitespace());
-        let is_level = |key: &[u8]| self.is_level_name(key);
-        let field = match first {
-            Some(b'{') if !self.may_have_key(line) => compact_serilog(line),
-            Some(b'{') => json::find(line, JSON_DEPTH_MAX, is_level, of_value),
-            Some(b'<') => logfmt::find(line, &self.endings, is_level, of_value).or_else(|| of_priority(line)),
-            _ => logfmt::find(line, &self.endings, is_level, of_value),
+        let field = match line.iter().find(|b| !b.is_ascii_whitespace()) {
+            Some(b'{') => self.of_json(line),
+            Some(b'<') => self.of_logfmt(line).or_else(|| of_priority(line)),
+            _ => self.of_logfmt(line),
         };
         field.or_else(|| keyword::find(line)).unwrap_or(UNKNOWN)
     }
 
-    /// Returns false if no quoted level name precedes a colon. This rules out most JSON lines without a level, with no
-    /// need to walk their structure.
-    fn may_have_key(&self, line: &[u8]) -> bool {
-        let level_key = |colon: usize| {
-            let key = line[..colon].trim_ascii_end().strip_suffix(b"\"")?;
-            if !self.endings[usize::from(*key.last()?)] {
-                return None;
-            }
-            // The key starts after the previous quote.
-            let quote = key.iter().rposition(|&byte| byte == b'"')?;
-            self.is_level_name(&key[quote + 1..]).then_some(())
-        };
-        find_map_byte(line, b':', level_key).is_some()
+    fn of_json(&self, line: &[u8]) -> Option<&'static str> {
+        let is_level = |key: &[u8]| self.is_level_name(key);
+        // pino's usual lines need no walk.
+        if let Some((level, rest)) = numbered::of_pino_start(line)
+            && is_level(b"level")
+            && !may_have_key(rest, |last| self.may_end_word_key(last), |key| is_level(key) || is_word_key(key))
+        {
+            return Some(level);
+        }
+        if !may_have_key(line, |last| self.endings[usize::from(last)], is_level) {
+            return compact_serilog(line);
+        }
+        if let Stated::Word(level) = json::find(line, JSON_DEPTH_MAX, is_level, |field| stated(field.value))? {
+            return Some(level);
+        }
+        let mut record = Numbered::of_json(line);
+        json::find(line, JSON_DEPTH_MAX, |_| true, |field| self.note(field, &mut record));
+        record.level().or_else(|| compact_serilog(line))
+    }
+
+    fn of_logfmt(&self, line: &[u8]) -> Option<&'static str> {
+        let is_level = |key: &[u8]| self.is_level_name(key);
+        if let Stated::Word(level) = logfmt::find(line, &self.endings, is_level, |field| stated(field.value))? {
+            return Some(level);
+        }
+        let mut record = Numbered::of_logfmt();
+        logfmt::find(line, &[true; 256], |_| true, |field| self.note(field, &mut record));
+        // A word before the first pair is the logger's own.
+        let first_key_end = memchr::memchr(b'=', line)?;
+        let prefix = &line[..memchr::memrchr(b' ', &line[..first_key_end]).unwrap_or(0)];
+        record.level().map(|level| keyword::find(prefix).unwrap_or(level))
+    }
+
+    /// Adds a field to `record`. Returns `None`, so that a search goes on.
+    fn note(&self, field: Field<'_>, record: &mut Numbered) -> Option<()> {
+        record.add(field, self.is_level_name(field.key));
+        None
+    }
+
+    /// Returns false if neither a level name nor a key of [`is_word_key`] ends with `last`.
+    fn may_end_word_key(&self, last: u8) -> bool {
+        self.endings[usize::from(last)] || matches!(last.to_ascii_lowercase(), b'e' | b'l' | b't')
     }
 
     /// Returns false if no name has `len` bytes.
@@ -115,27 +168,30 @@ pub(crate) fn of_severity_number(text: &str) -> &'static str {
     }
 }
 
-/// Level of a field value, which may be a word, a number, or a word with colour codes.
-fn of_value(text: &[u8]) -> Option<&'static str> {
-    normalise(text).or_else(|| of_number(text)).or_else(|| keyword::find(text))
+/// Returns false if no quoted key that `accepts` precedes a colon. This rules out most JSON lines without a level, with no
+/// need to walk their structure. `may_end` tests the last byte of a key.
+#[inline]
+fn may_have_key(line: &[u8], may_end: impl Fn(u8) -> bool, accepts: impl Fn(&[u8]) -> bool) -> bool {
+    let accepted_key = |colon: usize| {
+        let key = line[..colon].trim_ascii_end().strip_suffix(b"\"")?;
+        if !may_end(*key.last()?) {
+            return None;
+        }
+        // The key starts after the previous quote.
+        let quote = key.iter().rposition(|&byte| byte == b'"')?;
+        accepts(&key[quote + 1..]).then_some(())
+    };
+    find_map_byte(line, b':', accepted_key).is_some()
 }
 
-/// Level of a number: syslog's severities below 10, and pino's and bunyan's levels from 10.
-fn of_number(text: &[u8]) -> Option<&'static str> {
-    Some(match text {
-        [b'0'..=b'2'] => "critical",
-        [b'3'] => "error",
-        [b'4'] => "warn",
-        [b'5' | b'6'] => "info",
-        [b'7'] => "debug",
-        [b'1', b'0'..=b'9'] => "trace",
-        [b'2', b'0'..=b'9'] => "debug",
-        [b'3', b'0'..=b'9'] => "info",
-        [b'4', b'0'..=b'9'] => "warn",
-        [b'5', b'0'..=b'9'] => "error",
-        [b'6', b'0'..=b'9'] => "fatal",
-        _ => return None,
-    })
+/// Reads the value of a level field.
+fn stated(value: &[u8]) -> Option<Stated<'static>> {
+    if is_number(value) { Some(Stated::Number) } else { of_word(value).map(Stated::Word) }
+}
+
+/// Level of a word, which may have colour codes.
+fn of_word(text: &[u8]) -> Option<&'static str> {
+    normalise(text).or_else(|| keyword::find(text))
 }
 
 /// Level of a syslog message. It starts with `<N>`, where `N` is eight times the facility plus the severity.
@@ -143,7 +199,7 @@ fn of_priority(line: &[u8]) -> Option<&'static str> {
     let number = line.trim_ascii_start().strip_prefix(b"<")?;
     let len = number.iter().take(4).take_while(|byte| byte.is_ascii_digit()).count();
     let priority: u8 = std::str::from_utf8(&number[..len]).ok()?.parse().ok()?;
-    (number.get(len) == Some(&b'>') && priority < 192).then(|| of_number(&[b'0' + priority % 8]))?
+    (number.get(len) == Some(&b'>') && priority < 192).then(|| numbered::of_syslog(priority % 8))?
 }
 
 /// Level of an event in Serilog's compact format, which omits the level `info`.
@@ -151,7 +207,7 @@ fn compact_serilog(line: &[u8]) -> Option<&'static str> {
     if !line.starts_with(b"{\"@t\":") {
         return None;
     }
-    Some(json::find(line, 0, |key| key == b"@l", of_value).unwrap_or("info"))
+    Some(json::find(line, 0, |key| key == b"@l", |field| of_word(field.value)).unwrap_or("info"))
 }
 
 /// The canonical name of a level in any spelling and case.
@@ -171,113 +227,4 @@ fn normalise(text: &[u8]) -> Option<&'static str> {
         b"unknown" => UNKNOWN,
         _ => return None,
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn names() -> Vec<String> {
-        ["level", "severity", "lvl"].map(str::to_owned).to_vec()
-    }
-
-    #[test]
-    fn lines() {
-        let names = names();
-        let detector = LevelDetector::new(&names);
-        let cases: &[(&str, &str)] = &[
-            (r#"{"level":"warn","msg":"error"}"#, "warn"),
-            (r#"{"msg":"level","log":{"LEVEL":"ERR"}}"#, "error"),
-            (r#"{"a":{"b":{"level":"fatal"}}}"#, "fatal"),
-            (r#"{"a":"x\"level\":\"info\"","severity":"Information"}"#, "info"),
-            (r#"{"level":null,"msg":"x"}"#, "unknown"),
-            (r#"{"msg":"an error occurred"}"#, "error"),
-            ("ts=1 level=dbg msg=\"error\"", "debug"),
-            ("ts=1 lvl=\"WARNING\" msg=x", "warn"),
-            ("level=", "unknown"),
-            ("2024-01-01 ERROR failed, then info", "error"),
-            ("[info] fine, no error", "info"),
-            ("terrors and informational", "unknown"),
-            ("", "unknown"),
-            ("plain text", "unknown"),
-        ];
-        for (line, level) in cases {
-            assert_eq!(detector.of_line(line.as_bytes()), *level, "{line}");
-        }
-    }
-
-    /// Level formats other than plain words.
-    #[test]
-    fn dialects() {
-        let names = names();
-        let detector = LevelDetector::new(&names);
-        let cases: &[(&str, &str)] = &[
-            // pino, bunyan
-            (r#"{"level":40,"time":1700000000000,"msg":"no error"}"#, "warn"),
-            (r#"{"name":"api","pid":7,"level":60,"msg":"x"}"#, "fatal"),
-            (r#"{"level":"20","msg":"x"}"#, "debug"),
-            (r#"{"level":1700,"msg":"x","severity":"info"}"#, "info"),
-            // syslog: numeric fields, priorities and names
-            (r#"{"version":"1.1","short_message":"x","level":3}"#, "error"),
-            (r#"{"PRIORITY":"4","MESSAGE":"x"}"#, "warn"),
-            (r#"{"priority":1,"message":"x"}"#, "unknown"),
-            ("severity=notice msg=\"error 5\"", "info"),
-            ("severity=emerg", "critical"),
-            ("<11>Dec 22 13:00:00 host app[1]: cannot open", "error"),
-            ("<190>1 2026-12-22T13:00:00Z host app - - - no error", "info"),
-            ("<15>1 2026-12-22T13:00:00Z host app - - - level=warn", "warn"),
-            ("<html> <body>", "unknown"),
-            ("<999>x", "unknown"),
-            ("2026/12/22 13:00:00 [notice] 1#1: error log reopened", "info"),
-            ("2026/12/22 13:00:00 [emerg] 1#1: bind() failed", "critical"),
-            ("a notice of an alert for the crit", "unknown"),
-            // .NET and Serilog
-            ("fail: Shop.Cart[3]", "error"),
-            ("dbug: Shop.Cart[0]", "debug"),
-            ("2 tests fail here", "unknown"),
-            (r#"{"EventId":3,"LogLevel":"Warning","Message":"an error"}"#, "warn"),
-            (r#"{"@t":"2026-12-22T13:00:00Z","@mt":"an error","@l":"Verbose"}"#, "trace"),
-            (r#"{"@t":"2026-12-22T13:00:00Z","@mt":"an error"}"#, "info"),
-            ("[13:00:00 WRN] error rate", "warn"),
-            ("2026-12-22 13:00:00 [FTL] x", "fatal"),
-            ("it goes to inf or +Inf", "unknown"),
-            // colours, with the raw escape character and as agents encode it
-            ("\u{1b}[1;31mFATAL\u{1b}[0m: error", "fatal"),
-            ("13:00 \u{1b}[35mdebug\u{1b}[0m an error", "debug"),
-            ("\u{1b}[90m13:00\u{1b}[0m \u{1b}[32mINF\u{1b}[0m an error", "info"),
-            (r"#033[33mwarning#033[0m an error", "warn"),
-            (r#"{"level":"\u001b[33mwarn\u001b[39m","message":"an error"}"#, "warn"),
-            (r#"{"log":"\u001b[34mdebug\u001b[39m: an error"}"#, "debug"),
-            ("level=\u{1b}[31merror\u{1b}[0m info", "error"),
-            ("[farmerror [0;xmerror", "unknown"),
-        ];
-        for (line, level) in cases {
-            assert_eq!(detector.of_line(line.as_bytes()), *level, "{line}");
-        }
-    }
-
-    #[test]
-    fn severity_numbers() {
-        for (text, level) in [("1", "trace"), ("8", "debug"), ("12", "info"), ("24", "fatal"), ("25", "unknown")] {
-            assert_eq!(of_severity_number(text), level);
-        }
-    }
-
-    #[test]
-    fn the_first_configured_name_wins() {
-        let names = names();
-        let detector = LevelDetector::new(&names);
-        type Pairs<'a> = &'a [(&'a str, &'a str)];
-        let cases: [(Pairs<'_>, Option<&str>); 6] = [
-            (&[("lvl", "info"), ("severity", "WARN"), ("other", "fatal")], Some("warn")),
-            (&[("severity", "WARN"), ("level", "")], Some("warn")),
-            (&[("level", "notice")], Some("info")),
-            (&[("level", "50")], Some("error")),
-            (&[("level", "loud")], Some("loud")),
-            (&[("levels", "info"), ("lv", "info")], None),
-        ];
-        for (pairs, expect) in cases {
-            assert_eq!(detector.of_pairs(pairs.iter().copied()), expect, "{pairs:?}");
-        }
-    }
 }

@@ -71,6 +71,7 @@ pub(crate) struct Metrics {
     rule_dropped_bytes: ExpiringFamily<RuleLabels, Counter>,
     rule_changed_lines: ExpiringFamily<RuleLabels, Counter>,
     truncated_lines: ExpiringFamily<TenantLabels, Counter>,
+    undated_records: ExpiringFamily<TenantLabels, Counter>,
     demoted_lines: ExpiringFamily<TenantLabels, Counter>,
     backlog_bytes: ExpiringFamily<TenantLabels, Counter>,
     backlog_wait: ExpiringFamily<TenantLabels, Counter<f64, AtomicU64>>,
@@ -120,6 +121,11 @@ impl Metrics {
             truncated_lines: registry.add(
                 "skald_distributor_truncated_lines",
                 "Lines cut to fit the limits",
+                tenants.family(),
+            ),
+            undated_records: registry.add(
+                "skald_distributor_undated_records",
+                "Records in which no usable time was found",
                 tenants.family(),
             ),
             demoted_lines: registry.add(
@@ -176,6 +182,11 @@ impl Metrics {
         if lines > 0 {
             self.truncated_lines.get_or_create(&TenantLabels { tenant: tenant.to_string() }).inc_by(lines);
         }
+    }
+
+    /// Counts records in which no time was found.
+    pub(crate) fn undated(&self, tenant: &TenantId, records: u64) {
+        self.undated_records.get_or_create(&TenantLabels { tenant: tenant.to_string() }).inc_by(records);
     }
 
     /// Counts the effect of an ingestion rule on a push.

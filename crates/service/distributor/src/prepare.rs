@@ -69,7 +69,7 @@ impl Preparer {
         let rules: &[Rule] = rules.as_deref().map_or(&[], |rules| &rules[..]);
         let truncation = Truncation::new(&push.limits, body.origin);
         if rules.is_empty() && !body.streams.iter().any(|stream| truncation.applies_to(stream)) {
-            return self.admit(push, &body.streams, &body.unread);
+            return self.admit(push, &body.streams, body);
         }
         let mut ruled = self.rules.apply(push, rules, body)?;
         // After the rules, which might not recognise a secret that is cut in two.
@@ -77,7 +77,7 @@ impl Preparer {
         if Increment::of(push) == Increment::AmongPushed {
             ruled.increment_timestamps(&body.streams);
         }
-        let (prepared, mut rejections) = self.admit(push, &ruled.streams, &body.unread)?;
+        let (prepared, mut rejections) = self.admit(push, &ruled.streams, body)?;
         // Counted only now, because a push above a rate limit comes again.
         for (rule, effect) in rules.iter().zip(&ruled.effects) {
             self.metrics.rule(&push.sender.tenant, &rule.name, effect);
@@ -87,11 +87,12 @@ impl Preparer {
         Ok((prepared, rejections))
     }
 
+    /// Admits `streams`, which are those of `body` after the rules.
     fn admit(
         &self,
         push: &Push,
         streams: &[PushStream<'_>],
-        unread: &UnreadableEntries,
+        body: &PushBody<'_>,
     ) -> Result<(Prepared, Rejections), PushError> {
         let increment_duplicate_timestamp = Increment::of(push) == Increment::AmongKept;
         let adjusted = (increment_duplicate_timestamp != push.limits.increment_duplicate_timestamp)
@@ -104,10 +105,12 @@ impl Preparer {
             cardinality: cardinality.as_deref(),
             now: push.now,
             accepted: push.accepted,
+            origin: body.origin,
         };
-        let mut admitted = admission::admit(streams, reject_unreadable(push, unread), context);
+        let mut admitted = admission::admit(streams, reject_unreadable(push, &body.unread), context);
         let ticket = self.quota.charge(push, &admitted)?;
         self.metrics.admitted(&push.sender.tenant, &admitted);
+        self.reporter.undated(&push.sender, body.undated, push.now);
         self.reporter.discard_entries(&push.sender, &admitted.rejections);
         let rejections = std::mem::take(&mut admitted.rejections);
         if admitted.is_empty() {

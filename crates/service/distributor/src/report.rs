@@ -1,8 +1,9 @@
-//! Reports rejected lines and failed pushes to the operator, in the metrics and in the log.
+//! Reports rejected lines, records without a time and failed pushes to the operator, in the metrics and in the log.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use skald_http_formats::push::PushBodyError;
+use skald_model::Timestamp;
 
 use crate::{
     error::PushError,
@@ -11,21 +12,27 @@ use crate::{
     rejection::{Count, Reason, Rejections},
     rejection_log::{RejectionLog, Summary},
     sender::Sender,
+    tenants::PerTenant,
 };
 
 /// Maximum size counted for one rejected body. Its length comes from the client and can be any number.
 const BODY_BYTES_MAX: u64 = 1 << 32;
+
+/// Minimum interval between a tenant's warnings about records without a time. For some senders these are normal.
+const UNDATED_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Counts and logs rejections. Clones share the counters and the log.
 #[derive(Clone)]
 pub(crate) struct Reporter {
     metrics: Arc<Metrics>,
     log: RejectionLog,
+    /// The time of each tenant's last warning about records without a time.
+    undated_warnings: Arc<PerTenant<Option<Timestamp>>>,
 }
 
 impl Reporter {
     pub(crate) fn new(metrics: Arc<Metrics>) -> Self {
-        Self { metrics, log: RejectionLog::default() }
+        Self { metrics, log: RejectionLog::default(), undated_warnings: Arc::default() }
     }
 
     /// Counts rejected lines in the metrics and logs them.
@@ -44,6 +51,24 @@ impl Reporter {
             };
             self.metrics.discarded(&sender.tenant, reason.label(), *entries, *bytes);
             self.log_rejection(sender, reason.log_label(), *entries, *bytes, &example);
+        }
+    }
+
+    /// Counts and logs records in which no time was found.
+    pub(crate) fn undated(&self, sender: &Sender, records: u64, now: Timestamp) {
+        if records == 0 {
+            return;
+        }
+        let Sender { tenant, client, user_agent } = sender;
+        self.metrics.undated(tenant, records);
+        let last_warning = self.undated_warnings.get(tenant, now);
+        let mut last_warning = last_warning.lock();
+        if last_warning.is_none_or(|last| last > now || last.later_by(UNDATED_INTERVAL) <= now) {
+            *last_warning = Some(now);
+            tracing::warn!(
+                %tenant, records, client, user_agent,
+                "no usable time was found in some records, so they got their time of arrival; in JSON, name the field with time_field, or for Kafka with timestamp_fields"
+            );
         }
     }
 

@@ -57,7 +57,7 @@ pub(crate) fn apply<'a>(
     growth_max: usize,
     memory: &Allowance,
 ) -> Result<Ruled<'a>, GrowthError> {
-    let (levels, written) = (LevelDetector::of_tenant(limits), Written::new(growth_max, memory));
+    let (levels, written) = (LevelDetector::of_tenant(limits, body.origin), Written::new(growth_max, memory));
     let mut pass = Pass { origin: body.origin, limits, levels, throttle, repeats: Repeats::default(), written };
     let effects = vec![Effect::default(); rules.len()];
     let mut out = Ruled { streams: Vec::new(), positions: Vec::new(), effects };

@@ -3,6 +3,7 @@
 //! Everywhere in the system, rows of a stream with equal timestamp, line and metadata are duplicates of one event,
 //! caused by replication or retries. Within one push, however, they are distinct events, as in logs with timestamps in
 //! whole seconds. So each one after the first is shifted to the next nanosecond at which the stream has no such line.
+//! The later lines of that timestamp move with it, so that the push keeps its order.
 //! The shift depends only on the push, so the same body yields the same rows on any distributor.
 //!
 //! Most agents send distinct timestamps, which cost one comparison per line. Content is hashed only if timestamps
@@ -97,19 +98,23 @@ pub(crate) fn incremented(stream: &PushStream<'_>) -> impl Iterator<Item = Times
     })
 }
 
-/// Gives equal rows distinct timestamps, and adds the shifted ones to `moved`. `rows` must be sorted by timestamp.
+/// Gives equal rows distinct timestamps, and adds the shifted ones to `moved`. `rows` must be sorted by timestamp, and
+/// then by their place in the push.
 fn separate(rows: &[Row<'_>], streams: &[PushStream<'_>], limits: &Limits, moved: &mut Vec<(u32, u32, Timestamp)>) {
     let mut contents = Contents { streams, limits, hasher: RandomState::new(), shared: HashMap::new() };
     let mut used = UsedTimestamps::default();
     // The latest timestamp assigned, and its row if that is not yet in `used`.
     let mut latest: Option<(Timestamp, Option<&Row<'_>>)> = None;
+    // The candidate timestamp of the previous row, and the assigned one.
+    let mut previous: Option<(Timestamp, Timestamp)> = None;
     for row in rows {
+        let earliest = previous.filter(|(candidate, _)| *candidate == row.at).map_or(row.at, |(_, assigned)| assigned);
         let at = match latest {
             Some((time, alone)) if row.at <= time => {
                 if let Some(first) = alone {
                     used.next(contents.hash(first), first.at);
                 }
-                let at = used.next(contents.hash(row), row.at);
+                let at = used.next(contents.hash(row), earliest);
                 latest = Some((time.max(at), None));
                 at
             }
@@ -118,6 +123,7 @@ fn separate(rows: &[Row<'_>], streams: &[PushStream<'_>], limits: &Limits, moved
                 row.at
             }
         };
+        previous = Some((row.at, at));
         if at != row.pushed.timestamp {
             moved.push((row.stream, row.entry, at));
         }
@@ -251,7 +257,7 @@ mod tests {
             (
                 &limits,
                 &[("a", &[(5, "l", x, x), (5, "l", x, &[]), (5, "l", &[], x), (5, "l", y, x)])],
-                &[&[5, 6, 7, 5]],
+                &[&[5, 6, 7, 7]],
             ),
             (
                 &limits,
@@ -274,6 +280,14 @@ mod tests {
         for (limits, streams, expect) in cases {
             assert_eq!(stored(streams, limits), *expect, "{streams:?}");
         }
+    }
+
+    #[test]
+    fn lines_after_a_repeat_stay_behind_it() {
+        let lines = ["open a", "ok", "open b", "ok", "open c", "failed", "open d", "ok"];
+        let mut entries: Vec<Sample<'_>> = lines.iter().map(|line| (10, *line, &[][..], &[][..])).collect();
+        entries.push((20, "ok", &[], &[]));
+        assert_eq!(stored(&[("a", &entries)], &Limits::default()), [[10, 10, 10, 11, 11, 11, 11, 12, 20]]);
     }
 
     #[test]
@@ -300,13 +314,15 @@ mod tests {
             }
             let (one, two) = entries.split_at(random.random_range(0..=len));
             let got = stored(&[("a", one), ("a", two)], &Limits::default()).concat();
-            // Reference model: in timestamp order, each entry takes the first free timestamp.
+            // Reference model: in timestamp order, each entry takes the first free timestamp that is not before those of
+            // the earlier entries with its own.
             let mut order: Vec<usize> = (0..len).collect();
             order.sort_by_key(|&i| entries[i].0);
             let (mut expect, mut used) = (vec![0; len], HashSet::new());
             for i in order {
                 let (at, line, metadata, _) = entries[i];
-                expect[i] = (at..).find(|&at| used.insert((at, line, metadata))).expect("some timestamp is free");
+                let earliest = (0..i).filter(|&j| entries[j].0 == at).map(|j| expect[j]).max().unwrap_or(at);
+                expect[i] = (earliest..).find(|&at| used.insert((at, line, metadata))).expect("some timestamp is free");
             }
             assert_eq!(got, expect, "{entries:?}");
         }

@@ -113,9 +113,11 @@ impl Records for Batch {
                     let (stream, line) = (&mut body.streams[position], Cow::Borrowed(&line[..]));
                     stream.entries.push(PushEntry { timestamp: record.timestamp, line, metadata: 0..0, shared: 0..0 });
                     self.mark(stream, stream.entries.len() - 1, record);
+                    body.undated += u64::from(record.is_undated);
                 }
                 Content::Body(payload) => {
-                    let Ok(PushBody { streams, unread, origin }) = payload.parse(limits, record.timestamp, allowance)
+                    let Ok(PushBody { streams, unread, origin, .. }) =
+                        payload.parse(limits, record.timestamp, allowance)
                     else {
                         unreadable.push(record.offset);
                         continue;

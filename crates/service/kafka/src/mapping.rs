@@ -3,13 +3,15 @@
 use std::{
     borrow::Cow,
     panic::{AssertUnwindSafe, catch_unwind},
+    time::Duration,
 };
 
 use bytes::Bytes;
 use rdkafka::message::{Headers, Message};
 use skald_config::{KafkaFormat, KafkaSource, KafkaTopic};
-use skald_http_formats::push::{Allowance, Payload, PayloadLimits, PushApi, PushBodyError, field_time, json_fields};
+use skald_http_formats::push::{Allowance, Payload, PayloadLimits, PushApi, PushBodyError, json_fields};
 use skald_model::{TenantId, Timestamp};
+use skald_timestamps::{CERTAIN_FIELDS, FIELDS, exact, in_fields, of_value};
 
 /// Label with the topic's name, for formats that have no labels of their own.
 const TOPIC_LABEL: &str = "topic";
@@ -19,6 +21,11 @@ const RECORD_BYTES: usize = 128;
 
 /// Snappy expands its input by less than this factor.
 const SNAPPY_RATIO_MAX: usize = 32;
+
+/// How far before and after the record's timestamp a guessed time may be. A wrong guess could get the line rejected, and
+/// the tenant's limits cannot decide, because a record must always yield the same row.
+const GUESS_BEFORE_MAX: Duration = Duration::from_secs(24 * 3600);
+const GUESS_AFTER_MAX: Duration = Duration::from_secs(60);
 
 /// The parts of a Kafka record that its [`Mapping`] uses.
 pub(crate) struct Record {
@@ -37,6 +44,8 @@ pub(crate) struct Entry {
     pub(crate) offset: i64,
     /// Time of the line, or of the lines in a push body that have none.
     pub(crate) timestamp: Timestamp,
+    /// Whether the line was searched for a time in vain.
+    pub(crate) is_undated: bool,
     /// Topic, partition and offset as text, if they are stored as metadata.
     pub(crate) id: Option<String>,
     /// Values of [`Mapping::variable_labels`].
@@ -94,6 +103,8 @@ pub(crate) struct Mapping {
     /// Paths of the JSON fields to read: `timestamp_fields` of them for the time, then those that rules use.
     fields: Vec<String>,
     timestamp_fields: usize,
+    /// Whether those for the time are the usual [`FIELDS`].
+    guesses_time: bool,
 }
 
 /// The way to find a tenant or a label value.
@@ -114,13 +125,15 @@ enum Part {
 impl Mapping {
     /// Resolves `config` for a partition. A `fixed_tenant` overrides the topic's tenant settings.
     pub(crate) fn new(config: &KafkaTopic, topic: &str, partition: i32, fixed_tenant: Option<&TenantId>) -> Self {
+        let fields = config.timestamp_fields.clone().unwrap_or_else(|| FIELDS.map(str::to_owned).into());
         let mut mapping = Self {
             topic: topic.to_owned(),
             partition,
             format: config.format,
             has_record_metadata: config.record_metadata,
-            fields: config.timestamp_fields.clone(),
-            timestamp_fields: config.timestamp_fields.len(),
+            timestamp_fields: fields.len(),
+            fields,
+            guesses_time: config.timestamp_fields.is_none(),
             ..Self::default()
         };
         mapping.tenant = match fixed_tenant {
@@ -208,10 +221,12 @@ impl Mapping {
             // Falling back to the topic's tenant would show the line to the wrong one.
             id => TenantId::new(id).map_err(|_| Skip::InvalidTenant)?,
         };
-        let own_time = fields.iter().take(self.timestamp_fields).flatten().find_map(|text| field_time(text));
+        let produced = record.timestamp.unwrap_or(now);
+        let own_time = self.own_time(&fields, produced);
         let entry = Entry {
             offset: record.offset,
-            timestamp: own_time.or(record.timestamp).unwrap_or(now),
+            timestamp: own_time.unwrap_or(produced),
+            is_undated: own_time.is_none() && self.format == KafkaFormat::Json && self.timestamp_fields > 0,
             id: self.has_record_metadata.then(|| format!("{}-{}@{}", self.topic, self.partition, record.offset)),
             label_values: self.variable_labels.iter().map(|(_, rule)| rule.apply(record, &fields).to_owned()).collect(),
             content: match self.format {
@@ -221,6 +236,20 @@ impl Mapping {
             },
         };
         Ok((tenant, entry))
+    }
+
+    /// Returns the time that the `fields` of a record state. It needs a zone, or else `produced` is the better guess.
+    fn own_time(&self, fields: &[Option<Cow<'_, str>>], produced: Timestamp) -> Option<Timestamp> {
+        let read = |text: &str| of_value(text, None, produced);
+        if !self.guesses_time {
+            return fields.iter().take(self.timestamp_fields).flatten().find_map(|text| read(text));
+        }
+        let plausible = produced.earlier_by(GUESS_BEFORE_MAX)..=produced.later_by(GUESS_AFTER_MAX);
+        let certain = fields.iter().take(CERTAIN_FIELDS).flatten().find_map(|text| exact(text));
+        certain.or_else(|| {
+            let value_of = |field: usize| fields.get(field)?.as_deref();
+            in_fields(value_of, |_, text| read(text).filter(|time| plausible.contains(time))).map(|(_, time)| time)
+        })
     }
 
     /// The configured labels of `entry` that have a value.

@@ -155,7 +155,7 @@ paths:
       x-roles: [distributor]
       parameters:
         - {name: message_field, in: query, schema: {type: string}, description: "Fields that may hold the line, separated by commas. By default `_msg`, `message`, `log` and `msg`."}
-        - {name: time_field, in: query, schema: {type: string}, description: "Fields that may hold the time, before `@timestamp`, `timestamp` and `time`."}
+        - {name: time_field, in: query, schema: {type: string}, description: "Fields that may hold the time, before `@timestamp` and the other usual ones."}
         - {name: label_fields, in: query, schema: {type: string}, description: "Fields that become labels. By default `distributor.elasticsearch_labels`."}
         - {name: labels, in: query, schema: {type: string}, description: "Labels of all lines, such as `app=shop,env=prod`."}
         - {name: ignore_fields, in: query, schema: {type: string}, description: "Fields that are not stored, such as `password,k8s.*`."}

@@ -17,7 +17,7 @@ pub(crate) struct PushArgs {
     /// Encoding of files without a byte order mark, such as windows-1252, cp1251, gbk or shift_jis [default: UTF-8]
     #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
     pub(crate) encoding: Option<CodePage>,
-    /// Take times from the lines instead of the clock: ISO 8601, access logs, syslog, or the usual fields of JSON
+    /// Take times from the lines instead of the clock: the formats and JSON fields of common loggers
     #[arg(long)]
     pub(crate) parse_time: bool,
     /// Take times in this strptime format from the lines, such as '%d.%m.%Y %H:%M:%S%.f'

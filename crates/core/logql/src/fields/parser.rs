@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    label_names::stem,
+    label_names::{sanitize, stem},
     syntax::{
         ast::{Extraction, Stage},
         pattern::bracketed,
@@ -35,7 +35,9 @@ impl Parser {
             Stage::Json(extractions) | Stage::Logfmt { extractions, .. } if !extractions.is_empty() => {
                 Some(extractions.iter().map(|extraction| owned_stem(&extraction.label)).collect())
             }
-            Stage::Pattern(text) | Stage::Regexp(text) => Some(bracketed(text).map(owned_stem).collect()),
+            Stage::Pattern(text) | Stage::Regexp(text) => {
+                Some(bracketed(text).map(|name| owned_stem(&sanitize(name))).collect())
+            }
             _ => None,
         };
         Self { stage: stage.clone(), input: Input::Stored, outputs }

@@ -23,10 +23,7 @@ pub(crate) struct Regexp {
 
 impl Regexp {
     pub(super) fn compile(pattern: &str, names: &mut Names, needed: &Needed) -> Result<Self, String> {
-        let regex = LineRegex::with_groups(pattern).map_err(|error| match repeated_name(pattern) {
-            Some(name) => format!("duplicate extracted label name '{name}'"),
-            None => error,
-        })?;
+        let regex = LineRegex::with_groups(pattern)?;
         let mut groups: Vec<(usize, NameId)> =
             regex.capture_names().enumerate().filter_map(|(i, name)| name.map(|name| (i, names.id(name)))).collect();
         if groups.is_empty() {
@@ -72,19 +69,4 @@ impl Regexp {
             }
         }
     }
-}
-
-/// Returns the first repeated group name. Go's regexp accepts those, so Loki reports them with its own message.
-fn repeated_name(pattern: &str) -> Option<&str> {
-    let mut names = Vec::new();
-    for (at, _) in pattern.match_indices("(?") {
-        let group = &pattern[at + 2..];
-        let Some(name) = group.strip_prefix("P<").or_else(|| group.strip_prefix('<')) else { continue };
-        let Some((name, _)) = name.split_once('>') else { continue };
-        if names.contains(&name) {
-            return Some(name);
-        }
-        names.push(name);
-    }
-    None
 }

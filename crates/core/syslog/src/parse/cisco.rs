@@ -9,8 +9,12 @@
 //!
 //! The device's configuration determines which fields are present. Arista and Juniper use the same kind of identifier.
 
+use std::net::Ipv6Addr;
+
+use skald_timestamps::Time;
+
 use super::{host, timestamp, tokens};
-use crate::{message::Message, priority::Severity, time::Time};
+use crate::{message::Message, priority::Severity};
 
 /// Limit on the fields before the identifier. An uptime such as `00:01:02:` counts as three.
 const FIELDS_MAX: usize = 8;
@@ -21,6 +25,8 @@ pub(super) fn parse<'a>(message: &Message<'a>) -> Option<Message<'a>> {
     let mut debug_output = None;
     let mut message = message.clone();
     for position in 0..=FIELDS_MAX {
+        // Firepower pads the fields that it leaves empty.
+        message.text = message.text.trim_ascii_start();
         if let Some((msg_id, facility, severity)) = identifier(message.text) {
             let (app_name, severity) = (message.app_name.or(Some(facility)), message.severity.or(Some(severity)));
             return Some(Message { msg_id: Some(msg_id), app_name, severity, ..message });
@@ -36,7 +42,7 @@ pub(super) fn parse<'a>(message: &Message<'a>) -> Option<Message<'a>> {
 
 /// Returns true if the first field is a sequence number, or is followed by the year with which NX-OS begins a date.
 fn has_typical_start(input: &[u8]) -> bool {
-    let (first, rest) = tokens::optional(input, name);
+    let (first, rest) = tokens::optional(input, |input| address(input).or_else(|| name(input)));
     let Some(rest) = rest.strip_prefix(b": ") else { return false };
     first.unwrap_or_default().bytes().all(|byte| byte.is_ascii_digit()) || matches!(rest, [b'2', b'0', _, _, b' ', ..])
 }
@@ -44,14 +50,18 @@ fn has_typical_start(input: &[u8]) -> bool {
 /// Reads the next field into `message`, and returns the bytes after its colon. Fields that a relay has set are kept.
 fn field<'a>(message: &mut Message<'a>, position: usize) -> Option<&'a [u8]> {
     let input = message.text;
+    if let Some((origin, rest)) = address(input) {
+        message.hostname.get_or_insert(origin);
+        return rest.trim_ascii_start().strip_prefix(b":");
+    }
     // A star means that the clock was never set, and a dot that it has lost its time server.
     let unmarked = input.strip_prefix(b"*").or_else(|| input.strip_prefix(b".")).unwrap_or(input);
     if let Some((time, rest)) = timestamp::any(unmarked) {
-        let rest = tokens::optional_space(rest);
+        let rest = rest.trim_ascii_start();
         // Administrators give zones any name. After a timestamp that comes first, the word is a host.
         let rest = name(rest).filter(|(name, _)| position > 0 && !name.starts_with('%')).map_or(rest, |(_, rest)| rest);
         let has_identifier = position > 0 && rest.starts_with(b"%");
-        let rest = if has_identifier { rest } else { tokens::optional_space(rest).strip_prefix(b":")? };
+        let rest = if has_identifier { rest } else { rest.trim_ascii_start().strip_prefix(b":")? };
         message.time.get_or_insert(Time { is_unset: input.starts_with(b"*"), ..time });
         return Some(rest);
     }
@@ -63,15 +73,26 @@ fn field<'a>(message: &mut Message<'a>, position: usize) -> Option<&'a [u8]> {
     let is_uptime = name.starts_with(|c: char| c.is_ascii_digit())
         && name.chars().all(|c| c.is_ascii_digit() || "ywdh".contains(c));
     let is_name = !is_uptime && !name.contains('/');
-    if is_name && message.hostname.is_none() && host::is_name(name) {
+    if message.hostname.is_none() && (is_name && host::is_name(name) || host::is_compound(name)) {
         message.hostname = Some(name);
     } else if let Some((tag, _)) = tokens::tag(input).filter(|_| is_name) {
         (message.app_name, message.proc_id) = (Some(tag.name), tag.proc_id);
     }
-    let rest = tokens::optional_space(rest);
+    let rest = rest.trim_ascii_start();
     // IOS XR puts the node after the host name, without a colon between them.
     let node = || self::name(rest).filter(|(node, _)| node.contains("/CPU"))?.1.strip_prefix(b":");
     rest.strip_prefix(b":").or_else(node)
+}
+
+/// Takes an IPv6 address, without the colon that ends its field.
+fn address(input: &[u8]) -> Option<(&str, &[u8])> {
+    let (word, _) = tokens::take(input, |byte| byte.is_ascii_hexdigit() || matches!(byte, b':' | b'.'))?;
+    let ends_word = input.get(word.len()).is_none_or(|next| matches!(next, b' ' | b'%'));
+    let mut candidates = word.strip_suffix(':').into_iter().chain([word]).filter(|_| ends_word);
+    // `52::` is more likely a sequence number and an empty field.
+    let is_distinct = |text: &str| text.matches(':').count() > 2 || !text.ends_with(':');
+    let address = candidates.find(|text| is_distinct(text) && text.parse::<Ipv6Addr>().is_ok())?;
+    Some((address, &input[address.len()..]))
 }
 
 fn name(input: &[u8]) -> Option<(&str, &[u8])> {

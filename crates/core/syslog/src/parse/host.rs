@@ -60,6 +60,17 @@ pub(super) fn is_name(word: &str) -> bool {
     is_domain_name || word.split_once('%').map_or(word, |(address, _)| address).parse::<IpAddr>().is_ok()
 }
 
+/// Returns true for names that are joined by `/` or `@`, as syslog-ng joins those of sources and relays.
+pub(super) fn is_compound(word: &str) -> bool {
+    word.contains(['/', '@']) && word.split(['/', '@']).all(is_name)
+}
+
+/// Returns true if `text` begins with UniFi's device id, such as `0418d6c0ffee,U6-Lite-6.5.28:`.
+pub(super) fn has_device_id(text: &[u8]) -> bool {
+    let is_mac = |part: &str| part.len() == 12 && part.bytes().all(|byte| byte.is_ascii_hexdigit());
+    tokens::word(text).is_some_and(|(word, _)| word.contains(',') && word.split(',').any(is_mac))
+}
+
 /// Takes the host after a timestamp. Many senders omit it, so the word may also be the first of the text.
 pub(super) fn parse(input: &[u8]) -> Option<(&str, &[u8])> {
     if let Some(forwarded) = forwarded(input) {
@@ -70,8 +81,11 @@ pub(super) fn parse(input: &[u8]) -> Option<(&str, &[u8])> {
         tokens::word(input).filter(|(word, text)| !text.is_empty() && Severity::from_name(word).is_none())?;
     let tag = tokens::tag(text.trim_ascii_start()).filter(|(_, rest)| rest.starts_with(b":"));
     let is_host = match tag {
+        // Paths and mail addresses begin many texts, so such a name needs a header after it.
+        _ if is_compound(word) => tag.is_some() || has_vendor_header(text),
         Some((tag, _)) if tag.proc_id.is_some() => is_name(word) || word.bytes().all(|byte| byte.is_ascii_digit()),
         Some(_) => is_name(word) && !is_first_word(word),
+        None if has_device_id(text) => is_name(word),
         None => {
             is_name(word) && !is_first_word(word) && !is_verb(word) && !is_identifier(word) && !is_client(word, text)
         }
@@ -83,7 +97,13 @@ pub(super) fn parse(input: &[u8]) -> Option<(&str, &[u8])> {
 fn forwarded(input: &[u8]) -> Option<(&str, &[u8])> {
     let rest = input.strip_prefix(b"Message forwarded from ").or_else(|| input.strip_prefix(b"Forwarded from "))?;
     let (word, text) = tokens::word(rest)?;
-    Some((word.strip_suffix(':').filter(|name| is_name(name))?, text))
+    Some((word.strip_suffix(':').filter(|name| is_name(name) || is_compound(name))?, text))
+}
+
+fn has_vendor_header(text: &[u8]) -> bool {
+    let text = text.trim_ascii_start();
+    let text = text.strip_prefix(b":").unwrap_or(text).trim_ascii_start();
+    ["%", "CEF:", "LEEF:"].iter().any(|start| text.starts_with(start.as_bytes())) || has_device_id(text)
 }
 
 fn is_first_word(word: &str) -> bool {

@@ -51,7 +51,7 @@ fn leading_host<'a>(message: &Message<'a>) -> Option<Message<'a>> {
     let with_host = Message { hostname: Some(hostname), text, ..*message };
     let has_process_id = tokens::tag(text).is_some_and(|(tag, rest)| tag.proc_id.is_some() && rest.starts_with(b":"));
     let has_format = cisco::parse(&with_host).or_else(|| vendors::parse(&with_host)).is_some();
-    (has_process_id || has_format).then_some(with_host)
+    (has_process_id || has_format || host::has_device_id(text)).then_some(with_host)
 }
 
 fn tag<'a>(message: &Message<'a>) -> Option<Message<'a>> {
@@ -60,8 +60,12 @@ fn tag<'a>(message: &Message<'a>) -> Option<Message<'a>> {
         return None;
     }
     let input = message.text.trim_ascii_start();
-    let is_skipped = |word| Some(word) == message.hostname || precedes_tag(word);
-    let input = tokens::word(input).filter(|(word, _)| is_skipped(*word)).map_or(input, |(_, rest)| rest);
+    let input = match tokens::word(input) {
+        // Some of UniFi's programs leave a field empty after it.
+        Some((_, rest)) if host::has_device_id(input) => rest.strip_prefix(b": ").unwrap_or(rest),
+        Some((word, rest)) if Some(word) == message.hostname || is_priority(word) => rest,
+        _ => input,
+    };
     // After a host, a process id shows the tag even behind an unknown word, such as ESXi's `In(166)`.
     tag_at(message, input).or_else(|| {
         let (_, rest) = tokens::word(input).filter(|_| message.hostname.is_some())?;
@@ -81,11 +85,8 @@ fn tag_at<'a>(message: &Message<'a>, input: &'a [u8]) -> Option<Message<'a>> {
     Some(Message { app_name: Some(name), proc_id, text, ..*message })
 }
 
-/// Returns true for BusyBox's `daemon.info` or FreeBSD's `<daemon.info>`, and for UniFi's device id,
-/// such as `0418d6c0ffee,U6-Lite-6.5.28:`.
-fn precedes_tag(word: &str) -> bool {
-    let is_priority = |(facility, severity)| Facility::is_name(facility) && Severity::from_name(severity).is_some();
-    let is_mac = |part: &str| part.len() == 12 && part.bytes().all(|byte| byte.is_ascii_hexdigit());
-    word.trim_matches(['<', '>']).split_once('.').is_some_and(is_priority)
-        || (word.contains(',') && word.split(',').any(is_mac))
+/// Returns true for BusyBox's `daemon.info` or FreeBSD's `<daemon.info>`.
+fn is_priority(word: &str) -> bool {
+    let are_names = |(facility, severity)| Facility::is_name(facility) && Severity::from_name(severity).is_some();
+    word.trim_matches(['<', '>']).split_once('.').is_some_and(are_names)
 }

@@ -1,12 +1,14 @@
 //! RFC 5424: `<PRI>1 TIMESTAMP HOSTNAME APP-NAME PROCID MSGID STRUCTURED-DATA TEXT`, with `-` for a missing field.
 
-use super::{timestamp, tokens};
+use skald_timestamps::formats;
+
+use super::tokens;
 use crate::{message::Message, structured_data::StructuredData};
 
 pub(super) fn parse<'a>(message: &Message<'a>) -> Option<Message<'a>> {
     let (time, rest) = field(message.text.strip_prefix(b"1 ")?)?;
     let time = match time {
-        Some(time) => Some(timestamp::rfc3339(time.as_bytes())?.0),
+        Some(time) => Some(formats::year_first(time.as_bytes())?.0),
         None => None,
     };
     let (hostname, rest) = field(rest)?;

@@ -85,6 +85,19 @@ Mar  1 12:00:00 router daemon.info dnsmasq[3]: started
     daemon.informational|11:00:00Z|ap-1|hostapd|5||ath0: associated
 <30>Mar  1 12:00:00 ("U7PG2,0418d6c0ffee,v4.0.80") hostapd: ath0
     daemon.informational|11:00:00Z||hostapd|||ath0
+<15>Parking 0418d6c0ffee,U6-Lite-6.5.28: hostapd[5]: ath0
+    user.debug||Parking|hostapd|5||ath0
+<15>ap-1 0418d6c0ffee,UAP-AC-Pro-6.6.55+15189: : wevent: up
+    user.debug||ap-1|wevent|||up
+<15>ap-1 0418d6c0ffee,U6-Lite-6.5.28: link up
+    user.debug||ap-1||||0418d6c0ffee,U6-Lite-6.5.28: link up
+# syslog-ng's chained names
+<38>Mar  1 12:00:00 s_local@web/10.0.0.1 sshd[42]: a
+    auth.informational|11:00:00Z|s_local@web/10.0.0.1|sshd|42||a
+<4>Mar  1 12:00:00 web/relay kernel: a
+    kern.warning|11:00:00Z|web/relay|kernel|||a
+<38>src@web sshd[42]: a
+    auth.informational||src@web|sshd|42||a
 # ESXi
 <166>2026-03-01T12:00:00.123Z esx-1 Hostd: info hostd[20] [Originator@6876 sub=Default] ok
     local4.informational|12:00:00.123Z|esx-1|Hostd|||info hostd[20] [Originator@6876 sub=Default] ok
@@ -163,6 +176,28 @@ Mar  1 12:00:00 relayed 82: Mar  1 11:59:59.872 BRT: %SYS-4-X: text
     local4.informational|11:00:00Z|fw-1|ASA||ASA-6-302013|%ASA-6-302013: Built
 <166>:2026-03-01T12:00:00Z: %ASA-session-6-302013: Built
     local4.informational|12:00:00Z||ASA||ASA-session-6-302013|%ASA-session-6-302013: Built
+<166>Mar 01 2026 12:00:00 fw/admin : %ASA-6-302013: Built
+    local4.informational|11:00:00Z|fw/admin|ASA||ASA-6-302013|%ASA-6-302013: Built
+# IPv6 origins
+<189>52: 2001:db8::1: 000049: Mar  1 12:00:00 UTC: %SYS-5-X: a
+    local7.notice|12:00:00Z|2001:db8::1|SYS||SYS-5-X|%SYS-5-X: a
+<189>52: FE80:0:0:0:1:2:3:A: %SYS-5-X: a
+    local7.notice||FE80:0:0:0:1:2:3:A|SYS||SYS-5-X|%SYS-5-X: a
+<189>fd00::7: 2026 Mar  1 12:00:00 UTC: last message repeated
+    local7.notice|12:00:00Z|fd00::7||||last message repeated
+<166>Mar 01 2026 12:00:00 2001:db8::1: %ASA-6-302013: Built
+    local4.informational|11:00:00Z|2001:db8::1|ASA||ASA-6-302013|%ASA-6-302013: Built
+<166>2001:db8::1 : %ASA-6-302013: Built
+    local4.informational||2001:db8::1|ASA||ASA-6-302013|%ASA-6-302013: Built
+# Firepower
+<166>2026-03-01T12:00:00Z firepower  %FTD-6-430002: EventPriority: Low
+    local4.informational|12:00:00Z|firepower|FTD||FTD-6-430002|%FTD-6-430002: EventPriority: Low
+<166>2026-03-01T12:00:00Z    %FTD-6-430002: a
+    local4.informational|12:00:00Z||FTD||FTD-6-430002|%FTD-6-430002: a
+<166>Mar 01 2026 12:00:00 fw-1   :  %FTD-6-430002: a
+    local4.informational|11:00:00Z|fw-1|FTD||FTD-6-430002|%FTD-6-430002: a
+<166>fw-1   %FTD-6-430002: a
+    local4.informational||fw-1|FTD||FTD-6-430002|%FTD-6-430002: a
 # Arista
 <165>Mar  1 12:00:00 spine-1 Ebra: %LINEPROTO-5-UPDOWN: up
     local4.notice|11:00:00Z|spine-1|Ebra||LINEPROTO-5-UPDOWN|%LINEPROTO-5-UPDOWN: up
@@ -267,6 +302,9 @@ fn only_hosts_are_hosts() {
         ("4711 bytes written", None),
         ("12:00:00.123 done", None),
         ("req-6f1d2c3e-8a4b-4c5d-9e6f-0a1b2c3d4e5f done", None),
+        ("ann@example.com logged in", None),
+        ("HTTP/1.1 error: closed", None),
+        ("/var/log full: 99%", None),
         ("Forwarded from bsd: a", Some("bsd")),
         ("198.51.100.7 link up", Some("198.51.100.7")),
         ("0a1b2c3d4e5f link up", Some("0a1b2c3d4e5f")),

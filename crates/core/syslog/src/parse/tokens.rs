@@ -1,6 +1,6 @@
 //! Small parsers that the formats share. Each returns its result with the remaining bytes.
 
-use std::ops::RangeInclusive;
+pub(super) use skald_timestamps::scan::{number, optional};
 
 /// Limit on the length of a header field. It is the length of the longest host name.
 pub(super) const FIELD_BYTES_MAX: usize = 255;
@@ -52,20 +52,4 @@ pub(super) fn name_before_process_id(input: &[u8]) -> Option<(&str, &[u8])> {
     let (name, rest) = take(input, |byte| byte > b' ' && !b"[{\"=%".contains(&byte))?;
     let (_, after) = number::<u32>(rest.strip_prefix(b"[")?, 1..=9)?;
     (after.starts_with(b"]: ") && !name.ends_with(':')).then_some((name, rest))
-}
-
-/// Parses a number with as many digits as `lengths` allows.
-pub(super) fn number<T: TryFrom<u64>>(input: &[u8], lengths: RangeInclusive<usize>) -> Option<(T, &[u8])> {
-    let len = input.iter().take(*lengths.end()).take_while(|byte| byte.is_ascii_digit()).count();
-    let (digits, rest) = input.split_at(len);
-    let value = digits.iter().fold(0, |value, digit| value * 10 + u64::from(digit - b'0'));
-    lengths.contains(&len).then_some((T::try_from(value).ok()?, rest))
-}
-
-/// Applies `parse` if it matches, and otherwise consumes nothing.
-pub(super) fn optional<'a, T>(
-    input: &'a [u8],
-    parse: impl Fn(&'a [u8]) -> Option<(T, &'a [u8])>,
-) -> (Option<T>, &'a [u8]) {
-    parse(input).map_or((None, input), |(value, rest)| (Some(value), rest))
 }

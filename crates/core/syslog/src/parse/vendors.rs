@@ -1,11 +1,13 @@
 //! Formats whose text holds fields that the header lacks. The text is left unchanged.
 
+use skald_timestamps::{Time, formats};
+
 use super::{
     timestamp,
     tokens::{self, FIELD_BYTES_MAX},
     zone::{self, Zone},
 };
-use crate::{message::Message, priority::Severity, time::Time};
+use crate::{message::Message, priority::Severity};
 
 /// Limit on the `key=value` pairs that are searched for header fields. Firewalls put those first.
 const PAIRS_MAX: usize = 24;
@@ -69,8 +71,8 @@ fn stated_time(text: &[u8]) -> Option<Time<'_>> {
     if let Some((time, _)) = value(text, &["time", "timestamp"]).and_then(timestamp::any) {
         return Some(time);
     }
-    let (date, _) = timestamp::date(value(text, &["date"])?)?;
-    let (clock, _) = timestamp::clock(value(text, &["time"])?)?;
+    let (date, _) = formats::date(value(text, &["date"])?)?;
+    let (clock, _) = formats::clock(value(text, &["time"])?)?;
     let offset = match value(text, &["tz", "timezone"]).and_then(zone::parse) {
         Some((Zone::Offset(offset), _)) => Some(offset),
         _ => None,

@@ -214,8 +214,10 @@ impl<'a> Builder<'a> {
 
     /// Appends `document` to its stream. Returns the positions of stream and entry.
     fn add_document(&mut self, document: Document<'a>) -> Result<(usize, usize), PushBodyError> {
-        let Self { bulk: Bulk { body, .. }, budget, streams, .. } = self;
+        let Self { bulk: Bulk { body, .. }, budget, streams, options } = self;
         let Document { labels, timestamp, line, metadata } = document;
+        body.undated += u64::from(timestamp.is_none());
+        let timestamp = timestamp.unwrap_or(options.now);
         let position = match streams.get(&labels) {
             Some(&position) => position,
             None => {

@@ -2,6 +2,8 @@
 
 use skald_model::json::string_end;
 
+use super::numbered::Field;
+
 /// Returns the first result of `read` for a value whose key passes `accepts_key`, at most `depth_max` objects deep.
 ///
 /// `read` gets the raw text of a string or the digits of an integer. Arrays are skipped. Malformed JSON is searched as
@@ -10,7 +12,7 @@ pub(super) fn find<T>(
     line: &[u8],
     depth_max: usize,
     accepts_key: impl Fn(&[u8]) -> bool,
-    read: impl Fn(&[u8]) -> Option<T>,
+    mut read: impl FnMut(Field<'_>) -> Option<T>,
 ) -> Option<T> {
     let mut depth = 0usize;
     let mut in_arrays = 0usize;
@@ -29,7 +31,7 @@ pub(super) fn find<T>(
                 let is_key = line.get(colon) == Some(&b':') && depth >= 1 && depth <= depth_max + 1 && in_arrays == 0;
                 if is_key && accepts_key(text) {
                     let value = skip_blanks(line, colon + 1);
-                    if let Some(found) = read(value_at(line, value)?) {
+                    if let Some(found) = read(Field { key: text, value: value_at(line, value)?, depth }) {
                         return Some(found);
                     }
                     at = value;
@@ -64,7 +66,7 @@ fn skip_blanks(line: &[u8], mut at: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::find;
+    use super::*;
 
     #[test]
     fn finds_by_key() {
@@ -85,7 +87,9 @@ mod tests {
             (r#"{"k":"#, None),
         ];
         for (line, expect) in cases {
-            let text = |value: &[u8]| (!value.is_empty()).then(|| String::from_utf8_lossy(value).into_owned());
+            let text = |Field { value, .. }: Field<'_>| {
+                (!value.is_empty()).then(|| String::from_utf8_lossy(value).into_owned())
+            };
             let got = find(line.as_bytes(), 2, |key| key == b"k", text);
             assert_eq!(got.as_deref(), *expect, "{line}");
         }

@@ -3,6 +3,8 @@
 use memchr::memchr;
 use skald_model::masks::find_map_byte;
 
+use super::numbered::Field;
+
 /// Maximum length of an unquoted value. A level with colour codes has about twenty bytes.
 const VALUE_BYTES_MAX: usize = 64;
 
@@ -12,7 +14,7 @@ pub(super) fn find<T>(
     line: &[u8],
     endings: &[bool; 256],
     accepts_key: impl Fn(&[u8]) -> bool,
-    read: impl Fn(&[u8]) -> Option<T>,
+    mut read: impl FnMut(Field<'_>) -> Option<T>,
 ) -> Option<T> {
     let mut after_previous = 0;
     find_map_byte(line, b'=', |equals| {
@@ -38,13 +40,13 @@ pub(super) fn find<T>(
                 (len <= VALUE_BYTES_MAX).then(|| &value[..len])?
             }
         };
-        read(value)
+        read(Field { key, value, depth: 1 })
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::find;
+    use super::*;
 
     #[test]
     fn finds_by_key() {
@@ -62,7 +64,9 @@ mod tests {
         ];
         let endings = std::array::from_fn(|byte| byte == usize::from(b'k'));
         for (line, expect) in cases {
-            let text = |value: &[u8]| (!value.is_empty()).then(|| String::from_utf8_lossy(value).into_owned());
+            let text = |Field { value, .. }: Field<'_>| {
+                (!value.is_empty()).then(|| String::from_utf8_lossy(value).into_owned())
+            };
             let got = find(line.as_bytes(), &endings, |key| key == b"k", text);
             assert_eq!(got.as_deref(), *expect, "{line}");
         }
@@ -78,7 +82,7 @@ mod tests {
                 keys.set(keys.get() + key.len());
                 key == b"k"
             };
-            let read = |value: &[u8]| {
+            let read = |Field { value, .. }: Field<'_>| {
                 values.set(values.get() + value.len());
                 None::<()>
             };

@@ -44,6 +44,7 @@ impl Records for Batch {
         let mut positions: HashMap<Option<Fields<'_>>, usize> = HashMap::new();
         for placed in &self.messages[self.range.clone()] {
             let message = skald_syslog::parse(&placed.received.raw.bytes);
+            body.undated += u64::from(listener.use_incoming_timestamp && message.time.is_none());
             let labels = (!placed.is_overflow).then(|| label_fields(listener, &message, &placed.received));
             let position = *positions.entry(labels).or_insert_with(|| {
                 body.streams.push(stream(listener, labels));

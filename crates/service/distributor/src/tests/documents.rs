@@ -2,8 +2,11 @@
 
 use std::collections::HashSet;
 
+use axum::{body::Body, http::Request};
+use prometheus_client::registry::Registry;
 use serde_json::json;
 use skald_limits::Limits;
+use tower::ServiceExt;
 
 use super::{NOW, World, limits, push_to, rows, stored_rows};
 
@@ -121,19 +124,52 @@ async fn rules_see_the_fields_of_every_document() {
 
 #[tokio::test]
 async fn headers_of_victoria_logs_apply() {
-    use tower::ServiceExt;
-
     for (path, action) in [(LINES, ""), ("/elasticsearch/_bulk", "{\"create\":{}}\n")] {
         let (distributor, stored) = World::default().distributor();
-        let request = axum::http::Request::post(path)
+        let request = Request::post(path)
             .header("X-Scope-OrgID", "t")
             .header("VL-Msg-Field", "text")
             .header("VL-Stream-Fields", "app")
             .header("VL-Ignore-Fields", "password")
             .header("VL-Extra-Fields", "env=prod,malformed")
-            .body(axum::body::Body::from(format!("{action}{}\n", json!({"text": "a", "app": "x", "password": "p"}))));
+            .body(Body::from(format!("{action}{}\n", json!({"text": "a", "app": "x", "password": "p"}))));
         let response = distributor.router().oneshot(request.expect("valid")).await.expect("never fails");
         assert!(response.status().is_success(), "{path}: {}", response.status());
         assert_eq!(stored_rows(&distributor, &stored).await, ["{app=x} a env=prod"], "{path}");
+    }
+}
+
+#[tokio::test]
+async fn documents_without_a_usable_time_are_counted_and_reported() {
+    let mut registry = Registry::default();
+    let (distributor, _) = World::default().distributor_in(&mut registry);
+    let body = format!("{}\n{}\n{{}}", json!({"ts": NOW}), json!({"ts": "noon"}));
+    let request = Request::post(LINES).header("X-Scope-OrgID", "t").body(Body::from(body)).unwrap();
+    let response = distributor.router().oneshot(request).await.unwrap();
+    assert_eq!(response.status(), 204);
+    assert!(response.headers()["warning"].to_str().unwrap().contains("2 of 3 JSON lines have no usable time"));
+    let mut metrics = String::new();
+    prometheus_client::encoding::text::encode(&mut metrics, &registry).unwrap();
+    assert!(metrics.contains(r#"skald_distributor_undated_records_total{tenant="t"} 2"#), "{metrics}");
+}
+
+#[tokio::test]
+async fn a_numeric_level_needs_its_scale() {
+    for (parameters, document, level) in [
+        ("", json!({"level": 50, "time": NOW, "msg": "a"}), "error"),
+        ("label_fields=level", json!({"level": 40, "pid": 1, "hostname": "h", "msg": "an error"}), "warn"),
+        (
+            "message_field=short_message",
+            json!({"version": "1.1", "host": "h", "short_message": "a", "level": 3}),
+            "error",
+        ),
+        ("", json!({"level": 1, "levelName": "INFO", "message": "an error"}), "info"),
+        ("label_fields=level", json!({"level": 1, "message": "WARN a"}), "warn"),
+        ("", json!({"level": 0, "reqId": "r", "message": "a"}), "unknown"),
+    ] {
+        let (distributor, stored) = World { limits: Limits::default(), ..World::default() }.distributor();
+        push_to(&distributor, &format!("{LINES}?{parameters}"), document.to_string()).await;
+        let rows = stored_rows(&distributor, &stored).await;
+        assert!(rows[0].contains(&format!("detected_level={level}")), "{rows:?}");
     }
 }

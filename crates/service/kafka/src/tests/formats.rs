@@ -207,3 +207,21 @@ fn a_fixed_tenant_overrides_the_record() {
     let entry = mapping.entry(&mapping.record(&message(0, Some(b"l"), "a/b")), skald_model::Timestamp(0), 0);
     assert_eq!(entry.map(|(tenant, _)| tenant), Ok(fake));
 }
+
+#[tokio::test]
+async fn a_guessed_time_must_be_near_that_of_the_record() {
+    const SECOND: i64 = 1_000_000_000;
+    for (settings, json, nanos) in [
+        ("", r#"{"@t":"2023-11-14T22:13:19Z"}"#, -SECOND),
+        ("", r#"{"time":"2023-11-14 23:13:18 CET"}"#, -2 * SECOND),
+        ("", r#"{"time":"2023-11-14 17:13:18"}"#, 0),
+        ("", r#"{"date":"1969-07-20T20:17:00Z"}"#, 0),
+        ("", r#"{"ts":1600000000}"#, -100_000_000 * SECOND),
+        (", timestamp_fields: [date]", r#"{"date":1600000000}"#, -100_000_000 * SECOND),
+        (", timestamp_fields: []", r#"{"ts":1600000000}"#, 0),
+    ] {
+        let fixture = Fixture::new(&format!("format: json, tenant: t{settings}"), Store::default());
+        fixture.attempt(&[message(7, Some(json.as_bytes()), "acme")], StoredBelow::new()).await;
+        assert_eq!(fixture.rows(), [format!(r#"t {{topic="logs.shop"}} {nanos} {json} [kafka_record=logs.shop-3@7]"#)]);
+    }
+}

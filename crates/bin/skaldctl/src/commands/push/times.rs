@@ -1,129 +1,108 @@
 //! Finds the time that a line states.
 
-use jiff::{
-    SignedDuration, Timestamp,
-    civil::DateTime,
-    fmt::strtime::BrokenDownTime,
-    tz::{Offset, TimeZone},
-};
-use skald_http_formats::push::{field_time, json_fields};
+use jiff::{fmt::strtime::BrokenDownTime, tz::TimeZone};
+use skald_http_formats::push::json_fields;
+use skald_model::Timestamp;
+use skald_timestamps::{FIELDS, Time, exact, formats, in_fields, in_line, of_value, word_starts};
 
-/// Formats that need no option. Those in which day and month can be confused are left out.
-const FORMATS: [&str; 6] = [
-    "%Y-%m-%dT%H:%M:%S",
-    "%Y-%m-%d %H:%M:%S",
-    "%Y/%m/%d %H:%M:%S",
-    "%d/%b/%Y:%H:%M:%S",
-    "%b %e %H:%M:%S%.f %Y]",
-    "%b %e %H:%M:%S",
-];
-
-/// Fields of JSON lines that need no option.
-const FIELDS: [&str; 5] = ["@timestamp", "timestamp", "time", "ts", "@t"];
-
-/// A time that begins later in a line is probably part of its message.
+/// A time in the user's format that begins later in a line is probably part of its message.
 const START_BYTES_MAX: usize = 80;
 
 /// Reads times in one way.
 pub(super) struct Times {
-    formats: Vec<String>,
+    /// The user's format, which replaces the usual ones.
+    format: Option<String>,
     fields: Vec<String>,
     has_own_field: bool,
-    /// The zone of times without an offset.
+    /// The zone of times without one.
     zone: TimeZone,
     now: Timestamp,
 }
 
 impl Times {
-    pub(super) fn new(format: Option<&str>, field: Option<&str>, zone: TimeZone, now: Timestamp) -> Self {
+    pub(super) fn new(format: Option<&str>, field: Option<&str>, zone: TimeZone, now: jiff::Timestamp) -> Self {
         Self {
-            formats: format.map_or_else(|| FORMATS.map(str::to_owned).into(), |format| vec![format.to_owned()]),
+            format: format.map(str::to_owned),
             fields: field.map_or_else(|| FIELDS.map(str::to_owned).into(), |field| vec![field.to_owned()]),
             has_own_field: field.is_some(),
             zone,
-            now,
+            now: Timestamp::from_secs(now.as_second()),
         }
     }
 
     /// Returns the time of `line` in nanoseconds since the epoch.
     pub(super) fn find(&self, line: &str) -> Option<i64> {
-        if line.starts_with('{')
-            && let Ok(values) = json_fields(line.as_bytes(), &self.fields)
-        {
-            return values.iter().flatten().find_map(|value| self.of_value(value));
-        }
-        if self.has_own_field {
-            let value = word_starts(line)
-                .find_map(|start| line[start..].strip_prefix(self.fields[0].as_str())?.strip_prefix('='))?;
-            return self.of_value(value.trim_start_matches('"'));
-        }
-        let mut starts = word_starts(line).take_while(|&start| start <= START_BYTES_MAX);
-        starts.find_map(|start| self.at_start(&line[start..]))
+        let json = line.starts_with('{').then(|| json_fields(line.as_bytes(), &self.fields).ok()).flatten();
+        let time = match json {
+            Some(values) => self.of_fields(|field| values[field].as_deref()),
+            None if self.has_own_field => self.of_logfmt(line),
+            None => self.of_text(line).or_else(|| self.of_logfmt(line)),
+        };
+        time.map(Timestamp::as_nanos)
     }
 
-    fn of_value(&self, value: &str) -> Option<i64> {
-        self.at_start(value).or_else(|| Some(field_time(value.split([' ', '"']).next()?)?.as_nanos()))
-    }
-
-    fn at_start(&self, text: &str) -> Option<i64> {
-        let (time, len) = self.formats.iter().find_map(|format| BrokenDownTime::parse_prefix(format, text).ok())?;
-        let (nanos, rest) = fraction(text.get(len..)?);
-        let zone = stated_zone(rest).unwrap_or_else(|| self.zone.clone());
-        let instant = time.to_timestamp().ok().or_else(|| zone.to_timestamp(self.with_year(time)?).ok())?;
-        i64::try_from(instant.as_nanosecond()).ok()?.checked_add(nanos)
-    }
-
-    /// A time without a year is the latest one that is at most a day ahead.
-    fn with_year(&self, mut time: BrokenDownTime) -> Option<DateTime> {
-        if time.year().is_some() {
-            return time.to_datetime().ok();
+    fn of_fields<'v>(&self, value_of: impl Fn(usize) -> Option<&'v str>) -> Option<Timestamp> {
+        match self.has_own_field {
+            true => self.of_value(value_of(0)?),
+            false => in_fields(value_of, |_, value| self.of_value(value)).map(|(_, time)| time),
         }
-        let latest = self.zone.to_datetime(self.now.checked_add(SignedDuration::from_hours(24)).ok()?);
-        [latest.year(), latest.year() - 1].into_iter().find_map(|year| {
-            time.set_year(Some(year)).ok()?;
-            time.to_datetime().ok().filter(|time| *time <= latest)
+    }
+
+    /// Each value reaches to the end of the line, because an unquoted time may have spaces.
+    fn of_logfmt(&self, line: &str) -> Option<Timestamp> {
+        // The other usual names, such as `date`, may be part of a message.
+        let searched = if self.has_own_field { 1 } else { skald_timestamps::CERTAIN_FIELDS };
+        self.of_fields(|field| {
+            let name = self.fields[..searched].get(field)?.as_str();
+            let value = word_starts(line).find_map(|start| line[start..].strip_prefix(name)?.strip_prefix('='))?;
+            Some(value.trim_start_matches('"'))
         })
     }
+
+    fn of_text(&self, line: &str) -> Option<Timestamp> {
+        match &self.format {
+            Some(format) => {
+                let mut starts = word_starts(line).take_while(|&start| start <= START_BYTES_MAX);
+                starts.find_map(|start| self.in_format(format, &line[start..]))
+            }
+            None => in_line(line).find_map(|time| time.resolve_past(&self.zone, self.now)),
+        }
+    }
+
+    fn of_value(&self, value: &str) -> Option<Timestamp> {
+        let written = match &self.format {
+            Some(format) => self.in_format(format, value),
+            None => of_value(value, Some(&self.zone), self.now)
+                .or_else(|| formats::with_zone(value.as_bytes())?.0.resolve_past(&self.zone, self.now)),
+        };
+        written.or_else(|| exact(value.split([' ', '"']).next()?))
+    }
+
+    /// Reads the time at the start of `text`. A fraction and a zone may follow what `format` describes.
+    fn in_format(&self, format: &str, text: &str) -> Option<Timestamp> {
+        let (parsed, len) = BrokenDownTime::parse_prefix(format, text).ok()?;
+        let rest = text.as_bytes().get(len..)?;
+        let (nanos, rest) = formats::fraction(rest).unwrap_or((0, rest));
+        let instant = match parsed.to_timestamp() {
+            Ok(instant) => Timestamp(i64::try_from(instant.as_nanosecond()).ok()?),
+            Err(_) => {
+                let (offset, rest) = skald_timestamps::scan::optional(rest, skald_timestamps::zone::offset);
+                let (time, _) = formats::suffixes(Time { offset, ..local_time(&parsed)? }, rest, false);
+                time.resolve_past(&self.zone, self.now)?
+            }
+        };
+        Some(instant.saturating_add(nanos.into()))
+    }
 }
 
-fn word_starts(line: &str) -> impl Iterator<Item = usize> {
-    let starts = line.char_indices().filter(|&(start, c)| c != ' ' && !ends_in_word(&line[..start]));
-    starts.map(|(start, _)| start)
-}
-
-/// The `m` that ends a terminal's colour code belongs to no word.
-fn ends_in_word(text: &str) -> bool {
-    let code = text.strip_suffix('m').map(|code| code.trim_end_matches(|c: char| c == ';' || c.is_ascii_digit()));
-    text.ends_with(char::is_alphanumeric) && !code.is_some_and(|code| code.ends_with("\x1b["))
-}
-
-/// Reads a fraction of a second as nanoseconds, and returns the rest.
-fn fraction(text: &str) -> (i64, &str) {
-    let Some(digits) = text.strip_prefix(['.', ',']) else { return (0, text) };
-    let len = digits.bytes().take_while(u8::is_ascii_digit).count();
-    let padded = digits[..len].bytes().chain(std::iter::repeat(b'0')).take(9);
-    (padded.fold(0, |nanos, digit| nanos * 10 + i64::from(digit - b'0')), &digits[len..])
-}
-
-/// Reads the offset or the name of UTC that follows a time.
-fn stated_zone(text: &str) -> Option<TimeZone> {
-    let named = ["Z", " UTC", " GMT"].into_iter().find_map(|name| text.strip_prefix(name));
-    let rest = named.or_else(|| text.strip_prefix(' ')).unwrap_or(text);
-    offset(rest).map(TimeZone::fixed).or_else(|| named.map(|_| TimeZone::UTC))
-}
-
-/// Reads `+02`, `+0200` or `+02:00`.
-fn offset(text: &str) -> Option<Offset> {
-    let sign = if text.starts_with('-') { -1 } else { 1 };
-    let digits = text.strip_prefix(['+', '-'])?.split(|c: char| c != ':' && !c.is_ascii_digit()).next()?;
-    let digits = digits.replace(':', "");
-    let number: i32 = digits.parse().ok()?;
-    let minutes = match digits.len() {
-        2 => number * 60,
-        4 => number / 100 * 60 + number % 100,
-        _ => return None,
+/// Converts a parsed time without an offset. It may lack the year and the clock.
+fn local_time(parsed: &BrokenDownTime) -> Option<Time<'static>> {
+    let (month, day) = match parsed.to_date() {
+        Ok(date) => (date.month(), date.day()),
+        Err(_) => (parsed.month()?, parsed.day()?),
     };
-    Offset::from_seconds(sign * minutes * 60).ok()
+    let year = parsed.to_date().ok().map(|date| date.year()).or(parsed.year());
+    Some(Time { year, month, day, clock: parsed.to_time().ok()?, ..Time::default() })
 }
 
 #[cfg(test)]
@@ -148,6 +127,12 @@ mod tests {
             (None, Some("a.t"), r#"{"a":{"t":"2023-11-14 23:13:20"}}"#, Some(0)),
             (None, Some("t"), "at=2030-01-01T00:00:00Z t=1700000001 up", Some(1000)),
             (Some("%d.%m.%Y %H:%M:%S"), None, "ü 14.11.2023 23:13:20,5 up", Some(500)),
+            (None, None, "1:M 14 Nov 2023 23:13:20.123 * Ready", Some(123)),
+            (None, None, "2023-11-14 17:13:20 EST up", Some(0)),
+            (None, None, "level=info ts=1700000000.25 msg=up", Some(250)),
+            (None, None, r#"{"__REALTIME_TIMESTAMP":"1700000000007000","MESSAGE":"up"}"#, Some(7)),
+            (Some("%m/%d %H:%M:%S"), None, "11/14 17:13:20 EST up", Some(0)),
+            (Some("%d.%m.%Y"), None, "15.11.2023 up", Some(2_800_000)),
             (None, None, "01/02/2023 23:13:20 up", None),
             (None, None, "01/02/23 23:13:20 up", None),
             (None, None, "\tat main", None),

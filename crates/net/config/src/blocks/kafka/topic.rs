@@ -35,18 +35,14 @@ pub struct KafkaTopic {
     /// override `labels`.
     #[serde(default)]
     pub labels_from: BTreeMap<String, KafkaSource>,
-    /// Default `@timestamp, timestamp, time, ts`. A JSON record gets its timestamp from the first of these fields that
-    /// holds a time.
-    #[serde(default = "timestamp_fields")]
-    pub timestamp_fields: Vec<String>,
+    /// Default none. A JSON record gets its timestamp from the first of these fields that holds a time. Without the
+    /// setting, they are those of common loggers, such as `@timestamp`, `timestamp`, `time` and `ts`.
+    #[serde(default)]
+    pub timestamp_fields: Option<Vec<String>>,
     /// Default `true`. If true, each line gets the structured metadata `kafka_record`, with topic, partition and
     /// offset. If false, equal records are kept apart by adding less than a millisecond to their timestamps.
     #[serde(default = "enabled")]
     pub record_metadata: bool,
-}
-
-fn timestamp_fields() -> Vec<String> {
-    ["@timestamp", "timestamp", "time", "ts"].map(str::to_owned).into()
 }
 
 fn enabled() -> bool {

@@ -4,8 +4,12 @@
 
 use std::borrow::Cow;
 
-use jiff::{civil::DateTime, tz::Offset};
+use jiff::{
+    civil::DateTime,
+    tz::{Offset, TimeZone},
+};
 use skald_model::{SERVICE_NAME_LABEL, Timestamp, UNKNOWN_SERVICE};
+use skald_timestamps::{FIELDS, exact, in_fields, of_value};
 
 use super::{
     Budget, BulkOptions,
@@ -15,16 +19,12 @@ use super::{
 use crate::push::{
     Pair, PushBodyError,
     json_lenient::into_bytes,
-    json_object::field_time,
     pair_bytes,
     reader::{Kind, Reader},
 };
 
 /// Fields that may hold the line, in order of preference. Fluent Bit and Fluentd use `log`.
 const MESSAGE_FIELDS: [&str; 3] = ["message", "log", "msg"];
-
-/// Fields that may hold the time if there is no `@timestamp`. Vector uses `timestamp`.
-const TIME_FIELDS: [&str; 2] = ["timestamp", "time"];
 
 /// Depth up to which objects are flattened. Deeper ones are kept as JSON text, like arrays.
 const DEPTH_MAX: usize = 20;
@@ -33,7 +33,8 @@ const DEPTH_MAX: usize = 20;
 pub(super) struct Document<'a> {
     /// Labels under their field names, in the order of the setting.
     pub(super) labels: Vec<Pair<'a>>,
-    pub(super) timestamp: Timestamp,
+    /// `None` if it states no usable time.
+    pub(super) timestamp: Option<Timestamp>,
     pub(super) line: Cow<'a, [u8]>,
     pub(super) metadata: Vec<Pair<'a>>,
 }
@@ -59,8 +60,8 @@ impl<'a> Document<'a> {
         reader.end()?;
         let has_ignored = fields.0.iter().any(|(name, _)| mapping.ignores(name));
         let timestamp = match fields.take_victoria_time(options) {
-            Some(timestamp) => timestamp,
-            None => fields.take_time(options)?.unwrap_or(options.now),
+            None => fields.take_time(options)?,
+            timestamp => timestamp,
         };
         fields.0.retain(|(name, _)| !mapping.ignores(name));
         fields.0.iter_mut().for_each(|(name, value)| edits.decolorize(name, value));
@@ -160,32 +161,35 @@ impl<'a> Fields<'a> {
             "0" | "" => options.now,
             // A field that a parameter names must be readable, which `take_time` checks.
             _ if is_stated => return None,
-            text => field_time(text).or_else(|| date(text)).filter(|time| (oldest..newest).contains(time))?,
+            text => {
+                let time = of_value(text, Some(&TimeZone::UTC), options.now).or_else(|| date(text));
+                time.filter(|time| (oldest..newest).contains(time))?
+            }
         };
         self.0.remove(position);
         Some(timestamp)
     }
 
     fn take_time(&mut self, options: BulkOptions<'_>) -> Result<Option<Timestamp>, PushBodyError> {
+        let utc = TimeZone::UTC;
+        let read = |text: &str| of_value(text, Some(&utc), options.now);
         let mut stated = options.mapping.time_fields.iter().map(String::as_str).chain(["@timestamp"]);
         if let Some((name, text)) = stated.find_map(|name| Some((name, self.take(name)?))) {
             let invalid = || PushBodyError::invalid(format!("{name} is neither ISO 8601 nor milliseconds since 1970"));
-            return field_time(&text)
+            return exact(&text)
                 .or_else(|| epoch_millis(&text))
+                .or_else(|| read(&text))
                 .or_else(|| date(&text))
                 .map(Some)
                 .ok_or_else(invalid);
         }
         // These names have no agreed meaning. A duration, a date of birth or a deadline stays metadata.
         let (oldest, newest) = options.accepted;
-        Ok(TIME_FIELDS.into_iter().find_map(|name| {
-            let position = self.position(name)?;
-            let text = &self.0[position].1;
-            let timestamp = if text.contains(':') { date(text) } else { field_time(text) };
-            let timestamp = timestamp.filter(|timestamp| (oldest..newest).contains(timestamp))?;
-            self.0.remove(position);
-            Some(timestamp)
-        }))
+        let value_of = |field: usize| self.position(FIELDS[field]).map(|position| &*self.0[position].1);
+        let found = in_fields(value_of, |_, text| read(text).filter(|timestamp| (oldest..newest).contains(timestamp)));
+        let Some((field, timestamp)) = found else { return Ok(None) };
+        self.take(FIELDS[field]);
+        Ok(Some(timestamp))
     }
 
     fn take_labels(&mut self, mapping: &'a DocumentMapping, index: &str) -> Vec<Pair<'a>> {
@@ -220,9 +224,8 @@ fn epoch_millis(text: &str) -> Option<Timestamp> {
     whole.parse::<i64>().ok()?.checked_mul(1_000_000)?.checked_add(nanos).map(Timestamp)
 }
 
-/// Parses a date with an optional time and offset. As in Elasticsearch, the default is UTC.
+/// Parses a date without an offset, and perhaps without a time. As in Elasticsearch, it is in UTC.
 fn date(text: &str) -> Option<Timestamp> {
-    let in_utc = || Offset::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
-    let time = text.parse::<jiff::Timestamp>().ok().or_else(in_utc)?;
+    let time = Offset::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok()?;
     i64::try_from(time.as_nanosecond()).ok().map(Timestamp)
 }
