@@ -19,13 +19,17 @@ pub enum Depth {
     Content,
 }
 
-/// A comparison in progress.
+/// A comparison in progress: first of timestamps, then of the content where timestamps are equal.
 ///
-/// For each of its [`Comparison::sources`], pass the rows of the [`Comparison::pages`] to [`Comparison::add`]. Then call
-/// [`Comparison::narrow`].
+/// While it has a [`Comparison::depth`], pass the rows of the [`Comparison::pages`] of each of its
+/// [`Comparison::sources`] to [`Comparison::add`], and call [`Comparison::advance`]. It may be finished at any point,
+/// since the times of a collision always contain all its common rows.
 #[derive(Debug)]
 pub struct Comparison {
     depth: Depth,
+    /// The collisions that are compared at this depth.
+    open: Vec<Collision>,
+    closed: Vec<Collision>,
     sources: BTreeMap<usize, Source>,
 }
 
@@ -39,18 +43,29 @@ struct Source {
 }
 
 impl Comparison {
-    /// Begins the comparison of `collisions`, none of which may be settled.
-    pub fn new(collisions: &[Collision], depth: Depth) -> Self {
-        let mut sources: BTreeMap<usize, Source> = BTreeMap::new();
-        for collision in collisions {
-            for side in collision.sides {
-                let source = sources.entry(side.source).or_default();
-                source.streams.push(side.stream);
-                source.times.extend_from_slice(collision.times.stretches());
-                source.keys.entry(collision.stream).or_default();
-            }
-        }
-        Self { depth, sources }
+    /// Begins to compare those `collisions` that are not settled and that `is_wanted` accepts.
+    pub fn new(collisions: Vec<Collision>, is_wanted: impl Fn(&Collision) -> bool) -> Self {
+        let (open, closed): (Vec<_>, Vec<_>) =
+            collisions.into_iter().partition(|collision| !collision.is_settled && is_wanted(collision));
+        Self { depth: Depth::Timestamps, sources: sources_of(&open), open, closed }
+    }
+
+    /// Returns the part of rows that is compared next, or `None` if nothing is left to compare.
+    pub fn depth(&self) -> Option<Depth> {
+        (!self.open.is_empty()).then_some(self.depth)
+    }
+
+    /// Gives up the later half of the open collisions, for a caller that cannot read all their pages.
+    pub fn halve(&mut self) {
+        let kept = self.open.len() / 2;
+        self.closed.extend(self.open.drain(kept..));
+        self.sources = sources_of(&self.open);
+    }
+
+    /// Gives up all open collisions.
+    pub fn stop(&mut self) {
+        self.closed.append(&mut self.open);
+        self.sources.clear();
     }
 
     /// Returns the numbers of the sources whose rows are needed, ascending.
@@ -84,21 +99,48 @@ impl Comparison {
         }
     }
 
-    /// Narrows the times of the `collisions` that the comparison began with. Those without times are settled, and all are
-    /// once their content is compared.
-    pub fn narrow(mut self, collisions: &mut [Collision]) {
+    /// Narrows the open collisions by the added rows. `goes_on` sees each, and tells whether its content is worth
+    /// comparing. Those without times are settled, and all are once their content is compared.
+    pub fn advance(&mut self, mut goes_on: impl FnMut(&Collision) -> bool) {
         self.sources.values_mut().flat_map(|source| source.keys.values_mut()).for_each(|keys| keys.sort_unstable());
-        for collision in collisions {
-            let [a, b] = collision.sources().map(|source| &self.sources[&source].keys[&collision.stream]);
-            let mut shared = Vec::new();
-            for (from, to) in collision.times.stretches() {
-                let within = &a[a.partition_point(|key| key.0 < from.0)..a.partition_point(|key| key.0 < to.0)];
-                let in_both = within.iter().filter(|key| b.binary_search(key).is_ok());
-                shared.extend(in_both.map(|&(at, _)| (Timestamp(at), Timestamp(at + 1))));
-            }
+        for mut collision in std::mem::take(&mut self.open) {
             // The clone has no spare capacity, which callers would keep for long.
-            collision.times.clone_from(&TimeSet::union(shared).coarser(0, STRETCHES_MAX));
+            collision.times = self.shared_times(&collision).clone();
             collision.is_settled = self.depth == Depth::Content || collision.times.is_empty();
+            let stays_open = goes_on(&collision) && !collision.is_settled;
+            if stays_open { self.open.push(collision) } else { self.closed.push(collision) }
+        }
+        self.depth = Depth::Content;
+        self.sources = sources_of(&self.open);
+    }
+
+    /// Returns all collisions, as far as they are narrowed.
+    pub fn finish(mut self) -> Vec<Collision> {
+        self.stop();
+        self.closed
+    }
+
+    fn shared_times(&self, collision: &Collision) -> TimeSet {
+        let [a, b] = collision.sources().map(|source| &self.sources[&source].keys[&collision.stream]);
+        let mut shared = Vec::new();
+        for (from, to) in collision.times.stretches() {
+            let within = &a[a.partition_point(|key| key.0 < from.0)..a.partition_point(|key| key.0 < to.0)];
+            let in_both = within.iter().filter(|key| b.binary_search(key).is_ok());
+            shared.extend(in_both.map(|&(at, _)| (Timestamp(at), Timestamp(at).next())));
+        }
+        TimeSet::union(shared).coarser(0, STRETCHES_MAX)
+    }
+}
+
+fn sources_of(collisions: &[Collision]) -> BTreeMap<usize, Source> {
+    let mut sources: BTreeMap<usize, Source> = BTreeMap::new();
+    for collision in collisions {
+        for side in collision.sides {
+            let source = sources.entry(side.source).or_default();
+            source.streams.push(side.stream);
+            source.times.extend_from_slice(collision.times.stretches());
+            source.keys.entry(collision.stream).or_default();
         }
     }
+    sources
 }

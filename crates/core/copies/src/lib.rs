@@ -4,7 +4,8 @@
 //! join a run, retries that two distributors stored under different labels, and lines that agents pushed to both Loki
 //! and Skald, of which each server stored its own version.
 //!
-//! - [`StreamTimes`], [`Comparison`]: show that sections have no rows in common, so that they need no merge.
+//! - [`StreamTimes`], [`Comparison`]: show that sections have no rows in common, so that they need no merge. The
+//!   caller fetches the bytes.
 //! - [`Identity`]: the rule by which a pushed row and an imported one are the same line.
 //! - [`Search`]: drops those rows of a batch that sections already hold. The caller fetches the bytes.
 //! - [`Overlaps`], [`RetryFilter`]: where a retry may be in another [`Variant`] of its stream, and how a query drops it.

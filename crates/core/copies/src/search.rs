@@ -150,8 +150,7 @@ impl Search {
             })
         };
         let streams = index.streams().iter();
-        let selected: Vec<bool> =
-            streams.map(|s| times.overlaps(s.tmin, s.tmax) && may_have_copies(&s.labels)).collect();
+        let selected: Vec<bool> = streams.map(|s| times.overlaps(s.times()) && may_have_copies(&s.labels)).collect();
         let arrivals = self.stored.iter().any(|(_, is_pushed)| is_pushed.is_some());
         let timestamps = Columns { lines: LineSelection::None, metadata: MetadataSelection::None, arrivals };
         let plan = |columns: &Columns| plan_streams(index, &selected, &times, columns).pages;

@@ -15,7 +15,7 @@ use std::ops::Range;
 
 use hashbrown::HashMap;
 use skald_go_compat::text::text;
-use skald_model::{DEMOTED_VALUE, Labels, MetadataBuilder, MetadataColumn, MetadataColumns, Rows};
+use skald_model::{DEMOTED_VALUE, Labels, MetadataBuilder, MetadataColumn, MetadataColumns, Rows, STREAM_SHARD_LABEL};
 use smallvec::SmallVec;
 
 use crate::matcher::Matcher;
@@ -30,6 +30,11 @@ pub fn names(stream: &Labels) -> impl Iterator<Item = &str> {
 /// Returns whether a stored stream has a demoted label.
 pub fn is_in(stream: &Labels) -> bool {
     names(stream).next().is_some()
+}
+
+/// Returns whether a stored stream has a demoted label or a shard label. A retry may then be stored under other labels.
+pub fn is_altered(stream: &Labels) -> bool {
+    stream.iter().any(|(name, value)| name == STREAM_SHARD_LABEL || value == DEMOTED_VALUE)
 }
 
 /// Returns a stored stream without its demoted labels, for output where their values are unknown.

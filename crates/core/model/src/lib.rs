@@ -69,7 +69,7 @@ pub use rows_codec::RowsError;
 pub use stream_range::StreamRange;
 pub use tenant::{TenantId, TenantIdError};
 pub use time::Timestamp;
-pub use time_set::{Stretch, TimeSet};
+pub use time_set::{Stretch, TimeSet, common, hull, stretch_ns};
 
 /// Length of the windows in which ingesters and imports write rows. A section never crosses the boundary of a window,
 /// so merges never have to split one.

@@ -1,6 +1,6 @@
 //! Ranges of streams, used to shard large queries.
 
-use crate::{Labels, Rows};
+use crate::Labels;
 
 /// A half-open range of streams. Segments store rows in the same order, so two ranges share few pages.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,16 +27,6 @@ impl StreamRange {
         *last >= self.from && self.to.as_ref().is_none_or(|to| first < to)
     }
 
-    /// Returns the rows of the streams in the range. `rows` must be sorted.
-    pub fn narrow(&self, rows: Rows) -> Rows {
-        let inside = rows.streams().filter(|(stream, _)| self.contains(stream)).map(|(_, rows)| rows);
-        match inside.reduce(|first, last| first.start..last.end) {
-            Some(range) if range.len() == rows.len() => rows,
-            Some(range) => rows.slice(range),
-            None => Rows::default(),
-        }
-    }
-
     /// Splits all streams into at most `parts` ranges of about equal weight. `weights` lists the relevant streams in
     /// order.
     pub fn cut<'a>(weights: impl IntoIterator<Item = (&'a Labels, u64)> + Clone, parts: u64) -> Vec<Self> {
@@ -60,7 +50,6 @@ impl StreamRange {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{RowsBuilder, Timestamp};
 
     fn stream(name: &str) -> Labels {
         Labels::from_pairs([("app", name)])
@@ -89,21 +78,6 @@ mod tests {
                 let sum: u64 = weights.iter().filter(|(name, _)| range.contains(name)).map(|(_, weight)| weight).sum();
                 assert!(sum <= *max, "{sum} of {max} in {parts}");
             }
-        }
-    }
-
-    #[test]
-    fn rows_are_narrowed_to_the_range() {
-        let mut rows = RowsBuilder::new();
-        for (i, name) in ["a", "b", "b", "c"].into_iter().enumerate() {
-            rows.push(&stream(name), Timestamp(i as i64), 0, b"x", []);
-        }
-        let rows = rows.finish();
-        for (from, to, expect) in
-            [("b", Some("c"), &[1, 2][..]), ("a", None, &[0, 1, 2, 3]), ("d", None, &[]), ("", Some("b"), &[0])]
-        {
-            let range = StreamRange { from: stream(from), to: to.map(stream) };
-            assert_eq!(range.narrow(rows.clone()).timestamps, expect, "{range:?}");
         }
     }
 

@@ -42,6 +42,11 @@ impl Timestamp {
         Self(self.0.saturating_sub(nanos))
     }
 
+    /// The following instant, which is the end of a [`Stretch`](crate::Stretch) that includes this one.
+    pub const fn next(self) -> Self {
+        self.saturating_add(1)
+    }
+
     /// The instant `length` after this one, saturating.
     pub fn later_by(self, length: Duration) -> Self {
         self.saturating_add(i64::try_from(length.as_nanos()).unwrap_or(i64::MAX))

@@ -2,12 +2,33 @@
 
 use crate::Timestamp;
 
-/// A half-open time interval. An end of [`Timestamp::MAX`] means unbounded.
+/// A range of time, from its start up to but not including its end. An end of [`Timestamp::MAX`] means unbounded.
 pub type Stretch = (Timestamp, Timestamp);
 
 /// A set of instants, stored as ascending intervals that neither overlap nor touch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimeSet(Vec<Stretch>);
+
+/// Returns the stretch between two numbers of nanoseconds since the epoch.
+pub const fn stretch_ns(from_ns: i64, to_ns: i64) -> Stretch {
+    (Timestamp(from_ns), Timestamp(to_ns))
+}
+
+/// Returns the smallest stretch that contains all `stretches`. It is empty if there are none.
+pub fn hull(stretches: impl IntoIterator<Item = Stretch>) -> Stretch {
+    stretches.into_iter().fold((Timestamp::MAX, Timestamp::MIN), |all, one| (all.0.min(one.0), all.1.max(one.1)))
+}
+
+/// Returns the times that two stretches have in common. The result may end before it starts.
+pub fn common(a: Stretch, b: Stretch) -> Stretch {
+    (a.0.max(b.0), a.1.min(b.1))
+}
+
+impl From<Stretch> for TimeSet {
+    fn from(stretch: Stretch) -> Self {
+        Self(if stretch.0 < stretch.1 { vec![stretch] } else { Vec::new() })
+    }
+}
 
 impl TimeSet {
     /// Creates an empty set.
@@ -32,6 +53,11 @@ impl TimeSet {
     /// The stretches, ascending.
     pub fn stretches(&self) -> &[Stretch] {
         &self.0
+    }
+
+    /// The smallest stretch that contains the set.
+    pub fn hull(&self) -> Stretch {
+        hull(self.0.first().into_iter().chain(self.0.last()).copied())
     }
 
     /// True if the set is empty.
@@ -61,6 +87,9 @@ impl TimeSet {
     /// The instants of this set that are not in `other`.
     #[must_use]
     pub fn without(&self, other: &Self) -> Self {
+        if self.is_empty() || other.is_empty() {
+            return self.clone();
+        }
         let mut gaps = Vec::with_capacity(other.0.len() + 1);
         let mut from = Timestamp::MIN;
         for (start, end) in &other.0 {
@@ -71,16 +100,24 @@ impl TimeSet {
         self.intersection(&Self::union(gaps))
     }
 
-    /// True when an instant of `from..=to` is in the set.
-    pub fn overlaps(&self, from: Timestamp, to: Timestamp) -> bool {
-        let at = self.0.partition_point(|(_, end)| *end <= from && *end != Timestamp::MAX);
-        self.0.get(at).is_some_and(|(start, _)| *start <= to)
+    /// True if the set has the instant `at`.
+    pub fn has(&self, at: Timestamp) -> bool {
+        self.overlaps((at, at.next()))
     }
 
-    /// True if the set contains all of `from..to`.
-    pub fn contains(&self, from: Timestamp, to: Timestamp) -> bool {
-        let at = self.0.partition_point(|(_, end)| *end <= from && *end != Timestamp::MAX);
-        from >= to || self.0.get(at).is_some_and(|(start, end)| *start <= from && to <= *end)
+    /// True if the set has some instant of a stretch.
+    pub fn overlaps(&self, (from, to): Stretch) -> bool {
+        (from < to || to == Timestamp::MAX) && self.first_after(from).is_some_and(|(start, _)| start < to)
+    }
+
+    /// True if the set has every instant of a stretch.
+    pub fn contains(&self, (from, to): Stretch) -> bool {
+        from >= to || self.first_after(from).is_some_and(|(start, end)| start <= from && to <= end)
+    }
+
+    /// Returns the first stretch that has `at` or a later instant.
+    fn first_after(&self, at: Timestamp) -> Option<Stretch> {
+        self.0.get(self.0.partition_point(|(_, end)| *end <= at && *end != Timestamp::MAX)).copied()
     }
 
     /// Returns a superset with at most `most` intervals (at least one). Fills the narrowest gaps, and all gaps narrower
@@ -123,9 +160,9 @@ mod tests {
             }
             for (from, to) in [(0, 0), (3, 5), (11, 11), (-5, 20), (12, 14)] {
                 let any = (0..12).any(|t| (from..=to).contains(&t) && a >> t & 1 == 1);
-                assert_eq!(set(a).overlaps(Timestamp(from), Timestamp(to)), any, "{a:b} {from} {to}");
+                assert_eq!(set(a).overlaps(stretch_ns(from, to + 1)), any, "{a:b} {from} {to}");
                 let all = (from..=to).all(|t| (0..12).contains(&t) && a >> t & 1 == 1);
-                assert_eq!(set(a).contains(Timestamp(from), Timestamp(to + 1)), all, "{a:b} {from} {to}");
+                assert_eq!(set(a).contains(stretch_ns(from, to + 1)), all, "{a:b} {from} {to}");
             }
         }
     }

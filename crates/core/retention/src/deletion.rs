@@ -5,7 +5,7 @@
 
 use skald_job::{TooCostly, limited};
 use skald_logql::{LogExpr, Matcher, ParseError, Pipeline, QueryError, demoted, parse_log_selector_allow_empty};
-use skald_model::{Labels, Rows, Timestamp};
+use skald_model::{Labels, Rows, Stretch, Timestamp};
 
 use crate::cost;
 
@@ -23,6 +23,17 @@ pub enum DeletionError {
     /// It contains an invalid pattern or template.
     #[error(transparent)]
     Query(#[from] QueryError),
+}
+
+/// The rows of a stream that a delete request covers at some times.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Covered {
+    /// No row.
+    None,
+    /// Every row.
+    All,
+    /// It depends on their times, lines, metadata, demoted labels or arrival numbers.
+    AskRows,
 }
 
 /// A compiled delete request. It covers rows of matching streams that are in its time range and pass its pipeline.
@@ -102,29 +113,30 @@ impl Deletion {
         Self { arrived_by: arrival, ..self }
     }
 
-    /// The times of the rows that it may cover, with an exclusive end.
-    pub fn times(&self) -> (Timestamp, Timestamp) {
-        (self.from, self.through.saturating_add(1))
+    /// Returns the rows of the stream `labels` that it covers at `times`.
+    pub fn covers(&self, labels: &Labels, times: Stretch) -> Covered {
+        if !self.touches(times) || !demoted::may_match(&self.matchers, labels) {
+            return Covered::None;
+        }
+        let (from, to) = self.times();
+        let tests_rows =
+            self.pipeline.is_some() || self.needs_arrivals() || demoted::tests_rows(&self.matchers, labels);
+        if !tests_rows && from <= times.0 && times.1 <= to { Covered::All } else { Covered::AskRows }
     }
 
-    /// True if it may cover rows in `from..to`.
-    pub fn touches(&self, from: Timestamp, to: Timestamp) -> bool {
-        self.from < to && self.through >= from
+    /// The times of the rows that it may cover.
+    pub(crate) fn times(&self) -> Stretch {
+        (self.from, self.through.next())
     }
 
-    /// True if it may cover rows of the stream.
-    pub fn matches(&self, labels: &Labels) -> bool {
-        demoted::may_match(&self.matchers, labels)
+    /// True if it may cover rows at some of these times.
+    pub(crate) fn touches(&self, (from, to): Stretch) -> bool {
+        from < to && self.from < to && self.through >= from
     }
 
-    /// True if its selector matches every row of the stream, regardless of its demoted labels.
-    pub fn matches_whole(&self, labels: &Labels) -> bool {
-        self.matches(labels) && !demoted::tests_rows(&self.matchers, labels)
-    }
-
-    /// True if it covers every row in `from..=through` that its selector matches.
-    pub fn takes_all(&self, from: Timestamp, through: Timestamp) -> bool {
-        self.pipeline.is_none() && !self.needs_arrivals() && self.from <= from && self.through >= through
+    /// Names of the labels that its selector tests.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.matchers.iter().map(Matcher::name)
     }
 
     /// Number of rows marked so far, excluding those that were already marked.
@@ -157,7 +169,7 @@ impl Deletion {
         let is_covered = |i: usize| {
             time.contains(&rows.timestamps[i]) && arrived_by.is_none_or(|arrival| rows.arrivals[i] <= arrival)
         };
-        let streams = rows.streams().filter(|(labels, _)| self.matches(labels));
+        let streams = rows.streams().filter(|(labels, _)| demoted::may_match(&self.matchers, labels));
         let matching =
             streams.flat_map(|(labels, range)| demoted::matching_rows(&self.matchers, labels, &rows.metadata, range));
         let mut covered: Vec<u32> = matching.filter(|&i| is_covered(i)).map(|i| i as u32).collect();

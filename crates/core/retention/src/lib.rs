@@ -4,7 +4,8 @@
 //!
 //! - [`Retention`]: how long each stream of a tenant is kept, by Loki's rules.
 //! - [`Deletion`]: the rows that one delete request covers.
-//! - [`Visible`]: both at one moment, applied to rows.
+//! - [`Visible`]: both at one moment. [`Visible::hiding`] decides for a stream whether none of its rows are hidden, all,
+//!   or only the rows can tell. Queries, live tails and compactors all ask it.
 //! - [`TrustedTime`]: the moment by which rows may be removed, from the readings of a clock that may jump.
 //!
 //! Not here: clocks, the source of limits, and stored objects.
@@ -16,7 +17,7 @@ mod trusted_time;
 mod visible;
 
 pub use cost::check_cost;
-pub use deletion::{Deletion, DeletionError};
+pub use deletion::{Covered, Deletion, DeletionError};
 pub use rules::{Keep, Retention, SelectorError};
 pub use trusted_time::{Reading, TrustedTime};
-pub use visible::Visible;
+pub use visible::{Hiding, Visible};

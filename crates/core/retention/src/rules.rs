@@ -64,6 +64,8 @@ struct Rules {
     by_value: BTreeMap<String, HashMap<String, Vec<usize>>>,
     /// Indexes of all other rules.
     others: Vec<usize>,
+    /// Names of the labels that the rules test.
+    names: BTreeSet<String>,
     shortest: Keep,
     longest: Keep,
     fingerprint: u64,
@@ -91,7 +93,8 @@ impl Rules {
         }
         let keeps = || rules.iter().map(|rule| rule.keep);
         let (shortest, longest) = (keeps().fold(default, Keep::min), keeps().fold(default, Keep::max));
-        Self { default, rules, by_value, others, shortest, longest, fingerprint }
+        let names = rules.iter().flat_map(|rule| &rule.matchers).map(|matcher| matcher.name().to_owned()).collect();
+        Self { default, rules, by_value, others, names, shortest, longest, fingerprint }
     }
 
     /// Returns the distinct periods that rows of a stream with demoted labels may have, shortest first.
@@ -171,6 +174,11 @@ impl Retention {
         let mut periods = self.0.possible(labels);
         periods.pop();
         periods
+    }
+
+    /// Names of the labels that decide the period of a stream.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.names.iter().map(String::as_str)
     }
 
     /// Returns the period shared by all streams, if there is only one.

@@ -1,9 +1,29 @@
 //! Retention and deletions at one moment, applied to rows.
 
 use skald_logql::{QueryError, demoted};
-use skald_model::{Labels, Rows, Timestamp};
+use skald_model::{Labels, Rows, Stretch, TimeSet, Timestamp, common};
 
-use crate::{Deletion, Retention};
+use crate::{Covered, Deletion, Keep, Retention};
+
+/// The times at which rows of one stream are hidden. The sets are disjoint, and at all other times no row is hidden.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Hiding {
+    /// All rows have expired.
+    pub expired: TimeSet,
+    /// All rows are deleted.
+    pub deleted: TimeSet,
+    /// The rows must be asked, because their demoted labels decide whether they have expired.
+    pub maybe_expired: TimeSet,
+    /// The rows must be asked, because a delete request tests them.
+    pub maybe_deleted: TimeSet,
+}
+
+impl Hiding {
+    /// True if no row is hidden.
+    pub fn is_empty(&self) -> bool {
+        [&self.expired, &self.deleted, &self.maybe_expired, &self.maybe_deleted].into_iter().all(TimeSet::is_empty)
+    }
+}
 
 /// Filter for the rows of one tenant that are visible at one moment.
 #[derive(Debug)]
@@ -31,24 +51,48 @@ impl Visible {
         &self.deletions
     }
 
-    /// True if all rows in `from..to` are visible, in every stream.
-    pub fn shows_all(&self, from: Timestamp, to: Timestamp) -> bool {
-        self.all_retained_since() <= from && !self.deletions.iter().any(|d| d.touches(from, to))
+    /// Decides which rows of the stream `labels` are hidden at `times`: none, all, or only the rows can tell.
+    pub fn hiding(&self, labels: &Labels, times: Stretch) -> Hiding {
+        if self.shows_all(times) {
+            return Hiding::default();
+        }
+        // The periods of a stream's rows differ only if a rule names one of its demoted labels.
+        let any_kept_since = self.retention.of(labels).since(self.now).max(self.cutoff);
+        let all_kept_since = self.retention.shorter(labels).first().map_or(any_kept_since, |keep| keep.since(self.now));
+        let kept = (times.0.max(any_kept_since), times.1);
+        let mut whole = Vec::new();
+        let mut tested = Vec::new();
+        for deletion in &self.deletions {
+            let times = common(kept, deletion.times());
+            match deletion.covers(labels, times) {
+                Covered::None => {}
+                Covered::All => whole.push(times),
+                Covered::AskRows => tested.push(times),
+            }
+        }
+        let expired = TimeSet::from((times.0, times.1.min(any_kept_since)));
+        let deleted = TimeSet::union(whole);
+        let maybe_expired = TimeSet::from((kept.0, kept.1.min(all_kept_since))).without(&deleted);
+        let maybe_deleted = TimeSet::union(tested).without(&deleted).without(&maybe_expired);
+        Hiding { expired, deleted, maybe_expired, maybe_deleted }
     }
 
-    /// Returns the earliest timestamp that is kept for the stream.
-    pub fn since(&self, labels: &Labels) -> Timestamp {
-        self.retention.of(labels).since(self.now).max(self.cutoff)
+    /// Names of the labels on which [`Visible::hiding`] depends at `times`. They may repeat.
+    pub fn names(&self, times: Stretch) -> impl Iterator<Item = &str> {
+        let deletions = self.deletions.iter().filter(move |deletion| deletion.touches(times));
+        self.retention.names().chain(deletions.flat_map(Deletion::names))
     }
 
-    /// Like [`Visible::since`], for a stream whose demoted labels have been restored.
-    pub fn restored_since(&self, labels: &Labels) -> Timestamp {
-        self.retention.of_restored(labels).since(self.now).max(self.cutoff)
+    /// True if no row at `times` is hidden, in any stream.
+    pub fn shows_all(&self, times: Stretch) -> bool {
+        self.all_retained_since() <= times.0 && !self.deletions.iter().any(|deletion| deletion.touches(times))
     }
 
-    /// True if rows of the stream from `from` on may be expired or not depending on their demoted labels.
-    pub fn expires_by_row(&self, labels: &Labels, from: Timestamp) -> bool {
-        self.retention.shorter(labels).first().is_some_and(|keep| from < keep.since(self.now))
+    /// True if the streams and times of `rows` show that none of them is hidden.
+    pub fn shows_rows(&self, rows: &Rows) -> bool {
+        let Some((first, last)) = rows.time_range() else { return true };
+        let times = (first, last.next());
+        self.shows_all(times) || rows.streams().all(|(labels, _)| self.hiding(labels, times).is_empty())
     }
 
     /// Returns the timestamp from which retention hides no row of any stream.
@@ -61,15 +105,15 @@ impl Visible {
         self.retention.longest().since(self.now).max(self.cutoff)
     }
 
-    /// True when lines are needed to decide about rows of `from..to`.
-    pub fn needs_lines(&self, from: Timestamp, to: Timestamp) -> bool {
-        self.deletions.iter().any(|d| d.needs_lines() && d.touches(from, to))
+    /// True when lines are needed to decide about rows at `times`.
+    pub fn needs_lines(&self, times: Stretch) -> bool {
+        self.deletions.iter().any(|d| d.needs_lines() && d.touches(times))
     }
 
-    /// True when structured metadata is needed to decide about rows of `from..to`. The values of demoted labels
+    /// True when structured metadata is needed to decide about rows at `times`. The values of demoted labels
     /// are always needed.
-    pub fn needs_metadata(&self, from: Timestamp, to: Timestamp) -> bool {
-        self.deletions.iter().any(|d| d.needs_metadata() && d.touches(from, to))
+    pub fn needs_metadata(&self, times: Stretch) -> bool {
+        self.deletions.iter().any(|d| d.needs_metadata() && d.touches(times))
     }
 
     /// True when arrival numbers are needed to decide about rows.
@@ -82,26 +126,12 @@ impl Visible {
     /// # Errors
     /// When the pipeline of a deletion fails.
     pub fn keep(&mut self, rows: Rows) -> Result<Rows, QueryError> {
-        let Some((first, last)) = rows.time_range() else { return Ok(rows) };
-        if self.shows_all(first, last.saturating_add(1)) {
+        if self.shows_rows(&rows) {
             return Ok(rows);
         }
         self.hidden.clear();
         self.hidden.resize(rows.len(), false);
-        for (labels, range) in rows.streams() {
-            if self.expires_by_row(labels, first) {
-                for (labels, indexes) in demoted::restore(labels, &rows.metadata, range.start as u32..range.end as u32)
-                {
-                    let since = self.restored_since(&labels).0;
-                    indexes.into_iter().for_each(|i| self.hidden[i as usize] = rows.timestamps[i as usize] < since);
-                }
-                continue;
-            }
-            let since = self.since(labels).0;
-            for i in range {
-                self.hidden[i] = rows.timestamps[i] < since;
-            }
-        }
+        self.mark_expired(&rows);
         for deletion in &mut self.deletions {
             deletion.mark(&rows, &mut self.hidden)?;
         }
@@ -114,6 +144,24 @@ impl Visible {
             (None, _) => Rows::default(),
             _ => rows.gather(&kept),
         })
+    }
+
+    fn mark_expired(&mut self, rows: &Rows) {
+        for (labels, range) in rows.streams() {
+            let indexes = range.start as u32..range.end as u32;
+            if self.retention.shorter(labels).is_empty() {
+                self.mark_older(rows, indexes, self.retention.of(labels));
+                continue;
+            }
+            for (restored, indexes) in demoted::restore(labels, &rows.metadata, indexes) {
+                self.mark_older(rows, indexes, self.retention.of_restored(&restored));
+            }
+        }
+    }
+
+    fn mark_older(&mut self, rows: &Rows, indexes: impl IntoIterator<Item = u32>, keep: Keep) {
+        let Timestamp(since) = keep.since(self.now).max(self.cutoff);
+        indexes.into_iter().for_each(|row| self.hidden[row as usize] = rows.timestamps[row as usize] < since);
     }
 }
 
@@ -204,10 +252,10 @@ mod tests {
             [("{a=\"b\"}", false, false), ("{a=\"b\"} |= \"x\"", true, false), ("{a=\"b\"} | trace=\"x\"", false, true)]
         {
             let visible = visible(query);
-            assert_eq!(visible.needs_lines(second(0), second(6)), lines, "{query}");
-            assert_eq!(visible.needs_metadata(second(0), second(6)), metadata, "{query}");
-            assert!(!visible.needs_lines(second(10), second(60)) && visible.shows_all(second(10), second(60)));
-            assert!(!visible.shows_all(second(9), second(10)));
+            assert_eq!(visible.needs_lines((second(0), second(6))), lines, "{query}");
+            assert_eq!(visible.needs_metadata((second(0), second(6))), metadata, "{query}");
+            assert!(!visible.needs_lines((second(10), second(60))) && visible.shows_all((second(10), second(60))));
+            assert!(!visible.shows_all((second(9), second(10))));
         }
         for bad in ["{", "{a=\"b\"} | regexp \"(\"", "count_over_time({a=\"b\"}[1m])"] {
             assert!(Deletion::new(bad, second(0), second(1)).is_err(), "{bad}");

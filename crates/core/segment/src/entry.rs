@@ -3,7 +3,7 @@
 use std::{fmt, ops::Range};
 
 use skald_model::{
-    CommitVector, Labels, TenantId, Timestamp, Writer,
+    CommitVector, Labels, Stretch, TenantId, Timestamp, Writer,
     varint::{self, Reader},
 };
 
@@ -90,6 +90,11 @@ pub struct SectionEntry {
 }
 
 impl SectionEntry {
+    /// The times from the first row through the last.
+    pub fn times(&self) -> Stretch {
+        (self.tmin, self.tmax.next())
+    }
+
     /// Returns whether the section may have rows in `from..to`. A `to` of [`Timestamp::MAX`] is unbounded.
     pub fn overlaps(&self, from: Timestamp, to: Timestamp) -> bool {
         self.tmax >= from && is_before(self.tmin.0, to)

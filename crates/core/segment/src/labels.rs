@@ -113,6 +113,16 @@ impl LabelTable {
         move |a, b| numbers.iter().all(|&name| self.value(a, name) == self.value(b, name))
     }
 
+    /// Returns a function that lists the codes of a stream's values for the labels with these `names`. Streams agree in
+    /// these labels if their codes are equal.
+    pub fn codes<'n>(&self, names: impl Iterator<Item = &'n str>) -> impl Fn(usize, &mut Vec<Option<u32>>) {
+        let numbers: BTreeSet<u32> = names.filter_map(|name| self.number(name)).collect();
+        move |stream, codes| {
+            codes.clear();
+            codes.extend(numbers.iter().map(|&name| self.value(stream, name)));
+        }
+    }
+
     /// Returns the approximate heap size.
     pub(crate) fn heap_bytes(&self) -> usize {
         let texts = self.names.iter().chain(&self.values).map(|text| text.len() + 32).sum::<usize>();

@@ -90,13 +90,13 @@ fn overlaps(from: Timestamp, to: Timestamp, tmin: Timestamp, tmax: Timestamp) ->
 /// stream in the table, as returned by [`crate::LabelTable::select`].
 pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, columns: &Columns) -> ReadPlan {
     let selected = index.streams.iter().zip(selected);
-    let matching: Vec<bool> = selected.map(|(s, &selected)| selected && times.overlaps(s.tmin, s.tmax)).collect();
+    let matching: Vec<bool> = selected.map(|(s, &selected)| selected && times.overlaps(s.times())).collect();
     let times = Arc::new(times.clone());
     let mut pages = Vec::new();
     let mut skipped_by_time = 0;
     let mut skipped_by_labels = 0;
     for (number, page) in index.pages.iter().enumerate() {
-        if !times.overlaps(page.tmin, page.tmax) {
+        if !times.overlaps((page.tmin, page.tmax.next())) {
             skipped_by_time += 1;
             continue;
         }
@@ -142,7 +142,7 @@ fn select(
         let Some(meta) = index.streams.get(stream).filter(|_| matching.get(stream) == Some(&true)) else { continue };
         let first = meta.tmin.max(page.tmin);
         let last = meta.tmax.min(page.tmax);
-        if !times.overlaps(first, last) {
+        if !times.overlaps((first, last.next())) {
             continue;
         }
         span = (span.0.min(first), span.1.max(last));

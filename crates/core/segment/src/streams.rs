@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use hashbrown::HashMap;
 use skald_model::{
-    Labels, LabelsBuilder, Timestamp,
+    Labels, LabelsBuilder, Stretch, Timestamp,
     varint::{self, Reader},
 };
 
@@ -29,6 +29,13 @@ pub struct StreamMeta {
     pub tmax: Timestamp,
     /// Bytes of lines and metadata values.
     pub raw_bytes: u64,
+}
+
+impl StreamMeta {
+    /// The times from the first row through the last.
+    pub fn times(&self) -> Stretch {
+        (self.tmin, self.tmax.next())
+    }
 }
 
 /// Same value as in the last stream that had this name.

@@ -38,25 +38,9 @@ pub enum Task {
     Survey(SurveyTask),
 }
 
-/// Time range of a task: `from <= t < to`, or the single instant `from` if both are equal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct TimeRange {
-    /// Inclusive start.
-    pub from: Timestamp,
-    /// Exclusive end.
-    pub to: Timestamp,
-}
-
-impl TimeRange {
-    /// Creates a range from nanoseconds since the epoch.
-    pub fn from_ns(from_ns: i64, to_ns: i64) -> Self {
-        Self { from: Timestamp(from_ns), to: Timestamp(to_ns) }
-    }
-
-    /// Returns the inclusive start and the exclusive end. A single instant becomes a range of one nanosecond.
-    pub fn half_open(self) -> (Timestamp, Timestamp) {
-        (self.from, self.to.max(self.from.saturating_add(1)))
-    }
+/// Returns the range of a request from `from_ns` to `to_ns`. If both are equal, it has that single instant.
+pub fn requested_range(from_ns: i64, to_ns: i64) -> Stretch {
+    (Timestamp(from_ns), Timestamp(to_ns).max(Timestamp(from_ns).next()))
 }
 
 /// Task that finds the first lines of a log query in its direction.
@@ -65,7 +49,7 @@ pub struct LogTask {
     /// LogQL log query.
     pub query: String,
     /// Time range to search.
-    pub range: TimeRange,
+    pub range: Stretch,
     /// Maximum number of entries.
     pub limit: u64,
     /// Order of the entries.
@@ -139,7 +123,7 @@ pub struct StreamsTask {
     /// LogQL stream selector; `{}` matches every stream.
     pub selector: String,
     /// Time range in which a stream must have rows.
-    pub range: TimeRange,
+    pub range: Stretch,
     /// Content of the result.
     pub listing: Listing,
     /// Whether the frontend can split the task by time. If so, a task that is too large returns its size.
@@ -201,7 +185,7 @@ pub struct SurveyTask {
     /// LogQL log query.
     pub query: String,
     /// Time range to read.
-    pub range: TimeRange,
+    pub range: Stretch,
     /// Read limit in bytes of stored lines, above which the querier samples. Lines in columns count as a fraction.
     pub bytes_max: u64,
     /// Kind of summary.
@@ -259,12 +243,12 @@ mod tests {
         for (direction, backward) in [(Direction::Forward, false), (Direction::Backward, true)] {
             let task = LogTask {
                 query: "q".into(),
-                range: TimeRange::from_ns(1, 1),
+                range: requested_range(1, 1),
                 limit: 3,
                 direction,
                 bytes_max: NonZeroU64::new(4),
             };
-            let message = pb::LogTask { query: "q".into(), from_ns: 1, to_ns: 1, limit: 3, backward, bytes_max: 4 };
+            let message = pb::LogTask { query: "q".into(), from_ns: 1, to_ns: 2, limit: 3, backward, bytes_max: 4 };
             check(Task::Log(task), Message::Log(message));
         }
         let metric = MetricTask {
@@ -294,14 +278,14 @@ mod tests {
     #[test]
     fn other_tasks_match_their_messages() {
         use pb::survey_task::Question;
-        let range = TimeRange::from_ns(1, 2);
+        let range = requested_range(1, 2);
         let all = pb::Selection { matchers: "{}".into(), from_ns: 1, to_ns: 2, ..Default::default() };
         let parts = vec![pb::TimeStretch { from_ns: 1, to_ns: 2 }];
         let message = pb::FreshnessTask { matchers: "{}".into(), from_ns: 1, to_ns: 2, parts };
         let read_by_older: pb::Selection =
             prost::Message::decode(&prost::Message::encode_to_vec(&message)[..]).unwrap();
         assert_eq!(read_by_older, all);
-        check(Task::Freshness(FreshnessTask::of_parts(vec![(range.from, range.to)])), Message::Freshness(message));
+        check(Task::Freshness(FreshnessTask::of_parts(vec![(range.0, range.1)])), Message::Freshness(message));
         for (listing, name) in
             [(Listing::Streams, None), (Listing::LabelNames, Some("")), (Listing::LabelValues("a".into()), Some("a"))]
         {

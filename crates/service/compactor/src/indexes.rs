@@ -7,7 +7,10 @@ use skald_blob::{BlobError, BlobStore};
 use skald_catalog::{Entry, damage_cause};
 use skald_segment::SectionIndex;
 
-use crate::error::CompactError;
+use crate::{
+    error::CompactError,
+    rewrite::{Reader, read_index},
+};
 
 /// Indexes read per round of retention or deletes. The next round continues with the rest.
 pub(crate) const INDEXES_MAX: usize = 1000;
@@ -22,23 +25,21 @@ pub(crate) async fn map_indexes<C, T>(
     sections: &[(&Entry, C)],
     map: impl Fn(&Entry, &C, &SectionIndex) -> Result<T, CompactError>,
 ) -> Result<Vec<Option<T>>, CompactError> {
-    let reads: Vec<_> = sections.iter().map(|(entry, extra)| map_index(store, entry, extra, &map)).collect();
+    let reader = Reader::direct(store.clone());
+    let reads: Vec<_> = sections.iter().map(|(entry, extra)| map_index(&reader, entry, extra, &map)).collect();
     stream::iter(reads).buffered(INDEX_READS_MAX).try_collect().await
 }
 
 async fn map_index<C, T>(
-    store: &Arc<dyn BlobStore>,
+    reader: &Reader,
     entry: &Entry,
     extra: &C,
     map: &impl Fn(&Entry, &C, &SectionIndex) -> Result<T, CompactError>,
 ) -> Result<Option<T>, CompactError> {
-    let bytes = match store.get_range(&entry.object, entry.section.index.clone()).await {
-        Err(BlobError::NotFound { .. } | BlobError::InvalidRange { .. }) => return Ok(None),
-        bytes => bytes?,
-    };
-    match SectionIndex::decode(&entry.section, &bytes) {
+    match read_index(reader, &entry.object, &entry.section).await {
         Ok(index) => map(entry, extra, &index).map(Some),
-        Err(error) if damage_cause(&error).is_some() => Ok(None),
-        Err(error) => Err(CompactError::damaged(&entry.object)(error)),
+        Err(CompactError::Blob(BlobError::NotFound { .. } | BlobError::InvalidRange { .. })) => Ok(None),
+        Err(CompactError::Segment { source, .. }) if damage_cause(&source).is_some() => Ok(None),
+        Err(error) => Err(error),
     }
 }

@@ -4,7 +4,7 @@
 //! - `split`, `task`, `messages`: spread a job over cores and compactors.
 //! - `adopt`, `copies`: keep large flushed sections as they are, if they have no copies. `probe` looks for copies early.
 //! - `slices`: cuts a group into slices that fit in memory.
-//! - `reader`, `pages`: read the inputs, with read-ahead.
+//! - `reader`, `pages`: read indexes and pages, for all jobs. A rewrite reads ahead.
 //! - `rows`, `stored`, `variants`: merge and deduplicate the rows of a slice.
 //! - `pack`, `spool`: encode, buffer and upload the output.
 //!
@@ -39,8 +39,11 @@ use skald_wire::{RpcError, api::CompactorApi};
 use tokio::{sync::Semaphore, time::timeout};
 
 pub(crate) use self::{
+    copies::Indexed,
     group::{Group, Input, TargetRun},
+    pages::{PAGES_AT_ONCE, add_rows, fetch_pages, read_index, read_indexes},
     probe::CopyProbe,
+    reader::Reader,
     split::Part,
 };
 use self::{

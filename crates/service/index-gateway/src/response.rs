@@ -34,9 +34,7 @@ pub(crate) fn build_response(
     let summarised =
         TimeSet::union(request.summarised.iter().map(|times| (Timestamp(times.from_ns), Timestamp(times.to_ns))));
     if !summarised.is_empty() {
-        all.retain(|found| {
-            found.unfolded || !summarised.contains(found.section.tmin, found.section.tmax.saturating_add(1))
-        });
+        all.retain(|found| found.unfolded || !summarised.contains(found.section.times()));
     }
     let windows = if request.takes_windows {
         large_windows(&all, |section| may_hold(section, &request.labels))

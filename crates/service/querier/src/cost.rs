@@ -1,11 +1,13 @@
 //! Cost counters of a task, shared by all of its concurrent work.
 
 use std::{
+    collections::BTreeMap,
     sync::atomic::{AtomicU64, Ordering::Relaxed},
     time::Instant,
 };
 
 use parking_lot::Mutex;
+use skald_planner::Piece;
 use skald_wire::pb;
 
 /// Cost of one task.
@@ -45,6 +47,8 @@ pub(crate) struct TaskCost {
     pub(crate) index_cache: CacheUse,
     pub(crate) times: Times,
     pipelines: Mutex<Vec<pb::PipelineRows>>,
+    /// Numbers of pieces and of their streams, by action and reason.
+    plan: Mutex<BTreeMap<(&'static str, &'static str), (u64, u64)>>,
 }
 
 /// The way in which a query reads the rows of a section, from the cheapest to the dearest.
@@ -167,6 +171,17 @@ impl TaskCost {
         ] {
             counter.store(0, Relaxed);
         }
+        self.plan.lock().clear();
+    }
+
+    /// Records `pieces` of a plan that is executed.
+    pub(crate) fn record_pieces(&self, pieces: &[Piece]) {
+        let mut plan = self.plan.lock();
+        for Piece { slice, action } in pieces {
+            let (pieces, streams) = plan.entry(action.describe()).or_default();
+            *pieces += 1;
+            *streams += slice.streams.iter().filter(|is_selected| **is_selected).count() as u64;
+        }
     }
 
     /// Counts a cache hit for a value of `kind` in `tier`.
@@ -199,6 +214,13 @@ impl TaskCost {
         // A page also has rows outside the range, which are not processed.
         let section_rows =
             self.memory_section_rows.load(Relaxed).min(self.rows.load(Relaxed).saturating_sub(sent_rows));
+        let planned = |(&(action, reason), &(pieces, streams)): (&(&str, &str), &(u64, u64))| pb::PlannedPieces {
+            action: action.to_owned(),
+            reason: reason.to_owned(),
+            pieces,
+            streams,
+        };
+        let plan = self.plan.lock().iter().map(planned).collect();
         pb::TaskStats {
             rows: self.rows.load(Relaxed),
             bytes: self.bytes.load(Relaxed),
@@ -229,6 +251,7 @@ impl TaskCost {
             index_cache: Some(self.index_cache.to_message()),
             times: Some(self.times.to_message()),
             pipelines: self.pipelines.lock().clone(),
+            plan,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Failures of a task, classified by how the executor reacts to them.
 
 use skald_blob::BlobError;
-use skald_copies::Overlaps;
+
 use skald_logql::{ParseError, QueryError, StatusClass};
 use skald_segment::SegmentError;
 use skald_server::Cancelled;
@@ -42,9 +42,10 @@ pub(crate) enum Failure {
     /// An ingester's response reached the row limit, but some of its rows are expired, deleted or retries.
     #[error("an ingester's limited answer held rows that have expired or were deleted")]
     Hidden,
-    /// A merge met variants of a stream whose rows it did not compare.
+    /// A merge met variants of a stream whose rows it did not compare, because an ingester of 0.6.1 does not announce
+    /// them.
     #[error("a retry may be stored under other labels")]
-    Variants(Overlaps),
+    Variants,
     /// The catalog's delete requests differ from those with which the attempt started.
     #[error("{} deletions are under way", .0.len())]
     Deleted(Vec<pb::Deletion>),
@@ -88,7 +89,7 @@ impl Failure {
             Self::Final { status, .. } => *status >= 500,
             Self::Unreadable(_) | Self::Undecodable(_) | Self::LostRows(_) => true,
             Self::IngesterLost { .. } | Self::SectionGone(_) | Self::Hidden | Self::Deleted(_) => true,
-            Self::TooLarge(_) | Self::Variants(_) | Self::Cancelled => false,
+            Self::TooLarge(_) | Self::Variants | Self::Cancelled => false,
         }
     }
 

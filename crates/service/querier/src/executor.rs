@@ -26,7 +26,7 @@ use crate::{
     exec,
     fetch::Fetcher,
     prometheus::PrometheusMetrics,
-    snapshot::{self, Attempt, KnownOverlaps, Storage},
+    snapshot::{self, Attempt, Storage},
 };
 
 /// Maximum number of attempts at a task. Retries cover bad bytes in a cache and ingesters that failed during a
@@ -47,7 +47,7 @@ struct Findings {
     unlimited: bool,
     /// Remaining attempts with memory sections.
     section_attempts: u32,
-    known: KnownOverlaps,
+    expects_variants: bool,
     unreadable: Vec<pb::UnreadableObject>,
 }
 
@@ -149,7 +149,7 @@ impl Executor {
             unlimited: false,
             section_attempts: SECTION_ATTEMPTS,
             unreadable: Vec::new(),
-            known: KnownOverlaps::default(),
+            expects_variants: false,
         };
         let mut attempt = 1;
         loop {
@@ -159,9 +159,9 @@ impl Executor {
                 failure = current.out_of_memory() => Err(failure),
             };
             let failure = match result {
-                // Not a fault, and `known` bounds these restarts.
-                Err(Failure::Variants(found)) => {
-                    findings.known.add(&found);
+                // Not a fault, and the next attempt cannot fail in this way.
+                Err(Failure::Variants) => {
+                    findings.expects_variants = true;
                     cost.forget_rows();
                     continue;
                 }
@@ -187,7 +187,7 @@ impl Executor {
                 }
                 Failure::IngesterLost { id, .. } => _ = findings.excluded.insert(id),
                 Failure::Hidden => findings.unlimited = true,
-                Failure::Unreadable(_) | Failure::SectionGone(_) | Failure::Variants(_) => {}
+                Failure::Unreadable(_) | Failure::SectionGone(_) | Failure::Variants => {}
                 Failure::Undecodable(_) => {
                     findings.fetcher = Arc::new(self.fetcher.refreshing());
                     // The bad bytes may be those of a memory section.
@@ -213,7 +213,7 @@ impl Executor {
             unlimited: findings.unlimited,
             takes_sections: findings.section_attempts > 0,
             unreadable: findings.unreadable.clone(),
-            known: findings.known.clone(),
+            expects_variants: findings.expects_variants,
         };
         let budget = self.budget(&limits);
         let now = Timestamp(self.cluster.clock.now_ns());

@@ -1,7 +1,8 @@
 //! The one read path: a consistent snapshot of a tenant's rows in ingesters and in the bucket.
 //!
 //! This file has the protocol that keeps rows from being lost or doubled. Its steps are in `ingesters`, `view`,
-//! `memory_sections`, `loki_imports`, `recent`, `section`, `duplicates`, `layout` and `variants`, which are private.
+//! `memory_sections`, `loki_imports`, `recent`, `section`, `duplicates` and `layout`, which are private. `plan` then asks
+//! [`skald_planner`] how to read each row.
 //!
 //! An open [`Snapshot`] is read once, in one of these ways:
 //!
@@ -22,11 +23,11 @@ mod attempt;
 mod context;
 mod counts;
 mod damage;
-mod deleted;
+
 mod delivery;
 mod duplicates;
 mod feed;
-mod finished_deletes;
+
 mod freshness;
 mod ingester_query;
 mod ingesters;
@@ -36,6 +37,7 @@ mod loki_imports;
 mod memory_sections;
 mod ordered;
 mod page_filter;
+mod plan;
 mod portions;
 mod prune;
 mod recent;
@@ -43,15 +45,18 @@ mod sample;
 mod scan;
 mod scope;
 mod section;
-mod stream_size;
+
 mod summaries;
 mod unread;
-mod variants;
+
 mod view;
 
 use std::{ops::ControlFlow, sync::Arc};
 
-use skald_model::{Rows, Stretch, TimeSet, Writer};
+use skald_model::{Stretch, TimeSet, Timestamp, Writer};
+use skald_segment::Level;
+use skald_server::TimeSlice;
+use skald_wire::pb;
 
 pub(crate) use attempt::{Attempt, Storage};
 pub(crate) use counts::StreamCounts;
@@ -64,13 +69,13 @@ pub(crate) use ordered::{Horizon, OrderedRequest};
 pub(crate) use sample::{Coverage, SampleConsumer};
 pub(crate) use scan::ScanRequest;
 pub(crate) use scope::Scope;
-pub(crate) use variants::KnownOverlaps;
+
 #[cfg(test)]
 pub(crate) use {feed::FETCHES_AHEAD, ordered::STEPS_AHEAD};
 
 use crate::{cost::add, cpu::Compute, error::Failure};
 use context::ReadContext;
-use duplicates::CopySearch;
+use duplicates::{CopySearch, MemoryRows};
 use ingester_query::IngesterQuery;
 use layout::Layout;
 use loki_imports::LokiImports;
@@ -86,8 +91,8 @@ pub(crate) struct Snapshot<Q: IngesterQuery> {
     memory: Q::Answer,
     /// Times of the rows in `memory`.
     memory_times: TimeSet,
-    /// The rows in `memory`, once they are all received.
-    memory_rows: Option<Arc<[Rows]>>,
+    /// All that is known of those rows, besides their times.
+    memory_rows: MemoryRows,
     /// Whether neither a limit nor a filter spares the read any pages.
     reads_all: bool,
     /// Sections of the view and of ingesters whose indexes are not loaded yet.
@@ -96,8 +101,8 @@ pub(crate) struct Snapshot<Q: IngesterQuery> {
     windows: Arc<LargeWindows>,
     /// The times of the scope that no summary has answered.
     unread: TimeSet,
-    /// Numbers and times of the finished delete requests that concern the range.
-    finished_deletes: Vec<(u64, Stretch)>,
+    /// The finished delete requests that concern the range.
+    finished_deletes: Vec<pb::Deletion>,
     /// Whether a replica of some rows is lost, and the others are trusted to have them.
     lacks_replica: bool,
 }
@@ -114,7 +119,7 @@ impl<Q: IngesterQuery> Snapshot<Q> {
             if query.hides_deleted() { attempt.visible_rows(Vec::new()).await? } else { attempt.retained_rows() };
         query.adapt_to_visibility(&scope, &visible);
         // The stubs of a retry differ between variants.
-        if !attempt.storage.known.overlaps.is_empty() {
+        if attempt.storage.expects_variants {
             query.require_lines();
         }
         loop {
@@ -138,11 +143,10 @@ impl<Q: IngesterQuery> Snapshot<Q> {
             let mut unloaded = section::entries(view.sections)?;
             let is_intact = lost.is_empty() && attempt.storage.unreadable.is_empty();
             memory_sections::add::<Q>(attempt, &mut responses.by_ingester, &mut unloaded, is_intact)?;
-            let (memory, memory_times) = Q::receive(attempt, &scope, responses.by_ingester).await?;
+            let (memory, memory_times) = Q::receive(attempt, responses.by_ingester).await?;
 
             // 3. Deleted rows that have come back. If hiding them takes more columns, all steps repeat.
-            let finished_deletes = finished_deletes::with_times(&view.deleted, &view.finished);
-            let finished = finished_deletes::with_unfolded_rows(view.finished, &unloaded, &memory_times);
+            let finished = with_unfolded_rows(&view.finished, &unloaded, &memory_times);
             if query.hides_deleted() && !finished.is_empty() {
                 visible = attempt.visible_rows(finished).await?;
                 if query.adapt_to_visibility(&scope, &visible) && !memory_times.is_empty() {
@@ -163,7 +167,7 @@ impl<Q: IngesterQuery> Snapshot<Q> {
             }
 
             let windows = Arc::new(LargeWindows::new(view.windows, view.is_abridged, &unloaded, &memory_times));
-            let unread = TimeSet::union([scope.range]).without(&scope.summarised);
+            let unread = TimeSet::from(scope.range).without(&scope.summarised);
             let stored_bytes = unloaded.iter().map(|(_, entry)| entry.stored_bytes).sum();
             let context = Arc::new(ReadContext::new(attempt.clone(), scope, visible, imports, stored_bytes));
             return Ok(Self {
@@ -171,12 +175,12 @@ impl<Q: IngesterQuery> Snapshot<Q> {
                 query,
                 memory,
                 memory_times,
-                memory_rows: None,
+                memory_rows: MemoryRows::Plain,
                 reads_all: false,
                 unloaded,
                 windows,
                 unread,
-                finished_deletes,
+                finished_deletes: view.finished,
                 lacks_replica: !lost.is_empty(),
             });
         }
@@ -189,7 +193,7 @@ impl<Q: IngesterQuery> Snapshot<Q> {
     async fn load<T: Send + 'static>(
         &mut self,
         Portion { times: span, sections: listed }: Portion,
-        plan: impl FnOnce(Layout) -> T + Send + 'static,
+        plan: impl FnOnce(&ReadContext, Layout, &TimeSlice) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
         // 4. The indexes of the sections.
         let ReadContext { attempt, scope, .. } = &*self.context;
@@ -204,11 +208,11 @@ impl<Q: IngesterQuery> Snapshot<Q> {
         let job = self.context.compute(move |context, time_slice| {
             let scope = &context.scope;
             let sections = section::select(sections, &scope.expr.matchers, &scope.streams(), time_slice)?;
-            let merged = vec![None; sections.len()];
+            let copies = vec![None; sections.len()];
             let layout =
-                Layout { span, sections, merged, listed_count, loaded_count, memory_times, overlaps: Arc::default() };
+                Layout { span, sections, copies, listed_count, loaded_count, memory_times, overlaps: Arc::default() };
             if !drops_copies {
-                return Ok(ControlFlow::Break(plan(layout)));
+                return Ok(ControlFlow::Break(plan(context, layout, time_slice)?));
             }
 
             // 5. The rows that may have copies. Only these need a merge.
@@ -216,15 +220,32 @@ impl<Q: IngesterQuery> Snapshot<Q> {
             Ok(if search.needs_pages() {
                 ControlFlow::Continue((search, plan))
             } else {
-                ControlFlow::Break(plan(search.finish()))
+                ControlFlow::Break(plan(context, search.finish(), time_slice)?)
             })
         });
         match job.await? {
             ControlFlow::Break(planned) => Ok(planned),
             ControlFlow::Continue((search, plan)) => {
                 let search = search.compare(&self.context).await?;
-                self.context.compute(move |_, _| Ok(plan(search.finish()))).await
+                self.context.compute(move |context, time_slice| plan(context, search.finish(), time_slice)).await
             }
         }
     }
+}
+
+/// Selects the `finished` requests that overlap rows in ingesters or in flushed objects.
+///
+/// Folded sections are free of their rows. But an ingester that was away, or whose volume was put back, may hold some,
+/// and these must stay hidden until a fold removes them.
+fn with_unfolded_rows(finished: &[pb::Deletion], sections: &[Listed], memory_times: &TimeSet) -> Vec<pb::Deletion> {
+    if finished.is_empty() {
+        return Vec::new();
+    }
+    let flushed = sections.iter().filter(|(_, entry)| entry.level == Level::FLUSHED).map(|(_, entry)| entry.times());
+    let unfolded = TimeSet::union(flushed.chain(memory_times.stretches().iter().copied()));
+    finished.iter().filter(|request| unfolded.overlaps(times_of(request))).cloned().collect()
+}
+
+fn times_of(request: &pb::Deletion) -> Stretch {
+    (Timestamp(request.from_ns), Timestamp(request.through_ns).next())
 }

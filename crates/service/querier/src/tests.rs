@@ -332,7 +332,6 @@ async fn text_filters_spare_pages_and_lose_no_line() {
     assert_eq!(lines(&world, all).await.len(), 6);
 }
 
-/// The fake ingesters ignore shards and send all their rows, like an older version.
 #[tokio::test]
 async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
     let world = World::new(&rows(mixed_locations)).await;

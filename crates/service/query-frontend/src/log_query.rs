@@ -4,7 +4,7 @@ use std::{num::NonZeroU64, time::Instant};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql::{LogEntries, LogExpr};
-use skald_wire::task::{LogTask, TimeRange, TooLarge};
+use skald_wire::task::{LogTask, TooLarge, requested_range};
 
 use crate::{
     context::RequestContext,
@@ -198,7 +198,7 @@ impl Engine {
 pub(crate) fn task_for(range: &RangeRequest, split: LogSplit) -> LogTask {
     LogTask {
         query: range.query.clone(),
-        range: TimeRange::from_ns(split.from_ns, split.to_ns),
+        range: requested_range(split.from_ns, split.to_ns),
         limit: range.limit,
         direction: range.direction,
         bytes_max: None,

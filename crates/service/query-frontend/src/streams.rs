@@ -6,7 +6,7 @@ use futures::{StreamExt, TryStreamExt, future::try_join_all, stream};
 use skald_model::{Direction, LabelTexts, Labels, WINDOW_NS};
 use skald_wire::{
     pb,
-    task::{LISTED_BYTES_MAX, Listing, StreamsTask, TimeRange, TooLarge},
+    task::{LISTED_BYTES_MAX, Listing, StreamsTask, TooLarge, requested_range},
 };
 
 use crate::{
@@ -104,7 +104,7 @@ impl Engine {
 
     /// Runs a streams task, and splits it by time if it has many sections without a summary.
     async fn list(&self, request: &RequestContext, task: StreamsTask) -> Result<pb::StreamsOutcome, QueryError> {
-        let TimeRange { from, to } = task.range;
+        let (from, to) = task.range;
         let length_ns = to.0.saturating_sub(from.0);
         let bytes =
             match self.tasks.run(request, StreamsTask { divisible: length_ns > WINDOW_NS, ..task.clone() }).await?.0 {
@@ -117,9 +117,7 @@ impl Engine {
         let part_ns = (length_ns / count / WINDOW_NS).max(1) * WINDOW_NS;
         let mut parts = Vec::new();
         for LogSplit { from_ns, to_ns } in split::log_splits(from.0, to.0, part_ns, Direction::Forward) {
-            parts.push(
-                self.tasks.run(request, StreamsTask { range: TimeRange::from_ns(from_ns, to_ns), ..task.clone() }),
-            );
+            parts.push(self.tasks.run(request, StreamsTask { range: requested_range(from_ns, to_ns), ..task.clone() }));
         }
         let outcomes = try_join_all(parts).await?;
         self.work(move || added_up(outcomes.into_iter().map(|(outcome, _)| outcome))).await
@@ -146,7 +144,7 @@ fn added_up(outcomes: impl Iterator<Item = Limited<pb::StreamsOutcome>>) -> Resu
 /// Builds one streams task per selector.
 fn selections(parameters: &StreamsRequest, listing: &Listing) -> Vec<StreamsTask> {
     let selectors = if parameters.selectors.is_empty() { vec!["{}".to_owned()] } else { parameters.selectors.clone() };
-    let range = TimeRange::from_ns(parameters.start_ns, parameters.end_ns);
+    let range = requested_range(parameters.start_ns, parameters.end_ns);
     selectors
         .into_iter()
         .map(|selector| StreamsTask { selector, range, listing: listing.clone(), divisible: false })

@@ -4,7 +4,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use skald_model::{Direction, WINDOW_NS};
 use skald_wire::{
     pb,
-    task::{SurveyKind, SurveyTask, TimeRange},
+    task::{SurveyKind, SurveyTask, requested_range},
 };
 
 use crate::{
@@ -48,7 +48,7 @@ impl Engine {
     ) -> Result<Vec<pb::SurveyOutcome>, QueryError> {
         let mut tasks = Vec::with_capacity(parts.len());
         for &(LogSplit { from_ns, to_ns }, bytes_max) in parts {
-            let range = TimeRange::from_ns(from_ns, to_ns);
+            let range = requested_range(from_ns, to_ns);
             let task = SurveyTask { query: query.to_owned(), range, bytes_max, kind: kind.clone() };
             tasks.push(self.tasks.run(request, task));
         }

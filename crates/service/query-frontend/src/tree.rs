@@ -3,15 +3,15 @@
 use std::collections::HashSet;
 
 use skald_logql::{LogExpr, MetricExpr, syntax::ast::VectorOp};
-use skald_wire::task::{Listing, StreamsTask, TimeRange};
+use skald_wire::task::{Listing, StreamsTask, requested_range};
 
 /// Returns a task for the streams that a log query reads.
 pub(crate) fn log_selection(expr: &LogExpr, from_ns: i64, to_ns: i64) -> StreamsTask {
     let matchers: Vec<String> = expr.matchers.iter().map(ToString::to_string).collect();
-    let (from, to) = TimeRange::from_ns(from_ns, to_ns).half_open();
+
     StreamsTask {
         selector: format!("{{{}}}", matchers.join(",")),
-        range: TimeRange { from, to },
+        range: requested_range(from_ns, to_ns),
         listing: Listing::Streams,
         divisible: false,
     }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::{PUSHED, Stored, rows, store};
-use crate::{Collision, Comparison, Depth, StreamTimes};
+use crate::{Collision, Comparison, StreamTimes};
 
 /// Stores each text as a run of its own. Rows are written as `stream timestamp line`, joined by commas.
 fn runs(texts: &[&str]) -> Vec<Stored> {
@@ -21,16 +21,21 @@ fn times(runs: &[Stored]) -> StreamTimes {
     StreamTimes::new(runs.iter().enumerate().map(|(source, run)| (source, &run.entry, &run.index)), |_| true)
 }
 
-fn compare(runs: &[Stored], collisions: &mut [Collision], depth: Depth) {
-    let mut comparison = Comparison::new(collisions, depth);
-    for (source, Stored { object, index, .. }) in runs.iter().enumerate() {
-        for page in comparison.pages(source, index) {
-            let fetched: Vec<Bytes> =
-                page.ranges.iter().map(|r| object.slice(r.start as usize..r.end as usize)).collect();
-            comparison.add(source, &page.decode(&fetched).unwrap());
+/// Returns the collisions after at most this many `steps` of their comparison.
+fn compared(runs: &[Stored], steps: usize) -> Vec<Collision> {
+    let mut comparison = Comparison::new(times(runs).collisions(), |_| true);
+    for _ in 0..steps {
+        for (source, Stored { object, index, .. }) in runs.iter().enumerate() {
+            for page in comparison.pages(source, index) {
+                let fetched: Vec<Bytes> =
+                    page.ranges.iter().map(|r| object.slice(r.start as usize..r.end as usize)).collect();
+                comparison.add(source, &page.decode(&fetched).unwrap());
+            }
         }
+        comparison.advance(|_| true);
     }
-    comparison.narrow(collisions);
+    assert!(steps < 2 || comparison.depth().is_none());
+    comparison.finish()
 }
 
 fn show(collisions: &[Collision]) -> String {
@@ -49,12 +54,7 @@ fn each_depth_narrows_the_times() {
         ("a 3 y, a 4 x, a 5 x, b 7 x", ["3..6", "3..4 5..6", "5..6"]),
     ] {
         let runs = runs(&["a 1 x, a 3 x, a 5 x, a 7 x", second]);
-        let mut collisions = times(&runs).collisions();
-        let mut found = vec![show(&collisions)];
-        for depth in [Depth::Timestamps, Depth::Content] {
-            compare(&runs, &mut collisions, depth);
-            found.push(show(&collisions));
-        }
+        let found = [0, 1, 2].map(|steps| show(&compared(&runs, steps)));
         assert_eq!(found, expect, "{second}");
     }
 }

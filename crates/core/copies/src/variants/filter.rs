@@ -44,7 +44,7 @@ impl<'o> RetryFilter<'o> {
             let variant = Variant::of(labels);
             for row in range {
                 let at = Timestamp(rows.timestamps[row]);
-                let is_compared = times.overlaps(at, at) && imported::is_pushed(rows.arrivals[row]);
+                let is_compared = times.has(at) && imported::is_pushed(rows.arrivals[row]);
                 if !is_compared || self.passes((at.0, original.row_hash(&rows, row)), variant) {
                     kept.push(row as u32);
                 }

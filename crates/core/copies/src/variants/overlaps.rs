@@ -44,7 +44,7 @@ impl Extent {
 
     /// Returns whether a distributor has altered the labels.
     pub fn is_altered(&self) -> bool {
-        Variant::of(&self.labels) != Variant::UNALTERED
+        demoted::is_altered(&self.labels)
     }
 
     /// Returns whether a section has a stream with altered labels, without visiting its streams.
@@ -62,7 +62,8 @@ impl Extent {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Overlaps {
     by_family: HashMap<u64, TimeSet>,
-    is_everything: bool,
+    /// The times at which any stream may have one.
+    of_any_stream: TimeSet,
 }
 
 impl Overlaps {
@@ -90,14 +91,14 @@ impl Overlaps {
         overlaps
     }
 
-    /// All streams at all times.
-    pub fn everything() -> Self {
-        Self { by_family: HashMap::new(), is_everything: true }
+    /// Adds all streams at `times`, for rows whose streams are not known.
+    pub fn add_unknown(&mut self, times: &TimeSet) {
+        self.of_any_stream = self.union([times]);
     }
 
     /// Returns true if no row has a copy in another variant.
     pub fn is_empty(&self) -> bool {
-        !self.is_everything && self.by_family.is_empty()
+        self.of_any_stream.is_empty() && self.by_family.is_empty()
     }
 
     /// Returns the times of the overlaps of all streams.
@@ -111,26 +112,8 @@ impl Overlaps {
     }
 
     fn union<'a>(&self, sets: impl IntoIterator<Item = &'a TimeSet>) -> TimeSet {
-        let always = self.is_everything.then_some((Timestamp::MIN, Timestamp::MAX));
-        TimeSet::union(sets.into_iter().flat_map(TimeSet::stretches).copied().chain(always))
-    }
-
-    /// Returns whether these overlaps include all of `other`.
-    pub fn covers(&self, other: &Self) -> bool {
-        let mut families = other.by_family.iter();
-        (self.is_everything || !other.is_everything)
-            && families.all(|(family, times)| times.without(&self.union(self.by_family.get(family))).is_empty())
-    }
-
-    /// Adds `other`, with `margin_ns` before and after each of its stretches.
-    pub fn add(&mut self, other: &Self, margin_ns: i64) {
-        self.is_everything |= other.is_everything;
-        for (family, times) in &other.by_family {
-            let stretches = times.stretches().iter();
-            let widened = stretches.map(|(from, to)| (from.saturating_sub(margin_ns), to.saturating_add(margin_ns)));
-            let own = self.by_family.entry(*family).or_default();
-            *own = TimeSet::union(widened.chain(own.stretches().iter().copied()));
-        }
+        let stretches = sets.into_iter().flat_map(TimeSet::stretches).copied();
+        TimeSet::union(stretches.chain(self.of_any_stream.stretches().iter().copied()))
     }
 }
 

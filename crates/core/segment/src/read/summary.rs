@@ -96,7 +96,7 @@ impl PageRead {
     pub(crate) fn selects_every_row(&self) -> bool {
         self.selection.iter().map(|(_, rows)| rows.len()).sum::<usize>() == self.rows
             && self.tests.is_empty()
-            && self.times.contains(self.span.0, self.span.1.saturating_add(1))
+            && self.times.contains((self.span.0, self.span.1.next()))
     }
 
     /// Returns one selected stream for each distinct result of [`label_names`].

@@ -56,7 +56,7 @@ proptest! {
         let wanted: Vec<bool> = index.streams().iter().map(|stream| stream.labels.get("pod") != Some("p-1")).collect();
         let columns = Columns { lines: LineSelection::Lengths, ..Columns::ALL };
         let found = read_pages(&object, &plan_streams(&index, &wanted, &times, &columns));
-        let within = |row: &&Row| times.overlaps(Timestamp(row.timestamp), Timestamp(row.timestamp));
+        let within = |row: &&Row| times.has(Timestamp(row.timestamp));
         let expect: Vec<Row> = sorted
             .iter()
             .filter(|row| row.labels.get("pod") != Some("p-1"))

@@ -6,7 +6,7 @@ use skald_model::{Direction, Pick, Place, StreamRange, TenantId, Timestamp};
 
 use super::{
     FreshnessTask, LeafTask, Listing, LogTask, MetricTask, PickTask, StreamsTask, SurveyKind, SurveyTask, Task,
-    TimeRange, TooLarge,
+    TooLarge, requested_range,
 };
 use crate::{
     RpcError, UNKNOWN_TASK,
@@ -57,13 +57,7 @@ impl From<pb::LogTask> for LogTask {
     fn from(message: pb::LogTask) -> Self {
         let pb::LogTask { query, from_ns, to_ns, limit, backward, bytes_max } = message;
         let direction = if backward { Direction::Backward } else { Direction::Forward };
-        Self {
-            query,
-            range: TimeRange::from_ns(from_ns, to_ns),
-            limit,
-            direction,
-            bytes_max: NonZeroU64::new(bytes_max),
-        }
+        Self { query, range: requested_range(from_ns, to_ns), limit, direction, bytes_max: NonZeroU64::new(bytes_max) }
     }
 }
 
@@ -93,7 +87,7 @@ impl From<pb::Selection> for StreamsTask {
         let streams = if message.counts { Listing::Counts } else { Listing::Streams };
         Self {
             selector: message.matchers,
-            range: TimeRange::from_ns(message.from_ns, message.to_ns),
+            range: requested_range(message.from_ns, message.to_ns),
             listing: message.labels.map_or(streams, |labels| Listing::labels(labels.name)),
             divisible: message.divisible,
         }
@@ -119,7 +113,7 @@ impl TryFrom<pb::SurveyTask> for SurveyTask {
             Question::Examples(limit) => SurveyKind::Examples { limit },
             Question::Counts(pb::CountsRequest { patterns, step_ns }) => SurveyKind::Counts { patterns, step_ns },
         };
-        Ok(Self { query, range: TimeRange::from_ns(from_ns, to_ns), bytes_max, kind })
+        Ok(Self { query, range: requested_range(from_ns, to_ns), bytes_max, kind })
     }
 }
 

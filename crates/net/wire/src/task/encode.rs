@@ -24,10 +24,10 @@ impl From<Task> for pb::QueryTask {
 }
 
 fn log(task: LogTask) -> pb::LogTask {
-    let LogTask { query, range, limit, direction, bytes_max } = task;
+    let LogTask { query, range: (from, to), limit, direction, bytes_max } = task;
     let backward = direction == Direction::Backward;
     let bytes_max = bytes_max.map_or(0, u64::from);
-    pb::LogTask { query, from_ns: range.from.0, to_ns: range.to.0, limit, backward, bytes_max }
+    pb::LogTask { query, from_ns: from.0, to_ns: to.0, limit, backward, bytes_max }
 }
 
 fn pick(task: PickTask) -> pb::PickTask {
@@ -59,14 +59,14 @@ fn leaf(task: LeafTask) -> pb::LeafTask {
 
 // The tenant of a selection stays empty, because the enclosing request carries it.
 fn streams(task: StreamsTask) -> pb::Selection {
-    let StreamsTask { selector, range, listing, divisible } = task;
+    let StreamsTask { selector, range: (from, to), listing, divisible } = task;
     let labels = listing.label_name().map(|name| pb::LabelsRequest { name: name.to_owned(), seen_from_ns: 0 });
     let counts = listing == Listing::Counts;
     pb::Selection {
         tenant: String::new(),
         matchers: selector,
-        from_ns: range.from.0,
-        to_ns: range.to.0,
+        from_ns: from.0,
+        to_ns: to.0,
         labels,
         counts,
         divisible,
@@ -80,7 +80,7 @@ fn freshness(FreshnessTask { from, to, parts }: FreshnessTask) -> pb::FreshnessT
 }
 
 fn survey(task: SurveyTask) -> pb::SurveyTask {
-    let SurveyTask { query, range, bytes_max, kind } = task;
+    let SurveyTask { query, range: (from, to), bytes_max, kind } = task;
     let question = match kind {
         SurveyKind::Fields { name, limit, accepts_sketches } => {
             Question::Fields(pb::FieldsRequest { name, limit, accepts_sketches })
@@ -88,7 +88,7 @@ fn survey(task: SurveyTask) -> pb::SurveyTask {
         SurveyKind::Examples { limit } => Question::Examples(limit),
         SurveyKind::Counts { patterns, step_ns } => Question::Counts(pb::CountsRequest { patterns, step_ns }),
     };
-    pb::SurveyTask { query, from_ns: range.from.0, to_ns: range.to.0, bytes_max, question: Some(question) }
+    pb::SurveyTask { query, from_ns: from.0, to_ns: to.0, bytes_max, question: Some(question) }
 }
 
 impl From<TooLarge> for pb::ShardsOutcome {

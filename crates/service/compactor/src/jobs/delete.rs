@@ -15,7 +15,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use skald_catalog::{Change, Content, DeleteChange, DeleteRequest, Entry, EntryKey, View};
 use skald_model::Timestamp;
-use skald_retention::Deletion;
+use skald_retention::{Covered, Deletion};
 use skald_segment::{SectionEntry, SectionIndex};
 
 use self::{awaited::Awaited, dead_sections::DeadSections};
@@ -71,13 +71,11 @@ fn verdict(
     let mut verdict = Verdict::Clean;
     for request in requests {
         let deletion = &compiled[&request.number];
-        let mut streams = index.streams().iter().map(|stream| &stream.labels);
-        if deletion.takes_all(entry.section.tmin, entry.section.tmax)
-            && streams.clone().all(|labels| deletion.matches_whole(labels))
-        {
+        let mut streams = index.streams().iter().map(|stream| deletion.covers(&stream.labels, entry.section.times()));
+        if streams.clone().all(|covered| covered == Covered::All) {
             return Verdict::All(request.number);
         }
-        if streams.any(|labels| deletion.matches(labels)) {
+        if streams.any(|covered| covered != Covered::None) {
             verdict = Verdict::Some;
         }
     }

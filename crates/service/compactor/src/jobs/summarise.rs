@@ -5,7 +5,6 @@
 
 mod build;
 mod copies;
-mod read;
 
 use std::{
     cmp::Reverse,
@@ -131,7 +130,7 @@ impl SummariseJob {
             return Ok(());
         }
         let _memory = context.rewriter.reserve_memory().await;
-        let store = &**context.state.catalog().store();
+        let store = context.state.catalog().store();
         // A window that has only just become large has no summary to continue.
         let is_new = self.planned.as_ref().is_some_and(|planned| !planned.contains(&window.object));
         let outcome = if is_new {

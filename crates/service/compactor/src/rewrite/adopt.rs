@@ -42,9 +42,9 @@ pub(super) fn candidates(
         if is_large_flush(section)
             && skipped_pages.is_empty()
             && packs.would_encode_like(index)
-            && visible.shows_all(section.tmin, section.tmax.saturating_add(1))
+            && index.streams().iter().all(|stream| visible.hiding(&stream.labels, stream.times()).is_empty())
             && has_one_class(index, retention)
-            && !variant_times.overlaps(section.tmin, section.tmax)
+            && !variant_times.overlaps(section.times())
             && group.existing.iter().chain(&group.imported).all(|other| section.is_disjoint_from(&other.section))
         {
             candidates.insert(position);

@@ -5,11 +5,11 @@ use std::{collections::BTreeSet, sync::Arc};
 use futures::future::try_join_all;
 use skald_copies::{Collision, Comparison, Depth, StreamTimes};
 use skald_runtime::blocking;
-use skald_segment::{RowSource, SectionIndex};
+use skald_segment::{PageRead, SectionIndex};
 
 use super::{
     group::Input,
-    pages::{INPUT_READS_MAX, PagesSource, fetch_pages},
+    pages::{INPUT_READS_MAX, PAGES_AT_ONCE, add_rows, fetch_pages},
     reader::Reader,
 };
 use crate::error::CompactError;
@@ -17,24 +17,24 @@ use crate::error::CompactError;
 /// Rows of the sections that are compared together. A comparison keeps up to 16 bytes of each.
 const BATCH_ROWS: u64 = 2 << 20;
 
-/// Sections whose content is fetched at a time. Unlike timestamps, it may be all of a section.
+/// Concurrent fetches of content in a fold. Each holds up to about 10 MB.
 const CONTENT_READS_MAX: usize = 4;
 
 /// Sections with their indexes. Their positions are the sources of collisions.
 #[derive(Clone, Default)]
-pub(super) struct Indexed {
-    pub(super) inputs: Vec<Input>,
-    pub(super) indexes: Vec<Arc<SectionIndex>>,
+pub(crate) struct Indexed {
+    pub(crate) inputs: Vec<Input>,
+    pub(crate) indexes: Vec<Arc<SectionIndex>>,
 }
 
 impl Indexed {
-    pub(super) fn push(&mut self, input: Input, index: Arc<SectionIndex>) {
+    pub(crate) fn push(&mut self, input: Input, index: Arc<SectionIndex>) {
         self.inputs.push(input);
         self.indexes.push(index);
     }
 
     /// Returns the collisions that the indexes show.
-    pub(super) async fn collisions(&self) -> Result<Vec<Collision>, CompactError> {
+    pub(crate) async fn collisions(&self) -> Result<Vec<Collision>, CompactError> {
         let Self { inputs, indexes } = self.clone();
         let found = blocking(move || {
             let sources = (0..inputs.len()).map(|source| (source, &inputs[source].section, &*indexes[source]));
@@ -56,11 +56,8 @@ impl Indexed {
                 return Ok(candidates);
             }
             let rest = collisions.split_off(self.batch_len(&collisions));
-            for depth in [Depth::Timestamps, Depth::Content] {
-                collisions = self.compare(reader, collisions, depth).await?;
-                apply_settled(&mut collisions, &mut candidates);
-            }
-            collisions = rest;
+            collisions = self.compare(reader, collisions, CONTENT_READS_MAX).await?;
+            collisions.extend(rest);
         }
     }
 
@@ -80,38 +77,38 @@ impl Indexed {
         len
     }
 
-    async fn compare(
+    /// Narrows `collisions` to the times of their common rows, with `content_reads` fetches of lines at a time.
+    pub(crate) async fn compare(
         &self,
         reader: &Reader,
-        mut collisions: Vec<Collision>,
-        depth: Depth,
+        collisions: Vec<Collision>,
+        content_reads: usize,
     ) -> Result<Vec<Collision>, CompactError> {
-        let reads_max = if matches!(depth, Depth::Timestamps) { INPUT_READS_MAX } else { CONTENT_READS_MAX };
-        let mut comparison = Comparison::new(&collisions, depth);
-        let sources: Vec<usize> = comparison.sources().collect();
-        for batch in sources.chunks(reads_max) {
-            let mut reads = Vec::new();
-            for &source in batch {
-                reads.push(fetch_pages(reader, &self.inputs[source], comparison.pages(source, &self.indexes[source])));
+        let mut comparison = Comparison::new(collisions, |_| true);
+        while let Some(depth) = comparison.depth() {
+            let mut reads: Vec<(usize, Vec<PageRead>)> = Vec::new();
+            for source in comparison.sources() {
+                let pages = comparison.pages(source, &self.indexes[source]);
+                reads.extend(pages.chunks(PAGES_AT_ONCE).map(|pages| (source, pages.to_vec())));
             }
-            for (pages, &source) in try_join_all(reads).await?.into_iter().zip(batch) {
-                comparison =
-                    blocking(move || add(comparison, source, pages)).await.map_err(CompactError::from_blocking)??;
+            for batch in reads.chunks(if depth == Depth::Timestamps { INPUT_READS_MAX } else { content_reads }) {
+                let fetches: Vec<_> = batch
+                    .iter()
+                    .map(|(source, pages)| fetch_pages(reader, &self.inputs[*source], pages.clone()))
+                    .collect();
+                for (pages, &(source, _)) in try_join_all(fetches).await?.into_iter().zip(batch) {
+                    comparison =
+                        add_rows(pages, comparison, move |comparison, rows| comparison.add(source, rows)).await?;
+                }
             }
+            let advanced = blocking(move || {
+                comparison.advance(|_| true);
+                comparison
+            });
+            comparison = advanced.await.map_err(CompactError::from_blocking)?;
         }
-        let narrowed = blocking(move || {
-            comparison.narrow(&mut collisions);
-            collisions
-        });
-        narrowed.await.map_err(CompactError::from_blocking)
+        Ok(comparison.finish())
     }
-}
-
-fn add(mut comparison: Comparison, source: usize, mut pages: PagesSource) -> Result<Comparison, CompactError> {
-    while let Some(rows) = pages.next().map_err(|(object, error)| CompactError::damaged(&object)(error))? {
-        comparison.add(source, &rows);
-    }
-    Ok(comparison)
 }
 
 /// Removes the `candidates` that are known to have copies, and keeps the open `collisions` of the others.

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
 use skald_model::{Rows, TimeSet};
-use skald_segment::{Columns, PageRead, RowSource, SectionIndex, SegmentError, plan_streams};
+use skald_runtime::blocking;
+use skald_segment::{Columns, PageRead, RowSource, SectionEntry, SectionIndex, SegmentError, plan_streams};
 
 use super::{
     group::Input,
@@ -18,6 +19,12 @@ use crate::error::CompactError;
 /// Concurrent reads of inputs: all those of a full fold, in one round trip.
 pub(super) const INPUT_READS_MAX: usize = 64;
 
+/// Pages of one input that are fetched together outside a merge.
+pub(crate) const PAGES_AT_ONCE: usize = 64;
+
+/// An index up to this size is decoded in place, which is cheaper than a change of threads.
+const SMALL_INDEX_BYTES: usize = 16 << 10;
+
 /// Slices that are fetched together. Bounds the plans of rows that compress very well.
 const SLICES_MAX: usize = 8;
 
@@ -25,14 +32,40 @@ const SLICES_MAX: usize = 8;
 type Plan = Vec<Vec<PageRead>>;
 
 /// Reads the indexes of `inputs`, in order.
-pub(super) async fn read_indexes(reader: &Reader, inputs: &[Input]) -> Result<Vec<Arc<SectionIndex>>, CompactError> {
-    let reads: Vec<_> = inputs.iter().map(|input| read_index(reader, input)).collect();
+pub(crate) async fn read_indexes(reader: &Reader, inputs: &[Input]) -> Result<Vec<Arc<SectionIndex>>, CompactError> {
+    let reads: Vec<_> = inputs.iter().map(|input| read_index(reader, &input.object, &input.section)).collect();
     stream::iter(reads).buffered(INPUT_READS_MAX).try_collect().await
 }
 
-pub(super) async fn read_index(reader: &Reader, input: &Input) -> Result<Arc<SectionIndex>, CompactError> {
-    let bytes = reader.index(&input.object, &input.section.index).await?;
-    SectionIndex::decode(&input.section, &bytes).map(Arc::new).map_err(CompactError::damaged(&input.object))
+/// Reads and decodes the index of `section`.
+pub(crate) async fn read_index(
+    reader: &Reader,
+    object: &Arc<str>,
+    section: &SectionEntry,
+) -> Result<Arc<SectionIndex>, CompactError> {
+    let bytes = reader.index(object, &section.index).await?;
+    let decoded = if bytes.len() <= SMALL_INDEX_BYTES {
+        SectionIndex::decode(section, &bytes)
+    } else {
+        let section = section.clone();
+        blocking(move || SectionIndex::decode(&section, &bytes)).await.map_err(CompactError::from_blocking)?
+    };
+    decoded.map(Arc::new).map_err(CompactError::damaged(object))
+}
+
+/// Passes the rows of `pages` to `add`, which runs off the runtime, and returns the `sum`.
+pub(crate) async fn add_rows<S: Send + 'static>(
+    mut pages: PagesSource,
+    mut sum: S,
+    add: impl Fn(&mut S, &Rows) + Send + 'static,
+) -> Result<S, CompactError> {
+    let added = blocking(move || {
+        while let Some(rows) = pages.next().map_err(|(object, error)| CompactError::damaged(&object)(error))? {
+            add(&mut sum, &rows);
+        }
+        Ok(sum)
+    });
+    added.await.map_err(CompactError::from_blocking)?
 }
 
 /// Fetches the pages of the first few `slices` in one round trip: of at least one, and of as many as fit into `bytes_max`.
@@ -86,7 +119,7 @@ fn plan_slice(index: &SectionIndex, slice: &Slice, only: Option<&[StreamSize]>) 
 }
 
 /// Fetches those `pages` of one input that are not recorded as lost.
-pub(super) async fn fetch_pages(
+pub(crate) async fn fetch_pages(
     reader: &Reader,
     input: &Input,
     pages: Vec<PageRead>,
@@ -110,7 +143,7 @@ async fn fetch_plan(reader: &Reader, input: &Input, mut plan: Plan) -> Result<Ve
 }
 
 /// The rows of one input's pages, decoded one page at a time.
-pub(super) struct PagesSource {
+pub(crate) struct PagesSource {
     object: Arc<str>,
     pages: std::vec::IntoIter<(PageRead, Vec<Bytes>)>,
 }

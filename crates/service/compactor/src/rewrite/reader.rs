@@ -21,7 +21,7 @@ const READ_AHEAD_BYTES: u64 = 32 << 20;
 const READ_AHEAD_BYTES_MAX: u64 = 4 << 20;
 
 /// Reader for the inputs of one job.
-pub(super) struct Reader {
+pub(crate) struct Reader {
     store: Arc<dyn BlobStore>,
     objects: HashMap<Arc<str>, Object>,
     read_ahead: u64,
@@ -58,6 +58,11 @@ impl Region {
 }
 
 impl Reader {
+    /// Creates a reader of any object, without read-ahead.
+    pub(crate) fn direct(store: Arc<dyn BlobStore>) -> Self {
+        Self { store, objects: HashMap::new(), read_ahead: 0 }
+    }
+
     /// Creates a reader for a rewrite of `groups`. Their flushed objects are read whole if they have at most `bytes_max`.
     pub(super) fn of_groups(store: Arc<dyn BlobStore>, groups: &[Group], bytes_max: u64) -> Self {
         let inputs = groups.iter().flat_map(|group| group.inputs.iter().chain(&group.existing).chain(&group.imported));
@@ -119,7 +124,7 @@ impl Reader {
 
     /// Reads the index at `range`.
     pub(super) async fn index(&self, object: &Arc<str>, range: &Range<u64>) -> Result<Bytes, BlobError> {
-        if self.is_partial(object) && self.objects[object].interleaved.contains(range) {
+        if self.objects.get(object).is_none_or(|known| known.whole.is_none() && known.interleaved.contains(range)) {
             return self.store.get_range(object, range.clone()).await;
         }
         self.get(object, &self.objects[object].index, range).await
@@ -136,6 +141,9 @@ impl Reader {
     /// Reads `ranges` of a section's pages.
     pub(super) async fn pages(&self, object: &Arc<str>, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, BlobError> {
         let Some(mut span) = ranges.first().cloned() else { return Ok(Vec::new()) };
+        if !self.objects.contains_key(object) {
+            return self.store.get_ranges(object, ranges).await;
+        }
         let requested: u64 = ranges.iter().map(|range| range.end - range.start).sum();
         ranges.iter().for_each(|range| widen(&mut span, range));
         let is_interleaved = self.objects[object].interleaved.iter().any(|data| data.contains(&span.start));

@@ -28,7 +28,7 @@ pub(super) async fn without_stored(
 }
 
 async fn search_section(reader: &Reader, input: &Input, search: Search) -> Result<Search, CompactError> {
-    let index = read_index(reader, input).await?;
+    let index = read_index(reader, &input.object, &input.section).await?;
     let mut search = blocking(move || search.open(&index)).await.map_err(CompactError::from_blocking)?;
     while let Some(ranges) = search.ranges() {
         let fetched = reader.pages(&input.object, &ranges).await?;

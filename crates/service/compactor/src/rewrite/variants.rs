@@ -28,5 +28,5 @@ pub(super) fn may_have_retries(overlaps: &Overlaps, slice: &Slice, streams: &[St
     }
     let in_slice = &streams[slice.range_in(streams, |stream| &stream.labels)];
     let mut altered = in_slice.iter().filter(|stream| Variant::of(&stream.labels) != Variant::UNALTERED);
-    altered.any(|stream| overlaps.times_of(&stream.labels).overlaps(slice.from, slice.to))
+    altered.any(|stream| overlaps.times_of(&stream.labels).overlaps((slice.from, slice.to)))
 }

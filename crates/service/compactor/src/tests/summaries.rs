@@ -83,9 +83,9 @@ async fn only_the_times_of_possible_copies_are_inexact() {
         (IMPORTED_RUN, "a - 5 x -", true),
     ] {
         for is_continued in [false, true] {
-            let store = MemoryStore::new();
-            let first = section(&store, 0, 1, &["a pod=1 1 x -", "a pod=1 5 x -", "a pod=1 9 x -"]).await;
-            let second = section(&store, 1, run, &[text]).await;
+            let store: std::sync::Arc<dyn BlobStore> = std::sync::Arc::new(MemoryStore::new());
+            let first = section(&*store, 0, 1, &["a pod=1 1 x -", "a pod=1 5 x -", "a pod=1 9 x -"]).await;
+            let second = section(&*store, 1, run, &[text]).await;
             if is_continued {
                 assert!(update_summary(&store, "s", &[&first]).await.unwrap());
             }

@@ -25,7 +25,7 @@ pub(super) async fn counts(attempt: &Arc<Attempt>, task: &StreamsTask) -> Result
 
 fn compile(attempt: &Attempt, task: StreamsTask) -> Result<Option<CountsQuery>, Failure> {
     let matchers = skald_logql::parse_matchers_allow_empty(&task.selector)?;
-    let scope = Scope::of_rows(attempt, Arc::new(LogExpr { matchers, stages: Vec::new() }), task.range.half_open());
+    let scope = Scope::of_rows(attempt, Arc::new(LogExpr { matchers, stages: Vec::new() }), task.range);
     Ok(scope.map(|scope| CountsQuery { scope: scope.with_windows(), divisible: task.divisible }))
 }
 

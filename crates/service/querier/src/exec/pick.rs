@@ -20,7 +20,7 @@ pub(crate) async fn pick(attempt: &Arc<Attempt>, task: &PickTask) -> Result<pb::
 
 fn compile(attempt: &Attempt, PickTask { log, pick }: PickTask) -> Result<Option<(Scope, Picker)>, Failure> {
     let expr = skald_logql::parse_log_selector_allow_empty(&log.query)?;
-    let Some(scope) = Scope::of_rows(attempt, Arc::new(expr.clone()), log.range.half_open()) else { return Ok(None) };
+    let Some(scope) = Scope::of_rows(attempt, Arc::new(expr.clone()), log.range) else { return Ok(None) };
     let (start, end) = scope.range();
     let limit = usize::try_from(log.limit).unwrap_or(usize::MAX);
     let params = LogParams { start, end, direction: log.direction, limit, interval_ns: 0 };

@@ -31,7 +31,7 @@ pub(crate) async fn streams(attempt: &Arc<Attempt>, task: &StreamsTask) -> Resul
 
 fn compile(attempt: &Attempt, task: StreamsTask) -> Result<Option<StreamsQuery>, Failure> {
     let matchers = skald_logql::parse_matchers_allow_empty(&task.selector)?;
-    Ok(Some(StreamsQuery { scope: Scope::of_streams(attempt, matchers, task.range.half_open()).with_windows(), task }))
+    Ok(Some(StreamsQuery { scope: Scope::of_streams(attempt, matchers, task.range).with_windows(), task }))
 }
 
 async fn read(attempt: Arc<Attempt>, StreamsQuery { scope, task }: StreamsQuery) -> Result<FoundStreams, Failure> {
@@ -40,19 +40,19 @@ async fn read(attempt: Arc<Attempt>, StreamsQuery { scope, task }: StreamsQuery)
 }
 
 fn finish(_: &Attempt, found: FoundStreams, _: &TimeSlice) -> Result<pb::StreamsOutcome, Failure> {
-    let sizes = match found {
+    let (uses, chunks) = match found {
         FoundStreams::Labels { name, texts } => {
             let mut labels = texts.into_sorted();
             // Values beyond the limit of a listing arrive as the placeholder.
             labels.retain(|text| name.is_empty() || text != DEMOTED_VALUE);
             return Ok(pb::StreamsOutcome { labels, ..Default::default() });
         }
-        FoundStreams::Sizes(sizes) => sizes,
+        FoundStreams::Sizes { uses, chunks } => (uses, chunks),
     };
-    let streams = sizes.iter().map(|(labels, size)| pb::StreamUse {
+    let streams = uses.iter().map(|(labels, usage)| (labels, usage.total())).map(|(labels, size)| pb::StreamUse {
         labels: labels_to_bytes(labels),
         rows: size.rows,
         bytes: size.bytes,
     });
-    Ok(pb::StreamsOutcome { streams: streams.collect(), chunks: sizes.chunks, labels: Vec::new() })
+    Ok(pb::StreamsOutcome { streams: streams.collect(), chunks, labels: Vec::new() })
 }

@@ -67,7 +67,7 @@ pub(crate) async fn survey(attempt: &Arc<Attempt>, task: &SurveyTask) -> Result<
         }
         SurveyKind::Examples { limit } => run(attempt, task, move |_| Ok(ExampleSurvey::new(limit, bytes_max))).await,
         SurveyKind::Counts { patterns, step_ns } => {
-            run(attempt, task, move |attempt| Tally::new(&patterns, step_ns, range.half_open(), &attempt.budget)).await
+            run(attempt, task, move |attempt| Tally::new(&patterns, step_ns, range, &attempt.budget)).await
         }
     }
 }
@@ -83,7 +83,7 @@ async fn run<S: Survey>(
 
 fn compile<S: Survey>(attempt: &Attempt, task: SurveyTask, survey: S) -> Result<Option<SurveyQuery<S>>, Failure> {
     let expr = Arc::new(skald_logql::parse_log_selector_allow_empty(&task.query)?);
-    let Some(scope) = Scope::of_rows(attempt, expr.clone(), task.range.half_open()) else { return Ok(None) };
+    let Some(scope) = Scope::of_rows(attempt, expr.clone(), task.range) else { return Ok(None) };
     let consumer = SurveyConsumer::new(attempt, survey, expr, scope.range());
     Ok(Some(SurveyQuery { scope, bytes_max: task.bytes_max, consumer }))
 }

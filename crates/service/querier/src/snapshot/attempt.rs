@@ -19,7 +19,7 @@ use skald_server::Workers;
 use skald_wire::pb;
 
 use self::basis::Views;
-use super::variants::KnownOverlaps;
+
 use crate::{
     cluster::Cluster,
     cost::{TaskCost, add},
@@ -67,8 +67,8 @@ pub(crate) struct Storage {
     pub(crate) unlimited: bool,
     /// Whether ingesters may offer memory sections in place of rows. Cleared after [`Failure::SectionGone`].
     pub(crate) takes_sections: bool,
-    /// Set after [`Failure::Variants`].
-    pub(crate) known: KnownOverlaps,
+    /// Whether all ingesters count as having altered streams. Set after [`Failure::Variants`].
+    pub(crate) expects_variants: bool,
     /// Objects on which earlier attempts have failed.
     pub(crate) unreadable: Vec<pb::UnreadableObject>,
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 use skald_retention::{Deletion, Visible};
-use skald_segment::PageRead;
+
 use skald_server::Workers;
 
 use super::{attempt::Attempt, loki_imports::LokiImports, scope::Scope};
@@ -36,12 +36,6 @@ impl ReadContext {
     /// worker next may wait for it.
     pub(super) fn visible(&self) -> MutexGuard<'_, Visible> {
         self.visible.lock()
-    }
-
-    /// Returns whether no row of a page is expired or deleted. Other pages must be decoded to rows.
-    pub(super) fn shows_all(&self, page: &PageRead) -> bool {
-        let (first, last) = page.span;
-        self.visible().shows_all(first, last.saturating_add(1))
     }
 }
 

@@ -5,39 +5,27 @@
 //! so the work for cut streams is bounded: beyond [`MEASURED_BYTES_MAX`] their bytes are estimated, and beyond
 //! [`CUT_PAGES_MAX`] their rows.
 //!
-//! - `plan`: counts what the stream tables tell, and selects the rest.
+//! - `tables`: takes the counted pieces of the plan, and sorts the others by the bound that applies to them.
 //! - `tally`: the sums.
 
-mod plan;
+mod tables;
 mod tally;
 
 use std::sync::Arc;
 
 use skald_model::Labels;
-use skald_segment::{Columns, LineSelection, MetadataSelection, RowSource};
+use skald_planner::Size;
+use skald_segment::{Columns, LineSelection, MetadataSelection};
 
-use super::{
-    Snapshot,
-    context::ReadContext,
-    deleted,
-    delivery::Delivery,
-    feed::{Content, Fetching},
-    ingester_query::AllRows,
-    prune::{self, SectionPages, SectionSlice},
-    section::Section,
-    stream_size::Size,
-};
+use super::{Snapshot, context::ReadContext, delivery::Delivery, ingester_query::AllRows, plan::SectionSlice, prune};
 use crate::error::Failure;
-use plan::Uncounted;
+use tables::Uncounted;
 use tally::{Method, Tally};
 
 /// Maximum bytes of lines in the pages that are decoded to measure their rows.
 const MEASURED_BYTES_MAX: u64 = 8 << 20;
 /// Maximum number of pages of cut streams whose timestamps are read.
 const CUT_PAGES_MAX: usize = 512;
-/// Number of sections that are fetched at a time.
-const SECTIONS_AT_ONCE: usize = 8;
-
 const TIMESTAMPS: Columns = Columns { lines: LineSelection::None, metadata: MetadataSelection::None, arrivals: false };
 const SIZES: Columns = Columns { lines: LineSelection::Lengths, metadata: MetadataSelection::All, arrivals: false };
 
@@ -56,27 +44,26 @@ impl Snapshot<AllRows> {
     /// [`Failure::TooLarge`] if the task is `divisible` and has too many sections.
     pub(crate) async fn counts(mut self, divisible: bool) -> Result<StreamCounts, Failure> {
         let tally = self
-            .count_in_summaries(Tally::new(), |summary, outlet| Ok(plan::count_in_summary(summary, outlet)))
+            .count_in_summaries(Tally::new(), |summary, outlet| Ok(tables::count_in_summary(summary, outlet)))
             .await?;
         if divisible {
             self.check_listing_size()?;
         }
-        self = self.unabridged().await?;
-        let mut unread = self.begin_read().await?;
+        let mut unread;
+        (self, unread) = self.unabridged().await?.begin_read(tables::plan).await?;
         let context = &self.context.clone();
         let mut delivery = Delivery::new(context, tally);
         let mut ingesters = 0;
-        while let Some((merges, recent)) = self.plan_next(&mut unread).await? {
-            merges.layout.record_sections(&context.attempt.cost);
+        while let Some((plan, recent)) = self.plan_next(&mut unread).await? {
+            plan.record(&context.attempt.cost);
             ingesters += recent.len() as u64;
-            delivery.merge_copies(&merges, recent, self.query.content()).await?;
-            let Uncounted { merged, cut, demoted, filtered } =
-                delivery.run(move |outlet| plan::count_in_tables(&merges.layout, outlet)).await?;
-            let sizes = deleted::with_tested(SIZES, &context.visible(), context.scope.range);
-            let filtered = prune::pages(context, filtered, &sizes).await?;
-            read(context, filtered, |_| Method::Add, &mut delivery).await?;
-            let merged = prune::pages(context, merged, &sizes).await?;
-            read(context, merged, |_| Method::Subtract, &mut delivery).await?;
+            let job = delivery.run(move |outlet| Ok((tables::count_in_indexes(&plan, outlet)?, plan)));
+            let (Uncounted { merged, cut, demoted, filtered }, plan) = job.await?;
+            delivery.merge_copies(&plan, recent, self.query.content()).await?;
+            let filtered = prune::pages(context, filtered, &SIZES).await?;
+            delivery.each_section(filtered, |tally, _| tally.method = Method::Add).await?;
+            let merged = prune::pages(context, merged, &SIZES).await?;
+            delivery.each_section(merged, |tally, _| tally.method = Method::Subtract).await?;
             count_in_pages(context, cut, demoted, &mut delivery).await?;
         }
 
@@ -92,43 +79,13 @@ async fn count_in_pages(
     demoted: Vec<SectionSlice>,
     delivery: &mut Delivery<Tally>,
 ) -> Result<(), Failure> {
-    let timestamps = deleted::with_tested(TIMESTAMPS, &context.visible(), context.scope.range);
-    let sizes = deleted::with_tested(SIZES, &context.visible(), context.scope.range);
-    let cut_pages = prune::passing(context, cut.clone(), &timestamps).await?;
-    let mut unread = prune::passing(context, demoted.clone(), &timestamps).await?;
+    let cut_pages = prune::passing(context, cut.clone(), &TIMESTAMPS).await?;
+    let mut unread = prune::passing(context, demoted.clone(), &TIMESTAMPS).await?;
     let pages = cut_pages.iter().chain(&unread).flat_map(|section| &section.pages);
     if pages.map(|page| page.line_bytes()).sum::<u64>() <= MEASURED_BYTES_MAX {
-        let pages = prune::pages(context, [cut, demoted].concat(), &sizes).await?;
-        return read(context, pages, |_| Method::Add, delivery).await;
+        let pages = prune::pages(context, [cut, demoted].concat(), &SIZES).await?;
+        return delivery.each_section(pages, |tally, _| tally.method = Method::Add).await;
     }
-    unread.extend(delivery.run(move |outlet| Ok(plan::count_cut(&cut, cut_pages, CUT_PAGES_MAX, outlet))).await?);
-    read(context, unread, Method::AddMean, delivery).await
-}
-
-/// Passes the rows of `sections` to the tally, with the `method` for each section.
-async fn read(
-    context: &Arc<ReadContext>,
-    mut sections: Vec<SectionPages>,
-    method: fn(Arc<Section>) -> Method,
-    delivery: &mut Delivery<Tally>,
-) -> Result<(), Failure> {
-    sections.retain(|section| !section.pages.is_empty());
-    while !sections.is_empty() {
-        let batch = sections.split_off(sections.len().saturating_sub(SECTIONS_AT_ONCE));
-        let methods: Vec<Method> = batch.iter().map(|pages| method(pages.section.clone())).collect();
-        let mut fetching = Fetching::new(context);
-        let feeds = fetching.sections(batch);
-        let job = delivery.run(move |outlet| {
-            for (method, mut feed) in methods.into_iter().zip(feeds) {
-                outlet.consumer.method = method;
-                while let Some(rows) = feed.next()? {
-                    outlet.rows(rows, Content::Whole)?;
-                }
-            }
-            outlet.consumer.method = Method::Add;
-            Ok(())
-        });
-        job.await?;
-    }
-    Ok(())
+    unread.extend(delivery.run(move |outlet| Ok(tables::count_cut(&cut, cut_pages, CUT_PAGES_MAX, outlet))).await?);
+    delivery.each_section(unread, |tally, section| tally.method = Method::AddMean(section)).await
 }

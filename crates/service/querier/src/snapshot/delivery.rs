@@ -7,22 +7,27 @@ use std::sync::Arc;
 
 use skald_copies::{Extent, Overlaps, RetryFilter};
 use skald_logql::RowCounts;
-use skald_model::{LineCondition, Rows, TimeSet, Timestamp};
-use skald_segment::{ColumnPage, Columns, PageRead, RowSource, merge};
+use skald_model::{LineCondition, Rows, RowsBuilder, TimeSet, Timestamp};
+use skald_planner::Counter;
+use skald_segment::{ColumnPage, Columns, Histogram, PageRead, RowSource, StreamMeta, merge};
 use skald_server::TimeSlice;
 
 use super::{
     context::ReadContext,
     feed::{Content, FetchedPage, Fetching, RowFeed},
-    layout::MergePlan,
-    prune,
-    recent::RecentRows,
+    plan::Plan,
+    prune::{self, SectionPages},
+    recent::{self, RecentRows},
+    section::Section,
 };
 use crate::{
     cost::{Timer, add},
-    cpu::Compute,
+    cpu::{Compute, ROWS_AT_ONCE},
     error::Failure,
 };
+
+/// Number of sections that [`Delivery::each_section`] fetches at a time.
+const SECTIONS_AT_ONCE: usize = 8;
 
 /// Some rows of a snapshot. None of them is expired or deleted. None is in another batch too, unless the snapshot was
 /// opened with [`AllRows::WITH_DUPLICATES`](super::AllRows::WITH_DUPLICATES).
@@ -87,29 +92,57 @@ impl<C: Consumer> Delivery<C> {
     /// Delivers all rows that may have copies, merge by merge. The rows in `memory` have `content`.
     ///
     /// # Errors
-    /// [`Failure::Variants`] if the rows in `memory` may have retries that were not recognised.
+    /// [`Failure::Variants`] if the rows in `memory` have variants that their ingester did not announce.
     pub(super) async fn merge_copies(
         &mut self,
-        plan: &MergePlan,
+        plan: &Plan,
         mut memory: Vec<RecentRows>,
         content: Content,
     ) -> Result<(), Failure> {
-        for times in std::iter::once(&plan.with_memory).chain(&plan.stored_only) {
-            let has_memory = !memory.is_empty();
-            // Variants are compared by their lines, but ingesters have been asked already.
-            let needs_lines = !has_memory && !plan.layout.overlaps.times().intersection(times).is_empty();
-            let content = if needs_lines { Content::Whole } else { content };
+        let with_memory = plan.layout.merged_with_memory();
+        let stored_only = plan.layout.merge_batches(&plan.layout.merged_times().without(&with_memory));
+        for times in std::iter::once(&with_memory).chain(&stored_only) {
+            let is_assumed_plain = recent::is_assumed_plain(&self.context.attempt, &memory);
+            // Variants are compared by their lines. The ingesters were asked for lines if their merge has variants.
+            let has_variants = !plan.layout.overlaps.times().intersection(times).is_empty();
+            let content = if has_variants && memory.is_empty() { Content::Whole } else { content };
             // Copies are recognised by their content, so all columns are read.
-            let pages = prune::pages(&self.context, plan.layout.merged_slices(times), &Columns::ALL).await?;
+            let pages = prune::pages(&self.context, plan.merged(times), &Columns::ALL).await?;
             let mut fetching = Fetching::for_merge(&self.context, content);
             let mut feeds = fetching.sections(pages);
             feeds.extend(memory.drain(..).map(|rows| fetching.ingester(rows)));
             let overlaps = plan.layout.overlaps.clone();
-            if has_memory {
-                self.run(move |outlet| outlet.merge_unforeseen(feeds, content, &overlaps)).await?;
+            if is_assumed_plain {
+                self.run(move |outlet| outlet.merge_unannounced(feeds, content, &overlaps)).await?;
             } else if !feeds.is_empty() {
                 self.run(move |outlet| outlet.merge(feeds, content, &overlaps, |_| {})).await?;
             }
+        }
+        Ok(())
+    }
+
+    /// Delivers the rows of `sections` without a merge. `begin` tells the consumer whose rows follow.
+    pub(super) async fn each_section(
+        &mut self,
+        mut sections: Vec<SectionPages>,
+        begin: fn(&mut C, Arc<Section>),
+    ) -> Result<(), Failure> {
+        sections.retain(|section| !section.pages.is_empty());
+        while !sections.is_empty() {
+            let batch = sections.split_off(sections.len().saturating_sub(SECTIONS_AT_ONCE));
+            let sources: Vec<Arc<Section>> = batch.iter().map(|pages| pages.section.clone()).collect();
+            let mut fetching = Fetching::new(&self.context);
+            let feeds = fetching.sections(batch);
+            let job = self.run(move |outlet| {
+                for (section, mut feed) in sources.into_iter().zip(feeds) {
+                    begin(outlet.consumer, section);
+                    while let Some(rows) = feed.next()? {
+                        outlet.rows(rows, Content::Whole)?;
+                    }
+                }
+                Ok(())
+            });
+            job.await?;
         }
         Ok(())
     }
@@ -156,23 +189,17 @@ impl<C: Consumer> Outlet<'_, C> {
         Ok(())
     }
 
-    /// Like [`Outlet::merge`], for feeds whose streams may add overlaps to the `stored` ones.
-    fn merge_unforeseen(&mut self, feeds: Vec<RowFeed>, content: Content, stored: &Overlaps) -> Result<(), Failure> {
-        let mut compared = Overlaps::default();
-        if content == Content::Whole {
-            compared.add(stored, 0);
-            compared.add(&self.context.attempt.storage.known.overlaps, 0);
-        }
+    /// Like [`Outlet::merge`], but checks afterwards that the feeds had no variants.
+    fn merge_unannounced(&mut self, feeds: Vec<RowFeed>, content: Content, overlaps: &Overlaps) -> Result<(), Failure> {
         let mut extents = Vec::new();
-        self.merge(feeds, content, &compared, |rows| extents.extend(Extent::of_rows(rows)))?;
-        let found = Overlaps::find(&extents);
-        if compared.covers(&found) { Ok(()) } else { Err(Failure::Variants(found)) }
+        self.merge(feeds, content, overlaps, |rows| extents.extend(Extent::of_rows(rows)))?;
+        if Overlaps::find(&extents).is_empty() { Ok(()) } else { Err(Failure::Variants) }
     }
 
     /// Delivers a page that needs no merge: as columns if that is wanted and possible, and otherwise as rows.
     pub(super) fn page(&mut self, page: &FetchedPage, wants_columns: bool) -> Result<(), Failure> {
         let attempt = &self.context.attempt;
-        if wants_columns && self.context.shows_all(&page.page) {
+        if wants_columns && !page.asks_rows {
             self.time_slice.check()?;
             let opening = Timer::start(&attempt.cost.times.decode);
             if let Some(mut columns) = page.page.open(&page.fetched)? {
@@ -190,10 +217,6 @@ impl<C: Consumer> Outlet<'_, C> {
     /// Meters `rows`, which need no further merge, and delivers the visible ones.
     pub(super) fn rows(&mut self, mut rows: Rows, content: Content) -> Result<(), Failure> {
         let ReadContext { attempt, scope, .. } = self.context;
-        if let Some(shard) = &scope.shard {
-            // Older ingesters ignore the shard and send all streams.
-            rows = shard.narrow(rows);
-        }
         if !scope.summarised.is_empty() {
             // Rows at these times have arrived during the task, and may be retries of rows that a summary has counted.
             rows = outside(rows, &scope.summarised);
@@ -222,22 +245,36 @@ impl<C: Consumer> Outlet<'_, C> {
         self.consumer.consume(batch, self.time_slice)
     }
 
-    /// Delivers counts from an index. They must come from times without hidden rows and without copies.
-    pub(super) fn counts(&mut self, rows: &Rows, counts: &[RowCounts]) -> Result<(), Failure> {
-        assert_eq!(rows.len(), counts.len(), "each count has one placeholder row");
-        add(&self.context.attempt.cost.rows_counted, counts.iter().map(|counts| counts.rows).sum());
-        self.consumer.consume(Batch::Counts { rows, counts }, self.time_slice)
+    /// Delivers the counts of a piece of the table with these `streams`. Returns the number of rows.
+    pub(super) fn counts(&mut self, streams: &[StreamMeta], counter: &Counter) -> Result<u64, Failure> {
+        let cost = &self.context.attempt.cost;
+        let _timer = Timer::start(&cost.times.evaluate);
+        let mut sums = counter.sums(streams).peekable();
+        let mut total = 0;
+        while sums.peek().is_some() {
+            self.time_slice.check()?;
+            let mut rows = RowsBuilder::new();
+            let mut counts = Vec::new();
+            for sum in sums.by_ref().take(ROWS_AT_ONCE) {
+                let level = (!sum.level.is_empty()).then_some((Histogram::LEVEL_KEY, sum.level.as_bytes()));
+                rows.push(&streams[sum.stream].labels, sum.at, 0, b"", level);
+                counts.push(sum.counts);
+                total += sum.counts.rows;
+            }
+            self.consumer.consume(Batch::Counts { rows: &rows.finish(), counts: &counts }, self.time_slice)?;
+        }
+        add(&cost.rows_counted, total);
+        Ok(total)
     }
 
-    /// Delivers the head of a page that has no hidden rows.
+    /// Delivers the head of a page none of whose selected rows is hidden.
     pub(super) fn head(&mut self, page: &PageRead) -> Result<(), Failure> {
-        debug_assert!(self.context.shows_all(page), "a head would reveal values of hidden rows");
         self.consumer.consume(Batch::Head(page), self.time_slice)
     }
 }
 
 fn outside(rows: Rows, times: &TimeSet) -> Rows {
     let numbered = (0..).zip(rows.timestamps.iter().copied().map(Timestamp));
-    let kept: Vec<u32> = numbered.filter(|&(_, at)| !times.overlaps(at, at)).map(|(row, _)| row).collect();
+    let kept: Vec<u32> = numbered.filter(|&(_, at)| !times.has(at)).map(|(row, _)| row).collect();
     if kept.len() == rows.len() { rows } else { rows.gather(&kept) }
 }

@@ -8,26 +8,42 @@ mod compare;
 
 use std::sync::Arc;
 
-use skald_copies::{Collision, Extent, Overlaps, StreamTimes};
-use skald_model::{Rows, Stretch, TimeSet, Timestamp};
+use skald_copies::{Collision, Comparison, Extent, Overlaps, StreamTimes};
+use skald_logql::demoted;
+use skald_model::{Rows, Stretch, TimeSet};
+use skald_planner::Slice;
+use skald_segment::StreamMeta;
 
-use super::{context::ReadContext, layout::Layout, prune::SectionSlice, section::Selected};
+use super::{context::ReadContext, layout::Layout, section::Selected};
 use crate::fetch::SectionId;
 
 /// Number of stretches at which the colliding streams of a section are merged. Each costs a search in every stream.
 const STRETCHES_MAX: usize = 16;
 
+/// All that is known of the ingesters' rows before they are merged, besides their times.
+#[derive(Clone)]
+pub(super) enum MemoryRows {
+    /// The rows themselves, since they are few.
+    Received(Arc<[Rows]>),
+    /// No distributor has altered the labels of their streams.
+    Plain,
+    /// Some may be variants of other streams.
+    Altered,
+}
+
+impl MemoryRows {
+    fn received(&self) -> &[Rows] {
+        if let Self::Received(rows) = self { rows } else { &[] }
+    }
+}
+
 /// The search for copies in one span. The sources of its collisions are the sections, followed by the ingesters' rows.
 pub(super) struct CopySearch {
     layout: Layout,
-    /// The ingesters' rows, or `None` if only their times are known.
-    memory: Option<Arc<[Rows]>>,
+    memory: MemoryRows,
     /// Times at which the rows of any stream may have copies.
     any_stream: TimeSet,
-    /// The collisions that are worth a comparison.
-    open: Vec<Collision>,
-    /// The collisions that will be merged.
-    closed: Vec<Collision>,
+    comparison: Comparison,
 }
 
 impl CopySearch {
@@ -35,41 +51,39 @@ impl CopySearch {
     ///
     /// `reads_all` tells that the query would read every page of a merge. Otherwise two folded sections are not compared:
     /// over a long range that would fetch far more than a search or a limited query does.
-    pub(super) fn new(context: &ReadContext, mut layout: Layout, memory: Option<Arc<[Rows]>>, reads_all: bool) -> Self {
-        let received = memory.as_deref().unwrap_or_default();
+    pub(super) fn new(context: &ReadContext, mut layout: Layout, memory: MemoryRows, reads_all: bool) -> Self {
         let overlapping = overlapping(&layout);
-        layout.overlaps = Arc::new(variant_overlaps(&layout.sections, &overlapping, received));
-        let collisions = collisions(&layout.sections, &overlapping, received);
-
-        let unreceived = if memory.is_none() { layout.memory_times.clone() } else { TimeSet::new() };
-        let any_stream = [unreceived, context.imports.times(&layout.sections), layout.overlaps.times()];
-        let any_stream = TimeSet::union(any_stream.iter().flat_map(TimeSet::stretches).copied());
-        let undecided = layout.span.without(&any_stream);
-        let mut search = Self { layout, memory, any_stream, open: Vec::new(), closed: Vec::new() };
-        for mut collision in collisions {
-            if collision.times.intersection(&undecided).is_empty() {
-                continue;
-            }
-            search.recall(context, &mut collision);
-            if collision.is_settled || (!reads_all && search.is_folded(&collision)) {
-                search.closed.push(collision);
-            } else {
-                search.open.push(collision);
-            }
+        let mut overlaps = variant_overlaps(&layout.sections, &overlapping, memory.received());
+        let unreceived = match memory {
+            MemoryRows::Received(_) => TimeSet::new(),
+            MemoryRows::Plain | MemoryRows::Altered => layout.memory_times.intersection(&layout.span),
+        };
+        match memory {
+            MemoryRows::Altered => overlaps.add_unknown(&unreceived),
+            _ => overlaps.add_unknown(&altered_times(&layout.sections, &unreceived)),
         }
-        search
+        let any_stream = [unreceived, context.imports.times(&layout.sections), overlaps.times()];
+        let any_stream = TimeSet::union(any_stream.iter().flat_map(TimeSet::stretches).copied());
+        layout.overlaps = Arc::new(overlaps);
+
+        let undecided = layout.span.without(&any_stream);
+        let mut collisions = collisions(&layout.sections, &overlapping, memory.received());
+        collisions.retain(|collision| !collision.times.intersection(&undecided).is_empty());
+        collisions.iter_mut().for_each(|collision| recall(context, &layout.sections, collision));
+        let comparison = Comparison::new(collisions, |collision| reads_all || !is_folded(&layout.sections, collision));
+        Self { layout, memory, any_stream, comparison }
     }
 
     /// Returns whether [`CopySearch::compare`] has work.
     pub(super) fn needs_pages(&self) -> bool {
-        !self.open.is_empty()
+        self.comparison.depth().is_some()
     }
 
     /// Returns the layout, in which all rows that may still have copies are merged. CPU-bound.
     pub(super) fn finish(self) -> Layout {
-        let Self { mut layout, any_stream, open, closed, .. } = self;
+        let Self { mut layout, any_stream, comparison, .. } = self;
         let mut by_section: Vec<Vec<(usize, Stretch)>> = vec![Vec::new(); layout.sections.len()];
-        for collision in open.iter().chain(&closed) {
+        for collision in comparison.finish() {
             let times = collision.times.intersection(&layout.span);
             for side in collision.sides {
                 if let Some(colliding) = by_section.get_mut(side.source) {
@@ -79,47 +93,53 @@ impl CopySearch {
         }
         let any_stream = any_stream.intersection(&layout.span);
         let sections = layout.sections.iter().zip(&by_section);
-        layout.merged = sections.map(|(selected, colliding)| merged_slice(selected, colliding, &any_stream)).collect();
+        layout.copies = sections.map(|(selected, colliding)| merged_slice(selected, colliding, &any_stream)).collect();
         layout
-    }
-
-    /// Settles `collision` if an earlier task has compared it.
-    fn recall(&self, context: &ReadContext, collision: &mut Collision) {
-        let comparisons = &context.attempt.storage.fetcher.comparisons;
-        if !collision.is_settled
-            && let Some(times) = self.section_ids(collision).and_then(|ids| comparisons.get(ids, collision.stream))
-        {
-            collision.times = times;
-            collision.is_settled = true;
-        }
-    }
-
-    /// Returns `None` for a collision with the ingesters' rows.
-    fn section_ids(&self, collision: &Collision) -> Option<[SectionId; 2]> {
-        let [a, b] = collision.sources().map(|source| self.layout.sections.get(source));
-        Some([a?, b?].map(|selected| SectionId::of(&selected.section.object, &selected.section.entry)))
-    }
-
-    fn is_folded(&self, collision: &Collision) -> bool {
-        let mut sections = collision.sources().into_iter().map(|source| self.layout.sections.get(source));
-        sections.all(|selected| selected.is_some_and(|selected| !selected.section.unfolded))
     }
 }
 
+/// Settles `collision` if an earlier task has compared it.
+fn recall(context: &ReadContext, sections: &[Selected], collision: &mut Collision) {
+    let comparisons = &context.attempt.storage.fetcher.comparisons;
+    if !collision.is_settled
+        && let Some(times) = section_ids(sections, collision).and_then(|ids| comparisons.get(ids, collision.stream))
+    {
+        collision.times = times;
+        collision.is_settled = true;
+    }
+}
+
+/// Returns `None` for a collision with the ingesters' rows.
+fn section_ids(sections: &[Selected], collision: &Collision) -> Option<[SectionId; 2]> {
+    let [a, b] = collision.sources().map(|source| sections.get(source));
+    Some([a?, b?].map(|selected| SectionId::of(&selected.section.object, &selected.section.entry)))
+}
+
+fn is_folded(sections: &[Selected], collision: &Collision) -> bool {
+    collision.sources().iter().all(|&source| sections.get(source).is_some_and(|selected| !selected.section.unfolded))
+}
+
 /// Returns a slice of a section that includes the `colliding` streams and times, and all rows at the times `any_stream`.
-fn merged_slice(selected: &Selected, colliding: &[(usize, Stretch)], any_stream: &TimeSet) -> Option<SectionSlice> {
-    let section = selected.section.clone();
-    let mut times = TimeSet::union(colliding.iter().map(|(_, stretch)| *stretch)).coarser(0, STRETCHES_MAX);
-    if any_stream.overlaps(section.entry.tmin, section.entry.tmax) {
-        times = TimeSet::union(times.stretches().iter().chain(any_stream.stretches()).copied());
-        return Some(SectionSlice::new(selected, &times));
+fn merged_slice(selected: &Selected, colliding: &[(usize, Stretch)], any_stream: &TimeSet) -> Option<Slice> {
+    let times = TimeSet::union(colliding.iter().map(|(_, stretch)| *stretch)).coarser(0, STRETCHES_MAX);
+    if any_stream.overlaps(selected.section.entry.times()) {
+        return Some(selected.at(&TimeSet::union(times.stretches().iter().chain(any_stream.stretches()).copied())));
     }
     if colliding.is_empty() {
         return None;
     }
-    let mut is_selected = vec![false; selected.is_selected.len()];
-    colliding.iter().for_each(|&(stream, _)| is_selected[stream] = true);
-    Some(SectionSlice { section, is_selected, times })
+    let mut streams = vec![false; selected.is_selected.len()];
+    colliding.iter().for_each(|&(stream, _)| streams[stream] = true);
+    Some(Slice { streams, times })
+}
+
+/// Returns those of `times` at which selected streams with altered labels have rows.
+fn altered_times(sections: &[Selected], times: &TimeSet) -> TimeSet {
+    let sections = sections.iter().filter(|selected| {
+        times.overlaps(selected.section.entry.times()) && Extent::any_altered(&selected.section.index)
+    });
+    let altered = sections.flat_map(Selected::streams).filter(|stream| demoted::is_altered(&stream.labels));
+    TimeSet::union(altered.map(StreamMeta::times)).intersection(times)
 }
 
 /// Returns the collisions of the selected streams: first among sections, then with the `received` rows.
@@ -151,8 +171,7 @@ fn variant_overlaps(sections: &[Selected], overlapping: &[bool], received: &[Row
 /// of its rows.
 fn overlapping(layout: &Layout) -> Vec<bool> {
     let entries = layout.sections.iter().map(|selected| &selected.section.entry);
-    let mut found: Vec<bool> =
-        entries.clone().map(|entry| layout.memory_times.overlaps(entry.tmin, entry.tmax)).collect();
+    let mut found: Vec<bool> = entries.clone().map(|entry| layout.memory_times.overlaps(entry.times())).collect();
     let mut by_start: Vec<_> = entries.enumerate().collect();
     by_start.sort_unstable_by_key(|(_, entry)| entry.tmin);
     for (at, &(a, earlier)) in by_start.iter().enumerate() {
@@ -168,10 +187,5 @@ fn overlapping(layout: &Layout) -> Vec<bool> {
 
 /// Returns the times from the first to the last row of each batch.
 pub(crate) fn times_of<'a>(batches: impl IntoIterator<Item = &'a Rows>) -> TimeSet {
-    TimeSet::union(batches.into_iter().filter_map(Rows::time_range).map(|(first, last)| (first, after(last))))
-}
-
-/// Returns the next instant after `timestamp`.
-pub(crate) fn after(timestamp: Timestamp) -> Timestamp {
-    Timestamp(timestamp.0.saturating_add(1))
+    TimeSet::union(batches.into_iter().filter_map(Rows::time_range).map(|(first, last)| (first, last.next())))
 }

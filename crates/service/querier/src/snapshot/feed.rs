@@ -42,6 +42,8 @@ pub(crate) struct FetchedPage {
     pub(crate) fetched: Vec<Bytes>,
     /// Condition that every matching line meets.
     pub(crate) condition: Arc<LineCondition>,
+    /// Whether some of its selected rows may be hidden.
+    pub(crate) asks_rows: bool,
 }
 
 impl FetchedPage {
@@ -50,10 +52,11 @@ impl FetchedPage {
         page: PageRead,
         fetched: &mut impl Iterator<Item = Bytes>,
         condition: &Arc<LineCondition>,
+        asks_rows: bool,
     ) -> Self {
         let fetched: Vec<Bytes> = fetched.take(page.ranges.len()).collect();
         debug_assert_eq!(fetched.len(), page.ranges.len(), "each range of the page was fetched");
-        Self { fetched, page, condition: condition.clone() }
+        Self { fetched, page, condition: condition.clone(), asks_rows }
     }
 
     /// Decodes the selected rows that may match. The others count as processed.

@@ -21,9 +21,9 @@ use self::marks::{Marks, hash};
 use super::{
     Snapshot,
     attempt::Attempt,
-    finished_deletes::times_of,
     ingester_query::{MemoryTimes, Unflushed},
     scope::Scope,
+    times_of,
 };
 use crate::error::Failure;
 
@@ -47,12 +47,12 @@ pub(crate) async fn freshness(attempt: &Arc<Attempt>, task: &FreshnessTask) -> R
         snapshot => snapshot?,
     };
     // Completing a delete request must not change a fingerprint, since its rows stay hidden.
-    let pending = attempt.storage.deletions.iter().map(|request| (request.number, times_of(request)));
+    let deletes = attempt.storage.deletions.iter().chain(&snapshot.finished_deletes);
     let content = Content {
         attempt,
         sections: snapshot.unloaded.iter().map(|(_, entry)| entry).collect(),
         memory: &snapshot.memory,
-        deletes: pending.chain(snapshot.finished_deletes.iter().copied()).collect(),
+        deletes: deletes.map(|request| (request.number, times_of(request))).collect(),
     };
     let mut stamps = Vec::new();
     for &part in &task.parts {
@@ -102,7 +102,7 @@ impl Content<'_> {
         for &(number, times) in &self.deletes {
             marks.add(times, number);
         }
-        let times = TimeSet::union([part]);
+        let times = TimeSet::from(part);
         let Some(arrivals) = &self.memory.arrivals else {
             return marks.stamps(&times.without(&self.memory.times), cut);
         };
@@ -119,8 +119,8 @@ impl Content<'_> {
         marks.stamps(&times, cut)
     }
 
-    fn has_memory(&self, (from, to): Stretch) -> bool {
-        self.memory.times.overlaps(from, to.saturating_add(-1))
+    fn has_memory(&self, part: Stretch) -> bool {
+        self.memory.times.overlaps(part)
     }
 
     fn sections_in(&self, (from, to): Stretch) -> impl Iterator<Item = &SectionEntry> {

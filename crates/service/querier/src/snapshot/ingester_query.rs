@@ -2,11 +2,11 @@
 
 use futures::StreamExt;
 use skald_logql::RangeNeed;
-use skald_model::{Direction, Rows, TimeSet, Timestamp};
+use skald_model::{Direction, Rows, Stretch, TimeSet, Timestamp};
 use skald_retention::Visible;
 use skald_wire::{
     pb, slots_of,
-    task::{Listing, LogTask, TimeRange},
+    task::{Listing, LogTask},
 };
 
 use super::{
@@ -63,7 +63,6 @@ pub(crate) trait IngesterQuery: Send + Sync {
     /// Returns the answer, and times that contain all rows in it.
     fn receive(
         attempt: &Attempt,
-        scope: &Scope,
         responses: ByIngester<Self::Response>,
     ) -> impl Future<Output = Result<(Self::Answer, TimeSet), Failure>> + Send;
 }
@@ -102,9 +101,8 @@ impl IngesterQuery for AllRows {
 
     fn adapt_to_visibility(&mut self, scope: &Scope, visible: &Visible) -> bool {
         let before = [self.lines, self.metadata];
-        let (from, to) = scope.range;
-        self.lines |= visible.needs_lines(from, to);
-        self.metadata |= visible.needs_metadata(from, to);
+        self.lines |= visible.needs_lines(scope.range);
+        self.metadata |= visible.needs_metadata(scope.range);
         before != [self.lines, self.metadata]
     }
 
@@ -134,20 +132,12 @@ impl IngesterQuery for AllRows {
         response.take_sections()
     }
 
-    async fn receive(
-        _: &Attempt,
-        scope: &Scope,
-        responses: ByIngester<IngesterRows>,
-    ) -> Result<(Self::Answer, TimeSet), Failure> {
+    async fn receive(_: &Attempt, responses: ByIngester<IngesterRows>) -> Result<(Self::Answer, TimeSet), Failure> {
         let mut with_rows = Vec::new();
         let mut times = Vec::new();
         for (instance, mut rows) in responses {
             if rows.is_empty().await.map_err(|error| Failure::ingester_lost(&instance.id, error))? {
                 continue;
-            }
-            if rows.times.is_empty() {
-                // Older ingesters do not report the times of their rows.
-                times.push(scope.range);
             }
             times.extend_from_slice(rows.times.stretches());
             with_rows.push((instance, rows));
@@ -195,7 +185,6 @@ impl IngesterQuery for FirstRows {
 
     async fn receive(
         attempt: &Attempt,
-        _: &Scope,
         responses: ByIngester<IngesterRows>,
     ) -> Result<(Self::Answer, TimeSet), Failure> {
         let mut answer = Vec::with_capacity(responses.len());
@@ -219,13 +208,13 @@ impl IngesterQuery for FirstRows {
 pub(crate) struct StreamList {
     pub(super) listing: Listing,
     /// The requested range, including expired times.
-    pub(super) range: TimeRange,
+    range: Stretch,
     /// Streams with a row from this time on are visible under every retention rule, so their labels suffice.
     all_retained_since: Timestamp,
 }
 
 impl StreamList {
-    pub(crate) fn new(listing: Listing, range: TimeRange) -> Self {
+    pub(crate) fn new(listing: Listing, range: Stretch) -> Self {
         Self { listing, range, all_retained_since: Timestamp::MAX }
     }
 }
@@ -250,11 +239,11 @@ impl IngesterQuery for StreamList {
         let ends = requests.map(|request| request.through_ns.saturating_add(1).min(to_ns));
         let seen_from_ns = ends.fold(self.all_retained_since.0, i64::max);
         let labels = self.listing.label_name().map(|name| pb::LabelsRequest { name: name.to_owned(), seen_from_ns });
-        let selection = pb::Selection { from_ns: self.range.from.0, labels, ..scope.to_selection(attempt) };
+        let selection = pb::Selection { from_ns: self.range.0.0, labels, ..scope.to_selection(attempt) };
         ingesters::streams(attempt, &selection).await
     }
 
-    async fn receive(_: &Attempt, _: &Scope, responses: Self::Answer) -> Result<(Self::Answer, TimeSet), Failure> {
+    async fn receive(_: &Attempt, responses: Self::Answer) -> Result<(Self::Answer, TimeSet), Failure> {
         Ok((responses, TimeSet::new()))
     }
 }
@@ -279,11 +268,7 @@ impl IngesterQuery for MemoryTimes {
         ingesters::bounds(attempt).await
     }
 
-    async fn receive(
-        _: &Attempt,
-        _: &Scope,
-        responses: ByIngester<Self::Response>,
-    ) -> Result<(Unflushed, TimeSet), Failure> {
+    async fn receive(_: &Attempt, responses: ByIngester<Self::Response>) -> Result<(Unflushed, TimeSet), Failure> {
         let with_rows = responses.iter().map(|(_, bounds)| bounds).filter(|bounds| bounds.any);
         let times =
             TimeSet::union(with_rows.map(|bounds| slots_of(Timestamp(bounds.min_ns), Timestamp(bounds.max_ns))));

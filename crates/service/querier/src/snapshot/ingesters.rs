@@ -43,6 +43,8 @@ pub(crate) struct IngesterRows {
     first: pb::QueryRowsPart,
     /// Time ranges that contain all of its rows.
     pub(crate) times: TimeSet,
+    /// See [`pb::QueryRowsPart::has_altered_streams`].
+    pub(crate) has_altered: Option<bool>,
     rest: RpcStream<pb::QueryRowsPart>,
     responder: Arc<Responder>,
 }
@@ -144,7 +146,8 @@ pub(super) async fn rows(attempt: &Attempt, request: &pb::QueryRows) -> Result<R
         });
         let times = TimeSet::union(first.times.iter().map(|t| (Timestamp(t.from_ns), Timestamp(t.to_ns))));
         let rest = responder.clone().watch(rest);
-        by_ingester.push((instance, IngesterRows { first, times, rest, responder }));
+        by_ingester
+            .push((instance, IngesterRows { has_altered: first.has_altered_streams, first, times, rest, responder }));
     }
     Ok(Responses { by_ingester, need, quorum, asked })
 }

@@ -1,59 +1,57 @@
 //! Lists the streams of a snapshot with their rows and bytes, for labels, series and the size check of queries.
 //!
-//! The set of streams is exact. Rows and bytes are estimates, as in Loki. A stream's rows in a section are scaled by
-//! the fraction of its time span that the range covers. Unfolded rows may be duplicated across flushed objects and
-//! memtables, so only the largest replica is added to the folded rows.
+//! Summaries, sections and ingesters are all listed by the [`Presence`] of their streams. The set of streams is exact,
+//! while rows and bytes are estimates, as in Loki.
 //!
-//! Streams with demoted labels are `restored` from their rows. Where they are not, these labels are left out.
-//!
-//! Streams that retention or delete requests have `emptied` are left out. Large windows are `summarised`.
+//! - `found`: the result. `summarised`: large windows.
+//! - `restored`: reads demoted labels from rows. Where they are not read, they are left out.
+//! - `emptied`: finds the streams whose rows are all deleted.
 
 mod emptied;
-mod labels;
+mod found;
 mod restored;
 mod summarised;
 
-use std::{collections::BTreeMap, mem::take, sync::Arc};
+use std::{mem::take, sync::Arc};
 
-use skald_logql::demoted;
-use skald_model::{LabelTexts, Labels, Stretch, TimeSet};
-use skald_retention::Visible;
-use skald_server::TimeSlice;
+use skald_logql::demoted::Listing;
+use skald_model::{Labels, TimeSet, Timestamp};
+use skald_planner::{Presence, Slice, StreamTable, presence};
+use skald_ring::Instance;
+use skald_segment::StreamMeta;
 use skald_wire::{labels_from_bytes, pb};
+
+pub(crate) use found::FoundStreams;
 
 use super::{
     Snapshot,
     context::ReadContext,
     ingester_query::StreamList,
-    ingesters::ByIngester,
     portions::{self, Portion},
-    section::Selected,
-    stream_size::{Size, Usage, share},
     summaries::span_of,
 };
 use crate::{cost::add, cpu::Compute, error::Failure};
-pub(super) use restored::OPTIONAL_ROWS_MAX;
-use restored::Restored;
 
-/// The streams of a portion. Its methods are CPU-bound, and leave out streams whose rows have expired.
-struct VisibleStreams {
-    context: Arc<ReadContext>,
-    range: Stretch,
-    in_memory: ByIngester<pb::StreamsResponse>,
-    /// The sections, with the streams that are listed as they are stored.
-    sections: Vec<Selected>,
-    /// The other streams of the sections.
-    restored: Restored,
+/// Maximum number of rows to read only to complete the labels of streams. The size check of every query lists streams,
+/// so this must stay a fraction of a second.
+pub(super) const OPTIONAL_ROWS_MAX: u64 = 2_000_000;
+
+/// The streams of a section or an ingester.
+struct Source {
+    table: Arc<dyn StreamTable + Send + Sync>,
+    /// The writer whose replica the rows belong to, or `None` if they have no duplicates.
+    replica: Option<String>,
+    /// One for each stream. Those that need labels are listed from their rows.
+    presences: Vec<Presence>,
 }
 
-/// The result of a listing.
-pub(crate) enum FoundStreams {
-    /// The values of the label `name`, or all label names if it is empty.
-    Labels {
-        name: String,
-        texts: LabelTexts,
-    },
-    Sizes(StreamSizes),
+/// The streams in the memory of an ingester, which has restored their demoted labels.
+struct InMemory(Vec<StreamMeta>);
+
+impl StreamTable for InMemory {
+    fn streams(&self) -> &[StreamMeta] {
+        &self.0
+    }
 }
 
 impl Snapshot<StreamList> {
@@ -62,12 +60,7 @@ impl Snapshot<StreamList> {
     /// # Errors
     /// [`Failure::TooLarge`] if the task is `divisible` and has too many sections.
     pub(crate) async fn streams(mut self, divisible: bool) -> Result<FoundStreams, Failure> {
-        let range = self.query.range.half_open();
-        let found = match self.query.listing.label_name() {
-            Some(name) => FoundStreams::Labels { name: name.to_owned(), texts: LabelTexts::of(name) },
-            None => FoundStreams::Sizes(StreamSizes { range, uses: BTreeMap::new(), chunks: 0 }),
-        };
-        let (mut found, summarised) = self.list_summaries(found).await?;
+        let (mut found, summarised) = self.list_summaries(FoundStreams::new(self.query.listing.label_name())).await?;
         if divisible {
             self.check_listing_size()?;
         }
@@ -76,25 +69,35 @@ impl Snapshot<StreamList> {
         self = self.unabridged().await?;
         let mut unloaded = take(&mut self.unloaded);
         unloaded.retain(|section| !summarised.contains(&span_of(section).id));
-
         // A listing compares no rows, so any sections can form a portion.
         let count = portions::weight(&unloaded).div_ceil(self.context.attempt.storage.fetcher.portion_bytes).max(1);
         let length = unloaded.len().div_ceil(count as usize);
         loop {
             let sections = unloaded.split_off(unloaded.len().saturating_sub(length));
-            let layout = self.load(Portion { times: TimeSet::union([range]), sections }, |layout| layout).await?;
-            // A listing reads indexes, so each loaded one counts.
-            add(&self.context.attempt.cost.sections, layout.loaded_count as u64);
-            let (sections, restored) = restored::read(&self.context, self.query.clone(), layout.sections).await?;
-            let streams = VisibleStreams {
-                context: self.context.clone(),
-                range,
-                in_memory: take(&mut in_memory),
-                sections,
-                restored,
-            };
-            let streams = Box::pin(streams.without_emptied()).await?;
-            found = self.context.compute(move |_, time_slice| streams.add_to(found, time_slice)).await?;
+            let portion = Portion { times: TimeSet::from(self.context.scope.range), sections };
+            let responses = take(&mut in_memory);
+            let job = self.load(portion, move |context, layout, time_slice| {
+                // A listing reads indexes, so each loaded one counts.
+                add(&context.attempt.cost.sections, layout.loaded_count as u64);
+                let (mut sources, unread) = restored::plan(context, &layout, &found, time_slice)?;
+                for (instance, response) in responses {
+                    time_slice.check()?;
+                    found.add_texts(&response.labels);
+                    sources.push(in_memory_of(context, &instance, &response.streams)?);
+                }
+                Ok((found, sources, unread))
+            });
+            let (mut listed, sources, unread) = job.await?;
+            listed = restored::read(&self.context, listed, unread).await?;
+            let sources = Box::pin(emptied::remove(&self.context, sources)).await?;
+            let job = self.context.compute(move |_, time_slice| {
+                for Source { table, replica, presences } in sources {
+                    time_slice.check()?;
+                    listed.add_table(&*table, replica.as_deref(), &presences);
+                }
+                Ok(listed)
+            });
+            found = job.await?;
             if unloaded.is_empty() {
                 return Ok(found);
             }
@@ -102,81 +105,33 @@ impl Snapshot<StreamList> {
     }
 }
 
-impl VisibleStreams {
-    fn add_to(self, mut found: FoundStreams, time_slice: &TimeSlice) -> Result<FoundStreams, Failure> {
-        match &mut found {
-            FoundStreams::Labels { name, texts } => self.add_labels(name, texts, time_slice)?,
-            FoundStreams::Sizes(sizes) => self.add_sizes(sizes, time_slice)?,
-        }
-        Ok(found)
-    }
-
-    /// Estimates the size of each stream.
-    fn add_sizes(self, sizes: &mut StreamSizes, time_slice: &TimeSlice) -> Result<(), Failure> {
-        let Self { context, in_memory, sections, restored, .. } = self;
-        for (labels, usage) in restored.uses {
-            sizes.uses.entry(demoted::without(labels)).or_default().merge(usage);
-        }
-        for (instance, pb::StreamsResponse { streams, .. }) in in_memory {
-            let visible = context.visible();
-            // An ingester's memory and its flushed objects form one replica.
-            let replica = instance.writer.as_ref().map_or_else(|| instance.id.clone(), ToString::to_string);
-            let mut any = false;
-            for stream in streams {
-                let size = Size { rows: stream.rows, bytes: stream.bytes };
-                let labels = labels_from_bytes(&stream.labels)?;
-                any |= sizes.add(&visible, Some(&replica), labels, size, stream.min_ns, stream.max_ns);
-            }
-            sizes.chunks += u64::from(any);
-        }
-        for (number, selected) in sections.iter().enumerate() {
-            time_slice.check()?;
-            let visible = context.visible();
-            let replica = selected.section.replica();
-            let mut any = restored.sections.contains(&number);
-            for stream in selected.streams() {
-                let size = Size { rows: stream.rows, bytes: stream.raw_bytes };
-                any |=
-                    sizes.add(&visible, replica.as_deref(), stream.labels.clone(), size, stream.tmin.0, stream.tmax.0);
-            }
-            sizes.chunks += u64::from(any);
-        }
-        Ok(())
-    }
+/// Returns the test for the streams whose demoted labels are read, if such streams have `demoted_rows`.
+///
+/// They are always read where their values decide whether a stream is selected or listed. Otherwise they only add labels
+/// to streams that are listed anyway, and are read only if they are few.
+fn restores(context: &ReadContext, name: Option<&str>, demoted_rows: u64) -> impl Fn(&Labels) -> bool {
+    let listing = Listing::new(name);
+    let reads_all = name.is_none() && demoted_rows <= OPTIONAL_ROWS_MAX;
+    move |labels| reads_all || listing.needs_rows(&context.scope.expr.matchers, labels)
 }
 
-/// Streams with their sizes.
-pub(crate) struct StreamSizes {
-    range: Stretch,
-    uses: BTreeMap<Labels, Usage>,
-    /// Number of sections and ingesters that have rows of the streams.
-    pub(crate) chunks: u64,
-}
-
-impl StreamSizes {
-    /// Returns the streams in order. Replicated rows count once.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Labels, Size)> {
-        self.uses.iter().map(|(labels, usage)| (labels, usage.total()))
+fn in_memory_of(context: &ReadContext, instance: &Instance, streams: &[pb::StreamInfo]) -> Result<Source, Failure> {
+    let mut table = InMemory(Vec::with_capacity(streams.len()));
+    for stream in streams {
+        table.0.push(StreamMeta {
+            labels: labels_from_bytes(&stream.labels)?,
+            rows: stream.rows,
+            first_row: 0,
+            tmin: Timestamp(stream.min_ns),
+            tmax: Timestamp(stream.max_ns),
+            raw_bytes: stream.bytes,
+        });
     }
-
-    /// Adds a stream's rows from one section or ingester: `size` between the timestamps `min` and `max`. `replica` is
-    /// `None` for rows without duplicates. Returns whether the rows overlap the retained part of the range.
-    fn add(
-        &mut self,
-        visible: &Visible,
-        replica: Option<&str>,
-        labels: Labels,
-        size: Size,
-        min: i64,
-        max: i64,
-    ) -> bool {
-        let (from, to) = self.range;
-        let from = from.max(visible.since(&labels));
-        if min >= to.0 || max < from.0 {
-            return false;
-        }
-        let size = share(size, min, max, from.0, to.0);
-        self.uses.entry(demoted::without(labels)).or_default().add(replica, size);
-        true
-    }
+    let scope = Slice { streams: vec![true; streams.len()], times: TimeSet::from(context.scope.range) };
+    let mut presences = presence(&table, &scope, &context.visible(), &|_| false);
+    // Beyond the limit of a listing, streams keep their placeholders.
+    presences.iter_mut().for_each(|presence| presence.needs_labels = false);
+    // An ingester's memory and its flushed objects form one replica.
+    let replica = instance.writer.as_ref().map_or_else(|| instance.id.clone(), ToString::to_string);
+    Ok(Source { table: Arc::new(table), replica: Some(replica), presences })
 }

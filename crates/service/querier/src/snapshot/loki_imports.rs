@@ -87,11 +87,11 @@ fn with_possible_copies(listed: &[Listed], memory: &TimeSet) -> Vec<Listed> {
     let mut runs: HashMap<Option<u128>, Vec<Stretch>> = HashMap::from([(None, memory.stretches().to_vec())]);
     for (_, entry) in listed.iter().filter(|(_, entry)| imported::has_pushed(&entry.sources)) {
         let run = (entry.level >= Level::FOLDED).then_some(entry.run_id);
-        runs.entry(run).or_default().push((entry.tmin, entry.tmax.saturating_add(1)));
+        runs.entry(run).or_default().push(entry.times());
     }
     let runs: Vec<_> = runs.into_iter().map(|(run, times)| (run, TimeSet::union(times))).collect();
     let overlapped = imports.filter(|(_, entry)| {
-        runs.iter().any(|(run, times)| *run != Some(entry.run_id) && times.overlaps(entry.tmin, entry.tmax))
+        runs.iter().any(|(run, times)| *run != Some(entry.run_id) && times.overlaps(entry.times()))
     });
     overlapped.cloned().collect()
 }

@@ -15,7 +15,8 @@ mod time_spans;
 use std::{mem::take, num::NonZeroU64, sync::Arc};
 
 use skald_copies::{Extent, Overlaps, RetryFilter};
-use skald_model::{Direction, Rows, TimeSet, Timestamp};
+use skald_model::{Direction, Rows, Stretch, TimeSet, hull};
+use skald_planner::Need;
 use skald_server::Workers;
 use skald_wire::task::{LogTask, TooLarge};
 
@@ -25,15 +26,16 @@ use super::{
     Snapshot,
     context::ReadContext,
     delivery::{Consumer, Delivery},
-    duplicates::{after, times_of},
+    duplicates::{MemoryRows, times_of},
+    feed::FetchedPage,
     ingester_query::FirstRows,
+    plan::Plan,
     portions::Portion,
     scope::Scope,
     section::Listed,
 };
 use crate::{cpu::Compute, error::Failure};
 use columns::ColumnFilter;
-use time_spans::Span;
 
 /// Number of steps that are fetched and decoded concurrently. Hides the bucket's latency and keeps the cores of a small
 /// machine busy. Each step holds the pages of one fetch.
@@ -66,8 +68,13 @@ struct OrderedRead {
     request: OrderedRequest,
     /// Visible rows of each ingester that has any.
     in_memory: Arc<[Rows]>,
-    /// Whether matching rows may move the horizon before evaluation. Requires that none of them is hidden.
-    may_bound_early: bool,
+}
+
+impl OrderedRead {
+    /// Returns whether the matching rows of `page` may move the horizon before they are evaluated.
+    fn may_bound_early(&self, page: &FetchedPage) -> bool {
+        self.request.limit <= EARLY_BOUND_ROWS_MAX && !page.asks_rows
+    }
 }
 
 impl Compute for OrderedRead {
@@ -93,42 +100,40 @@ impl Snapshot<FirstRows> {
         // Rows that were dropped need no merge.
         self.memory_times = times_of(&in_memory);
         let in_memory: Arc<[Rows]> = in_memory.into();
-        self.memory_rows = Some(in_memory.clone());
+        self.memory_rows = MemoryRows::Received(in_memory.clone());
         if request.bytes_max.is_some() {
             self.check_index_size()?;
         }
         let spans = spans_with_sections(&self.context.scope, take(&mut self.unloaded), request.horizon.direction);
-        let (from, to) = self.context.scope.range;
-        let may_bound_early = request.limit <= EARLY_BOUND_ROWS_MAX && self.context.visible().shows_all(from, to);
-        let read = Arc::new(OrderedRead { context: self.context.clone(), request, in_memory, may_bound_early });
+        let read = Arc::new(OrderedRead { context: self.context.clone(), request, in_memory });
 
         let mut delivery = Delivery::new(&self.context, consumer);
         for (span, listed) in spans {
             if read.request.horizon.excludes(span) {
                 break;
             }
-            let times = TimeSet::union([(Timestamp(span.0), Timestamp(span.1))]);
-            let mut portions = self.divide(Portion { times, sections: listed }).await?;
+
+            let mut portions = self.divide(Portion { times: TimeSet::from(span), sections: listed }).await?;
             portions.retain(|portion| !portion.times.is_empty());
-            portions.sort_by_key(|portion| reach::rank(span_of(portion), read.request.horizon.direction));
+            portions.sort_by_key(|portion| reach::rank(portion.times.hull(), read.request.horizon.direction));
             for portion in portions {
-                let span = span_of(&portion);
+                let span = portion.times.hull();
                 if read.request.horizon.excludes(span) {
                     continue;
                 }
                 let planner = read.clone();
-                let mut plan = self.load(portion, move |layout| planner.plan_merges(layout)).await?;
-                plan.layout.record_sections(&self.context.attempt.cost);
+                let plan = self.load(portion, move |context, layout, time_slice| {
+                    let need = if planner.request.filter.is_some() { Need::Columns } else { Need::Lines };
+                    Ok(planner.plan_merges(Plan::new(context, layout, need, time_slice)?))
+                });
+                let mut plan = plan.await?;
+                plan.pieces.record(&self.context.attempt.cost);
                 read.plan_pages(span, &mut plan).await?;
                 read.run_steps(plan, &mut delivery).await?;
             }
         }
         Ok(delivery.finish())
     }
-}
-
-fn span_of(portion: &Portion) -> Span {
-    time_spans::hull(portion.times.stretches().iter().map(|(from, to)| (from.0, to.0)))
 }
 
 /// Joins the messages of each ingester, without hidden rows, retries and copies of imported rows.
@@ -172,18 +177,18 @@ async fn visible_in_memory(
 ///
 /// Without filters the first sections usually fill the limit, so later indexes are loaded only when needed. With
 /// filters the whole range is planned at once.
-fn spans_with_sections(scope: &Scope, mut listed: Vec<Listed>, direction: Direction) -> Vec<(Span, Vec<Listed>)> {
+fn spans_with_sections(scope: &Scope, mut listed: Vec<Listed>, direction: Direction) -> Vec<(Stretch, Vec<Listed>)> {
     let (from, to) = scope.range;
     if !scope.takes_every_row() {
-        return vec![((from.0, to.0), listed)];
+        return vec![(scope.range, listed)];
     }
-    let times = listed.iter().map(|(_, entry)| (entry.tmin.0, after(entry.tmax).0));
-    let mut spans = time_spans::split((from.0, to.0), times, direction);
+    let times = listed.iter().map(|(_, entry)| entry.times());
+    let mut spans = time_spans::split(scope.range, times, direction);
     let mut joined = Vec::new();
     let mut count = 1;
     while !spans.is_empty() {
-        let (start, end) = time_spans::hull(spans.drain(..count.min(spans.len())));
-        let within = listed.extract_if(.., |(_, entry)| entry.overlaps(Timestamp(start), Timestamp(end)));
+        let (start, end) = hull(spans.drain(..count.min(spans.len())));
+        let within = listed.extract_if(.., |(_, entry)| entry.overlaps(start, end));
         joined.push(((start, end), within.collect()));
         // Doubling keeps the round trips logarithmic if the selected streams are sparse.
         count *= 2;

@@ -40,11 +40,11 @@ impl Portion {
                 && cut > last_cut
                 && weight(open.sections.iter().filter(|(_, entry)| entry.tmax < cut)) * 2 >= open_bytes
             {
-                portions.extend(open.within(&TimeSet::union([(Timestamp::MIN, cut)])).divide_run(bytes_max));
-                open = open.within(&TimeSet::union([(cut, Timestamp::MAX)]));
+                portions.extend(open.within(&TimeSet::from((Timestamp::MIN, cut))).divide_run(bytes_max));
+                open = open.within(&TimeSet::from((cut, Timestamp::MAX)));
                 open_bytes = weight(&open.sections);
             }
-            if open.times.overlaps(section.1.tmin, section.1.tmax) {
+            if open.times.overlaps(section.1.times()) {
                 last_cut = cut;
                 open_bytes += weight([&section]);
                 open.sections.push(section);
@@ -56,8 +56,7 @@ impl Portion {
 
     fn within(&self, times: &TimeSet) -> Self {
         let times = self.times.intersection(times);
-        let sections =
-            self.sections.iter().filter(|(_, entry)| times.overlaps(entry.tmin, entry.tmax)).cloned().collect();
+        let sections = self.sections.iter().filter(|(_, entry)| times.overlaps(entry.times())).cloned().collect();
         Self { times, sections }
     }
 

@@ -7,13 +7,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::try_join_all;
-use skald_model::{LineCondition, TimeSet};
-use skald_segment::{Columns, FilterPlan, PageRead, StreamMeta, plan_streams};
+use skald_model::LineCondition;
+use skald_planner::Slice;
+use skald_segment::{Columns, FilterPlan, LineSelection, MetadataSelection, PageRead, plan_streams};
 
 use super::{
     context::ReadContext,
     page_filter::{Planned, Skipped},
-    section::{Section, Selected},
+    plan::SectionSlice,
+    section::Section,
 };
 use crate::{
     cost::{Timer, add},
@@ -30,46 +32,14 @@ const WHOLE_FILTERS_UP_TO_BYTES: u64 = 512 << 20;
 /// Filters up to this size always take a single request.
 const SMALL_FILTER_BYTES: u64 = 128 << 10;
 
-/// Selected streams and times of a section.
-#[derive(Clone)]
-pub(crate) struct SectionSlice {
-    pub(crate) section: Arc<Section>,
-    pub(crate) is_selected: Vec<bool>,
-    pub(crate) times: TimeSet,
-}
-
-impl SectionSlice {
-    pub(crate) fn new(selected: &Selected, times: &TimeSet) -> Self {
-        Self { section: selected.section.clone(), is_selected: selected.is_selected.clone(), times: times.clone() }
-    }
-
-    /// Returns the selected streams.
-    pub(crate) fn streams(&self) -> impl Iterator<Item = &StreamMeta> {
-        let streams = self.section.index.streams().iter().zip(&self.is_selected);
-        streams.filter(|(_, is_selected)| **is_selected).map(|(stream, _)| stream)
-    }
-
-    /// Returns whether the section may have rows in `times`.
-    pub(crate) fn overlaps(&self, times: &TimeSet) -> bool {
-        times.overlaps(self.section.entry.tmin, self.section.entry.tmax)
-    }
-
-    /// Estimates the raw bytes of the pages that have selected streams.
-    pub(crate) fn page_bytes(&self) -> u64 {
-        let pages = self.section.index.pages();
-        let selected = pages
-            .iter()
-            .filter(|page| self.is_selected[page.first_stream as usize..=page.last_stream as usize].contains(&true));
-        self.section.entry.raw_bytes / pages.len().max(1) as u64 * selected.count() as u64
-    }
-}
-
 /// The pages of a section that remain after pruning.
 pub(crate) struct SectionPages {
     pub(crate) section: Arc<Section>,
     pub(crate) pages: Vec<PageRead>,
     /// Condition that every matching line meets.
     pub(crate) condition: Arc<LineCondition>,
+    /// Whether some of their rows may be hidden.
+    pub(crate) asks_rows: bool,
     /// Stored bytes of all pages with selected streams and times.
     pub(crate) planned_bytes: u64,
     skipped: Skipped,
@@ -117,13 +87,14 @@ async fn prune_batch(
     let job = context.compute(move |context, time_slice| {
         let mut sections = Vec::with_capacity(slices.len());
         let mut plans: Vec<(usize, FilterPlan)> = Vec::new();
-        for SectionSlice { section, is_selected, times } in slices {
+        for SectionSlice { section, slice: Slice { streams: is_selected, times }, asks_rows } in slices {
             time_slice.check()?;
-            let read = plan_streams(&section.index, &is_selected, &times, &columns);
+            let tested = asks_rows.then(|| with_tested(context, columns.clone()));
+            let read = plan_streams(&section.index, &is_selected, &times, tested.as_ref().unwrap_or(&columns));
             let Planned { pages, condition, planned_bytes, skipped, filters, is_exempt } =
                 context.scope.page_filter.plan(&section.index, &is_selected, read);
             plans.extend(filters.map(|plan| (sections.len(), plan)));
-            sections.push(SectionPages { section, pages, condition, planned_bytes, skipped, is_exempt });
+            sections.push(SectionPages { section, pages, condition, asks_rows, planned_bytes, skipped, is_exempt });
         }
         Ok((sections, plans))
     });
@@ -144,6 +115,17 @@ async fn prune_batch(
         Ok(sections)
     });
     job.await
+}
+
+/// Adds the columns that delete requests test.
+fn with_tested(context: &ReadContext, columns: Columns) -> Columns {
+    let visible = context.visible();
+    let range = context.scope.range;
+    Columns {
+        lines: if visible.needs_lines(range) { LineSelection::Whole } else { columns.lines },
+        metadata: if visible.needs_metadata(range) { MetadataSelection::All } else { columns.metadata },
+        arrivals: columns.arrivals || visible.needs_arrivals(),
+    }
 }
 
 async fn fetch_filters(context: &ReadContext, object: &str, plan: &FilterPlan) -> Result<Vec<Bytes>, Failure> {

@@ -3,13 +3,14 @@
 //! Their streams and timestamps then show which stored rows may be copies of them, usually none. Of a larger answer only the
 //! times are known in advance, and all stored rows at those times are merged with it.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::collections::VecDeque;
 
 use futures::{StreamExt, stream::BoxStream};
 use skald_model::Rows;
 
 use super::{
     attempt::Attempt,
+    duplicates::MemoryRows,
     ingesters::{ByIngester, IngesterRows, decode_message},
 };
 use crate::error::Failure;
@@ -22,6 +23,8 @@ pub(crate) struct RecentRows {
     pub(super) received: VecDeque<Rows>,
     /// The rows that follow, unless all are received.
     pub(super) rest: Option<BoxStream<'static, Result<Rows, Failure>>>,
+    /// Whether a stream has altered labels, if the ingester has said so.
+    has_altered: Option<bool>,
 }
 
 /// Receives about `room` bytes of `answer`.
@@ -36,8 +39,9 @@ pub(super) async fn receive(
     let mut all = Vec::with_capacity(answer.len());
     for (instance, rows) in answer {
         let cost = attempt.cost.clone();
+        let has_altered = rows.has_altered;
         let messages = rows.into_messages().map(move |message| decode_message(&cost, &instance.id, message)).boxed();
-        let mut recent = RecentRows { received: VecDeque::new(), rest: Some(messages) };
+        let mut recent = RecentRows { received: VecDeque::new(), rest: Some(messages), has_altered };
         while room > 0
             && let Some(messages) = &mut recent.rest
         {
@@ -53,8 +57,18 @@ pub(super) async fn receive(
     Ok(all)
 }
 
-/// Returns all rows of `recent`, or `None` if some are not received.
-pub(super) fn all_rows(recent: &[RecentRows]) -> Option<Arc<[Rows]>> {
-    let is_whole = recent.iter().all(|rows| rows.rest.is_none());
-    is_whole.then(|| recent.iter().flat_map(|rows| rows.received.iter().cloned()).collect())
+/// Returns all that a plan can know of `recent`.
+pub(super) fn known(attempt: &Attempt, recent: &[RecentRows]) -> MemoryRows {
+    if recent.iter().all(|rows| rows.rest.is_none()) {
+        MemoryRows::Received(recent.iter().flat_map(|rows| rows.received.iter().cloned()).collect())
+    } else if attempt.storage.expects_variants || recent.iter().any(|rows| rows.has_altered == Some(true)) {
+        MemoryRows::Altered
+    } else {
+        MemoryRows::Plain
+    }
+}
+
+/// Returns whether `recent` counts as plain only because an ingester has not said otherwise.
+pub(super) fn is_assumed_plain(attempt: &Attempt, recent: &[RecentRows]) -> bool {
+    recent.iter().any(|rows| rows.has_altered.is_none()) && matches!(known(attempt, recent), MemoryRows::Plain)
 }

@@ -3,13 +3,14 @@
 //! - `sketches`: replaces pages by their heads and sketches.
 //! - `choose`: samples the other pages if there are too many.
 //!
-//! Columns, heads and sketches are yielded only if the query has no stages and no row of the page is hidden.
+//! Columns, heads and sketches are yielded only if the query has no stages and the plan need not ask the rows.
 
 mod choose;
 mod sketches;
 
 use std::sync::Arc;
 
+use skald_planner::Need;
 use skald_segment::{Columns, PageRead, RowSource, ValueSink};
 
 use super::{
@@ -18,7 +19,7 @@ use super::{
     delivery::{Consumer, Delivery, Outlet},
     feed::{Content, Fetching, RowFeed},
     ingester_query::{AllRows, IngesterQuery},
-    layout::MergePlan,
+    plan::Plan,
     portions::Portion,
     prune::{self, SectionPages},
     recent::RecentRows,
@@ -70,14 +71,19 @@ impl Snapshot<AllRows> {
     ) -> Result<(C, Coverage), Failure> {
         assert_eq!(self.query.content(), Content::Whole, "samples consist of whole rows");
         let takes_sketches = consumer.sketch_sink().is_some();
+        let begun = self.begin_read(|context, layout, time_slice| {
+            let need = if context.scope.takes_every_row() { Need::Columns } else { Need::Lines };
+            Plan::new(context, layout, need, time_slice)
+        });
+        let mut unread;
+        (self, unread) = begun.await?;
         let mut delivery = Delivery::new(&self.context, consumer);
-        let mut unread = self.begin_read().await?;
         let sizes: Vec<u64> = unread.portions.as_slice().iter().map(Portion::raw_bytes).collect();
         let total: u64 = sizes.iter().sum();
         let mut coverage = Coverage { sampled: false, stored_bytes: 0 };
         for (number, bytes) in sizes.into_iter().enumerate() {
             let Some((plan, recent)) = self.plan_next(&mut unread).await? else { break };
-            plan.layout.record_sections(&self.context.attempt.cost);
+            plan.record(&self.context.attempt.cost);
             if number > 0 {
                 delivery
                     .run(|outlet| {
@@ -98,7 +104,7 @@ impl Snapshot<AllRows> {
     /// Delivers the ingesters' rows and those that need a merge, while the weight is 1. Returns whether it left any out.
     async fn deliver_merged<C: Consumer>(
         &mut self,
-        plan: &MergePlan,
+        plan: &Plan,
         recent: Vec<RecentRows>,
         budget: u64,
         delivery: &mut Delivery<C>,
@@ -121,14 +127,12 @@ impl Snapshot<AllRows> {
 /// Delivers about `budget` bytes of the rows without copies.
 async fn sample_pages<C: SampleConsumer>(
     context: &Arc<ReadContext>,
-    plan: &MergePlan,
+    plan: &Plan,
     budget: u64,
     takes_sketches: bool,
     delivery: &mut Delivery<C>,
 ) -> Result<Coverage, Failure> {
-    let slices = plan.layout.unique_slices();
-    let arrivals = context.visible().needs_arrivals();
-    let mut sections = prune::pages(context, slices, &Columns { arrivals, ..Columns::ALL }).await?;
+    let mut sections = prune::pages(context, plan.unique(), &Columns { arrivals: false, ..Columns::ALL }).await?;
     // Pages that sketches replace take nothing from the budget.
     if takes_sketches {
         sections = sketches::summarise(context, sections, delivery).await?;
@@ -158,17 +162,27 @@ fn choose_pages<C: SampleConsumer>(
     outlet: &mut Outlet<'_, C>,
 ) -> Result<PageSample, Failure> {
     let Outlet { context, time_slice, .. } = *outlet;
-    let pages: Vec<&PageRead> = sections.iter().flat_map(|section| &section.pages).collect();
+    // Each page, and whether it is read as columns.
+    let mut pages: Vec<(&PageRead, bool)> = Vec::new();
+    for section in &sections {
+        let takes_all = takes_all_rows(context, section.asks_rows);
+        pages.extend(section.pages.iter().map(|page| (page, takes_all && page.has_columns())));
+    }
     let cost_min = budget / PAGES_MAX;
-    let sizes: Vec<_> = pages.iter().map(|page| (page_cost::<C>(context, page).max(cost_min), page.size().0)).collect();
-    let mut weights = choose::weights(&sizes, budget, |page| time_slice.check().map(|()| pages[page].features()))?;
-    let coverage =
-        Coverage { sampled: weights.contains(&0.0), stored_bytes: pages.iter().copied().map(page_bytes).sum() };
+    let sizes: Vec<_> = pages
+        .iter()
+        .map(|&(page, as_columns)| (page_cost::<C>(page, as_columns).max(cost_min), page.size().0))
+        .collect();
+    let mut weights = choose::weights(&sizes, budget, |page| time_slice.check().map(|()| pages[page].0.features()))?;
+    let coverage = Coverage {
+        sampled: weights.contains(&0.0),
+        stored_bytes: pages.iter().map(|(page, _)| page_bytes(page)).sum(),
+    };
 
     // Heads are in the index, so they cost no fetch.
-    for (page, _) in pages.into_iter().zip(&weights).filter(|(_, weight)| **weight == 0.0) {
+    for ((page, as_columns), _) in pages.into_iter().zip(&weights).filter(|(_, weight)| **weight == 0.0) {
         time_slice.check()?;
-        if takes_columns(context, page) {
+        if as_columns {
             outlet.head(page)?;
         }
     }
@@ -183,8 +197,8 @@ fn choose_pages<C: SampleConsumer>(
 }
 
 /// Returns the cost of reading a page, in bytes of text.
-fn page_cost<C: SampleConsumer>(context: &ReadContext, page: &PageRead) -> u64 {
-    if !takes_columns(context, page) {
+fn page_cost<C: SampleConsumer>(page: &PageRead, as_columns: bool) -> u64 {
+    if !as_columns {
         page_bytes(page)
     } else if page.is_summarised() {
         page.bytes()
@@ -197,12 +211,9 @@ fn page_bytes(page: &PageRead) -> u64 {
     page.line_bytes().max(page.bytes())
 }
 
-fn takes_columns(context: &ReadContext, page: &PageRead) -> bool {
-    page.has_columns() && takes_all_rows(context, page)
-}
-
-fn takes_all_rows(context: &ReadContext, page: &PageRead) -> bool {
-    context.scope.takes_every_row() && context.shows_all(page)
+/// Returns whether every selected row of a piece enters the result.
+fn takes_all_rows(context: &ReadContext, asks_rows: bool) -> bool {
+    context.scope.takes_every_row() && !asks_rows
 }
 
 /// Delivers the pages of `sections` with their `weights`.
@@ -220,7 +231,7 @@ async fn read_pages<C: SampleConsumer>(
         let job = delivery.run(move |outlet| {
             while let Some(page) = pages.next_page()? {
                 outlet.consumer.set_weight(weights.next().expect("each sampled page has a weight"));
-                outlet.page(&page, takes_columns(outlet.context, &page.page))?;
+                outlet.page(&page, outlet.context.scope.takes_every_row())?;
             }
             Ok(weights)
         });

@@ -1,20 +1,19 @@
-//! Reads each row of a snapshot exactly once, in any order, by the cheapest of three methods.
+//! Reads each row of a snapshot exactly once, in any order, by executing its plan.
 //!
-//! - Counting in a summary (`summary_counts`) or an index (`index_counts`): if no copies are possible, the query only
-//!   counts, and no row of the minute is hidden.
-//! - Reading section by section, only the columns that the query uses: for all other rows without copies.
-//! - Merging whole rows: where copies may exist, because they are recognised by content. If the query ignores lines,
-//!   stubs replace them, and ingesters send stubs too.
+//! - Pieces that are counted come from a summary or an index.
+//! - Other pieces without copies are read section by section, with only the columns that the query uses.
+//! - Merges read whole rows, because copies are recognised by content. If the query ignores lines, stubs replace them,
+//!   and ingesters send stubs too.
 
-mod index_counts;
 mod shards;
-mod summary_counts;
 mod whole;
 
 use std::{num::NonZeroU64, sync::Arc};
 
 use parking_lot::Mutex;
 use skald_logql::{FieldPlan, FieldQuery, RangeNeed};
+use skald_model::TimeSet;
+use skald_planner::{Action, Need};
 use skald_segment::{Columns, LineSelection, MetadataSelection};
 
 use super::{
@@ -23,10 +22,12 @@ use super::{
     delivery::{Consumer, Delivery, Outlet},
     feed::{Fetching, PageChain},
     ingester_query::AllRows,
-    prune::{self, SectionPages, SectionSlice},
+    plan::{Plan, SectionSlice},
+    prune::{self, SectionPages},
+    summaries::ValidSummary,
 };
 use crate::{
-    cost::{RowPath, Timer},
+    cost::{RowPath, add},
     cpu::Compute,
     error::Failure,
 };
@@ -81,20 +82,22 @@ impl Snapshot<AllRows> {
         if request.need.takes_counts {
             let request = request.clone();
             consumer = self
-                .count_in_summaries(consumer, move |summary, outlet| {
-                    summary_counts::count(summary, &request.need, outlet)
-                })
+                .count_in_summaries(consumer, move |summary, outlet| count_in_summary(summary, &request.need, outlet))
                 .await?;
         }
         // A task that is too large is refused before any row is read, so that dividing it wastes little.
         if request.divisible {
             self.check_index_size()?;
         }
-        self = self.unabridged().await?;
-        let mut unread = self.begin_read().await?;
+        let planned = request.clone();
+        let begun = self.unabridged().await?.begin_read(move |context, layout, time_slice| {
+            Plan::new(context, layout, Need::of_range(&planned.need, planned.fields.is_some()), time_slice)
+        });
+        let mut unread;
+        (self, unread) = begun.await?;
         let is_divided = unread.portions.len() > 1;
         if is_divided {
-            Box::pin(self.check_portions(request, unread.portions.as_slice())).await?;
+            Box::pin(self.check_portions(request, unread.portions.as_slice(), unread.planner.clone())).await?;
         }
 
         let context = &self.context.clone();
@@ -104,41 +107,46 @@ impl Snapshot<AllRows> {
             if !is_divided {
                 shards::check_size(context, request, &plan).await?;
             }
-            plan.layout.record_sections(&context.attempt.cost);
-            let uncounted = count_in_indexes(request, plan.layout.unique_slices(), &mut delivery).await?;
-            read_unique(context, request, &uncounted, &mut delivery).await?;
+            plan.record(&context.attempt.cost);
+            count_in_indexes(plan.clone(), &mut delivery).await?;
+            read_unique(context, request, &plan.unique(), &mut delivery).await?;
             delivery.merge_copies(&plan, recent, self.query.content()).await?;
         }
         Ok(delivery.finish())
     }
 }
 
-/// Delivers counts from the indexes where possible. Returns the slices that must still be read.
-async fn count_in_indexes<C: Consumer>(
-    request: &Arc<ScanRequest>,
-    slices: Vec<SectionSlice>,
-    delivery: &mut Delivery<C>,
-) -> Result<Vec<SectionSlice>, Failure> {
-    let (countable, mut uncounted): (Vec<_>, Vec<_>) =
-        slices.into_iter().partition(|slice| index_counts::can_count(&slice.section.index, &request.need));
-    if countable.is_empty() {
-        return Ok(uncounted);
+/// Delivers the counts that a summary has for `need`, and returns their times.
+fn count_in_summary<C: Consumer>(
+    valid: &ValidSummary,
+    need: &RangeNeed,
+    outlet: &mut Outlet<'_, C>,
+) -> Result<TimeSet, Failure> {
+    let (pieces, times) = valid.plan(outlet.context, Need::Counts(need));
+    let mut rows = 0;
+    for piece in &pieces {
+        if let Action::Count(counter) = &piece.action {
+            rows += outlet.counts(valid.summary.streams(), counter)?;
+        }
     }
-    let request = request.clone();
+    outlet.context.attempt.cost.record_pieces(&pieces);
+    add(&outlet.context.attempt.cost.sections, u64::from(rows > 0));
+    Ok(times)
+}
+
+/// Delivers the pieces of `plan` that are counted.
+async fn count_in_indexes<C: Consumer>(plan: Arc<Plan>, delivery: &mut Delivery<C>) -> Result<(), Failure> {
+    if !plan.iter().any(|(_, piece)| matches!(piece.action, Action::Count(_))) {
+        return Ok(());
+    }
     let job = delivery.run(move |outlet| {
-        let context = outlet.context;
-        let _timer = Timer::start(&context.attempt.cost.times.evaluate);
-        for slice in countable {
-            outlet.time_slice.check()?;
-            let counted = index_counts::count(&slice, &request.need, &context.visible());
-            outlet.counts(&counted.rows, &counted.counts)?;
-            let rows = counted.counts.iter().map(|counts| counts.rows).sum();
-            slice.section.record_rows(&context.attempt.cost, RowPath::Counted, rows);
-            for (is_selected, times) in counted.rest {
-                uncounted.push(SectionSlice { section: slice.section.clone(), is_selected, times });
+        for (section, piece) in plan.iter() {
+            if let Action::Count(counter) = &piece.action {
+                let rows = outlet.counts(section.index.streams(), counter)?;
+                section.record_rows(&outlet.context.attempt.cost, RowPath::Counted, rows);
             }
         }
-        Ok(uncounted)
+        Ok(())
     });
     job.await
 }
@@ -150,7 +158,7 @@ async fn read_unique<C: Consumer>(
     slices: &[SectionSlice],
     delivery: &mut Delivery<C>,
 ) -> Result<(), Failure> {
-    let columns = columns_to_read(context, &request.need);
+    let columns = columns_to_read(&request.need);
     let wants_columns = request.fields.is_some();
     let mut chunks = jobs(slices).into_iter();
     let mut prefetched = prefetch(context, request, chunks.next(), &columns).await?;
@@ -182,11 +190,9 @@ fn jobs(slices: &[SectionSlice]) -> Vec<&[SectionSlice]> {
     jobs
 }
 
-/// Returns the columns that the query or a delete request looks at.
-fn columns_to_read(context: &ReadContext, need: &RangeNeed) -> Columns {
-    let (from, to) = context.scope.range;
-    let visible = context.visible();
-    let lines = if visible.needs_lines(from, to) || (need.needs_lines && !need.only_lengths) {
+/// Returns the columns that the query looks at.
+fn columns_to_read(need: &RangeNeed) -> Columns {
+    let lines = if need.needs_lines && !need.only_lengths {
         LineSelection::Whole
     } else if need.needs_lines {
         LineSelection::Lengths
@@ -194,13 +200,12 @@ fn columns_to_read(context: &ReadContext, need: &RangeNeed) -> Columns {
         LineSelection::None
     };
     let metadata = match &need.labels {
-        _ if visible.needs_metadata(from, to) => MetadataSelection::All,
         _ if !need.needs_metadata => MetadataSelection::None,
         Some(labels) => MetadataSelection::Keys(labels.iter().map(|label| label.to_string()).collect()),
         None => MetadataSelection::All,
     };
-    // Rows within a section are already ordered, so only delete requests need arrival numbers.
-    Columns { lines, metadata, arrivals: visible.needs_arrivals() }
+    // Rows within a section are already ordered, so the query needs no arrival numbers.
+    Columns { lines, metadata, arrivals: false }
 }
 
 /// Starts fetching the pages of `slices`. Returns `None` if there are no more slices.
@@ -225,13 +230,11 @@ async fn narrow_to_fields(
     request: Arc<ScanRequest>,
     mut sections: Vec<SectionPages>,
 ) -> Result<Vec<SectionPages>, Failure> {
-    let job = context.compute(move |context, time_slice| {
+    let job = context.compute(move |_, time_slice| {
         let mut readers = request.field_readers()?;
-        for page in sections.iter_mut().flat_map(|section| &mut section.pages) {
+        for page in sections.iter_mut().filter(|section| !section.asks_rows).flat_map(|section| &mut section.pages) {
             time_slice.check()?;
-            if context.shows_all(page) {
-                page.narrow_to_fields(&mut readers);
-            }
+            page.narrow_to_fields(&mut readers);
         }
         *request.idle_readers.lock() = Some(readers);
         Ok(sections)

@@ -68,7 +68,7 @@ impl Scope {
 
     /// Returns the same scope with only the times `unread`, for a whole view. CPU-bound.
     pub(super) fn rest(&self, unread: &TimeSet) -> Self {
-        let summarised = TimeSet::union([self.range]).without(unread);
+        let summarised = TimeSet::from(self.range).without(unread);
         Self { shard: self.shard.clone(), summarised, ..Self::new(self.expr.clone(), self.range) }
     }
 

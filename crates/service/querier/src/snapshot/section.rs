@@ -4,9 +4,10 @@ use std::{collections::HashMap, ops::Range, sync::Arc};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
-use skald_logql::{MatchOp, Matcher};
-use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, StreamRange};
-use skald_segment::{LabelTable, LabelTest, SectionEntry, SectionIndex, StreamMeta};
+use skald_logql::{MatchOp, Matcher, demoted};
+use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, StreamRange, Stretch, TimeSet};
+use skald_planner::{Slice, StreamTable};
+use skald_segment::{Histogram, LabelTable, LabelTest, SectionEntry, SectionIndex, StreamMeta};
 use skald_server::TimeSlice;
 use skald_wire::pb;
 
@@ -50,6 +51,27 @@ impl Section {
     }
 }
 
+impl StreamTable for Section {
+    fn streams(&self) -> &[StreamMeta] {
+        self.index.streams()
+    }
+
+    fn labels(&self) -> Option<&LabelTable> {
+        Some(self.index.labels())
+    }
+
+    fn metadata_keys(&self) -> &[Arc<str>] {
+        self.index.metadata_keys()
+    }
+
+    fn histogram(&self) -> Option<Arc<Histogram>> {
+        self.index.histogram().unwrap_or_else(|fault| {
+            tracing::warn!(object = %self.object, %fault, "damaged histogram");
+            None
+        })
+    }
+}
+
 /// A section with the streams that a query selects.
 pub(crate) struct Selected {
     pub(crate) section: Arc<Section>,
@@ -58,12 +80,30 @@ pub(crate) struct Selected {
 }
 
 impl Selected {
+    /// Returns the rows of the selected streams at `times`.
+    pub(crate) fn at(&self, times: &TimeSet) -> Slice {
+        Slice { streams: self.is_selected.clone(), times: times.clone() }
+    }
+
     /// Returns the selected streams.
     pub(crate) fn streams(&self) -> impl Iterator<Item = &StreamMeta> {
         debug_assert_eq!(self.is_selected.len(), self.section.index.streams().len(), "one flag per stream");
         let streams = self.section.index.streams().iter().zip(&self.is_selected);
         streams.filter(|(_, is_selected)| **is_selected).map(|(stream, _)| stream)
     }
+}
+
+/// Returns the number of rows in those of `streams` that have demoted labels and overlap `range`.
+pub(super) fn demoted_rows<'a>(
+    labels: &LabelTable,
+    streams: impl Iterator<Item = &'a StreamMeta>,
+    range: Stretch,
+) -> u64 {
+    if labels.demoted().is_empty() {
+        return 0;
+    }
+    let in_range = streams.filter(|stream| stream.tmin < range.1 && stream.tmax >= range.0);
+    in_range.filter(|stream| demoted::is_in(&stream.labels)).map(|stream| stream.rows).sum()
 }
 
 /// Returns the sections that have streams in `range` matching all matchers. Demoted labels are tested later, when

@@ -1,21 +1,18 @@
 //! The summaries of a view's large windows. `docs/decisions/summaries.md` has the reasons.
 //!
 //! A summary is used only if the view has all its sections in the range, and only for the times at which nothing else has
-//! rows. Whatever it does not answer is read from the sections, so no result depends on it. `cells` counts in one.
+//! rows. Whatever it does not answer is read from the sections, so no result depends on it.
 
-mod cells;
-
-use std::{collections::BTreeSet, ops::Range, sync::Arc};
+use std::{cell::OnceCell, collections::BTreeSet, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use futures::future::join_all;
 use skald_blob::BlobError;
-use skald_logql::demoted;
-use skald_model::{Stretch, TimeSet, Timestamp};
-use skald_segment::{SectionSpan, SegmentError, StreamMeta, Summary};
-use skald_wire::pb;
 
-pub(super) use cells::CellQuery;
+use skald_model::{Stretch, TimeSet, hull, stretch_ns};
+use skald_planner::{Need, Piece, Slice, StreamTable, plan_counts};
+use skald_segment::{Histogram, LabelTable, Resolution, SectionSpan, SegmentError, StreamMeta, Summary};
+use skald_wire::pb;
 
 use super::{
     context::ReadContext,
@@ -85,7 +82,7 @@ impl LargeWindows {
     pub(super) fn omitted_bytes(&self, times: &TimeSet) -> u64 {
         let mut bytes = 0;
         for window in self.windows.iter().filter(|_| self.is_abridged) {
-            let needed = spans(window).filter(|span| times.overlaps(span.times.0, span.times.1.saturating_sub(1)));
+            let needed = spans(window).filter(|span| times.overlaps(span.times));
             bytes += (window.raw_bytes / window.sections.len().max(1) as u64).max(1) * needed.count() as u64;
         }
         bytes
@@ -160,7 +157,7 @@ impl Candidate {
         // A day overlaps the short windows of its late rows.
         let neighbours = extents.iter().enumerate().filter(|(number, _)| *number != self.number);
         foreign.extend(neighbours.map(|(_, times)| *times).filter(|times| times.0 < to && from < times.1));
-        let in_range = TimeSet::union([(from.max(scope.range.0), to.min(scope.range.1))]);
+        let in_range = TimeSet::from((from.max(scope.range.0), to.min(scope.range.1)));
         let times = in_range.without(others).without(&TimeSet::union(foreign));
         let is_selected =
             section::select_streams(summary.streams(), summary.labels(), &scope.expr.matchers, &scope.streams());
@@ -175,12 +172,59 @@ impl ValidSummary {
         streams.filter(|(_, is_selected)| **is_selected).map(|(stream, _)| stream)
     }
 
-    /// Returns the number of rows in the selected streams that have demoted labels.
-    pub(super) fn demoted_rows(&self) -> u64 {
-        if self.summary.labels().demoted().is_empty() {
-            return 0;
+    /// Returns the number of rows in the selected streams that have demoted labels and overlap `range`.
+    pub(super) fn demoted_rows(&self, range: Stretch) -> u64 {
+        section::demoted_rows(self.summary.labels(), self.streams(), range)
+    }
+
+    /// Returns the summary as a table with one of its histograms.
+    pub(super) fn table<'a>(&'a self, context: &'a ReadContext, resolution: Resolution) -> impl StreamTable {
+        SummaryTable { valid: self, context, resolution, histogram: OnceCell::new() }
+    }
+
+    /// Returns the pieces that answer `need` for as much time as possible, and their times. CPU-bound.
+    pub(super) fn plan(&self, context: &ReadContext, need: Need<'_>) -> (Vec<Piece>, TimeSet) {
+        let scope = Slice { streams: self.is_selected.clone(), times: self.times.without(self.summary.inexact()) };
+        let plan = |resolution| plan_counts(&self.table(context, resolution), &scope, &context.visible(), need);
+        let hours = plan(Resolution::StreamHours);
+        if hours.1 == scope.times {
+            return hours;
         }
-        self.streams().filter(|stream| demoted::is_in(&stream.labels)).map(|stream| stream.rows).sum()
+        let minutes = plan(Resolution::ServiceMinutes);
+        if minutes.1.without(&hours.1).is_empty() { hours } else { minutes }
+    }
+}
+
+struct SummaryTable<'a> {
+    valid: &'a ValidSummary,
+    context: &'a ReadContext,
+    resolution: Resolution,
+    histogram: OnceCell<Option<Arc<Histogram>>>,
+}
+
+impl StreamTable for SummaryTable<'_> {
+    fn streams(&self) -> &[StreamMeta] {
+        self.valid.summary.streams()
+    }
+
+    fn labels(&self) -> Option<&LabelTable> {
+        Some(self.valid.summary.labels())
+    }
+
+    fn metadata_keys(&self) -> &[Arc<str>] {
+        self.valid.summary.metadata_keys()
+    }
+
+    fn histogram(&self) -> Option<Arc<Histogram>> {
+        let decoded = self.histogram.get_or_init(|| {
+            let decoded = self.valid.summary.histogram(self.resolution);
+            decoded.inspect_err(|error| discard(self.context, &self.valid.object, error)).ok()?.map(Arc::new)
+        });
+        decoded.clone()
+    }
+
+    fn interval_ns(&self) -> i64 {
+        self.resolution.interval_ns()
     }
 }
 
@@ -205,12 +249,9 @@ pub(super) fn span_of((reference, entry): &Listed) -> SectionSpan {
 }
 
 fn spans(window: &pb::LargeWindow) -> impl Iterator<Item = SectionSpan> {
-    window
-        .sections
-        .iter()
-        .map(|span| SectionSpan { id: span.id, times: (Timestamp(span.from_ns), Timestamp(span.to_ns)) })
+    window.sections.iter().map(|span| SectionSpan { id: span.id, times: stretch_ns(span.from_ns, span.to_ns) })
 }
 
 fn extent(spans: impl Iterator<Item = SectionSpan>) -> Stretch {
-    spans.fold((Timestamp::MAX, Timestamp::MIN), |(from, to), span| (from.min(span.times.0), to.max(span.times.1)))
+    hull(spans.map(|span| span.times))
 }

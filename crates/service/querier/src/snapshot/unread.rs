@@ -1,15 +1,20 @@
 //! The rows of a snapshot that no summary has answered, portion by portion.
 
-use std::mem::take;
+use std::{mem::take, sync::Arc};
 
 use skald_model::TimeSet;
+use skald_server::TimeSlice;
 use skald_wire::task::{INDEXED_BYTES_MAX, LISTED_BYTES_MAX, TooLarge};
 
 use super::{
     Snapshot,
+    context::ReadContext,
     delivery::{Consumer, Delivery, Outlet},
+    duplicates::MemoryRows,
+    feed::Content,
     ingester_query::{AllRows, IngesterQuery},
-    layout::MergePlan,
+    layout::Layout,
+    plan::Plan,
     portions::{self, Portion},
     recent::{self, RECEIVED_BYTES_MAX, RecentRows},
     section,
@@ -17,11 +22,17 @@ use super::{
 };
 use crate::{cost::add, cpu::Compute, error::Failure};
 
+/// Makes the plan of a portion, on a query worker.
+pub(super) type Planner = Arc<dyn Fn(&ReadContext, Layout, &TimeSlice) -> Result<Plan, Failure> + Send + Sync>;
+
 /// What is left of a read of all rows.
 pub(super) struct Unread {
     pub(super) portions: std::vec::IntoIter<Portion>,
     /// The ingesters' rows, which belong to the first portion.
     recent: Vec<RecentRows>,
+    pub(super) planner: Planner,
+    /// The plan of the first portion, if it is made already.
+    first: Option<Plan>,
 }
 
 impl<Q: IngesterQuery> Snapshot<Q> {
@@ -43,12 +54,13 @@ impl<Q: IngesterQuery> Snapshot<Q> {
         if bytes > bytes_max { Err(Failure::TooLarge(TooLarge::Bytes(bytes))) } else { Ok(()) }
     }
 
-    /// Returns a snapshot whose view has all sections at the unread times. If that takes a new one, each time is still
-    /// answered by a single snapshot, and so each row once.
+    /// Returns a snapshot whose view has all sections at the unread times.
     pub(super) async fn unabridged(mut self) -> Result<Self, Failure> {
-        if take(&mut self.windows).omitted_bytes(&self.unread) == 0 {
-            return Ok(self);
-        }
+        if take(&mut self.windows).omitted_bytes(&self.unread) == 0 { Ok(self) } else { self.reopen().await }
+    }
+
+    /// Opens a new snapshot of the unread times. Each time is still answered by a single snapshot, and so each row once.
+    async fn reopen(self) -> Result<Self, Failure> {
         let Self { context, query, memory, unread, .. } = self;
         drop(memory);
         let scope = context.compute(move |context, _| Ok(context.scope.rest(&unread))).await?;
@@ -102,29 +114,53 @@ impl Snapshot<AllRows> {
             });
             let counted = job.await?;
             self.unread = self.unread.without(&counted);
-            self.unloaded.retain(|(_, entry)| self.unread.overlaps(entry.tmin, entry.tmax));
+            self.unloaded.retain(|(_, entry)| self.unread.overlaps(entry.times()));
         }
         Ok(delivery.finish())
     }
 
-    /// Begins to read the ingesters' rows and the sections.
-    pub(super) async fn begin_read(&mut self) -> Result<Unread, Failure> {
-        let room = if self.query.drops_copies() { RECEIVED_BYTES_MAX } else { 0 };
-        let recent = recent::receive(&self.context.attempt, take(&mut self.memory), room).await?;
-        self.memory_rows = recent::all_rows(&recent);
-        self.reads_all = !self.context.scope.page_filter.is_search();
-        let all = Portion { times: self.unread.clone(), sections: take(&mut self.unloaded) };
-        Ok(Unread { portions: self.divide(all).await?.into_iter(), recent })
+    /// Begins to read the ingesters' rows and the sections. Returns the snapshot to go on with.
+    pub(super) async fn begin_read(
+        mut self,
+        planner: impl Fn(&ReadContext, Layout, &TimeSlice) -> Result<Plan, Failure> + Send + Sync + 'static,
+    ) -> Result<(Self, Unread), Failure> {
+        let planner: Planner = Arc::new(planner);
+        loop {
+            let room = if self.query.drops_copies() { RECEIVED_BYTES_MAX } else { 0 };
+            let recent = recent::receive(&self.context.attempt, take(&mut self.memory), room).await?;
+            self.memory_rows = recent::known(&self.context.attempt, &recent);
+            self.reads_all = !self.context.scope.page_filter.is_search();
+            let all = Portion { times: self.unread.clone(), sections: take(&mut self.unloaded) };
+            let mut portions = self.divide(all).await?;
+            let mut first = None;
+            // Stubs differ between variants. Only the indexes show whether there are any, so this portion cannot wait.
+            if !recent.is_empty() && self.query.content() != Content::Whole {
+                let portion = if portions.len() == 1 { portions.remove(0) } else { portions[0].clone() };
+                let plan = self.plan(portion, planner.clone()).await?;
+                if !plan.layout.overlaps.times().intersection(&plan.layout.merged_with_memory()).is_empty() {
+                    drop(recent);
+                    self.query.require_lines();
+                    self = self.reopen().await?;
+                    continue;
+                }
+                first = Some(plan);
+            }
+            return Ok((self, Unread { portions: portions.into_iter(), recent, planner, first }));
+        }
     }
 
-    /// Plans the merges of the next portion. Also returns its rows in ingesters, which the first merge takes.
-    pub(super) async fn plan_next(
-        &mut self,
-        unread: &mut Unread,
-    ) -> Result<Option<(MergePlan, Vec<RecentRows>)>, Failure> {
-        let Some(portion) = unread.portions.next() else { return Ok(None) };
-        let plan = self.load(portion, MergePlan::new).await?;
-        self.memory_rows = None;
+    /// Plans the next portion. Also returns its rows in ingesters, which the first merge takes.
+    pub(super) async fn plan_next(&mut self, unread: &mut Unread) -> Result<Option<(Plan, Vec<RecentRows>)>, Failure> {
+        let plan = match (unread.first.take(), unread.portions.next()) {
+            (Some(plan), _) => plan,
+            (None, Some(portion)) => self.plan(portion, unread.planner.clone()).await?,
+            (None, None) => return Ok(None),
+        };
+        self.memory_rows = MemoryRows::Plain;
         Ok(Some((plan, take(&mut unread.recent))))
+    }
+
+    pub(super) async fn plan(&mut self, portion: Portion, planner: Planner) -> Result<Plan, Failure> {
+        self.load(portion, move |context, layout, time_slice| planner(context, layout, time_slice)).await
     }
 }

@@ -28,7 +28,7 @@ enum State {
     Up {
         /// The link counts towards the quorum from this time on.
         from_ns: i64,
-        /// The ingester has sent all that it stored before this time. Older versions do not say.
+        /// The ingester has sent all that it stored before this time. `None` until its first report.
         through_ns: Option<i64>,
     },
     /// The ingester has left the read set. It counts as failed for the time before.

@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr};
 
 use skald_model::Rows;
 
-use super::span::{Span, arrival_at};
+use super::span::{RowSpan, arrival_at};
 
 /// Longest time from a row's arrival number to its acknowledgement: the distributor's queues and timeouts, and the
 /// difference between clocks.
@@ -68,9 +68,9 @@ impl Lookback {
     }
 
     /// Covers the rows that were acknowledged between `since_ns` and `now_ns`.
-    pub(super) fn since(&self, since_ns: i64, now_ns: i64) -> Span {
+    pub(super) fn since(&self, since_ns: i64, now_ns: i64) -> RowSpan {
         let from_ns = since_ns - IN_FLIGHT_NS;
-        Span::onwards(arrival_at(from_ns).max(self.begin), from_ns - LATE_NS - self.lateness_ns, now_ns)
+        RowSpan::onwards(arrival_at(from_ns).max(self.begin), from_ns - LATE_NS - self.lateness_ns, now_ns)
     }
 }
 

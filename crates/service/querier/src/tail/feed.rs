@@ -15,14 +15,14 @@ use super::{
     coverage::Coverage,
     cursor::IN_FLIGHT_NS,
     link::{self, Event},
-    span::Span,
+    span::RowSpan,
 };
 use crate::{cluster::Cluster, executor::Executor};
 
 /// News from the ingesters.
 pub(super) enum Update {
     /// New rows, and the bounds of rows that an ingester has dropped before it sent these.
-    Rows { rows: Box<Rows>, dropped: Option<Span> },
+    Rows { rows: Box<Rows>, dropped: Option<RowSpan> },
     /// Rows that were acknowledged since this time may have been missed.
     Interrupted { since_ns: i64 },
 }

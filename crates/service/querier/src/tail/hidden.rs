@@ -1,8 +1,9 @@
-//! The timestamps at which live rows may be expired or deleted.
+//! The live rows that may be expired or deleted.
 //!
 //! Ingesters know neither retention nor delete requests. A tail therefore reads such rows from storage, as queries do.
 
-use skald_model::{TenantId, Timestamp};
+use skald_model::{Rows, TenantId, Timestamp};
+use skald_retention::Visible;
 
 use crate::{error::Failure, executor::Executor};
 
@@ -21,18 +22,20 @@ impl Hidden {
         Self { floor: 0, deleted_before: Timestamp::MIN }
     }
 
-    /// Returns the timestamp from which all rows of `tenant` are visible.
-    pub(super) fn before(
+    /// Returns whether none of the `rows` of `tenant` is hidden.
+    pub(super) fn shows(
         &mut self,
         executor: &Executor,
         tenant: &TenantId,
+        rows: &Rows,
         now: Timestamp,
-    ) -> Result<Timestamp, Failure> {
+    ) -> Result<bool, Failure> {
         let floor = executor.cluster.floor(tenant);
         if floor > self.floor {
             *self = Self { floor, deleted_before: now.saturating_add(SKEW_NS) };
         }
         let retention = executor.retention(tenant, &executor.cluster.limits.for_tenant(tenant))?;
-        Ok(retention.shortest().since(now).max(self.deleted_before))
+        // A tail has no view, and so knows only that a request may exist, not which streams it covers.
+        Ok(Visible::new(retention, now, Vec::new()).cut_off(self.deleted_before).shows_rows(rows))
     }
 }

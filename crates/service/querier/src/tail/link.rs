@@ -9,7 +9,7 @@ use skald_wire::{RpcError, api::IngesterApi, pb};
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::span::Span;
+use super::span::RowSpan;
 
 /// Timeout for opening the stream. A tail's start waits this long for a hanging ingester that its quorum needs.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -31,7 +31,7 @@ pub(super) enum Event {
 pub(super) struct Part {
     pub(super) rows: Rows,
     /// Rows that the ingester has dropped from its queue, or for which the querier has no memory.
-    pub(super) dropped: Option<Span>,
+    pub(super) dropped: Option<RowSpan>,
     /// Rows stored before this time are in this part or an earlier one, or reported as dropped.
     pub(super) through_ns: Option<i64>,
     _memory: Share,
@@ -77,24 +77,17 @@ async fn forward(
 }
 
 fn decode(part: pb::TailPart, memory: &Memory, opened_ns: i64) -> Result<Part, RpcError> {
-    if part.dropped > 0 && part.dropped_span.is_none() {
-        // Older versions do not say where to find the rows, so the loss counts as a broken connection.
-        return Err(RpcError::Exhausted(format!("the ingester has dropped {} rows", part.dropped)));
-    }
     let mut rows = match part.rows.is_empty() {
         true => Rows::default(),
         false => Rows::decode(&part.rows).map_err(|error| RpcError::Internal(error.to_string()))?,
     };
-    let mut dropped = part.dropped_span.map(|pb::RowSpan { first_arrival, last_arrival, oldest_ns, newest_ns }| Span {
-        first_arrival,
-        last_arrival,
-        oldest_ns,
-        newest_ns,
+    let mut dropped = part.dropped_span.map(|pb::RowSpan { first_arrival, last_arrival, oldest_ns, newest_ns }| {
+        RowSpan { first_arrival, last_arrival, oldest_ns, newest_ns }
     });
     let through_ns = (part.progress_ns > 0).then(|| opened_ns.saturating_add_unsigned(part.progress_ns));
     let share = memory.share(skald_memory::Part::Tails);
     if part.rows.len() > SMALL_PART_BYTES && !share.hold_if_free(rows.heap_bytes() as u64) {
-        dropped = dropped.into_iter().chain(Span::of_rows(&rows)).reduce(Span::union);
+        dropped = dropped.into_iter().chain(RowSpan::of_rows(&rows)).reduce(RowSpan::union);
         rows = Rows::default();
     }
     Ok(Part { rows, dropped, through_ns, _memory: share })

@@ -12,7 +12,7 @@ use super::{
     deadline::in_time,
     plan::{Piece, Planner},
     seen::Seen,
-    span::Span,
+    span::RowSpan,
 };
 use crate::{
     cpu::Compute,
@@ -29,7 +29,7 @@ const ROW_OVERHEAD_BYTES: usize = 64;
 pub(super) struct Search {
     pub(super) expr: Arc<LogExpr>,
     pub(super) seen: Arc<Mutex<Seen>>,
-    pub(super) span: Span,
+    pub(super) span: RowSpan,
     pub(super) bytes_max: usize,
 }
 

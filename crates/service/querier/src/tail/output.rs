@@ -19,7 +19,7 @@ use super::{
     plan::Piece,
     request::{Resumption, TailParams},
     seen::Seen,
-    span::Span,
+    span::RowSpan,
 };
 use crate::{cpu::Compute, error::Failure};
 
@@ -42,7 +42,7 @@ const SHORTAGE_FACTOR: usize = 8;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Outstanding {
     /// Covers all of them, including pushes that may be in flight.
-    pub(super) span: Span,
+    pub(super) span: RowSpan,
     /// Rows with lower arrival numbers have been handled, unless their push is in flight.
     pub(super) handled_below: u64,
 }
@@ -157,7 +157,7 @@ impl<'a> Output<'a> {
     }
 
     /// Searches storage for the rows in `span` that have not been handled.
-    pub(super) async fn search(&self, span: Span) -> Result<Found, Failure> {
+    pub(super) async fn search(&self, span: RowSpan) -> Result<Found, Failure> {
         let bytes_max =
             if self.memory.hold_optional(BATCH_BYTES) { BATCH_BYTES } else { BATCH_BYTES / SHORTAGE_FACTOR };
         self.require(ROW_COPIES * bytes_max).await?;

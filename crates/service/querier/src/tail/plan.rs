@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, btree_map::Entry};
 
 use skald_model::Labels;
 
-use super::span::Span;
+use super::span::RowSpan;
 
 /// Maximum number of slots. Beyond it, each slot takes twice as many arrival numbers.
 const SLOTS_MAX: usize = 1024;
@@ -12,7 +12,7 @@ const SLOTS_MAX: usize = 1024;
 /// Rows with adjacent arrival numbers.
 #[derive(Debug)]
 pub(super) struct Piece {
-    pub(super) span: Span,
+    pub(super) span: RowSpan,
     pub(super) rows: u64,
     bytes: usize,
     /// Timestamps and streams of some of the rows: one for each slot.
@@ -20,7 +20,7 @@ pub(super) struct Piece {
 }
 
 impl Piece {
-    fn add(&mut self, span: Span, rows: u64, bytes: usize) {
+    fn add(&mut self, span: RowSpan, rows: u64, bytes: usize) {
         self.span = self.span.union(span);
         self.rows += rows;
         self.bytes += bytes;
@@ -37,7 +37,7 @@ pub(super) struct Planner {
 
 impl Planner {
     pub(super) fn add(&mut self, stream: &Labels, arrival: u64, timestamp_ns: i64, bytes: usize) {
-        let span = Span::of_row(arrival, timestamp_ns);
+        let span = RowSpan::of_row(arrival, timestamp_ns);
         self.slots.entry(arrival >> self.shift).and_modify(|slot| slot.add(span, 1, bytes)).or_insert_with(|| Piece {
             span,
             rows: 1,

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use futures::FutureExt;
 use skald_logql::LogEntries;
 use skald_model::{Direction, TenantId};
-use skald_wire::task::{LogTask, TimeRange};
+use skald_wire::task::{LogTask, requested_range};
 
 use super::{TailHub, deadline::in_time, request::TailParams, span::AHEAD_NS};
 use crate::{error::Failure, exec};
@@ -43,7 +43,7 @@ async fn read(hub: &TailHub, tenant: &TenantId, params: &TailParams) -> Result<L
     let end_ns = hub.clock.now_ns().saturating_add(AHEAD_NS).max(params.start_ns);
     let task = &LogTask {
         query: params.query.clone(),
-        range: TimeRange::from_ns(params.start_ns, end_ns),
+        range: requested_range(params.start_ns, end_ns),
         limit: params.limit,
         direction: Direction::Backward,
         bytes_max: None,

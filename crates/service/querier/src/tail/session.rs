@@ -19,7 +19,7 @@ use super::{
     output::{Output, Outstanding},
     replay,
     request::{Resumption, TailParams},
-    span::{Span, arrival_at},
+    span::{RowSpan, arrival_at},
 };
 use crate::error::Failure;
 use catch_up::Gap;
@@ -53,7 +53,7 @@ pub(super) struct Session<'a> {
 /// Live rows that wait to be sorted with later ones.
 struct Buffered {
     due: Instant,
-    span: Span,
+    span: RowSpan,
     rows: Rows,
 }
 
@@ -105,7 +105,7 @@ impl<'a> Session<'a> {
 
     async fn begin(&mut self) -> Result<(), Failure> {
         if let Resumption::From(cursor) = self.params.resumption {
-            let span = Span::onwards(cursor.from_arrival, cursor.oldest_ns, self.hub.clock.now_ns());
+            let span = RowSpan::onwards(cursor.from_arrival, cursor.oldest_ns, self.hub.clock.now_ns());
             self.add_gap(span, self.feed.complete_ns());
             return Ok(());
         }
@@ -132,12 +132,12 @@ impl<'a> Session<'a> {
     }
 
     fn buffer(&mut self, rows: Rows, now_ns: i64) -> Result<(), Failure> {
-        let Some(span) = Span::of_rows(&rows) else { return Ok(()) };
+        let Some(span) = RowSpan::of_rows(&rows) else { return Ok(()) };
         self.lookback.observe(&rows);
         if self.gap.as_mut().is_some_and(|gap| gap.absorb(span)) {
             return Ok(());
         }
-        if span.oldest_ns < self.hidden.before(&self.hub.executor, &self.tenant, Timestamp(now_ns))?.0 {
+        if !self.hidden.shows(&self.hub.executor, &self.tenant, &rows, Timestamp(now_ns))? {
             self.add_gap(span, now_ns);
             return Ok(());
         }
@@ -180,7 +180,7 @@ impl<'a> Session<'a> {
     }
 
     /// Returns the rows that the client is still to get: the `missed` ones, buffered ones and those not yet heard of.
-    fn outstanding_with(&self, missed: Option<Span>) -> Outstanding {
+    fn outstanding_with(&self, missed: Option<RowSpan>) -> Outstanding {
         let complete_ns = self.feed.complete_ns();
         let mut span = self.lookback.since(complete_ns, self.hub.clock.now_ns());
         let mut handled_below = arrival_at(complete_ns);

@@ -7,14 +7,14 @@ pub(super) const AHEAD_NS: i64 = 900_000_000_000;
 
 /// Inclusive bounds of some rows. The arrival numbers say which rows are meant, and the timestamps where to find them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Span {
+pub(super) struct RowSpan {
     pub(super) first_arrival: u64,
     pub(super) last_arrival: u64,
     pub(super) oldest_ns: i64,
     pub(super) newest_ns: i64,
 }
 
-impl Span {
+impl RowSpan {
     pub(super) fn of_row(arrival: u64, timestamp_ns: i64) -> Self {
         Self { first_arrival: arrival, last_arrival: arrival, oldest_ns: timestamp_ns, newest_ns: timestamp_ns }
     }

@@ -44,7 +44,7 @@ pub(super) fn storage(world: &World) -> Storage {
         excluded: Default::default(),
         unlimited: false,
         takes_sections: true,
-        known: Default::default(),
+        expects_variants: false,
         unreadable: Vec::new(),
     }
 }

@@ -120,3 +120,21 @@ async fn any_range_is_counted_as_its_rows_are() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_delete_request_costs_only_the_rows_that_it_tests() {
+    let end = WINDOW + 240 * MINUTE;
+    let query = "sum by (app) (count_over_time({app=~\".+\"}[10m]))";
+    // The request, the rows that are read and counted, and the actions of the plan.
+    for (request, expect, actions) in [
+        ("{app=\"other\"} |= \"line\"", (0, 1_400), &["count"][..]),
+        ("{app=\"b\"}", (0, 933), &["count", "skip"]),
+        ("{app=\"b\"} |= \"line\"", (467, 933), &["count", "rows"]),
+    ] {
+        let world = World::new(&rows(|_| vec![Location::Folded])).await;
+        world.delete(request, WINDOW, end);
+        let (_, stats) = run_query(&world, query, (WINDOW + 10 * MINUTE, end, 10 * MINUTE)).await;
+        assert_eq!((stats.rows, stats.rows_counted), expect, "{request}");
+        assert_eq!(Vec::from_iter(stats.plan.iter().map(|pieces| &pieces.action)), actions, "{request}");
+    }
+}

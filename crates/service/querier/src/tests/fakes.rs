@@ -178,6 +178,10 @@ impl World {
         *self.ingesters[ingester].mode.lock() = Mode::Alive;
     }
 
+    pub(super) fn announce_nothing(&self, ingester: usize) {
+        *self.ingesters[ingester].mode.lock() = Mode::AnnouncesNothing;
+    }
+
     pub(super) fn hang(&self, ingester: usize) {
         *self.ingesters[ingester].mode.lock() = Mode::Hangs;
     }

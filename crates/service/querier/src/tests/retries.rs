@@ -3,12 +3,14 @@
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 
 use super::{
+    cancel::{attempt_with, storage},
     count, expected,
     fakes::{Location, Row, SECOND, WINDOW, World, row},
     imports::{PUSHED, pattern_count},
     lines, log_task,
     statistics::{ALL, counted, sizes},
 };
+use crate::{error::Failure, exec};
 
 const LINES: usize = 90;
 
@@ -102,4 +104,31 @@ async fn the_shards_of_a_large_query_keep_variants_together() {
         sum += metric.series[0].values[0];
     }
     assert_eq!(sum, LINES as f64);
+}
+
+/// An attempt is not repeated without an executor, so it shows whether the first plan was right.
+#[tokio::test]
+async fn one_attempt_is_enough_unless_an_ingester_announces_nothing() {
+    let end_ns = ALL.end - 1;
+    // With the padding, the ingesters' answers are too large to be received before the plan is made.
+    for (stages, padding) in [("", 0), ("|= \"line\"", 150_000)] {
+        for (plain, altered) in [(Location::Memory(0), Location::Memory(1)), (Location::Memory(0), Location::Folded)] {
+            let [mut all, _] = stored(plain, altered, demote);
+            all.iter_mut().for_each(|(row, _)| row.line = [&row.line[..], &vec![b' '; padding]].concat());
+            let world = World::new(&all).await;
+            let query = format!(r#"sum(count_over_time({{app="a"}} {stages} [4h]))"#);
+            let task = pb::MetricTask { query, start_ns: end_ns, end_ns, ..Default::default() };
+            let attempt = async || {
+                let attempt = attempt_with(storage(&world), skald_model::Timestamp(end_ns), 2);
+                exec::metric(&attempt, &task.clone().into()).await.map(|outcome| outcome.series[0].values[0])
+            };
+            assert_eq!(attempt().await, Ok(LINES as f64), "{padding} {altered:?}");
+
+            (0..3).for_each(|ingester| world.announce_nothing(ingester));
+            let is_unforeseen = padding > 0 && altered != Location::Folded;
+            assert_eq!(attempt().await, if is_unforeseen { Err(Failure::Variants) } else { Ok(LINES as f64) });
+            let Outcome::Metric(outcome) = world.run(Task::Metric(task)).await else { panic!("no series") };
+            assert_eq!(outcome.series[0].values[0], LINES as f64);
+        }
+    }
 }

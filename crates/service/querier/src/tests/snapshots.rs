@@ -63,7 +63,7 @@ enum Method {
 async fn read(attempt: &Arc<Attempt>, method: Method) -> Result<Recorder, Failure> {
     let task = LogTask::from(log_task(matches!(method, Method::Ordered { backward: true }), 2 * ROWS));
     let expr = Arc::new(skald_logql::parse_log_selector_allow_empty(&task.query)?);
-    let scope = Scope::of_rows(attempt, expr, task.range.half_open()).unwrap();
+    let scope = Scope::of_rows(attempt, expr, task.range).unwrap();
     match method {
         Method::Ordered { .. } => {
             let horizon = Arc::new(Horizon::new(task.direction, task.limit as usize));
@@ -72,7 +72,7 @@ async fn read(attempt: &Arc<Attempt>, method: Method) -> Result<Recorder, Failur
         }
         Method::Scan => {
             let expr = skald_logql::parse(&format!("count_over_time({}[4h])", task.query))?;
-            let params = MetricParams { start: task.range.to, end: task.range.to, step_ns: 0, max_series: usize::MAX };
+            let params = MetricParams { start: task.range.1, end: task.range.1, step_ns: 0, max_series: usize::MAX };
             let mut need = MetricEvaluator::new(&expr, params)?.needs()[0].clone();
             // Counts do not tell which rows they stand for.
             need.takes_counts = false;

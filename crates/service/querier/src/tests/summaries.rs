@@ -8,7 +8,7 @@ use skald_model::{TimeSet, Timestamp};
 use skald_retention::Retention;
 use skald_wire::{
     pb::{self, query_task::Task, task_outcome::Outcome},
-    task::{Listing, MetricTask, StreamsTask, TimeRange},
+    task::{Listing, MetricTask, StreamsTask, requested_range},
 };
 
 use super::{
@@ -120,8 +120,7 @@ async fn answers(attempt: &Arc<Attempt>, number: u64) -> Vec<String> {
 
     let listings = [Listing::Streams, Listing::Counts, Listing::labels("pod".into()), Listing::labels("app".into())];
     let listing = listings[choices[6] % 4].clone();
-    let task =
-        StreamsTask { selector: selector.into(), range: TimeRange::from_ns(start, end), listing, divisible: false };
+    let task = StreamsTask { selector: selector.into(), range: requested_range(start, end), listing, divisible: false };
     let outcome = exec::streams(attempt, &task).await.unwrap();
     // The other sizes are estimates.
     let rows =

@@ -46,7 +46,7 @@ fn with_arrivals(task: &Task, arrival: impl Fn(usize) -> usize) -> Result<Outcom
         }
     }
     let rows = rows.finish();
-    let (start, end) = log.range.half_open();
+    let (start, end) = log.range;
     let params = LogParams { start, end, direction: log.direction, limit: log.limit as usize, interval_ns: 0 };
     let (entries, next_hash) = if let Some(pick) = pick {
         let mut picker = Picker::new(expr, pick, params, end, &Budget::unlimited()).unwrap();

@@ -5,28 +5,33 @@ use std::{collections::BTreeSet, sync::Arc};
 use skald_blob::{BlobError, BlobStore};
 use skald_catalog::Entry;
 use skald_model::Timestamp;
+use skald_runtime::blocking;
 use skald_segment::{
-    Columns, Histogram, LineSelection, MetadataSelection, SectionSpan, Summary, SummaryBuilder, plan_read,
+    Columns, Histogram, LineSelection, MetadataSelection, SectionIndex, SectionSpan, Summary, SummaryBuilder, plan_read,
 };
 
-use super::{
-    copies,
-    read::{self, Indexed, compute},
+use super::copies;
+use crate::{
+    error::CompactError,
+    rewrite::{Indexed, Input, PAGES_AT_ONCE, Reader, add_rows, fetch_pages},
 };
-use crate::error::CompactError;
 
 /// Memory of a summary in the making, enough for about 100 000 streams. Further sections stay out of it.
 const BUILDER_BYTES_MAX: usize = 64 << 20;
 
 /// Makes `object` the summary of `sections`. Returns whether it had to be written.
-pub(crate) async fn update(store: &dyn BlobStore, object: &str, sections: &[&Entry]) -> Result<bool, CompactError> {
-    let builder = resume(store, object, sections).await?;
+pub(crate) async fn update(
+    store: &Arc<dyn BlobStore>,
+    object: &str,
+    sections: &[&Entry],
+) -> Result<bool, CompactError> {
+    let builder = resume(&**store, object, sections).await?;
     extend(store, object, sections, builder).await
 }
 
 /// Adds the `sections` that `builder` lacks, if any, and writes it to `object`.
 pub(super) async fn extend(
-    store: &dyn BlobStore,
+    store: &Arc<dyn BlobStore>,
     object: &str,
     sections: &[&Entry],
     mut builder: SummaryBuilder,
@@ -34,13 +39,15 @@ pub(super) async fn extend(
     let named: BTreeSet<SectionSpan> = builder.sections().iter().copied().collect();
     let mut sections = sections.to_vec();
     sections.sort_by_cached_key(|entry| (!named.contains(&span(entry)), entry.section.tmin));
+    let reader = Reader::direct(store.clone());
     let mut added = named.len();
     while added < sections.len() && builder.heap_bytes() < BUILDER_BYTES_MAX {
-        let batch = read::first_indexes(store, &sections[added..]).await?;
-        builder.add_inexact(&copies::times(store, &batch, &sections[..added]).await?);
-        added += batch.len();
-        for section in batch {
-            builder = add(store, builder, section).await?;
+        let batch = copies::first_indexes(&reader, &sections[added..]).await?;
+        builder.add_inexact(&copies::times(&reader, &batch, &sections[..added]).await?);
+        added += batch.inputs.len();
+        let Indexed { inputs, indexes } = batch;
+        for (input, index) in inputs.iter().zip(indexes) {
+            builder = add(&reader, builder, input, index).await?;
         }
     }
     if added == named.len() {
@@ -70,21 +77,31 @@ async fn resume(store: &dyn BlobStore, object: &str, sections: &[&Entry]) -> Res
 }
 
 async fn add(
-    store: &dyn BlobStore,
+    reader: &Reader,
     mut builder: SummaryBuilder,
-    section: Arc<Indexed>,
+    input: &Input,
+    index: Arc<SectionIndex>,
 ) -> Result<SummaryBuilder, CompactError> {
-    let object = section.entry.object.clone();
+    let span = SectionSpan::of(&input.object, &input.section);
     let added = compute(move || {
-        if builder.add_section(span(&section.entry), &section.index) {
+        if builder.add_section(span, &index) {
             return (builder, Vec::new());
         }
         let metadata = MetadataSelection::Keys(vec![Histogram::LEVEL_KEY.to_owned()]);
         let columns = Columns { lines: LineSelection::Lengths, metadata, arrivals: false };
-        (builder, plan_read(&section.index, &|_| true, Timestamp::MIN, Timestamp::MAX, &columns).pages)
+        (builder, plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &columns).pages)
     });
-    let (builder, uncounted) = added.await?;
-    read::add_pages(store, &object, uncounted, builder, SummaryBuilder::add_rows).await
+    let (mut builder, uncounted) = added.await?;
+    for pages in uncounted.chunks(PAGES_AT_ONCE) {
+        let pages = fetch_pages(reader, input, pages.to_vec()).await?;
+        builder = add_rows(pages, builder, SummaryBuilder::add_rows).await?;
+    }
+    Ok(builder)
+}
+
+/// Runs `work` off the runtime.
+async fn compute<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, CompactError> {
+    blocking(work).await.map_err(CompactError::from_blocking)
 }
 
 fn span(entry: &Entry) -> SectionSpan {

@@ -4,6 +4,7 @@ use std::{collections::HashMap, sync::Arc};
 
 use skald_logql::demoted::{self, Listing};
 use skald_model::{Labels, Rows};
+use skald_planner::Size;
 use skald_segment::StreamMeta;
 use skald_server::TimeSlice;
 
@@ -12,7 +13,6 @@ use crate::{
     snapshot::{
         delivery::{Batch, Consumer},
         section::Section,
-        stream_size::Size,
     },
 };
 

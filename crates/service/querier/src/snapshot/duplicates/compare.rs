@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_copies::{Collision, Comparison, Depth};
+use skald_copies::Collision;
 use skald_segment::PageRead;
 use skald_server::TimeSlice;
 
-use super::CopySearch;
+use super::{CopySearch, section_ids};
 use crate::{cost::Timer, cpu::Compute, error::Failure, snapshot::context::ReadContext};
 
 /// Rows that one comparison reads. It keeps 16 bytes of each.
@@ -21,12 +21,8 @@ const BYTES_MAX: u64 = 16 << 20;
 /// Number of sections that are fetched concurrently.
 const SECTIONS_AT_ONCE: usize = 4;
 
-/// The comparison of the open collisions at one depth.
-struct Pass {
-    comparison: Comparison,
-    /// The pages to read, by source.
-    reads: Vec<(usize, Vec<PageRead>)>,
-}
+/// The pages to read for one step of the comparison, by source.
+type Reads = Vec<(usize, Vec<PageRead>)>;
 
 impl CopySearch {
     /// Narrows the open collisions by their timestamps, and then by their content where that is promising.
@@ -35,41 +31,34 @@ impl CopySearch {
     /// If pages cannot be fetched.
     pub(in crate::snapshot) async fn compare(mut self, context: &Arc<ReadContext>) -> Result<Self, Failure> {
         let _timer = Timer::start(&context.attempt.cost.times.filters);
-        for depth in [Depth::Timestamps, Depth::Content] {
-            if self.needs_pages() {
-                self = self.compare_at(depth, context).await?;
-            }
+        while self.needs_pages() {
+            let (reads, mut search) = context.compute(move |_, _| Ok((self.plan(), self))).await?;
+            let fetches: Vec<_> = reads.iter().map(|(source, pages)| search.fetch(context, *source, pages)).collect();
+            let fetched: Vec<Vec<Bytes>> = stream::iter(fetches).buffered(SECTIONS_AT_ONCE).try_collect().await?;
+            let job = context.compute(move |context, time_slice| {
+                search.advance(&reads, &fetched, context, time_slice)?;
+                Ok(search)
+            });
+            self = job.await?;
         }
         Ok(self)
     }
 
-    async fn compare_at(mut self, depth: Depth, context: &Arc<ReadContext>) -> Result<Self, Failure> {
-        let (pass, mut search) = context.compute(move |_, _| Ok((self.plan(depth), self))).await?;
-        let fetches: Vec<_> = pass.reads.iter().map(|(source, pages)| search.fetch(context, *source, pages)).collect();
-        let fetched: Vec<Vec<Bytes>> = stream::iter(fetches).buffered(SECTIONS_AT_ONCE).try_collect().await?;
-        let job = context.compute(move |context, time_slice| {
-            search.narrow(pass, &fetched, context, time_slice)?;
-            Ok(search)
-        });
-        job.await
-    }
-
-    /// Plans a pass within the bounds, and closes the collisions that do not fit.
-    fn plan(&mut self, depth: Depth) -> Pass {
+    /// Plans a step within the bounds, and gives up the collisions that do not fit.
+    fn plan(&mut self) -> Reads {
         loop {
-            let comparison = Comparison::new(&self.open, depth);
-            let mut reads = Vec::new();
-            for source in comparison.sources().filter(|&source| source < self.layout.sections.len()) {
-                reads.push((source, comparison.pages(source, &self.layout.sections[source].section.index)));
-            }
+            let sections = &self.layout.sections;
+            let sources = self.comparison.sources().filter(|&source| source < sections.len());
+            let reads: Reads = sources
+                .map(|source| (source, self.comparison.pages(source, &sections[source].section.index)))
+                .collect();
             let pages = reads.iter().flat_map(|(_, pages)| pages);
             let rows: u64 = pages.clone().map(|page| page.size().0.max(PAGE_ROWS_MIN)).sum();
             let bytes: u64 = pages.map(PageRead::bytes).sum();
             if rows <= ROWS_MAX && bytes <= BYTES_MAX {
-                return Pass { comparison, reads };
+                return reads;
             }
-            let kept = self.open.len() / 2;
-            self.closed.extend(self.open.drain(kept..));
+            self.comparison.halve();
         }
     }
 
@@ -78,9 +67,9 @@ impl CopySearch {
         context.attempt.fetch_pages(&self.layout.sections[source].section.object, &ranges).await
     }
 
-    fn narrow(
+    fn advance(
         &mut self,
-        Pass { mut comparison, reads }: Pass,
+        reads: &Reads,
         fetched: &[Vec<Bytes>],
         context: &ReadContext,
         time_slice: &TimeSlice,
@@ -91,27 +80,23 @@ impl CopySearch {
                 time_slice.check()?;
                 let Some(Ok(rows)) = rest.split_off(..page.ranges.len()).map(|bytes| page.decode(bytes)) else {
                     // The query may not need the damaged page. If it does, its merge reports the damage.
-                    self.closed.append(&mut self.open);
+                    self.comparison.stop();
                     return Ok(());
                 };
-                comparison.add(*source, &rows);
+                self.comparison.add(*source, &rows);
             }
         }
-        for rows in self.memory.as_deref().unwrap_or_default() {
-            comparison.add(self.layout.sections.len(), rows);
-        }
-        comparison.narrow(&mut self.open);
-        for collision in std::mem::take(&mut self.open) {
-            match self.section_ids(&collision) {
-                Some(_) if may_be_chance(&collision) => self.open.push(collision),
-                Some(ids) => {
-                    context.attempt.storage.fetcher.comparisons.insert(ids, collision.stream, collision.times.clone());
-                    self.closed.push(collision);
-                }
-                // The ingesters' rows change from task to task, so comparing their content would cost as much as a merge.
-                None => self.closed.push(collision),
+        let sections = &self.layout.sections;
+        self.memory.received().iter().for_each(|rows| self.comparison.add(sections.len(), rows));
+        self.comparison.advance(|collision| {
+            // The ingesters' rows change from task to task, so comparing their content would cost as much as a merge.
+            let Some(ids) = section_ids(sections, collision) else { return false };
+            let goes_on = may_be_chance(collision);
+            if !goes_on {
+                context.attempt.storage.fetcher.comparisons.insert(ids, collision.stream, collision.times.clone());
             }
-        }
+            goes_on
+        });
         Ok(())
     }
 }

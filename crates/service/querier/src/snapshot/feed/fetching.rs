@@ -137,10 +137,11 @@ async fn send(sender: &Sender, message: Message) -> Result<(), Failure> {
 
 /// Fetches the pages of a section and sends them in order.
 async fn send_pages(context: Arc<ReadContext>, pages: SectionPages, sender: Sender) -> Result<(), Failure> {
-    let SectionPages { section, pages, condition, .. } = pages;
+    let SectionPages { section, pages, condition, asks_rows, .. } = pages;
     let mut pages = VecDeque::from(pages);
     let batches = futures::stream::iter(std::iter::from_fn(|| next_fetch(&mut pages)));
-    let mut fetches = batches.map(|batch| fetch(&context, &section.object, batch, &condition)).buffered(FETCHES_AHEAD);
+    let mut fetches =
+        batches.map(|batch| fetch(&context, &section.object, batch, &condition, asks_rows)).buffered(FETCHES_AHEAD);
     while let Some(fetched) = fetches.next().await {
         send(&sender, Message::Pages(fetched?)).await?;
     }
@@ -152,14 +153,15 @@ async fn fetch(
     object: &str,
     pages: Vec<PageRead>,
     condition: &Arc<LineCondition>,
+    asks_rows: bool,
 ) -> Result<Vec<FetchedPage>, Failure> {
     let _timer = Timer::start(&context.attempt.cost.times.fetch);
     let ranges: Vec<_> = pages.iter().flat_map(|page| page.ranges.iter().cloned()).collect();
     let mut fetched = context.attempt.fetch_pages(object, &ranges).await?.into_iter();
-    Ok(pages.into_iter().map(|page| FetchedPage::take(page, &mut fetched, condition)).collect())
+    Ok(pages.into_iter().map(|page| FetchedPage::take(page, &mut fetched, condition, asks_rows)).collect())
 }
 
-async fn send_ingester_rows(RecentRows { received, rest }: RecentRows, sender: Sender) -> Result<(), Failure> {
+async fn send_ingester_rows(RecentRows { received, rest, .. }: RecentRows, sender: Sender) -> Result<(), Failure> {
     for rows in received {
         send(&sender, Message::Rows(rows)).await?;
     }

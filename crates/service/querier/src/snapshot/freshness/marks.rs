@@ -68,7 +68,7 @@ mod tests {
         let stamps = marks.stamps(&times, 1);
         for time in 0..25 {
             let sum = all.iter().filter(|mark| (mark.0..mark.1).contains(&time)).map(hash).fold(1, u64::wrapping_add);
-            let expected = times.overlaps(Timestamp(time), Timestamp(time)).then_some(sum);
+            let expected = times.has(Timestamp(time)).then_some(sum);
             let stamp = stamps.iter().find(|stamp| (stamp.from_ns..stamp.to_ns).contains(&time));
             assert_eq!(stamp.map(|stamp| stamp.fingerprint), expected, "{time}");
         }

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use skald_model::{LineCondition, Rows};
+use skald_model::{LineCondition, Rows, Stretch};
 use skald_segment::PageRead;
 
 use super::{
     OrderedRead,
     columns::{Candidates, ColumnFilter},
-    time_spans::Span,
 };
 use crate::{
     cost::{RowPath, Timer, add},
@@ -29,8 +28,9 @@ impl OrderedRead {
     pub(super) async fn decode(
         self: &Arc<Self>,
         section: Arc<Section>,
-        pages: Vec<(Span, PageRead)>,
+        pages: Vec<(Stretch, PageRead)>,
         condition: Arc<LineCondition>,
+        asks_rows: bool,
     ) -> Result<Decoded, Failure> {
         let attempt = &self.context.attempt;
         let ranges: Vec<_> = pages.iter().flat_map(|(_, page)| page.ranges.iter().cloned()).collect();
@@ -41,7 +41,7 @@ impl OrderedRead {
             let mut decoded = Decoded::default();
             for (span, page) in pages {
                 time_slice.check()?;
-                let page = FetchedPage::take(page, &mut fetched, &condition);
+                let page = FetchedPage::take(page, &mut fetched, &condition, asks_rows);
                 if !read.request.horizon.excludes(span) {
                     section.record_rows(&read.context.attempt.cost, RowPath::Unmerged, page.page.size().0);
                     read.decode_page(page, &mut decoded)?;
@@ -63,7 +63,7 @@ impl OrderedRead {
         add(&self.context.attempt.cost.pages_read, 1);
         self.context.attempt.meter_selection(&page.page, &selection)?;
         // If the columns tell exactly which rows match, their lines can wait: later pages may displace them.
-        let is_deferred = self.request.filter.is_some() && self.may_bound_early;
+        let is_deferred = self.request.filter.is_some() && self.may_bound_early(&page);
         let rows = selection.len();
         let rows_from_columns = &self.context.attempt.cost.rows_from_columns;
         if is_deferred && self.request.filter.as_ref().is_some_and(ColumnFilter::passes_all) {
@@ -91,8 +91,10 @@ impl OrderedRead {
         Ok(())
     }
 
-    fn decode_text(&self, FetchedPage { mut page, fetched, condition }: FetchedPage) -> Result<Rows, Failure> {
-        if self.may_bound_early && self.context.scope.takes_every_row() {
+    fn decode_text(&self, page: FetchedPage) -> Result<Rows, Failure> {
+        let may_bound_early = self.may_bound_early(&page);
+        let FetchedPage { mut page, fetched, condition, .. } = page;
+        if may_bound_early && self.context.scope.takes_every_row() {
             // Every row matches, so the timestamps alone may show that the lines need not be decompressed.
             let timestamps = page.timestamps(&fetched)?;
             self.request.horizon.observe(&timestamps);

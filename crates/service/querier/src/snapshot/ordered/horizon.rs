@@ -3,10 +3,7 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use parking_lot::Mutex;
-use skald_model::{Direction, TimeSet, Timestamp};
-
-use super::time_spans::Span;
-use crate::snapshot::duplicates::after;
+use skald_model::{Direction, Stretch, TimeSet, Timestamp};
 
 /// Time bound of a log query. Once the result is full, rows beyond its last row cannot enter it.
 pub(crate) struct Horizon {
@@ -28,8 +25,8 @@ impl Horizon {
     }
 
     /// Returns whether all of `span` is beyond the horizon.
-    pub(super) fn excludes(&self, span: Span) -> bool {
-        let last = self.last.load(Ordering::Relaxed);
+    pub(super) fn excludes(&self, span: Stretch) -> bool {
+        let last = Timestamp(self.last.load(Ordering::Relaxed));
         match self.direction {
             Direction::Forward => span.0 > last,
             Direction::Backward => span.1 <= last,
@@ -72,10 +69,10 @@ impl Horizon {
     /// Returns the times within the horizon.
     pub(super) fn times(&self) -> TimeSet {
         let last = Timestamp(self.last.load(Ordering::Relaxed));
-        TimeSet::union([match self.direction {
-            Direction::Forward => (Timestamp::MIN, after(last)),
+        TimeSet::from(match self.direction {
+            Direction::Forward => (Timestamp::MIN, last.next()),
             Direction::Backward => (last, Timestamp::MAX),
-        }])
+        })
     }
 }
 
@@ -101,7 +98,7 @@ mod tests {
                 Direction::Forward => (last.saturating_sub(1), last.saturating_add(1)),
                 Direction::Backward => (last.saturating_add(1), last.saturating_sub(1)),
             };
-            let sees = |instant: i64| horizon.times().overlaps(Timestamp(instant), Timestamp(instant));
+            let sees = |instant: i64| horizon.times().has(Timestamp(instant));
             assert!(sees(last) && sees(before) && (behind == last || !sees(behind)), "{pages:?}");
         }
     }

@@ -6,42 +6,41 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use skald_model::{LineCondition, TimeSet, Timestamp};
+use skald_model::{LineCondition, Stretch, TimeSet, common, hull};
 use skald_segment::{Columns, PageRead};
 use skald_wire::task::TooLarge;
 
 use super::{
     OrderedRead,
     reach::{Reach, rank},
-    time_spans::{self, Span},
+    time_spans,
 };
 use crate::{
     error::Failure,
     snapshot::{
-        duplicates::after,
         feed::next_fetch,
-        layout::Layout,
-        prune::{self, SectionPages, SectionSlice},
+        plan::{Plan, SectionSlice},
+        prune::{self, SectionPages},
         section::Section,
     },
 };
 
 /// A unit of reading, with the time span of its rows.
 pub(super) struct ReadStep {
-    pub(super) span: Span,
+    pub(super) span: Stretch,
     pub(super) input: StepInput,
 }
 
 pub(super) enum StepInput {
     /// Pages of one section that have no duplicates, each with its time span.
-    Pages { section: Arc<Section>, pages: Vec<(Span, PageRead)>, condition: Arc<LineCondition> },
+    Pages { section: Arc<Section>, pages: Vec<(Stretch, PageRead)>, condition: Arc<LineCondition>, asks_rows: bool },
     /// The rows at these times that may have duplicates.
     Merge(TimeSet),
 }
 
 /// The steps that read one span.
 pub(super) struct SpanPlan {
-    pub(super) layout: Layout,
+    pub(super) pieces: Plan,
     pub(super) steps: Vec<ReadStep>,
     /// Bytes of lines in the merged streams of sections that are not folded yet.
     unfolded_bytes: u64,
@@ -49,27 +48,27 @@ pub(super) struct SpanPlan {
 
 impl OrderedRead {
     /// Starts a plan with the steps for the times that need a merge. CPU-bound.
-    pub(super) fn plan_merges(&self, layout: Layout) -> SpanPlan {
+    pub(super) fn plan_merges(&self, pieces: Plan) -> SpanPlan {
+        let merged_times = pieces.layout.merged_times();
+        let merged = pieces.merged(&merged_times);
         let mut steps = Vec::new();
-        for times in layout.merge_batches(&layout.merged_times()) {
+        for times in pieces.layout.merge_batches(&merged_times) {
             debug_assert!(!times.is_empty(), "a merge covers some time");
-            let whole = time_spans::hull(times.stretches().iter().map(|(from, to)| (from.0, to.0)));
-            for span in self.slices(whole, &layout) {
-                let times = times.intersection(&TimeSet::union([(Timestamp(span.0), Timestamp(span.1))]));
-                steps.push(ReadStep { span, input: StepInput::Merge(times) });
+            for span in self.slices(times.hull(), &merged) {
+                steps.push(ReadStep { span, input: StepInput::Merge(times.intersection(&TimeSet::from(span))) });
             }
         }
-        let unfolded = layout.merged.iter().flatten().filter(|slice| slice.section.unfolded);
+        let unfolded = merged.iter().filter(|slice| slice.section.unfolded);
         let unfolded_bytes = unfolded.flat_map(SectionSlice::streams).map(|stream| stream.raw_bytes).sum();
-        SpanPlan { layout, steps, unfolded_bytes }
+        SpanPlan { pieces, steps, unfolded_bytes }
     }
 
     /// Adds the steps for all other rows of `span`, and sorts the plan in the query's direction.
     ///
     /// # Errors
     /// [`Failure::TooLarge`] if the plan exceeds the read limit.
-    pub(super) async fn plan_pages(&self, span: Span, plan: &mut SpanPlan) -> Result<(), Failure> {
-        let sections = prune::pages(&self.context, plan.layout.unique_slices(), &Columns::ALL).await?;
+    pub(super) async fn plan_pages(&self, span: Stretch, plan: &mut SpanPlan) -> Result<(), Failure> {
+        let sections = prune::pages(&self.context, plan.pieces.unique(), &Columns::ALL).await?;
         // Judged after pruning, so that a search for something rare stays one task.
         let page_bytes = sections.iter().flat_map(|section| &section.pages).map(|page| page.size().1);
         let bytes = plan.unfolded_bytes + page_bytes.sum::<u64>();
@@ -88,12 +87,12 @@ impl OrderedRead {
     ///
     /// Without filters, few pages fill the limit, and adjacent pages usually cover other times. So only those within
     /// reach share a fetch, and the others are fetched singly.
-    fn page_steps(&self, span: Span, sections: Vec<SectionPages>) -> Vec<ReadStep> {
+    fn page_steps(&self, span: Stretch, sections: Vec<SectionPages>) -> Vec<ReadStep> {
         let direction = self.request.horizon.direction;
         let all = sections.iter().flat_map(|section| &section.pages).map(|page| (page_span(page, span), page.size().0));
         let reach = self.context.scope.takes_every_row().then(|| Reach::new(all, self.request.limit, direction));
         let mut steps = Vec::new();
-        for SectionPages { section, pages, condition, .. } in sections {
+        for SectionPages { section, pages, condition, asks_rows, .. } in sections {
             let (mut near, far): (VecDeque<_>, VecDeque<_>) =
                 pages.into_iter().partition(|page| reach.is_none_or(|reach| reach.includes(page_span(page, span))));
             if reach.is_some() {
@@ -105,8 +104,13 @@ impl OrderedRead {
             for fetch in shared_fetches.chain(single_fetches) {
                 let pages: Vec<_> = fetch.into_iter().map(|page| (page_span(&page, span), page)).collect();
                 steps.push(ReadStep {
-                    span: time_spans::hull(pages.iter().map(|(span, _)| *span)),
-                    input: StepInput::Pages { section: section.clone(), pages, condition: condition.clone() },
+                    span: hull(pages.iter().map(|(span, _)| *span)),
+                    input: StepInput::Pages {
+                        section: section.clone(),
+                        pages,
+                        condition: condition.clone(),
+                        asks_rows,
+                    },
                 });
             }
         }
@@ -114,25 +118,22 @@ impl OrderedRead {
     }
 
     /// Splits a span into slices that are merged separately.
-    fn slices(&self, span: Span, layout: &Layout) -> Vec<Span> {
+    fn slices(&self, span: Stretch, merged: &[SectionSlice]) -> Vec<Stretch> {
         if !self.context.scope.takes_every_row() {
             return vec![span];
         }
-        let rows = layout.merged.iter().flatten().map(|slice| matching_rows(slice, span)).sum();
+        let rows = merged.iter().map(|slice| matching_rows(slice, span)).sum();
         time_spans::slices(span, rows, self.request.limit, self.request.horizon.direction)
     }
 }
 
 /// Counts the rows of a section's selected streams that overlap the span.
-fn matching_rows(slice: &SectionSlice, (from, to): Span) -> u64 {
-    if !slice.section.entry.overlaps(Timestamp(from), Timestamp(to)) {
-        return 0;
-    }
-    slice.streams().filter(|s| s.tmin.0 < to && s.tmax.0 >= from).map(|s| s.rows).sum()
+fn matching_rows(slice: &SectionSlice, (from, to): Stretch) -> u64 {
+    slice.streams().filter(|s| s.tmin < to && s.tmax >= from).map(|s| s.rows).sum()
 }
 
 /// Returns the times of a page within a span.
-fn page_span(page: &PageRead, (from, to): Span) -> Span {
+fn page_span(page: &PageRead, span: Stretch) -> Stretch {
     let (first, last) = page.span;
-    (first.0.max(from), after(last).0.min(to))
+    common((first, last.next()), span)
 }

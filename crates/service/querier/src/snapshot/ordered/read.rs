@@ -20,7 +20,7 @@ use crate::{
     snapshot::{
         delivery::{Consumer, Delivery, Outlet},
         feed::{Content, Fetching, RowFeed},
-        layout::Layout,
+        plan::Plan,
         prune,
     },
 };
@@ -46,11 +46,11 @@ impl OrderedRead {
         let has_merges = plan.steps.iter().any(|step| matches!(step.input, StepInput::Merge(_)));
         // Without filters the first merge usually fills the limit.
         let ahead = if has_merges && self.context.scope.takes_every_row() { 1 } else { STEPS_AHEAD };
-        let layout = Arc::new(plan.layout);
+        let pieces = Arc::new(plan.pieces);
         let started = stream::iter(plan.steps).map(|step| {
             let span = step.span;
             // A task of its own makes progress while this one waits for the consumer.
-            let task = AbortOnDropHandle::new(tokio::spawn(self.clone().prefetch(step, layout.clone())));
+            let task = AbortOnDropHandle::new(tokio::spawn(self.clone().prefetch(step, pieces.clone())));
             async move { (span, task.await) }
         });
         let mut steps = started.buffered(ahead);
@@ -75,18 +75,18 @@ impl OrderedRead {
         self.clone().deliver(Prefetched::Pages(Decoded { rows: Vec::new(), candidates: waiting }), delivery).await
     }
 
-    async fn prefetch(self: Arc<Self>, step: ReadStep, layout: Arc<Layout>) -> Result<Prefetched, Failure> {
+    async fn prefetch(self: Arc<Self>, step: ReadStep, pieces: Arc<Plan>) -> Result<Prefetched, Failure> {
         if self.request.horizon.excludes(step.span) {
             return Ok(Prefetched::Pages(Decoded::default()));
         }
         match step.input {
-            StepInput::Pages { section, pages, condition } => {
-                self.decode(section, pages, condition).await.map(Prefetched::Pages)
+            StepInput::Pages { section, pages, condition, asks_rows } => {
+                self.decode(section, pages, condition, asks_rows).await.map(Prefetched::Pages)
             }
             StepInput::Merge(times) => {
-                let pages = prune::pages(&self.context, layout.merged_slices(&times), &Columns::ALL).await?;
+                let pages = prune::pages(&self.context, pieces.merged(&times), &Columns::ALL).await?;
                 let mut fetching = Fetching::for_merge(&self.context, Content::Whole);
-                Ok(Prefetched::Merge(fetching.sections(pages), times, layout.overlaps.clone(), fetching))
+                Ok(Prefetched::Merge(fetching.sections(pages), times, pieces.layout.overlaps.clone(), fetching))
             }
         }
     }
@@ -126,10 +126,7 @@ impl OrderedRead {
 
 /// Returns the `rows` in `times`, if there are any.
 fn within(rows: &Rows, times: &TimeSet) -> Option<Rows> {
-    let indexes = (0..rows.len() as u32).filter(|&row| {
-        let timestamp = Timestamp(rows.timestamps[row as usize]);
-        times.overlaps(timestamp, timestamp)
-    });
+    let indexes = (0..rows.len() as u32).filter(|&row| times.has(Timestamp(rows.timestamps[row as usize])));
     let indexes: Vec<u32> = indexes.collect();
     match indexes.len() {
         0 => None,

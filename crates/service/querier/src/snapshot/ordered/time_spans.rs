@@ -3,23 +3,15 @@
 //! Duplicates share a timestamp, so spans that no section crosses can be merged one at a time in the query's direction.
 //! Reading stops when the limit is reached.
 
-use skald_model::Direction;
-
-/// `from..to` in nanoseconds.
-pub(crate) type Span = (i64, i64);
-
-/// Returns the smallest span that contains all `spans`.
-pub(crate) fn hull(spans: impl Iterator<Item = Span>) -> Span {
-    spans.fold((i64::MAX, i64::MIN), |(from, to), span| (from.min(span.0), to.max(span.1)))
-}
+use skald_model::{Direction, Stretch, common};
 
 /// Splits `range` without cutting any section's window. Returns the spans in the query's direction.
-pub(crate) fn split(range: Span, windows: impl IntoIterator<Item = Span>, direction: Direction) -> Vec<Span> {
+pub(crate) fn split(range: Stretch, windows: impl IntoIterator<Item = Stretch>, direction: Direction) -> Vec<Stretch> {
     let (from, to) = range;
-    let mut windows: Vec<Span> =
-        windows.into_iter().map(|(a, b)| (a.max(from), b.min(to))).filter(|(a, b)| a < b).collect();
+    let mut windows: Vec<Stretch> =
+        windows.into_iter().map(|window| common(window, range)).filter(|(a, b)| a < b).collect();
     windows.sort_unstable();
-    let mut spans: Vec<Span> = Vec::new();
+    let mut spans: Vec<Stretch> = Vec::new();
     let mut next = from;
     for (start, end) in windows {
         match spans.last_mut() {
@@ -48,13 +40,13 @@ pub(crate) fn split(range: Span, windows: impl IntoIterator<Item = Span>, direct
 
 /// Splits a span into slices of growing size, so that a query for the first `limit` rows need not read all `rows`. Only
 /// for queries that match nearly every row: with a selective filter the small slices would be wasted reads.
-pub(crate) fn slices(span: Span, rows: u64, limit: u64, direction: Direction) -> Vec<Span> {
+pub(crate) fn slices(span: Stretch, rows: u64, limit: u64, direction: Direction) -> Vec<Stretch> {
     /// With fewer rows than this multiple of the limit, reading them all is just as fast.
     const WORTH_CUTTING: u64 = 16;
     /// Ends of the slices, as divisors of the span's length.
     const ENDS: [i64; 3] = [256, 32, 4];
     let (from, to) = span;
-    let length = to.saturating_sub(from);
+    let length = to.0.saturating_sub(from.0);
     if rows < limit.saturating_mul(WORTH_CUTTING) || length < ENDS[0] {
         return vec![span];
     }
@@ -64,8 +56,8 @@ pub(crate) fn slices(span: Span, rows: u64, limit: u64, direction: Direction) ->
     let mut slices = Vec::with_capacity(cuts.len());
     for cut in cuts {
         slices.push(match direction {
-            Direction::Forward => (from + done, from + cut),
-            Direction::Backward => (to - cut, to - done),
+            Direction::Forward => (from.saturating_add(done), from.saturating_add(cut)),
+            Direction::Backward => (to.saturating_sub(cut), to.saturating_sub(done)),
         });
         done = cut;
     }
@@ -74,11 +66,17 @@ pub(crate) fn slices(span: Span, rows: u64, limit: u64, direction: Direction) ->
 
 #[cfg(test)]
 mod tests {
+    use skald_model::stretch_ns;
+
     use super::*;
+
+    fn stretches(pairs: &[(i64, i64)]) -> Vec<Stretch> {
+        pairs.iter().map(|&(from, to)| stretch_ns(from, to)).collect()
+    }
 
     #[test]
     fn spans_never_cut_a_window() {
-        type Case<'a> = (Span, &'a [Span], &'a [Span]);
+        type Case<'a> = ((i64, i64), &'a [(i64, i64)], &'a [(i64, i64)]);
         let table: &[Case<'_>] = &[
             ((0, 100), &[], &[(0, 100)]),
             ((0, 100), &[(20, 40), (40, 60)], &[(0, 20), (20, 40), (40, 60), (60, 100)]),
@@ -89,20 +87,31 @@ mod tests {
             ((0, 10), &[(20, 40)], &[(0, 10)]),
         ];
         for (range, windows, expect) in table {
-            assert_eq!(split(*range, windows.iter().copied(), Direction::Forward), *expect, "{windows:?}");
-            let mut backward = expect.to_vec();
+            assert_eq!(
+                split(stretch_ns(range.0, range.1), stretches(windows), Direction::Forward),
+                stretches(expect),
+                "{windows:?}"
+            );
+            let mut backward = stretches(expect);
             backward.reverse();
-            assert_eq!(split(*range, windows.iter().copied(), Direction::Backward), backward, "{windows:?}");
+            assert_eq!(
+                split(stretch_ns(range.0, range.1), stretches(windows), Direction::Backward),
+                backward,
+                "{windows:?}"
+            );
         }
     }
 
     #[test]
     fn slices_cover_the_span() {
-        assert_eq!(slices((0, 1000), 100, 100, Direction::Forward), [(0, 1000)]);
-        assert_eq!(slices((0, 1024), 10_000, 100, Direction::Forward), [(0, 4), (4, 32), (32, 256), (256, 1024)]);
+        assert_eq!(slices(stretch_ns(0, 1000), 100, 100, Direction::Forward), stretches(&[(0, 1000)]));
         assert_eq!(
-            slices((0, 1024), 10_000, 100, Direction::Backward),
-            [(1020, 1024), (992, 1020), (768, 992), (0, 768)]
+            slices(stretch_ns(0, 1024), 10_000, 100, Direction::Forward),
+            stretches(&[(0, 4), (4, 32), (32, 256), (256, 1024)])
+        );
+        assert_eq!(
+            slices(stretch_ns(0, 1024), 10_000, 100, Direction::Backward),
+            stretches(&[(1020, 1024), (992, 1020), (768, 992), (0, 768)])
         );
     }
 }

@@ -44,7 +44,7 @@ pub(super) async fn summarise<C: SampleConsumer>(
 
 fn plan(context: &ReadContext, sections: Vec<SectionPages>) -> Vec<SectionSketches> {
     let planned = sections.into_iter().map(|pages| {
-        let plan = SketchPlan::new(&pages.section.index, &pages.pages, |page| takes_all_rows(context, page));
+        let plan = SketchPlan::new(&pages.section.index, &pages.pages, |_| takes_all_rows(context, pages.asks_rows));
         SectionSketches { pages, plan, fetched: Vec::new() }
     });
     planned.collect()

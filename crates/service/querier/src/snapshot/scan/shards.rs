@@ -8,23 +8,24 @@ use std::{collections::BTreeMap, sync::Arc};
 use skald_copies::Extent;
 use skald_logql::RangeNeed;
 use skald_model::{Labels, SERVICE_NAME_LABEL, StreamRange, TimeSet};
-use skald_retention::Visible;
-use skald_segment::{Columns, Level, PageRead};
+use skald_planner::{Action, Size};
+use skald_segment::{Columns, PageRead};
 use skald_server::TimeSlice;
 use skald_wire::task::TooLarge;
 
-use super::{ScanRequest, index_counts};
+use super::ScanRequest;
 use crate::{
     cpu::Compute,
     error::Failure,
     snapshot::{
         AllRows, Snapshot,
         context::ReadContext,
-        layout::{Layout, MergePlan},
+        layout::Layout,
+        plan::{Plan, SectionSlice},
         portions::Portion,
-        prune::{self, SectionPages, SectionSlice},
+        prune::{self, SectionPages},
         section::Selected,
-        stream_size::{Size, share},
+        unread::Planner,
     },
 };
 
@@ -57,7 +58,7 @@ type StreamSizes = Vec<(Labels, u64)>;
 pub(super) async fn check_size(
     context: &Arc<ReadContext>,
     request: &Arc<ScanRequest>,
-    plan: &Arc<MergePlan>,
+    plan: &Arc<Plan>,
 ) -> Result<(), Failure> {
     let Some(bytes_max) = request.bytes_max.map(u64::from) else { return Ok(()) };
     let sections = &plan.layout.sections;
@@ -77,6 +78,7 @@ impl Snapshot<AllRows> {
         &mut self,
         request: &Arc<ScanRequest>,
         portions: &[Portion],
+        planner: Planner,
     ) -> Result<(), Failure> {
         let Some(bytes_max) = request.bytes_max.map(u64::from) else { return Ok(()) };
         if request.divisible {
@@ -94,7 +96,7 @@ impl Snapshot<AllRows> {
         }
         let mut estimate = Estimate::default();
         for portion in portions {
-            let plan = Arc::new(self.load(portion.clone(), MergePlan::new).await?);
+            let plan = Arc::new(self.plan(portion.clone(), planner.clone()).await?);
             estimate = estimate.with(&self.context, request, &plan, 0).await?;
         }
         estimate.check(&self.context, request, bytes_max).await
@@ -118,7 +120,7 @@ impl Estimate {
         mut self,
         context: &Arc<ReadContext>,
         request: &Arc<ScanRequest>,
-        plan: &Arc<MergePlan>,
+        plan: &Arc<Plan>,
         ignored_bytes: u64,
     ) -> Result<Self, Failure> {
         self.by_service |= may_have_variants(context, &plan.layout);
@@ -126,7 +128,7 @@ impl Estimate {
         let job = context.compute({
             let plan = plan.clone();
             let request = request.clone();
-            move |context, time_slice| measure(context, &plan.layout, &request.need, ignored_bytes, time_slice)
+            move |_, time_slice| measure(&plan, &request.need, ignored_bytes, time_slice)
         });
         let Some(sizes) = job.await? else { return Ok(self) };
         // Text filters must be fetched, but may exclude nearly all pages.
@@ -218,17 +220,21 @@ fn bytes_to_read(size: Size, need: &RangeNeed) -> u64 {
 
 /// Estimates the bytes to read from each section. Returns `None` if the total is within `bytes_max`.
 fn measure(
-    context: &ReadContext,
-    layout: &Layout,
+    plan: &Plan,
     need: &RangeNeed,
     bytes_max: u64,
     time_slice: &TimeSlice,
 ) -> Result<Option<Vec<StreamSizes>>, Failure> {
     let mut total = 0;
-    let mut measured = Vec::with_capacity(layout.sections.len());
-    for (section, merged) in layout.sections.iter().zip(&layout.merged) {
+    let mut measured = Vec::with_capacity(plan.pieces.len());
+    for (selected, pieces) in plan.layout.sections.iter().zip(&plan.pieces) {
         time_slice.check()?;
-        let sizes = sizes(section, &layout.span, merged.is_some(), need, &context.visible());
+        let mut sizes = StreamSizes::new();
+        for piece in pieces.iter().filter(|piece| piece.action.reads_pages() || matches!(piece.action, Action::Merge)) {
+            for (_, stream) in piece.slice.streams_in(&*selected.section) {
+                sizes.push((stream.labels.clone(), bytes_to_read(piece.slice.share_of(stream), need)));
+            }
+        }
         total += sizes.iter().map(|(_, bytes)| bytes).sum::<u64>();
         measured.push(sizes);
     }
@@ -244,31 +250,14 @@ fn cut(weights: impl IntoIterator<Item = (Labels, u64)>, count: u64, by_service:
     StreamRange::cut(sums.iter().map(|(stream, weight)| (stream, *weight)), count.min(SHARDS_MAX))
 }
 
-/// Estimates the bytes to read for each selected stream of a section.
-fn sizes(selected: &Selected, times: &TimeSet, has_copies: bool, need: &RangeNeed, visible: &Visible) -> StreamSizes {
-    let section = &selected.section;
-    let is_counted =
-        section.entry.level >= Level::FOLDED || (!has_copies && matches!(section.index.histogram(), Ok(Some(_))));
-    let read = if is_counted {
-        index_counts::share_read(&section.index, need, &selected.is_selected, times, visible)
-    } else {
-        1.0
-    };
-    let streams = selected.streams().filter(|stream| times.overlaps(stream.tmin, stream.tmax));
-    let sizes = streams.map(|stream| {
-        let size = Size { rows: stream.rows, bytes: stream.raw_bytes };
-        let within = times.stretches().iter().filter(|(from, to)| stream.tmin < *to && stream.tmax >= *from);
-        let bytes: u64 =
-            within.map(|(from, to)| bytes_to_read(share(size, stream.tmin.0, stream.tmax.0, from.0, to.0), need)).sum();
-        let read = if index_counts::needs_rows(section.index.labels(), need, &stream.labels) { 1.0 } else { read };
-        (stream.labels.clone(), (bytes as f64 * read) as u64)
-    });
-    sizes.collect()
-}
-
 /// Returns the pages of each section that pass the text filters.
 async fn passing(context: &Arc<ReadContext>, sections: &[Selected]) -> Result<Vec<SectionPages>, Failure> {
-    let times = TimeSet::union([context.scope.range]);
-    let slices = sections.iter().map(|selected| SectionSlice::new(selected, &times)).collect();
+    let times = TimeSet::from(context.scope.range);
+    let slice = |selected: &Selected| SectionSlice {
+        section: selected.section.clone(),
+        slice: selected.at(&times),
+        asks_rows: false,
+    };
+    let slices = sections.iter().map(slice).collect();
     prune::passing(context, slices, &Columns::ALL).await
 }

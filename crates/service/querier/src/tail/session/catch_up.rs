@@ -12,7 +12,7 @@ use crate::{
         missed::Found,
         plan::Piece,
         replay::is_transient,
-        span::{Span, arrival_at},
+        span::{RowSpan, arrival_at},
     },
 };
 
@@ -29,7 +29,7 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(4);
 
 /// Rows that the feed has missed.
 pub(super) struct Gap {
-    span: Span,
+    span: RowSpan,
     /// The catch-up waits until the feed is complete up to this time.
     after_ns: i64,
     noticed: Instant,
@@ -39,12 +39,12 @@ pub(super) struct Gap {
 }
 
 impl Gap {
-    pub(super) fn span(&self) -> Span {
+    pub(super) fn span(&self) -> RowSpan {
         self.span
     }
 
     /// Leaves the live rows in `span` to the catch-up, if that is imminent. Returns whether it is.
-    pub(super) fn absorb(&mut self, span: Span) -> bool {
+    pub(super) fn absorb(&mut self, span: RowSpan) -> bool {
         let is_imminent = self.failing_since.is_none() && self.noticed.elapsed() < HOLD_BACK;
         if is_imminent {
             self.span = self.span.union(span);
@@ -71,7 +71,7 @@ impl Gap {
 
 impl Session<'_> {
     /// Notes missed rows, to be read once the feed is complete up to `after_ns`.
-    pub(super) fn add_gap(&mut self, span: Span, after_ns: i64) {
+    pub(super) fn add_gap(&mut self, span: RowSpan, after_ns: i64) {
         let gap = self.gap.get_or_insert_with(|| Gap {
             span,
             after_ns,
@@ -121,6 +121,6 @@ impl Session<'_> {
     }
 }
 
-fn span_of(pieces: &[Piece]) -> Option<Span> {
-    pieces.iter().map(|piece| piece.span).reduce(Span::union)
+fn span_of(pieces: &[Piece]) -> Option<RowSpan> {
+    pieces.iter().map(|piece| piece.span).reduce(RowSpan::union)
 }

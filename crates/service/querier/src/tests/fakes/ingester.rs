@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use parking_lot::Mutex;
 use skald_logql::demoted;
-use skald_model::{CommitVector, LabelTexts, Labels, Rows, RowsBuilder};
+use skald_model::{CommitVector, LabelTexts, Labels, Rows, RowsBuilder, StreamRange};
 use skald_wire::{
     RpcError,
     api::{IngesterApi, RpcStream},
@@ -40,6 +40,8 @@ pub(super) enum Mode {
     PausesMidway(Duration),
     /// Serves queries, but hangs on tails.
     HangsTails,
+    /// Does not say whether it has altered streams, like 0.6.1.
+    AnnouncesNothing,
 }
 
 pub(super) type Caller = (Option<Arc<str>>, Option<Arc<str>>);
@@ -171,10 +173,21 @@ impl IngesterApi for FakeIngester {
             return Ok(futures::stream::iter([Ok(first)]).boxed());
         }
         let rows = self.select(&request.selection.unwrap());
+        let shard = request.streams.as_ref().map_or(StreamRange::all(), |streams| streams.try_into().unwrap());
+        let in_shard = rows.streams().filter(|(labels, _)| shard.contains(labels)).flat_map(|(_, range)| range);
+        let rows = rows.gather(&in_shard.map(|row| row as u32).collect::<Vec<_>>());
+        let has_altered = rows.streams().any(|(labels, _)| demoted::is_altered(labels));
+        let has_altered_streams = (*self.mode.lock() != Mode::AnnouncesNothing).then_some(has_altered);
         let rows = if request.lines { rows } else { demoted::stubs(&rows, request.metadata) };
         let times = rows.timestamps.iter().map(|t| pb::TimeStretch { from_ns: *t, to_ns: t + 1 }).collect();
         let need = Some(pb::CommitVector::from(&self.need));
-        let mut parts = vec![Ok(pb::QueryRowsPart { need, rows: Bytes::new(), times, ..pb::QueryRowsPart::default() })];
+        let mut parts = vec![Ok(pb::QueryRowsPart {
+            need,
+            rows: Bytes::new(),
+            times,
+            has_altered_streams,
+            ..pb::QueryRowsPart::default()
+        })];
         // Send several parts, so that streams span parts.
         for start in (0..rows.len()).step_by(100) {
             let part = rows.slice(start..(start + 100).min(rows.len()));

@@ -1,0 +1,27 @@
+//! Decides how each stored row is read. `docs/decisions/planner.md` has the reasons.
+//!
+//! [`plan()`] divides the selected rows of a [`StreamTable`] into [`Piece`]s, each with the cheapest [`Action`] that is
+//! right for it. The caller executes them, and decides nothing more about retention, delete requests or copies.
+//!
+//! - `classes`: the streams that have the same rows hidden.
+//! - `need`: the requirements of a query. `counter`: the rows that it can take from counts.
+//! - [`plan_counts()`] and [`presence()`] apply the plan to summaries and to listings.
+//!
+//! The crate is pure. It fetches nothing and builds no labels.
+
+mod classes;
+mod counter;
+mod need;
+mod piece;
+mod plan;
+mod presence;
+mod table;
+#[cfg(test)]
+mod tests;
+
+pub use counter::{Counter, Sum};
+pub use need::Need;
+pub use piece::{Action, Piece, Reason};
+pub use plan::{plan, plan_counts};
+pub use presence::{Presence, presence};
+pub use table::{Size, Slice, StreamTable};

@@ -1,0 +1,103 @@
+//! The requirements of a query, as far as they decide how rows are read.
+
+use std::sync::Arc;
+
+use skald_logql::{Counted, RangeNeed, demoted, label_names};
+use skald_model::{DEMOTED_VALUE, Labels, Stretch};
+use skald_segment::Histogram;
+
+use crate::table::StreamTable;
+
+/// The cheapest form in which a query takes rows.
+#[derive(Clone, Copy)]
+pub enum Need<'a> {
+    /// Whole lines.
+    Lines,
+    /// Some columns.
+    Columns,
+    /// Counts for the steps of a range selector that [takes them](RangeNeed::takes_counts).
+    Counts(&'a RangeNeed),
+    /// The rows and bytes of each stream.
+    Sizes {
+        /// Whether the bytes must include metadata, which histograms leave out.
+        exact_bytes: bool,
+        /// Tells whether the values of a stream's demoted labels must be read.
+        restores: &'a dyn Fn(&Labels) -> bool,
+    },
+}
+
+impl<'a> Need<'a> {
+    /// Returns the need of a range selector. `reads_fields` tells that some fields can replace its lines.
+    pub fn of_range(need: &'a RangeNeed, reads_fields: bool) -> Self {
+        if need.takes_counts {
+            Self::Counts(need)
+        } else if reads_fields || !need.needs_lines || need.only_lengths {
+            Self::Columns
+        } else {
+            Self::Lines
+        }
+    }
+
+    /// True if `table` has all that the query uses, except in the streams that it [restores](Need::restores).
+    pub(crate) fn can_count(self, table: &dyn StreamTable) -> bool {
+        let Self::Counts(need) = self else { return matches!(self, Self::Sizes { .. }) };
+        // The histogram has the level, and demoted labels are judged stream by stream.
+        let is_indexed = |key: &Arc<str>| &**key == Histogram::LEVEL_KEY || demoted_names(table).contains(key);
+        table.metadata_keys().iter().all(|key| is_indexed(key) || !uses_metadata(need, key))
+    }
+
+    /// True if the query depends on the metadata of the stream `labels` under a name that `table` has demoted.
+    pub(crate) fn restores(self, table: &dyn StreamTable, labels: &Labels) -> bool {
+        match self {
+            Self::Lines | Self::Columns => false,
+            Self::Sizes { restores, .. } => {
+                !demoted_names(table).is_empty() && demoted::is_in(labels) && restores(labels)
+            }
+            Self::Counts(need) => demoted_names(table).iter().any(|name| match labels.get(name) {
+                Some(DEMOTED_VALUE) => uses(need, name) || need.selector.matchers.iter().any(|m| m.name() == &**name),
+                // Metadata that collides with a stream label is renamed.
+                Some(_) => uses_metadata(need, &label_names::renamed(name)),
+                None => uses_metadata(need, name),
+            }),
+        }
+    }
+
+    /// True if the sizes of whole streams are enough. They have no levels, and their bytes include metadata.
+    pub(crate) fn takes_streams(self, table: &dyn StreamTable) -> bool {
+        let Self::Counts(need) = self else { return true };
+        !self.by_level() && (!need.needs_lines || table.metadata_keys().is_empty())
+    }
+
+    /// True if the cells of a histogram are enough.
+    pub(crate) fn takes_cells(self) -> bool {
+        !matches!(self, Self::Sizes { exact_bytes: true, .. })
+    }
+
+    pub(crate) fn by_level(self) -> bool {
+        matches!(self, Self::Counts(need) if uses_metadata(need, Histogram::LEVEL_KEY))
+    }
+
+    /// The labels that tell streams apart, or `None` if all do.
+    pub(crate) fn labels(self) -> Option<&'a [Arc<str>]> {
+        let Self::Counts(need) = self else { return None };
+        need.labels.as_deref()
+    }
+
+    /// Tells whether the rows at some times belong to the same steps.
+    pub(crate) fn steps(self, (from, to): Stretch) -> Counted {
+        let Self::Counts(need) = self else { return Counted::SameWindows(0) };
+        need.counted(from.saturating_sub(1), to.saturating_sub(1))
+    }
+}
+
+fn demoted_names(table: &dyn StreamTable) -> &[Arc<str>] {
+    table.labels().map_or(&[], |labels| labels.demoted())
+}
+
+fn uses(need: &RangeNeed, label: &str) -> bool {
+    need.labels.as_ref().is_none_or(|used| used.iter().any(|used| **used == *label))
+}
+
+fn uses_metadata(need: &RangeNeed, key: &str) -> bool {
+    need.needs_metadata && uses(need, key)
+}

@@ -1,0 +1,99 @@
+//! The input of a plan: a table of streams, and slices of its rows.
+
+use std::{ops::AddAssign, sync::Arc};
+
+use skald_model::{Stretch, TimeSet, common, hull};
+use skald_segment::{Histogram, LabelTable, StreamMeta};
+
+/// The streams of a summary, a section or an ingester. A stream is known by its position.
+pub trait StreamTable {
+    /// The streams, with their sizes and times.
+    fn streams(&self) -> &[StreamMeta];
+
+    /// The codes of their labels. Without codes, each stream is judged on its own.
+    fn labels(&self) -> Option<&LabelTable> {
+        None
+    }
+
+    /// The metadata keys of all rows.
+    fn metadata_keys(&self) -> &[Arc<str>] {
+        &[]
+    }
+
+    /// Returns the histogram, unless it is missing or damaged. Called only if the streams' sizes are not enough.
+    fn histogram(&self) -> Option<Arc<Histogram>> {
+        None
+    }
+
+    /// The length of the histogram's cells.
+    fn interval_ns(&self) -> i64 {
+        Histogram::INTERVAL_NS
+    }
+}
+
+/// The rows of some streams at some times.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Slice {
+    /// One flag for each stream of the table.
+    pub streams: Vec<bool>,
+    /// The times.
+    pub times: TimeSet,
+}
+
+impl Slice {
+    /// Returns the selected streams of `table`, with their positions.
+    pub fn streams_in<'t>(&self, table: &'t dyn StreamTable) -> impl Iterator<Item = (usize, &'t StreamMeta)> + Clone {
+        table.streams().iter().enumerate().filter(|(number, _)| self.streams[*number])
+    }
+
+    /// Returns the streams whose positions `keep` accepts, at the same times.
+    pub fn with_streams(&self, mut keep: impl FnMut(usize) -> bool) -> Self {
+        let streams = self.streams.iter().enumerate().map(|(number, &is_selected)| is_selected && keep(number));
+        Self { streams: streams.collect(), times: self.times.clone() }
+    }
+
+    /// Returns the same streams at other `times`.
+    pub fn at(&self, times: TimeSet) -> Self {
+        Self { streams: self.streams.clone(), times }
+    }
+
+    /// True if it has no stream or no time.
+    pub fn is_empty(&self) -> bool {
+        self.times.is_empty() || !self.streams.contains(&true)
+    }
+
+    /// Estimates the part of `stream` at these times, as if its rows were spread evenly. Each stretch that may have a row
+    /// counts at least one.
+    pub fn share_of(&self, stream: &StreamMeta) -> Size {
+        let length = |(from, to): Stretch| to.0.abs_diff(from.0) as f64;
+        let parts = self.times.stretches().iter().map(|&stretch| common(stretch, stream.times()));
+        let mut size = Size::default();
+        for part in parts.filter(|(from, to)| from < to) {
+            let share = length(part) / length(stream.times());
+            let rows = (stream.rows as f64 * share).round() as u64;
+            size += Size { rows: rows.max(1), bytes: (stream.raw_bytes as f64 * share).round() as u64 };
+        }
+        size
+    }
+
+    /// Returns the times from the first to the last row of the selected streams.
+    pub(crate) fn extent(&self, table: &dyn StreamTable) -> Stretch {
+        hull(self.streams_in(table).map(|(_, stream)| stream.times()))
+    }
+}
+
+/// Rows, and the bytes of their lines and metadata values.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Size {
+    /// Number of rows.
+    pub rows: u64,
+    /// Their bytes.
+    pub bytes: u64,
+}
+
+impl AddAssign for Size {
+    fn add_assign(&mut self, other: Self) {
+        self.rows += other.rows;
+        self.bytes += other.bytes;
+    }
+}

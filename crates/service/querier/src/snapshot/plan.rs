@@ -1,0 +1,100 @@
+//! The plan of a portion: the pieces into which [`skald_planner`] divides each of its sections.
+
+use std::sync::Arc;
+
+use skald_model::TimeSet;
+use skald_planner::{Action, Need, Piece, Slice};
+use skald_segment::StreamMeta;
+use skald_server::TimeSlice;
+
+use super::{context::ReadContext, layout::Layout, section::Section};
+use crate::{
+    cost::{TaskCost, add},
+    error::Failure,
+};
+
+/// The way in which each stored row of a portion is read.
+pub(crate) struct Plan {
+    pub(crate) layout: Layout,
+    /// The pieces of each of the layout's sections.
+    pub(crate) pieces: Vec<Vec<Piece>>,
+}
+
+/// Rows of a section that are read from its pages.
+#[derive(Clone)]
+pub(crate) struct SectionSlice {
+    pub(crate) section: Arc<Section>,
+    pub(crate) slice: Slice,
+    /// See [`Action::asks_rows`].
+    pub(crate) asks_rows: bool,
+}
+
+impl Plan {
+    /// Plans the sections of `layout` for a query with this `need`. CPU-bound.
+    ///
+    /// # Errors
+    /// If the task is cancelled.
+    pub(crate) fn new(
+        context: &ReadContext,
+        layout: Layout,
+        need: Need<'_>,
+        time_slice: &TimeSlice,
+    ) -> Result<Self, Failure> {
+        let mut pieces = Vec::with_capacity(layout.sections.len());
+        for (selected, copies) in layout.sections.iter().zip(&layout.copies) {
+            time_slice.check()?;
+            let scope = selected.at(&layout.span);
+            pieces.push(skald_planner::plan(&*selected.section, &scope, &context.visible(), copies.as_ref(), need));
+        }
+        Ok(Self { layout, pieces })
+    }
+
+    /// Records the pieces, the sections with selected streams as read, and the other sections as skipped.
+    pub(crate) fn record(&self, cost: &TaskCost) {
+        add(&cost.sections, self.pieces.len() as u64);
+        add(&cost.sections_skipped, (self.layout.listed_count - self.pieces.len()) as u64);
+        self.pieces.iter().for_each(|pieces| cost.record_pieces(pieces));
+    }
+
+    /// Returns all pieces, each with its section.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Arc<Section>, &Piece)> {
+        let sections = self.layout.sections.iter().zip(&self.pieces);
+        sections.flat_map(|(selected, pieces)| pieces.iter().map(|piece| (&selected.section, piece)))
+    }
+
+    /// Returns the rows that are read from pages and need no merge.
+    pub(crate) fn unique(&self) -> Vec<SectionSlice> {
+        let pieces = self.iter().filter(|(_, piece)| piece.action.reads_pages());
+        pieces.map(|(section, piece)| SectionSlice::new(section, piece.slice.clone(), &piece.action)).collect()
+    }
+
+    /// Returns the rows that a merge of `times` reads.
+    pub(crate) fn merged(&self, times: &TimeSet) -> Vec<SectionSlice> {
+        let pieces = self.iter().filter(|(_, piece)| matches!(piece.action, Action::Merge));
+        let slices = pieces.filter_map(|(section, Piece { slice, action })| {
+            let times = slice.times.intersection(times);
+            times.overlaps(section.entry.times()).then(|| SectionSlice::new(section, slice.at(times), action))
+        });
+        slices.collect()
+    }
+}
+
+impl SectionSlice {
+    pub(crate) fn new(section: &Arc<Section>, slice: Slice, action: &Action) -> Self {
+        Self { section: section.clone(), slice, asks_rows: action.asks_rows() }
+    }
+
+    /// Returns the selected streams.
+    pub(crate) fn streams(&self) -> impl Iterator<Item = &StreamMeta> {
+        self.slice.streams_in(&*self.section).map(|(_, stream)| stream)
+    }
+
+    /// Estimates the raw bytes of the pages that have selected streams.
+    pub(crate) fn page_bytes(&self) -> u64 {
+        let pages = self.section.index.pages();
+        let selected = pages
+            .iter()
+            .filter(|page| self.slice.streams[page.first_stream as usize..=page.last_stream as usize].contains(&true));
+        self.section.entry.raw_bytes / pages.len().max(1) as u64 * selected.count() as u64
+    }
+}
