@@ -14,6 +14,7 @@ use std::{
 use bytes::Bytes;
 use skald_catalog::FlushBody;
 use skald_disk::{Disk, DiskFile};
+use skald_logql::demoted::is_altered;
 use skald_model::{Labels, LogPosition, Rows, TimeSet, Timestamp};
 use skald_segment::{
     Columns, CommitInfo, Directory, PageRead, RowSource, SectionIndex, SegmentError, StreamMeta, WriteError, plan_read,
@@ -185,7 +186,9 @@ impl FlushFile {
                 let page = &index.pages()[page.page as usize];
                 (page.tmin, Timestamp(page.tmax.0.saturating_add(1)))
             }));
-            sources.push(Pages { file: self.clone(), times, pages: plan.pages.into_iter() });
+            let has_altered =
+                index.streams().iter().any(|stream| is_altered(&stream.labels) && matches(&stream.labels));
+            sources.push(Pages { file: self.clone(), times, has_altered, pages: plan.pages.into_iter() });
         }
         Ok(sources)
     }
@@ -240,6 +243,8 @@ pub(crate) struct Pages {
     file: Arc<FlushFile>,
     /// Time ranges that contain all the rows.
     pub(crate) times: TimeSet,
+    /// Whether a distributor has altered the labels of a stream.
+    pub(crate) has_altered: bool,
     pages: vec::IntoIter<PageRead>,
 }
 

@@ -117,6 +117,12 @@ impl Selected {
         TimeSet::union(batches.chain(self.files.iter().flat_map(|file| file.times.stretches().iter().copied())))
     }
 
+    /// Returns whether a distributor has altered the labels of a stream.
+    fn has_altered(&self) -> bool {
+        self.streams.iter().any(|stream| demoted::is_altered(&stream.labels))
+            || self.files.iter().any(|file| file.has_altered)
+    }
+
     /// Returns whether the rows are all in memory, in batches of at most `bytes` in total.
     fn is_within(&self, bytes: usize) -> bool {
         let batches = self.streams.iter().flat_map(|stream| &stream.batches);

@@ -193,6 +193,7 @@ impl Response {
         });
         let selected = selected.map_err(internal_error)?;
         first.times = times_of(&selected, &selector);
+        first.has_altered_streams = Some(selected.has_altered());
         let is_small = selected.is_within(SMALL_BYTES);
         let mut response = Self { selector, filter, request, remaining: Remaining::All(selected) };
         if !is_small {

@@ -31,6 +31,7 @@ async fn rows_streams_and_labels_are_selected_by_demoted_values() {
     }
     let stubs = ingester.query(pb::QueryRows { lines: false, metadata: false, ..request }).await.unwrap();
     let parts: Vec<pb::QueryRowsPart> = stubs.try_collect().await.unwrap();
+    assert_eq!(parts[0].has_altered_streams, Some(true));
     assert_eq!(Rows::decode(&parts[1].rows).unwrap().metadata.row(0).collect::<Vec<_>>(), [("pod", &b"y"[..])]);
 
     let streams = ingester.streams(allowed.clone()).await.unwrap().streams;
