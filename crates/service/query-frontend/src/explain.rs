@@ -32,6 +32,11 @@ pub(crate) fn explain(expr: &Expr, stats: &Stats, bounds: &[String]) -> Result<S
             _ => out.extend(part.steps.iter().map(|step| format!("  stage    {}", describe(step)))),
         }
     }
+    // The number of pieces depends on the streams that share their sections, which a user with bounds must not see.
+    if bounds.is_empty() && !stats.tasks.plan.is_empty() {
+        out.push("Plan of the stored rows".to_owned());
+        out.extend(pieces(&stats.tasks.plan));
+    }
     out.push("Cost".to_owned());
     let lines = match bounds {
         [] => cost(stats),
@@ -100,6 +105,20 @@ fn describe(Step { text, kind }: &Step) -> String {
         StepKind::Row { labels: None } => text.clone(),
         StepKind::Row { labels: Some(labels) } => format!("{text}  (only {})", labels.join(", ")),
     }
+}
+
+/// Lists the pieces of the queriers' plans, from the cheapest action to the dearest.
+fn pieces(plan: &[pb::PlannedPieces]) -> impl Iterator<Item = String> {
+    const ACTIONS: [&str; 5] = ["skip", "count", "columns", "rows", "merge"];
+    let mut plan = plan.to_vec();
+    plan.sort_by_key(|pieces| (ACTIONS.iter().position(|action| *action == pieces.action), pieces.reason.clone()));
+    plan.into_iter().map(|pb::PlannedPieces { action, reason, pieces, streams }| {
+        format!(
+            "  {action:<9}{} with {}: {reason}",
+            count(pieces, "piece", "pieces"),
+            count(streams, "stream", "streams")
+        )
+    })
 }
 
 /// Returns the lines of the cost section as (name, text).
@@ -239,6 +258,12 @@ mod tests {
                 pages_skipped: skipped,
                 times: Some(pb::TaskTimes { evaluate: 1_000_000, ..Default::default() }),
                 pipelines: vec![pb::PipelineRows { selector: selector.clone(), rows: vec![offered, 10, 9, 9, 7] }],
+                plan: vec![pb::PlannedPieces {
+                    action: "rows".into(),
+                    reason: "a delete request tests them".into(),
+                    pieces: 1,
+                    streams: 3,
+                }],
                 ..Default::default()
             });
         }
@@ -252,6 +277,7 @@ mod tests {
             "            20 left by |= \"err\"  (searched in all lines at once, before the rest)",
             "            14 left by | code=\"500\"",
             "  time     12.0 ms for 2 parts of the time range in 2 tasks, which waited 0.0 µs and worked 0.0 µs",
+            "  rows     2 pieces with 6 streams: a delete request tests them",
             "  work     stages and aggregation 2.0 ms",
             "  answered 40.0 % from indexes, 15.0 % from columns, 45.0 % from whole lines",
             "  lines    whole only where columns are missing or do not decide |= \"err\" | json",
@@ -259,5 +285,7 @@ mod tests {
         ] {
             assert!(text.lines().any(|found| found == line), "{line}\n\n{text}");
         }
+        let bounded = explain(&skald_logql::parse(query).unwrap(), &stats, &["{app=\"a\"}".to_owned()]).unwrap();
+        assert!(!bounded.contains("piece"), "{bounded}");
     }
 }

@@ -65,6 +65,7 @@ impl Stats {
         add_cache(&mut sum.index_cache, task.index_cache);
         add_times(&mut sum.times, task.times);
         add_pipelines(&mut sum.pipelines, &task.pipelines);
+        task.plan.iter().for_each(|pieces| add_pieces(&mut sum.plan, pieces));
         self.subqueries += 1;
     }
 
@@ -114,6 +115,16 @@ fn add_times(sum: &mut Option<pb::TaskTimes>, more: Option<pb::TaskTimes>) {
     sum.decode += more.decode;
     sum.merge += more.merge;
     sum.evaluate += more.evaluate;
+}
+
+fn add_pieces(sum: &mut Vec<pb::PlannedPieces>, more: &pb::PlannedPieces) {
+    match sum.iter_mut().find(|known| known.action == more.action && known.reason == more.reason) {
+        Some(known) => {
+            known.pieces += more.pieces;
+            known.streams += more.streams;
+        }
+        None => sum.push(more.clone()),
+    }
 }
 
 /// Sums row counts step by step. All tasks of a query have the same steps.
