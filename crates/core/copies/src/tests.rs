@@ -190,6 +190,6 @@ fn rows_that_were_shifted_behind_a_repeat_are_found() {
         assert_eq!(search(&Origin::Imported(identity.clone()), imported, &of_pushed).0, new_imported, "{from_agent}");
         assert_eq!(search(&Origin::Pushed(identity.clone()), pushed, &of_imported).0, new_pushed, "{from_agent}");
         let times = identity.shared_times(of_pushed.index.streams(), of_imported.index.streams());
-        assert!(times.contains(Timestamp(5), Timestamp(7)), "{from_agent}");
+        assert!(times.contains((Timestamp(5), Timestamp(7))), "{from_agent}");
     }
 }

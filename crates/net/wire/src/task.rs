@@ -285,7 +285,7 @@ mod tests {
         let read_by_older: pb::Selection =
             prost::Message::decode(&prost::Message::encode_to_vec(&message)[..]).unwrap();
         assert_eq!(read_by_older, all);
-        check(Task::Freshness(FreshnessTask::of_parts(vec![(range.0, range.1)])), Message::Freshness(message));
+        check(Task::Freshness(FreshnessTask::of_parts(vec![range])), Message::Freshness(message));
         for (listing, name) in
             [(Listing::Streams, None), (Listing::LabelNames, Some("")), (Listing::LabelValues("a".into()), Some("a"))]
         {
