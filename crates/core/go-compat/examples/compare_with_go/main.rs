@@ -72,6 +72,10 @@ fn other_match(regex: &Regex, searches: &[&str]) -> Result<Option<String>, Box<d
         let (text, expected) = search.split_once(':').ok_or("a search without a result")?;
         let text = from_hex(text)?;
         let found = regex.captures(text.as_bytes()).map(|groups| groups.range(0));
+        // A documented difference: `\B` alone also matches within a character.
+        if found.as_ref().is_some_and(|range| range.is_empty() && !text.is_char_boundary(range.start)) {
+            continue;
+        }
         let found = found.map_or("-1:-1".to_owned(), |range| format!("{}:{}", range.start, range.end));
         if found != expected {
             return Ok(Some(format!("in {text:?}: {found} / Go: {expected}")));

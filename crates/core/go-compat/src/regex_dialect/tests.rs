@@ -49,6 +49,36 @@ fn same_meaning_as_go() {
     }
 }
 
+/// Forms that the `regex` crate rejects or reads differently, each with Go's first match.
+#[test]
+fn same_match_as_go() {
+    for (pattern, text, expect) in [
+        (r"all\ now", "all now", Some("all now")),
+        ("[\\ \\\n]+\\\0", "a \n\0", Some(" \n\0")),
+        (r"\p{^L}\P{^L}", "a1b", Some("1b")),
+        (r"[\p{^L}]\p{l_U}", "a1B", Some("1B")),
+        (r"\p{Cs}|\x{D800}|[\x{D800}-\x{DFFF}]", "a\u{e000}", None),
+        (r"\P{Cs}[^\x{D800}][\x{D900}-\x{E000}]", "ab\u{e000}", Some("ab\u{e000}")),
+        (r"\x{0000000041}", "A", Some("A")),
+        (r"(?P<n>a)|(?P<n>b)(?<1>c)", "bc", Some("bc")),
+        ("(?)(?ii)a(?i-i)b", "AB Ab", Some("Ab")),
+        ("a(?i)*b", "AaaB", Some("aaB")),
+        ("a+(?U)?b", "aab", Some("aab")),
+        ("a(?U)+", "aa", Some("a")),
+        ("(?U:a+?)b+", "aabb", Some("aabb")),
+        (r"a+\Q\E?", "aa", Some("aa")),
+        ("a{01}", "a{01}", Some("a{01}")),
+        (r"[\pL-1]+", "a-1.", Some("a-1")),
+        ("[[:digit:]-a]+", "1-a.", Some("1-a")),
+        ("[a-c-e]+", "b-ed", Some("b-e")),
+        (r"[\x41-Z]", "aB", Some("B")),
+        ("[^-a]", "-ab", Some("b")),
+    ] {
+        let regex = TextRegex::new(pattern).unwrap_or_else(|error| panic!("{pattern}: {error}"));
+        assert_eq!(regex.find(text).map(|found| found.as_str()), expect, "{pattern} on {text}");
+    }
+}
+
 #[test]
 fn errors_match_go() {
     let cases = [
@@ -74,6 +104,11 @@ fn errors_match_go() {
         ("\\xg1", "invalid escape sequence: `\\xg1`"),
         ("\\x{}", "invalid escape sequence: `\\x{}`"),
         ("[a\\", "trailing backslash at end of expression: ``"),
+        ("(?i-)", "invalid or unsupported Perl syntax: `(?i-)`"),
+        ("(?i)*", "missing argument to repetition operator: `*`"),
+        (r"\x{110000}", r"invalid escape sequence: `\x{110000`"),
+        (r"[\x42-\x41]", r"invalid character class range: `\x42-\x41`"),
+        ("[[:^^alpha:]]", "invalid character class range: `[:^^alpha:]`"),
         ("(?P<a.b>x)", "invalid named capture: `(?P<a.b>`"),
     ];
     for (pattern, expect) in cases {
