@@ -40,7 +40,7 @@ const AGAIN_MS = 3000;
 let state = read(location.search);
 // The link of an alert names its tenant. It then leaves the address, where it would undo a later choice.
 const linkedTenant = new URLSearchParams(location.search).get('tenant');
-if (linkedTenant) {
+if (linkedTenant && /^[!-~]+$/.test(linkedTenant)) {
   choose('tenant', linkedTenant);
   history.replaceState(history.state, '', write(state));
 }

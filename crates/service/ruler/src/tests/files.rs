@@ -70,6 +70,7 @@ async fn files_fire_and_the_bucket_wins_for_equal_names() {
 
     site.expect(Method::DELETE, NAMESPACE, "", 202, "").await;
     site.expect(Method::GET, GROUP, "", 200, "InFile").await;
+    site.fires("InFile").await;
     site.ruler.shutdown().await;
 }
 
