@@ -12,8 +12,6 @@ use skald_logql::RowCounts;
 use skald_model::Timestamp;
 use skald_segment::{Histogram, StreamMeta};
 
-pub(crate) use slots::whole_cells;
-
 use crate::{
     need::Need,
     table::{Slice, StreamTable},
@@ -83,7 +81,7 @@ pub(crate) fn divide(table: &dyn StreamTable, slice: &Slice, need: Need<'_>) -> 
     // The histogram must be decoded, so it is used only if it can add something.
     if need.takes_cells()
         && fates.contains(&Fate::Cut)
-        && let Some(slots) = Slots::new(extent, table.interval_ns(), &mut steps)
+        && let Some(slots) = Slots::new(extent, table.resolution(), &mut steps)
         && slots.has_counted()
         && let Some(histogram) = table.histogram()
     {

@@ -5,7 +5,7 @@ use skald_retention::{Hiding, Visible};
 
 use crate::{
     classes::{Class, classes},
-    counter::{self, whole_cells},
+    counter,
     need::Need,
     piece::{Action, Piece, Reason},
     table::{Slice, StreamTable},
@@ -49,7 +49,7 @@ pub fn plan_counts(table: &dyn StreamTable, scope: &Slice, visible: &Visible, ne
         let uncounted = pieces.iter().filter(|piece| piece.action.reads_pages());
         let stretches = uncounted.flat_map(|piece| piece.slice.times.stretches());
         // The rest of a cell that has lost some of its times could not be counted either.
-        let left = TimeSet::union(stretches.map(|&stretch| whole_cells(stretch, table.interval_ns())));
+        let left = TimeSet::union(stretches.map(|&stretch| table.resolution().whole_cells(stretch)));
         if left.is_empty() {
             return (pieces, scope.times);
         }

@@ -3,7 +3,7 @@
 use std::{ops::AddAssign, sync::Arc};
 
 use skald_model::{Stretch, TimeSet, common, hull};
-use skald_segment::{Histogram, LabelTable, StreamMeta};
+use skald_segment::{Histogram, LabelTable, Resolution, StreamMeta};
 
 /// The streams of a summary, a section or an ingester. A stream is known by its position.
 pub trait StreamTable {
@@ -25,9 +25,9 @@ pub trait StreamTable {
         None
     }
 
-    /// The length of the histogram's cells.
-    fn interval_ns(&self) -> i64 {
-        Histogram::INTERVAL_NS
+    /// The length of the histogram's cells. Those of a section are minutes.
+    fn resolution(&self) -> Resolution {
+        Resolution::ServiceMinutes
     }
 }
 

@@ -11,7 +11,7 @@ mod tests;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use skald_model::{TimeSet, Timestamp};
+use skald_model::{Stretch, TimeSet, Timestamp};
 
 pub use builder::SummaryBuilder;
 pub use header::SectionSpan;
@@ -55,6 +55,12 @@ impl Resolution {
             Self::StreamHours => 60 * Histogram::INTERVAL_NS,
             Self::ServiceMinutes => Histogram::INTERVAL_NS,
         }
+    }
+
+    /// Widens a stretch to the cells that it touches.
+    pub fn whole_cells(self, (from, to): Stretch) -> Stretch {
+        let start = self.cell_end(from).saturating_sub(self.interval_ns() - 1);
+        (start.min(from), self.cell_end(to.saturating_sub(1)).next())
     }
 
     /// Returns the last instant of the cell that contains `timestamp`.

@@ -40,29 +40,6 @@ const UNREADABLE_MAX: usize = 64;
 /// [`ATTEMPTS_MAX`] too.
 const SECTION_ATTEMPTS: u32 = 2;
 
-/// What the failed attempts at a task have found out. The fields are those of [`Storage`].
-struct Findings {
-    fetcher: Arc<Fetcher>,
-    excluded: HashSet<String>,
-    unlimited: bool,
-    /// Remaining attempts with memory sections.
-    section_attempts: u32,
-    expects_variants: bool,
-    unreadable: Vec<pb::UnreadableObject>,
-}
-
-impl Findings {
-    /// Adds an unreadable object, and returns whether another attempt can do without it.
-    fn avoid(&mut self, found: &pb::UnreadableObject) -> bool {
-        let is_new = self.unreadable.iter().all(|known| known.object != found.object);
-        let can_avoid = is_new && self.unreadable.len() < UNREADABLE_MAX;
-        if can_avoid {
-            self.unreadable.push(found.clone());
-        }
-        can_avoid
-    }
-}
-
 /// Runs query tasks for schedulers, and for live tails that replay stored lines.
 pub(crate) struct Executor {
     /// The querier's name in the schedulers' logs.
@@ -142,18 +119,23 @@ impl Executor {
         task: impl Fn(Arc<Attempt>) -> F,
         cost: &Arc<TaskCost>,
     ) -> Result<T, Failure> {
-        let fetcher = self.fetcher.clone();
-        let mut findings = Findings {
-            fetcher,
+        // Each attempt leaves here what it has found out.
+        let mut storage = Storage {
+            cluster: self.cluster.clone(),
+            fetcher: self.fetcher.clone(),
+            retention: Retention::forever(),
+            deletions: Arc::default(),
             excluded: HashSet::new(),
             unlimited: false,
-            section_attempts: SECTION_ATTEMPTS,
-            unreadable: Vec::new(),
+            takes_sections: true,
             expects_variants: false,
+            unreadable: Vec::new(),
         };
+        let mut section_attempts = SECTION_ATTEMPTS;
         let mut attempt = 1;
         loop {
-            let current = self.attempt(tenant, cost, &findings)?;
+            let current =
+                self.attempt(tenant, cost, Storage { takes_sections: section_attempts > 0, ..storage.clone() })?;
             let result = tokio::select! {
                 result = task(current.clone()) => result,
                 failure = current.out_of_memory() => Err(failure),
@@ -161,7 +143,7 @@ impl Executor {
             let failure = match result {
                 // Not a fault, and the next attempt cannot fail in this way.
                 Err(Failure::Variants) => {
-                    findings.expects_variants = true;
+                    storage.expects_variants = true;
                     cost.forget_rows();
                     continue;
                 }
@@ -170,9 +152,12 @@ impl Executor {
                 Err(failure) => failure,
             };
             match &failure {
-                Failure::Unreadable(found) if findings.avoid(found) => cost.forget_rows(),
-                Failure::SectionGone(_) if findings.section_attempts > 0 => {
-                    findings.section_attempts -= 1;
+                Failure::Unreadable(found) if can_avoid(found, &storage.unreadable) => {
+                    storage.unreadable.push(found.clone());
+                    cost.forget_rows();
+                }
+                Failure::SectionGone(_) if section_attempts > 0 => {
+                    section_attempts -= 1;
                     cost.forget_rows();
                 }
                 _ if attempt < ATTEMPTS_MAX => attempt += 1,
@@ -185,13 +170,13 @@ impl Executor {
                     self.remember(tenant, deletions);
                     continue;
                 }
-                Failure::IngesterLost { id, .. } => _ = findings.excluded.insert(id),
-                Failure::Hidden => findings.unlimited = true,
+                Failure::IngesterLost { id, .. } => _ = storage.excluded.insert(id),
+                Failure::Hidden => storage.unlimited = true,
                 Failure::Unreadable(_) | Failure::SectionGone(_) | Failure::Variants => {}
                 Failure::Undecodable(_) => {
-                    findings.fetcher = Arc::new(self.fetcher.refreshing());
+                    storage.fetcher = Arc::new(self.fetcher.refreshing());
                     // The bad bytes may be those of a memory section.
-                    findings.section_attempts = 0;
+                    section_attempts = 0;
                 }
                 Failure::Final { .. } | Failure::LostRows(_) | Failure::TooLarge(_) | Failure::Cancelled => {
                     return Err(failure);
@@ -202,19 +187,10 @@ impl Executor {
         }
     }
 
-    fn attempt(&self, tenant: &TenantId, cost: &Arc<TaskCost>, findings: &Findings) -> Result<Arc<Attempt>, Failure> {
+    fn attempt(&self, tenant: &TenantId, cost: &Arc<TaskCost>, mut storage: Storage) -> Result<Arc<Attempt>, Failure> {
         let limits = self.cluster.limits.for_tenant(tenant);
-        let storage = Storage {
-            cluster: self.cluster.clone(),
-            fetcher: findings.fetcher.clone(),
-            retention: self.retention(tenant, &limits)?,
-            deletions: self.deletions.lock().get(tenant).cloned().unwrap_or_default(),
-            excluded: findings.excluded.clone(),
-            unlimited: findings.unlimited,
-            takes_sections: findings.section_attempts > 0,
-            unreadable: findings.unreadable.clone(),
-            expects_variants: findings.expects_variants,
-        };
+        storage.retention = self.retention(tenant, &limits)?;
+        storage.deletions = self.deletions.lock().get(tenant).cloned().unwrap_or_default();
         let budget = self.budget(&limits);
         let now = Timestamp(self.cluster.clock.now_ns());
         Ok(Attempt::new(tenant.clone(), limits, cost.clone(), budget, now, self.workers.clone(), storage))
@@ -255,6 +231,11 @@ impl Executor {
             cache.insert(tenant.clone(), Arc::new(deletions));
         }
     }
+}
+
+/// Returns whether another attempt can do without the object `found`, besides those that are `known`.
+fn can_avoid(found: &pb::UnreadableObject, known: &[pb::UnreadableObject]) -> bool {
+    known.len() < UNREADABLE_MAX && known.iter().all(|known| known.object != found.object)
 }
 
 async fn run_once(attempt: Arc<Attempt>, task: &Task) -> Result<(Outcome, Option<pb::Basis>), Failure> {

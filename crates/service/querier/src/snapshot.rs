@@ -207,7 +207,7 @@ impl<Q: IngesterQuery> Snapshot<Q> {
         let reads_all = self.reads_all;
         let job = self.context.compute(move |context, time_slice| {
             let scope = &context.scope;
-            let sections = section::select(sections, &scope.expr.matchers, &scope.streams(), time_slice)?;
+            let sections = section::select(sections, &scope.expr.matchers, &scope.streams(), &span, time_slice)?;
             let copies = vec![None; sections.len()];
             let layout =
                 Layout { span, sections, copies, listed_count, loaded_count, memory_times, overlaps: Arc::default() };

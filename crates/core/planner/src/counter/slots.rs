@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use skald_logql::Counted;
 use skald_model::{Stretch, TimeSet, Timestamp, common};
+use skald_segment::Resolution;
 
 use crate::need::Need;
 
@@ -65,9 +66,10 @@ pub(super) struct Slots {
 
 impl Slots {
     /// Covers the times `extent` from the first row to the last. Returns `None` if that takes too many slots.
-    pub(super) fn new(extent: Stretch, interval_ns: i64, steps: &mut Steps<'_>) -> Option<Self> {
-        let first = cell_end(extent.0, interval_ns);
-        let last = cell_end(extent.1.saturating_sub(1), interval_ns);
+    pub(super) fn new(extent: Stretch, resolution: Resolution, steps: &mut Steps<'_>) -> Option<Self> {
+        let interval_ns = resolution.interval_ns();
+        let first = resolution.cell_end(extent.0);
+        let last = resolution.cell_end(extent.1.saturating_sub(1));
         let count = last.0.checked_sub(first.0)? / interval_ns + 1;
         if count > SLOTS_MAX {
             return None;
@@ -99,15 +101,4 @@ impl Slots {
         let until = self.first.saturating_add(slot as i64 * self.interval_ns);
         (until.saturating_sub(self.interval_ns).next(), until.next())
     }
-}
-
-/// Widens a stretch to the slots that it touches.
-pub(crate) fn whole_cells((from, to): Stretch, interval_ns: i64) -> Stretch {
-    let start = cell_end(from, interval_ns).saturating_sub(interval_ns).next();
-    (start.min(from), cell_end(to.saturating_sub(1), interval_ns).next().max(to))
-}
-
-/// Returns the last instant of the slot of `at`. Like the range of a metric query, a slot includes its end.
-fn cell_end(at: Timestamp, interval_ns: i64) -> Timestamp {
-    Timestamp((at.0.saturating_sub(1).div_euclid(interval_ns) + 1).saturating_mul(interval_ns))
 }

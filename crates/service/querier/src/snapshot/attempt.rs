@@ -55,6 +55,7 @@ pub(crate) struct Attempt {
 }
 
 /// Access to a tenant's rows, and the rules that hide some of them.
+#[derive(Clone)]
 pub(crate) struct Storage {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) fetcher: Arc<Fetcher>,

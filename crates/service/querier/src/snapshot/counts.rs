@@ -17,7 +17,9 @@ use skald_model::Labels;
 use skald_planner::Size;
 use skald_segment::{Columns, LineSelection, MetadataSelection};
 
-use super::{Snapshot, context::ReadContext, delivery::Delivery, ingester_query::AllRows, plan::SectionSlice, prune};
+use super::{
+    Snapshot, context::ReadContext, delivery::Delivery, ingester_query::AllRows, prune, section::SectionSlice,
+};
 use crate::error::Failure;
 use tables::Uncounted;
 use tally::{Method, Tally};

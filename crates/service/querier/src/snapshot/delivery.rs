@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use skald_copies::{Extent, Overlaps, RetryFilter};
 use skald_logql::RowCounts;
-use skald_model::{LineCondition, Rows, RowsBuilder, TimeSet, Timestamp};
+use skald_model::{LineCondition, Rows, RowsBuilder, Timestamp};
 use skald_planner::Counter;
 use skald_segment::{ColumnPage, Columns, Histogram, PageRead, RowSource, StreamMeta, merge};
 use skald_server::TimeSlice;
@@ -26,8 +26,8 @@ use crate::{
     error::Failure,
 };
 
-/// Number of sections that [`Delivery::each_section`] fetches at a time.
-const SECTIONS_AT_ONCE: usize = 8;
+/// Number of sections without copies that are fetched at a time.
+pub(super) const SECTIONS_AT_ONCE: usize = 8;
 
 /// Some rows of a snapshot. None of them is expired or deleted. None is in another batch too, unless the snapshot was
 /// opened with [`AllRows::WITH_DUPLICATES`](super::AllRows::WITH_DUPLICATES).
@@ -219,7 +219,7 @@ impl<C: Consumer> Outlet<'_, C> {
         let ReadContext { attempt, scope, .. } = self.context;
         if !scope.summarised.is_empty() {
             // Rows at these times have arrived during the task, and may be retries of rows that a summary has counted.
-            rows = outside(rows, &scope.summarised);
+            rows = rows_at(rows, |at| !scope.summarised.has(at));
         }
         if C::IS_METERED {
             match content {
@@ -273,8 +273,8 @@ impl<C: Consumer> Outlet<'_, C> {
     }
 }
 
-fn outside(rows: Rows, times: &TimeSet) -> Rows {
-    let numbered = (0..).zip(rows.timestamps.iter().copied().map(Timestamp));
-    let kept: Vec<u32> = numbered.filter(|&(_, at)| !times.has(at)).map(|(row, _)| row).collect();
+/// Returns the `rows` whose timestamps `keep` accepts.
+pub(super) fn rows_at(rows: Rows, keep: impl Fn(Timestamp) -> bool) -> Rows {
+    let kept: Vec<u32> = (0..rows.len() as u32).filter(|&row| keep(Timestamp(rows.timestamps[row as usize]))).collect();
     if kept.len() == rows.len() { rows } else { rows.gather(&kept) }
 }

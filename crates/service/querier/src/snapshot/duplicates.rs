@@ -14,7 +14,7 @@ use skald_model::{Rows, Stretch, TimeSet};
 use skald_planner::Slice;
 use skald_segment::StreamMeta;
 
-use super::{context::ReadContext, layout::Layout, section::Selected};
+use super::{context::ReadContext, layout::Layout, section::SectionSlice};
 use crate::fetch::SectionId;
 
 /// Number of stretches at which the colliding streams of a section are merged. Each costs a search in every stream.
@@ -99,7 +99,7 @@ impl CopySearch {
 }
 
 /// Settles `collision` if an earlier task has compared it.
-fn recall(context: &ReadContext, sections: &[Selected], collision: &mut Collision) {
+fn recall(context: &ReadContext, sections: &[SectionSlice], collision: &mut Collision) {
     let comparisons = &context.attempt.storage.fetcher.comparisons;
     if !collision.is_settled
         && let Some(times) = section_ids(sections, collision).and_then(|ids| comparisons.get(ids, collision.stream))
@@ -110,50 +110,52 @@ fn recall(context: &ReadContext, sections: &[Selected], collision: &mut Collisio
 }
 
 /// Returns `None` for a collision with the ingesters' rows.
-fn section_ids(sections: &[Selected], collision: &Collision) -> Option<[SectionId; 2]> {
+fn section_ids(sections: &[SectionSlice], collision: &Collision) -> Option<[SectionId; 2]> {
     let [a, b] = collision.sources().map(|source| sections.get(source));
     Some([a?, b?].map(|selected| SectionId::of(&selected.section.object, &selected.section.entry)))
 }
 
-fn is_folded(sections: &[Selected], collision: &Collision) -> bool {
+fn is_folded(sections: &[SectionSlice], collision: &Collision) -> bool {
     collision.sources().iter().all(|&source| sections.get(source).is_some_and(|selected| !selected.section.unfolded))
 }
 
 /// Returns a slice of a section that includes the `colliding` streams and times, and all rows at the times `any_stream`.
-fn merged_slice(selected: &Selected, colliding: &[(usize, Stretch)], any_stream: &TimeSet) -> Option<Slice> {
+fn merged_slice(selected: &SectionSlice, colliding: &[(usize, Stretch)], any_stream: &TimeSet) -> Option<Slice> {
     let times = TimeSet::union(colliding.iter().map(|(_, stretch)| *stretch)).coarser(0, STRETCHES_MAX);
     if any_stream.overlaps(selected.section.entry.times()) {
-        return Some(selected.at(&TimeSet::union(times.stretches().iter().chain(any_stream.stretches()).copied())));
+        return Some(
+            selected.slice.at(TimeSet::union(times.stretches().iter().chain(any_stream.stretches()).copied())),
+        );
     }
     if colliding.is_empty() {
         return None;
     }
-    let mut streams = vec![false; selected.is_selected.len()];
+    let mut streams = vec![false; selected.slice.streams.len()];
     colliding.iter().for_each(|&(stream, _)| streams[stream] = true);
     Some(Slice { streams, times })
 }
 
 /// Returns those of `times` at which selected streams with altered labels have rows.
-fn altered_times(sections: &[Selected], times: &TimeSet) -> TimeSet {
+fn altered_times(sections: &[SectionSlice], times: &TimeSet) -> TimeSet {
     let sections = sections.iter().filter(|selected| {
         times.overlaps(selected.section.entry.times()) && Extent::any_altered(&selected.section.index)
     });
-    let altered = sections.flat_map(Selected::streams).filter(|stream| demoted::is_altered(&stream.labels));
+    let altered = sections.flat_map(SectionSlice::streams).filter(|stream| demoted::is_altered(&stream.labels));
     TimeSet::union(altered.map(StreamMeta::times)).intersection(times)
 }
 
 /// Returns the collisions of the selected streams: first among sections, then with the `received` rows.
-fn collisions(sections: &[Selected], overlapping: &[bool], received: &[Rows]) -> Vec<Collision> {
+fn collisions(sections: &[SectionSlice], overlapping: &[bool], received: &[Rows]) -> Vec<Collision> {
     // Most folded sections overlap nothing, and their streams need not be sorted.
     let numbered = sections.iter().enumerate().filter(|(source, _)| overlapping[*source]);
     let sources = numbered.map(|(source, selected)| (source, &selected.section.entry, &*selected.section.index));
-    let times = StreamTimes::new(sources, |side| sections[side.source].is_selected[side.stream]);
+    let times = StreamTimes::new(sources, |side| sections[side.source].slice.streams[side.stream]);
     let mut collisions = times.collisions();
     collisions.extend(received.iter().flat_map(|rows| times.collisions_with(sections.len(), rows)));
     collisions
 }
 
-fn variant_overlaps(sections: &[Selected], overlapping: &[bool], received: &[Rows]) -> Overlaps {
+fn variant_overlaps(sections: &[SectionSlice], overlapping: &[bool], received: &[Rows]) -> Overlaps {
     // A flushed section may have both variants itself.
     let doubtful =
         sections.iter().zip(overlapping).filter(|(selected, overlaps)| **overlaps || selected.section.unfolded);

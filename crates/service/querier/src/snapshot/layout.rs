@@ -6,7 +6,7 @@ use skald_copies::Overlaps;
 use skald_model::{Stretch, TimeSet};
 use skald_planner::Slice;
 
-use super::section::{Selected, demoted_rows};
+use super::section::{SectionSlice, demoted_rows};
 
 /// Maximum number of sections in one merge. Each keeps a few pages in memory.
 const MERGED_AT_ONCE: usize = 32;
@@ -15,7 +15,7 @@ const MERGED_AT_ONCE: usize = 32;
 pub(crate) struct Layout {
     pub(crate) span: TimeSet,
     /// The sections that have selected streams.
-    pub(crate) sections: Vec<Selected>,
+    pub(crate) sections: Vec<SectionSlice>,
     /// For each section, a slice within the span that includes all its rows with copies. Most sections have none.
     pub(crate) copies: Vec<Option<Slice>>,
     /// Number of the view's sections in the span.

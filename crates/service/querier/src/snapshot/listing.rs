@@ -3,22 +3,21 @@
 //! Summaries, sections and ingesters are all listed by the [`Presence`] of their streams. The set of streams is exact,
 //! while rows and bytes are estimates, as in Loki.
 //!
-//! - `found`: the result. `summarised`: large windows.
+//! - `found`: the result.
 //! - `restored`: reads demoted labels from rows. Where they are not read, they are left out.
 //! - `emptied`: finds the streams whose rows are all deleted.
 
 mod emptied;
 mod found;
 mod restored;
-mod summarised;
 
-use std::{mem::take, sync::Arc};
+use std::{collections::HashSet, mem::take, sync::Arc};
 
 use skald_logql::demoted::Listing;
 use skald_model::{Labels, TimeSet, Timestamp};
 use skald_planner::{Presence, Slice, StreamTable, presence};
 use skald_ring::Instance;
-use skald_segment::StreamMeta;
+use skald_segment::{Resolution, StreamMeta};
 use skald_wire::{labels_from_bytes, pb};
 
 pub(crate) use found::FoundStreams;
@@ -28,13 +27,25 @@ use super::{
     context::ReadContext,
     ingester_query::StreamList,
     portions::{self, Portion},
-    summaries::span_of,
+    section::Section,
+    summaries::{ValidSummary, span_of},
 };
 use crate::{cost::add, cpu::Compute, error::Failure};
 
 /// Maximum number of rows to read only to complete the labels of streams. The size check of every query lists streams,
 /// so this must stay a fraction of a second.
 pub(super) const OPTIONAL_ROWS_MAX: u64 = 2_000_000;
+
+/// A listing in progress.
+struct Lister {
+    found: FoundStreams,
+    /// Ids of the sections that summaries have stood for.
+    summarised: HashSet<u64>,
+    /// Bounds the streams that are restored from rows.
+    listing: Listing,
+    /// The section whose rows are being read.
+    section: Option<Arc<Section>>,
+}
 
 /// The streams of a section or an ingester.
 struct Source {
@@ -60,7 +71,17 @@ impl Snapshot<StreamList> {
     /// # Errors
     /// [`Failure::TooLarge`] if the task is `divisible` and has too many sections.
     pub(crate) async fn streams(mut self, divisible: bool) -> Result<FoundStreams, Failure> {
-        let (mut found, summarised) = self.list_summaries(FoundStreams::new(self.query.listing.label_name())).await?;
+        let name = self.query.listing.label_name();
+        let mut lister = Lister {
+            found: FoundStreams::new(name),
+            summarised: HashSet::new(),
+            listing: Listing::new(name),
+            section: None,
+        };
+        lister = self
+            .count_in_summaries(lister, |valid, outlet| Ok(outlet.consumer.add_summary(outlet.context, valid)))
+            .await?;
+        self.unloaded.retain(|section| !lister.summarised.contains(&span_of(section).id));
         if divisible {
             self.check_listing_size()?;
         }
@@ -68,7 +89,7 @@ impl Snapshot<StreamList> {
         let mut in_memory = take(&mut self.memory);
         self = self.unabridged().await?;
         let mut unloaded = take(&mut self.unloaded);
-        unloaded.retain(|section| !summarised.contains(&span_of(section).id));
+        unloaded.retain(|section| !lister.summarised.contains(&span_of(section).id));
         // A listing compares no rows, so any sections can form a portion.
         let count = portions::weight(&unloaded).div_ceil(self.context.attempt.storage.fetcher.portion_bytes).max(1);
         let length = unloaded.len().div_ceil(count as usize);
@@ -79,13 +100,13 @@ impl Snapshot<StreamList> {
             let job = self.load(portion, move |context, layout, time_slice| {
                 // A listing reads indexes, so each loaded one counts.
                 add(&context.attempt.cost.sections, layout.loaded_count as u64);
-                let (mut sources, unread) = restored::plan(context, &layout, &found, time_slice)?;
+                let (mut sources, unread) = restored::plan(context, &layout, &lister.found, time_slice)?;
                 for (instance, response) in responses {
                     time_slice.check()?;
-                    found.add_texts(&response.labels);
+                    lister.found.add_texts(&response.labels);
                     sources.push(in_memory_of(context, &instance, &response.streams)?);
                 }
-                Ok((found, sources, unread))
+                Ok((lister, sources, unread))
             });
             let (mut listed, sources, unread) = job.await?;
             listed = restored::read(&self.context, listed, unread).await?;
@@ -93,15 +114,33 @@ impl Snapshot<StreamList> {
             let job = self.context.compute(move |_, time_slice| {
                 for Source { table, replica, presences } in sources {
                     time_slice.check()?;
-                    listed.add_table(&*table, replica.as_deref(), &presences);
+                    listed.found.add_table(&*table, replica.as_deref(), &presences);
                 }
                 Ok(listed)
             });
-            found = job.await?;
+            lister = job.await?;
             if unloaded.is_empty() {
-                return Ok(found);
+                return Ok(lister.found);
             }
         }
+    }
+}
+
+impl Lister {
+    /// Adds the streams of a summary and returns its times, unless only its sections can tell about one of them.
+    fn add_summary(&mut self, context: &ReadContext, valid: &ValidSummary) -> TimeSet {
+        let range = context.scope.range;
+        let table = valid.table(context, Resolution::StreamHours);
+        let scope = Slice { streams: valid.is_selected.clone(), times: TimeSet::from(range) };
+        let restores = restores(context, self.found.label_name(), valid.demoted_rows(range));
+        let presences = presence(&table, &scope, &context.visible(), &restores);
+        if presences.iter().any(|stream| stream.is_listed && (!stream.is_certain || stream.needs_labels)) {
+            return TimeSet::new();
+        }
+        add(&context.attempt.cost.sections, 1);
+        self.found.add_table(&table, None, &presences);
+        self.summarised.extend(valid.summary.sections().iter().map(|section| section.id));
+        valid.times.clone()
     }
 }
 
@@ -109,7 +148,7 @@ impl Snapshot<StreamList> {
 ///
 /// They are always read where their values decide whether a stream is selected or listed. Otherwise they only add labels
 /// to streams that are listed anyway, and are read only if they are few.
-fn restores(context: &ReadContext, name: Option<&str>, demoted_rows: u64) -> impl Fn(&Labels) -> bool {
+fn restores<'c>(context: &'c ReadContext, name: Option<&str>, demoted_rows: u64) -> impl Fn(&Labels) -> bool + use<'c> {
     let listing = Listing::new(name);
     let reads_all = name.is_none() && demoted_rows <= OPTIONAL_ROWS_MAX;
     move |labels| reads_all || listing.needs_rows(&context.scope.expr.matchers, labels)

@@ -11,7 +11,7 @@ use skald_segment::{Level, SectionEntry};
 
 use super::{
     attempt::Attempt,
-    section::{self, Listed, Section, Selected},
+    section::{self, Listed, Section, SectionSlice},
 };
 use crate::{cost::add, cpu::Compute, error::Failure};
 
@@ -45,11 +45,11 @@ impl LokiImports {
     }
 
     /// Returns the times at which the selected streams of `sections` may have copies.
-    pub(crate) fn times(&self, sections: &[Selected]) -> TimeSet {
+    pub(crate) fn times(&self, sections: &[SectionSlice]) -> TimeSet {
         let mut times = Vec::new();
         for import in &self.sections {
             let pushed = sections.iter().filter(|selected| may_copy(&selected.section.entry, &import.entry));
-            let shared = self.identity.shared_times(pushed.flat_map(Selected::streams), import.index.streams());
+            let shared = self.identity.shared_times(pushed.flat_map(SectionSlice::streams), import.index.streams());
             times.extend_from_slice(shared.stretches());
         }
         TimeSet::union(times)

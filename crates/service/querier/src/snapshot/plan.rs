@@ -3,11 +3,15 @@
 use std::sync::Arc;
 
 use skald_model::TimeSet;
-use skald_planner::{Action, Need, Piece, Slice};
-use skald_segment::StreamMeta;
+use skald_planner::{Action, Need, Piece};
+
 use skald_server::TimeSlice;
 
-use super::{context::ReadContext, layout::Layout, section::Section};
+use super::{
+    context::ReadContext,
+    layout::Layout,
+    section::{Section, SectionSlice},
+};
 use crate::{
     cost::{TaskCost, add},
     error::Failure,
@@ -18,15 +22,6 @@ pub(crate) struct Plan {
     pub(crate) layout: Layout,
     /// The pieces of each of the layout's sections.
     pub(crate) pieces: Vec<Vec<Piece>>,
-}
-
-/// Rows of a section that are read from its pages.
-#[derive(Clone)]
-pub(crate) struct SectionSlice {
-    pub(crate) section: Arc<Section>,
-    pub(crate) slice: Slice,
-    /// See [`Action::asks_rows`].
-    pub(crate) asks_rows: bool,
 }
 
 impl Plan {
@@ -43,8 +38,14 @@ impl Plan {
         let mut pieces = Vec::with_capacity(layout.sections.len());
         for (selected, copies) in layout.sections.iter().zip(&layout.copies) {
             time_slice.check()?;
-            let scope = selected.at(&layout.span);
-            pieces.push(skald_planner::plan(&*selected.section, &scope, &context.visible(), copies.as_ref(), need));
+
+            pieces.push(skald_planner::plan(
+                &*selected.section,
+                &selected.slice,
+                &context.visible(),
+                copies.as_ref(),
+                need,
+            ));
         }
         Ok(Self { layout, pieces })
     }
@@ -76,25 +77,5 @@ impl Plan {
             times.overlaps(section.entry.times()).then(|| SectionSlice::new(section, slice.at(times), action))
         });
         slices.collect()
-    }
-}
-
-impl SectionSlice {
-    pub(crate) fn new(section: &Arc<Section>, slice: Slice, action: &Action) -> Self {
-        Self { section: section.clone(), slice, asks_rows: action.asks_rows() }
-    }
-
-    /// Returns the selected streams.
-    pub(crate) fn streams(&self) -> impl Iterator<Item = &StreamMeta> {
-        self.slice.streams_in(&*self.section).map(|(_, stream)| stream)
-    }
-
-    /// Estimates the raw bytes of the pages that have selected streams.
-    pub(crate) fn page_bytes(&self) -> u64 {
-        let pages = self.section.index.pages();
-        let selected = pages
-            .iter()
-            .filter(|page| self.slice.streams[page.first_stream as usize..=page.last_stream as usize].contains(&true));
-        self.section.entry.raw_bytes / pages.len().max(1) as u64 * selected.count() as u64
     }
 }

@@ -4,7 +4,7 @@
 //! different portions at the same time. Portions end at whole minutes, so that they cut no cell of a histogram.
 
 use skald_model::{Stretch, TimeSet, Timestamp};
-use skald_segment::{Histogram, Level};
+use skald_segment::{Level, Resolution};
 
 use super::section::Listed;
 
@@ -34,7 +34,7 @@ impl Portion {
         let mut open_bytes = 0;
         let mut last_cut = Timestamp::MIN;
         for section in self.sections {
-            let cut = minute_start(section.1.tmin);
+            let (cut, _) = whole_minutes(section.1.times());
             // Sections that cross a cut are loaded twice, so at least half must end before it.
             if open_bytes >= bytes_max
                 && cut > last_cut
@@ -77,10 +77,6 @@ pub(super) fn weight<'a>(sections: impl IntoIterator<Item = &'a Listed>) -> u64 
     sections.into_iter().map(|(_, entry)| (entry.index.end - entry.index.start).max(INDEX_BYTES_MIN)).sum()
 }
 
-fn minute_start(at: Timestamp) -> Timestamp {
-    Histogram::minute(at).saturating_sub(Histogram::INTERVAL_NS - 1).min(at)
-}
-
-fn whole_minutes((from, to): Stretch) -> Stretch {
-    (minute_start(from), Histogram::minute(to.saturating_sub(1)).saturating_add(1))
+fn whole_minutes(times: Stretch) -> Stretch {
+    Resolution::ServiceMinutes.whole_cells(times)
 }

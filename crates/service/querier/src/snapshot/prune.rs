@@ -14,8 +14,7 @@ use skald_segment::{Columns, FilterPlan, LineSelection, MetadataSelection, PageR
 use super::{
     context::ReadContext,
     page_filter::{Planned, Skipped},
-    plan::SectionSlice,
-    section::Section,
+    section::{Section, SectionSlice},
 };
 use crate::{
     cost::{Timer, add},

@@ -16,7 +16,7 @@ use skald_segment::{Columns, PageRead, RowSource, ValueSink};
 use super::{
     Snapshot,
     context::ReadContext,
-    delivery::{Consumer, Delivery, Outlet},
+    delivery::{Consumer, Delivery, Outlet, SECTIONS_AT_ONCE},
     feed::{Content, Fetching, RowFeed},
     ingester_query::{AllRows, IngesterQuery},
     plan::Plan,
@@ -26,8 +26,6 @@ use super::{
 };
 use crate::error::Failure;
 
-/// Number of sections without duplicates that are fetched at a time.
-const SECTIONS_AT_ONCE: usize = 8;
 /// A page costs at least this fraction of the budget, because even a small page needs a request.
 const PAGES_MAX: u64 = 1 << 14;
 /// Up to this many ingesters each get the full budget; more share the total. Does not apply to merges.

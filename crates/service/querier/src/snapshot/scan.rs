@@ -6,7 +6,6 @@
 //!   and ingesters send stubs too.
 
 mod shards;
-mod whole;
 
 use std::{num::NonZeroU64, sync::Arc};
 
@@ -22,8 +21,9 @@ use super::{
     delivery::{Consumer, Delivery, Outlet},
     feed::{Fetching, PageChain},
     ingester_query::AllRows,
-    plan::{Plan, SectionSlice},
+    plan::Plan,
     prune::{self, SectionPages},
+    section::SectionSlice,
     summaries::ValidSummary,
 };
 use crate::{
@@ -114,6 +114,22 @@ impl Snapshot<AllRows> {
         }
         Ok(delivery.finish())
     }
+
+    /// Passes all rows to `consumer` with all their columns, including the arrival numbers.
+    pub(crate) async fn scan_whole<C: Consumer>(self, consumer: C) -> Result<C, Failure> {
+        let begun = self.begin_read(|context, layout, time_slice| Plan::new(context, layout, Need::Lines, time_slice));
+        let (mut snapshot, mut unread) = begun.await?;
+        let context = &snapshot.context.clone();
+        let mut delivery = Delivery::new(context, consumer);
+        while let Some((plan, recent)) = snapshot.plan_next(&mut unread).await? {
+            plan.record(&context.attempt.cost);
+            for slices in jobs(&plan.unique()) {
+                delivery.each_section(prune::pages(context, slices.to_vec(), &Columns::ALL).await?, |_, _| ()).await?;
+            }
+            delivery.merge_copies(&plan, recent, snapshot.query.content()).await?;
+        }
+        Ok(delivery.finish())
+    }
 }
 
 /// Delivers the counts that a summary has for `need`, and returns their times.
@@ -163,8 +179,13 @@ async fn read_unique<C: Consumer>(
     let mut chunks = jobs(slices).into_iter();
     let mut prefetched = prefetch(context, request, chunks.next(), &columns).await?;
     // `_fetching` must outlive the job, since dropping it cancels the fetches.
-    while let Some((_fetching, pages)) = prefetched {
-        let job = delivery.run(move |outlet| deliver_pages(pages, wants_columns, outlet));
+    while let Some((_fetching, mut pages)) = prefetched {
+        let job = delivery.run(move |outlet| {
+            while let Some(page) = outlet.context.attempt.cost.times.reading(|| pages.next_page())? {
+                outlet.page(&page, wants_columns)?;
+            }
+            Ok(())
+        });
         // Poll both, so that the next sections arrive meanwhile and do not hold resources that others wait for.
         ((), prefetched) = tokio::try_join!(job, prefetch(context, request, chunks.next(), &columns))?;
     }
@@ -240,15 +261,4 @@ async fn narrow_to_fields(
         Ok(sections)
     });
     job.await
-}
-
-fn deliver_pages<C: Consumer>(
-    mut pages: PageChain,
-    wants_columns: bool,
-    outlet: &mut Outlet<'_, C>,
-) -> Result<(), Failure> {
-    while let Some(page) = outlet.context.attempt.cost.times.reading(|| pages.next_page())? {
-        outlet.page(&page, wants_columns)?;
-    }
-    Ok(())
 }

@@ -6,7 +6,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
 use skald_logql::{MatchOp, Matcher, demoted};
 use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, StreamRange, Stretch, TimeSet};
-use skald_planner::{Slice, StreamTable};
+use skald_planner::{Action, Slice, StreamTable};
 use skald_segment::{Histogram, LabelTable, LabelTest, SectionEntry, SectionIndex, StreamMeta};
 use skald_server::TimeSlice;
 use skald_wire::pb;
@@ -72,24 +72,32 @@ impl StreamTable for Section {
     }
 }
 
-/// A section with the streams that a query selects.
-pub(crate) struct Selected {
+/// Some streams of a section at some times.
+#[derive(Clone)]
+pub(crate) struct SectionSlice {
     pub(crate) section: Arc<Section>,
-    /// One flag per stream of the section.
-    pub(crate) is_selected: Vec<bool>,
+    pub(crate) slice: Slice,
+    /// See [`Action::asks_rows`].
+    pub(crate) asks_rows: bool,
 }
 
-impl Selected {
-    /// Returns the rows of the selected streams at `times`.
-    pub(crate) fn at(&self, times: &TimeSet) -> Slice {
-        Slice { streams: self.is_selected.clone(), times: times.clone() }
+impl SectionSlice {
+    pub(crate) fn new(section: &Arc<Section>, slice: Slice, action: &Action) -> Self {
+        Self { section: section.clone(), slice, asks_rows: action.asks_rows() }
     }
 
     /// Returns the selected streams.
     pub(crate) fn streams(&self) -> impl Iterator<Item = &StreamMeta> {
-        debug_assert_eq!(self.is_selected.len(), self.section.index.streams().len(), "one flag per stream");
-        let streams = self.section.index.streams().iter().zip(&self.is_selected);
-        streams.filter(|(_, is_selected)| **is_selected).map(|(stream, _)| stream)
+        self.slice.streams_in(&*self.section).map(|(_, stream)| stream)
+    }
+
+    /// Estimates the raw bytes of the pages that have selected streams.
+    pub(crate) fn page_bytes(&self) -> u64 {
+        let pages = self.section.index.pages();
+        let selected = pages
+            .iter()
+            .filter(|page| self.slice.streams[page.first_stream as usize..=page.last_stream as usize].contains(&true));
+        self.section.entry.raw_bytes / pages.len().max(1) as u64 * selected.count() as u64
     }
 }
 
@@ -106,7 +114,7 @@ pub(super) fn demoted_rows<'a>(
     in_range.filter(|stream| demoted::is_in(&stream.labels)).map(|stream| stream.rows).sum()
 }
 
-/// Returns the sections that have streams in `range` matching all matchers. Demoted labels are tested later, when
+/// Returns the `times` of the sections' streams in `range` that match all matchers. Demoted labels are tested when
 /// [`super::prune`] plans the pages.
 ///
 /// # Errors
@@ -115,14 +123,16 @@ pub(crate) fn select(
     sections: Vec<Section>,
     matchers: &[Matcher],
     range: &StreamRange,
+    times: &TimeSet,
     time_slice: &TimeSlice,
-) -> Result<Vec<Selected>, Failure> {
+) -> Result<Vec<SectionSlice>, Failure> {
     let mut selected = Vec::new();
     for section in sections {
         time_slice.check()?;
-        let is_selected = select_streams(section.index.streams(), section.index.labels(), matchers, range);
-        if is_selected.contains(&true) {
-            selected.push(Selected { section: Arc::new(section), is_selected });
+        let streams = select_streams(section.index.streams(), section.index.labels(), matchers, range);
+        if streams.contains(&true) {
+            let slice = Slice { streams, times: times.clone() };
+            selected.push(SectionSlice { section: Arc::new(section), slice, asks_rows: false });
         }
     }
     Ok(selected)

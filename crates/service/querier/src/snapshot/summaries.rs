@@ -223,8 +223,8 @@ impl StreamTable for SummaryTable<'_> {
         decoded.clone()
     }
 
-    fn interval_ns(&self) -> i64 {
-        self.resolution.interval_ns()
+    fn resolution(&self) -> Resolution {
+        self.resolution
     }
 }
 

@@ -89,9 +89,7 @@ impl<Q: IngesterQuery> Snapshot<Q> {
         });
         job.await
     }
-}
 
-impl Snapshot<AllRows> {
     /// Calls `count` with each valid summary, on a query worker. It returns the times that it has answered.
     pub(super) async fn count_in_summaries<C: Consumer>(
         &mut self,
@@ -118,7 +116,9 @@ impl Snapshot<AllRows> {
         }
         Ok(delivery.finish())
     }
+}
 
+impl Snapshot<AllRows> {
     /// Begins to read the ingesters' rows and the sections. Returns the snapshot to go on with.
     pub(super) async fn begin_read(
         mut self,

@@ -16,9 +16,9 @@ use crate::{
         delivery::Outlet,
         layout::Layout,
         listing::OPTIONAL_ROWS_MAX,
-        plan::{Plan, SectionSlice},
+        plan::Plan,
         prune::SectionPages,
-        section::Section,
+        section::{Section, SectionSlice},
         summaries::ValidSummary,
     },
 };
@@ -89,7 +89,7 @@ pub(super) fn count_in_indexes(plan: &Plan, outlet: &mut Outlet<'_, Tally>) -> R
         add_counted(streams, pieces, outlet.consumer);
         let mut found = Vec::new();
         if pieces.iter().any(|piece| piece.action.reads_pages()) {
-            found = presence(&*selected.section, &selected.at(span), &context.visible(), &restores);
+            found = presence(&*selected.section, &selected.slice, &context.visible(), &restores);
         }
         let deleted = streams.iter().zip(&found).filter(|(_, found)| found.is_listed && found.has_deletes);
         with_deletes.extend(deleted.map(|(stream, _)| stream.raw_bytes));

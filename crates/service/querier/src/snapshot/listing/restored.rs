@@ -2,22 +2,21 @@
 
 use std::sync::Arc;
 
-use skald_logql::demoted::{self, Listing};
+use skald_logql::demoted;
 use skald_model::Labels;
 use skald_planner::{Need, Size, presence};
 use skald_segment::{Columns, LineSelection, MetadataSelection};
 use skald_server::TimeSlice;
 
-use super::{FoundStreams, OPTIONAL_ROWS_MAX, Source, restores};
+use super::{FoundStreams, Lister, OPTIONAL_ROWS_MAX, Source, restores};
 use crate::{
     error::Failure,
     snapshot::{
         context::ReadContext,
         delivery::{Batch, Consumer, Delivery},
         layout::Layout,
-        plan::SectionSlice,
         prune,
-        section::Section,
+        section::{Section, SectionSlice},
     },
 };
 
@@ -37,9 +36,8 @@ pub(super) fn plan(
     for selected in &layout.sections {
         time_slice.check()?;
         let visible = context.visible();
-        let section = &selected.section;
-        let scope = selected.at(&layout.span);
-        let mut presences = presence(&**section, &scope, &visible, &restores);
+        let SectionSlice { section, slice: scope, .. } = selected;
+        let mut presences = presence(&**section, scope, &visible, &restores);
         if demoted_rows > 0 {
             // Only the rows tell which of the original streams a delete request has emptied.
             for (presence, stream) in presences.iter_mut().zip(section.index.streams()) {
@@ -56,29 +54,20 @@ pub(super) fn plan(
     Ok((sources, unread))
 }
 
-/// Adds the original streams of the rows `unread` to `found`.
+/// Adds the original streams of the rows `unread` to the result of `lister`.
 pub(super) async fn read(
     context: &Arc<ReadContext>,
-    found: FoundStreams,
+    lister: Lister,
     unread: Vec<SectionSlice>,
-) -> Result<FoundStreams, Failure> {
-    let reader = Reader { listing: Listing::new(found.label_name()), found, section: None };
-    let mut delivery = Delivery::new(context, reader);
+) -> Result<Lister, Failure> {
+    let mut delivery = Delivery::new(context, lister);
     let pages = prune::pages(context, unread, &COLUMNS).await?;
     // Sizes are kept by replica, so no section is merged.
-    delivery.each_section(pages, |reader, section| reader.section = Some(section)).await?;
-    Ok(delivery.finish().found)
+    delivery.each_section(pages, |lister, section| lister.section = Some(section)).await?;
+    Ok(delivery.finish())
 }
 
-/// A read in progress.
-struct Reader {
-    listing: Listing,
-    found: FoundStreams,
-    /// The section whose rows are being read.
-    section: Option<Arc<Section>>,
-}
-
-impl Consumer for Reader {
+impl Consumer for Lister {
     fn consume(&mut self, batch: Batch<'_, '_>, _: &TimeSlice) -> Result<(), Failure> {
         let (Batch::Rows(rows), Some(section)) = (batch, &self.section) else { return Err(Batch::unrequested()) };
         let replica = section.replica();

@@ -19,9 +19,9 @@ use crate::{
     error::Failure,
     snapshot::{
         feed::next_fetch,
-        plan::{Plan, SectionSlice},
+        plan::Plan,
         prune::{self, SectionPages},
-        section::Section,
+        section::{Section, SectionSlice},
     },
 };
 

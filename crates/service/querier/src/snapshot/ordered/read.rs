@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt, stream};
 use skald_copies::Overlaps;
-use skald_model::{Rows, TimeSet, Timestamp};
+use skald_model::TimeSet;
 use skald_segment::Columns;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -18,7 +18,7 @@ use crate::{
     cost::Timer,
     error::Failure,
     snapshot::{
-        delivery::{Consumer, Delivery, Outlet},
+        delivery::{Consumer, Delivery, Outlet, rows_at},
         feed::{Content, Fetching, RowFeed},
         plan::Plan,
         prune,
@@ -101,7 +101,8 @@ impl OrderedRead {
             Prefetched::Pages(decoded) => delivery.run(move |outlet| self.deliver_decoded(decoded, outlet)).await,
             Prefetched::Merge(mut feeds, times, overlaps, _fetching) => {
                 let job = delivery.run(move |outlet| {
-                    feeds.extend(self.in_memory.iter().filter_map(|rows| within(rows, &times)).map(RowFeed::memory));
+                    let in_memory = self.in_memory.iter().map(|rows| rows_at(rows.clone(), |at| times.has(at)));
+                    feeds.extend(in_memory.filter(|rows| !rows.is_empty()).map(RowFeed::memory));
                     outlet.merge(feeds, Content::Whole, &overlaps, |_| {})
                 });
                 job.await
@@ -121,16 +122,5 @@ impl OrderedRead {
             outlet.metered_rows(rows, Content::Whole)?;
         }
         Ok(())
-    }
-}
-
-/// Returns the `rows` in `times`, if there are any.
-fn within(rows: &Rows, times: &TimeSet) -> Option<Rows> {
-    let indexes = (0..rows.len() as u32).filter(|&row| times.has(Timestamp(rows.timestamps[row as usize])));
-    let indexes: Vec<u32> = indexes.collect();
-    match indexes.len() {
-        0 => None,
-        count if count == rows.len() => Some(rows.clone()),
-        _ => Some(rows.gather(&indexes)),
     }
 }

@@ -11,27 +11,16 @@ pub(crate) fn split(range: Stretch, windows: impl IntoIterator<Item = Stretch>, 
     let mut windows: Vec<Stretch> =
         windows.into_iter().map(|window| common(window, range)).filter(|(a, b)| a < b).collect();
     windows.sort_unstable();
-    let mut spans: Vec<Stretch> = Vec::new();
-    let mut next = from;
-    for (start, end) in windows {
-        match spans.last_mut() {
-            // Overlapping windows form one span.
-            Some(last) if start < next => {
-                last.1 = last.1.max(end);
-                next = last.1;
-            }
-            _ => {
-                if next < start {
-                    spans.push((next, start));
-                }
-                spans.push((start, end));
-                next = end;
-            }
-        }
-    }
-    if next < to {
-        spans.push((next, to));
-    }
+    // Overlapping windows form one span.
+    windows.dedup_by(|later, kept| {
+        let overlaps = later.0 < kept.1;
+        kept.1 = if overlaps { kept.1.max(later.1) } else { kept.1 };
+        overlaps
+    });
+    let mut cuts: Vec<_> = windows.into_iter().flat_map(|(start, end)| [start, end]).chain([from, to]).collect();
+    cuts.sort_unstable();
+    cuts.dedup();
+    let mut spans: Vec<Stretch> = cuts.windows(2).map(|pair| (pair[0], pair[1])).collect();
     if direction == Direction::Backward {
         spans.reverse();
     }

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use skald_copies::Extent;
 use skald_logql::RangeNeed;
-use skald_model::{Labels, SERVICE_NAME_LABEL, StreamRange, TimeSet};
+use skald_model::{Labels, SERVICE_NAME_LABEL, StreamRange};
 use skald_planner::{Action, Size};
 use skald_segment::{Columns, PageRead};
 use skald_server::TimeSlice;
@@ -18,14 +18,7 @@ use crate::{
     cpu::Compute,
     error::Failure,
     snapshot::{
-        AllRows, Snapshot,
-        context::ReadContext,
-        layout::Layout,
-        plan::{Plan, SectionSlice},
-        portions::Portion,
-        prune::{self, SectionPages},
-        section::Selected,
-        unread::Planner,
+        AllRows, Snapshot, context::ReadContext, layout::Layout, plan::Plan, portions::Portion, prune, unread::Planner,
     },
 };
 
@@ -133,7 +126,7 @@ impl Estimate {
         let Some(sizes) = job.await? else { return Ok(self) };
         // Text filters must be fetched, but may exclude nearly all pages.
         let gain = if request.divisible && request.reads_fields() { COLUMNS_GAIN } else { 1 };
-        let passing = passing(context, &plan.layout.sections).await?;
+        let passing = prune::passing(context, plan.layout.sections.clone(), &Columns::ALL).await?;
         let job = context.compute(move |_, _| {
             for (sizes, section) in sizes.into_iter().zip(passing) {
                 let share = self.add_pages(&section.pages, gain) / section.planned_bytes.max(1) as f64;
@@ -248,16 +241,4 @@ fn cut(weights: impl IntoIterator<Item = (Labels, u64)>, count: u64, by_service:
         *sums.entry(if by_service { service_start(&stream) } else { stream }).or_default() += weight;
     }
     StreamRange::cut(sums.iter().map(|(stream, weight)| (stream, *weight)), count.min(SHARDS_MAX))
-}
-
-/// Returns the pages of each section that pass the text filters.
-async fn passing(context: &Arc<ReadContext>, sections: &[Selected]) -> Result<Vec<SectionPages>, Failure> {
-    let times = TimeSet::from(context.scope.range);
-    let slice = |selected: &Selected| SectionSlice {
-        section: selected.section.clone(),
-        slice: selected.at(&times),
-        asks_rows: false,
-    };
-    let slices = sections.iter().map(slice).collect();
-    prune::passing(context, slices, &Columns::ALL).await
 }
