@@ -61,8 +61,7 @@ impl StreamTimes {
             for (stream, meta) in index.streams().iter().enumerate() {
                 let side = Side { source, stream };
                 if is_selected(side) {
-                    let times = (meta.tmin, meta.tmax.saturating_add(1));
-                    ranges.push(StreamTime { stream: meta.labels.hash64(), times, side, run });
+                    ranges.push(StreamTime { stream: meta.labels.hash64(), times: meta.times(), side, run });
                 }
             }
         }

@@ -162,10 +162,8 @@ impl Listing {
 /// Task that fingerprints all of a tenant's rows in a time range, to check whether cached results are still valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FreshnessTask {
-    /// Inclusive start.
-    pub from: Timestamp,
-    /// Exclusive end.
-    pub to: Timestamp,
+    /// Time range to check.
+    pub range: Stretch,
     /// Parts of the range to get stamps for. They may overlap.
     pub parts: Vec<Stretch>,
 }
@@ -175,7 +173,7 @@ impl FreshnessTask {
     pub fn of_parts(parts: Vec<Stretch>) -> Self {
         let from = parts.iter().map(|part| part.0).min().unwrap_or(Timestamp(0));
         let to = parts.iter().map(|part| part.1).max().unwrap_or(from);
-        Self { from, to, parts }
+        Self { range: (from, to), parts }
     }
 }
 

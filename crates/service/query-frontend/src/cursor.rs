@@ -6,12 +6,12 @@
 use std::{fmt, str::FromStr};
 
 use skald_logql::{LogEntries, LogExpr, MatchOp, Matcher};
-use skald_model::{Direction, Pick};
+use skald_model::{Direction, Pick, TimeSet, Timestamp, stretch_ns};
 use skald_wire::task::{LogTask, PickTask};
 
 use crate::{
     context::RequestContext, engine::Engine, error::QueryError, log_query::task_for, merge::log_entries,
-    request::RangeRequest, split::LogSplit, stats::Stats, tenant_label::TENANT,
+    request::RangeRequest, stats::Stats, tenant_label::TENANT,
 };
 
 /// The position of the first line that has not been returned.
@@ -54,7 +54,7 @@ impl Cursor {
     /// Returns the position after all lines of `range`.
     pub(crate) fn after(range: &RangeRequest) -> Self {
         Self::at(match range.direction {
-            Direction::Forward => range.times().end,
+            Direction::Forward => range.times().1.0,
             Direction::Backward => range.start_ns.saturating_sub(1),
         })
     }
@@ -70,13 +70,13 @@ impl Cursor {
 
     /// Returns the part of `range` that lies ahead, if any.
     pub(crate) fn rest(self, range: &RangeRequest) -> Option<RangeRequest> {
-        let mut times = range.times();
+        let (Timestamp(mut start_ns), Timestamp(mut end_ns)) = range.times();
         match range.direction {
-            Direction::Forward => times.start = times.start.max(self.time_ns),
+            Direction::Forward => start_ns = start_ns.max(self.time_ns),
             Direction::Backward if self.time_ns == i64::MIN => return None,
-            Direction::Backward => times.end = times.end.min(self.time_ns.saturating_add(1)),
+            Direction::Backward => end_ns = end_ns.min(self.time_ns.saturating_add(1)),
         }
-        (!times.is_empty()).then(|| RangeRequest { start_ns: times.start, end_ns: times.end, ..range.clone() })
+        (start_ns < end_ns).then(|| RangeRequest { start_ns, end_ns, ..range.clone() })
     }
 
     fn parse(text: &str) -> Option<Self> {
@@ -116,7 +116,7 @@ impl Engine {
             && let Some(cursor) = page.next.take()
             && let Some(rest) = cursor.rest(range)
         {
-            match cursor.within.filter(|_| rest.times().contains(&cursor.time_ns)) {
+            match cursor.within.filter(|_| TimeSet::from(rest.times()).has(Timestamp(cursor.time_ns))) {
                 Some(within) => {
                     let instant = RangeRequest { start_ns: cursor.time_ns, end_ns: cursor.time_ns, ..rest };
                     self.add_instant(request, &instant, expr, within, &mut page).await?;
@@ -171,8 +171,7 @@ impl Engine {
             expr.matchers
                 .push(Matcher::new(TENANT, MatchOp::Eq, source.tenant.as_str()).map_err(QueryError::internal)?);
         }
-        let log =
-            LogTask { query: expr.to_string(), ..task_for(instant, LogSplit { from_ns: time_ns, to_ns: time_ns }) };
+        let log = LogTask { query: expr.to_string(), ..task_for(instant, stretch_ns(time_ns, time_ns)) };
         let task = PickTask { log, pick: Pick::HashedFrom(from.hash) };
         let (outcome, cost) = self.tasks.run(request, task).await?;
         page.stats.add(&cost);

@@ -4,6 +4,7 @@ use std::{num::NonZeroU64, time::Instant};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql::{LogEntries, LogExpr};
+use skald_model::{Stretch, hull};
 use skald_wire::task::{LogTask, TooLarge, requested_range};
 
 use crate::{
@@ -14,7 +15,7 @@ use crate::{
     output::Limited,
     request::RangeRequest,
     spacing::Spacing,
-    split::{self, LogSplit},
+    split,
     stats::Stats,
     tree,
 };
@@ -41,11 +42,11 @@ impl Engine {
         self.check_size(request, vec![tree::log_selection(expr, range.start_ns, range.end_ns)]).await?;
         let interval_ns = request.limits.split_queries_by_interval.as_nanos();
         if range.interval_ns > 0 {
-            let splits = split::log_splits(range.start_ns, range.end_ns, interval_ns, range.direction);
+            let splits = split::log_splits(range.times(), interval_ns, range.direction);
             return self.spaced_log(request, range, splits, started).await;
         }
         let long_ns = split::long_interval(interval_ns, split::DAY_NS);
-        let splits = split::log_splits(range.start_ns, range.end_ns, long_ns, range.direction);
+        let splits = split::log_splits(range.times(), long_ns, range.direction);
         let mut stats = Stats { splits: splits.len() as u64, ..Stats::default() };
         self.metrics.partitions.inc_by(stats.splits);
         let mut runs = split::log_runs(&splits);
@@ -80,7 +81,7 @@ impl Engine {
         &self,
         request: &RequestContext,
         range: &RangeRequest,
-        splits: Vec<LogSplit>,
+        splits: Vec<Stretch>,
         started: Instant,
     ) -> Result<(Vec<LogEntries>, Stats), QueryError> {
         let mut stats = Stats { splits: splits.len() as u64, ..Stats::default() };
@@ -112,13 +113,13 @@ impl Engine {
         &self,
         request: &RequestContext,
         range: &RangeRequest,
-        splits: Vec<LogSplit>,
+        splits: Vec<Stretch>,
         interval_ns: i64,
         parallel: usize,
     ) -> Result<(Vec<LogEntries>, Stats), QueryError> {
         let mut stats = Stats::default();
         if let [first, .., last] = splits[..] {
-            let all = LogSplit { from_ns: first.from_ns.min(last.from_ns), to_ns: first.to_ns.max(last.to_ns) };
+            let all = hull([first, last]);
             let bytes_max = request.task_bytes_max().unwrap_or(RUN_BYTES_MAX).min(RUN_BYTES_MAX);
             let task = LogTask { bytes_max: Some(bytes_max), ..task_for(range, all) };
             if let Limited::Complete(entries) = self.log_task(request, task, &mut stats).await? {
@@ -144,11 +145,11 @@ impl Engine {
         &self,
         request: &RequestContext,
         range: &RangeRequest,
-        split: LogSplit,
+        split: Stretch,
         interval_ns: i64,
     ) -> Result<(Vec<LogEntries>, Stats), QueryError> {
         let mut stats = Stats::default();
-        let is_short = split::log_splits(split.from_ns, split.to_ns, interval_ns, range.direction).len() == 1;
+        let is_short = split::log_splits(split, interval_ns, range.direction).len() == 1;
         let bytes_max = request.task_bytes_max().unwrap_or(LOG_BYTES_MAX);
         let task = LogTask { bytes_max: (!is_short).then_some(bytes_max), ..task_for(range, split) };
         let bytes = match self.log_task(request, task, &mut stats).await? {
@@ -156,10 +157,9 @@ impl Engine {
             Limited::TooLarge(TooLarge::Bytes(bytes)) => bytes,
             Limited::TooLarge(_) => return Err(unexpected_outcome()),
         };
-        let length_ns = split.to_ns.saturating_sub(split.from_ns);
+        let length_ns = split.1.0.saturating_sub(split.0.0);
         let part_ns = length_ns / i64::try_from(bytes.div_ceil(bytes_max.get())).unwrap_or(i64::MAX).max(1);
-        let splits =
-            split::log_splits(split.from_ns, split.to_ns, split::long_interval(interval_ns, part_ns), range.direction);
+        let splits = split::log_splits(split, split::long_interval(interval_ns, part_ns), range.direction);
         stats.splits = splits.len() as u64 - 1;
         self.metrics.partitions.inc_by(stats.splits);
         let parts = splits.into_iter().map(async |split| {
@@ -195,10 +195,10 @@ impl Engine {
 }
 
 /// Builds the task for one split of a query, without a read limit.
-pub(crate) fn task_for(range: &RangeRequest, split: LogSplit) -> LogTask {
+pub(crate) fn task_for(range: &RangeRequest, split: Stretch) -> LogTask {
     LogTask {
         query: range.query.clone(),
-        range: requested_range(split.from_ns, split.to_ns),
+        range: requested_range(split.0.0, split.1.0),
         limit: range.limit,
         direction: range.direction,
         bytes_max: None,

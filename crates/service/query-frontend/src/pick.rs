@@ -22,7 +22,7 @@ impl Engine {
         let part_ns = range.end_ns.saturating_sub(range.start_ns) / request.parallelism as i64;
         let interval_ns = split::long_interval(request.limits.split_queries_by_interval.as_nanos(), part_ns);
         let mut tasks = Vec::new();
-        for split in split::log_splits(range.start_ns, range.end_ns, interval_ns, range.direction) {
+        for split in split::log_splits(range.times(), interval_ns, range.direction) {
             tasks.push(PickTask { log: task_for(range, split), pick: Pick::Largest(label.to_owned()) });
         }
         stats.splits = tasks.len() as u64;

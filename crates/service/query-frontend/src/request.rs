@@ -4,7 +4,8 @@
 
 use skald_http_formats::params::{self, LIMIT_DEFAULT, Params, SINCE_DEFAULT_NS};
 use skald_logql::syntax::quote;
-use skald_model::Direction;
+use skald_model::{Direction, Stretch};
+use skald_wire::task::requested_range;
 
 use crate::error::QueryError;
 
@@ -71,8 +72,8 @@ impl RangeRequest {
     }
 
     /// Returns the times of a log query. Equal ends stand for one instant.
-    pub(crate) fn times(&self) -> std::ops::Range<i64> {
-        self.start_ns..self.end_ns.max(self.start_ns.saturating_add(1))
+    pub(crate) fn times(&self) -> Stretch {
+        requested_range(self.start_ns, self.end_ns)
     }
 
     /// Like [`RangeRequest::parse`], but appends the legacy `regexp` parameter as a line filter.

@@ -1,8 +1,6 @@
 //! The `interval` parameter of log queries: entries must be at least that far apart, across all streams. Pure.
 
-use skald_model::Direction;
-
-use crate::split::LogSplit;
+use skald_model::{Direction, Stretch, Timestamp};
 
 /// Filter that keeps entries an interval apart.
 #[derive(Clone, Copy, Debug)]
@@ -20,17 +18,13 @@ impl Spacing {
     }
 
     /// Returns the part of `split` that may contain the next entry, if any.
-    pub(crate) fn rest(&self, split: LogSplit) -> Option<LogSplit> {
+    pub(crate) fn rest(&self, split: Stretch) -> Option<Stretch> {
         let Some(last) = self.last else { return Some(split) };
-        let LogSplit { from_ns, to_ns } = split;
         let rest = match self.direction {
-            Direction::Forward => LogSplit { from_ns: from_ns.max(last.saturating_add(self.interval_ns)), to_ns },
-            // The end is exclusive.
-            Direction::Backward => {
-                LogSplit { from_ns, to_ns: to_ns.min(last.saturating_sub(self.interval_ns).saturating_add(1)) }
-            }
+            Direction::Forward => (split.0.max(Timestamp(last).saturating_add(self.interval_ns)), split.1),
+            Direction::Backward => (split.0, split.1.min(Timestamp(last).saturating_sub(self.interval_ns).next())),
         };
-        (rest.from_ns < rest.to_ns).then_some(rest)
+        (rest.0 < rest.1).then_some(rest)
     }
 
     /// Accepts the next entry in the query's direction if its `time` is far enough from the last accepted one.
@@ -65,10 +59,10 @@ mod tests {
 
     #[test]
     fn the_rest_begins_an_interval_further_on() {
-        let split = LogSplit { from_ns: 0, to_ns: 100 };
+        let split = (Timestamp(0), Timestamp(100));
         let rest = |direction, last: Option<i64>| {
             let rest = Spacing { direction, interval_ns: 10, last }.rest(split);
-            rest.map(|rest| (rest.from_ns, rest.to_ns))
+            rest.map(|rest| (rest.0.0, rest.1.0))
         };
         let table = [
             (Direction::Forward, None, Some((0, 100))),

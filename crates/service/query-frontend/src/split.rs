@@ -3,14 +3,7 @@
 //! Splits end at absolute multiples of the interval, so all users' queries are split alike and share cache entries.
 //! Only the first and last split may be shorter.
 
-use skald_model::Direction;
-
-/// Entries with `from_ns <= t < to_ns` (`t == from_ns` when both are equal).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct LogSplit {
-    pub(crate) from_ns: i64,
-    pub(crate) to_ns: i64,
-}
+use skald_model::{Direction, Stretch, Timestamp};
 
 /// Steps `start_ns, start_ns + step, … <= end_ns`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,15 +32,14 @@ pub(crate) fn long_interval(interval_ns: i64, long_ns: i64) -> i64 {
 }
 
 /// Splits a log query, in its direction. An `interval_ns` of 0 gives one split.
-pub(crate) fn log_splits(from_ns: i64, to_ns: i64, interval_ns: i64, direction: Direction) -> Vec<LogSplit> {
-    if interval_ns <= 0 || from_ns == to_ns {
-        return vec![LogSplit { from_ns, to_ns }];
+pub(crate) fn log_splits((mut from, end): Stretch, interval_ns: i64, direction: Direction) -> Vec<Stretch> {
+    if interval_ns <= 0 || from == end {
+        return vec![(from, end)];
     }
     let mut splits = Vec::new();
-    let mut from = from_ns;
-    while from < to_ns {
-        let to = next_multiple(from, interval_ns).min(to_ns);
-        splits.push(LogSplit { from_ns: from, to_ns: to });
+    while from < end {
+        let to = Timestamp(next_multiple(from.0, interval_ns)).min(end);
+        splits.push((from, to));
         from = to;
     }
     if direction == Direction::Backward {
@@ -58,7 +50,7 @@ pub(crate) fn log_splits(from_ns: i64, to_ns: i64, interval_ns: i64, direction: 
 
 /// Groups the splits of a log query into runs that one task can take if they have few rows. The first two splits often
 /// fill the limit, so they stay alone, as do those of a short query.
-pub(crate) fn log_runs(splits: &[LogSplit]) -> Vec<Vec<LogSplit>> {
+pub(crate) fn log_runs(splits: &[Stretch]) -> Vec<Vec<Stretch>> {
     const SHORT_SPLITS_MAX: usize = 8;
     let (alone, joined) = splits.split_at(if splits.len() > SHORT_SPLITS_MAX { 2 } else { splits.len() });
     alone.chunks(1).chain(joined.chunks((JOINED_NS_MAX / DAY_NS) as usize)).map(<[_]>::to_vec).collect()
@@ -145,12 +137,14 @@ mod tests {
             (i64::MAX - 1, i64::MAX, 10, &[(i64::MAX - 1, i64::MAX)]),
         ];
         for (from, to, interval, expect) in table {
-            let splits: Vec<_> =
-                log_splits(*from, *to, *interval, Direction::Forward).iter().map(|s| (s.from_ns, s.to_ns)).collect();
+            let splits: Vec<_> = log_splits(skald_model::stretch_ns(*from, *to), *interval, Direction::Forward)
+                .iter()
+                .map(|s| (s.0.0, s.1.0))
+                .collect();
             assert_eq!(&splits, expect, "{from} {to} {interval}");
         }
-        let backward = log_splits(5, 25, 10, Direction::Backward);
-        assert_eq!(backward.iter().map(|s| s.from_ns).collect::<Vec<_>>(), [20, 10, 5]);
+        let backward = log_splits(skald_model::stretch_ns(5, 25), 10, Direction::Backward);
+        assert_eq!(backward.iter().map(|s| s.0.0).collect::<Vec<_>>(), [20, 10, 5]);
     }
 
     #[test]

@@ -16,7 +16,7 @@ use crate::{
     merge::label_set,
     output::Limited,
     request::StreamsRequest,
-    split::{self, LogSplit},
+    split,
 };
 
 /// Rows and bytes by stream.
@@ -116,8 +116,8 @@ impl Engine {
         // Listings are split at the ends of windows, so that no index is read twice.
         let part_ns = (length_ns / count / WINDOW_NS).max(1) * WINDOW_NS;
         let mut parts = Vec::new();
-        for LogSplit { from_ns, to_ns } in split::log_splits(from.0, to.0, part_ns, Direction::Forward) {
-            parts.push(self.tasks.run(request, StreamsTask { range: requested_range(from_ns, to_ns), ..task.clone() }));
+        for range in split::log_splits(task.range, part_ns, Direction::Forward) {
+            parts.push(self.tasks.run(request, StreamsTask { range, ..task.clone() }));
         }
         let outcomes = try_join_all(parts).await?;
         self.work(move || added_up(outcomes.into_iter().map(|(outcome, _)| outcome))).await

@@ -1,19 +1,13 @@
 //! Survey tasks: splitting of the range, and the read limit of each part.
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_model::{Direction, WINDOW_NS};
+use skald_model::{Direction, Stretch, WINDOW_NS};
 use skald_wire::{
     pb,
-    task::{SurveyKind, SurveyTask, requested_range},
+    task::{SurveyKind, SurveyTask},
 };
 
-use crate::{
-    context::RequestContext,
-    engine::Engine,
-    error::QueryError,
-    request::RangeRequest,
-    split::{self, LogSplit},
-};
+use crate::{context::RequestContext, engine::Engine, error::QueryError, request::RangeRequest, split};
 
 /// Minimum length of a part: one storage window, so that no page is read by two tasks.
 const PART_NS_MIN: i64 = WINDOW_NS;
@@ -25,14 +19,14 @@ const COLLECTED_BYTES: u64 = 128 << 20;
 const COLLECTED_BYTES_MIN: u64 = 8 << 20;
 
 /// A time range with its [`SurveyTask::bytes_max`].
-pub(crate) type SurveySplit = (LogSplit, u64);
+pub(crate) type SurveySplit = (Stretch, u64);
 
 /// Splits `range` for a survey of fields or examples, newest part first.
 pub(crate) fn parts(range: &RangeRequest) -> Vec<SurveySplit> {
     let length_ns = range.end_ns.saturating_sub(range.start_ns);
     let days_ns = (length_ns / split::DAY_NS / DAYS + 1) * split::DAY_NS;
     let short = [1, 2, 4].map(|windows| windows * PART_NS_MIN).into_iter().find(|part_ns| part_ns * PARTS >= length_ns);
-    let splits = split::log_splits(range.start_ns, range.end_ns, short.unwrap_or(days_ns), Direction::Backward);
+    let splits = split::log_splits(range.times(), short.unwrap_or(days_ns), Direction::Backward);
     let bytes = (COLLECTED_BYTES / splits.len().max(1) as u64).max(COLLECTED_BYTES_MIN);
     splits.into_iter().map(|split| (split, bytes)).collect()
 }
@@ -47,8 +41,7 @@ impl Engine {
         kind: SurveyKind,
     ) -> Result<Vec<pb::SurveyOutcome>, QueryError> {
         let mut tasks = Vec::with_capacity(parts.len());
-        for &(LogSplit { from_ns, to_ns }, bytes_max) in parts {
-            let range = requested_range(from_ns, to_ns);
+        for &(range, bytes_max) in parts {
             let task = SurveyTask { query: query.to_owned(), range, bytes_max, kind: kind.clone() };
             tasks.push(self.tasks.run(request, task));
         }

@@ -24,7 +24,7 @@ impl SectionSpan {
     pub fn of(object: &str, entry: &SectionEntry) -> Self {
         // A repair may move a section to another run, and so reveal that it has copies.
         let seed = xxh3_64_with_seed(&entry.run_id.to_le_bytes(), entry.data.start);
-        Self { id: xxh3_64_with_seed(object.as_bytes(), seed), times: (entry.tmin, entry.tmax.saturating_add(1)) }
+        Self { id: xxh3_64_with_seed(object.as_bytes(), seed), times: entry.times() }
     }
 }
 

@@ -97,7 +97,7 @@ impl From<pb::Selection> for StreamsTask {
 impl From<pb::FreshnessTask> for FreshnessTask {
     fn from(message: pb::FreshnessTask) -> Self {
         let parts = message.parts.iter().map(|part| (Timestamp(part.from_ns), Timestamp(part.to_ns))).collect();
-        Self { from: Timestamp(message.from_ns), to: Timestamp(message.to_ns), parts }
+        Self { range: (Timestamp(message.from_ns), Timestamp(message.to_ns)), parts }
     }
 }
 

@@ -74,7 +74,7 @@ fn streams(task: StreamsTask) -> pb::Selection {
     }
 }
 
-fn freshness(FreshnessTask { from, to, parts }: FreshnessTask) -> pb::FreshnessTask {
+fn freshness(FreshnessTask { range: (from, to), parts }: FreshnessTask) -> pb::FreshnessTask {
     let parts = parts.into_iter().map(|(from, to)| pb::TimeStretch { from_ns: from.0, to_ns: to.0 }).collect();
     pb::FreshnessTask { matchers: "{}".into(), from_ns: from.0, to_ns: to.0, parts }
 }

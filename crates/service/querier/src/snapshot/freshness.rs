@@ -32,7 +32,7 @@ const UNCACHEABLE: pb::FreshnessOutcome = pb::FreshnessOutcome { fingerprint: 0,
 
 /// Runs a freshness task.
 pub(crate) async fn freshness(attempt: &Arc<Attempt>, task: &FreshnessTask) -> Result<pb::FreshnessOutcome, Failure> {
-    let range = (task.from, task.to);
+    let range = task.range;
     let mut scope = Scope::of_tenant(range);
     // The frontend divides a long task that returns no stamps. That is cheaper than a whole view of a large tenant.
     if task.parts.len() > 1 {

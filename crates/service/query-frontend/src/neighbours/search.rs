@@ -15,7 +15,7 @@ use crate::{
     error::QueryError,
     log_query::task_for,
     request::RangeRequest,
-    split::{self, DAY_NS, LogSplit},
+    split::{self, DAY_NS},
     tenant_label::TENANT,
 };
 
@@ -69,7 +69,7 @@ impl Search {
         self.window_ns = Some(wider_ns);
         let times = TimeSet::union(lacking.iter().map(|lacking| lacking.times)).coarser(0, STRETCHES_MAX);
         let stretches = times.stretches().iter();
-        let splits = stretches.flat_map(|(from, to)| split::log_splits(from.0, to.0, DAY_NS, Direction::Forward));
+        let splits = stretches.flat_map(|&times| split::log_splits(times, DAY_NS, Direction::Forward));
         splits.filter_map(|split| self.task(split, &lacking)).collect()
     }
 
@@ -98,12 +98,12 @@ impl Search {
     fn lacking(&self, wider_ns: i64) -> Vec<Lacking> {
         let found = self.sorted(&self.found);
         let [before, after] = self.needed();
-        let times = self.range.times();
+        let (from, to) = self.range.times();
         let mut lacking = Vec::new();
         for (key, entry) in self.sorted(&self.matches) {
             let at = found.partition_point(|(other, _)| *other < key);
             let time = entry.timestamp();
-            let sides = [(at.checked_sub(before as usize), times.start), (Some(at + after as usize), times.end - 1)];
+            let sides = [(at.checked_sub(before as usize), from.0), (Some(at + after as usize), to.0 - 1)];
             // The distance to search on each side, unless the outermost line or the end of the range has been reached.
             let [earlier, later] = sides.map(|(index, end_ns)| {
                 let outermost = index.and_then(|index| found.get(index)).filter(|(other, _)| same_stream(other, &key));
@@ -121,11 +121,9 @@ impl Search {
         lacking
     }
 
-    fn task(&self, split: LogSplit, lacking: &[Lacking]) -> Option<PickTask> {
-        let lacking: Vec<&Lacking> = lacking
-            .iter()
-            .filter(|Lacking { times: (from, to), .. }| from.0 < split.to_ns && split.from_ns < to.0)
-            .collect();
+    fn task(&self, split: Stretch, lacking: &[Lacking]) -> Option<PickTask> {
+        let lacking: Vec<&Lacking> =
+            lacking.iter().filter(|Lacking { times: (from, to), .. }| *from < split.1 && split.0 < *to).collect();
         let mut expr = self.expr.clone();
         expr.matchers.extend(lacking.first()?.stream.iter().filter_map(|(name, _)| any_value_of(name, &lacking)));
         let [before, after] = self.needed();

@@ -2,7 +2,7 @@
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql::{Expr, LogEntries, LogEntry, LogExpr, Matcher};
-use skald_model::Direction;
+use skald_model::{Direction, Stretch};
 use skald_wire::task::Listing;
 
 use super::SECOND_NS;
@@ -11,7 +11,7 @@ use crate::{
     engine::Engine,
     error::{QueryError, unexpected_outcome},
     request::{RangeRequest, StreamsRequest},
-    split::{LogSplit, log_splits},
+    split::log_splits,
     stats::Stats,
 };
 
@@ -72,7 +72,7 @@ impl Engine {
         request.release_since(before, 0)?;
         let length_ns = range.end_ns.saturating_sub(range.start_ns);
         let step_ns = whole_steps(length_ns / SLICES, step_ns);
-        let slices = log_splits(range.start_ns, range.end_ns, step_ns, Direction::Backward);
+        let slices = log_splits(range.times(), step_ns, Direction::Backward);
         let counts: Vec<_> = slices.iter().map(|slice| self.count(request, expr, *slice)).collect();
         let mut counts = stream::iter(counts).buffered(request.parallelism);
         let mut counted = Vec::new();
@@ -114,16 +114,16 @@ impl Engine {
         &self,
         request: &RequestContext,
         expr: &LogExpr,
-        slice: LogSplit,
+        (from, to): Stretch,
     ) -> Result<(f64, Stats), QueryError> {
         // Lines with pipeline errors count too.
-        let length_ms = slice.from_ns.abs_diff(slice.to_ns).div_ceil(1_000_000);
+        let length_ms = from.0.abs_diff(to.0).div_ceil(1_000_000);
         let query = format!("sum(count_over_time({expr} | drop __error__, __error_details__[{length_ms}ms]))");
         let text = query.clone();
         let Expr::Metric(counting) = self.work(move || Ok(skald_logql::parse_allow_empty(&text)?)).await? else {
             return Err(unexpected_outcome());
         };
-        let (series, _, stats) = self.metric_instant(request, &query, slice.to_ns - 1, &counting).await?;
+        let (series, _, stats) = self.metric_instant(request, &query, to.0 - 1, &counting).await?;
         let lines = series.first().and_then(|series| series.samples.first()).map_or(0.0, |(_, lines)| *lines);
         Ok((lines, stats))
     }
@@ -134,12 +134,11 @@ impl Engine {
         request: &RequestContext,
         range: &RangeRequest,
         expr: &LogExpr,
-        LogSplit { from_ns, to_ns }: LogSplit,
+        (from, to): Stretch,
         (limit, all): (f64, f64),
     ) -> Result<(WeightedLines, Stats), QueryError> {
         let (direction, limit) = (Direction::Backward, (limit as u64).max(1));
-        let slice =
-            RangeRequest { start_ns: from_ns, end_ns: to_ns, limit, interval_ns: 0, direction, ..range.clone() };
+        let slice = RangeRequest { start_ns: from.0, end_ns: to.0, limit, interval_ns: 0, direction, ..range.clone() };
         let (entries, stats) = self.log(request, &slice, expr).await?;
         let taken = count(&entries);
         let weight = if taken < limit { 1.0 } else { (all / taken as f64).max(1.0) };
