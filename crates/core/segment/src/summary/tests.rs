@@ -74,7 +74,7 @@ fn histograms_rows_and_earlier_summaries_add_up_alike() {
 fn a_level_that_cannot_be_stored_makes_the_counts_inexact() {
     let mut builder = SummaryBuilder::default();
     add(&mut builder, "a", &[("api", "1", 5, b"\xff")], true);
-    assert!(finish(builder).inexact().contains(Timestamp(5), Timestamp(6)));
+    assert!(finish(builder).inexact().contains((Timestamp(5), Timestamp(6))));
 }
 
 #[test]
