@@ -14,6 +14,7 @@ use std::{
 use anyhow::{Context, anyhow, ensure};
 use serde_json::Value;
 use skald_compare::{Dashboard, LokiLog, Lookup, Query};
+use skald_tls::Refusal;
 
 use crate::{
     cli::{CompareArgs, RangeArgs, ServerArgs},
@@ -52,7 +53,10 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &CompareAr
     let keeps_times = args.since.is_none() && args.from.is_none() && args.to.is_none();
     let mut log = LokiLog::new(range.clone(), keeps_times);
     let dashboards = files::read(&args.files, &args.variables, &mut log, session.notes)?;
-    loki.connect().await.context("Loki")?;
+    loki.connect().await.map_err(|error| match error.is::<Refusal>() {
+        true => error.context("Loki, for which --loki-ca-cert takes the place of --ca-cert"),
+        false => error.context("Loki"),
+    })?;
     skald.connect().await.context("Skald")?;
 
     let mut report = Report::new(session);
@@ -85,6 +89,8 @@ fn servers(skald: &ServerArgs, args: &CompareArgs) -> anyhow::Result<(Server, Se
         ca_cert: args.loki_ca_cert.clone(),
         timeout: skald.timeout,
         retries: skald.retries,
+        min_backoff: skald.min_backoff,
+        max_backoff: skald.max_backoff,
         nocache: skald.nocache,
         ..ServerArgs::default()
     };
