@@ -51,7 +51,8 @@ pub(crate) fn build_response(
     let deletions = requests().filter(|delete| !delete.is_applied()).map(deletion);
     pb::ViewResponse {
         deletions: deletions.chain(view.root().cutoffs.get(tenant).copied().map(rows_before)).collect(),
-        deleted: finished.iter().map(|deletion| deletion.number).collect(),
+        // Queriers take the numbers from `finished`.
+        deleted: Vec::new(),
         finished,
         sections: sections.into_iter().map(section_ref).collect(),
         skipped: skipped.len() as u64,

@@ -61,8 +61,8 @@ async fn worlds(row: fn(usize) -> Row) -> [World; 2] {
     [at(Location::Memory(0)).await, at(Location::Folded).await]
 }
 
-fn task(query: &str, name: Option<&str>, accepts_sketches: bool) -> pb::SurveyTask {
-    let fields = pb::FieldsRequest { name: name.map(str::to_owned), limit: 1000, accepts_sketches };
+fn task(query: &str, name: Option<&str>) -> pb::SurveyTask {
+    let fields = pb::FieldsRequest { name: name.map(str::to_owned), limit: 1000, accepts_sketches: true };
     let question = Some(Question::Fields(fields));
     pb::SurveyTask { query: query.into(), from_ns: WINDOW, to_ns: time(ROWS), bytes_max: 1 << 30, question }
 }
@@ -96,8 +96,9 @@ fn shown(fields: &[pb::DetectedField]) -> Vec<(&str, &'static str, u64)> {
 #[tokio::test]
 async fn a_small_budget_finds_every_field_with_its_type_and_number_of_values() {
     let worlds = worlds(json).await;
-    let all = compare(&worlds, &task(ALL, None, false)).await;
-    let small = pb::SurveyTask { bytes_max: 100_000, ..task(ALL, None, true) };
+    let examples = pb::SurveyTask { question: Some(Question::Examples(10)), ..task(ALL, None) };
+    let (_, all) = survey(&worlds[1], &examples).await;
+    let small = pb::SurveyTask { bytes_max: 100_000, ..task(ALL, None) };
     let read = compare(&worlds, &small).await;
     assert!(read * 100 < all, "{read} of {all}");
 
@@ -126,19 +127,18 @@ async fn a_small_budget_finds_every_field_with_its_type_and_number_of_values() {
 async fn sketches_never_count_rows_that_the_query_does_not_see() {
     let worlds = worlds(json).await;
     for rows in [0..FLOAT, FLOAT + 1..ROWS, RARE..RARE + 2000] {
-        compare(&worlds, &pb::SurveyTask { from_ns: time(rows.start), to_ns: time(rows.end), ..task(ALL, None, true) })
-            .await;
+        compare(&worlds, &pb::SurveyTask { from_ns: time(rows.start), to_ns: time(rows.end), ..task(ALL, None) }).await;
     }
-    compare(&worlds, &task("{app=\"a\"} != \"0.5\"", None, true)).await;
+    compare(&worlds, &task("{app=\"a\"} != \"0.5\"", None)).await;
     worlds.iter().for_each(|world| world.delete(ALL, time(FLOAT), time(FLOAT)));
-    compare(&worlds, &task(ALL, None, true)).await;
+    compare(&worlds, &task(ALL, None)).await;
 }
 
 #[tokio::test]
 async fn values_are_listed_from_the_columns_that_heads_do_not_list() {
     let worlds = worlds(json).await;
     for name in ["bytes", "said", "detected_level"] {
-        compare(&worlds, &task(ALL, Some(name), true)).await;
+        compare(&worlds, &task(ALL, Some(name))).await;
     }
 }
 
@@ -146,7 +146,7 @@ async fn values_are_listed_from_the_columns_that_heads_do_not_list() {
 async fn keys_that_are_several_fields_are_read_from_their_columns() {
     let worlds = worlds(ambiguous).await;
     for query in [ALL, "{app=\"b\"}", "{app=~\"a|d\"}"] {
-        compare(&worlds, &task(query, None, true)).await;
+        compare(&worlds, &task(query, None)).await;
     }
 }
 
@@ -154,6 +154,6 @@ async fn keys_that_are_several_fields_are_read_from_their_columns() {
 async fn backslashes_are_read_as_parsers_read_them() {
     let worlds = worlds(backslashes).await;
     for name in [None, Some("dir"), Some("user"), Some("both"), Some("said")] {
-        compare(&worlds, &task(ALL, name, true)).await;
+        compare(&worlds, &task(ALL, name)).await;
     }
 }

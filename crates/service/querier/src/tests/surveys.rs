@@ -117,13 +117,13 @@ async fn typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lin
     for (name, count, values) in [(None, 6, 0), (Some("id"), 1, 2000)] {
         let task = task(
             ALL,
-            Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 2000, accepts_sketches: false }),
+            Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 2000, accepts_sketches: true }),
         );
         let (mut expect, mut found) =
             (run_query(&in_memory, task.clone()).await.fields, run_query(&folded, task).await.fields);
         let of_lines = found.iter().filter(|field| !field.parsers.is_empty());
-        let sizes: Vec<_> = of_lines.map(|field| (field.least_hashes.len(), field.values.len())).collect();
-        assert_eq!(sizes, vec![(1024, values); count]);
+        let sizes: Vec<_> = of_lines.map(|field| (field.hyper_log_log.is_empty(), field.values.len())).collect();
+        assert_eq!(sizes, vec![(false, values); count]);
         // The values in a full list depend on their order of arrival.
         expect.iter_mut().chain(&mut found).for_each(|field| field.values.clear());
         assert_eq!(found, expect);

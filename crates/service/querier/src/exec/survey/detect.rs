@@ -58,15 +58,14 @@ impl Thinning {
 /// A survey of fields.
 pub(super) struct FieldSurvey {
     fields: Fields,
-    accepts_sketches: bool,
     restored: Thinning,
     parsed: Thinning,
 }
 
 impl FieldSurvey {
-    pub(super) fn new(name: Option<String>, limit: u64, accepts_sketches: bool, bytes_max: u64) -> Self {
+    pub(super) fn new(name: Option<String>, limit: u64, bytes_max: u64) -> Self {
         let fields = Fields::new(name, usize::try_from(limit).unwrap_or(usize::MAX));
-        Self { fields, accepts_sketches, restored: Thinning::new(bytes_max), parsed: Thinning::new(bytes_max) }
+        Self { fields, restored: Thinning::new(bytes_max), parsed: Thinning::new(bytes_max) }
     }
 }
 
@@ -123,14 +122,14 @@ impl Survey for FieldSurvey {
     }
 
     fn sketch_sink(&mut self) -> Option<&mut dyn ValueSink> {
-        self.accepts_sketches.then_some(self)
+        Some(self)
     }
 
     fn finish(self) -> pb::SurveyOutcome {
         let fields = self.fields.finish().into_iter().map(|(name, field)| {
             let mut least_hashes = Vec::new();
             let mut hyper_log_log = Vec::new();
-            match field.distinct.large().filter(|_| self.accepts_sketches) {
+            match field.distinct.large() {
                 Some(large) => large.encode(&mut hyper_log_log),
                 None => least_hashes.extend(field.distinct.least()),
             }
