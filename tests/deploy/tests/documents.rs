@@ -35,6 +35,7 @@ fn commands_that_can_run_do() -> Result<()> {
     }
     for page in [
         "getting-started",
+        "concepts",
         "backup-and-repair",
         "minikube",
         "production-s3",
