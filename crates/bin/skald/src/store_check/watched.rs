@@ -10,6 +10,9 @@ use tokio::{sync::Notify, time::timeout};
 /// A request that takes longer may hang. It would fail only much later, or be cancelled before.
 pub(super) const SLOW: Duration = Duration::from_secs(3);
 
+/// The words with which `skald-tls` begins the reason for refusing a server.
+const REFUSED_CERTIFICATE: &str = "the server's certificate is refused";
+
 /// Passes all requests on to `inner`.
 pub(super) struct WatchedStore {
     pub(super) inner: Arc<dyn BlobStore>,
@@ -30,7 +33,17 @@ impl WatchedStore {
         if !matches!(result, Ok(_) | Err(BlobError::NotFound { .. } | BlobError::AlreadyExists { .. })) {
             self.trouble.notify_one();
         }
-        result
+        result.map_err(as_outage)
+    }
+}
+
+/// A tool gives up on a refused certificate. For a server it is an outage, which ends when the certificate is renewed.
+fn as_outage(error: BlobError) -> BlobError {
+    match error {
+        BlobError::Other { key, reason } if reason.contains(REFUSED_CERTIFICATE) => {
+            BlobError::Unavailable { key, reason }
+        }
+        other => other,
     }
 }
 
@@ -82,5 +95,18 @@ impl BlobStore for WatchedStore {
 
     async fn delete(&self, keys: &[String]) -> Result<(), BlobError> {
         self.watch(self.inner.delete(keys)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refused_certificate_is_an_outage() {
+        for (reason, is_transient) in [("the server's certificate is refused: it expired", true), ("501", false)] {
+            let error = as_outage(BlobError::Other { key: "k".to_owned(), reason: reason.to_owned() });
+            assert_eq!(error.is_transient(), is_transient, "{reason}");
+        }
     }
 }
