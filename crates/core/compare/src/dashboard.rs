@@ -211,7 +211,8 @@ impl Dashboard {
 
 /// A positive number, which older dashboards save as text.
 fn number(value: &Value) -> Option<i64> {
-    value.as_i64().or_else(|| value.as_str()?.parse().ok()).filter(|number| *number > 0)
+    let number = value.as_f64().or_else(|| value.as_str()?.trim().parse().ok())?;
+    (number >= 1.0).then_some(number as i64)
 }
 
 /// Tells LogQL from PromQL, in which the name of a metric comes before the braces.

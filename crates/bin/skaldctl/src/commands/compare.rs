@@ -136,13 +136,18 @@ async fn look_up_variables(dashboard: &mut Dashboard, loki: &mut Server, range: 
     while let Some(Lookup { label, selector }) = dashboard.lookup() {
         let mut params = vec![("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
         params.extend((!selector.is_empty()).then_some(("query", selector)));
-        let path = format!("loki/api/v1/label/{}/values", path_segment(&label));
+        let path = match label.as_str() {
+            "" => "loki/api/v1/labels".to_owned(),
+            label => format!("loki/api/v1/label/{}/values", path_segment(label)),
+        };
         let response = loki.client(None)?.get::<Value>(&path, params).await.unwrap_or_else(|error| {
-            notes::print(&format!("warning: Loki gives no values of the label {label}: {error:#}"));
+            notes::print(&format!("warning: cannot look up the values of a variable at {path}: {error:#}"));
             Value::Null
         });
         let values = response["data"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        dashboard.resolve(values.map(str::to_owned).collect());
+        // Grafana does not offer Loki's internal labels.
+        let offered = values.filter(|value| !label.is_empty() || !value.starts_with("__"));
+        dashboard.resolve(offered.map(str::to_owned).collect());
     }
     Ok(())
 }

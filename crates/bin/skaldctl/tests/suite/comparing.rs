@@ -24,7 +24,8 @@ fn logged(tenant: &str, number: usize) -> String {
 async fn each_query_of_a_log_gets_a_verdict() {
     let loki = Server::start([HELLO, ONE, NO_LINES, ONE, (400, "bad"), (400, "too many"), (401, "who")]).await;
     let skald = Server::start([HELLO, ONE, NO_LINES, TWO, (400, "invalid"), ONE, (401, "who")]).await;
-    let log: String = (0..6).map(|number| logged("shop", number)).collect();
+    let endings = ["\r", "\r\n", "\n"];
+    let log: String = (0..6).map(|number| logged("shop", number).replace('\n', endings[number % 3])).collect();
     let run = skald.run(&["compare", "--loki-addr", &loki.addr, "--bearer-token", "x", "-"], log.as_bytes()).await;
     // Without the seconds.
     let rows: Vec<String> = run.stdout.lines().map(|row| format!("{}|{}", row[..7].trim(), &row[27..])).collect();

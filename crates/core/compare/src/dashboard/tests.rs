@@ -12,7 +12,8 @@ fn read(text: &str, given: &[(&str, &str)]) -> Vec<String> {
     let mut all = Vec::new();
     for mut dashboard in Dashboard::read_all(text, &given).unwrap() {
         while let Some(Lookup { label, selector }) = dashboard.lookup() {
-            dashboard.resolve(vec!["z-2".to_owned(), format!("{label}{selector}")]);
+            let found = if label.is_empty() { "names".to_owned() } else { format!("{label}{selector}") };
+            dashboard.resolve(vec!["z-2".to_owned(), found]);
         }
         all.extend(dashboard.queries(&HOUR).into_iter().map(|query| match query {
             Ok(query) => format!("{}: {}", query.origin, query.text),
@@ -111,6 +112,9 @@ fn variables_and_macros_are_replaced() {
         {"name": "chained", "type": "query", "current": {}, "query": {"label": "pod", "stream": "{job=`$first`}"}},
         {"name": "all", "type": "query", "includeAll": true, "current": {}, "query": "label_values(app)"},
         {"name": "filtered", "type": "query", "regex": "/z-(.*)/", "query": "label_values(app)"},
+        {"name": "key", "type": "query", "current": {}, "query": "label_names()"},
+        {"name": "edited", "type": "query", "current": {}, "query": {"type": 0, "label": "old", "stream": ""}},
+        {"name": "of_key", "type": "query", "current": {}, "query": "label_values(${key}_x)"},
         {"name": "unknown", "type": "query", "current": {}, "query": "query_result(up)"},
         {"name": "circle", "type": "constant", "query": "$circle"},
         {"kind": "CustomVariable", "spec": {"name": "second", "query": "p,q"}},
@@ -127,6 +131,7 @@ fn variables_and_macros_are_replaced() {
         ),
         ("é$ `^[[:alpha:]]$` $1 [[other]] $circle", "é$ `^[[:alpha:]]$` $1 [[other]] $circle"),
         ("{{ $x := .a }}{{ $x }}", "{{ $x := .a }}{{ $x }}"),
+        ("$key $edited $of_key", "names names names_x"),
         ("$unknown", "the variable unknown has no value; give it one with --var unknown=VALUE"),
         ("$absent", "the variable absent has no value; give it one with --var absent=VALUE"),
         ("${__from:date}", "the format \"date\" of __from is not known; give the text with --var __from=TEXT"),
@@ -154,6 +159,7 @@ fn panels_and_queries_choose_step_and_limit() {
         (json!({}), json!({"maxLines": "7"}), ("[5s]", 5, false, 7)),
         (json!({"interval": ">1m"}), json!({}), ("[1m]", 60, false, 1000)),
         (json!({"maxDataPoints": 10}), json!({}), ("[10m]", 600, false, 1000)),
+        (json!({"maxDataPoints": 10.0}), json!({}), ("[10m]", 600, false, 1000)),
         (json!({}), json!({"step": "30s"}), ("[30s]", 30, false, 1000)),
         (json!({}), json!({"queryType": "instant"}), ("[3600s]", 5, true, 1000)),
         (json!({}), json!({"instant": true}), ("[3600s]", 5, true, 1000)),

@@ -37,10 +37,10 @@ enum State {
     },
 }
 
-/// A request for the values of a label.
+/// A request for the values of a label, or for the names of labels.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lookup {
-    /// The name of the label.
+    /// The name of the label; empty for the names of all.
     pub label: String,
     /// The streams to consider; empty for all.
     pub selector: String,
@@ -96,7 +96,8 @@ impl Variables {
         self.0.iter().find_map(|variable| {
             let State::Pending { lookup, .. } = &variable.state else { return None };
             let selector = self.expand(&lookup.selector, &Scope::default()).unwrap_or_default();
-            Some(Lookup { label: lookup.label.clone(), selector })
+            let label = self.expand(&lookup.label, &Scope::default()).unwrap_or_else(|_| lookup.label.clone());
+            Some(Lookup { label, selector })
         })
     }
 
@@ -296,10 +297,15 @@ fn options(kind: &str, body: &Value) -> Vec<String> {
 /// The label that a variable lists. One of Prometheus is looked up too, since streams often have the same labels.
 fn lookup(body: &Value) -> Option<Lookup> {
     let query = body["query"].get("spec").unwrap_or(&body["query"]);
+    let places = [query, &query["query"], &query["__legacyStringValue"], &body["definition"]];
+    // Grafana's editor saves a list of names as the type 0, and may leave an earlier label beside it.
+    let lists_names = query["type"] == 0;
+    if lists_names || places.into_iter().filter_map(Value::as_str).any(|text| text.trim() == "label_names()") {
+        return Some(Lookup { label: String::new(), selector: String::new() });
+    }
     if let Some(label) = query["label"].as_str().filter(|label| !label.is_empty()) {
         return Some(Lookup { label: label.to_owned(), selector: texts(&query["stream"]).concat() });
     }
-    let places = [query, &query["query"], &query["__legacyStringValue"], &body["definition"]];
     let arguments =
         places.into_iter().find_map(|place| place.as_str()?.trim().strip_prefix("label_values(")?.strip_suffix(')'))?;
     let (selector, label) = arguments.rsplit_once(',').unwrap_or(("", arguments));

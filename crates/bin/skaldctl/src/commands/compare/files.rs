@@ -74,8 +74,11 @@ fn read_file(
         |chunk| {
             outcome = chunk.map(|lines| {
                 for line in lines.iter().map(|line| String::from_utf8_lossy(line)) {
-                    number += 1;
-                    is_log |= log.add(&line, name, number);
+                    // A carriage return also ends a line. Within a value, Loki escapes it.
+                    for record in line.trim_end().split('\r') {
+                        number += 1;
+                        is_log |= log.add(record, name, number);
+                    }
                     if !is_log && text.len() <= DASHBOARD_BYTES_MAX {
                         text.push_str(&line);
                     }
