@@ -135,7 +135,8 @@ async fn headers_of_victoria_logs_apply() {
             .body(Body::from(format!("{action}{}\n", json!({"text": "a", "app": "x", "password": "p"}))));
         let response = distributor.router().oneshot(request.expect("valid")).await.expect("never fails");
         assert!(response.status().is_success(), "{path}: {}", response.status());
-        assert_eq!(stored_rows(&distributor, &stored).await, ["{app=x} a env=prod"], "{path}");
+        let row = "{app=x, service_name=x} a detected_level=unknown env=prod";
+        assert_eq!(stored_rows(&distributor, &stored).await, [row], "{path}");
     }
 }
 
