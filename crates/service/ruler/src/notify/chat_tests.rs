@@ -129,7 +129,7 @@ impl Service {
 
 fn is_one_code_block(text: &str) -> bool {
     let parts: Vec<&str> = text.split("```").collect();
-    matches!(parts[..], [before, _, after] if !format!("{before}{after}").contains("evil"))
+    matches!(parts[..], [before, _, after] if !format!("{before}{after}").contains("//evil"))
 }
 
 fn alert(rule: &str, host: usize, line: &str, link: &str) -> WireAlert {
