@@ -211,8 +211,8 @@ async fn a_missing_object_means_a_newer_root() {
     cluster.root(&Content::genesis(0), &[("a", 1)], &folded).await;
     cluster.store.delete(&[log("a", 1)]).await.unwrap();
     assert_eq!(objects(&gateway, "t", &[("a", 1)]).await.unwrap(), ["seg/0/x"]);
-    let error = objects(&gateway, "t", &[("a", 2)]).await.unwrap_err();
-    assert!(matches!(&error, RpcError::Internal(text) if text.contains("log/a/")), "{error}");
+    let error = gateway.view(request("t", &[("a", 2)])).await.unwrap().lost_rows;
+    assert!(error.contains(&log("a", 2)), "{error}");
 }
 
 #[tokio::test]
