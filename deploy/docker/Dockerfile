@@ -39,6 +39,7 @@ WORKDIR /var/lib/skald
 VOLUME /var/lib/skald
 # HTTP, gRPC, gossip.
 EXPOSE 3100 9095 7946
-HEALTHCHECK --interval=10s --timeout=6s --start-period=30s \
+# An ingester takes minutes to get ready if it replays a long write-ahead log, or has lost its volume.
+HEALTHCHECK --interval=10s --timeout=6s --start-period=5m \
   CMD ["/usr/bin/skaldctl", "ready", "--addr", "http://127.0.0.1:3100"]
 ENTRYPOINT ["/usr/bin/skald"]
