@@ -130,6 +130,7 @@ services:
     extends: {file: docker-compose.yaml, service: prometheus}
     volumes:
       - ./cluster/prometheus.yaml:/etc/prometheus/prometheus.yaml:ro
+      - ./cluster/rules.yaml:/etc/prometheus/components.yaml:ro
 
   grafana:
     extends: {file: docker-compose.yaml, service: grafana}

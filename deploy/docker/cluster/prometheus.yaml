@@ -1,7 +1,7 @@
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
-rule_files: [/etc/prometheus/rules.yaml]
+rule_files: [/etc/prometheus/rules.yaml, /etc/prometheus/components.yaml]
 scrape_configs:
   - job_name: skald
     static_configs:
