@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 
 use crate::{
     system::{self, succeed},
-    tools::{ensure_python_packages, target},
+    tools::{ensure_python_packages, is_current, target},
 };
 
 /// Clients that are used if the machine has one, since they know its mirrors and proxies.
@@ -22,6 +22,18 @@ system = rattler.VirtualPackage.detect()
 packages = asyncio.run(rattler.solve(['conda-forge'], [sys.argv[1]], virtual_packages=system))
 asyncio.run(rattler.install(packages, sys.argv[2], show_progress=False))
 ";
+
+/// Installs those `packages` that are missing, each into the subfolder of `folder` that it is paired with.
+pub(crate) fn ensure_all(root: &Path, packages: &[(&str, &str)], folder: &Path) -> Result<()> {
+    for (name, package) in packages {
+        let stamp = folder.join(name).join("installed");
+        if !is_current(&stamp, package, name) {
+            install(root, package, &folder.join(name))?;
+            fs::write(&stamp, package).with_context(|| stamp.display().to_string())?;
+        }
+    }
+    Ok(())
+}
 
 /// Replaces `folder` with an installation of `package`, given as `name=version`. Its programs are in `bin`.
 pub(crate) fn install(root: &Path, package: &str, folder: &Path) -> Result<()> {

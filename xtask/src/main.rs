@@ -7,6 +7,7 @@
 //! - `page_tools`: installs a browser and the checkers for the search page.
 //! - `senders`: installs the client libraries with which a cluster test pushes.
 //! - `servers`: installs Apache Kafka and Kubernetes' API server, and runs the tests that need them.
+//! - `guides`: installs Docker and Kubernetes, and runs the guides for Compose and minikube in containers.
 //! - `default_senders`: checks that real senders lose nothing with their default settings.
 //! - `tidy`: tests that keep `ARCHITECTURE.md`, `README.md` and the manifests consistent.
 //!
@@ -19,6 +20,7 @@ mod default_senders;
 mod dev_cluster;
 mod doc_tests;
 mod emulators;
+mod guides;
 mod nextest;
 mod page_tools;
 mod phases;
@@ -52,6 +54,8 @@ enum Command {
     },
     /// Install Apache Kafka, Helm 4 and Kubernetes' API server, and test against them. Not part of `test`.
     TestServers,
+    /// Run the guides for Compose and minikube in real containers, and check every line. Needs root. Not part of `test`.
+    TestGuides(guides::Options),
     /// Roll a cluster from the last release to this tree and back under load, and simulate with fresh seeds.
     ReleaseCheck(release_check::Options),
     /// Run the real microservices on this machine until Ctrl-C.
@@ -88,6 +92,7 @@ fn main() -> ExitCode {
     let outcome = match Arguments::parse().command {
         Command::Test { long } => test::run(root, long),
         Command::TestServers => servers::run(root),
+        Command::TestGuides(options) => guides::run(root, &options),
         Command::ReleaseCheck(options) => release_check::run(root, &options),
         Command::DevCluster { debug, tenant, closed, .. } => dev_cluster::run(debug, &tenant, closed),
         Command::DeployTools => tools::ensure_deploy_tools(root),

@@ -18,7 +18,7 @@ const POM: &str = "tests/servers/pom.xml";
 const COPY_JARS: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
 
 /// The programs of `helm.sh`, by folder.
-const KUBERNETES: [(&str, &str); 3] = [
+pub(crate) const KUBERNETES: [(&str, &str); 3] = [
     ("apiserver", "kubernetes-server=1.34.3"),
     ("kubectl", "kubernetes-client=1.34.3"),
     ("helm", "kubernetes-helm=4.2.0"),
@@ -29,13 +29,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     let folder = target(root).join("test-servers");
     system::install(&system::missing_for_tests())?;
     install_kafka(root, &folder.join("kafka"))?;
-    for (name, package) in KUBERNETES {
-        let stamp = folder.join(name).join("installed");
-        if !is_current(&stamp, package, name) {
-            conda::install(root, package, &folder.join(name))?;
-            fs::write(&stamp, package).with_context(|| stamp.display().to_string())?;
-        }
-    }
+    conda::ensure_all(root, &KUBERNETES, &folder)?;
     test::build()?;
     let mut kafka = cargo(&["test", "--test=kafka"]);
     succeed(kafka.args(TESTED).args(["--", "--test-threads=2"]).env(BINARIES, binaries("debug")?))?;

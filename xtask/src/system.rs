@@ -29,8 +29,19 @@ pub(crate) const PROGRAMS: [(&str, &str); 20] = [
     ("rpmbuild", "rpm"),
 ];
 
+/// What `cargo xtask test-guides` needs in addition, to run containers.
+pub(crate) const CONTAINER_PROGRAMS: [(&str, &str); 7] = [
+    ("dockerd", "docker.io"),
+    ("containerd", "containerd"),
+    ("/usr/lib/cni/bridge", "containernetworking-plugins"),
+    ("iptables", "iptables"),
+    ("ip", "iproute2"),
+    ("busybox", "busybox-static"),
+    ("jq", "jq"),
+];
+
 /// Packages that enable and start a service, each with that service. Tests start their own instances.
-const SERVICES: [(&str, &str); 7] = [
+const SERVICES: [(&str, &str); 9] = [
     ("redis-server", "redis-server"),
     ("memcached", "memcached"),
     ("etcd-server", "etcd"),
@@ -38,6 +49,8 @@ const SERVICES: [(&str, &str); 7] = [
     ("prometheus", "prometheus"),
     ("prometheus-alertmanager", "prometheus-alertmanager"),
     ("nginx", "nginx"),
+    ("docker.io", "docker"),
+    ("containerd", "containerd"),
 ];
 
 /// Returns `PATH` with the directory of nginx, which Debian puts only on root's path.
@@ -91,7 +104,7 @@ pub(crate) fn install(packages: &[&str]) -> Result<()> {
     let install = [&["-qq", "install", "-y", "--no-install-recommends", "--no-remove"], packages].concat();
     let installed = run("apt-get", &install).with_context(|| format!("install by hand: {names}"));
     // A partly failed installation may also have enabled services.
-    let absent = missing(&PROGRAMS);
+    let absent = [missing(&PROGRAMS), missing(&CONTAINER_PROGRAMS)].concat();
     for (_, service) in SERVICES.iter().filter(|(package, _)| packages.contains(package) && !absent.contains(package)) {
         if let Err(error) = disable(service) {
             eprintln!("warning: disable the service {service} by hand: {error:#}");
@@ -144,7 +157,7 @@ mod tests {
     #[test]
     fn every_service_belongs_to_the_package_of_a_program() {
         for (package, _) in SERVICES {
-            assert!(PROGRAMS.iter().any(|(_, known)| *known == package), "{package}");
+            assert!(PROGRAMS.iter().chain(&CONTAINER_PROGRAMS).any(|(_, known)| *known == package), "{package}");
         }
     }
 }

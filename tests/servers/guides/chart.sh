@@ -1,0 +1,114 @@
+# shellcheck shell=bash
+# The scenarios of docs/minikube.md.
+
+CHART=(skald deploy/helm/skald -f deploy/helm/skald/values-trial.yaml)
+INGESTERS=app.kubernetes.io/component=ingester
+
+gateway_url() {
+  kubectl get service skald-gateway -o 'jsonpath=http://{.spec.clusterIP}'
+}
+
+# Usage: pods JSONPATH [OPTION...]
+pods() {
+  kubectl get pods -l 'app.kubernetes.io/instance=skald,app.kubernetes.io/component!=test' \
+    -o "jsonpath={range .items[*]}$1{'\n'}{end}" "${@:2}"
+}
+
+# Prints the number of pods that are ready, and then of all.
+readiness() {
+  pods '{.status.containerStatuses[0].ready}' | awk '{ ready += $1 == "true" } END { print ready "/" NR }'
+}
+
+# Usage: settles PODS
+settles() {
+  within 600 prints "$1/$1" readiness
+  expect "$1 pods are ready, and none has crashed" "$(pods '{.status.containerStatuses[0].restartCount}' | sort -u)" 0
+}
+
+verify_in_pod() {
+  kubectl exec deployment/skald-compactor -- \
+    skaldctl bucket verify --config.file=/etc/skald/config.yaml --config.expand-env
+  say "ok: the store verifies"
+}
+
+uninstall() {
+  follow minikube 'helm uninstall'
+  within 600 prints "" kubectl get all,persistentvolumeclaims,configmaps,secrets -l app.kubernetes.io/instance=skald -o name
+  say "ok: nothing is left"
+}
+
+scenario_chart() {
+  minikube start
+  offer_volumes 5
+  follow minikube 'minikube start'
+  start_load "$(gateway_url)"
+  settles 11
+  follow minikube 'hello, minikube' > "$SCRATCH/answers"
+  kill $!
+  expect "the guide's query returns its line" "$(grep -c '"values":.*hello, minikube' "$SCRATCH/answers")" 1
+  save_rule
+  survived "installation"
+
+  select_release next
+  follow minikube 'image.tag'
+  settles 11
+  expect "all pods have the new image" "$(pods '{.spec.containers[0].image}' | grep -c '^skald:next$')" 10
+  survived "upgrade"
+
+  drain_ingesters
+  drain_node
+  rule_fires
+  stop_load
+  verify_in_pod
+
+  # Without the ingesters' volumes, only the shared one can have the lines.
+  helm uninstall skald --wait
+  kubectl delete persistentvolumeclaims -l "$INGESTERS"
+  offer_volumes 3
+  helm install "${CHART[@]}" --set image.tag=next --wait
+  use_gateway "$(gateway_url)"
+  every_line_is_there "from the shared volume alone"
+  uninstall
+}
+
+# The evicted ingester has no other node to go to, so its budget must keep the other two.
+drain_ingesters() {
+  if kubectl drain node --pod-selector "$INGESTERS" --delete-emptydir-data --timeout 30s; then
+    fail "the drain took all ingesters"
+  fi
+  local staying='[.items[] | select(.spec.nodeName and (.metadata.deletionTimestamp | not))] | length'
+  expect "a drain takes one ingester" "$(kubectl get pods -l "$INGESTERS" -o json | jq "$staying")" 2
+  kubectl uncordon node
+  settles 11
+  survived "drain of an ingester"
+}
+
+drain_node() {
+  kubectl drain node --disable-eviction --delete-emptydir-data --force --timeout 10m
+  kubectl uncordon node
+  settles 11
+  survived "drain of all pods" outage
+}
+
+scenario_chart_s3() {
+  minikube start
+  offer_volumes 5
+  docker build -f deploy/docker/Dockerfile -t "$(image_name)" .
+  minikube image load "$(image_name)"
+  local values=("${CHART[@]}" -f deploy/helm/skald/values-seaweedfs.yaml)
+  helm install "${values[@]}" --wait
+  helm test skald --logs
+  start_load "$(gateway_url)"
+  settles 12
+  survived "installation"
+
+  if helm upgrade "${CHART[@]}" 2> "$SCRATCH/refusal"; then fail "an upgrade has moved the store"; fi
+  expect "an upgrade to another store is refused" "$(grep -c 'an upgrade cannot move them' "$SCRATCH/refusal")" 1
+
+  kubectl rollout restart statefulset/skald-ingester
+  kubectl rollout status statefulset/skald-ingester --timeout 10m
+  survived "restart of the ingesters"
+  stop_load
+  verify_in_pod
+  uninstall
+}

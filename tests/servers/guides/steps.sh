@@ -1,0 +1,50 @@
+# shellcheck shell=bash
+# The vocabulary of the scenarios.
+
+say() {
+  echo "$(date +%T) $*"
+  echo "$(date +%T) $*" >&3
+}
+
+fail() {
+  echo "$*" >&2
+  exit 1
+}
+
+# Usage: expect DESCRIPTION FOUND EXPECTED
+expect() {
+  [ "$2" = "$3" ] || fail "$1: found '$2', expected '$3'"
+  say "ok: $1"
+}
+
+# Repeats a command until it succeeds. Usage: within SECONDS COMMAND...
+within() {
+  local limit=$1 began=$SECONDS
+  shift
+  until "$@"; do
+    ((SECONDS - began < limit)) || fail "not within $limit s: $*"
+    sleep 1
+  done
+}
+
+# Usage: prints EXPECTED COMMAND...
+prints() {
+  [ "$("${@:2}")" = "$1" ]
+}
+
+# Runs the first block of commands in a guide that contains some text. Usage: follow PAGE TEXT
+follow() {
+  local commands
+  commands=$(awk -v text="$2" '
+    /^```sh/ { inside = 1; block = ""; next }
+    /^```/ { if (inside && index(block, text)) { printf "%s", block; exit }; inside = 0 }
+    inside { block = block $0 "\n" }' "docs/$1.md")
+  [ -n "$commands" ] || fail "docs/$1.md has no commands with '$2'"
+  echo "$commands" >&2
+  eval "$commands"
+}
+
+# Starts a server in the background, with a log of its own.
+serve() {
+  "$@" &> "$LOGS/$1.log" 3>&- 4>&- &
+}
