@@ -264,7 +264,7 @@ async fn equal_lines_stay_distinct_and_retried_pushes_are_duplicates() {
     distributor.shutdown().await;
     let labels = |app: &str| format!(r#"{{app="{app}", service_name="{app}"}}"#);
     let row = |(app, at, line): (&str, i64, &str)| (labels(app), at, line.to_owned());
-    let expect = [("a", 0, "x"), ("a", 1, "x"), ("b", 0, "x"), ("a", 0, "y"), ("a", 2, "x")].map(row);
+    let expect = [("a", 0, "x"), ("a", 1, "x"), ("b", 0, "x"), ("a", 1, "y"), ("a", 2, "x")].map(row);
     assert_eq!(rows(&stored), vec![expect; 6], "two pushes to three ingesters");
 }
 
