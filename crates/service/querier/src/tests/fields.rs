@@ -55,7 +55,7 @@ const QUERIES: [&str; 23] = [
     "sum by (app_extracted, nested_status) (count_over_time({app=\"a\"} | json | __error__=\"\" [RANGE]))",
     "sum by (note) (count_over_time({app=\"a\"} | json | __error__=\"\" [RANGE]))",
     "sum by (note_extracted) (count_over_time({app=\"a\"} | json | __error__=\"\" [RANGE]))",
-    "sum by (code) (count_over_time({app=\"a\"} | json code=\"nested.status\", p=\"path\" | p!=\"/1\" [RANGE]))",
+    "sum by (code) (count_over_time({app=\"a\"} | json code=\"nested.status\", p=\"path\" | p!=\"/1\" | __error__=\"\" [RANGE]))",
     "sum by (whole) (count_over_time({app=\"a\"} | json whole=\"nested\" [RANGE]))",
     "sum by (level) (count_over_time({app=\"b\"} | logfmt [RANGE]))",
     "sum by (level, other) (count_over_time({app=~\"b|c\"} | logfmt | keep level, other [RANGE]))",
