@@ -7,7 +7,8 @@ fn describe(grouping: &str, stages: &str) -> String {
     let query = format!("sum {grouping} ({function}_over_time({{app=`a`}} {stages} [1m]))");
     let Ok(Expr::Metric(MetricExpr::Vector(sum))) = parse(&query) else { panic!("{query}") };
     let MetricExpr::Range(range) = &sum.inner else { panic!("{query}") };
-    let Some(plan) = FieldPlan::of_aggregation(range, sum.grouping.as_ref(), None) else { return "lines".to_owned() };
+    let by = sum.grouping.clone().unwrap_or(Grouping { without: false, labels: Vec::new() });
+    let Some(plan) = FieldPlan::of_aggregation(range, Some(&by), None) else { return "lines".to_owned() };
     let labels = plan.labels.iter().filter_map(|(name, label)| {
         let drops = plan.test_of(name, &[]).is_some_and(|test| plan.label_tests[test].required != 0);
         Some(format!("{name} {:?}{} {:?}", label.role?, if drops { "!" } else { "" }, label.sources))
@@ -30,7 +31,7 @@ fn each_label_gets_its_role_and_its_sources() {
         // Removed labels have no role, unless an earlier stage reads them or a later one sets them again.
         ("without (a)", "| json | b > 1 | drop b, c", "b Tested! {0, 2}; others Compared"),
         ("without (a)", "| json | keep a, b, c | unwrap c", "b Compared {0}; c Sampled {0}"),
-        ("without ()", "| json | keep a | logfmt", "a Compared {0, 2}; others Compared"),
+        ("without (z)", "| json | keep a | logfmt", "a Compared {0, 2}; others Compared"),
         ("by ()", "| json | drop a | logfmt | a = `x`", "a Tested {0, 1, 2}"),
         ("by (a_extracted)", "| json | drop a", "a Compared {0, 1}; a_extracted Compared {0}"),
         ("by ()", "| json | a_extracted = `x`", "a Compared {0}; a_extracted Compared {0}"),
