@@ -125,8 +125,7 @@ async fn one_attempt_is_enough_unless_an_ingester_announces_nothing() {
             assert_eq!(attempt().await, Ok(LINES as f64), "{padding} {altered:?}");
 
             (0..3).for_each(|ingester| world.announce_nothing(ingester));
-            let is_unforeseen = padding > 0 && altered != Location::Folded;
-            assert_eq!(attempt().await, if is_unforeseen { Err(Failure::Variants) } else { Ok(LINES as f64) });
+            assert_eq!(attempt().await, if padding > 0 { Err(Failure::Variants) } else { Ok(LINES as f64) });
             let Outcome::Metric(outcome) = world.run(Task::Metric(task)).await else { panic!("no series") };
             assert_eq!(outcome.series[0].values[0], LINES as f64);
         }
