@@ -263,7 +263,7 @@ rules:
     assert_eq!(alert["labels"], json!({"alertname": "Errors", "cluster": "eu", "service": "eu/shop"}));
     assert_eq!(alert["annotations"]["summary"], "7");
     assert_eq!(wait_for("alert", || world.second.lock().first().cloned()).await, alert);
-    assert!(alert["generatorURL"].as_str().unwrap().contains("explore"), "{alert}");
+    assert!(alert["generatorURL"].as_str().unwrap().starts_with(&format!("{url}/?query=count_over_time")), "{alert}");
     let (headers, _) = wait_for("samples", || world.writes.lock().first().cloned()).await;
     assert_eq!((&headers["x-scope-orgid"], &headers["x-own"]), (&"t".parse().unwrap(), &"1".parse().unwrap()));
     for text in ["__name__", "a:b", "owner", "web", "ALERTS", "firing"] {
