@@ -17,6 +17,7 @@ use reqwest::header::{CONTENT_LENGTH, IF_NONE_MATCH};
 use reqwest::{StatusCode, Url};
 
 use crate::remote::{self, Remote, object_path};
+use crate::transport::chain_text;
 use crate::upload::{self, Body, Mode, response_error};
 use crate::{BlobError, BlobMeta, BlobStore, check_key, renewal};
 
@@ -50,8 +51,7 @@ impl AzureStore {
         let fault = |reason: String| BlobError::Other { key: config.container.clone(), reason };
         let container = format!("{}/{}", config.endpoint.trim_end_matches('/'), config.container);
         let container = Url::parse(&container).map_err(|e| fault(format!("{container}: {e}")))?;
-        let build =
-            |builder: MicrosoftAzureBuilder| builder.build().map(Arc::new).map_err(|e| fault(remote::chain_text(&e)));
+        let build = |builder: MicrosoftAzureBuilder| builder.build().map(Arc::new).map_err(|e| fault(chain_text(&e)));
         let environment = MicrosoftAzureBuilder::from_env();
         let login = config.builder(&environment).with_retry(remote::read_retry());
         let login = build(login.with_client_options(remote::login_options(container.scheme() == "http")))?;

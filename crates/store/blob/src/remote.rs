@@ -16,7 +16,7 @@ use object_store::{
 use skald_runtime::Backoff;
 
 use crate::hedge::{Attempt, Progress, hedged};
-use crate::transport::{CONNECT_TIMEOUT, connection_error};
+use crate::transport::{CONNECT_TIMEOUT, chain_text, connection_error};
 use crate::{BlobError, BlobMeta, check_key};
 
 /// A caller is waiting for each read. It is hedged if it hangs, and gets a few quick retries if it fails.
@@ -224,19 +224,4 @@ fn status_of(error: &object_store::Error) -> Option<u16> {
 fn is_range_error(error: &object_store::Error) -> bool {
     let text = chain_text(error);
     text.contains("starting at") && text.contains("bytes long")
-}
-
-/// The text of an error and its causes.
-pub(crate) fn chain_text(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text.push_str(": ");
-            text.push_str(&cause_text);
-        }
-        source = cause.source();
-    }
-    text
 }

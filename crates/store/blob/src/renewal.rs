@@ -12,7 +12,7 @@ use object_store::CredentialProvider;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-use crate::remote::chain_text;
+use crate::transport::chain_text;
 
 /// Time before their expiry at which credentials are renewed: the shorter for Google, the longer for the others.
 const EARLY_MIN: Duration = Duration::from_secs(4 * 60);

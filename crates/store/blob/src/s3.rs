@@ -25,6 +25,7 @@ pub use config::S3Config;
 pub use options::{S3Encryption, S3Options};
 
 use crate::remote::{self, Remote};
+use crate::transport::chain_text;
 use crate::upload::{Body, Mode};
 use crate::{BlobError, BlobMeta, BlobStore};
 use write::Uploader;
@@ -70,7 +71,7 @@ impl S3Store {
                 builder.with_config(AmazonS3ConfigKey::S3Endpoint, &url).with_virtual_hosted_style_request(true);
             let builder = builder.with_credentials(credentials.clone()).with_retry(retry);
             let builder = builder.with_http_connector(tls.connector(timeout)?);
-            builder.build().map(Arc::new).map_err(|e| remote::chain_text(&e))
+            builder.build().map(Arc::new).map_err(|e| chain_text(&e))
         };
         let reads = client(remote::READ_TIMEOUT, remote::read_retry())?;
         let writes = client(remote::WRITE_TIMEOUT, remote::write_retry())?;

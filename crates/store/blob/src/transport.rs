@@ -12,7 +12,6 @@ use reqwest::{Client, ClientBuilder, StatusCode, redirect};
 use rustls::ClientConfig;
 
 use crate::BlobError;
-use crate::remote::chain_text;
 
 /// Buckets are nearby, so a connection that takes longer will not open.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -122,4 +121,19 @@ impl Resolve for Shuffled {
             Ok(Box::new(found.into_iter()) as Addrs)
         })
     }
+}
+
+/// The text of an error and its causes.
+pub(crate) fn chain_text(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    let mut source = error.source();
+    while let Some(cause) = source {
+        let cause_text = cause.to_string();
+        if !text.contains(&cause_text) {
+            text.push_str(": ");
+            text.push_str(&cause_text);
+        }
+        source = cause.source();
+    }
+    text
 }

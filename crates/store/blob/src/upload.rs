@@ -19,9 +19,9 @@ pub(crate) use body::Body;
 
 use crate::BlobError;
 use crate::hedge::Progress;
-use crate::remote::{chain_text, jittered_backoff};
+use crate::remote::jittered_backoff;
 use crate::store::check_size;
-use crate::transport::connection_error;
+use crate::transport::{chain_text, connection_error};
 
 /// Time without progress after which a write is hedged. It is longer than for reads, because the store syncs its disks
 /// before responding.

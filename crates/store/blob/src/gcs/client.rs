@@ -11,8 +11,8 @@ use tokio::time::Instant;
 
 use super::GcsConfig;
 use crate::BlobError;
-use crate::remote::{self, chain_text};
-use crate::transport::connection_error;
+use crate::remote;
+use crate::transport::{chain_text, connection_error};
 
 /// Idle timeout of a read. After it, a retry is faster than waiting.
 const READ_IDLE_TIMEOUT: Duration = Duration::from_secs(4);

@@ -9,7 +9,8 @@ use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential, AwsCr
 use super::S3Config;
 use super::address::amazon_endpoint;
 use super::profile::Profile;
-use crate::{remote, renewal, transport::Connector};
+use crate::transport::{Connector, chain_text};
+use crate::{remote, renewal};
 
 /// The configured keys, or else the environment's credentials. Configured keys get the environment's session token only
 /// if they are the environment's own keys, as after expansion of variables.
@@ -52,7 +53,7 @@ pub(super) fn provider(
         let client = config.options.sts_tls.builder().https_only(true).timeout(remote::READ_TIMEOUT);
         builder = builder.with_http_connector(Connector::new(client)?);
     }
-    let store = builder.build().map_err(|e| remote::chain_text(&e))?;
+    let store = builder.build().map_err(|e| chain_text(&e))?;
     Ok(renewal::keeping_old(store.credentials().clone()))
 }
 
