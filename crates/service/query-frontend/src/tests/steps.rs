@@ -162,7 +162,8 @@ async fn a_group_after_a_backslash_gets_a_warning() {
         let world = World::new(Limits::default(), clockwork(Arc::default(), Arc::default(), i64::MIN));
         let query =
             format!("sum(label_replace(rate({{app=%22x%22}}[1m]),%22a%22,%60{replacement}%60,%22b%22,%22(.)%22))");
-        let (status, body) = world.get(&format!("/loki/api/v1/query_range?query={query}&step=600&since=1h"), &[]).await;
+        let (status, body) =
+            world.whole(&format!("/loki/api/v1/query_range?query={query}&step=600&since=1h"), &[]).await;
         assert_eq!((status, body.contains("label_replace: a backslash")), (200, is_warned), "{body}");
     }
 }
