@@ -61,7 +61,7 @@ async fn a_create_on_gcs_reports_ambiguous_outcomes() {
         (vec![Fault::FailAfter(502)], 1, "ambiguous", true),
         (vec![Fault::FailAfter(429)], 2, "ambiguous", true),
         (vec![Fault::Reject(403)], 1, "denied", false),
-        (vec![Fault::Reject(429); 4], 4, "throttled", false),
+        (vec![Fault::Reject(429); 7], 7, "throttled", false),
     ];
     for (i, (faults, requests, outcome, exists)) in table.into_iter().enumerate() {
         let (key, before) = (format!("create/{i}"), bucket.callers.lock().len());

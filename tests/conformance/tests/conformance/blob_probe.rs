@@ -76,7 +76,7 @@ async fn the_probe_detects_faulty_stores_and_suggests_a_fix() {
         let found = probe_create_only(&store).await;
         assert_eq!(found, expect);
         let problem = found.problem().unwrap();
-        for word in ["If-None-Match", "conditional writes", "memberlist.join_members"] {
+        for word in ["If-None-Match", "conditional creates", "memberlist.join_members"] {
             assert!(problem.contains(word), "{problem}");
         }
         // The probe deletes its objects.
