@@ -216,17 +216,39 @@ async fn pushes_share_connections() -> Result<()> {
     let gateway = Gateway::in_front_of(&roles, &["-f", "deploy/helm/skald/values-production-s3.yaml"]).await?;
     let client = Client::new(vec![gateway.url.clone()], Vec::new(), "deploy")?;
     let mut peers = BTreeSet::new();
+    let began = Instant::now();
     for _ in 0..200 {
         let (status, peer) = client.push_body(b"{}".to_vec(), "application/json").await?;
         ensure!(status == 200, "{status} {peer}");
         peers.insert(peer);
     }
-    // Each of nginx's four workers has its own connections.
-    ensure!(peers.len() <= 4, "200 pushes took {} connections", peers.len());
+    // Each of nginx's four workers has its own connections, which last at least a second.
+    let connections_max = 4 * (1 + usize::try_from(began.elapsed().as_secs())?);
+    ensure!(peers.len() <= connections_max, "200 pushes took {} connections", peers.len());
     let upstreams = gateway.config.split("\n  upstream ").skip(1);
     let closing = upstreams.filter_map(|rest| rest.split_once('}')).find(|(block, _)| !block.contains("keepalive "));
     ensure!(closing.is_none(), "{closing:?}");
     serving.abort();
+    Ok(())
+}
+
+/// A pod closes its idle connections when it stops, and nginx cannot repeat a push that it sends at that moment.
+#[test]
+fn connections_end_before_their_pod() -> Result<()> {
+    let all = render(&["--kube-version", "1.34.0"])?;
+    let distributor = &find(&all, "Deployment", "skald-distributor")?.containers()[0];
+    let pause = distributor["lifecycle"]["preStop"]["sleep"]["seconds"].as_u64().context("no pause")?;
+    let config = find(&all, "ConfigMap", "skald-gateway")?.text("/data/nginx.conf");
+    let upstreams: Vec<_> = config.split("\n  upstream ").skip(1).collect();
+    ensure!(!upstreams.is_empty(), "{config}");
+    for upstream in upstreams {
+        let seconds =
+            |directive: &str| -> Option<u64> { upstream.split_once(directive)?.1.split_once("s;")?.0.parse().ok() };
+        let age = seconds("keepalive_time ").context("keepalive_time")?;
+        let idle = seconds("keepalive_timeout ").context("keepalive_timeout")?;
+        // The node needs a moment to stop sending new connections to the pod.
+        ensure!(age + idle + 2 <= pause, "{age} s and {idle} s, with a pause of {pause} s");
+    }
     Ok(())
 }
 

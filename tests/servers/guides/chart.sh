@@ -55,6 +55,7 @@ scenario_chart() {
   expect "all pods have the new image" "$(pods '{.spec.containers[0].image}' | grep -c '^skald:next$')" 10
   survived "upgrade"
 
+  replace_distributor
   drain_ingesters
   drain_node
   rule_fires
@@ -69,6 +70,24 @@ scenario_chart() {
   use_gateway "$(gateway_url)"
   every_line_is_there "from the shared volume alone"
   uninstall
+}
+
+# The steady load is too slow to meet the moment in which a pod closes its connections, so empty pushes are added.
+replace_distributor() {
+  local clients=() client
+  for client in {1..4}; do
+    stdbuf -oL curl -s --rate 100/s -w '\n%{http_code}\n' "$(gateway_url)/loki/api/v1/push?n=[1-30000]" \
+      -H 'Content-Type: application/json' -d '{"streams":[]}' > "$SCRATCH/statuses-$client" &
+    clients+=($!)
+  done
+  kubectl rollout restart deployment/skald-distributor
+  kubectl rollout status deployment/skald-distributor --timeout 4m
+  settles 11
+  kill "${clients[@]}"
+  local answers
+  answers=$(cat "$SCRATCH"/statuses-* | grep -cxE '[0-9]{3}')
+  expect "none of $answers empty pushes is cut off" "$(cat "$SCRATCH"/statuses-* | grep -cxE '000|5[0-9]{2}')" 0
+  survived "replacement of the distributor"
 }
 
 # The evicted ingester has no other node to go to, so its budget must keep the other two.

@@ -123,9 +123,9 @@ per request would limit a pod to 470 requests a second.
 */}}
 {{- define "skald.nginxKeepalive" -}}
 keepalive 64;
-# Short, so that new pods get their share of connections, and few idle ones lead to a lost pod.
-keepalive_time 1m;
-keepalive_timeout 10s;
+# Both end within a pod's pause before it stops. A push fails if it is sent on a connection that the pod is closing.
+keepalive_time 2s;
+keepalive_timeout 1s;
 {{- end -}}
 
 {{/* The server for OTLP over gRPC. It has ports of its own, so that the other clients keep using HTTP/1.1. */}}
