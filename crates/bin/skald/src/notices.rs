@@ -6,7 +6,6 @@ mod tenants;
 
 use std::{sync::Arc, time::Duration};
 
-use anyhow::Result;
 use axum::{Json, Router, routing::get};
 use serde_json::{Value, json};
 use skald_config::{Loaded, Role};
@@ -21,12 +20,14 @@ pub(crate) use tenants::warning as tenants_warning;
 const STORE_WAIT: Duration = Duration::from_secs(2);
 
 /// Looks for Loki's data, and adds `/loki/api/v1/status/notices`.
-pub(crate) async fn add(process: &mut Process, loaded: &Loaded) -> Result<()> {
+pub(crate) async fn add(process: &mut Process, loaded: &Loaded) {
     // Compactors have the bucket open, and every installation has one.
     let mut loki = None;
-    if process.runs(Role::Compactor) {
+    if process.runs(Role::Compactor)
+        && let Some(store) = process.shared.opened_store()
+    {
         let address = format!("{}://{}", process.shared.dialer.scheme(), process.shared.identity.http);
-        let data = Arc::new(LokiData::new(loaded, process.store().await?, &address));
+        let data = Arc::new(LokiData::new(loaded, store, &address));
         let (searching, shutdown) = (Arc::clone(&data), process.lifecycle.shutdown_token());
         let search = tokio::spawn(async move { shutdown.run_until_cancelled(searching.announce()).await });
         let _ = timeout(STORE_WAIT, search).await;
@@ -42,5 +43,4 @@ pub(crate) async fn add(process: &mut Process, loaded: &Loaded) -> Result<()> {
         Json(json!({ "notices": notices }))
     };
     process.route(Router::new().route("/loki/api/v1/status/notices", get(list)));
-    Ok(())
 }

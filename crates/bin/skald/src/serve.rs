@@ -52,7 +52,7 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
         service.set(ServiceState::Running);
     }
     pages::add(&mut process);
-    notices::add(&mut process, &loaded).await?;
+    notices::add(&mut process, &loaded).await;
     api::add(&mut process);
     let Process { shared, mount, when_serving, .. } = process;
     let has_page = mount.home.is_some();

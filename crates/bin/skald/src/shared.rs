@@ -178,6 +178,11 @@ impl Shared {
         self.store.get_or_try_init(open).await.cloned()
     }
 
+    /// The bucket, if a role has opened it. Unlike [`Shared::store`], it links no code of the bucket into a program.
+    pub(crate) fn opened_store(&self) -> Option<Arc<dyn BlobStore>> {
+        self.store.get().cloned()
+    }
+
     /// The cache of stored bytes and of results.
     pub(crate) async fn cache(&self, lifecycle: &Lifecycle, metrics: &Metrics) -> Result<Arc<dyn Cache>> {
         let open = || async {
