@@ -12,7 +12,7 @@ use skald_testkit::{
 };
 use tokio::process::Command;
 
-use crate::{laptop::Started, stores::folded};
+use crate::{TIMEOUT, laptop::Started, stores::folded};
 
 /// A process with all roles, and its client.
 struct Server(Started, Client);
@@ -27,9 +27,9 @@ impl Server {
             format!("-server.grpc_listen_address={address}"),
             format!("-common.path_prefix=data-{address}"),
         ]);
-        let mut started = Started::new(&mut command)?;
-        started.printed("Ctrl-C").await?;
+        let started = Started::new(&mut command)?;
         let url = format!("http://{address}:3100");
+        skaldctl(folder, &format!("ready --wait {}s --addr {url}", TIMEOUT.as_secs())).await?;
         Ok(Self(started, Client::new(vec![url.clone()], vec![url], "ignored")?))
     }
 }
