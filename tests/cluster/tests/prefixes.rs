@@ -69,9 +69,12 @@ storage_config:
 
     let mut running = Vec::new();
     for name in ["a", "a-b"] {
-        let server = Server::start(folder, name, own_address()).await?;
+        let address = own_address();
+        let server = Server::start(folder, name, address).await?;
         let lines: Vec<_> = (0..10).map(|n| Line { timestamp: now(), text: format!("{name} {n}") }).collect();
         ensure!(server.1.push(&[("app", "a")], &lines, 100).await?, "pushes are refused");
+        reqwest::Client::new().post(format!("http://{address}:3100/flush/tenant")).send().await?.error_for_status()?;
+        skaldctl(folder, &format!("bucket compact --wait --addr http://{address}:3100")).await?;
         folded(bucket.clone(), &format!("{name}/")).await?;
         running.push((server, lines));
     }
