@@ -72,7 +72,7 @@ pub(crate) struct Global {
     /// Print results as Loki's logcli does. Called by that name, the program also takes all of its flags
     #[arg(long, global = true)]
     pub(crate) logcli_output: bool,
-    /// Whether the result of `skaldctl login` is left unused.
+    /// Ignores the login that `skaldctl login` has saved.
     #[arg(skip)]
     pub(crate) ignores_saved_login: bool,
     /// Timezone of printed times, and of times given without an offset: Local, UTC or a name like Europe/Oslo

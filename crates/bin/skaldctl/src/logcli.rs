@@ -39,7 +39,7 @@ const REMOTE_SCHEMA: &str = "remote-schema";
 /// Flags for profiles of Go's runtime.
 const PROFILE_FLAGS: [&str; 2] = ["cpuprofile", "memprofile"];
 
-/// Whether the program was called as `logcli`, or by a name like that of its download, `logcli-linux-amd64`.
+/// True if the program was called as `logcli`, or by a name like that of its download, `logcli-linux-amd64`.
 pub(crate) fn is_own_name() -> bool {
     let program = env::args_os().next().unwrap_or_default();
     let name = Path::new(&program).file_stem().and_then(|name| name.to_str()).unwrap_or_default();
@@ -113,7 +113,7 @@ fn find_flag<'a>(command: &'a clap::Command, name: &str) -> Option<&'a Arg> {
         .or_else(|| command.get_subcommands().find_map(|inner| find_flag(inner, name)))
 }
 
-/// Whether the word after `word` is its value.
+/// True for a flag whose value is the next word.
 fn awaits_value(word: &str, definition: &clap::Command) -> bool {
     let flag = word.strip_prefix("--").and_then(|name| find_flag(definition, name));
     flag.is_some_and(|flag| flag.get_action().takes_values())

@@ -54,7 +54,7 @@ impl LabelView {
 /// Prints results to `out`.
 pub(crate) struct Printer<W: Write> {
     mode: Mode,
-    /// Whether each mode looks as it does in `logcli`.
+    /// Selects the output formats of `logcli`.
     is_logcli: bool,
     palette: Palette,
     zone: TimeZone,

@@ -34,9 +34,9 @@ pub(super) struct LokiData {
     /// The directories in which Loki may have kept its objects. Empty if the store is no directory.
     directories: Vec<PathBuf>,
     command: String,
-    /// Whether the paths of this machine must stay out of responses, because not every user is an operator.
+    /// Keeps local paths out of responses, because not every user is an operator.
     hides_paths: bool,
-    /// Whether the start has found data. Requests search again only then.
+    /// Set if the start has found data. Requests search again only then.
     was_found: AtomicBool,
 }
 

@@ -80,7 +80,7 @@ pub(crate) struct ServerArgs {
     /// Use HTTP_PROXY and HTTPS_PROXY also when called as logcli
     #[arg(long, global = true, hide = true, env = "LOKI_ENV_PROXY", value_parser = FalseyValueParser::new())]
     pub(crate) envproxy: bool,
-    /// Whether `HTTP_PROXY` and `HTTPS_PROXY` are left unused.
+    /// Ignores `HTTP_PROXY` and `HTTPS_PROXY`.
     #[arg(skip)]
     pub(crate) ignores_proxy_variables: bool,
     /// Has no effect, since compressed responses are always accepted

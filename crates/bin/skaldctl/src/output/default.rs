@@ -21,7 +21,7 @@ pub(super) struct Columns<'a> {
     pub(super) zone: &'a TimeZone,
     /// `None`: RFC 3339 with milliseconds.
     pub(super) time_format: Option<TimestampFormat>,
-    /// Whether a line loses all white space around it, and not only its line break.
+    /// Trims all white space around a line, and not only its line break.
     pub(super) trims: bool,
 }
 
