@@ -9,6 +9,30 @@ use crate::{
     page::{Chunk, Column},
 };
 
+/// A compressed payload of a page's lines in format 2.
+#[derive(Clone, Debug)]
+pub(crate) struct Payload {
+    pub(crate) content: Content,
+    /// Codec tag of `stored`.
+    pub(crate) codec: u8,
+    pub(crate) stored: Vec<u8>,
+    pub(crate) raw_len: usize,
+}
+
+/// The content of a payload, by which the writer chooses its lane. No reader relies on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Content {
+    /// Shapes or their codes, which every query of the lines reads.
+    Shapes,
+    /// A part of a column.
+    Column {
+        /// A hash of the column's key, equal in all pages.
+        key: u64,
+        /// The number of rows that have a value.
+        cells: u32,
+    },
+}
+
 /// Writes the chunks of one page.
 pub(crate) struct ChunkWriter<'a, W> {
     pub(crate) compressor: &'a mut Compressor,
@@ -51,6 +75,11 @@ impl<W: Write> Stored<'_, W> {
 impl<W: Write> ChunkWriter<'_, W> {
     pub(crate) fn put(&mut self, column: Column, encoding: u8, codec: Codec, raw: &[u8]) -> Result<(), WriteError> {
         self.stored.add(column, encoding, self.compressor.compress(codec, raw)?, raw.len())
+    }
+
+    /// Writes the payload that the page's head knows by `number`.
+    pub(crate) fn put_payload(&mut self, number: u32, payload: &Payload) -> Result<(), WriteError> {
+        self.stored.add(Column::Payload(number), RAW, (payload.codec, &payload.stored), payload.raw_len)
     }
 
     /// Writes the structured lines of a draft's page.

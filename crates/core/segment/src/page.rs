@@ -2,6 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
+use bytes::Bytes;
 use skald_model::{
     Timestamp,
     varint::{self, Reader},
@@ -32,16 +33,22 @@ pub enum Column {
     Fields,
     /// The values of the section's metadata key with this number.
     Metadata(u32),
+    /// The payload with this number in the [head](PageMeta::head) of a page of format 2.
+    Payload(u32),
     /// A column without rows, or from a later version. Readers of whole pages skip it.
     Other(u32),
 }
 
 /// First code of a metadata key. Unused lower codes are reserved for future columns.
 const METADATA_FROM: u64 = 16;
+/// First code of a payload.
+const PAYLOADS_FROM: u64 = 1 << 33;
 /// A page whose lines are text.
 pub(crate) const PAGE_PLAIN: u8 = 0;
 /// A page whose lines are columns of their fields.
 pub(crate) const PAGE_FIELDS: u8 = 1;
+/// A page of format 2: every line has a shape.
+pub(crate) const PAGE_SHAPES: u8 = 2;
 
 impl Column {
     /// The filter of a whole section's metadata values, stored in its last page.
@@ -59,6 +66,7 @@ impl Column {
             Self::Numbers => 5,
             Self::Fields => 6,
             Self::Metadata(key) => METADATA_FROM + u64::from(key),
+            Self::Payload(number) => PAYLOADS_FROM + u64::from(number),
             Self::Other(code) => code.into(),
         }
     }
@@ -72,6 +80,7 @@ impl Column {
             4 => Self::Identifiers,
             5 => Self::Numbers,
             6 => Self::Fields,
+            PAYLOADS_FROM.. => Self::Payload(u32::try_from(code - PAYLOADS_FROM).ok()?),
             METADATA_FROM.. => Self::Metadata(u32::try_from(code - METADATA_FROM).ok()?),
             other => Self::Other(other as u32),
         })
@@ -89,6 +98,7 @@ impl fmt::Display for Column {
             Self::Numbers => f.write_str("numbers"),
             Self::Fields => f.write_str("fields"),
             Self::Metadata(key) => write!(f, "metadata {key}"),
+            Self::Payload(number) => write!(f, "payload {number}"),
             &Self::VALUE_FILTER => f.write_str("filter of metadata values"),
             &Self::SKETCHES => f.write_str("sketches of values"),
             Self::Other(code) => write!(f, "column {code}"),
@@ -136,7 +146,9 @@ pub struct PageMeta {
     pub encoding: u8,
     /// Bytes of all lines.
     pub line_bytes: u64,
-    /// The columns in storage order. They are contiguous.
+    /// The description of its shapes and columns. Empty in format 1, whose heads are in a block of their own.
+    pub head: Bytes,
+    /// The columns. In format 1 they are contiguous, and in storage order.
     pub chunks: Vec<Chunk>,
 }
 
@@ -155,6 +167,9 @@ pub(crate) fn encode_pages(out: &mut Vec<u8>, keys: &[Arc<str>], pages: &[PageMe
         varint::put_u64(out, (page.last_stream - page.first_stream).into());
         out.push(page.encoding);
         varint::put_u64(out, page.line_bytes);
+        if page.encoding == PAGE_SHAPES {
+            varint::put_bytes(out, &page.head);
+        }
         varint::put_u64(out, page.chunks.len() as u64);
         for chunk in &page.chunks {
             varint::put_u64(out, chunk.column.code());
@@ -192,6 +207,7 @@ fn pages(reader: &mut Reader<'_>) -> Option<(Vec<Arc<str>>, Vec<PageMeta>)> {
         last_stream = first_stream.checked_add(reader.u32()?)?;
         let encoding = reader.u8()?;
         let line_bytes = reader.u64()?;
+        let head = if encoding == PAGE_SHAPES { Bytes::copy_from_slice(reader.bytes()?) } else { Bytes::new() };
         let mut chunks = Vec::new();
         for _ in 0..reader.count()? {
             let column = Column::from_code(reader.u64()?)?;
@@ -211,7 +227,18 @@ fn pages(reader: &mut Reader<'_>) -> Option<(Vec<Arc<str>>, Vec<PageMeta>)> {
         }
         let tmin = Timestamp(tmin);
         let tmax = Timestamp(tmax);
-        pages.push(PageMeta { rows, first_row, tmin, tmax, first_stream, last_stream, encoding, line_bytes, chunks });
+        pages.push(PageMeta {
+            rows,
+            first_row,
+            tmin,
+            tmax,
+            first_stream,
+            last_stream,
+            encoding,
+            line_bytes,
+            head,
+            chunks,
+        });
         first_row += u64::from(rows);
         last_tmin = tmin.0;
     }

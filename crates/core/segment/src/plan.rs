@@ -196,7 +196,7 @@ fn is_selected(index: &SectionIndex, chunk: &Chunk, columns: &Columns) -> bool {
         Column::LineLengths => columns.lines != LineSelection::None,
         Column::Lines | Column::Identifiers | Column::Numbers => columns.lines == LineSelection::Whole,
         // A columnar page derives its line lengths from the fields.
-        Column::Fields => columns.lines != LineSelection::None,
+        Column::Fields | Column::Payload(_) => columns.lines != LineSelection::None,
         Column::Arrivals => columns.arrivals,
         Column::Metadata(key) => match &columns.metadata {
             MetadataSelection::All => true,

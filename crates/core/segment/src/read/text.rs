@@ -62,7 +62,7 @@ impl TextPage {
                 let values = MetadataValues::take(chunk.encoding, &raw, rows)?.gather(self.span.clone())?;
                 self.metadata.push(MetadataColumn { name, values });
             }
-            Column::Timestamps | Column::Other(_) => {}
+            Column::Timestamps | Column::Payload(_) | Column::Other(_) => {}
         }
         Ok(())
     }

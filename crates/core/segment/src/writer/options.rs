@@ -1,5 +1,7 @@
 //! Options of the object writer.
 
+use skald_model::SegmentFormat;
+
 use crate::{codec::Codec, filter::TextFilters};
 
 /// The arrival numbers that an object keeps.
@@ -14,6 +16,8 @@ pub enum Arrivals {
 /// Options for writing an object.
 #[derive(Clone, Copy, Debug)]
 pub struct WriterOptions {
+    /// The format of the sections.
+    pub format: SegmentFormat,
     /// Bytes of lines, or of one metadata key's values, that fill a page. At most 64 MiB. Larger pages compress
     /// slightly better, and smaller ones make reading a single row cheaper. Flushed sections may get smaller pages.
     pub page_bytes: usize,
@@ -46,6 +50,7 @@ impl WriterOptions {
 impl Default for WriterOptions {
     fn default() -> Self {
         Self {
+            format: SegmentFormat::V1,
             page_bytes: 1 << 20,
             codec: Codec::default(),
             keep_arrivals: Arrivals::All,

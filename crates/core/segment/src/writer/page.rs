@@ -117,6 +117,7 @@ impl<W: Write> ObjectWriter<W> {
             last_stream: section.first_stream + page.runs.len() as u32 - 1,
             encoding: if has_fields { PAGE_FIELDS } else { PAGE_PLAIN },
             line_bytes: page.lines.bytes.len() as u64,
+            head: Bytes::new(),
             chunks,
         });
         // Rows with equal timestamps may continue in the next page, which must then keep their arrivals.
