@@ -36,6 +36,8 @@ mod extract;
 mod fields;
 mod filter;
 mod format;
+mod format1;
+mod format2;
 mod hasher;
 mod histogram;
 mod index;

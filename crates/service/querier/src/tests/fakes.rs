@@ -374,6 +374,7 @@ async fn put(
     let text_filters = if histogram { TextFilters::Full } else { TextFilters::None };
     // Uncompressed pages are large enough to make filters worth reading. Lines with fields become columns.
     let options = WriterOptions {
+        format: skald_model::SegmentFormat::V1,
         page_bytes: 512,
         codec: Codec::None,
         keep_arrivals,

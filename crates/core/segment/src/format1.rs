@@ -1,0 +1,1 @@
+//! Code that only format 1 needs. `docs/format/segment.md` specifies the format.
