@@ -70,7 +70,7 @@ pub use labels::{LabelTable, LabelTest};
 pub use merge::{Merge, MergeStats, RowSource, merge};
 pub use page::{Chunk, Column, PageMeta};
 pub use plan::{Columns, LineSelection, MetadataSelection, ReadPlan, SketchPlan, plan_read, plan_streams};
-pub use read::{ColumnPage, Matching, PageFeatures, PageRead, RowTest};
+pub use read::{ColumnPage, Matching, Need, PageFeatures, PageRead, RowTest};
 pub use sketch::{SketchHashes, ValueSketch};
 pub use sort::{SortedRows, sort_rows};
 pub use streams::StreamMeta;

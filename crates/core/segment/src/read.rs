@@ -5,6 +5,7 @@ mod columns;
 mod decode;
 mod demoted;
 mod narrow;
+mod needs;
 mod summary;
 mod text;
 
@@ -26,6 +27,7 @@ pub use columns::ColumnPage;
 pub use decode::Matching;
 pub use demoted::RowTest;
 use demoted::true_ranges;
+pub use needs::Need;
 pub use summary::PageFeatures;
 
 const NO_TIMESTAMPS: Fault = Fault::Malformed("no timestamps");
