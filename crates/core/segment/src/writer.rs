@@ -89,7 +89,7 @@ impl<W: Write> ObjectWriter<W> {
             open: None,
             page: RowsAppender::default(),
             page_bytes: options.page_bytes,
-            filters: FilterWriter::new(options.text_filters),
+            filters: FilterWriter::new(options.text_filters, options.format),
             cells: options.histogram.then(CellWriter::new),
             extractor: Extractor::default(),
             fields: Encoder::default(),

@@ -24,6 +24,8 @@ use crate::{
 pub(super) const STRIPES_MAX: usize = 1024;
 /// Maximum groups per table. A larger table would hold 50 million keys, more than any page has.
 const GROUPS_MAX: u32 = 1 << 20;
+/// The last byte of a block whose tables cover metadata.
+const COVERS_METADATA: u8 = 1;
 
 /// The tables of one page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -151,6 +153,8 @@ impl StripeShare {
 pub(crate) struct FilterDirectory {
     /// Offset of the text filters in the section's data. They follow the pages.
     pub(crate) offset: u64,
+    /// True if the words and identifiers tables also have the keys of all metadata values.
+    pub(crate) covers_metadata: bool,
     /// The tables of each page.
     pub(super) pages: Vec<PageTables>,
     pub(super) words: Stripes,
@@ -249,6 +253,9 @@ impl FilterDirectory {
         }
         self.words.encode(out);
         self.ids.encode(out);
+        if self.covers_metadata {
+            out.push(COVERS_METADATA);
+        }
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Fault> {
@@ -316,7 +323,12 @@ fn decode(reader: &mut Reader<'_>) -> Option<FilterDirectory> {
     let id_bytes = pages.iter().map(|page| page.ids.bytes()).sum();
     let words = Stripes::decode(reader, 0, word_bytes)?;
     let ids = Stripes::decode(reader, word_bytes, id_bytes)?;
-    (reader.remaining() == 0).then_some(FilterDirectory { offset, pages, words, ids, ..FilterDirectory::default() })
+    let covers_metadata = match reader.take(reader.remaining())? {
+        [] => false,
+        [COVERS_METADATA] => true,
+        _ => return None,
+    };
+    Some(FilterDirectory { offset, covers_metadata, pages, words, ids, ..FilterDirectory::default() })
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Tests that the filters have no false negatives, and that the vectorised code matches the reference.
 
 use proptest::prelude::*;
-use skald_model::{ColumnBuilder, LineCondition};
+use skald_model::{ColumnBuilder, LineCondition, SegmentFormat};
 
 use super::{
     TextFilters,
@@ -82,7 +82,7 @@ fn page(lines: &[Vec<u8>]) -> ColumnBuilder {
 }
 
 fn build(pages: &[ColumnBuilder], kinds: TextFilters) -> (FilterDirectory, Vec<u8>) {
-    build_with(pages, kinds, FilterWriter::add)
+    build_with(pages, kinds, |writer, page| writer.add(page, &[]))
 }
 
 fn build_with(
@@ -90,7 +90,7 @@ fn build_with(
     kinds: TextFilters,
     add: impl Fn(&mut FilterWriter, &ColumnBuilder),
 ) -> (FilterDirectory, Vec<u8>) {
-    let mut writer = FilterWriter::new(kinds).unwrap();
+    let mut writer = FilterWriter::new(kinds, SegmentFormat::V1).unwrap();
     pages.iter().for_each(|page| add(&mut writer, page));
     let mut bytes = Vec::new();
     let directory = writer.finish(0, |stripe| {

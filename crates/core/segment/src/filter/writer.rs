@@ -1,6 +1,8 @@
 //! Builds the filters of a section: the tables as each page is written, and the stripes at the end.
 
-use skald_model::ColumnBuilder;
+use std::sync::Arc;
+
+use skald_model::{ColumnBuilder, SegmentFormat};
 
 use super::{
     TextFilters,
@@ -12,7 +14,7 @@ use super::{
 };
 use crate::error::WriteError;
 
-/// Pages with fewer bytes of lines get no tables, because reading them is as cheap as a lookup.
+/// Pages with fewer bytes of text get no tables, because reading them is as cheap as a lookup.
 const PAGE_BYTES_MIN: usize = 4096;
 /// Planes of the words table, by the number of word keys per MiB of lines.
 ///
@@ -35,6 +37,9 @@ const LARGE_TABLES_BYTES: usize = 128 << 10;
 #[derive(Debug)]
 pub(crate) struct FilterWriter {
     kinds: TextFilters,
+    covers_metadata: bool,
+    /// The metadata values of the next page, if the text filters cover them.
+    metadata: ColumnBuilder,
     scanner: Scanner,
     builder: Builder,
     keys: Vec<u32>,
@@ -49,9 +54,11 @@ pub(crate) struct FilterWriter {
 
 impl FilterWriter {
     /// Returns `None` for [`TextFilters::None`].
-    pub(crate) fn new(kinds: TextFilters) -> Option<Self> {
+    pub(crate) fn new(kinds: TextFilters, format: SegmentFormat) -> Option<Self> {
         (kinds != TextFilters::None).then(|| Self {
             kinds,
+            covers_metadata: format >= SegmentFormat::V2,
+            metadata: ColumnBuilder::default(),
             scanner: Scanner::new(),
             builder: Builder::default(),
             keys: Vec::new(),
@@ -70,7 +77,11 @@ impl FilterWriter {
     }
 
     /// Adds the tables of the next page.
-    pub(crate) fn add(&mut self, lines: &ColumnBuilder) {
+    pub(crate) fn add(&mut self, lines: &ColumnBuilder, metadata: &[(Arc<str>, ColumnBuilder)]) {
+        self.metadata.clear();
+        if self.covers_metadata {
+            metadata.iter().for_each(|(_, values)| collect_values(values, &mut self.metadata));
+        }
         #[cfg(target_arch = "x86_64")]
         if let Some(avx2) = super::avx2::Avx2::detect() {
             return avx2.add(self, lines);
@@ -96,7 +107,8 @@ impl FilterWriter {
         if values.is_empty() && pages.iter().all(|page| page.words.bits == 0 && page.ids.bits == 0) {
             return Ok(None);
         }
-        let mut directory = FilterDirectory { offset, pages, ..FilterDirectory::default() };
+        let covers_metadata = self.covers_metadata;
+        let mut directory = FilterDirectory { offset, covers_metadata, pages, ..FilterDirectory::default() };
         if !values.is_empty() {
             directory.values = stripe(&directory.pages, Table::Values, &values, 0, &mut write)?;
             directory.offset += directory.value_bytes();
@@ -113,18 +125,21 @@ impl PageSink for FilterWriter {
     #[inline(always)]
     fn add_with(&mut self, lines: &ColumnBuilder, lanes: impl Lanes) {
         let mut tables = PageTables::default();
-        let line_bytes = lines.bytes.len();
-        if line_bytes >= PAGE_BYTES_MIN {
+        let text_bytes = lines.bytes.len() + self.metadata.bytes.len();
+        if text_bytes >= PAGE_BYTES_MIN {
             self.scanner.scan(lines, self.kinds == TextFilters::Full, lanes);
+            if !self.metadata.bytes.is_empty() {
+                self.scanner.scan(&self.metadata, self.kinds == TextFilters::Full, lanes);
+            }
             self.scanner.words.drain(&mut self.keys);
-            let density = per_mib(self.keys.len(), line_bytes);
+            let density = per_mib(self.keys.len(), text_bytes);
             if let Some(&(_, bits)) = WORD_BITS.iter().find(|(keys, _)| density <= *keys) {
                 tables.words = self.builder.build(&self.keys, Table::Words.key_bits(), bits, &mut self.words);
             }
             if self.kinds == TextFilters::Full {
                 self.scanner.ids.drain(&mut self.keys);
                 tables.ids_kept =
-                    (ID_KEYS_PER_MIB * 256 / per_mib(self.keys.len(), line_bytes).max(1)).clamp(1, 256) as u16;
+                    (ID_KEYS_PER_MIB * 256 / per_mib(self.keys.len(), text_bytes).max(1)).clamp(1, 256) as u16;
                 if !tables.keeps(u32::MAX) {
                     self.keys.retain(|&key| tables.keeps(key));
                 }
@@ -138,6 +153,20 @@ impl PageSink for FilterWriter {
         tables.values = self.builder.build(&keys, Table::Values.key_bits(), VALUE_PLANES, &mut self.values);
         self.covered.push(covered);
         self.pages.push(tables);
+    }
+}
+
+/// Appends the `values` of a metadata key to `out`. Most keys keep their value over many rows, and need it only once.
+fn collect_values(values: &ColumnBuilder, out: &mut ColumnBuilder) {
+    let mut previous: &[u8] = &[];
+    let mut start = 0;
+    for &end in &values.ends {
+        let value = &values.bytes[start..end as usize];
+        start = end as usize;
+        if !value.is_empty() && value != previous {
+            out.push(value);
+            previous = value;
+        }
     }
 }
 
@@ -173,7 +202,7 @@ fn stripe(
     Ok(stripes)
 }
 
-/// Returns the number of keys per MiB of lines.
-fn per_mib(keys: usize, line_bytes: usize) -> u64 {
-    ((keys as u64) << 20) / line_bytes as u64
+/// Returns the number of keys per MiB of text.
+fn per_mib(keys: usize, text_bytes: usize) -> u64 {
+    ((keys as u64) << 20) / text_bytes as u64
 }

@@ -8,6 +8,14 @@ use crate::{
     read::PageRead,
 };
 
+impl SectionIndex {
+    /// Returns true if the text filters also cover the values of metadata. A page then passes a literal that is in a line
+    /// or within one metadata value, under any key. Stream labels are never covered, but demoted ones are metadata.
+    pub fn filters_cover_metadata(&self) -> bool {
+        self.filters.as_ref().is_some_and(|filters| filters.covers_metadata)
+    }
+}
+
 impl FilterPlan {
     /// Plans a lookup of `condition` for `pages`, the pages of the section of `index` that a query would read. Returns
     /// `None` if the filters cannot evaluate the condition, or if reading them costs more than they can save.

@@ -106,7 +106,7 @@ impl<W: Write> ObjectWriter<W> {
         self.chunks += chunks.len();
         section.sketches.end_page(self.position - section.data_start);
         if let Some(filters) = filters {
-            filters.add(&page.lines);
+            filters.add(&page.lines, page.metadata.columns());
         }
         section.pages.push(PageMeta {
             rows,
