@@ -125,7 +125,7 @@ impl Deletion {
     }
 
     /// The times of the rows that it may cover.
-    pub(crate) fn times(&self) -> Stretch {
+    pub fn times(&self) -> Stretch {
         (self.from, self.through.next())
     }
 

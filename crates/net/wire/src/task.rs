@@ -199,8 +199,6 @@ pub enum SurveyKind {
         name: Option<String>,
         /// Maximum number of fields, or of values of the named field.
         limit: u64,
-        /// True if the caller reads the HyperLogLog sketches of fields with many values.
-        accepts_sketches: bool,
     },
     /// Representative lines.
     Examples {
@@ -295,7 +293,7 @@ mod tests {
         check(Task::Streams(task), Message::Streams(pb::Selection { counts: true, divisible: true, ..all.clone() }));
         for (kind, question) in [
             (
-                SurveyKind::Fields { name: None, limit: 4, accepts_sketches: true },
+                SurveyKind::Fields { name: None, limit: 4 },
                 Question::Fields(pb::FieldsRequest { name: None, limit: 4, accepts_sketches: true }),
             ),
             (SurveyKind::Examples { limit: 4 }, Question::Examples(4)),

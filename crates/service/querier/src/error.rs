@@ -39,16 +39,10 @@ pub(crate) enum Failure {
     /// An ingester has dropped a memory section since it offered it, or has failed. The rows are not lost.
     #[error("a memory section cannot be read: {0}")]
     SectionGone(String),
-    /// An ingester's response reached the row limit, but some of its rows are expired, deleted or retries.
-    #[error("an ingester's limited answer held rows that have expired or were deleted")]
-    Hidden,
     /// A merge met variants of a stream whose rows it did not compare, because an ingester of 0.6.1 does not announce
     /// them.
     #[error("a retry may be stored under other labels")]
     Variants,
-    /// The catalog's delete requests differ from those with which the attempt started.
-    #[error("{} deletions are under way", .0.len())]
-    Deleted(Vec<pb::Deletion>),
     /// The task is too large for one querier. Contains its size or shards.
     #[error("too large for one task")]
     TooLarge(TooLarge),
@@ -88,7 +82,7 @@ impl Failure {
         match self {
             Self::Final { status, .. } => *status >= 500,
             Self::Unreadable(_) | Self::Undecodable(_) | Self::LostRows(_) => true,
-            Self::IngesterLost { .. } | Self::SectionGone(_) | Self::Hidden | Self::Deleted(_) => true,
+            Self::IngesterLost { .. } | Self::SectionGone(_) => true,
             Self::TooLarge(_) | Self::Variants | Self::Cancelled => false,
         }
     }

@@ -26,7 +26,7 @@ use crate::{
     exec,
     fetch::Fetcher,
     prometheus::PrometheusMetrics,
-    snapshot::{self, Attempt, Storage},
+    snapshot::{self, Attempt, KnownDeletions, Storage},
 };
 
 /// Maximum number of attempts at a task. Retries cover bad bytes in a cache and ingesters that failed during a
@@ -51,8 +51,7 @@ pub(crate) struct Executor {
     pub(crate) workers: Workers,
     /// Whether the tenants' retention periods are enforced.
     pub(crate) retention_enabled: bool,
-    /// Pending delete requests by tenant, from the last view. Tenants without any have no entry.
-    pub(crate) deletions: Mutex<HashMap<TenantId, Arc<Vec<pb::Deletion>>>>,
+    pub(crate) deletions: Arc<KnownDeletions>,
     /// Compiled retention of the tenants with stream rules, and the limits it was built from. Compiling a thousand
     /// rules takes longer than most queries.
     pub(crate) retentions: Mutex<HashMap<TenantId, (Arc<Limits>, Retention)>>,
@@ -124,9 +123,8 @@ impl Executor {
             cluster: self.cluster.clone(),
             fetcher: self.fetcher.clone(),
             retention: Retention::forever(),
-            deletions: Arc::default(),
+            deletions: self.deletions.clone(),
             excluded: HashSet::new(),
-            unlimited: false,
             takes_sections: true,
             expects_variants: false,
             unreadable: Vec::new(),
@@ -165,13 +163,7 @@ impl Executor {
             }
             let reason = failure.to_string();
             match failure {
-                // Delete requests arrive only with a view, so the first query after a new one must restart.
-                Failure::Deleted(deletions) => {
-                    self.remember(tenant, deletions);
-                    continue;
-                }
                 Failure::IngesterLost { id, .. } => _ = storage.excluded.insert(id),
-                Failure::Hidden => storage.unlimited = true,
                 Failure::Unreadable(_) | Failure::SectionGone(_) | Failure::Variants => {}
                 Failure::Undecodable(_) => {
                     storage.fetcher = Arc::new(self.fetcher.refreshing());
@@ -190,7 +182,6 @@ impl Executor {
     fn attempt(&self, tenant: &TenantId, cost: &Arc<TaskCost>, mut storage: Storage) -> Result<Arc<Attempt>, Failure> {
         let limits = self.cluster.limits.for_tenant(tenant);
         storage.retention = self.retention(tenant, &limits)?;
-        storage.deletions = self.deletions.lock().get(tenant).cloned().unwrap_or_default();
         let budget = self.budget(&limits);
         let now = Timestamp(self.cluster.clock.now_ns());
         Ok(Attempt::new(tenant.clone(), limits, cost.clone(), budget, now, self.workers.clone(), storage))
@@ -221,15 +212,6 @@ impl Executor {
             cache.insert(tenant.clone(), (limits.clone(), retention.clone()));
         }
         Ok(retention)
-    }
-
-    fn remember(&self, tenant: &TenantId, deletions: Vec<pb::Deletion>) {
-        let mut cache = self.deletions.lock();
-        if deletions.is_empty() {
-            cache.remove(tenant);
-        } else {
-            cache.insert(tenant.clone(), Arc::new(deletions));
-        }
     }
 }
 

@@ -74,7 +74,7 @@ impl Querier {
             fetcher: Arc::new(Fetcher::new(parts.store, parts.cache, parts.memory.limit(), parts.workers.clone())),
             workers: parts.workers,
             retention_enabled: parts.retention_enabled,
-            deletions: Mutex::default(),
+            deletions: Arc::default(),
             retentions: Mutex::default(),
             memory: parts.memory,
             metrics: PrometheusMetrics::new(parts.registry, parts.max_concurrent),

@@ -58,7 +58,7 @@ use skald_segment::Level;
 use skald_server::TimeSlice;
 use skald_wire::pb;
 
-pub(crate) use attempt::{Attempt, Storage};
+pub(crate) use attempt::{Attempt, KnownDeletions, Storage};
 pub(crate) use counts::StreamCounts;
 pub(crate) use damage::diagnose;
 pub(crate) use delivery::{Batch, Consumer};
@@ -101,8 +101,8 @@ pub(crate) struct Snapshot<Q: IngesterQuery> {
     windows: Arc<LargeWindows>,
     /// The times of the scope that no summary has answered.
     unread: TimeSet,
-    /// The finished delete requests that concern the range.
-    finished_deletes: Vec<pb::Deletion>,
+    /// The tenant's pending delete requests, and the finished ones that concern the range.
+    deletes: Vec<pb::Deletion>,
     /// Whether a replica of some rows is lost, and the others are trusted to have them.
     lacks_replica: bool,
 }
@@ -111,12 +111,16 @@ impl<Q: IngesterQuery> Snapshot<Q> {
     /// Opens a snapshot that has every row of `scope` that was acknowledged before this call.
     ///
     /// # Errors
-    /// If the ingesters miss their quorum or no gateway has a recent view. [`Failure::Deleted`] if the attempt's delete
-    /// requests are out of date.
-    pub(crate) async fn open(attempt: &Arc<Attempt>, scope: Scope, mut query: Q) -> Result<Self, Failure> {
+    /// If the ingesters miss their quorum or no gateway has a recent view.
+    pub(crate) async fn open(
+        attempt: &Arc<Attempt>,
+        scope: impl Into<Arc<Scope>>,
+        mut query: Q,
+    ) -> Result<Self, Failure> {
+        let scope = scope.into();
         // Ingesters know neither retention nor delete requests, so they must send the columns that these test.
-        let mut visible =
-            if query.hides_deleted() { attempt.visible_rows(Vec::new()).await? } else { attempt.retained_rows() };
+        let mut applied = if query.hides_deleted() { attempt.known_deletions() } else { Vec::new() };
+        let mut visible = attempt.visible_rows(applied.clone()).await?;
         query.adapt_to_visibility(&scope, &visible);
         // The stubs of a retry differ between variants.
         if attempt.storage.expects_variants {
@@ -129,9 +133,6 @@ impl<Q: IngesterQuery> Snapshot<Q> {
 
             // 2. A view that covers those positions. A row flushed meanwhile is in both, never in neither.
             let view = view::fetch(attempt, &scope, &responses.need).await?;
-            if view.deletions != *attempt.storage.deletions {
-                return Err(Failure::Deleted(view.deletions));
-            }
             // The other replicas of a lost object's rows may be in the memory of an ingester that was not waited for.
             // Standbys keep theirs on disk, and return them only on request.
             let lost: Vec<Writer> = view.lost_replicas.iter().filter_map(|id| Writer::new(id)).collect();
@@ -145,11 +146,15 @@ impl<Q: IngesterQuery> Snapshot<Q> {
             memory_sections::add::<Q>(attempt, &mut responses.by_ingester, &mut unloaded, is_intact)?;
             let (memory, memory_times) = Q::receive(attempt, responses.by_ingester).await?;
 
-            // 3. Deleted rows that have come back. If hiding them takes more columns, all steps repeat.
-            let finished = with_unfolded_rows(&view.finished, &unloaded, &memory_times);
-            if query.hides_deleted() && !finished.is_empty() {
-                visible = attempt.visible_rows(finished).await?;
-                if query.adapt_to_visibility(&scope, &visible) && !memory_times.is_empty() {
+            // 3. The view's delete requests. If they test more than the ingesters have sent, these are asked again.
+            let requests =
+                [view.deletions.clone(), with_unfolded_rows(&view.finished, &unloaded, &memory_times)].concat();
+            if query.hides_deleted() && requests != applied {
+                attempt.remember_deletions(&view.deletions);
+                applied = requests;
+                visible = attempt.visible_rows(applied.clone()).await?;
+                let may_have_rows = !Q::READS_ROWS || !memory_times.is_empty();
+                if query.adapt_to_visibility(&scope, &visible) && may_have_rows {
                     continue;
                 }
             }
@@ -180,7 +185,7 @@ impl<Q: IngesterQuery> Snapshot<Q> {
                 unloaded,
                 windows,
                 unread,
-                finished_deletes: view.finished,
+                deletes: [view.deletions, view.finished].concat(),
                 lacks_replica: !lost.is_empty(),
             });
         }

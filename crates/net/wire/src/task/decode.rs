@@ -107,9 +107,7 @@ impl TryFrom<pb::SurveyTask> for SurveyTask {
     fn try_from(message: pb::SurveyTask) -> Result<Self, RpcError> {
         let pb::SurveyTask { query, from_ns, to_ns, bytes_max, question } = message;
         let kind = match question.ok_or_else(unknown_task)? {
-            Question::Fields(pb::FieldsRequest { name, limit, accepts_sketches }) => {
-                SurveyKind::Fields { name, limit, accepts_sketches }
-            }
+            Question::Fields(pb::FieldsRequest { name, limit, .. }) => SurveyKind::Fields { name, limit },
             Question::Examples(limit) => SurveyKind::Examples { limit },
             Question::Counts(pb::CountsRequest { patterns, step_ns }) => SurveyKind::Counts { patterns, step_ns },
         };

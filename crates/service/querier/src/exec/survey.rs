@@ -62,7 +62,7 @@ struct SurveyQuery<S> {
 pub(crate) async fn survey(attempt: &Arc<Attempt>, task: &SurveyTask) -> Result<pb::SurveyOutcome, Failure> {
     let SurveyTask { range, bytes_max, .. } = *task;
     match task.kind.clone() {
-        SurveyKind::Fields { name, limit, .. } => {
+        SurveyKind::Fields { name, limit } => {
             run(attempt, task, move |_| Ok(FieldSurvey::new(name, limit, bytes_max))).await
         }
         SurveyKind::Examples { limit } => run(attempt, task, move |_| Ok(ExampleSurvey::new(limit, bytes_max))).await,

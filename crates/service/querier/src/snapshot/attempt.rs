@@ -60,12 +60,9 @@ pub(crate) struct Storage {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) fetcher: Arc<Fetcher>,
     pub(crate) retention: Retention,
-    /// The tenant's pending delete requests, according to the last view before this attempt.
-    pub(crate) deletions: Arc<Vec<pb::Deletion>>,
+    pub(crate) deletions: Arc<KnownDeletions>,
     /// Ingesters that failed during an earlier attempt.
     pub(crate) excluded: HashSet<String>,
-    /// Whether to request a log query's rows from ingesters without a limit. Set after [`Failure::Hidden`].
-    pub(crate) unlimited: bool,
     /// Whether ingesters may offer memory sections in place of rows. Cleared after [`Failure::SectionGone`].
     pub(crate) takes_sections: bool,
     /// Whether all ingesters count as having altered streams. Set after [`Failure::Variants`].
@@ -73,6 +70,10 @@ pub(crate) struct Storage {
     /// Objects on which earlier attempts have failed.
     pub(crate) unreadable: Vec<pb::UnreadableObject>,
 }
+
+/// The pending delete requests of each tenant that has any, according to its last view. A snapshot must choose the
+/// columns that it asks of the ingesters before it has a view of its own.
+pub(crate) type KnownDeletions = Mutex<HashMap<TenantId, Vec<pb::Deletion>>>;
 
 impl Compute for Attempt {
     fn workers(&self) -> &Workers {
@@ -123,18 +124,30 @@ impl Attempt {
         }
     }
 
-    /// Returns the filter that hides the tenant's expired rows, and those of the pending and the `finished` requests.
+    /// Returns the tenant's pending delete requests according to its last view.
+    pub(super) fn known_deletions(&self) -> Vec<pb::Deletion> {
+        self.storage.deletions.lock().get(&self.tenant).cloned().unwrap_or_default()
+    }
+
+    pub(super) fn remember_deletions(&self, pending: &[pb::Deletion]) {
+        let mut known = self.storage.deletions.lock();
+        if pending.is_empty() {
+            known.remove(&self.tenant);
+        } else {
+            known.insert(self.tenant.clone(), pending.to_vec());
+        }
+    }
+
+    /// Returns the filter that hides the tenant's expired rows, and those of the delete `requests`.
     ///
     /// # Errors
     /// If a delete request cannot be parsed. Ignoring it would expose deleted rows.
-    pub(super) async fn visible_rows(self: &Arc<Self>, finished: Vec<pb::Deletion>) -> Result<Visible, Failure> {
+    pub(super) async fn visible_rows(self: &Arc<Self>, requests: Vec<pb::Deletion>) -> Result<Visible, Failure> {
         // Only delete requests take CPU time here: their queries are compiled.
-        if self.storage.deletions.is_empty() && finished.is_empty() {
+        if requests.is_empty() {
             return Ok(self.retained_rows());
         }
-        let deletions = self
-            .compute(move |attempt, _| attempt.storage.deletions.iter().chain(&finished).map(compile).collect())
-            .await?;
+        let deletions = self.compute(move |_, _| requests.iter().map(compile).collect()).await?;
         Ok(Visible::new(self.storage.retention.clone(), self.now, deletions))
     }
 

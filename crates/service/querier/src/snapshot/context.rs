@@ -13,7 +13,7 @@ use crate::cpu::Compute;
 /// The state of a snapshot that all jobs and fetches of its read share.
 pub(crate) struct ReadContext {
     pub(super) attempt: Arc<Attempt>,
-    pub(super) scope: Scope,
+    pub(super) scope: Arc<Scope>,
     pub(super) imports: LokiImports,
     /// Stored bytes of all sections in the view.
     pub(super) stored_bytes: u64,
@@ -24,7 +24,7 @@ pub(crate) struct ReadContext {
 impl ReadContext {
     pub(super) fn new(
         attempt: Arc<Attempt>,
-        scope: Scope,
+        scope: Arc<Scope>,
         visible: Visible,
         imports: LokiImports,
         stored_bytes: u64,

@@ -47,12 +47,11 @@ pub(crate) async fn freshness(attempt: &Arc<Attempt>, task: &FreshnessTask) -> R
         snapshot => snapshot?,
     };
     // Completing a delete request must not change a fingerprint, since its rows stay hidden.
-    let deletes = attempt.storage.deletions.iter().chain(&snapshot.finished_deletes);
     let content = Content {
         attempt,
         sections: snapshot.unloaded.iter().map(|(_, entry)| entry).collect(),
         memory: &snapshot.memory,
-        deletes: deletes.map(|request| (request.number, times_of(request))).collect(),
+        deletes: snapshot.deletes.iter().map(|request| (request.number, times_of(request))).collect(),
     };
     let mut stamps = Vec::new();
     for &part in &task.parts {

@@ -3,7 +3,7 @@
 use futures::StreamExt;
 use skald_logql::RangeNeed;
 use skald_model::{Direction, Rows, Stretch, TimeSet, Timestamp};
-use skald_retention::Visible;
+use skald_retention::{Deletion, Visible};
 use skald_wire::{
     pb, slots_of,
     task::{Listing, LogTask},
@@ -28,7 +28,7 @@ pub(crate) trait IngesterQuery: Send + Sync {
     /// Whether the snapshot yields rows.
     const READS_ROWS: bool;
 
-    /// Adds to the query whatever `visible` needs to decide about the answer. Returns whether it added a column.
+    /// Adds to the query whatever `visible` needs to decide about the answer. Returns whether that changes it.
     fn adapt_to_visibility(&mut self, _scope: &Scope, _visible: &Visible) -> bool {
         false
     }
@@ -149,7 +149,8 @@ impl IngesterQuery for AllRows {
 /// Asks for the first rows that match a log query. The limit bounds their number, so they are received at once.
 pub(crate) struct FirstRows {
     query: String,
-    limit: u64,
+    /// 0: no limit.
+    pub(super) limit: u64,
     direction: Direction,
 }
 
@@ -169,7 +170,7 @@ impl IngesterQuery for FirstRows {
         let request = pb::QueryRows {
             selection: Some(scope.to_selection(attempt)),
             query: self.query.clone(),
-            limit: if attempt.storage.unlimited { 0 } else { self.limit },
+            limit: self.limit,
             backward: self.direction == Direction::Backward,
             lines: true,
             metadata: true,
@@ -209,13 +210,13 @@ pub(crate) struct StreamList {
     pub(super) listing: Listing,
     /// The requested range, including expired times.
     range: Stretch,
-    /// Streams with a row from this time on are visible under every retention rule, so their labels suffice.
-    all_retained_since: Timestamp,
+    /// Streams with a row from this time on are visible whatever their labels, so these suffice.
+    visible_since: Timestamp,
 }
 
 impl StreamList {
     pub(crate) fn new(listing: Listing, range: Stretch) -> Self {
-        Self { listing, range, all_retained_since: Timestamp::MAX }
+        Self { listing, range, visible_since: Timestamp::MIN }
     }
 }
 
@@ -224,9 +225,13 @@ impl IngesterQuery for StreamList {
     type Answer = ByIngester<pb::StreamsResponse>;
     const READS_ROWS: bool = false;
 
-    fn adapt_to_visibility(&mut self, _: &Scope, visible: &Visible) -> bool {
-        self.all_retained_since = visible.all_retained_since();
-        false
+    fn adapt_to_visibility(&mut self, scope: &Scope, visible: &Visible) -> bool {
+        let (_, to) = scope.range;
+        let deleted = visible.deletions().iter().map(Deletion::times).filter(|(from, _)| *from < to);
+        let since = deleted.map(|(_, end)| end.min(to)).fold(visible.all_retained_since(), Timestamp::max);
+        let is_later = since > self.visible_since && self.listing.label_name().is_some();
+        self.visible_since = self.visible_since.max(since);
+        is_later
     }
 
     fn hides_deleted(&self) -> bool {
@@ -234,10 +239,7 @@ impl IngesterQuery for StreamList {
     }
 
     async fn send(&self, attempt: &Attempt, scope: &Scope) -> Result<Responses<Self::Response>, Failure> {
-        let (_, Timestamp(to_ns)) = scope.range;
-        let requests = attempt.storage.deletions.iter().filter(|request| request.from_ns < to_ns);
-        let ends = requests.map(|request| request.through_ns.saturating_add(1).min(to_ns));
-        let seen_from_ns = ends.fold(self.all_retained_since.0, i64::max);
+        let Timestamp(seen_from_ns) = self.visible_since;
         let labels = self.listing.label_name().map(|name| pb::LabelsRequest { name: name.to_owned(), seen_from_ns });
         let selection = pb::Selection { from_ns: self.range.0.0, labels, ..scope.to_selection(attempt) };
         ingesters::streams(attempt, &selection).await

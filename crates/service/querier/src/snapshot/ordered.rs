@@ -87,16 +87,22 @@ impl Snapshot<FirstRows> {
     /// Passes decoded rows to `consumer`, roughly in order, until all others are beyond the horizon.
     ///
     /// # Errors
-    /// [`Failure::TooLarge`] if that may exceed the read limit. [`Failure::Hidden`] if an ingester sent too few rows.
+    /// [`Failure::TooLarge`] if that may exceed the read limit.
     pub(crate) async fn read_ordered<C: Consumer>(
         mut self,
         request: OrderedRequest,
         consumer: C,
     ) -> Result<C, Failure> {
-        if self.windows.is_abridged {
-            return Err(Failure::TooLarge(TooLarge::Bytes(self.windows.omitted_bytes(&self.unread))));
-        }
-        let in_memory = visible_in_memory(&self.context, take(&mut self.memory), request.limit).await?;
+        let in_memory = loop {
+            if self.windows.is_abridged {
+                return Err(Failure::TooLarge(TooLarge::Bytes(self.windows.omitted_bytes(&self.unread))));
+            }
+            if let Some(rows) = visible_in_memory(&self.context, take(&mut self.memory), self.query.limit).await? {
+                break rows;
+            }
+            self.query.limit = 0;
+            self = Self::open(&self.context.attempt, self.context.scope.clone(), self.query).await?;
+        };
         // Rows that were dropped need no merge.
         self.memory_times = times_of(&in_memory);
         let in_memory: Arc<[Rows]> = in_memory.into();
@@ -136,14 +142,15 @@ impl Snapshot<FirstRows> {
     }
 }
 
-/// Joins the messages of each ingester, without hidden rows, retries and copies of imported rows.
+/// Joins the messages of each ingester, without hidden rows, retries and copies of imported rows. Returns
+/// `None` if the `limit` of an answer may have cut off other rows in favour of these.
 async fn visible_in_memory(
     context: &Arc<ReadContext>,
     mut answer: Vec<Vec<Rows>>,
     limit: u64,
-) -> Result<Vec<Rows>, Failure> {
+) -> Result<Option<Vec<Rows>>, Failure> {
     if answer.iter().flatten().all(Rows::is_empty) {
-        return Ok(Vec::new());
+        return Ok(Some(Vec::new()));
     }
     let sent: Vec<usize> = answer.iter().map(|messages| messages.iter().map(Rows::len).sum()).collect();
     if !context.imports.is_empty() {
@@ -160,15 +167,14 @@ async fn visible_in_memory(
             let rows = context.visible().keep(messages.into_iter().collect())?;
             let overlaps = Overlaps::find(&Vec::from_iter(Extent::of_rows(&rows)));
             let rows = RetryFilter::new(&overlaps).keep(rows);
-            // The limit may have cut off visible rows in favour of hidden ones.
-            if rows.len() < sent && !context.attempt.storage.unlimited && sent as u64 >= limit {
-                return Err(Failure::Hidden);
+            if rows.len() < sent && (1..=sent as u64).contains(&limit) {
+                return Ok(None);
             }
             if !rows.is_empty() {
                 in_memory.push(rows);
             }
         }
-        Ok(in_memory)
+        Ok(Some(in_memory))
     });
     job.await
 }

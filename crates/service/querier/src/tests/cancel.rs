@@ -42,7 +42,6 @@ pub(super) fn storage(world: &World) -> Storage {
         retention: skald_retention::Retention::forever(),
         deletions: Arc::default(),
         excluded: Default::default(),
-        unlimited: false,
         takes_sections: true,
         expects_variants: false,
         unreadable: Vec::new(),

@@ -160,8 +160,7 @@ async fn retention_hides_the_same_rows() {
     let limits = Limits { retention_period: Period::secs(150 * 60), retention_stream, ..Limits::default() };
     let retention = Retention::new(&limits).unwrap();
     let run = async |world: &World, task: &Task| {
-        // There is no executor here to retry a log task whose limit cut off visible rows.
-        let storage = Storage { retention: retention.clone(), unlimited: true, ..storage(world) };
+        let storage = Storage { retention: retention.clone(), ..storage(world) };
         let attempt = attempt_with(storage, Timestamp(END + MINUTE), 2);
         shown(match task.clone() {
             Task::Log(task) => Outcome::Log(exec::log(&attempt, &task.into()).await.unwrap()),

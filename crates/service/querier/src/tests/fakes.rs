@@ -345,7 +345,7 @@ fn executor(
     let cache = Arc::new(MemoryCache::new(MemoryConfig::default()));
     Executor {
         retention_enabled: true,
-        deletions: Mutex::default(),
+        deletions: Arc::default(),
         retentions: Mutex::default(),
         memory: Memory::unlimited(),
         id: "querier-0".into(),

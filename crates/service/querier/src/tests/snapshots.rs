@@ -133,13 +133,8 @@ async fn each_visible_row_is_yielded_once() {
         for method in
             [Method::Ordered { backward: false }, Method::Ordered { backward: true }, Method::Scan, Method::Sample]
         {
-            let unaware = attempt_with(storage(&world), now, 1);
-            let Err(Failure::Deleted(deletions)) = read(&unaware, method).await else {
-                panic!("seed {seed}, {method:?}: a snapshot opened without the delete request");
-            };
             let retention = Retention::new(&limits).unwrap();
-            let attempt =
-                attempt_with(Storage { retention, deletions: Arc::new(deletions), ..storage(&world) }, now, 1);
+            let attempt = attempt_with(Storage { retention, ..storage(&world) }, now, 1);
             let Recorder(mut found) = read(&attempt, method).await.unwrap();
             found.sort_unstable();
             assert_eq!(found, expect, "seed {seed}, {method:?}");

@@ -98,7 +98,7 @@ async fn worlds() -> Vec<(&'static str, World)> {
 
 /// An attempt for which the first 30 minutes have expired, and the first 150 of `expiring`.
 fn attempt(world: &World, expiring: Option<&str>) -> Arc<Attempt> {
-    let mut storage = Storage { deletions: Arc::new(world.deletions()), ..storage(world) };
+    let mut storage = storage(world);
     if let Some(selector) = expiring {
         let stream = StreamRetention { selector: selector.into(), priority: 1, period: Period::hours(46) };
         let limits = Limits { retention_period: Period::days(2), retention_stream: vec![stream], ..Limits::default() };

@@ -34,7 +34,7 @@ impl Engine {
         let outcomes = if stats.entries < lines.limit {
             Vec::new()
         } else {
-            let kind = SurveyKind::Fields { name: name.clone(), limit, accepts_sketches: true };
+            let kind = SurveyKind::Fields { name: name.clone(), limit };
             self.survey(request, &lines.query, &survey::parts(&lines), kind).await?
         };
         let warning = outcomes.iter().any(|outcome| outcome.sampled).then_some(SAMPLED);

@@ -10,33 +10,35 @@ use super::Attempt;
 #[derive(Clone, Copy, Default)]
 pub(in crate::snapshot) struct Views {
     oldest_generation: Option<u64>,
-    lacks_replica: bool,
+    /// A hash of the pending delete requests of the first view.
+    deletions: Option<u64>,
+    /// True if a replica is lost, which may have no copy, or the views differ in their delete requests.
+    is_unsettled: bool,
 }
 
 impl Views {
     pub(in crate::snapshot) fn add(&mut self, view: &pb::ViewResponse) {
         let oldest = self.oldest_generation.get_or_insert(view.generation);
         *oldest = view.generation.min(*oldest);
-        self.lacks_replica |= !view.lost_replicas.is_empty();
+        let mut hasher = Xxh3Default::new();
+        view.deletions.iter().for_each(|request| hasher.update(&request.number.to_le_bytes()));
+        let first = *self.deletions.get_or_insert(hasher.digest());
+        self.is_unsettled |= first != hasher.digest() || !view.lost_replicas.is_empty();
     }
 }
 
 impl Attempt {
-    /// Returns the basis of an attempt that has succeeded. `None` while a replica is lost, which may have no copy.
+    /// Returns the basis of an attempt that has succeeded, or `None` if its result must not be cached.
     pub(crate) fn basis(&self) -> Option<pb::Basis> {
         let views = *self.views.lock();
-        if views.lacks_replica {
+        if views.is_unsettled {
             return None;
         }
-        // An attempt succeeds only if all its views have these requests.
-        let mut deletions = Xxh3Default::new();
-        for request in self.storage.deletions.iter() {
-            deletions.update(&request.number.to_le_bytes());
-        }
+        let view = views.oldest_generation.zip(views.deletions);
         let retention = &self.storage.retention;
         let horizons = retention.horizons(self.now).chain([self.lookback_start()]);
         Some(pb::Basis {
-            view: views.oldest_generation.map(|generation| pb::ViewBasis { generation, deletions: deletions.digest() }),
+            view: view.map(|(generation, deletions)| pb::ViewBasis { generation, deletions }),
             retention: retention.fingerprint(),
             semantics_version: skald_logql::SEMANTICS_VERSION,
             horizons_ns: horizons.map(|horizon| horizon.0).collect(),

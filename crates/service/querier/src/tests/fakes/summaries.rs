@@ -5,7 +5,6 @@ use std::{collections::BTreeMap, sync::Arc};
 use skald_blob::BlobStore;
 use skald_model::TimeSet;
 use skald_segment::{SectionIndex, SectionSpan, SummaryBuilder};
-use skald_wire::pb;
 
 use super::{World, gateway::FakeSection};
 
@@ -28,10 +27,6 @@ impl World {
             builder.add_inexact(inexact);
         }
         builders.into_iter().map(|(key, builder)| (key, builder.finish().unwrap())).collect()
-    }
-
-    pub(crate) fn deletions(&self) -> Vec<pb::Deletion> {
-        self.gateway.deletions.lock().clone()
     }
 
     pub(crate) fn abridge_views(&self) {
