@@ -1,6 +1,6 @@
 //! One tenant's counts of one day.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use skald_model::{DEMOTED_VALUE, Labels};
 
@@ -46,7 +46,7 @@ pub(crate) struct Account {
     pub(crate) rows: HashMap<Subject, Hours>,
     pub(crate) memory_bytes: usize,
     /// Labels whose values are no longer told apart.
-    demoted: Vec<String>,
+    demoted: BTreeSet<String>,
 }
 
 impl Account {
@@ -99,9 +99,8 @@ impl Account {
     }
 }
 
-fn demote(labels: &Labels, names: &[String]) -> Labels {
-    Labels::from_pairs(labels.iter().map(|(name, value)| {
-        let is_demoted = names.iter().any(|demoted| demoted == name);
-        (name, if is_demoted { DEMOTED_VALUE } else { value })
-    }))
+pub(crate) fn demote(labels: &Labels, names: &BTreeSet<String>) -> Labels {
+    Labels::from_pairs(
+        labels.iter().map(|(name, value)| (name, if names.contains(name) { DEMOTED_VALUE } else { value })),
+    )
 }

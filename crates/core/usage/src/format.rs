@@ -22,6 +22,11 @@ const BODY_BYTES_MAX: usize = 256 << 20;
 impl Table {
     /// Encodes the table.
     pub fn encode(&self) -> Vec<u8> {
+        self.encode_merged(&[])
+    }
+
+    /// Encodes a merged table, which has the counts of the increments with the ids `contained`.
+    pub fn encode_merged(&self, contained: &[u64]) -> Vec<u8> {
         let mut body = Vec::new();
         for (tenant, account) in &self.accounts {
             let mut rows = Vec::new();
@@ -35,9 +40,18 @@ impl Table {
         varint::put_u64(&mut out, body.len() as u64);
         varint::put_u64(&mut out, self.memory_bytes() as u64);
         varint::put_bytes(&mut out, &zstd::bulk::compress(&body, 1).expect("compression in memory succeeds"));
+        out.extend(contained.iter().flat_map(|id| id.to_le_bytes()));
         let crc = crc32fast::hash(&out);
         out.extend_from_slice(&crc.to_le_bytes());
         out
+    }
+
+    /// The ids of the increments that an `encoded` table contains, ascending. Empty if it cannot be read.
+    pub fn contained(encoded: &[u8]) -> Vec<u64> {
+        let (ids, _) = open(encoded).map_or(&[][..], |envelope| envelope.contained).as_chunks();
+        let mut ids: Vec<u64> = ids.iter().map(|id| u64::from_le_bytes(*id)).collect();
+        ids.sort_unstable();
+        ids
     }
 
     /// The memory that [`Table::decode`] needs at most.
@@ -70,6 +84,7 @@ struct Envelope<'a> {
     body_bytes: usize,
     memory_bytes: usize,
     compressed: &'a [u8],
+    contained: &'a [u8],
 }
 
 fn open(encoded: &[u8]) -> Option<Envelope<'_>> {
@@ -79,7 +94,9 @@ fn open(encoded: &[u8]) -> Option<Envelope<'_>> {
     }
     let mut reader = Reader::new(covered.strip_prefix(HEADER)?);
     let body_bytes = reader.usize().filter(|bytes| *bytes <= BODY_BYTES_MAX)?;
-    Some(Envelope { body_bytes, memory_bytes: reader.usize()?, compressed: reader.bytes()? })
+    let memory_bytes = reader.usize()?;
+    let compressed = reader.bytes()?;
+    Some(Envelope { body_bytes, memory_bytes, compressed, contained: reader.take(reader.remaining())? })
 }
 
 fn put_row(out: &mut Vec<u8>, subject: &Subject, hours: &Hours) {

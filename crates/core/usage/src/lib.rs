@@ -1,12 +1,16 @@
 //! Usage: bytes received, stored and read, by tenant and label.
 //!
 //! - [`Meter`]: what a distributor or a query frontend has counted since it last reported.
-//! - [`Table`]: the counts of one day, with an `account` for each tenant. `format` is its encoding.
+//! - [`Table`]: the counts of one day, with an `account` for each tenant. `format` is its encoding, and
+//!   `expiry` applies retention to it.
+//! - [`DayObjects`]: the stored tables that make up a day.
 //! - [`Report`]: the sums of many days, grouped by labels.
 //!
 //! Not here: clocks, the transport of tables, the bucket.
 
 mod account;
+mod day;
+mod expiry;
 mod format;
 mod meter;
 mod report;
@@ -15,6 +19,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+pub use day::{DayObjects, INCREMENT_ID_MIN};
 pub use meter::Meter;
 pub use report::{Grouping, Report, Selection};
 pub use summary::{Bytes, CostlyPattern, Row, Summary};

@@ -1,7 +1,7 @@
 //! Sums of usage over a time range, grouped by labels.
 //!
 //! Only received bytes are known for each stream, because streams share compressed pages. Stored bytes are divided by
-//! the size of the streams' lines, and read bytes by what the selected streams received on that day.
+//! the size of the streams' rows, and read bytes by what the selected streams received on that day.
 
 use std::{
     cmp::Reverse,

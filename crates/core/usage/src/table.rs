@@ -6,6 +6,10 @@ use skald_model::TenantId;
 
 use crate::account::{Account, Hours, Subject};
 
+/// A table takes at most one part in this many of a process's memory, and at most this many bytes.
+const MEMORY_PART: u64 = 32;
+const MEMORY_BYTES_MAX: u64 = 64 << 20;
+
 /// Bytes received by stream and bytes read by selector, for each tenant and hour of a day.
 #[derive(Debug, Default)]
 pub struct Table {
@@ -14,6 +18,11 @@ pub struct Table {
 }
 
 impl Table {
+    /// The size to which a process with `memory_limit` bytes [shrinks](Table::shrink_to) a table.
+    pub fn bytes_max(memory_limit: u64) -> usize {
+        (memory_limit / MEMORY_PART).min(MEMORY_BYTES_MAX) as usize
+    }
+
     /// Estimated size in memory; 0 if the table is empty.
     pub fn memory_bytes(&self) -> usize {
         self.memory_bytes
@@ -24,6 +33,10 @@ impl Table {
         self.memory_bytes -= account.memory_bytes;
         account.add(subject, hours);
         self.memory_bytes += account.memory_bytes;
+    }
+
+    pub(crate) fn remove(&mut self, tenant: &TenantId) -> Option<Account> {
+        self.accounts.remove(tenant).inspect(|account| self.memory_bytes -= account.memory_bytes)
     }
 
     /// Gives up detail until the table fits into `bytes_max`, always that of the tenant with the largest account.

@@ -3,7 +3,7 @@ use std::ops::Range;
 use skald_logql::parse_matchers_allow_empty;
 use skald_model::{Labels, TenantId};
 
-use crate::{Grouping, Meter, Report, Selection, Table, meter::selectors};
+use crate::{DayObjects, Grouping, INCREMENT_ID_MIN, Meter, Report, Selection, Table, meter::selectors};
 
 fn tenant(name: &str) -> TenantId {
     TenantId::new(name).unwrap()
@@ -122,4 +122,60 @@ fn the_stored_sample_is_read_and_any_damage_is_noticed() {
         assert!(Table::decode(&damaged, |_| true).is_none());
         assert!(Table::decode(&sample[..at], |_| true).is_none());
     }
+}
+
+#[test]
+fn the_stored_sample_of_a_merged_table_is_read() {
+    let sample = include_bytes!("../samples/merged-v1.bin");
+    let table = Table::decode(sample, |_| true).unwrap();
+    assert_eq!(text(report(&table, 27..28, "team", "{}", false)), "t:a 300 0 40");
+    assert_eq!(Table::contained(sample), [INCREMENT_ID_MIN, INCREMENT_ID_MIN + 7]);
+}
+
+#[test]
+fn expired_streams_leave_their_sums_and_the_labels_with_few_values() {
+    let meter = Meter::new(1 << 30);
+    let pods = (0..600).map(|pod| (stream(["a", "b"][pod % 2], &format!("pod-{pod}")), 10));
+    meter.received(&tenant("t"), pods.collect());
+    meter.received(&tenant("small"), vec![(stream("a", "x"), 1)]);
+    meter.read(&tenant("t"), "{team=`a`, pod=`pod-2`}", 40);
+    let mut table = meter.take();
+    let by_team = text(report(&table, 0..99, "team", "{}", false));
+    let names_pod = |table: &Table, pod: &str| format!("{table:?}").contains(pod);
+    assert_eq!(table.tenants_with_streams(), [tenant("t")]);
+
+    assert!(!table.expire(&tenant("t"), |_| false));
+    assert!(table.expire(&tenant("t"), |labels| labels.get("team") == Some("b")));
+    assert!(names_pod(&table, "pod-598") && !names_pod(&table, "pod-599"));
+    assert_eq!(table.tenants_with_streams(), [tenant("t")]);
+
+    assert!(table.expire(&tenant("t"), |_| true));
+    assert!(!names_pod(&table, "pod-") && table.tenants_with_streams().is_empty());
+    assert!(!table.expire(&tenant("t"), |_| true) && !table.expire(&tenant("small"), |_| true));
+    assert_eq!(text(report(&table, 0..99, "team", "{}", false)), by_team);
+    assert_eq!(table.memory_bytes(), Table::decode(&table.encode(), |_| true).unwrap().memory_bytes());
+}
+
+#[test]
+fn combinations_of_labels_with_few_values_expire_too() {
+    let meter = Meter::new(1 << 30);
+    let streams = (0..6000).map(|n| (stream(&format!("team-{}", n % 50), &format!("node-{}", n / 50)), 1));
+    meter.received(&tenant("t"), streams.collect());
+    let mut table = meter.take();
+    let by_team = text(report(&table, 0..99, "team", "{}", false));
+    assert!(table.expire(&tenant("t"), |_| true));
+    assert_eq!(table.accounts[&tenant("t")].rows.len(), 50);
+    assert_eq!(text(report(&table, 0..99, "team", "{}", false)), by_team);
+}
+
+#[test]
+fn only_the_highest_generation_and_the_increments_that_it_lacks_count() {
+    let [a, b, c] = [0, 1, 2].map(|n| INCREMENT_ID_MIN + n);
+    let encoded = day().encode_merged(&[c, a]);
+    assert_eq!(Table::decode(&encoded, |_| true).unwrap().memory_bytes(), day().memory_bytes());
+    let mut days = DayObjects::by_day([(5, c), (5, 2), (6, a), (5, b), (5, 1), (5, a)]);
+    let mut objects = days.remove(&5).unwrap();
+    objects.exclude(&Table::contained(&encoded));
+    assert_eq!(objects, DayObjects { merged: Some(2), increments: vec![b], replaced: vec![1, a, c] });
+    assert_eq!([objects.next_generation(), days[&6].next_generation()], [3, 1]);
 }

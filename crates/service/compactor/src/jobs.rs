@@ -12,6 +12,7 @@
 //! - `summarise`: keeps the summaries of large windows up to date.
 //! - `gc`: deletes unreferenced objects.
 //! - `tidy`: archives settled delete requests, and retires ended logs.
+//! - `usage`: merges the usage of past days, and applies retention to it.
 //! - `relief`: frees the disk of a directory store, with the help of the others.
 //!
 //! Each job is a struct with its own state between rounds, and only `cut` and `relief` use others. A job selects the work;
@@ -31,6 +32,7 @@ mod review;
 mod seal;
 mod summarise;
 mod tidy;
+mod usage;
 
 pub(crate) use self::{
     context::Context,
@@ -47,6 +49,7 @@ pub(crate) use self::{
     seal::SealJob,
     summarise::SummariseJob,
     tidy::TidyJob,
+    usage::UsageJob,
 };
 #[cfg(test)]
 pub(crate) use summarise::update_summary;

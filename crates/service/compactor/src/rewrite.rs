@@ -134,6 +134,11 @@ impl Rewriter {
         self.task_bytes() / FETCHED_DIVISOR
     }
 
+    /// The memory limit of the process.
+    pub(crate) fn memory_limit(&self) -> u64 {
+        self.memory.limit()
+    }
+
     /// Reserves memory for a task. After a timeout it exceeds the budget, because unfolded objects slow every query.
     pub(crate) async fn reserve_memory(&self) -> Share {
         let share = self.memory.share(skald_memory::Part::Folds);

@@ -18,6 +18,7 @@ mod sharing;
 mod site;
 mod sizes;
 mod summaries;
+mod usage;
 
 use std::sync::atomic::Ordering;
 

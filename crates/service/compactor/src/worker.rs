@@ -11,7 +11,7 @@ use crate::{
     error::CompactError,
     jobs::{
         Context, CutJob, DeleteJob, ExpireJob, FoldJob, GcJob, HealJob, MendJob, MergeJob, ReviewJob, SealJob,
-        SummariseJob, TidyJob,
+        SummariseJob, TidyJob, UsageJob,
     },
     notify::{Announcer, Notifier},
     observation::{Findings, Observation},
@@ -63,6 +63,7 @@ pub(crate) struct Worker {
     summarise: SummariseJob,
     gc: GcJob,
     tidy: TidyJob,
+    usage: UsageJob,
 }
 
 impl Worker {
@@ -82,6 +83,7 @@ impl Worker {
             summarise: SummariseJob::new(),
             gc: GcJob::new(config),
             tidy: TidyJob::new(config),
+            usage: UsageJob::new(),
             lane,
             context,
             notifier,
@@ -166,6 +168,7 @@ impl Worker {
             round.check(Box::pin(self.gc.run(&mut self.context, forced)).await);
             let tidy = self.tidy.run(&mut self.context, &self.notifier.neighbours, self.gc.deleted(), forced);
             round.check(Box::pin(tidy).await);
+            round.check(Box::pin(self.usage.run(&mut self.context, forced)).await);
         }
         self.merge.begin_round(&self.context, forced);
         // An ordinary round needs no second pass, since the next one follows at once.

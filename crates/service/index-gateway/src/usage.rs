@@ -1,7 +1,7 @@
 //! Usage of tenants. Distributors and frontends have no access to the bucket, so a gateway stores what they count.
 //!
-//! Each run of a gateway has its own object for each day, and overwrites it with the growing sums. So writers never
-//! conflict, and a repeated write counts nothing twice.
+//! A gateway writes increments of its own, and overwrites the last one while that is cheap. So writers never conflict,
+//! and a repeated write counts nothing twice. A compactor merges the increments of a day once it is over.
 
 mod tables;
 
@@ -16,6 +16,7 @@ use prometheus_client::{
 use skald_blob::{BlobError, BlobStore};
 use skald_catalog::keys;
 use skald_runtime::{Clock, blocking};
+use skald_usage::{DayObjects, Table};
 use skald_wire::{RpcError, api::UsageApi, pb};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -106,7 +107,7 @@ impl UsageService {
     }
 
     async fn save(&self) -> Result<(), RpcError> {
-        for unsaved in self.with_tables(|tables| tables.unsaved()).await? {
+        for unsaved in self.with_tables(DailyTables::begin_save).await? {
             let key = keys::usage_key(unsaved.day, unsaved.id);
             self.store.put(&key, unsaved.encoded.into()).await.map_err(unavailable)?;
             self.with_tables(move |tables| tables.mark_saved(unsaved.day, unsaved.batches)).await?;
@@ -148,7 +149,15 @@ impl UsageApi for UsageService {
             }
         }
         found.retain(|(day, _)| (days.first..=days.last).contains(day));
-        Ok(found.into_iter().map(|(day, id)| pb::UsageObject { day, id }).collect())
+        let mut counted = Vec::new();
+        for (day, mut objects) in DayObjects::by_day(found) {
+            if let Some(id) = objects.merged.filter(|_| !objects.increments.is_empty()) {
+                let encoded = self.store.get(&keys::usage_key(day, id)).await.map_err(unavailable)?;
+                objects.exclude(&Table::contained(&encoded));
+            }
+            counted.extend(objects.counted().map(|id| pb::UsageObject { day, id }));
+        }
+        Ok(counted)
     }
 
     async fn read(&self, object: pb::UsageObject) -> Result<pb::UsageTable, RpcError> {

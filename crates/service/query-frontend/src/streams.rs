@@ -103,7 +103,11 @@ impl Engine {
     }
 
     /// Runs a streams task, and splits it by time if it has many sections without a summary.
-    async fn list(&self, request: &RequestContext, task: StreamsTask) -> Result<pb::StreamsOutcome, QueryError> {
+    pub(crate) async fn list(
+        &self,
+        request: &RequestContext,
+        task: StreamsTask,
+    ) -> Result<pb::StreamsOutcome, QueryError> {
         let (from, to) = task.range;
         let length_ns = to.0.saturating_sub(from.0);
         let bytes =

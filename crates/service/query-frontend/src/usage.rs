@@ -11,9 +11,14 @@ use futures::{StreamExt, TryStreamExt, stream};
 use skald_access::Bound;
 use skald_http_formats::params::{self, Params};
 use skald_logql::Budget;
-use skald_model::{Labels, TenantId, is_label_name};
+use skald_model::{Labels, TenantId, Timestamp, is_label_name};
 use skald_usage::{DAY_HOURS, Grouping, HOUR_NS, Report, Selection, Summary, Table};
-use skald_wire::{RpcError, api::UsageApi, pb, task::MetricTask};
+use skald_wire::{
+    RpcError,
+    api::UsageApi,
+    pb,
+    task::{Listing, StreamsTask},
+};
 
 use crate::{context::RequestContext, engine::Engine, error::QueryError, merge::label_set, request, scope::Scope};
 
@@ -21,7 +26,7 @@ const ROWS_DEFAULT: i64 = 100;
 const LABELS_MAX: usize = 16;
 
 /// Tables that are fetched at the same time.
-const READS_MAX: usize = 4;
+const READS_MAX: usize = 8;
 
 /// The longest time whose volumes one task counts.
 const VOLUME_HOURS_MAX: i64 = 31 * DAY_HOURS;
@@ -135,8 +140,22 @@ impl Engine {
         .await
     }
 
-    /// Adds up the received and read bytes of the selected tenants, or of all. One day at a time is in memory.
+    /// Adds up the received and read bytes of the selected tenants, or of all.
     async fn recorded(
+        &self,
+        grouping: &Grouping,
+        selections: Option<Selections>,
+        memory: &Budget,
+    ) -> Result<Recorded, QueryError> {
+        match self.add_up_days(grouping, selections.clone(), memory).await {
+            // A merge may have deleted a table since it was listed.
+            Err(error) if error.status >= 500 => self.add_up_days(grouping, selections, memory).await,
+            result => result,
+        }
+    }
+
+    /// One day at a time is in memory.
+    async fn add_up_days(
         &self,
         grouping: &Grouping,
         selections: Option<Selections>,
@@ -161,6 +180,7 @@ impl Engine {
                     Some(part) => table.merge(part, 0),
                     None => warnings.push(format!("usage/{day:06}/{id:016x} is unreadable, so its bytes are missing")),
                 }
+                table.shrink_to(Table::bytes_max(u64::MAX));
                 if ends_day {
                     report.add_day(day.into(), &std::mem::take(&mut table), || time_slice.check())?;
                 }
@@ -187,7 +207,7 @@ impl Engine {
         Err(QueryError { status: 503, message: format!("no index gateway of this version reports usage: {failure}") })
     }
 
-    /// Returns the bytes of all lines in `hours`, grouped by the labels `names`. Without names there is nothing to divide.
+    /// Returns the bytes of all lines and their metadata in `hours`, by stream. Without names there is nothing to divide.
     async fn volumes(
         &self,
         request: &RequestContext,
@@ -197,15 +217,10 @@ impl Engine {
         if names.is_empty() {
             return Ok(Vec::new());
         }
-        let names = names.iter().cloned().collect::<Vec<_>>().join(",");
-        let query = format!("sum by ({names}) (bytes_over_time({{}}[{}h]))", hours.end - hours.start);
-        let end_ns = hours.end * HOUR_NS;
-        let task = MetricTask { without_metadata: true, ..MetricTask::new(query, end_ns, end_ns, 0) };
-        let series = self.tasks.run(request, task).await?.0.complete()?.series;
-        self.work(move || {
-            series.iter().map(|one| Ok((label_set(&one.labels)?, one.values.iter().sum::<f64>()))).collect()
-        })
-        .await
+        let range = (Timestamp(hours.start * HOUR_NS), Timestamp(hours.end * HOUR_NS));
+        let task = StreamsTask { selector: "{}".into(), range, listing: Listing::Streams, divisible: false };
+        let streams = self.list(request, task).await?.streams;
+        self.work(move || streams.iter().map(|one| Ok((label_set(&one.labels)?, one.bytes as f64))).collect()).await
     }
 }
 

@@ -6,7 +6,7 @@
 //! ring/<writer>.<stamp>                 ring record of an ingester that may hold unflushed rows
 //! log/<writer>/<seq, 20 digits>         flushed object `seq` of a writer, or the SEAL that ends its log
 //! losses/<hash, 32 hex>                 loss record, keyed by its subject
-//! usage/<day, 6 digits>/<id, 16 hex>    bytes received and read, as one index gateway has recorded them
+//! usage/<day, 6 digits>/<id, 16 hex>    bytes received and read, in increments or merged
 //! cat/<shard>/r/<!generation, 16 hex>   shard root; complemented, so that the newest is listed first
 //! cat/<shard>/p/<hash, 32 hex>          immutable page of entries, keyed by its content
 //! deletes/<id, 16 hex>.<event>          lasting record of a delete request
@@ -105,9 +105,14 @@ pub fn is_loss_key(key: &str) -> bool {
 /// Prefix of the tables of usage.
 pub const USAGE_PREFIX: &str = "usage/";
 
+/// Prefix of the tables of a `day` since the epoch.
+pub fn usage_prefix(day: u32) -> String {
+    format!("{USAGE_PREFIX}{day:06}/")
+}
+
 /// Key of the table `id` of a `day` since the epoch.
 pub fn usage_key(day: u32, id: u64) -> String {
-    format!("{USAGE_PREFIX}{day:06}/{id:016x}")
+    format!("{}{id:016x}", usage_prefix(day))
 }
 
 /// Parses the output of [`usage_key`]. Returns `None` for any other key.

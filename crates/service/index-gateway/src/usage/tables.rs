@@ -1,24 +1,35 @@
-//! The tables that a gateway has in memory: the newest day, and earlier ones until they are saved.
+//! The increments that a gateway has in memory: the open one of the newest day, and earlier ones until they are saved.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use skald_usage::{DAY_HOURS, HOUR_NS, Table};
+use skald_usage::{DAY_HOURS, HOUR_NS, INCREMENT_ID_MIN, Table};
 use skald_wire::{RpcError, pb};
 
-/// A table takes at most one part in this many of the process's memory, and at most this many bytes.
-const MEMORY_PART: u64 = 32;
-const MEMORY_BYTES_MAX: u64 = 64 << 20;
+/// An increment up to this size in memory, about 600 streams, always stays open.
+const SMALL_BYTES: usize = 512 << 10;
 
 /// Number of recent batches that are recognised if they are sent again.
 const RECENT_MAX: usize = 4096;
 
 #[derive(Default)]
 struct Day {
-    /// Tells this gateway's object from the others of the day.
+    /// Tells this increment from the others of the day.
     id: u64,
     table: Table,
     batches: u64,
     saved_batches: u64,
+    /// Size in memory of the batches since the last save began.
+    recent_bytes: usize,
+    /// The same for the interval before that.
+    earlier_bytes: usize,
+}
+
+impl Day {
+    /// True if the bucket has all of the increment, and writing it again would cost more than the new batches did.
+    /// Streams that go on keep an increment open, and streams that have ended close it.
+    fn is_finished(&self) -> bool {
+        self.batches == self.saved_batches && self.table.memory_bytes() > SMALL_BYTES + self.earlier_bytes
+    }
 }
 
 /// A table that has changed since it was saved.
@@ -39,7 +50,7 @@ pub(super) struct DailyTables {
 
 impl DailyTables {
     pub(super) fn new(memory_limit: u64) -> Self {
-        Self { table_bytes_max: (memory_limit / MEMORY_PART).min(MEMORY_BYTES_MAX) as usize, ..Self::default() }
+        Self { table_bytes_max: Table::bytes_max(memory_limit), ..Self::default() }
     }
 
     /// Adds a batch to the hour of `now_ns`.
@@ -56,7 +67,8 @@ impl DailyTables {
         self.recent.truncate(RECENT_MAX);
         let hour = now_ns.max(0) / HOUR_NS;
         let day = self.days.entry((hour / DAY_HOURS) as u32);
-        let day = day.or_insert_with(|| Day { id: rand::random(), ..Day::default() });
+        let day = day.or_insert_with(|| Day { id: rand::random_range(INCREMENT_ID_MIN..=u64::MAX), ..Day::default() });
+        day.recent_bytes += counts.memory_bytes();
         day.table.merge(counts, (hour % DAY_HOURS) as usize);
         day.table.shrink_to(self.table_bytes_max);
         day.batches += 1;
@@ -77,7 +89,12 @@ impl DailyTables {
         self.days.get(&day).filter(|day| day.id == id).map(|day| day.table.encode())
     }
 
-    pub(super) fn unsaved(&self) -> Vec<Unsaved> {
+    /// Returns the tables that have changed, and forgets the finished ones.
+    pub(super) fn begin_save(&mut self) -> Vec<Unsaved> {
+        for day in self.days.values_mut() {
+            day.earlier_bytes = std::mem::take(&mut day.recent_bytes);
+        }
+        self.days.retain(|_, day| !day.is_finished());
         let changed = self.days.iter().filter(|(_, day)| day.batches > day.saved_batches);
         changed
             .map(|(number, day)| Unsaved {
@@ -90,9 +107,55 @@ impl DailyTables {
     }
 
     /// Notes that the first `batches` of `saved_day` are in the bucket, and forgets the other days that are complete
-    /// there.
+    /// there. A later batch for a forgotten table begins a new increment.
     pub(super) fn mark_saved(&mut self, saved_day: u32, batches: u64) {
         self.days.entry(saved_day).and_modify(|day| day.saved_batches = batches);
-        self.days.retain(|number, day| *number == saved_day || day.batches > day.saved_batches);
+        self.days.retain(|number, day| day.batches > day.saved_batches || (*number == saved_day && !day.is_finished()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+
+    use skald_model::{Labels, TenantId};
+    use skald_usage::Meter;
+
+    use super::*;
+
+    /// Saves once a minute, in which the pods of that minute have sent. Returns the bytes written and the objects.
+    fn saved(minutes: impl Iterator<Item = Range<u64>>) -> (usize, usize) {
+        let mut tables = DailyTables::new(1 << 40);
+        let mut bucket = BTreeMap::new();
+        let mut written = 0;
+        let mut sent = Table::default();
+        for (id, pods) in (0..).zip(minutes) {
+            let meter = Meter::new(1 << 40);
+            let streams = pods.map(|pod| (Labels::from_pairs([("pod", pod.to_string().as_str())]), 1));
+            meter.received(&TenantId::new("t").unwrap(), streams.collect());
+            let counts = meter.take();
+            tables.record(&pb::UsageBatch { id, table: counts.encode().into() }, 0).unwrap();
+            sent.merge(counts, 0);
+            for unsaved in tables.begin_save() {
+                written += Table::decoding_bytes(&unsaved.encoded);
+                bucket.insert(unsaved.id, unsaved.encoded);
+                tables.mark_saved(unsaved.day, unsaved.batches);
+            }
+        }
+        let mut stored = Table::default();
+        bucket.values().for_each(|encoded| stored.merge(Table::decode(encoded, |_| true).unwrap(), 0));
+        assert_eq!(stored.memory_bytes(), sent.memory_bytes(), "every stream is stored");
+        (written, bucket.len())
+    }
+
+    #[test]
+    fn a_minute_writes_about_what_it_has_added() {
+        let (one_minute, _) = saved(std::iter::once(0..3000));
+        let (steady, objects) = saved(std::iter::repeat_n(0..3000, 10));
+        assert!(steady <= 11 * one_minute && objects == 1, "{steady} bytes in {objects} objects");
+        let (churning, _) = saved((0..20).map(|minute| minute * 3000..(minute + 1) * 3000));
+        assert!(churning <= 40 * one_minute, "{churning} bytes, {one_minute} for one minute");
+        let (quiet, objects) = saved(std::iter::once(0..3000).chain(std::iter::repeat_n(0..1, 50)));
+        assert!(quiet <= 3 * one_minute && objects == 2, "{quiet} bytes in {objects} objects");
     }
 }
