@@ -33,6 +33,14 @@ pub(crate) enum Content {
     },
 }
 
+/// A chunk that waits for the end of its group.
+#[derive(Debug)]
+pub(crate) struct Held {
+    /// `None` unless it is a payload.
+    pub(crate) content: Option<Content>,
+    pub(crate) bytes: Box<[u8]>,
+}
+
 /// Writes the chunks of one page.
 pub(crate) struct ChunkWriter<'a, W> {
     pub(crate) compressor: &'a mut Compressor,
@@ -42,6 +50,9 @@ pub(crate) struct ChunkWriter<'a, W> {
 /// The output, and the chunks written to it so far.
 pub(crate) struct Stored<'a, W> {
     pub(crate) out: &'a mut W,
+    /// Takes the chunks in place of `out` while a group is open. Their offsets change when it ends.
+    pub(crate) group: Option<&'a mut Vec<Held>>,
+    /// The end of the object so far, including the open group.
     pub(crate) position: &'a mut u64,
     pub(crate) data_start: u64,
     pub(crate) chunks: Vec<Chunk>,
@@ -56,7 +67,10 @@ impl<W: Write> Stored<'_, W> {
         (codec, bytes): (u8, &[u8]),
         raw_len: usize,
     ) -> Result<(), WriteError> {
-        self.out.write_all(bytes)?;
+        match &mut self.group {
+            Some(group) => group.push(Held { content: None, bytes: bytes.into() }),
+            None => self.out.write_all(bytes)?,
+        }
         self.chunks.push(Chunk {
             column,
             encoding,
@@ -79,7 +93,11 @@ impl<W: Write> ChunkWriter<'_, W> {
 
     /// Writes the payload that the page's head knows by `number`.
     pub(crate) fn put_payload(&mut self, number: u32, payload: &Payload) -> Result<(), WriteError> {
-        self.stored.add(Column::Payload(number), RAW, (payload.codec, &payload.stored), payload.raw_len)
+        self.stored.add(Column::Payload(number), RAW, (payload.codec, &payload.stored), payload.raw_len)?;
+        if let Some(held) = self.stored.group.as_mut().and_then(|group| group.last_mut()) {
+            held.content = Some(payload.content);
+        }
+        Ok(())
     }
 
     /// Writes the structured lines of a draft's page.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use skald_model::Timestamp;
+use skald_model::{SegmentFormat, Timestamp};
 
 use crate::{
     civil, codec, column,
@@ -30,6 +30,8 @@ pub struct ColumnShare {
 pub struct Description {
     /// The log position of a flushed object.
     pub commit: Option<CommitInfo>,
+    /// The format of the sections, if an index was given.
+    pub format: Option<SegmentFormat>,
     /// Each section, with the sizes of its columns if its index was given.
     pub sections: Vec<(SectionEntry, Option<Vec<ColumnShare>>)>,
 }
@@ -41,7 +43,7 @@ pub fn describe(directory: &Directory, indexes: &[SectionIndex]) -> Description 
         let index = indexes.iter().find(|index| index.key == entry.key && index.data_offset == entry.data.start);
         sections.push((entry.clone(), index.map(|index| shares(entry, index))));
     }
-    Description { commit: directory.commit.clone(), sections }
+    Description { commit: directory.commit.clone(), format: indexes.first().map(SectionIndex::format), sections }
 }
 
 fn shares(entry: &SectionEntry, index: &SectionIndex) -> Vec<ColumnShare> {
@@ -49,6 +51,8 @@ fn shares(entry: &SectionEntry, index: &SectionIndex) -> Vec<ColumnShare> {
     for chunk in index.pages.iter().flat_map(|page| &page.chunks) {
         let name = match chunk.column {
             Column::Metadata(key) => format!("metadata {}", index.keys[key as usize]),
+            // The number of a payload means something else in each page.
+            Column::Payload(_) => "shapes and columns of lines".to_owned(),
             column => column.to_string(),
         };
         let (stored, encoded, encodings) = by_column.entry(name).or_default();
@@ -92,6 +96,9 @@ impl fmt::Display for Description {
             }
         }
         writeln!(f, "{} sections", self.sections.len())?;
+        if let Some(format) = self.format {
+            writeln!(f, "segment format {format}")?;
+        }
         for (entry, shares) in &self.sections {
             describe_section(f, entry)?;
             for share in shares.iter().flatten() {

@@ -1,1 +1,3 @@
 //! Code that only format 1 needs. `docs/format/segment.md` specifies the format.
+
+pub(crate) mod page_table;

@@ -1,1 +1,6 @@
 //! Code that only format 2 needs. `docs/format/segment-2.md` specifies the format.
+
+pub(crate) mod group;
+mod lanes;
+pub(crate) mod minutes;
+pub(crate) mod tables;

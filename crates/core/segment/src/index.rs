@@ -9,6 +9,7 @@ mod encode;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use skald_model::SegmentFormat;
 
 use crate::{
     adopt,
@@ -18,6 +19,11 @@ use crate::{
     fields::{FieldsDirectory, PlannedFields},
     filter::FilterDirectory,
     format,
+    format1::page_table,
+    format2::{
+        self,
+        tables::{GROUP, ROOT},
+    },
     histogram::Histogram,
     labels::LabelTable,
     page::{self, Column, PAGE_FIELDS, PageMeta},
@@ -44,6 +50,7 @@ const FILTERS_WITH_MORE_KEYS: u64 = 130;
 #[derive(Clone, Debug)]
 pub struct SectionIndex {
     pub(crate) key: SectionKey,
+    format: SegmentFormat,
     /// Offset of the section's pages in the object.
     pub(crate) data_offset: u64,
     pub(crate) streams: Vec<StreamMeta>,
@@ -73,6 +80,8 @@ impl SectionIndex {
         let blocks = blocks::decode(bytes).map_err(|fault| fail(entry, fault, "index region"))?;
         let mut streams = None;
         let mut pages = None;
+        let mut root = None;
+        let mut groups = Vec::new();
         let mut fields = None;
         let mut filters = None;
         let mut histogram = None;
@@ -113,11 +122,16 @@ impl SectionIndex {
                     fields = Some(directory.map_err(|fault| fail(entry, fault, "index region"))?);
                 }
                 PAGES => {
-                    let table = page::decode_pages(&content(entry, &block)?);
+                    let table = page_table::decode_pages(&content(entry, &block)?);
                     pages = Some(table.map_err(|fault| fail(entry, fault, "page table"))?);
                 }
+                ROOT => root = Some(content(entry, &block)?),
+                GROUP => groups.push(content(entry, &block)?),
                 other => format::unknown_block(other).map_err(|fault| fail(entry, fault, "index region"))?,
             }
+        }
+        if let Some(root) = &root {
+            pages = Some(format2::tables::decode(root, &groups).map_err(|fault| fail(entry, fault, "page table"))?);
         }
         let Some(((streams, labels), (keys, pages))) = streams.zip(pages) else {
             return Err(fail(entry, Fault::Malformed("a table is missing"), "index region"));
@@ -137,6 +151,7 @@ impl SectionIndex {
         keys_by_name.sort_unstable_by(|a, b| keys[*a as usize].cmp(&keys[*b as usize]));
         let index = Self {
             key: entry.key.clone(),
+            format: if root.is_some() { SegmentFormat::V2 } else { SegmentFormat::V1 },
             data_offset: entry.data.start,
             streams,
             columnar: pages.iter().filter(|page| page.encoding == PAGE_FIELDS).map(|page| page.first_row).collect(),
@@ -159,6 +174,11 @@ impl SectionIndex {
         } else {
             Err(fail(entry, Fault::Malformed("tables and directory disagree"), "index region"))
         }
+    }
+
+    /// The format of the section.
+    pub fn format(&self) -> SegmentFormat {
+        self.format
     }
 
     /// The streams, sorted.
@@ -218,10 +238,11 @@ impl SectionIndex {
         directory.page(self.columnar.partition_point(|&first_row| first_row < page.first_row))
     }
 
-    /// Returns whether the section was flushed with `codec` and
+    /// Returns whether the section was flushed in `format`, with `codec` and
     /// [`WriterOptions::complete(fields)`](crate::WriterOptions::complete), so that a fold would add nothing to it.
-    pub fn is_complete(&self, codec: Codec, fields: bool) -> bool {
-        self.settings.as_ref().is_some_and(|settings| settings[..] == adopt::settings_block(codec, fields))
+    pub fn is_complete(&self, format: SegmentFormat, codec: Codec, fields: bool) -> bool {
+        self.format == format
+            && self.settings.as_ref().is_some_and(|settings| settings[..] == adopt::settings_block(codec, fields))
     }
 
     /// Returns true if no line has escapes that [hide plain characters](skald_model::escapes::may_hide_plain).
@@ -243,7 +264,8 @@ impl SectionIndex {
     /// keys.
     pub fn page_table_bytes(&self) -> usize {
         let chunks: usize = self.pages.iter().map(|page| page.chunks.len()).sum();
-        size_of_val(&*self.pages) + chunks * size_of::<page::Chunk>()
+        let heads: usize = self.pages.iter().map(|page| page.head.len()).sum();
+        size_of_val(&*self.pages) + heads + chunks * size_of::<page::Chunk>()
     }
 
     /// Returns the approximate heap size of the index, for caches.
@@ -280,7 +302,7 @@ impl SectionIndex {
     fn is_consistent(&self, entry: &SectionEntry) -> bool {
         let stream_rows = self.streams.last().map(|s| s.first_row.checked_add(s.rows));
         let page_rows = self.pages.last().map(|p| p.first_row + u64::from(p.rows));
-        let stored = self.pages.iter().rev().find_map(|p| p.chunks.last()).map_or(0, |c| c.offset + c.stored_len);
+        let stored = page::stored_end(&self.pages);
         self.streams.len() as u64 == entry.streams
             && stream_rows == Some(Some(entry.rows))
             && page_rows == Some(entry.rows)

@@ -3,7 +3,7 @@
 //! Flushed log objects and folded segments share one container: sections of sorted rows, an index region for each
 //! section, and a directory at the end. `docs/format/segment.md` specifies every byte. The entry points are:
 //!
-//! - [`ObjectWriter`]: writes sorted rows as an object, with one page in memory at a time.
+//! - [`ObjectWriter`]: writes sorted rows as an object, with one page, or one group of stored pages, in memory at a time.
 //! - [`Directory`], [`SectionEntry`]: the contents of an object, stored in the catalog and pushed by RPC.
 //! - [`SectionIndex`], [`plan_read`], [`PageRead`]: plan the byte ranges of a query and decode rows from them.
 //! - [`ColumnPage`]: searches and groups rows by their fields, without restoring the lines.
@@ -63,6 +63,10 @@ pub use entry::{Level, SectionEntry, SectionKey};
 pub use error::{Fault, Location, SegmentError, WriteError};
 pub use fields::{Selection, ValueSink};
 pub use filter::{FilterPlan, FilterResult, TextFilters};
+pub use format2::{
+    group::{FLUSHED_GROUP_BYTES, GROUP_BYTES},
+    tables::{FORMAT_BYTES, format_of},
+};
 pub use histogram::{Histogram, HistogramCell};
 pub use index::SectionIndex;
 pub use label_filter::LabelFilter;

@@ -5,13 +5,13 @@ mod sketches;
 
 use std::{ops::Range, sync::Arc};
 
-use skald_model::{DEMOTED_VALUE, Labels, TimeSet, Timestamp};
+use skald_model::{DEMOTED_VALUE, Labels, SegmentFormat, TimeSet, Timestamp};
 
 use crate::{
     entry::is_before,
     index::SectionIndex,
     page::{Chunk, Column, PageMeta},
-    read::{PageRead, PlannedChunk, StreamRows},
+    read::{PageRead, PlannedChunk, StreamRows, joined_ranges},
 };
 pub use sketches::SketchPlan;
 
@@ -121,6 +121,11 @@ pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, co
             blank_lines: columns.lines == LineSelection::Lengths,
             is_summarised: false,
             chunks,
+            other_times: page
+                .chunks
+                .iter()
+                .find(|chunk| chunk.column == Column::MINUTES)
+                .map(|runs| planned(index, runs)),
         });
     }
     let streams = matching.iter().filter(|&&m| m).count();
@@ -170,24 +175,21 @@ fn ranges(
     columns: &Columns,
     demoted: &[Column],
 ) -> (Vec<Range<u64>>, Vec<PlannedChunk>) {
-    let mut ranges: Vec<Range<u64>> = Vec::new();
-    let mut chunks = Vec::new();
-    for chunk in
-        page.chunks.iter().filter(|chunk| is_selected(index, chunk, columns) || demoted.contains(&chunk.column))
-    {
-        let start = index.data_offset + chunk.offset;
-        let end = start + chunk.stored_len;
-        match ranges.last_mut() {
-            Some(last) if start - last.end <= JOIN_GAP_BYTES => last.end = end,
-            _ => ranges.push(start..end),
-        }
-        let key = match chunk.column {
-            Column::Metadata(key) => Some(index.keys[key as usize].clone()),
-            _ => None,
-        };
-        chunks.push(PlannedChunk { chunk: *chunk, key, offset: start });
-    }
+    let selected =
+        page.chunks.iter().filter(|chunk| is_selected(index, chunk, columns) || demoted.contains(&chunk.column));
+    let chunks: Vec<PlannedChunk> = selected.map(|chunk| planned(index, chunk)).collect();
+    // In format 2, the gaps hold other pages, and only the caller knows which of these it reads too.
+    let gap = if index.format() == SegmentFormat::V1 { JOIN_GAP_BYTES } else { 0 };
+    let ranges = joined_ranges(&chunks, gap);
     (ranges, chunks)
+}
+
+fn planned(index: &SectionIndex, chunk: &Chunk) -> PlannedChunk {
+    let key = match chunk.column {
+        Column::Metadata(key) => Some(index.keys[key as usize].clone()),
+        _ => None,
+    };
+    PlannedChunk { chunk: *chunk, key, offset: index.data_offset + chunk.offset }
 }
 
 fn is_selected(index: &SectionIndex, chunk: &Chunk, columns: &Columns) -> bool {

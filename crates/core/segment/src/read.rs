@@ -4,6 +4,7 @@ mod assemble;
 mod columns;
 mod decode;
 mod demoted;
+mod minutes;
 mod narrow;
 mod needs;
 mod summary;
@@ -63,6 +64,8 @@ pub struct PageRead {
     /// See [`PageRead::is_summarised`].
     pub(crate) is_summarised: bool,
     pub(crate) chunks: Vec<PlannedChunk>,
+    /// The runs of minutes, or the timestamps once the runs have taken their place among `chunks`.
+    pub(crate) other_times: Option<PlannedChunk>,
 }
 
 /// A chunk and its position in the object.
@@ -73,6 +76,21 @@ pub(crate) struct PlannedChunk {
     pub(crate) key: Option<Arc<str>>,
     /// Offset of the chunk in the object.
     pub(crate) offset: u64,
+}
+
+/// Returns the sorted ranges of `chunks`, joined over gaps of up to `gap` bytes.
+pub(crate) fn joined_ranges(chunks: &[PlannedChunk], gap: u64) -> Vec<Range<u64>> {
+    let mut ranges: Vec<_> =
+        chunks.iter().map(|planned| planned.offset..planned.offset + planned.chunk.stored_len).collect();
+    ranges.sort_unstable_by_key(|range| (range.start, range.end));
+    ranges.dedup_by(|next, joined| {
+        let is_near = next.start - joined.end <= gap;
+        if is_near {
+            joined.end = next.end;
+        }
+        is_near
+    });
+    ranges
 }
 
 impl PageRead {
@@ -148,7 +166,7 @@ impl PageRead {
     }
 
     fn all_timestamps(&self, fetched: &[Bytes]) -> Result<Vec<i64>, SegmentError> {
-        self.numbers(self.chunk(Column::Timestamps).ok_or_else(|| self.fail_whole(NO_TIMESTAMPS))?, fetched)
+        self.times_of_rows(fetched)
     }
 
     fn check_encoding(&self) -> Result<(), SegmentError> {

@@ -65,6 +65,7 @@ pub fn verify(object: &Bytes) -> Verification {
                 Ok(rows) => {
                     found.rows += rows.len() as u64;
                     found.pages += 1;
+                    found.faults.extend(page.check_minutes(|range| fetch(object, range)).err());
                 }
                 Err(error) => found.faults.push(error),
             }

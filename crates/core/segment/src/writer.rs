@@ -1,6 +1,7 @@
 //! Writes sorted rows as an object, emitting pages as they fill.
 //!
-//! The writer buffers one page plus the tables of the sections. The tables follow all pages, so one read at the end of
+//! The writer buffers one page, in format 2 the stored pages of one group, and the tables of the sections.
+//! The tables follow all pages, so one read at the end of
 //! the object fetches them together.
 
 mod options;
@@ -10,7 +11,7 @@ mod tables;
 
 use std::{io::Write, ops::Range};
 
-use skald_model::{CommitVector, Labels, LineColumn, Rows, SERVICE_NAME_LABEL};
+use skald_model::{CommitVector, Labels, LineColumn, Rows, SERVICE_NAME_LABEL, SegmentFormat};
 
 use crate::{
     append::RowsAppender,
@@ -22,6 +23,10 @@ use crate::{
     fields::{Encoder, formats_clash},
     filter::FilterWriter,
     format::{HEADER, PAGE_ROWS_MAX, VALUE_BYTES_MAX},
+    format2::{
+        group::{GroupWriter, Policy},
+        tables::format_of,
+    },
     histogram::CellWriter,
 };
 pub use options::{Arrivals, WriterOptions};
@@ -58,6 +63,8 @@ pub struct ObjectWriter<W> {
     compressor: Compressor,
     ended: Vec<(SectionEntry, Vec<u8>)>,
     open: Option<OpenSection>,
+    /// The groups of the open section. `None` in format 1.
+    groups: Option<GroupWriter>,
     page: RowsAppender,
     /// Bytes of lines at which the current page is full.
     page_bytes: usize,
@@ -87,6 +94,7 @@ impl<W: Write> ObjectWriter<W> {
             compressor: Compressor::new()?,
             ended: Vec::new(),
             open: None,
+            groups: None,
             page: RowsAppender::default(),
             page_bytes: options.page_bytes,
             filters: FilterWriter::new(options.text_filters, options.format),
@@ -114,6 +122,7 @@ impl<W: Write> ObjectWriter<W> {
         self.end_section()?;
         self.page_bytes = self.options.page_bytes;
         self.open = Some(OpenSection::new(key, level, run_id, sources, self.position));
+        self.begin_groups(if level == Level::FLUSHED { Policy::Width } else { Policy::Column });
         Ok(())
     }
 
@@ -125,6 +134,7 @@ impl<W: Write> ObjectWriter<W> {
     pub fn begin_draft(&mut self, key: SectionKey, run_id: u128, sources: CommitVector) -> Result<(), WriteError> {
         self.begin_section(key, Level::FLUSHED, run_id, sources)?;
         self.open.as_mut().expect("the section has just begun").is_draft = true;
+        self.begin_groups(Policy::Page);
         Ok(())
     }
 
@@ -132,9 +142,12 @@ impl<W: Write> ObjectWriter<W> {
     /// It is listed as `entry`, with new offsets.
     ///
     /// # Errors
-    /// If the output fails.
+    /// If the section has another format than the object, or the output fails.
     pub fn copy_section(&mut self, mut entry: SectionEntry, data: &[u8], index: &[u8]) -> Result<(), WriteError> {
         debug_assert_eq!(entry.stored_bytes, (data.len() + index.len()) as u64, "the bytes are those of the entry");
+        if format_of(index) != Ok(self.options.format) {
+            return Err(WriteError::OtherFormat);
+        }
         self.end_section()?;
         self.out.write_all(data)?;
         entry.data = self.position..self.position + data.len() as u64;
@@ -191,7 +204,7 @@ impl<W: Write> ObjectWriter<W> {
         Ok((self.out, directory))
     }
 
-    /// Returns the bytes written so far, excluding the tables that follow the pages.
+    /// Returns the bytes of the pages so far, including those of a group that is still in memory.
     pub fn bytes_written(&self) -> u64 {
         self.position
     }
@@ -217,6 +230,9 @@ impl<W: Write> ObjectWriter<W> {
                 let section = self.open.as_ref().expect("rows belong to a section");
                 let continues = section.streams.last().is_some_and(|s| s.rows > 0);
                 self.write_page(continues.then_some(rows.timestamps[at]))?;
+                if self.group_is_full() {
+                    self.end_group()?;
+                }
             }
             let section = self.open.as_mut().expect("rows belong to a section");
             let room = self.page_bytes.saturating_sub(self.page.lines.bytes.len());
@@ -242,6 +258,22 @@ impl<W: Write> ObjectWriter<W> {
             at += len;
         }
         Ok(())
+    }
+
+    fn begin_groups(&mut self, policy: Policy) {
+        let has_groups = self.options.format == SegmentFormat::V2;
+        self.groups = has_groups.then(|| GroupWriter::new(policy, self.options.page_bytes));
+    }
+
+    fn group_is_full(&self) -> bool {
+        let Some((groups, section)) = self.groups.as_ref().zip(self.open.as_ref()) else { return false };
+        groups.is_full(section.pages.len(), self.position - section.data_start)
+    }
+
+    /// Writes the open group, if there is one.
+    fn end_group(&mut self) -> Result<(), WriteError> {
+        let Some((groups, section)) = self.groups.as_mut().zip(self.open.as_mut()) else { return Ok(()) };
+        Ok(groups.end(&mut section.pages, self.position - section.data_start, &mut self.out)?)
     }
 
     /// Returns whether the open section is flushed with all that a fold would give it.

@@ -2,19 +2,26 @@
 
 use std::sync::Arc;
 
+use skald_model::SegmentFormat;
+
 use super::{FIELDS, FILTERS, HISTOGRAM, PAGES, SETTINGS, SKETCHES, STREAMS, VALUE_FILTERS, VERBATIM, blocks};
 use crate::{
     codec::{Codec, Compressor},
     error::WriteError,
     fields::{FieldsDirectory, SectionShapes},
     filter::FilterDirectory,
-    page::{self, PageMeta},
+    format1::page_table,
+    format2,
+    page::PageMeta,
     sketch::SketchDirectory,
     streams::{self, StreamMeta},
 };
 
 /// The contents of an index region.
 pub(crate) struct Tables<'a> {
+    pub(crate) format: SegmentFormat,
+    /// The number of pages up to the end of each group. Empty in format 1.
+    pub(crate) group_ends: &'a [usize],
     pub(crate) streams: &'a [StreamMeta],
     pub(crate) keys: &'a [Arc<str>],
     pub(crate) pages: &'a [PageMeta],
@@ -33,10 +40,17 @@ pub(crate) fn encode_index(
     codec: Codec,
     compressor: &mut Compressor,
 ) -> Result<Vec<u8>, WriteError> {
-    let mut blocks = vec![
-        block(STREAMS, |out| streams::encode_streams(out, tables.streams)),
-        block(PAGES, |out| page::encode_pages(out, tables.keys, tables.pages)),
-    ];
+    let streams = block(STREAMS, |out| streams::encode_streams(out, tables.streams));
+    let mut blocks = match tables.format {
+        SegmentFormat::V1 => {
+            vec![streams, block(PAGES, |out| page_table::encode_pages(out, tables.keys, tables.pages))]
+        }
+        SegmentFormat::V2 => {
+            let mut blocks = format2::tables::encode(tables.keys, tables.pages, tables.group_ends);
+            blocks.push(streams);
+            blocks
+        }
+    };
     if !tables.fields.1.is_empty() {
         blocks.push(block(FIELDS, |out| FieldsDirectory::encode(out, tables.fields.0, tables.fields.1)));
     }

@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use bytes::Bytes;
-use skald_model::Timestamp;
+use skald_model::{SegmentFormat, Timestamp};
 
 use super::{Arrivals, ObjectWriter};
 use crate::{
@@ -15,6 +15,7 @@ use crate::{
     extract::{Extracted, Extractor},
     fields::{Encoder, OpenPage, PageFields, SectionShapes, Selection, is_structured},
     filter::FilterWriter,
+    format2::{group::GroupWriter, minutes},
     page::{Column, PAGE_FIELDS, PAGE_PLAIN, PageMeta},
 };
 
@@ -44,6 +45,7 @@ impl<W: Write> ObjectWriter<W> {
             compressor: &mut self.compressor,
             stored: Stored {
                 out: &mut self.out,
+                group: self.groups.as_mut().and_then(GroupWriter::held),
                 position: &mut self.position,
                 data_start: section.data_start,
                 chunks: Vec::with_capacity(6 + page.metadata.columns().len()),
@@ -56,6 +58,9 @@ impl<W: Write> ObjectWriter<W> {
             chunks.put_timestamps_quickly(&page.timestamps, &mut self.packed)?;
         } else {
             chunks.put_numbers(Column::Timestamps, &page.timestamps, numbers, scratch, &mut self.packed)?;
+        }
+        if self.options.format == SegmentFormat::V2 && !section.is_draft {
+            minutes::put(&mut chunks, &page.timestamps, numbers)?;
         }
         // Columns are tried before the other chunks are written, because they also replace the line lengths.
         let uses_fields = self.options.fields && !section.is_draft;

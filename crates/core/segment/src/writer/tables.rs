@@ -10,6 +10,7 @@ use crate::{
     column,
     entry::{Level, SectionEntry},
     error::WriteError,
+    format2::group::GroupWriter,
     index,
     label_filter::LabelFilter,
     page::Column,
@@ -22,6 +23,8 @@ impl<W: Write> ObjectWriter<W> {
     /// If the output fails.
     pub fn end_section(&mut self) -> Result<(), WriteError> {
         self.write_page(None)?;
+        self.end_group()?;
+        let groups = self.groups.take();
         let settings = self.is_complete_flush().then(|| adopt::settings_block(self.options.codec, self.options.fields));
         let Some(section) = self.open.take().filter(|section| !section.streams.is_empty()) else {
             return Ok(());
@@ -47,7 +50,7 @@ impl<W: Write> ObjectWriter<W> {
         let sketches = sketches.finish(self.position - data_start);
         if let Some((page, (_, data))) = pages.last_mut().zip(sketches.as_ref()) {
             let chunks = std::mem::take(&mut page.chunks);
-            let stored = Stored { out: &mut self.out, position: &mut self.position, data_start, chunks };
+            let stored = Stored { out: &mut self.out, group: None, position: &mut self.position, data_start, chunks };
             let mut writer = ChunkWriter { compressor: &mut self.compressor, stored };
             writer.put(Column::SKETCHES, column::RAW, Codec::None, data)?;
             page.chunks = writer.stored.chunks;
@@ -72,6 +75,8 @@ impl<W: Write> ObjectWriter<W> {
             None => None,
         };
         let tables = index::Tables {
+            format: self.options.format,
+            group_ends: groups.as_ref().map_or(&[][..], GroupWriter::ends),
             streams: &streams,
             keys: &keys,
             pages: &pages,

@@ -36,10 +36,13 @@ fn drafts_copies_and_complete_sections_share_an_object() {
         let index = index(&object, &entry);
         assert_eq!(entry.run_id, run_id);
         assert_eq!(read(&object, number, &|_| true, 0, 200, &Columns::ALL), rows);
-        assert_eq!(index.is_complete(Codec::default(), true), is_complete);
+        assert_eq!(index.is_complete(skald_model::SegmentFormat::V1, Codec::default(), true), is_complete);
         assert_eq!(index.histogram().unwrap().is_some(), is_complete);
         assert_eq!(index.pages()[0].chunks.iter().any(|chunk| chunk.column == Column::Fields), is_complete);
-        assert!(!index.is_complete(Codec::Lz4, true) && !index.is_complete(Codec::default(), false));
+        assert!(
+            !index.is_complete(skald_model::SegmentFormat::V1, Codec::Lz4, true)
+                && !index.is_complete(skald_model::SegmentFormat::V1, Codec::default(), false)
+        );
     }
 }
 

@@ -125,7 +125,7 @@ fn a_stored_complete_flush_can_be_read_and_adopted() {
     let object = Bytes::from_static(include_bytes!("../samples/complete-flush.seg"));
     let entry = directory(&object).sections.remove(0);
     let index = index(&object, &entry);
-    assert!(index.is_complete(Codec::default(), true));
+    assert!(index.is_complete(skald_model::SegmentFormat::V1, Codec::default(), true));
     assert_eq!(verify_checksums(&entry, &index, &cut(&object, &entry.data)), Ok(()));
     let expect = (0..600).map(|n| format!(r#"{{"n":{n},"status":200,"note":"{}"}}"#, "x".repeat(4000)).into_bytes());
     assert!(read_all(&object).into_iter().map(|row| row.line).eq(expect));

@@ -128,7 +128,7 @@ impl Packs {
 
     /// Returns whether the flushed section with this `index` is encoded as a new one would be.
     pub(super) fn would_encode_like(&self, index: &SectionIndex) -> bool {
-        index.is_complete(self.codec(index.key()), self.settings.field_columns)
+        index.is_complete(skald_model::SegmentFormat::V1, self.codec(index.key()), self.settings.field_columns)
     }
 
     /// Ends the open section, if any, and adds one of at most [`PACK_BYTES`] as it is.

@@ -26,7 +26,8 @@ async fn flushed_sections(world: &World, codec: Codec) -> Vec<(i64, bool)> {
     for entry in &directory.sections {
         assert_eq!(entry.run_id, directory.commit.as_ref().unwrap().flush_id);
         let index = SectionIndex::decode(entry, &slice(&object, entry.index.start, entry.index.end)).unwrap();
-        sections.push((entry.rows as i64, index.is_complete(codec, world.field_columns)));
+        sections
+            .push((entry.rows as i64, index.is_complete(skald_model::SegmentFormat::V1, codec, world.field_columns)));
     }
     sections
 }
