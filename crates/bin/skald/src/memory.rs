@@ -24,7 +24,7 @@ use skald_runtime::restarting_thread;
 use skald_server::Metrics;
 
 pub(crate) use allocator::{reuse_buffers, share_arenas};
-use pace::{Pace, TICK};
+use pace::{Pace, TICK, TICKS_AT_REST};
 use pressure::{Pressure, PressurePolicy, Trim};
 use trim_policy::{Sample, TrimPolicy};
 
@@ -74,13 +74,15 @@ fn sample_forever(memory: &Memory) {
     let mut caches_sized = Instant::now();
     loop {
         memory.watch_caches(&waker);
+        let parked = Instant::now();
         thread::park_timeout(TICK * ticks);
+        let ticks_passed = parked.elapsed().div_duration_f32(TICK).round() as u32;
         let mut sample = take();
         // Return freed memory first, so that it does not cause a query to be cancelled.
         let pressure = Pressure::of(sample.resident, |bytes| memory.is_short_with(bytes));
         let for_pressure =
             pressure_policy.trim_at(if memory.in_grace_period() { pressure.max(Pressure::Near) } else { pressure });
-        if let Some(trim) = policy.is_due(sample, ticks).then_some(Trim::All).or(for_pressure) {
+        if let Some(trim) = policy.is_due(sample, ticks_passed).then_some(Trim::All).or(for_pressure) {
             match trim {
                 Trim::All => free.trim(),
                 Trim::IfGrown => free.trim_if_grown(),
@@ -104,5 +106,8 @@ fn sample_forever(memory: &Memory) {
         let resident = sample.resident.unwrap_or(0);
         // A grace period lasts for a number of samples.
         ticks = pace.ticks_after(resident, |bytes| !memory.in_grace_period() && !memory.is_short_with(bytes));
+        if pace.is_steady() && memory.rest(&waker) {
+            ticks = TICKS_AT_REST;
+        }
     }
 }

@@ -3,10 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use skald_ring::{Health, INDEX_GATEWAY_RING};
-use skald_runtime::{blocking, restarting};
+use skald_runtime::{Clock, blocking, restarting};
 use skald_usage::Meter;
 use skald_wire::{api::UsageGateways, pb};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::{process::Process, shared::Shared};
@@ -39,7 +39,8 @@ pub(crate) fn gateways(shared: Arc<Shared>) -> UsageGateways {
 /// Sends the counts of `meter` until the process has drained the services that are added later.
 pub(crate) fn report(process: &Process, meter: Arc<Meter>) {
     let shutdown = CancellationToken::new();
-    let reporter = Reporter { meter, gateways: gateways(Arc::clone(&process.shared)), pending: None };
+    let clock = process.shared.clock.clone();
+    let reporter = Reporter { meter, clock, gateways: gateways(Arc::clone(&process.shared)), pending: None };
     let state = (reporter, shutdown.clone());
     let task = tokio::spawn(restarting("usage reports", state, |(it, shutdown)| Box::pin(it.run(shutdown.clone()))));
     process.lifecycle.add_drain_step("report usage", move || async move {
@@ -52,6 +53,7 @@ pub(crate) fn report(process: &Process, meter: Arc<Meter>) {
 
 struct Reporter {
     meter: Arc<Meter>,
+    clock: Clock,
     gateways: UsageGateways,
     /// A batch that no gateway has confirmed. It keeps its id, by which a gateway recognises a retry.
     pending: Option<pb::UsageBatch>,
@@ -63,7 +65,8 @@ impl Reporter {
         let mut sent_at = Instant::now();
         // The time at which the reports so far would have ended at the busy interval.
         let mut paced_at = sent_at;
-        while shutdown.run_until_cancelled(sleep(SHORT_INTERVAL)).await.is_some() {
+        let mut ticks = self.clock.ticks(SHORT_INTERVAL);
+        while shutdown.run_until_cancelled(ticks.tick()).await.is_some() {
             let now = Instant::now();
             let is_small = self.meter.memory_bytes() <= SMALL_BYTES_MAX;
             let is_prompt = is_small && paced_at <= now + BUSY_INTERVAL * BURST_REPORTS;

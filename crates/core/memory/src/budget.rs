@@ -52,6 +52,12 @@ impl Memory {
         self.1.add(Arc::<C>::downgrade(cache));
     }
 
+    /// Returns true if no push, query or fold is under way, and no share has been opened or has grown since the last call.
+    /// In that case `waker` is woken once that changes, so that usage need not be [observed](Memory::observe) meanwhile.
+    pub fn rest(&self, waker: &Waker) -> bool {
+        self.0.with(|pool| pool.rest(waker))
+    }
+
     /// Wakes `waker` once, when a share needs the memory of caches. The caller then runs [`Memory::shrink_caches`].
     pub fn watch_caches(&self, waker: &Waker) {
         self.0.with(|pool| pool.cache_watcher = Some(waker.clone()));

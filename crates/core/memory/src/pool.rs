@@ -82,6 +82,10 @@ pub(crate) struct Pool {
     has_refused: bool,
     /// Wakes the thread that shrinks the caches.
     pub(crate) cache_watcher: Option<Waker>,
+    /// True if a share has been opened or has grown since the last call of [`Pool::rest`].
+    has_worked: bool,
+    /// Wakes the thread that samples the memory, once work begins.
+    resting: Option<Waker>,
     pub(crate) grace_period: GracePeriod,
     /// Queries that can be ended, by the numbers of their accounts.
     queries: BTreeMap<u64, Query>,
@@ -95,6 +99,7 @@ pub(crate) struct Pool {
 impl Pool {
     /// Opens an empty account in `part`.
     pub(crate) fn open(&mut self, part: Part, owner: Option<Owner>) -> Arc<Account> {
+        self.note_work();
         self.last_number += 1;
         let account = Arc::new(Account {
             number: self.last_number,
@@ -107,6 +112,20 @@ impl Pool {
             self.queries.insert(account.number, Query { account: account.clone(), waker: None });
         }
         account
+    }
+
+    fn note_work(&mut self) {
+        self.has_worked = true;
+        self.to_wake.extend(self.resting.take());
+    }
+
+    /// See [`Memory::rest`](crate::Memory::rest).
+    pub(crate) fn rest(&mut self, waker: &Waker) -> bool {
+        let has_worked = std::mem::take(&mut self.has_worked);
+        let is_held = [Part::Pushes, Part::Queries, Part::Folds].iter().any(|part| self.reserved[*part as usize] > 0);
+        let is_at_rest = !has_worked && !is_held && self.queries.is_empty() && !self.grace_period.is_active();
+        self.resting = is_at_rest.then(|| waker.clone());
+        is_at_rest
     }
 
     /// Bytes in use, without caches.
@@ -208,6 +227,7 @@ impl Pool {
             }
             self.wake_waiters();
         } else {
+            self.note_work();
             self.wake_cache_watcher();
         }
     }

@@ -256,3 +256,27 @@ fn optional_memory_evicts_no_query() {
     assert!(push.hold_if_free(5 * MIB) && !push.hold_if_free(10 * MIB));
     assert_eq!((push.reserved(), memory.queries_ended()), (5 * MIB, 0));
 }
+
+#[test]
+fn a_rest_begins_without_work_and_ends_with_it() {
+    struct Count(std::sync::atomic::AtomicU32);
+    impl std::task::Wake for Count {
+        fn wake(self: std::sync::Arc<Self>) {
+            self.0.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        }
+    }
+    let count = std::sync::Arc::new(Count(0.into()));
+    let waker = std::task::Waker::from(count.clone());
+    let wakes = || count.0.load(std::sync::atomic::Ordering::Relaxed);
+    let memory = memory();
+    let [rows] = sizes(&memory, Part::Rows, [1]);
+    assert_eq!([memory.rest(&waker), memory.rest(&waker)], [false, true], "rows in memory are no work");
+    rows.hold(2 * MIB).unwrap();
+    rows.hold(3 * MIB).unwrap();
+    assert_eq!(wakes(), 1);
+    for part in [Part::Pushes, Part::Queries, Part::Folds] {
+        let [share] = sizes(&memory, part, [1]);
+        assert_eq!([memory.rest(&waker), memory.rest(&waker)], [false; 2], "{part:?}");
+        drop(share);
+    }
+}

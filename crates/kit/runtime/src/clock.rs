@@ -6,6 +6,8 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
+
 /// The wall clock. Clones share the source.
 #[derive(Clone)]
 pub struct Clock(Arc<dyn Fn() -> i64 + Send + Sync>);
@@ -37,6 +39,24 @@ impl Clock {
     /// Milliseconds since the Unix epoch, rounded down.
     pub fn now_ms(&self) -> i64 {
         self.now_ns().div_euclid(1_000_000)
+    }
+
+    /// Time until the clock next reads a multiple of `period`. Polls that wait for such a moment share one wake-up.
+    pub fn until_multiple(&self, period: Duration) -> Duration {
+        let period_ns = i64::try_from(period.as_nanos()).unwrap_or(i64::MAX).max(1);
+        Duration::from_nanos((period_ns - self.now_ns().rem_euclid(period_ns)).unsigned_abs())
+    }
+
+    /// Ticks at once, and then at the [multiples](Clock::until_multiple) of `period`.
+    ///
+    /// # Panics
+    /// If `period` is zero.
+    pub fn ticks(&self, period: Duration) -> Interval {
+        let now = Instant::now();
+        let last = now.checked_sub(period.saturating_sub(self.until_multiple(period)));
+        let mut ticks = interval_at(last.unwrap_or(now), period);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        ticks
     }
 }
 
@@ -92,6 +112,20 @@ mod tests {
     fn milliseconds_round_down() {
         for (ns, ms) in [(0, 0), (999_999, 0), (1_000_000, 1), (-1, -1)] {
             assert_eq!(Clock::fixed(ns).now_ms(), ms, "{ns} ns");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn ticks_that_began_at_different_times_coincide() {
+        let start = Instant::now();
+        let clock = Clock::new(move || start.elapsed().as_nanos() as i64);
+        for (pause_ms, expect_ms) in [(300, [300, 1000, 2000]), (0, [2000, 3000, 4000]), (999, [4999, 5000, 6000])] {
+            tokio::time::advance(Duration::from_millis(pause_ms)).await;
+            let mut ticks = clock.ticks(Duration::from_secs(1));
+            for expect_ms in expect_ms {
+                ticks.tick().await;
+                assert_eq!(clock.now_ms(), expect_ms);
+            }
         }
     }
 

@@ -10,6 +10,9 @@ use skald_blob::OBJECT_BYTES_MAX;
 use skald_config::IngesterConfig;
 use skald_wal::{Origin, SyncMode};
 
+/// [Ticks](Settings::tick) between the checks that need another thread, while nothing is written.
+pub(crate) const TICKS_AT_REST: u32 = 10;
+
 /// Free space that is always enough, however large the disk. It covers all frozen memtables ([`FROZEN_BYTES_MAX`], once
 /// in the WAL and once encoded) and the next seconds of the WAL.
 const DISK_FREE_BYTES: u64 = 2 << 30;

@@ -13,7 +13,7 @@ use skald_wire::{
     api::SchedulerApi,
     pb::{self, scheduler_message, worker_message},
 };
-use tokio::{sync::mpsc, task::JoinHandle, task::JoinSet, time::MissedTickBehavior};
+use tokio::{sync::mpsc, task::JoinHandle, task::JoinSet};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
@@ -22,11 +22,11 @@ use crate::executor::Executor;
 /// Returns the currently reachable schedulers with their addresses.
 pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Send + Sync>;
 
-/// Interval for polling the list of schedulers. It comes from the ring and needs no network call.
-const SCHEDULERS_PERIOD: Duration = Duration::from_millis(500);
+/// Interval for polling the list of schedulers and the querier's health. Neither needs a network call.
+const POLL_PERIOD: Duration = Duration::from_secs(1);
 
-/// Interval for polling the querier's health, which needs no network call either.
-const HEALTH_PERIOD: Duration = Duration::from_millis(500);
+/// Interval for polling the list of schedulers while it is empty, as it is during a start.
+const SEARCH_PERIOD: Duration = Duration::from_millis(250);
 
 /// Without the bucket, a task ends this long before its deadline, so that the client gets the cause in place of a timeout.
 const SICK_MARGIN: Duration = Duration::from_millis(400);
@@ -43,11 +43,12 @@ pub(crate) async fn run(executor: Arc<Executor>, schedulers: Schedulers, slots: 
     // The connections also end if this task panics, since its next run makes new ones.
     let shutdown = shutdown.child_token();
     let _connections_end = shutdown.clone().drop_guard();
-    let mut ticks = tokio::time::interval(SCHEDULERS_PERIOD);
+    let mut ticks = executor.cluster.clock.ticks(POLL_PERIOD);
     loop {
-        // Cancel safety: both branches only wait.
+        // Cancel safety: all branches only wait.
         tokio::select! {
             _ = ticks.tick() => {}
+            () = tokio::time::sleep(SEARCH_PERIOD), if connections.is_empty() => {}
             () = shutdown.cancelled() => break,
         }
         let current = schedulers();
@@ -103,8 +104,7 @@ async fn session(
     let mut tasks: JoinSet<(u64, pb::TaskOutcome)> = JoinSet::new();
     let mut handles = HashMap::new();
     let mut leaving = false;
-    let mut health_checks = tokio::time::interval(HEALTH_PERIOD);
-    health_checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut health_checks = executor.cluster.clock.ticks(POLL_PERIOD);
     while !(leaving && handles.is_empty()) {
         tokio::select! {
             message = incoming.next() => {

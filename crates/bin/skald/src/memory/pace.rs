@@ -8,6 +8,8 @@ use std::time::Duration;
 /// The shortest time between samples. Every allowed limit has room for what two cores can fill in it.
 pub(super) const TICK: Duration = Duration::from_millis(10);
 const TICKS_MAX: u32 = 32;
+/// The time between samples while no work is under way, at any limit. New work ends it early.
+pub(super) const TICKS_AT_REST: u32 = 200;
 
 /// The memory that one core can fill in a tick.
 const FILLED_BYTES: u64 = 25 << 20;
@@ -18,16 +20,23 @@ pub(super) struct Pace {
     cores: u64,
     ticks: u32,
     resident: u64,
+    has_grown: bool,
 }
 
 impl Pace {
     pub(super) fn new(cores: usize) -> Self {
-        Self { cores: cores as u64, ticks: 1, resident: 0 }
+        Self { cores: cores as u64, ticks: 1, resident: 0, has_grown: true }
+    }
+
+    /// True if the last sample was hardly larger than the one before.
+    pub(super) fn is_steady(&self) -> bool {
+        !self.has_grown
     }
 
     /// Returns the ticks to wait after a sample of `resident` bytes. `has_room_for` tells whether a size is safe.
     pub(super) fn ticks_after(&mut self, resident: u64, has_room_for: impl Fn(u64) -> bool) -> u32 {
-        self.ticks = if resident > self.resident + GROWTH_BYTES { 1 } else { TICKS_MAX.min(2 * self.ticks) };
+        self.has_grown = resident > self.resident + GROWTH_BYTES;
+        self.ticks = if self.has_grown { 1 } else { TICKS_MAX.min(2 * self.ticks) };
         self.resident = resident;
         while self.ticks > 1 && !has_room_for(resident + u64::from(self.ticks) * self.cores * FILLED_BYTES) {
             self.ticks /= 2;

@@ -28,6 +28,10 @@ use crate::{
 /// Interval between measurements of the disk.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+/// The same while the disk has more room below its mark than can be written in that time.
+const ROOMY_INTERVAL: Duration = Duration::from_secs(10);
+const ROOMY_BYTES: u64 = 5 << 30;
+
 /// Time after a pass that left the disk too full, for which only its growth starts another. A pass lists the store.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -63,6 +67,8 @@ struct ReliefJob {
     reserve: Reserve,
     /// Monotonic time and used bytes after the last pass, if the disk was still too full.
     stalled: Option<(Duration, u64)>,
+    /// Bytes below the mark at the last measurement.
+    room_bytes: u64,
 }
 
 impl Relief {
@@ -71,14 +77,15 @@ impl Relief {
         context.sizes.measure_disk.as_ref()?;
         let context = Context { rewriter: context.rewriter.with_own_turns(), ..context.clone() };
         let gc = GcJob::new(&context.config);
-        let job = ReliefJob { context, notifier, gc, reserve: Reserve::default(), stalled: None };
+        let job = ReliefJob { context, notifier, gc, reserve: Reserve::default(), stalled: None, room_bytes: 0 };
         Some(Self(Arc::new(Mutex::new(job))))
     }
 
     /// Runs until it is dropped. Only the leader works.
     pub(crate) async fn watch(self) {
+        let mut pause = POLL_INTERVAL;
         loop {
-            sleep(POLL_INTERVAL).await;
+            sleep(pause).await;
             let mut job = self.0.lock().await;
             if job.notifier.division().is_leader
                 && let Err(error) = Box::pin(job.run(false)).await
@@ -86,6 +93,7 @@ impl Relief {
                 job.context.metrics.failures.inc();
                 tracing::warn!(%error, "the disk of the store could not be freed");
             }
+            pause = if job.room_bytes < ROOMY_BYTES { POLL_INTERVAL } else { ROOMY_INTERVAL };
         }
     }
 
@@ -100,6 +108,7 @@ impl ReliefJob {
         let Some(disk) = self.context.sizes.disk().await else { return Ok(FoldSummary::default()) };
         let policy = self.context.disk_policy();
         let mark = if forced { policy.target_bytes(disk) } else { policy.pressure_bytes(disk) };
+        self.room_bytes = mark.saturating_sub(disk.used_bytes);
         if disk.used_bytes <= mark {
             self.stalled = None;
             self.reserve.take(&self.context, disk).await;

@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     integrity::Check,
-    settings::{DiskUsage, Settings},
+    settings::{DiskUsage, Settings, TICKS_AT_REST},
 };
 pub(crate) use roots::Roots;
 
@@ -59,14 +59,16 @@ impl Keeper {
         let tick = self.settings.tick;
         let mut backoff = Backoff::new(tick, BACKOFF_MAX.max(tick));
         while !stop.is_cancelled() {
-            let round = match settle_files(&self.replication).await {
+            let files = settle_files(&self.replication).await;
+            let is_at_rest = files.as_ref().is_ok_and(Vec::is_empty);
+            let round = match files {
                 Ok(files) => stop.run_until_cancelled(self.take_over_due(&files)).await.unwrap_or(Ok(())),
                 Err(error) => Err(error.into()),
             };
             let delay = match round {
                 Ok(()) => {
                     backoff.reset();
-                    tick
+                    if is_at_rest { tick * TICKS_AT_REST } else { tick }
                 }
                 Err(error) => {
                     tracing::warn!(%error, "cannot release or take over kept frames yet");

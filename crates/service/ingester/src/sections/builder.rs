@@ -1,12 +1,13 @@
 //! The background job that encodes memory sections, one at a time, and drops those that are no longer needed.
 
-use std::{collections::HashSet, ops::Range, sync::Arc, time::Duration};
+use std::{collections::HashSet, ops::Range, sync::Arc};
 
 use skald_memory::Part;
 use skald_memtable::Memtable;
 use skald_model::{LogPosition, TenantId};
 use skald_runtime::blocking;
 use skald_wal::WalDir;
+use tokio::time::Interval;
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -35,14 +36,14 @@ pub(crate) struct Builder {
 }
 
 impl Builder {
-    /// Looks for work at every `tick`, and when queries have paid for it. Stops between two objects.
-    pub(crate) async fn run(self: Arc<Self>, tick: Duration, stop: CancellationToken) {
+    /// Looks for work at every tick, and when queries have paid for it. Stops between two objects.
+    pub(crate) async fn run(self: Arc<Self>, mut ticks: Interval, stop: CancellationToken) {
         loop {
             tokio::select! {
                 biased;
                 () = stop.cancelled() => return,
                 () = self.sections.due.notified() => {}
-                () = tokio::time::sleep(tick) => {}
+                _ = ticks.tick() => {}
             }
             self.sweep();
             for tenant in self.tables.active().tenants() {

@@ -8,9 +8,9 @@ use std::{
 use skald_ring::INGESTER_RING;
 use skald_runtime::blocking;
 use skald_wal::SyncMode;
-use tokio::time::MissedTickBehavior;
 
 use super::Ingester;
+use crate::settings::TICKS_AT_REST;
 
 /// Ticks between sweeps for idle streams and closed live tails. A sweep visits all of them.
 const TICKS_PER_SWEEP: u32 = 30;
@@ -18,8 +18,8 @@ const TICKS_PER_SWEEP: u32 = 30;
 impl Ingester {
     /// Runs the periodic checks until shutdown. Cancellation happens only between ticks.
     pub(super) async fn maintenance_loop(self: Arc<Self>) {
-        let mut ticks = tokio::time::interval(self.shared.settings.tick);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut ticks = self.shared.clock.ticks(self.shared.settings.tick);
+        let mut checked_position = 0;
         let mut count = 0u32;
         let mut started_ns = self.shared.clock.now_ns();
         loop {
@@ -31,7 +31,13 @@ impl Ingester {
                     continue;
                 }
             }
-            self.refresh_status().await;
+            self.refresh_ring();
+            let position = self.shared.dir.position();
+            let is_at_rest = position == std::mem::replace(&mut checked_position, position);
+            let is_short = self.shared.disk_tight.load(Relaxed) || self.shared.disk_full.load(Relaxed);
+            if !is_at_rest || is_short || count.is_multiple_of(TICKS_AT_REST) {
+                self.refresh_disk().await;
+            }
             let now_ns = self.shared.clock.now_ns();
             started_ns = started_ns.min(now_ns);
             // Rows may have arrived at any earlier time if they carry that of the replay, or of a clock that was ahead.
@@ -68,10 +74,14 @@ impl Ingester {
 
     /// Refreshes the cached state of the ring and the disk.
     pub(super) async fn refresh_status(&self) {
+        self.refresh_ring();
+        self.refresh_disk().await;
+    }
+
+    fn refresh_ring(&self) {
         let ring = self.gossip.view(INGESTER_RING, &self.shared.ring);
         self.shared.healthy.store(ring.healthy_count(), Relaxed);
         self.shared.replication.set_flush_up_to_ms(ring.flush_up_to_ms());
-        self.refresh_disk().await;
     }
 
     async fn refresh_disk(&self) {

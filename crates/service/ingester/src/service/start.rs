@@ -205,8 +205,10 @@ impl Ingester {
             ingester.lifecycler.set_flushed(ingester.gossip.now_ms());
         }
         ingester.spawn("maintenance", ingester.clone(), |this, _| Box::pin(this.clone().maintenance_loop()));
-        let tick = shared.settings.tick;
-        ingester.spawn("memory sections", builder, move |builder, stop| Box::pin(builder.clone().run(tick, stop)));
+        let (clock, tick) = (shared.clock.clone(), shared.settings.tick);
+        ingester.spawn("memory sections", builder, move |builder, stop| {
+            Box::pin(builder.clone().run(clock.ticks(tick), stop))
+        });
         let (replication, write_path) = (shared.replication.clone(), Arc::new(shared.clone()));
         let confirmer =
             Confirmer::new(replication.clone(), write_path.clone(), ingester.gossip.clone(), parts.ingesters);
