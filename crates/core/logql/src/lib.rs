@@ -11,7 +11,7 @@
 //! 4. `stage`: the compiled stages, one file each, working on a `row`. [`PatternFilter`] is the `|>` filter on its own,
 //!    and [`LineTest`] any line filter.
 //! 5. [`parse()`] and its variants: parsing plus validation of the stages. [`anchoring`] has the meaning of `|>` where
-//!    it destroys lines.
+//!    it destroys lines. [`PlainSearch`] turns plain words into a query with a `search` stage.
 //! 6. `analysis`: facts about a query that storage can prune with, such as [`LineConditions`].
 //! 7. [`Pipeline`]: runs the stages over a batch of rows. [`FieldPlan`] and [`FieldQuery`] find the fields that a query
 //!    reads from lines stored as columns.
@@ -36,6 +36,7 @@ mod matcher;
 mod metric;
 mod parse;
 mod pipeline;
+mod plain;
 mod plain_texts;
 pub mod plan;
 mod regex_size;
@@ -60,7 +61,8 @@ pub use parse::{
     parse_matchers_allow_empty,
 };
 pub use pipeline::Pipeline;
-pub use stage::{PatternFilter, Step, StepKind};
+pub use plain::PlainSearch;
+pub use stage::{PatternFilter, SearchCondition, SearchHits, Step, StepKind, line_fields};
 pub use syntax::{
     ParseError,
     ast::{Expr, LogExpr, MetricExpr},

@@ -13,6 +13,7 @@ mod json_text;
 mod keys;
 mod label_filter;
 mod label_format;
+mod line_fields;
 mod line_filter;
 mod line_format;
 mod line_text;
@@ -24,6 +25,7 @@ mod pattern;
 mod pattern_filter;
 mod prefilter;
 pub(crate) mod regexp;
+mod search;
 mod sink;
 mod step;
 mod template;
@@ -33,11 +35,13 @@ pub(crate) mod unwrap;
 mod words;
 
 pub(crate) use label_filter::LabelFilterExec;
+pub use line_fields::line_fields;
 pub(crate) use line_filter::{DENSE_SHARE, LineFilterExec};
 use logfmt::Logfmt;
 pub(crate) use needed::Needed;
 pub use pattern_filter::PatternFilter;
 pub(crate) use prefilter::{Prefilter, TEXT_BYTES_MIN, TEXTS_MAX, keep};
+pub use search::{SearchCondition, SearchHits};
 pub use step::{Step, StepKind};
 pub(crate) use text_test::wildcard_bytes_min;
 
@@ -76,6 +80,7 @@ pub(crate) struct RowContext<'a> {
 #[derive(Clone, Debug)]
 pub(crate) enum StageExec {
     LineFilter(LineFilterExec),
+    Search(search::SearchExec),
     Json(json::Json),
     JsonExpressions(json_expressions::Expressions),
     Logfmt(Logfmt),
@@ -97,6 +102,7 @@ impl StageExec {
         match self {
             Self::LineFilter(filter) => return filter.matches(row.line.get(row.original)),
             Self::LabelFilter(filter) => return filter.matches(row.view, row.labels),
+            Self::Search(search) => return search.matches(row),
             Self::Json(stage) => stage.run(row),
             Self::JsonExpressions(stage) => stage.run(row),
             Self::Logfmt(stage) => stage.run(row),
@@ -116,6 +122,7 @@ impl StageExec {
     pub(crate) fn reads_line(&self) -> bool {
         match self {
             Self::LineFilter(_)
+            | Self::Search(_)
             | Self::Json(_)
             | Self::JsonExpressions(_)
             | Self::Logfmt(_)
@@ -154,6 +161,9 @@ pub(crate) fn compile(
         let listed = if is_parser { needed.bytes(names) } else { 0 };
         skald_job::spend(listed);
         bytes += STAGE_BYTES + text.len() * BYTES_PER_TEXT_BYTE + listed;
+        if let Stage::Search(search) = stage {
+            bytes += search.text.len() * search::BYTES_PER_TEXT_BYTE;
+        }
         reservation.grow_to(bytes);
         let exec = compile_one(stage, names, &needed).map_err(|error| stage_error(stage, error))?;
         if let Some(exec) = exec {
@@ -188,6 +198,7 @@ fn compile_one(stage: &Stage, names: &mut Names, needed: &Needed) -> Result<Opti
     let unneeded = needed.nothing();
     Ok(Some(match stage {
         Stage::LineFilter(filter) => StageExec::LineFilter(LineFilterExec::compile(filter)?),
+        Stage::Search(search) => StageExec::Search(search::SearchExec::compile(search)),
         Stage::Json(extractions) if extractions.is_empty() => {
             if unneeded {
                 return Ok(None);

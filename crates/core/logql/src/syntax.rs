@@ -10,6 +10,7 @@ mod lexer;
 mod parser;
 pub(crate) mod pattern;
 mod pretty;
+mod search;
 mod token;
 mod validate;
 

@@ -23,8 +23,13 @@ pub(crate) fn with_filters_first(log: &LogExpr) -> LogExpr {
             stage => others.push(stage.clone()),
         }
     }
-    let stages = filters.into_iter().map(Stage::LineFilter).chain(others);
-    LogExpr { matchers: log.matchers.clone(), stages: stages.chain(log.stages[movable..].iter().cloned()).collect() }
+    others.extend_from_slice(&log.stages[movable..]);
+    // A search tests the stored record, so it can pass any stage.
+    others.sort_by_key(|stage| !matches!(stage, Stage::Search(_)));
+    LogExpr {
+        matchers: log.matchers.clone(),
+        stages: filters.into_iter().map(Stage::LineFilter).chain(others).collect(),
+    }
 }
 
 /// Adds `filter` to a conjunction of filters.

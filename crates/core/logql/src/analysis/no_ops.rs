@@ -17,6 +17,7 @@ pub(super) fn remove(stages: &mut Vec<Stage>) {
         may_have_error |= may_fail(stage);
         match stage {
             Stage::LineFilter(filter) => filter.op.is_negative() || decided_by(filter) != Some(LineCondition::Always),
+            Stage::Search(search) => !search.conditions().is_empty(),
             Stage::LabelFilter(filter) => reduce(filter, may_have_error),
             Stage::Drop(items) if !may_have_error => {
                 items.retain(|item| !matches!(item, NameOrMatcher::Name(name) if label_names::is_reserved(name)));
@@ -34,6 +35,7 @@ pub(super) fn may_fail(stage: &Stage) -> bool {
         Stage::Logfmt { strict, .. } => *strict,
         Stage::LabelFilter(filter) => converts(filter),
         Stage::LineFilter(_)
+        | Stage::Search(_)
         | Stage::Regexp(_)
         | Stage::Pattern(_)
         | Stage::Decolorize

@@ -58,7 +58,7 @@ impl Used {
         }
         match stage {
             Stage::Drop(items) => self.fails_on_error &= !items.contains(&NameOrMatcher::Name(ERROR_NAME.to_owned())),
-            Stage::LabelFilter(_) | Stage::Keep(_) => {}
+            Stage::LabelFilter(_) | Stage::Search(_) | Stage::Keep(_) => {}
             _ => self.line = true,
         }
     }
@@ -89,6 +89,7 @@ impl Used {
             Stage::LabelFormat(formats) => formats.iter().any(|format| self.has_format(format)),
             Stage::Decolorize => self.line,
             Stage::LineFilter(_)
+            | Stage::Search(_)
             | Stage::LabelFilter(_)
             | Stage::Unpack
             | Stage::Drop(_)

@@ -17,7 +17,7 @@ pub fn required_values(log: &LogExpr) -> Vec<&Matcher> {
     let mut found = Vec::new();
     for stage in &log.stages {
         match stage {
-            Stage::LineFilter(_) => {}
+            Stage::LineFilter(_) | Stage::Search(_) => {}
             Stage::LabelFilter(filter) => add_required(filter, &mut found),
             _ => break,
         }

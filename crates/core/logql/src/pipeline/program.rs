@@ -126,6 +126,9 @@ impl Program {
     /// Returns the input labels whose values matter, or `None` if any may.
     pub(crate) fn used_labels(&self) -> Option<Vec<Arc<str>>> {
         let Needed::Some { labels, .. } = &self.used else { return None };
+        if self.stages.iter().any(|stage| matches!(stage, StageExec::Search(_))) {
+            return None;
+        }
         // Metadata can be renamed to a used label, or cause a parser to rename one.
         Some(labels.iter().flat_map(|name| label_names::influences(self.names.text(*name))).map(Arc::from).collect())
     }

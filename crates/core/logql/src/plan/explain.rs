@@ -7,7 +7,7 @@ use crate::{
     analysis::{LineConditions, filters_of},
     error::QueryError,
     eval::{LogEvaluator, LogParams, MetricEvaluator, MetricParams},
-    stage::Step,
+    stage::{SearchCondition, Step},
     syntax::ast::{Expr, LogExpr, MetricExpr},
 };
 
@@ -72,7 +72,7 @@ fn log_part(log: &LogExpr) -> Result<ExplainedLeaf, QueryError> {
         lines: true,
         line_use: LineUse::of(&filters_of(log), true),
         metadata: true,
-        condition: LineConditions::of(log).given(&|_| false),
+        condition: condition(log),
         steps: evaluator.steps().to_vec(),
     })
 }
@@ -90,9 +90,14 @@ fn metric_part(leaf: &MetricExpr, merge: Merge) -> Result<ExplainedLeaf, QueryEr
         lines: need.needs_lines,
         line_use: LineUse::of(&need.selector, need.fields.is_some()),
         metadata: need.needs_metadata,
-        condition: LineConditions::of(&need.selector).given(&|_| false),
+        condition: condition(&need.selector),
         steps: evaluator.steps(need.index).to_vec(),
     })
+}
+
+fn condition(log: &LogExpr) -> LineCondition {
+    let of_searches = SearchCondition::of(log).map(|searches| searches.on_lines_alone());
+    LineConditions::of(log).given(&|_| false).and(of_searches.unwrap_or_default())
 }
 
 /// Returns the query with each part replaced by `#n`.

@@ -221,9 +221,14 @@ impl RowLabels {
     /// Returns the visible metadata.
     pub(crate) fn metadata_pairs<'s>(&'s self, view: &'s StreamView<'_>) -> impl Iterator<Item = (NameId, &'s [u8])> {
         let visible = |name: NameId| !self.deleted.contains(&name) && !self.has_parsed(name);
+        self.stored_metadata(view).filter(move |(name, _)| visible(*name))
+    }
+
+    /// Returns all metadata, even if a stage has removed or hidden it.
+    pub(crate) fn stored_metadata<'s>(&self, view: &'s StreamView<'s>) -> impl Iterator<Item = (NameId, &'s [u8])> {
         let row = self.row;
         let columns = view.metadata.iter().filter_map(move |(name, column)| Some((*name, column.get(row)?)));
-        columns.chain(view.sparse_pairs(row)).filter(move |(name, _)| visible(*name))
+        columns.chain(view.sparse_pairs(row))
     }
 
     /// Returns the parsed labels, including the error labels.

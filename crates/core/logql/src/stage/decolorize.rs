@@ -1,12 +1,14 @@
 //! `| decolorize`: removes ANSI escape sequences from the line.
 
-use memchr::memchr;
+use memchr::{memchr, memchr_iter};
 
 use super::RowContext;
 
+pub(super) const ESCAPE: u8 = 0x1b;
+
 pub(super) fn run(row: &mut RowContext<'_>) {
     let line = row.line.get(row.original);
-    if memchr(0x1b, line).is_none() {
+    if memchr(ESCAPE, line).is_none() {
         return;
     }
     row.scratch.clear();
@@ -14,25 +16,27 @@ pub(super) fn run(row: &mut RowContext<'_>) {
     row.line.replace(row.scratch);
 }
 
-/// Appends `line` without control sequences (`ESC [ parameters letter`).
+/// Appends `line` without control sequences.
 fn strip(line: &[u8], out: &mut Vec<u8>) {
-    let mut rest = line;
-    while let Some(at) = memchr(0x1b, rest) {
-        out.extend_from_slice(&rest[..at]);
-        let sequence = &rest[at + 1..];
-        let len = sequence.strip_prefix(b"[").and_then(|body| {
-            let parameters = body.iter().take_while(|b| b.is_ascii_digit() || matches!(b, b';' | b'?' | b' ')).count();
-            body.get(parameters).filter(|b| b.is_ascii_alphabetic()).map(|_| parameters + 2)
-        });
-        match len {
-            Some(len) => rest = &sequence[len..],
-            None => {
-                out.push(0x1b);
-                rest = sequence;
-            }
-        }
-    }
-    out.extend_from_slice(rest);
+    pieces(line).for_each(|piece| out.extend_from_slice(piece));
+}
+
+/// Returns the parts of `line` between its control sequences (`ESC [ parameters letter`).
+pub(super) fn pieces(line: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let mut rest = Some(line);
+    std::iter::from_fn(move || {
+        let text = rest?;
+        let sequence = memchr_iter(ESCAPE, text).find_map(|at| Some((at, sequence_len(&text[at..])?)));
+        rest = sequence.map(|(at, len)| &text[at + len..]);
+        Some(&text[..sequence.map_or(text.len(), |(at, _)| at)])
+    })
+}
+
+/// Returns the length of the control sequence that begins `text`.
+fn sequence_len(text: &[u8]) -> Option<usize> {
+    let body = text.strip_prefix(&[ESCAPE, b'['])?;
+    let parameters = body.iter().take_while(|b| b.is_ascii_digit() || matches!(b, b';' | b'?' | b' ')).count();
+    body.get(parameters).filter(|b| b.is_ascii_alphabetic()).map(|_| parameters + 3)
 }
 
 #[cfg(test)]

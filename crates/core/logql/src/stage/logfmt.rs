@@ -143,6 +143,16 @@ impl Logfmt {
     }
 }
 
+/// Calls `visit` with the key and the unescaped value of each well-formed pair that has a value.
+pub(super) fn for_each_pair(line: &[u8], visit: &mut dyn FnMut(&[u8], &[u8])) {
+    let mut unescaped = Vec::new();
+    for Pair { key, value } in (Pairs { line, at: 0 }).flatten().filter(|pair| !pair.value.text.is_empty()) {
+        unescaped.clear();
+        value.write(&mut unescaped);
+        visit(key, &unescaped);
+    }
+}
+
 /// Returns the sanitized form of a key, or `None` if it needs no sanitizing.
 fn sanitized_key(key: &[u8]) -> Option<Vec<u8>> {
     (!label_names::is_sanitized(key)).then(|| label_names::sanitize(&text(key)).into_bytes())

@@ -104,6 +104,7 @@ impl Needed {
                 items.iter().for_each(|item| self.add(names.id(item.name())));
             }
             Stage::LineFilter(_)
+            | Stage::Search(_)
             | Stage::Json(_)
             | Stage::Logfmt { .. }
             | Stage::Regexp(_)

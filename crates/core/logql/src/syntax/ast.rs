@@ -4,6 +4,7 @@ mod label_filter;
 mod log;
 mod metric;
 mod operations;
+mod search;
 
 pub use label_filter::{CompareOp, Comparison, LabelFilter};
 pub use log::{
@@ -15,6 +16,7 @@ pub use metric::{
     VectorAggregation, VectorMatching,
 };
 pub use operations::{BinaryOp, RangeOp, VectorOp};
+pub use search::{FieldTest, Search, SearchTerm, SearchText, Unit};
 
 /// A whole query.
 #[derive(Clone, Debug, PartialEq)]

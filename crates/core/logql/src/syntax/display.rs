@@ -53,6 +53,7 @@ impl Display for Stage {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Self::LineFilter(filter) => filter.fmt(f),
+            Self::Search(search) => write!(f, "| search {}", quote(&search.text)),
             Self::Json(extractions) => {
                 f.write_str("| json")?;
                 write_extractions(f, extractions)

@@ -183,6 +183,13 @@ fn grouped(lines: &[Line]) -> BTreeMap<(Map, Map), Vec<Line>> {
 }
 
 fn check_log(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
+    check_log_with(seed, coverage, &|_| ())
+}
+
+/// A change to a generated pipeline.
+type Change<'a> = &'a dyn Fn(&mut skald_logql::LogExpr);
+
+pub(crate) fn check_log_with(seed: &Seed, coverage: &mut Coverage, change: Change<'_>) -> Result<(), String> {
     let rows = generate::rows(&seed.rows, coverage);
     let mut choices = Choices::new(&seed.query, coverage);
     let start = choices.pick(&[0, 0, 10, 30, -10]) * SECOND;
@@ -201,7 +208,8 @@ fn check_log(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
     if start == end {
         choices.note("one instant");
     }
-    let log = generate::log(&mut choices, 6);
+    let mut log = generate::log(&mut choices, 6);
+    change(&mut log);
     let text = Expr::Log(log.clone()).to_string();
     let Expr::Log(parsed) = parse(&text).map_err(|error| format!("{text}\n{error}"))? else {
         return Err(format!("{text}\nreads back as a metric query"));
@@ -311,8 +319,13 @@ pub(crate) fn metric_query(choices: &mut Choices<'_>) -> (MetricRequest, MetricE
 }
 
 fn check_metric(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
+    check_metric_with(seed, coverage, &|_| ())
+}
+
+pub(crate) fn check_metric_with(seed: &Seed, coverage: &mut Coverage, change: Change<'_>) -> Result<(), String> {
     let rows = generate::rows(&seed.rows, coverage);
-    let (request, expr) = metric_query(&mut Choices::new(&seed.query, coverage));
+    let (request, mut expr) = metric_query(&mut Choices::new(&seed.query, coverage));
+    expr.for_each_range_mut(&mut |range| change(&mut range.range.selector));
     let text = Expr::Metric(expr.clone()).to_string();
     let Expr::Metric(parsed) = parse(&text).map_err(|error| format!("{text}\n{error}"))? else {
         return Err(format!("{text}\nreads back as a log query"));

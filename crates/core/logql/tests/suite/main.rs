@@ -15,4 +15,5 @@ mod raw_bytes;
 mod reference;
 mod round_trip;
 mod savings;
+mod search;
 mod shards;

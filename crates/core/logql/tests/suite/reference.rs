@@ -12,6 +12,7 @@ mod metric;
 mod pipeline;
 mod quantity;
 mod record;
+mod search;
 mod template;
 mod text;
 mod vector;

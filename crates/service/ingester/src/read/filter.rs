@@ -30,7 +30,7 @@ impl Filter {
         }
         let mut log = parse_log_selector_allow_empty(query).map_err(|e| RpcError::Invalid(e.to_string()))?;
         // The stages after the last filter drop no row, and the querier runs them anyway.
-        let last = log.stages.iter().rposition(|stage| matches!(stage, Stage::LineFilter(_) | Stage::LabelFilter(_)));
+        let last = log.stages.iter().rposition(Stage::is_filter);
         let Some(last) = last else { return Ok(Self::default()) };
         log.stages.truncate(last + 1);
         let pipeline = Pipeline::compile(&log, now).map_err(|e| RpcError::Invalid(e.to_string()))?;

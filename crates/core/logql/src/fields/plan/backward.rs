@@ -128,6 +128,7 @@ impl Pass {
                 self.parser(stage)
             }
             Stage::LineFilter(_) | Stage::Decolorize => self.reads_line = true,
+            Stage::Search(_) => return None,
             Stage::Result(_) => {}
         }
         Some(())

@@ -1,6 +1,7 @@
 //! Log queries: a selector followed by stages.
 
 use super::LabelFilter;
+use super::search::Search;
 use crate::matcher::Matcher;
 
 /// A stream selector and its pipeline.
@@ -16,7 +17,7 @@ impl LogExpr {
     /// Returns the query up to its last filter. Later stages change rows but never drop them.
     #[must_use]
     pub fn filtering(&self) -> Self {
-        let last = self.stages.iter().rposition(|stage| matches!(stage, Stage::LineFilter(_) | Stage::LabelFilter(_)));
+        let last = self.stages.iter().rposition(Stage::is_filter);
         Self { matchers: self.matchers.clone(), stages: self.stages[..last.map_or(0, |last| last + 1)].to_vec() }
     }
 
@@ -34,6 +35,8 @@ impl LogExpr {
 pub enum Stage {
     /// A line filter, such as `|= "text"`.
     LineFilter(LineFilter),
+    /// `| search "…"`.
+    Search(Search),
     /// `| json`, with the labels to extract, or all when empty.
     Json(Vec<Extraction>),
     /// `| logfmt`.
@@ -87,6 +90,11 @@ pub enum ResultStage {
 }
 
 impl Stage {
+    /// Returns whether the stage may drop a row.
+    pub fn is_filter(&self) -> bool {
+        matches!(self, Self::LineFilter(_) | Self::Search(_) | Self::LabelFilter(_))
+    }
+
     /// Returns whether the stage may change the line.
     pub fn changes_line(&self) -> bool {
         matches!(self, Self::Unpack | Self::Decolorize | Self::LineFormat(_))

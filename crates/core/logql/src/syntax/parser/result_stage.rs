@@ -45,7 +45,7 @@ impl Parser {
         Ok(ResultStage::Context { before, after })
     }
 
-    fn accept_word(&mut self, word: &str) -> bool {
+    pub(super) fn accept_word(&mut self, word: &str) -> bool {
         matches!(&self.token().value, Value::Text(text) if text == word) && self.accept(Kind::Identifier)
     }
 

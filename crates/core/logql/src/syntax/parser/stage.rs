@@ -3,7 +3,7 @@
 use super::{Kind, ParseError, Parsed, Parser};
 use crate::syntax::ast::{
     Extraction, LabelFormat, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, NameOrMatcher, ResultStage,
-    Stage,
+    Search, Stage,
 };
 
 impl Parser {
@@ -66,6 +66,10 @@ impl Parser {
 
     /// Parses the stage after a `|`.
     fn stage(&mut self) -> Parsed<Stage> {
+        // The word is not reserved, so `| search="x"` remains a label filter.
+        if self.kind_after() == Kind::String && self.accept_word("search") {
+            return Ok(Stage::Search(Search::parse(&self.expect_text(Kind::String)?)?));
+        }
         let kind = self.kind();
         match kind {
             Kind::Identifier | Kind::OpenParen => return Ok(Stage::LabelFilter(self.label_filter()?)),

@@ -6,7 +6,7 @@ use super::{
     filter::{label_filter, matches},
     json::{self, Json},
     record::{Record, sanitize},
-    regex, template, text,
+    regex, search, template, text,
 };
 use crate::raw_bytes::{self, as_parsed, as_read};
 
@@ -20,6 +20,7 @@ fn apply(stage: &Stage, record: &mut Record, lenient: bool) -> bool {
     let line = record.line.clone();
     match stage {
         Stage::LineFilter(filter) => return text::line_filter(filter, &line),
+        Stage::Search(search) => return search::passes(&search.term, &record.row),
         Stage::LabelFilter(filter) => return label_filter(filter, record),
         Stage::Json(extractions) if extractions.is_empty() => {
             let read = json::object(&line, &mut |path, value| {

@@ -7,6 +7,8 @@ use crate::raw_bytes;
 pub(crate) const SOME_DETAILS: &str = "*";
 
 pub(super) struct Record {
+    /// The row as it is stored.
+    pub(super) row: Row,
     pub(super) time: i64,
     pub(super) line: String,
     /// All labels of the stored stream, visible or not.
@@ -24,6 +26,7 @@ impl Record {
             if row.stream.contains_key(name) { format!("{name}_extracted") } else { name.clone() }
         };
         Self {
+            row: row.clone(),
             time: row.time,
             line: row.line.clone(),
             stored: row.stream.clone(),

@@ -1,0 +1,307 @@
+//! The syntax of plain search: words, quotes, `-word`, `OR`, parentheses and `field:value`.
+//!
+//! People paste pieces of log lines, so no text is a syntax error. A quote, parenthesis or operator that does not fit
+//! is part of a word.
+
+use std::{
+    fmt::{self, Display, Formatter},
+    iter::Peekable,
+    vec::IntoIter,
+};
+
+use skald_go_compat::{bytes, duration};
+
+use super::{
+    ParseError,
+    ast::{CompareOp, FieldTest, Search, SearchTerm, SearchText, Unit},
+};
+use crate::label_names::sanitize;
+
+/// Limit on the words, operators and parentheses of a search. It also bounds the depth of its tree.
+const TOKENS_MAX: usize = 256;
+
+/// Limit on the text of a search.
+const TEXT_BYTES_MAX: usize = 8 << 10;
+
+const COMPARISONS: [CompareOp; 4] = [CompareOp::Gte, CompareOp::Lte, CompareOp::Gt, CompareOp::Lt];
+
+#[derive(Debug, PartialEq)]
+enum Token {
+    Term(SearchTerm),
+    Minus,
+    Open,
+    Close,
+    /// `AND`, `OR` or `NOT`.
+    Operator(&'static str),
+}
+
+type Tokens = Peekable<IntoIter<Token>>;
+
+impl Search {
+    /// Parses a plain search.
+    ///
+    /// # Errors
+    /// It is too long, or has too many words.
+    pub fn parse(text: &str) -> Result<Self, ParseError> {
+        if text.len() > TEXT_BYTES_MAX {
+            return Err(ParseError::general(format!("a search can have at most {TEXT_BYTES_MAX} bytes")));
+        }
+        let mut lexer = Lexer::run(text, true);
+        if !lexer.groups.is_empty() {
+            lexer = Lexer::run(text, false);
+        }
+        if lexer.tokens.len() > TOKENS_MAX {
+            return Err(ParseError::general(format!("a search can have at most {TOKENS_MAX} words")));
+        }
+        Ok(Self { text: text.to_owned(), term: group(&mut lexer.tokens.into_iter().peekable()) })
+    }
+}
+
+/// Parses terms up to the end, or through a closing parenthesis.
+fn group(tokens: &mut Tokens) -> SearchTerm {
+    let (mut alternatives, mut terms) = (Vec::new(), Vec::new());
+    while let Some(token) = tokens.next() {
+        let is_between_terms = !terms.is_empty() && has_term(tokens);
+        match token {
+            Token::Close => break,
+            Token::Operator("AND") if is_between_terms => {}
+            Token::Operator("OR") if is_between_terms => {
+                alternatives.push(joined(std::mem::take(&mut terms), SearchTerm::All));
+            }
+            token => terms.push(term(token, tokens)),
+        }
+    }
+    alternatives.push(joined(terms, SearchTerm::All));
+    joined(alternatives, SearchTerm::Any)
+}
+
+fn term(first: Token, tokens: &mut Tokens) -> SearchTerm {
+    let negates = matches!(first, Token::Minus | Token::Operator("NOT"));
+    if negates && let Some(next) = tokens.next_if(|next| *next != Token::Close) {
+        return SearchTerm::Not(Box::new(term(next, tokens)));
+    }
+    match first {
+        Token::Term(term) => term,
+        Token::Open => group(tokens),
+        Token::Operator(text) => word(text),
+        Token::Minus => word("-"),
+        Token::Close => word(")"),
+    }
+}
+
+fn has_term(tokens: &mut Tokens) -> bool {
+    tokens.peek().is_some_and(|next| *next != Token::Close)
+}
+
+fn joined(mut terms: Vec<SearchTerm>, join: fn(Vec<SearchTerm>) -> SearchTerm) -> SearchTerm {
+    if terms.len() == 1 { terms.remove(0) } else { join(terms) }
+}
+
+fn word(text: &str) -> SearchTerm {
+    SearchTerm::Text(SearchText::Word(text.to_owned()))
+}
+
+struct Lexer<'a> {
+    rest: &'a str,
+    /// Whether parentheses group terms. Otherwise they are text.
+    has_groups: bool,
+    /// The open groups, each with the field that its terms test, as in `status:(500 OR 502)`.
+    groups: Vec<Option<&'a str>>,
+    tokens: Vec<Token>,
+}
+
+impl<'a> Lexer<'a> {
+    fn run(text: &'a str, has_groups: bool) -> Self {
+        let mut lexer = Self { rest: text.trim_start(), has_groups, groups: Vec::new(), tokens: Vec::new() };
+        while !lexer.rest.is_empty() && lexer.tokens.len() <= TOKENS_MAX {
+            let token = lexer.token();
+            lexer.tokens.push(token);
+            lexer.rest = lexer.rest.trim_start();
+        }
+        lexer
+    }
+
+    fn token(&mut self) -> Token {
+        // `->` and `--force` are words.
+        let begins_term = |c: char| c.is_alphanumeric() || "\"(*/_@.[".contains(c);
+        if let Some(after) = self.rest.strip_prefix('-').filter(|after| after.starts_with(begins_term)) {
+            self.rest = after;
+            return Token::Minus;
+        }
+        if let Some(after) = self.rest.strip_prefix(')').filter(|_| !self.groups.is_empty()) {
+            self.rest = after;
+            self.groups.pop();
+            return Token::Close;
+        }
+        let (own_field, value) = split_field(self.rest);
+        let field = own_field.or(self.groups.last().copied().flatten());
+        if let Some(after) = value.strip_prefix('(').filter(|after| self.has_groups && !after.starts_with(')')) {
+            self.rest = after;
+            self.groups.push(field);
+            return Token::Open;
+        }
+        let field = field.filter(|name| *name != "*");
+        let equals = usize::from(field.is_some() && value.starts_with('='));
+        let (len, text) = match phrase(&value[equals..]) {
+            Some((len, phrase)) => (equals + len, SearchText::Phrase(phrase)),
+            None => {
+                let len = self.word_len(value).max(equals);
+                (len, SearchText::Word(value[equals..len].to_owned()))
+            }
+        };
+        let (value, rest) = value.split_at(len);
+        self.rest = rest;
+        match (["AND", "OR", "NOT"].into_iter().find(|operator| own_field.is_none() && *operator == value), field) {
+            (Some(operator), _) => Token::Operator(operator),
+            (None, None) => Token::Term(SearchTerm::Text(text)),
+            (None, Some(name)) => Token::Term(SearchTerm::Field {
+                name: sanitize(name),
+                test: field_test(text, equals > 0),
+                written: format!("{name}:{value}"),
+            }),
+        }
+    }
+
+    /// Returns the length of the word that begins `text`, without the parentheses at its end that close groups.
+    fn word_len(&self, text: &str) -> usize {
+        let word = text.split(char::is_whitespace).next().unwrap_or_default();
+        let unopened = word.matches(')').count().saturating_sub(word.matches('(').count());
+        let trailing = word.len() - word.trim_end_matches(')').len();
+        word.len() - trailing.min(unopened).min(self.groups.len())
+    }
+}
+
+/// Splits `name:` from the start of `text`, if a value follows it.
+fn split_field(text: &str) -> (Option<&str>, &str) {
+    let in_name = |c: char| c.is_ascii_alphanumeric() || "_.-@".contains(c);
+    let len = if text.starts_with('*') { 1 } else { text.find(|c| !in_name(c)).unwrap_or(text.len()) };
+    let (name, after) = text.split_at(len);
+    let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic() || "_@*".contains(c));
+    match after.strip_prefix(':') {
+        Some(value) if is_name && value.starts_with(|c: char| !c.is_whitespace() && c != ')') => (Some(name), value),
+        _ => (None, text),
+    }
+}
+
+/// Reads the quoted text that begins `text`, and returns its length and content. The closing quote must end a word,
+/// so that `"status":502` is none.
+fn phrase(text: &str) -> Option<(usize, String)> {
+    let mut content = String::new();
+    let mut characters = text.strip_prefix('"')?.chars();
+    loop {
+        let character = characters.next()?;
+        let rest = characters.as_str();
+        match character {
+            '\\' if rest.starts_with(['"', '\\']) => content.extend(characters.next()),
+            '"' if rest.chars().next().is_none_or(|c| c.is_whitespace() || c == ')') => {
+                return Some((text.len() - rest.len(), content));
+            }
+            '"' => return None,
+            other => content.push(other),
+        }
+    }
+}
+
+fn field_test(text: SearchText, is_exact: bool) -> FieldTest {
+    match text {
+        SearchText::Word(text) | SearchText::Phrase(text) if is_exact => FieldTest::Equals(text),
+        SearchText::Word(word) => comparison(&word).unwrap_or(FieldTest::Has(SearchText::Word(word))),
+        phrase => FieldTest::Has(phrase),
+    }
+}
+
+/// Parses `>500`, `<=1.5s` or `>10KB`.
+fn comparison(text: &str) -> Option<FieldTest> {
+    let (op, limit) = COMPARISONS.into_iter().find_map(|op| Some((op, text.strip_prefix(op.symbol())?)))?;
+    let number = limit.parse::<f64>().ok().filter(|number| number.is_finite()).map(|n| (Unit::Number, n));
+    let seconds = || duration::read_go(limit).ok().map(|ns| (Unit::Duration, duration::seconds(ns)));
+    let size = || bytes::read(limit).ok().map(|bytes| (Unit::Bytes, bytes as f64));
+    let (unit, limit) = number.or_else(seconds).or_else(size)?;
+    Some(FieldTest::Compare(op, unit, limit))
+}
+
+/// Writes the term as a plain search.
+impl Display for SearchTerm {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let list = |terms: &[Self], joint| terms.iter().map(Self::to_string).collect::<Vec<_>>().join(joint);
+        match self {
+            Self::Text(SearchText::Word(text)) | Self::Field { written: text, .. } => f.write_str(text),
+            Self::Text(SearchText::Phrase(text)) => write!(f, "\"{}\"", text.replace('\\', r"\\").replace('"', "\\\"")),
+            Self::Not(term) => write!(f, "NOT {term}"),
+            Self::All(terms) => write!(f, "({})", list(terms, " ")),
+            Self::Any(terms) => write!(f, "({})", list(terms, " OR ")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Prints a tree without ambiguity.
+    fn shown(term: &SearchTerm) -> String {
+        let list = |terms: &[SearchTerm]| terms.iter().map(shown).collect::<Vec<_>>().join(", ");
+        let text = |text: &SearchText| match text {
+            SearchText::Word(word) => word.clone(),
+            SearchText::Phrase(phrase) => format!("«{phrase}»"),
+        };
+        match term {
+            SearchTerm::Text(searched) => text(searched),
+            SearchTerm::Field { name, test: FieldTest::Has(searched), .. } => format!("{name} has {}", text(searched)),
+            SearchTerm::Field { name, test: FieldTest::Equals(value), .. } => format!("{name} is {value}"),
+            SearchTerm::Field { name, test: FieldTest::Compare(op, kind, limit), .. } => {
+                format!("{name} {} {limit} {kind:?}", op.symbol())
+            }
+            SearchTerm::Not(term) => format!("not[{}]", shown(term)),
+            SearchTerm::All(terms) => format!("all[{}]", list(terms)),
+            SearchTerm::Any(terms) => format!("any[{}]", list(terms)),
+        }
+    }
+
+    #[test]
+    fn forms() {
+        for (text, expect) in [
+            ("", "all[]"),
+            (" a  b ", "all[a, b]"),
+            (r#""a b" -"c \"d\" \\ \n""#, r#"all[«a b», not[«c "d" \ \n»]]"#),
+            ("a b OR c AND -d", "any[all[a, b], all[c, not[d]]]"),
+            ("a (b OR f(x)) NOT (c d)", "all[a, any[b, f(x)], not[all[c, d]]]"),
+            ("http.status:50* -user:*", "all[http_status has 50*, not[user has *]]"),
+            (r#"a:"b c" a:=b a:="b c" *:d"#, "all[a has «b c», a is b, a is b c, d]"),
+            ("a:>500 a:<=1.5s a:>=2KB a:>b", "all[a > 500 Number, a <= 1.5 Duration, a >= 2000 Bytes, a has >b]"),
+            ("a:(1 OR >5 -b:2)", "any[a has 1, all[a > 5 Number, not[b has 2]]]"),
+            // Pieces of log lines.
+            ("OR a or b AND", "all[OR, a, or, b, AND]"),
+            ("a -> b - --force NOT", "all[a, ->, b, -, --force, NOT]"),
+            (r#""status":502 "open"#, r#"all["status":502, "open]"#),
+            ("(a b", "all[(a, b]"),
+            ("a) () 12:30:45 error: x", "all[a), (), 12:30:45, error:, x]"),
+            ("https://a/b", "https has //a/b"),
+        ] {
+            assert_eq!(shown(&Search::parse(text).unwrap().term), expect, "{text}");
+        }
+    }
+
+    #[test]
+    fn the_size_is_bounded() {
+        for (text, expect) in [
+            ("a ".repeat(256), ""),
+            ("(".repeat(127) + "a" + &")".repeat(127), ""),
+            ("NOT ".repeat(257), "a search can have at most 256 words"),
+            ("a".repeat(8193), "a search can have at most 8192 bytes"),
+        ] {
+            assert_eq!(Search::parse(&text).err().map(|error| error.message).unwrap_or_default(), expect);
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 5000, failure_persistence: None, ..ProptestConfig::default() })]
+
+        #[test]
+        fn any_text_is_a_search(text in r#"([aé1:="\\()* >-]|OR|NOT){0,14}"#) {
+            prop_assert!(Search::parse(&text).is_ok());
+        }
+    }
+}
