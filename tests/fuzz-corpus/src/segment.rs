@@ -61,7 +61,7 @@ fn ask(index: &SectionIndex, object: &Bytes) {
             let _ = (histogram.streams_of(group), histogram.cells(group));
         }
     }
-    let streams = index.labels().select(&[("app", &|value| value.is_empty())]);
+    let streams = index.streams().select(&[skald_segment::LabelTest::new("app", &str::is_empty)]);
     let pages = plan_streams(index, &streams, &TimeSet::union([(Timestamp::MIN, Timestamp::MAX)]), &Columns::ALL).pages;
     for page in &pages {
         crate::fields::QUERIES.iter().for_each(|query| drop(crate::fields::grouped(query, page, object)));

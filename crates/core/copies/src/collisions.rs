@@ -1,7 +1,9 @@
 //! The streams and times at which two sources may have the same row, judged by indexes alone.
 
+use std::borrow::Borrow;
+
 use skald_model::{Rows, Stretch, TimeSet, Timestamp};
-use skald_segment::{Level, SectionEntry, SectionIndex};
+use skald_segment::{Level, SectionEntry, SectionIndex, StreamSet};
 
 /// Number of collisions that are listed pair by pair. Where all sections overlap, it grows with their square.
 const PAIRS_MAX: usize = 1 << 17;
@@ -50,19 +52,16 @@ struct StreamTime {
 pub struct StreamTimes(Vec<StreamTime>);
 
 impl StreamTimes {
-    /// Collects the streams that `is_selected` accepts from `sections`, each of which comes with its number as a source.
+    /// Collects streams of `sections`, each of which comes with its number as a source and with the streams to take.
     pub fn new<'a>(
-        sections: impl IntoIterator<Item = (usize, &'a SectionEntry, &'a SectionIndex)>,
-        is_selected: impl Fn(Side) -> bool,
+        sections: impl IntoIterator<Item = (usize, &'a SectionEntry, &'a SectionIndex, impl Borrow<StreamSet>)>,
     ) -> Self {
         let mut ranges = Vec::new();
-        for (source, entry, index) in sections {
+        for (source, entry, index, selected) in sections {
             let run = (entry.level >= Level::FOLDED).then_some(entry.run_id);
-            for (stream, meta) in index.streams().iter().enumerate() {
-                let side = Side { source, stream };
-                if is_selected(side) {
-                    ranges.push(StreamTime { stream: meta.labels.hash64(), times: meta.times(), side, run });
-                }
+            for stream in index.streams().of(selected.borrow()) {
+                let side = Side { source, stream: stream.number };
+                ranges.push(StreamTime { stream: stream.labels().hash64(), times: stream.times(), side, run });
             }
         }
         ranges.sort_unstable_by_key(|range| (range.stream, range.times.0));

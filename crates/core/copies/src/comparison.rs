@@ -76,8 +76,7 @@ impl Comparison {
     /// Plans the reads of the section with this `index`.
     pub fn pages(&self, source: usize, index: &SectionIndex) -> Vec<PageRead> {
         let Some(Source { streams, times, .. }) = self.sources.get(&source) else { return Vec::new() };
-        let mut is_selected = vec![false; index.streams().len()];
-        streams.iter().for_each(|&stream| is_selected[stream] = true);
+        let selected = streams.iter().copied().collect();
         let times = TimeSet::union(times.iter().copied()).coarser(0, STRETCHES_MAX);
         let columns = match self.depth {
             Depth::Timestamps => {
@@ -85,7 +84,7 @@ impl Comparison {
             }
             Depth::Content => Columns::ALL,
         };
-        plan_streams(index, &is_selected, &times, &columns).pages
+        plan_streams(index, &selected, &times, &columns).pages
     }
 
     /// Takes note of some `rows` of a source.

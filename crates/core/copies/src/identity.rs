@@ -12,7 +12,7 @@ use skald_logql::{demoted, label_names};
 use skald_model::{
     DEMOTED_VALUE, DETECTED_LEVEL, Labels, Rows, SERVICE_NAME_LABEL, STREAM_SHARD_LABEL, Stretch, TimeSet,
 };
-use skald_segment::StreamMeta;
+use skald_segment::Stream;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::{
@@ -60,13 +60,13 @@ impl Identity {
     /// Returns the times at which `pushed` streams may have copies of the rows of `imported` ones.
     pub fn shared_times<'a>(
         &self,
-        pushed: impl IntoIterator<Item = &'a StreamMeta>,
-        imported: impl IntoIterator<Item = &'a StreamMeta>,
+        pushed: impl IntoIterator<Item = Stream<'a>>,
+        imported: impl IntoIterator<Item = Stream<'a>>,
     ) -> TimeSet {
-        let times = |stream: &StreamMeta| (stream.tmin, stream.tmax.saturating_add(1));
+        let times = |stream: Stream<'_>| (stream.tmin, stream.tmax.saturating_add(1));
         let mut by_hash: HashMap<u64, Vec<Stretch>> = HashMap::new();
         for stream in imported {
-            for hash in self.streams(Form::Imported, &stream.labels) {
+            for hash in self.streams(Form::Imported, &stream.labels()) {
                 let (from, to) = times(stream);
                 by_hash.entry(hash).or_default().push((from, to.saturating_add(SHIFT_NS_MAX)));
             }
@@ -75,10 +75,10 @@ impl Identity {
         let mut shared = Vec::new();
         for stream in pushed {
             let own = TimeSet::union([times(stream)]);
-            let overlap = if demoted::is_in(&stream.labels) {
+            let overlap = if stream.has_demoted() {
                 own.intersection(&all)
             } else {
-                let hashes = self.streams(Form::Pushed, &stream.labels);
+                let hashes = self.streams(Form::Pushed, &stream.labels());
                 own.intersection(&TimeSet::union(hashes.iter().filter_map(|hash| by_hash.get(hash)).flatten().copied()))
             };
             shared.extend_from_slice(overlap.stretches());

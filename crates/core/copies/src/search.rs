@@ -149,8 +149,10 @@ impl Search {
                     || self.identity.streams(form, labels).iter().any(|stream| self.streams.contains(stream))
             })
         };
-        let streams = index.streams().iter();
-        let selected: Vec<bool> = streams.map(|s| times.overlaps(s.times()) && may_have_copies(&s.labels)).collect();
+        let selected = index.streams().all().filter(|number| {
+            let stream = index.streams().get(number);
+            times.overlaps(stream.times()) && may_have_copies(&stream.labels())
+        });
         let arrivals = self.stored.iter().any(|(_, is_pushed)| is_pushed.is_some());
         let timestamps = Columns { lines: LineSelection::None, metadata: MetadataSelection::None, arrivals };
         let plan = |columns: &Columns| plan_streams(index, &selected, &times, columns).pages;

@@ -75,7 +75,7 @@ fn check(identity: &Identity, cases: &[(&str, &str, bool)]) {
         let late_push = search(&Origin::Pushed(identity.clone()), pushed, &of_imported).0.is_empty();
         let late_import = search(&Origin::Imported(identity.clone()), imported, &of_pushed).0.is_empty();
         assert_eq!((late_push, late_import), (is_copy, is_copy), "{from_loki} | {from_agent}");
-        let times = identity.shared_times(of_pushed.index.streams(), of_imported.index.streams());
+        let times = identity.shared_times(of_pushed.index.streams().iter(), of_imported.index.streams().iter());
         assert!(!is_copy || times.stretches() == [(Timestamp(5), Timestamp(6))], "{from_loki} | {from_agent}");
     }
 }
@@ -189,7 +189,7 @@ fn rows_that_were_shifted_behind_a_repeat_are_found() {
         let (of_imported, of_pushed, identity) = (store(&imported), store(&pushed), Identity::default());
         assert_eq!(search(&Origin::Imported(identity.clone()), imported, &of_pushed).0, new_imported, "{from_agent}");
         assert_eq!(search(&Origin::Pushed(identity.clone()), pushed, &of_imported).0, new_pushed, "{from_agent}");
-        let times = identity.shared_times(of_pushed.index.streams(), of_imported.index.streams());
+        let times = identity.shared_times(of_pushed.index.streams().iter(), of_imported.index.streams().iter());
         assert!(times.contains((Timestamp(5), Timestamp(7))), "{from_agent}");
     }
 }

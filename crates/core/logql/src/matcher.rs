@@ -115,6 +115,18 @@ impl Matcher {
     pub fn matches_empty(&self) -> bool {
         self.matches_value("")
     }
+
+    /// Returns all values that match, if they are evident: as in `a="x"`, or in the `a=~"x|y"` of a dashboard's variable.
+    pub fn all_values(&self) -> Option<Vec<String>> {
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"|-_/:".contains(&byte);
+        match self.op() {
+            MatchOp::Eq => Some(vec![self.value().to_owned()]),
+            MatchOp::Re if self.value().bytes().all(is_plain) => {
+                Some(self.value().split('|').map(str::to_owned).collect())
+            }
+            _ => None,
+        }
+    }
 }
 
 impl PartialEq for Matcher {

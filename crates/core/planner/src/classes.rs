@@ -3,10 +3,11 @@
 //! Rules and delete requests name few labels. Streams that agree in the codes of these labels are hidden alike, so only
 //! the first of them is tested.
 
-use std::collections::HashMap;
+use std::sync::Arc;
 
 use skald_model::common;
 use skald_retention::{Hiding, Visible};
+use skald_segment::StreamSet;
 
 use crate::table::{Slice, StreamTable};
 
@@ -26,21 +27,16 @@ pub(crate) fn classes(table: &dyn StreamTable, scope: &Slice, visible: &Visible)
     if visible.shows_all(times) {
         return vec![Class { slice: scope.clone(), hiding: Some(Hiding::default()) }];
     }
-    let codes_of = table.labels().map(|labels| labels.codes(visible.names(times)));
+    let names: Vec<Arc<str>> = visible.names(times).map(Arc::from).collect();
+    let mut grouping = table.streams().grouping(names.iter().map(|name| &**name));
     let mut classes: Vec<Class> = Vec::new();
-    let mut by_codes: HashMap<Vec<Option<u32>>, usize> = HashMap::new();
-    let mut codes = Vec::new();
-    for (number, stream) in scope.streams_in(table) {
-        let known = codes_of.as_ref().and_then(|codes_of| {
-            codes_of(number, &mut codes);
-            by_codes.get(&codes).copied()
-        });
-        let class = known.unwrap_or_else(|| {
-            let class = class_of(visible.hiding(&stream.labels, times), &mut classes, scope);
-            by_codes.insert(codes.clone(), class);
-            class
-        });
-        classes[class].slice.streams[number] = true;
+    let mut by_group = Vec::new();
+    for stream in scope.streams_in(table) {
+        let group = grouping.group(&stream);
+        if group == by_group.len() {
+            by_group.push(class_of(visible.hiding(&stream.labels_among(&names), times), &mut classes, scope));
+        }
+        classes[by_group[group]].slice.streams.push(stream.number..stream.number + 1);
     }
     classes
 }
@@ -51,7 +47,7 @@ fn class_of(hiding: Hiding, classes: &mut Vec<Class>, scope: &Slice) -> usize {
     let is_known = classes.iter().any(|class| class.hiding.as_ref() == Some(&hiding));
     let hiding = (is_known || has_room).then_some(hiding);
     classes.iter().position(|class| class.hiding == hiding).unwrap_or_else(|| {
-        classes.push(Class { slice: scope.with_streams(|_| false), hiding });
+        classes.push(Class { slice: scope.of(StreamSet::default()), hiding });
         classes.len() - 1
     })
 }

@@ -9,8 +9,8 @@ mod slots;
 use std::{mem::take, ops::Range, sync::Arc};
 
 use skald_logql::RowCounts;
-use skald_model::Timestamp;
-use skald_segment::{Histogram, StreamMeta};
+use skald_model::{Labels, Timestamp};
+use skald_segment::{Grouping, Histogram, Stream, StreamSet, Streams};
 
 use crate::{
     need::Need,
@@ -21,17 +21,20 @@ use slots::{Fate, Slots, Steps};
 /// The counts of a piece. They are summed only on request, since a plan may be refused as too large.
 #[derive(Clone, Debug)]
 pub struct Counter {
+    /// Sorted by class.
     units: Vec<Unit>,
     /// A time in each set of steps.
     instants: Vec<Timestamp>,
     /// `None` if the units are streams.
     cells: Option<Cells>,
+    /// See [`Need::labels`].
+    names: Option<Vec<Arc<str>>>,
 }
 
 /// Rows that the query cannot tell apart.
 #[derive(Clone, Copy, Debug)]
 pub struct Sum<'a> {
-    /// Position of one of their streams.
+    /// Number of one of their streams.
     pub stream: usize,
     /// A time in their steps.
     pub at: Timestamp,
@@ -44,11 +47,11 @@ pub struct Sum<'a> {
 /// A stream, or a group of the histogram.
 #[derive(Clone, Copy, Debug)]
 struct Unit {
-    first_stream: usize,
+    first_stream: u32,
     /// For a stream the number of its steps, and for a group its own number.
-    number: usize,
-    /// Whether the query cannot tell it from the unit before it. Streams sort by service, so it usually cannot.
-    is_like_previous: bool,
+    number: u32,
+    /// Equal for units that the query cannot tell apart.
+    class: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -58,99 +61,133 @@ struct Cells {
     by_level: bool,
 }
 
-/// Tells whether the query cannot tell two streams apart.
-type AreAlike<'a> = &'a dyn Fn(usize, usize) -> bool;
+/// Numbers the streams that the query can tell apart. Without a grouping, it can tell all apart.
+struct Classes(Option<Grouping>);
+
+impl Classes {
+    fn of(&mut self, stream: &Stream<'_>) -> u32 {
+        self.0.as_mut().map_or(stream.number, |grouping| grouping.group(stream)) as u32
+    }
+}
 
 /// Divides `slice` into parts with a counter, and parts without one that must be read.
 pub(crate) fn divide(table: &dyn StreamTable, slice: &Slice, need: Need<'_>) -> Vec<(Slice, Option<Counter>)> {
-    let agreement = table.labels().zip(need.labels()).map(|(all, used)| all.agreement(used.iter().map(|name| &**name)));
-    let are_alike = |a, b| agreement.as_ref().is_some_and(|agree| agree(a, b));
+    let streams = table.streams();
+    let mut classes = Classes(need.labels().map(|used| streams.grouping(used.iter().map(|name| &**name))));
     let extent = slice.extent(table);
     let mut steps = Steps::new(need, &slice.times);
     let of_all = steps.fate(extent);
     let takes_streams = need.takes_streams(table);
-    let mut fates = vec![Fate::Unused; slice.streams.len()];
-    for (number, stream) in slice.streams_in(table) {
-        fates[number] = match if of_all == Fate::Cut { steps.fate(stream.times()) } else { of_all } {
-            Fate::Counted(_) if !takes_streams => Fate::Cut,
-            fate => fate,
-        };
+    let mut units = Vec::new();
+    let mut cut = StreamSet::default();
+    for stream in slice.streams_in(table) {
+        match if of_all == Fate::Cut { steps.fate(stream.times()) } else { of_all } {
+            Fate::Unused => {}
+            Fate::Counted(steps) if takes_streams => {
+                units.push(Unit {
+                    first_stream: stream.number as u32,
+                    number: steps as u32,
+                    class: classes.of(&stream),
+                });
+            }
+            Fate::Counted(_) | Fate::Cut => cut.push(stream.number..stream.number + 1),
+        }
     }
 
     let mut parts = Vec::new();
+    let mut rest = slice.streams.clone();
     // The histogram must be decoded, so it is used only if it can add something.
     if need.takes_cells()
-        && fates.contains(&Fate::Cut)
+        && !cut.is_empty()
         && let Some(slots) = Slots::new(extent, table.resolution(), &mut steps)
         && slots.has_counted()
         && let Some(histogram) = table.histogram()
     {
         let cells = Cells { histogram, slots, by_level: need.by_level() };
-        parts.extend(by_cells(slice, &fates, cells, steps.instants.clone(), &are_alike));
+        let groups = uniform_groups(streams, &slice.streams, &cut, &cells.histogram, &mut classes);
+        let (counted, left) = cells.divide(slice, &groups);
+        rest = rest.without(&counted.streams);
+        units.retain(|unit| rest.contains(unit.first_stream as usize));
+        parts.push((counted, Some(Counter::new(groups, steps.instants.clone(), Some(cells), need))));
+        parts.push((left, None));
     }
-
-    let rest = slice.with_streams(|stream| parts.iter().all(|(part, _)| !part.streams[stream]));
-    let mut units = Vec::new();
-    for (stream, _) in rest.streams_in(table) {
-        if let Fate::Counted(steps) = fates[stream] {
-            add_unit(&mut units, stream, steps, &are_alike);
-        }
-    }
-    let counter = Counter { units, instants: steps.instants, cells: None };
-    parts.push((rest.with_streams(|stream| fates[stream] != Fate::Cut), Some(counter)));
-    parts.push((rest.with_streams(|stream| fates[stream] == Fate::Cut), None));
+    parts.push((slice.of(rest.without(&cut)), Some(Counter::new(units, steps.instants, None, need))));
+    parts.push((slice.of(rest.intersection(&cut)), None));
     parts
 }
 
-/// Counts the groups that have a stream whose size is not enough. Returns their counted and their cut part.
-fn by_cells(
-    slice: &Slice,
-    fates: &[Fate],
-    cells: Cells,
-    instants: Vec<Timestamp>,
-    are_alike: AreAlike<'_>,
-) -> [(Slice, Option<Counter>); 2] {
-    let Cells { histogram, slots, .. } = &cells;
-    let cut_times = slots.cut_times();
-    let mut counted = Slice { streams: vec![false; fates.len()], times: slice.times.without(&cut_times) };
-    let mut cut = counted.at(slice.times.intersection(&cut_times));
-    let mut units = Vec::new();
-    for group in 0..histogram.groups() {
-        let Range { start, end } = histogram.streams_of(group);
-        let (first, streams) = (start as usize, start as usize..end as usize);
-        let is_uniform = |stream: usize| slice.streams[stream] && (stream == first || are_alike(first, stream));
-        if !fates[streams.clone()].contains(&Fate::Cut) || !streams.clone().all(is_uniform) {
+/// Returns the groups of `histogram` that have a `cut` stream, and whose streams are all `selected` and of one class.
+fn uniform_groups(
+    streams: &Streams,
+    selected: &StreamSet,
+    cut: &StreamSet,
+    histogram: &Histogram,
+    classes: &mut Classes,
+) -> Vec<Unit> {
+    let mut groups = Vec::new();
+    let mut next = 0;
+    while let Some(stream) = cut.within(next..streams.len()).next() {
+        let group = histogram.group_of(stream);
+        let members = members(histogram, group);
+        next = members.end;
+        if !selected.covers(members.clone()) {
             continue;
         }
-        add_unit(&mut units, first, group, are_alike);
-        counted.streams[streams.clone()].fill(true);
-        if !cut_times.is_empty() && histogram.cells(group).iter().any(|cell| slots.fate(cell.until) == Fate::Cut) {
-            cut.streams[streams].fill(true);
+        let class = classes.of(&streams.get(members.start));
+        if members.clone().skip(1).all(|member| classes.of(&streams.get(member)) == class) {
+            groups.push(Unit { first_stream: members.start as u32, number: group as u32, class });
         }
     }
-    [(counted, Some(Counter { units, instants, cells: Some(cells) })), (cut, None)]
+    groups
 }
 
-fn add_unit(units: &mut Vec<Unit>, first_stream: usize, number: usize, are_alike: AreAlike<'_>) {
-    let is_like_previous = units.last().is_some_and(|previous| are_alike(previous.first_stream, first_stream));
-    units.push(Unit { first_stream, number, is_like_previous });
+fn members(histogram: &Histogram, group: usize) -> Range<usize> {
+    let Range { start, end } = histogram.streams_of(group);
+    start as usize..end as usize
+}
+
+impl Cells {
+    /// Returns the counted and the cut part of the rows that the ascending `groups` have in `slice`.
+    fn divide(&self, slice: &Slice, groups: &[Unit]) -> (Slice, Slice) {
+        let Self { histogram, slots, .. } = self;
+        let cut_times = slots.cut_times();
+        let mut counted = Slice { streams: StreamSet::default(), times: slice.times.without(&cut_times) };
+        let mut cut = counted.at(slice.times.intersection(&cut_times));
+        for group in groups.iter().map(|group| group.number as usize) {
+            counted.streams.push(members(histogram, group));
+            if !cut_times.is_empty() && histogram.cells(group).iter().any(|cell| slots.fate(cell.until) == Fate::Cut) {
+                cut.streams.push(members(histogram, group));
+            }
+        }
+        (counted, cut)
+    }
 }
 
 impl Counter {
-    /// Returns the counts, ascending by stream. `streams` are those of the table that was planned.
-    pub fn sums<'a>(&'a self, streams: &'a [StreamMeta]) -> impl Iterator<Item = Sum<'a>> {
+    fn new(mut units: Vec<Unit>, instants: Vec<Timestamp>, cells: Option<Cells>, need: Need<'_>) -> Self {
+        units.sort_by_key(|unit| unit.class);
+        Self { units, instants, cells, names: need.labels().map(<[_]>::to_vec) }
+    }
+
+    /// Builds the labels of the sums of `stream`: only those that the query uses.
+    pub fn labels(&self, stream: &Stream<'_>) -> Labels {
+        self.names.as_ref().map_or_else(|| stream.labels(), |names| stream.labels_among(names))
+    }
+
+    /// Returns the counts. Those with one stream are adjacent. `streams` are those of the table that was planned.
+    pub fn sums<'a>(&'a self, streams: &'a Streams) -> impl Iterator<Item = Sum<'a>> {
         let levels =
             self.cells.as_ref().filter(|cells| cells.by_level).map_or(&[][..], |cells| cells.histogram.levels());
         let width = levels.len().max(1);
         // By set of steps, then by level.
         let mut totals = vec![RowCounts::default(); self.instants.len() * width];
         let mut used: Vec<usize> = Vec::new();
-        let mut runs = self.units.chunk_by(|_, next| next.is_like_previous);
+        let mut runs = self.units.chunk_by(|a, b| a.class == b.class);
         let mut stream = 0;
         std::iter::from_fn(move || {
             while used.is_empty() {
                 let alike = runs.next()?;
-                stream = alike[0].first_stream;
+                stream = alike[0].first_stream as usize;
                 for unit in alike {
                     self.count(unit, streams, |steps, level, counts| {
                         let at = steps * width + level;
@@ -170,12 +207,12 @@ impl Counter {
     }
 
     /// Passes the counts of `unit` to `add`, each with the numbers of its steps and its level.
-    fn count(&self, unit: &Unit, streams: &[StreamMeta], mut add: impl FnMut(usize, usize, RowCounts)) {
+    fn count(&self, unit: &Unit, streams: &Streams, mut add: impl FnMut(usize, usize, RowCounts)) {
         let Some(Cells { histogram, slots, by_level }) = &self.cells else {
-            let stream = &streams[unit.first_stream];
-            return add(unit.number, 0, RowCounts { rows: stream.rows, line_bytes: stream.raw_bytes });
+            let stream = streams.get(unit.first_stream as usize);
+            return add(unit.number as usize, 0, RowCounts { rows: stream.rows, line_bytes: stream.raw_bytes });
         };
-        for cell in histogram.cells(unit.number) {
+        for cell in histogram.cells(unit.number as usize) {
             if let Fate::Counted(steps) = slots.fate(cell.until) {
                 let level = if *by_level { usize::from(cell.level) } else { 0 };
                 add(steps, level, RowCounts { rows: cell.rows, line_bytes: cell.line_bytes });

@@ -7,7 +7,7 @@
 //! - `need`: the requirements of a query. `counter`: the rows that it can take from counts.
 //! - [`plan_counts()`] and [`presence()`] apply the plan to summaries and to listings.
 //!
-//! The crate is pure. It fetches nothing and builds no labels.
+//! The crate is pure. It fetches nothing, and tells streams apart by their codes.
 
 mod classes;
 mod counter;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use skald_logql::{Counted, RangeNeed, demoted, label_names};
-use skald_model::{DEMOTED_VALUE, Labels, Stretch};
-use skald_segment::Histogram;
+use skald_logql::{Counted, RangeNeed, label_names};
+use skald_model::{Labels, Stretch};
+use skald_segment::{Histogram, Stream};
 
 use crate::table::StreamTable;
 
@@ -42,22 +42,24 @@ impl<'a> Need<'a> {
     pub(crate) fn can_count(self, table: &dyn StreamTable) -> bool {
         let Self::Counts(need) = self else { return matches!(self, Self::Sizes { .. }) };
         // The histogram has the level, and demoted labels are judged stream by stream.
-        let is_indexed = |key: &Arc<str>| &**key == Histogram::LEVEL_KEY || demoted_names(table).contains(key);
+        let is_indexed = |key: &Arc<str>| &**key == Histogram::LEVEL_KEY || table.streams().demoted().contains(key);
         table.metadata_keys().iter().all(|key| is_indexed(key) || !uses_metadata(need, key))
     }
 
-    /// True if the query depends on the metadata of the stream `labels` under a name that `table` has demoted.
-    pub(crate) fn restores(self, table: &dyn StreamTable, labels: &Labels) -> bool {
+    /// True if the query depends on the metadata of `stream` under a name that `table` has demoted.
+    pub(crate) fn restores(self, table: &dyn StreamTable, stream: &Stream<'_>) -> bool {
         match self {
             Self::Lines | Self::Columns => false,
-            Self::Sizes { restores, .. } => {
-                !demoted_names(table).is_empty() && demoted::is_in(labels) && restores(labels)
-            }
-            Self::Counts(need) => demoted_names(table).iter().any(|name| match labels.get(name) {
-                Some(DEMOTED_VALUE) => uses(need, name) || need.selector.matchers.iter().any(|m| m.name() == &**name),
-                // Metadata that collides with a stream label is renamed.
-                Some(_) => uses_metadata(need, &label_names::renamed(name)),
-                None => uses_metadata(need, name),
+            Self::Sizes { restores, .. } => stream.has_demoted() && restores(&stream.labels()),
+            Self::Counts(need) => table.streams().demoted().iter().any(|name| {
+                if stream.is_demoted(name) {
+                    uses(need, name) || need.selector.matchers.iter().any(|m| m.name() == &**name)
+                } else if stream.has(name) {
+                    // Metadata that collides with a stream label is renamed.
+                    uses_metadata(need, &label_names::renamed(name))
+                } else {
+                    uses_metadata(need, name)
+                }
             }),
         }
     }
@@ -88,10 +90,6 @@ impl<'a> Need<'a> {
         let Self::Counts(need) = self else { return Counted::SameWindows(0) };
         need.counted(from.saturating_sub(1), to.saturating_sub(1))
     }
-}
-
-fn demoted_names(table: &dyn StreamTable) -> &[Arc<str>] {
-    table.labels().map_or(&[], |labels| labels.demoted())
 }
 
 fn uses(need: &RangeNeed, label: &str) -> bool {

@@ -30,8 +30,8 @@ pub fn plan(
             planner.take(&mut slice, &hiding.deleted, Action::Skip(Reason::DeleteRequest));
         }
         if let Some(copies) = copies {
-            let mut colliding = slice.with_streams(|stream| copies.streams[stream]);
-            slice = slice.with_streams(|stream| !copies.streams[stream]);
+            let mut colliding = slice.of(slice.streams.intersection(&copies.streams));
+            slice.streams = slice.streams.without(&copies.streams);
             planner.take(&mut colliding, &copies.times, Action::Merge);
             planner.add_unique(colliding, hiding.as_ref());
         }
@@ -86,8 +86,9 @@ impl Planner<'_> {
             return self.add(slice, Action::Columns(Reason::Query));
         }
         let streams = table.streams();
-        let restored = slice.with_streams(|stream| need.restores(table, &streams[stream].labels));
-        let countable = slice.with_streams(|stream| !restored.streams[stream]);
+        let may_restore = !streams.demoted().is_empty();
+        let restored = slice.with_streams(|stream| may_restore && need.restores(table, &streams.get(stream)));
+        let countable = slice.of(slice.streams.without(&restored.streams));
         self.add(restored, Action::Columns(Reason::DemotedLabel));
         for (slice, counter) in counter::divide(table, &countable, need) {
             self.add(slice, counter.map_or(Action::Columns(Reason::Cut), Action::Count));
@@ -105,9 +106,8 @@ impl Planner<'_> {
 
     /// Adds a piece with those streams of `slice` that may have rows at its times, if there are any.
     fn add(&mut self, mut slice: Slice, action: Action) {
-        for (is_selected, stream) in slice.streams.iter_mut().zip(self.table.streams()) {
-            *is_selected = *is_selected && slice.times.overlaps(stream.times());
-        }
+        let streams = self.table.streams();
+        slice.streams = slice.streams.filter(|stream| slice.times.overlaps(streams.get(stream).times()));
         if !slice.is_empty() {
             self.pieces.push(Piece { slice, action });
         }

@@ -1,6 +1,5 @@
 //! The plan of a listing, summed up by stream.
 
-use skald_logql::demoted;
 use skald_model::Labels;
 use skald_retention::Visible;
 
@@ -14,6 +13,8 @@ use crate::{
 /// All that a table tells about the visible rows of one stream in a scope.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Presence {
+    /// The number of the stream.
+    pub stream: usize,
     /// Whether it may have any.
     pub is_listed: bool,
     /// Whether its first or last row is one of them.
@@ -28,7 +29,22 @@ pub struct Presence {
     pub size: Size,
 }
 
-/// Returns the presence of each stream of `table` in `scope`. See [`Need::Sizes`] for `restores`.
+impl Presence {
+    /// Returns the position of `stream` in a result of [`presence`].
+    ///
+    /// # Panics
+    /// If it was not in the scope.
+    pub fn position(all: &[Self], stream: usize) -> usize {
+        // Most scopes have no gaps.
+        let guess = stream.wrapping_sub(all[0].stream);
+        if all.get(guess).is_some_and(|found| found.stream == stream) {
+            return guess;
+        }
+        all.binary_search_by_key(&stream, |found| found.stream).expect("pieces have only streams of their scope")
+    }
+}
+
+/// Returns the presence of each stream of `scope`, ascending. See [`Need::Sizes`] for `restores`.
 pub fn presence(
     table: &dyn StreamTable,
     scope: &Slice,
@@ -36,31 +52,32 @@ pub fn presence(
     restores: &dyn Fn(&Labels) -> bool,
 ) -> Vec<Presence> {
     let need = Need::Sizes { exact_bytes: true, restores };
-    let mut all = vec![Presence::default(); table.streams().len()];
+    let mut all = Vec::with_capacity(scope.streams.len());
+    all.extend(scope.streams.iter().map(|stream| Presence { stream, ..Presence::default() }));
     for Piece { slice, action } in plan(table, scope, visible, None, need) {
         let reason = match &action {
             Action::Count(counter) => {
                 for sum in counter.sums(table.streams()) {
                     let size = Size { rows: sum.counts.rows, bytes: sum.counts.line_bytes };
-                    all[sum.stream] =
-                        Presence { is_listed: true, is_certain: true, is_whole: true, size, ..all[sum.stream] };
+                    let at = Presence::position(&all, sum.stream);
+                    all[at] = Presence { is_listed: true, is_certain: true, is_whole: true, size, ..all[at] };
                 }
                 continue;
             }
             Action::Skip(reason) | Action::Columns(reason) | Action::Rows(reason) => *reason,
             Action::Merge => unreachable!("a plan without copies merges nothing"),
         };
-        for (number, stream) in slice.streams_in(table) {
-            let presence = &mut all[number];
+        for stream in slice.streams_in(table) {
+            let at = Presence::position(&all, stream.number);
+            let presence = &mut all[at];
             presence.has_deletes |= matches!(reason, Reason::DeleteRequest | Reason::ManyRules);
             if action.reads_pages() {
-                let may_expire =
-                    matches!(reason, Reason::Retention | Reason::ManyRules) && demoted::is_in(&stream.labels);
+                let may_expire = matches!(reason, Reason::Retention | Reason::ManyRules) && stream.has_demoted();
                 presence.is_listed = true;
                 presence.is_certain |=
                     !action.asks_rows() && (slice.times.has(stream.tmin) || slice.times.has(stream.tmax));
-                presence.needs_labels |= may_expire || need.restores(table, &stream.labels);
-                presence.size += slice.share_of(stream);
+                presence.needs_labels |= may_expire || need.restores(table, &stream);
+                presence.size += slice.share_of(&stream);
             }
         }
     }

@@ -3,17 +3,12 @@
 use std::{ops::AddAssign, sync::Arc};
 
 use skald_model::{Stretch, TimeSet, common, hull};
-use skald_segment::{Histogram, LabelTable, Resolution, StreamMeta};
+use skald_segment::{Histogram, Resolution, Stream, StreamSet, Streams};
 
-/// The streams of a summary, a section or an ingester. A stream is known by its position.
+/// The streams of a summary, a section or an ingester. A stream is known by its number.
 pub trait StreamTable {
     /// The streams, with their sizes and times.
-    fn streams(&self) -> &[StreamMeta];
-
-    /// The codes of their labels. Without codes, each stream is judged on its own.
-    fn labels(&self) -> Option<&LabelTable> {
-        None
-    }
+    fn streams(&self) -> &Streams;
 
     /// The metadata keys of all rows.
     fn metadata_keys(&self) -> &[Arc<str>] {
@@ -31,25 +26,35 @@ pub trait StreamTable {
     }
 }
 
+impl StreamTable for Streams {
+    fn streams(&self) -> &Streams {
+        self
+    }
+}
+
 /// The rows of some streams at some times.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Slice {
-    /// One flag for each stream of the table.
-    pub streams: Vec<bool>,
+    /// The streams.
+    pub streams: StreamSet,
     /// The times.
     pub times: TimeSet,
 }
 
 impl Slice {
-    /// Returns the selected streams of `table`, with their positions.
-    pub fn streams_in<'t>(&self, table: &'t dyn StreamTable) -> impl Iterator<Item = (usize, &'t StreamMeta)> + Clone {
-        table.streams().iter().enumerate().filter(|(number, _)| self.streams[*number])
+    /// Returns the selected streams of `table`.
+    pub fn streams_in<'t>(&self, table: &'t dyn StreamTable) -> impl Iterator<Item = Stream<'t>> + Clone {
+        table.streams().of(&self.streams)
     }
 
-    /// Returns the streams whose positions `keep` accepts, at the same times.
-    pub fn with_streams(&self, mut keep: impl FnMut(usize) -> bool) -> Self {
-        let streams = self.streams.iter().enumerate().map(|(number, &is_selected)| is_selected && keep(number));
-        Self { streams: streams.collect(), times: self.times.clone() }
+    /// Returns the streams whose numbers `keep` accepts, at the same times.
+    pub fn with_streams(&self, keep: impl FnMut(usize) -> bool) -> Self {
+        self.of(self.streams.filter(keep))
+    }
+
+    /// Returns other `streams` at the same times.
+    pub fn of(&self, streams: StreamSet) -> Self {
+        Self { streams, times: self.times.clone() }
     }
 
     /// Returns the same streams at other `times`.
@@ -59,12 +64,12 @@ impl Slice {
 
     /// True if it has no stream or no time.
     pub fn is_empty(&self) -> bool {
-        self.times.is_empty() || !self.streams.contains(&true)
+        self.times.is_empty() || self.streams.is_empty()
     }
 
     /// Estimates the part of `stream` at these times, as if its rows were spread evenly. Each stretch that may have a row
     /// counts at least one.
-    pub fn share_of(&self, stream: &StreamMeta) -> Size {
+    pub fn share_of(&self, stream: &Stream<'_>) -> Size {
         let length = |(from, to): Stretch| to.0.abs_diff(from.0) as f64;
         let parts = self.times.stretches().iter().map(|&stretch| common(stretch, stream.times()));
         let mut size = Size::default();
@@ -78,7 +83,7 @@ impl Slice {
 
     /// Returns the times from the first to the last row of the selected streams.
     pub(crate) fn extent(&self, table: &dyn StreamTable) -> Stretch {
-        hull(self.streams_in(table).map(|(_, stream)| stream.times()))
+        hull(self.streams_in(table).map(|stream| stream.times()))
     }
 }
 

@@ -8,7 +8,7 @@ use skald_logql::{MetricEvaluator, MetricParams, RangeNeed};
 use skald_model::{CommitVector, DEMOTED_VALUE, Labels, Rows, RowsBuilder, TenantId, TimeSet, Timestamp, stretch_ns};
 use skald_retention::{Deletion, Retention, Visible};
 use skald_segment::{
-    Histogram, LabelTable, Level, ObjectWriter, SectionIndex, SectionKey, StreamMeta, WriterOptions, sort_rows,
+    Histogram, Level, ObjectWriter, SectionIndex, SectionKey, StreamMeta, Streams, WriterOptions, sort_rows,
 };
 
 use crate::{Action, Need, Piece, Reason, Size, Slice, StreamTable, classes::CLASSES_MAX, plan, plan_counts, presence};
@@ -48,12 +48,8 @@ struct Table {
 }
 
 impl StreamTable for Table {
-    fn streams(&self) -> &[StreamMeta] {
+    fn streams(&self) -> &Streams {
         self.index.streams()
-    }
-
-    fn labels(&self) -> Option<&LabelTable> {
-        Some(self.index.labels())
     }
 
     fn metadata_keys(&self) -> &[Arc<str>] {
@@ -103,12 +99,12 @@ impl Table {
     }
 
     fn all(&self) -> Slice {
-        Slice { streams: vec![true; self.streams().len()], times: stretch_ns(0, END).into() }
+        Slice { streams: self.streams().all(), times: stretch_ns(0, END).into() }
     }
 
     /// Returns the numbers of the rows in `slice`, each with that of its stream.
     fn rows_in(&self, slice: &Slice) -> Vec<(usize, usize)> {
-        let streams = self.rows.streams().enumerate().filter(|(stream, _)| slice.streams[*stream]);
+        let streams = self.rows.streams().enumerate().filter(|(stream, _)| slice.streams.contains(*stream));
         let rows = streams.flat_map(|(stream, (_, rows))| rows.map(move |row| (row, stream)));
         rows.filter(|(row, _)| slice.times.has(Timestamp(self.rows.timestamps[*row]))).collect()
     }
@@ -181,7 +177,7 @@ fn check(table: &Table, scope: &Slice, pieces: &[Piece], is_hidden: &[bool], by:
     planned.sort_unstable();
     assert_eq!(planned, table.rows_in(scope));
     let key = |stream: usize, level: &[u8], time: i64| {
-        let value = table.streams()[stream].labels.get(by).map_or(level, str::as_bytes);
+        let value = table.streams().get(stream).value(by).map_or(level, str::as_bytes);
         (value.to_vec(), (time - 1) / (step_secs * SECOND))
     };
     for Piece { slice, action } in pieces {
@@ -232,8 +228,10 @@ fn each_row_is_in_one_piece_whose_action_is_right_for_it() {
         assert!(pieces.iter().all(|piece| !piece.action.reads_pages()) && times.without(&scope.times).is_empty());
         check(&table, &scope.at(times), &pieces, &is_hidden, by, step_secs);
 
-        for (number, found) in presence(&table, &scope, &visible, &|_| false).into_iter().enumerate() {
-            let rows = table.rows_in(&scope.with_streams(|stream| stream == number));
+        let presences = presence(&table, &scope, &visible, &|_| false);
+        assert!(presences.iter().map(|found| found.stream).eq(scope.streams.iter()));
+        for found in presences {
+            let rows = table.rows_in(&scope.with_streams(|stream| stream == found.stream));
             let shown = rows.iter().filter(|(row, _)| !is_hidden[*row]).count() as u64;
             assert!(if shown == 0 { !found.is_certain } else { found.is_listed }, "seed {seed}");
             assert!(!found.is_whole || found.size.rows == shown, "seed {seed}");
@@ -277,7 +275,8 @@ fn many_requests_make_a_bounded_number_of_pieces() {
     assert!(pieces.len() <= 2 * CLASSES_MAX + 2, "{}", pieces.len());
     assert!(pieces.iter().any(|piece| matches!(piece.action, Action::Rows(Reason::ManyRules))));
     let is_deleted = |labels: &Labels| labels.get("pod").unwrap().parse::<i64>().unwrap() < 90;
-    let is_hidden: Vec<bool> = table.streams().iter().flat_map(|stream| [is_deleted(&stream.labels), false]).collect();
+    let is_hidden: Vec<bool> =
+        table.streams().iter().flat_map(|stream| [is_deleted(&stream.labels()), false]).collect();
     check(&table, &table.all(), &pieces, &is_hidden, "pod", 60);
 }
 
@@ -294,7 +293,8 @@ fn shares_of_a_stream() {
     ] {
         let (tmin, tmax) = (Timestamp(0), Timestamp(last));
         let stream = StreamMeta { labels: Labels::empty(), rows: 100, first_row: 0, tmin, tmax, raw_bytes: 1000 };
-        let slice = Slice { streams: vec![true], times: stretch_ns(from, to).into() };
-        assert_eq!(slice.share_of(&stream), Size { rows, bytes: rows * 10 }, "{last} {from} {to}");
+        let streams = Streams::from_metas(&[stream]);
+        let slice = Slice { streams: streams.all(), times: stretch_ns(from, to).into() };
+        assert_eq!(slice.share_of(&streams.get(0)), Size { rows, bytes: rows * 10 }, "{last} {from} {to}");
     }
 }

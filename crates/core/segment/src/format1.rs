@@ -1,3 +1,4 @@
 //! Code that only format 1 needs. `docs/format/segment.md` specifies the format.
 
 pub(crate) mod page_table;
+pub(crate) mod streams;

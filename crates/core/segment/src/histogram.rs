@@ -19,7 +19,7 @@ use skald_model::{
 
 pub(crate) use count::CellWriter;
 
-use crate::{error::Fault, streams::StreamMeta};
+use crate::{error::Fault, streams::Streams};
 
 /// Rows and bytes of a section by group of streams, minute and level.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,38 +71,45 @@ impl Histogram {
         self.first_stream[group]..self.first_stream[group + 1]
     }
 
+    /// Returns the group that has the stream `number`.
+    pub fn group_of(&self, number: usize) -> usize {
+        self.first_stream.partition_point(|&first| first as usize <= number) - 1
+    }
+
     /// The cells of `group`, ascending by minute, then level.
     pub fn cells(&self, group: usize) -> &[HistogramCell] {
         &self.cells[self.first_cell[group]..self.first_cell[group + 1]]
     }
 
     /// Decodes the block and checks it against the section's `streams`.
-    pub(crate) fn decode(bytes: &[u8], streams: &[StreamMeta]) -> Result<Self, Fault> {
+    pub(crate) fn decode(bytes: &[u8], streams: &Streams) -> Result<Self, Fault> {
         Self::decode_with(bytes, streams, Self::minute)
     }
 
     /// Like [`Histogram::decode`], for cells of whole minutes. `cell_end` returns the last instant of a timestamp's cell.
     pub(crate) fn decode_with(
         bytes: &[u8],
-        streams: &[StreamMeta],
+        streams: &Streams,
         cell_end: impl Fn(Timestamp) -> Timestamp,
     ) -> Result<Self, Fault> {
         let histogram = decode(&mut Reader::new(bytes), streams.len()).ok_or(Fault::Malformed("histogram"))?;
-        let rows_agree = (0..histogram.groups()).all(|group| {
-            let of = histogram.streams_of(group);
-            let streams = &streams[of.start as usize..of.end as usize];
-            let rows: u64 = streams.iter().map(|stream| stream.rows).sum();
-            histogram.cells(group).iter().try_fold(0u64, |sum, cell| sum.checked_add(cell.rows)) == Some(rows)
-        });
-        let times_agree = (0..histogram.groups()).all(|group| {
-            let of = histogram.streams_of(group);
-            let streams = &streams[of.start as usize..of.end as usize];
-            let first = streams.iter().map(|stream| cell_end(stream.tmin)).min();
-            let last = streams.iter().map(|stream| cell_end(stream.tmax)).max();
+        let agrees = |group: usize| {
+            let Range { start, end } = histogram.streams_of(group);
+            let mut rows = 0;
+            let (mut tmin, mut tmax) = (Timestamp::MAX, Timestamp::MIN);
+            for number in start..end {
+                // Only groups whose streams are all loaded can be checked, and only these can be counted.
+                let Some(stream) = streams.try_get(number as usize) else { return true };
+                rows += stream.rows;
+                (tmin, tmax) = (tmin.min(stream.tmin), tmax.max(stream.tmax));
+            }
             let cells = histogram.cells(group);
-            (cells.first().map(|cell| cell.until), cells.last().map(|cell| cell.until)) == (first, last)
-        });
-        if rows_agree && times_agree { Ok(histogram) } else { Err(Fault::Malformed("histogram and streams disagree")) }
+            let ends = cells.first().zip(cells.last()).map(|(first, last)| (first.until, last.until));
+            cells.iter().try_fold(0u64, |sum, cell| sum.checked_add(cell.rows)) == Some(rows)
+                && ends == Some((cell_end(tmin), cell_end(tmax)))
+        };
+        let all_agree = (0..histogram.groups()).all(agrees);
+        if all_agree { Ok(histogram) } else { Err(Fault::Malformed("histogram and streams disagree")) }
     }
 }
 

@@ -19,16 +19,15 @@ use crate::{
     fields::{FieldsDirectory, PlannedFields},
     filter::FilterDirectory,
     format,
-    format1::page_table,
+    format1::{page_table, streams::decode_streams},
     format2::{
         self,
         tables::{GROUP, ROOT},
     },
     histogram::Histogram,
-    labels::LabelTable,
     page::{self, Column, PAGE_FIELDS, PageMeta},
     sketch::SketchDirectory,
-    streams::{self, StreamMeta},
+    streams::Streams,
 };
 use blocks::Block;
 pub(crate) use encode::{Tables, encode_index};
@@ -53,14 +52,13 @@ pub struct SectionIndex {
     format: SegmentFormat,
     /// Offset of the section's pages in the object.
     pub(crate) data_offset: u64,
-    pub(crate) streams: Vec<StreamMeta>,
+    pub(crate) streams: Streams,
     pub(crate) pages: Vec<PageMeta>,
     /// The first row of each columnar page.
     columnar: Vec<u64>,
     pub(crate) keys: Vec<Arc<str>>,
     /// Numbers of the keys, sorted by name.
     keys_by_name: Vec<u32>,
-    labels: LabelTable,
     pub(crate) filters: Option<Arc<FilterDirectory>>,
     pub(crate) sketches: Option<SketchDirectory>,
     fields: Option<FieldsDirectory>,
@@ -113,7 +111,7 @@ impl SectionIndex {
                     Err(fault) => damage.push(fail(entry, fault, "mark of verbatim lines")),
                 },
                 STREAMS => {
-                    let table = streams::decode_streams(&content(entry, &block)?);
+                    let table = decode_streams(&content(entry, &block)?);
                     streams = Some(table.map_err(|fault| fail(entry, fault, "streams table"))?);
                 }
                 FIELDS => {
@@ -133,7 +131,7 @@ impl SectionIndex {
         if let Some(root) = &root {
             pages = Some(format2::tables::decode(root, &groups).map_err(|fault| fail(entry, fault, "page table"))?);
         }
-        let Some(((streams, labels), (keys, pages))) = streams.zip(pages) else {
+        let Some((streams, (keys, pages))) = streams.zip(pages) else {
             return Err(fail(entry, Fault::Malformed("a table is missing"), "index region"));
         };
         if let Some((filters, block)) = filters.as_mut().zip(values) {
@@ -158,7 +156,6 @@ impl SectionIndex {
             pages,
             keys,
             keys_by_name,
-            labels,
             filters: filters.map(Arc::new),
             sketches,
             fields,
@@ -182,13 +179,8 @@ impl SectionIndex {
     }
 
     /// The streams, sorted.
-    pub fn streams(&self) -> &[StreamMeta] {
+    pub fn streams(&self) -> &Streams {
         &self.streams
-    }
-
-    /// The streams' labels by name and value, for evaluating matchers.
-    pub fn labels(&self) -> &LabelTable {
-        &self.labels
     }
 
     /// The pages, in row order.
@@ -270,13 +262,11 @@ impl SectionIndex {
 
     /// Returns the approximate heap size of the index, for caches.
     pub fn heap_bytes(&self) -> usize {
-        let streams: usize = self.streams.iter().map(|s| size_of::<StreamMeta>() + s.labels.heap_bytes()).sum();
         let filters = self.filters.as_ref().map_or(0, |filters| filters.heap_bytes());
         let fields = self.fields.as_ref().map_or(0, FieldsDirectory::heap_bytes);
         let histogram =
             self.histogram.as_ref().map_or(0, |h| h.block.stored.len() + h.block.raw_len as usize * CELL_GROWTH);
-        streams
-            + self.labels.heap_bytes()
+        self.streams.heap_bytes()
             + self.page_table_bytes()
             + filters
             + self.sketches.as_ref().map_or(0, |sketches| size_of_val(&*sketches.batches))
@@ -300,11 +290,11 @@ impl SectionIndex {
 
     /// Returns whether the tables agree with each other and with the directory. All page reads rely on this.
     fn is_consistent(&self, entry: &SectionEntry) -> bool {
-        let stream_rows = self.streams.last().map(|s| s.first_row.checked_add(s.rows));
+        let stream_rows = self.streams.try_get(self.streams.len().wrapping_sub(1)).map(|s| s.first_row + s.rows);
         let page_rows = self.pages.last().map(|p| p.first_row + u64::from(p.rows));
         let stored = page::stored_end(&self.pages);
         self.streams.len() as u64 == entry.streams
-            && stream_rows == Some(Some(entry.rows))
+            && stream_rows == Some(entry.rows)
             && page_rows == Some(entry.rows)
             && self.fills(stored, entry.data.end - entry.data.start)
             && self.pages.iter().all(|page| {
@@ -317,7 +307,7 @@ impl SectionIndex {
     /// Returns whether `stream` exists and `row` is one of its rows.
     fn stream_has(&self, stream: u32, row: u64) -> bool {
         self.streams
-            .get(stream as usize)
+            .try_get(stream as usize)
             .is_some_and(|meta| (meta.first_row..meta.first_row + meta.rows).contains(&row))
     }
 }

@@ -3,7 +3,7 @@
 //! It is part of the section's entry, so the catalog alone shows that one pod among thousands never ran in a window. An
 //! absent label is ruled out for 57 sections in 58, or for 5 in 6 if the filters are at capacity.
 
-use std::{collections::HashSet, fmt, sync::Arc};
+use std::{borrow::Borrow, collections::HashSet, fmt, sync::Arc};
 
 use skald_model::Labels;
 use xxhash_rust::xxh3::Xxh3;
@@ -23,10 +23,10 @@ pub struct LabelFilter(Arc<[u8]>);
 
 impl LabelFilter {
     /// Builds the filter of all labels of `streams`. Returns an empty filter if there are too many.
-    pub fn of<'a>(streams: impl Iterator<Item = &'a Labels>) -> Self {
+    pub fn of(streams: impl Iterator<Item = impl Borrow<Labels>>) -> Self {
         let mut hashes = HashSet::new();
         for labels in streams {
-            hashes.extend(labels.iter().map(|(name, value)| hash(name, value)));
+            hashes.extend(labels.borrow().iter().map(|(name, value)| hash(name, value)));
             if hashes.len() > LABELS_MAX {
                 return Self::default();
             }

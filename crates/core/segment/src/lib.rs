@@ -6,6 +6,7 @@
 //! - [`ObjectWriter`]: writes sorted rows as an object, with one page, or one group of stored pages, in memory at a time.
 //! - [`Directory`], [`SectionEntry`]: the contents of an object, stored in the catalog and pushed by RPC.
 //! - [`SectionIndex`], [`plan_read`], [`PageRead`]: plan the byte ranges of a query and decode rows from them.
+//! - [`Streams`]: selects and groups streams by the codes of their labels.
 //! - [`ColumnPage`]: searches and groups rows by their fields, without restoring the lines.
 //! - [`FilterPlan`]: finds the pages that can contain a matching line.
 //! - [`SketchPlan`]: the fields of pages with their types and numbers of values, without reading the pages.
@@ -42,7 +43,6 @@ mod hasher;
 mod histogram;
 mod index;
 mod label_filter;
-mod labels;
 mod merge;
 mod page;
 mod plan;
@@ -70,14 +70,13 @@ pub use format2::{
 pub use histogram::{Histogram, HistogramCell};
 pub use index::SectionIndex;
 pub use label_filter::LabelFilter;
-pub use labels::{LabelTable, LabelTest};
 pub use merge::{Merge, MergeStats, RowSource, merge};
 pub use page::{Chunk, Column, PageMeta};
 pub use plan::{Columns, LineSelection, MetadataSelection, ReadPlan, SketchPlan, plan_read, plan_streams};
-pub use read::{ColumnPage, Matching, Need, PageFeatures, PageRead, RowTest};
+pub use read::{ColumnPage, Matching, Need, PageFeatures, PageRead, Reduction, RowTest};
 pub use sketch::{SketchHashes, ValueSketch};
 pub use sort::{SortedRows, sort_rows};
-pub use streams::StreamMeta;
+pub use streams::{Grouping, LabelTest, Stream, StreamBlock, StreamMeta, StreamSet, Streams};
 pub use summary::{Resolution, SectionSpan, Summary, SummaryBuilder, is_worth_summarising};
 pub use verify::{Verification, verify, verify_checksums};
 pub use writer::{Arrivals, ObjectWriter, WriterOptions};

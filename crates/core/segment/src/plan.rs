@@ -5,13 +5,14 @@ mod sketches;
 
 use std::{ops::Range, sync::Arc};
 
-use skald_model::{DEMOTED_VALUE, Labels, SegmentFormat, TimeSet, Timestamp};
+use skald_model::{Labels, SegmentFormat, TimeSet, Timestamp};
 
 use crate::{
     entry::is_before,
     index::SectionIndex,
     page::{Chunk, Column, PageMeta},
-    read::{PageRead, PlannedChunk, StreamRows, joined_ranges},
+    read::{PageRead, PageStreams, PlannedChunk, joined_ranges},
+    streams::StreamSet,
 };
 pub use sketches::SketchPlan;
 
@@ -77,8 +78,10 @@ pub fn plan_read(
     to: Timestamp,
     columns: &Columns,
 ) -> ReadPlan {
-    let selected: Vec<bool> =
-        index.streams.iter().map(|s| overlaps(from, to, s.tmin, s.tmax) && selected(&s.labels)).collect();
+    let selected = index.streams.all().filter(|number| {
+        let stream = index.streams.get(number);
+        overlaps(from, to, stream.tmin, stream.tmax) && selected(&stream.labels())
+    });
     plan_streams(index, &selected, &TimeSet::union([(from, to)]), columns)
 }
 
@@ -86,11 +89,9 @@ fn overlaps(from: Timestamp, to: Timestamp, tmin: Timestamp, tmax: Timestamp) ->
     tmax >= from && is_before(tmin.0, to)
 }
 
-/// Like [`plan_read`], but for any number of time ranges and for preselected streams. `selected` has one flag per
-/// stream in the table, as returned by [`crate::LabelTable::select`].
-pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, columns: &Columns) -> ReadPlan {
-    let selected = index.streams.iter().zip(selected);
-    let matching: Vec<bool> = selected.map(|(s, &selected)| selected && times.overlaps(s.times())).collect();
+/// Like [`plan_read`], but for any number of time ranges and for streams that are `selected` already. Builds no labels.
+pub fn plan_streams(index: &SectionIndex, selected: &StreamSet, times: &TimeSet, columns: &Columns) -> ReadPlan {
+    let matching = selected.filter(|number| times.overlaps(index.streams.get(number).times()));
     let times = Arc::new(times.clone());
     let mut pages = Vec::new();
     let mut skipped_by_time = 0;
@@ -128,7 +129,7 @@ pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, co
                 .map(|runs| planned(index, runs)),
         });
     }
-    let streams = matching.iter().filter(|&&m| m).count();
+    let streams = matching.len();
     ReadPlan { pages, streams, skipped_by_time, skipped_by_labels }
 }
 
@@ -137,14 +138,14 @@ pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, co
 fn select(
     index: &SectionIndex,
     page: &PageMeta,
-    matching: &[bool],
+    matching: &StreamSet,
     times: &TimeSet,
-) -> (Vec<StreamRows>, (Timestamp, Timestamp)) {
+) -> (PageStreams, (Timestamp, Timestamp)) {
     let end = page.first_row + u64::from(page.rows);
-    let mut selection = Vec::new();
+    let mut selection = PageStreams::new(&index.streams);
     let mut span = (Timestamp::MAX, Timestamp::MIN);
-    for stream in page.first_stream as usize..=page.last_stream as usize {
-        let Some(meta) = index.streams.get(stream).filter(|_| matching.get(stream) == Some(&true)) else { continue };
+    for number in matching.within(page.first_stream as usize..page.last_stream as usize + 1) {
+        let meta = index.streams.get(number);
         let first = meta.tmin.max(page.tmin);
         let last = meta.tmax.min(page.tmax);
         if !times.overlaps((first, last.next())) {
@@ -153,18 +154,14 @@ fn select(
         span = (span.0.min(first), span.1.max(last));
         let start = meta.first_row.max(page.first_row) - page.first_row;
         let end = (meta.first_row + meta.rows).min(end) - page.first_row;
-        selection.push((meta.labels.clone(), start as usize..end as usize));
+        selection.push(number, start as usize..end as usize);
     }
     (selection, span)
 }
 
 /// Returns the metadata columns that hold the demoted labels of the selected streams.
-fn demoted_keys(index: &SectionIndex, selection: &[StreamRows]) -> Vec<Column> {
-    let names = index
-        .labels()
-        .demoted()
-        .iter()
-        .filter(|name| selection.iter().any(|(labels, _)| labels.get(name) == Some(DEMOTED_VALUE)));
+fn demoted_keys(index: &SectionIndex, selection: &PageStreams) -> Vec<Column> {
+    let names = index.streams.demoted().iter().filter(|name| selection.has_demoted(name));
     names.filter_map(|name| index.key_number(name)).map(Column::Metadata).collect()
 }
 

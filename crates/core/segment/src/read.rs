@@ -7,6 +7,7 @@ mod demoted;
 mod minutes;
 mod narrow;
 mod needs;
+mod streams;
 mod summary;
 mod text;
 
@@ -29,12 +30,11 @@ pub use decode::Matching;
 pub use demoted::RowTest;
 use demoted::true_ranges;
 pub use needs::Need;
+pub(crate) use streams::PageStreams;
+pub use streams::Reduction;
 pub use summary::PageFeatures;
 
 const NO_TIMESTAMPS: Fault = Fault::Malformed("no timestamps");
-
-/// A stream, and its rows in a page.
-pub(crate) type StreamRows = (Labels, Range<usize>);
 
 /// Plan for reading one page: the bytes to fetch, and the means to decode them. It does not borrow the index it was
 /// planned from.
@@ -54,7 +54,7 @@ pub struct PageRead {
     /// Inclusive bounds on the timestamps of the selected rows.
     pub span: (Timestamp, Timestamp),
     /// The selected streams and their rows, relative to the page's first row.
-    pub(crate) selection: Vec<StreamRows>,
+    pub(crate) selection: PageStreams,
     /// Rows outside these time ranges are skipped.
     pub(crate) times: Arc<TimeSet>,
     /// Rows whose demoted labels fail these tests are skipped.
@@ -112,7 +112,7 @@ impl PageRead {
 
     /// Returns the number of rows of the selected streams, regardless of time, and their estimated line bytes.
     pub fn size(&self) -> (u64, u64) {
-        let rows: usize = self.selection.iter().map(|(_, range)| range.len()).sum();
+        let rows: usize = self.selection.rows().map(|rows| rows.len()).sum();
         (rows as u64, (self.line_bytes as f64 * rows as f64 / self.rows.max(1) as f64) as u64)
     }
 
@@ -130,6 +130,12 @@ impl PageRead {
     /// Restricts the read to rows in `times`.
     pub fn narrow(&mut self, times: &TimeSet) {
         self.times = self.times.intersection(times).into();
+    }
+
+    /// Gives the rows the labels of `reduction`, which must be one of the page's section. They can then no longer be merged,
+    /// or tested by other labels.
+    pub fn reduce_labels(&mut self, reduction: &Reduction) {
+        self.selection.reduce(reduction);
     }
 
     fn chunk(&self, column: Column) -> Option<&PlannedChunk> {

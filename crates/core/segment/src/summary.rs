@@ -19,10 +19,10 @@ pub use header::SectionSpan;
 use crate::{
     error::{Fault, SegmentError},
     format,
+    format1::streams::decode_streams,
     histogram::Histogram,
     index::blocks::{self, Block},
-    labels::LabelTable,
-    streams::{self, StreamMeta},
+    streams::Streams,
 };
 use header::Header;
 
@@ -74,8 +74,7 @@ impl Resolution {
 #[derive(Debug)]
 pub struct Summary {
     header: Header,
-    streams: Vec<StreamMeta>,
-    labels: LabelTable,
+    streams: Streams,
     hours: Option<Block>,
     minutes: Option<Block>,
     stored_bytes: usize,
@@ -106,13 +105,8 @@ impl Summary {
     }
 
     /// The streams of all sections, sorted.
-    pub fn streams(&self) -> &[StreamMeta] {
+    pub fn streams(&self) -> &Streams {
         &self.streams
-    }
-
-    /// The streams' labels by name and value, for evaluating matchers.
-    pub fn labels(&self) -> &LabelTable {
-        &self.labels
     }
 
     /// Decodes a histogram. Returns `None` if it was too large to be stored.
@@ -133,9 +127,7 @@ impl Summary {
 
     /// Returns the approximate heap size, for caches.
     pub fn heap_bytes(&self) -> usize {
-        let labels: usize = self.streams.iter().map(|stream| stream.labels.heap_bytes()).sum();
-        let tables = size_of_val(self.streams()) + size_of_val(self.sections());
-        labels + tables + self.labels.heap_bytes() + self.stored_bytes
+        self.streams.heap_bytes() + size_of_val(self.sections()) + self.stored_bytes
     }
 }
 
@@ -150,13 +142,13 @@ fn decode(bytes: &Bytes) -> Result<Summary, Fault> {
     for block in blocks::decode(&bytes.slice(MAGIC.len()..))? {
         match block.tag {
             HEADER => header = Header::decode(&block.content()?),
-            STREAMS => table = Some(streams::decode_streams(&block.content()?)?),
+            STREAMS => table = Some(decode_streams(&block.content()?)?),
             HOURS => hours = Some(block),
             MINUTES => minutes = Some(block),
             other => format::unknown_block(other)?,
         }
     }
-    let (header, (streams, labels)) =
+    let (header, streams) =
         header.zip(table).filter(|_| hours.is_some()).ok_or(Fault::Malformed("a table is missing"))?;
-    Ok(Summary { header, streams, labels, hours, minutes, stored_bytes: bytes.len() })
+    Ok(Summary { header, streams, hours, minutes, stored_bytes: bytes.len() })
 }

@@ -17,7 +17,8 @@ use skald_disk::{Disk, DiskFile};
 use skald_logql::demoted::is_altered;
 use skald_model::{Labels, LogPosition, Rows, TimeSet, Timestamp};
 use skald_segment::{
-    Columns, CommitInfo, Directory, PageRead, RowSource, SectionIndex, SegmentError, StreamMeta, WriteError, plan_read,
+    Columns, CommitInfo, Directory, PageRead, RowSource, SectionIndex, SegmentError, Stream, StreamMeta, WriteError,
+    plan_read,
 };
 
 use crate::encoding::{Encoding, SectionInput, slice};
@@ -166,8 +167,13 @@ impl FlushFile {
     /// Streams of `tenant` that have rows in `from..to`.
     pub(crate) fn streams(&self, tenant: &str, from: Timestamp, to: Timestamp) -> Result<Vec<StreamMeta>, FileError> {
         let indexes = self.indexes(tenant, from, to)?;
-        let overlaps = |s: &&StreamMeta| s.tmax >= from && (s.tmin < to || to == Timestamp::MAX);
-        Ok(indexes.iter().flat_map(SectionIndex::streams).filter(overlaps).cloned().collect())
+        let overlaps = |s: &Stream<'_>| s.tmax >= from && (s.tmin < to || to == Timestamp::MAX);
+        Ok(indexes
+            .iter()
+            .flat_map(|index| index.streams().iter())
+            .filter(overlaps)
+            .map(|stream| stream.to_meta())
+            .collect())
     }
 
     /// Rows in `from..to` of the streams that `matches` accepts, as one source per section.
@@ -186,8 +192,11 @@ impl FlushFile {
                 let page = &index.pages()[page.page as usize];
                 (page.tmin, Timestamp(page.tmax.0.saturating_add(1)))
             }));
-            let has_altered =
-                index.streams().iter().any(|stream| is_altered(&stream.labels) && matches(&stream.labels));
+            let has_altered = index
+                .streams()
+                .iter()
+                .map(|stream| stream.labels())
+                .any(|labels| is_altered(&labels) && matches(&labels));
             sources.push(Pages { file: self.clone(), times, has_altered, pages: plan.pages.into_iter() });
         }
         Ok(sources)

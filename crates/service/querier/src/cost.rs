@@ -180,7 +180,7 @@ impl TaskCost {
         for Piece { slice, action } in pieces {
             let (pieces, streams) = plan.entry(action.describe()).or_default();
             *pieces += 1;
-            *streams += slice.streams.iter().filter(|is_selected| **is_selected).count() as u64;
+            *streams += slice.streams.len() as u64;
         }
     }
 

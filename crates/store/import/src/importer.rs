@@ -166,7 +166,7 @@ async fn stored(catalog: &Catalog, content: &Content, tenant: &TenantId, day: i6
     let mut streams = HashSet::new();
     let mut indexes = stream::iter(entries).map(|entry| read_index(catalog, entry)).buffered(INDEX_READS_MAX);
     while let Some(index) = indexes.try_next().await? {
-        streams.extend(index.streams().iter().map(|stream| stream.labels.hash64()));
+        streams.extend(index.streams().iter().map(|stream| stream.labels().hash64()));
     }
     Ok(Amount { streams: streams.len() as u64, lines, bytes })
 }

@@ -78,11 +78,12 @@ pub(crate) async fn show(session: &Session, mut object: Object, depth: Depth) ->
 
 fn streams(out: &mut impl Write, session: &Session, index: &SectionIndex) -> io::Result<()> {
     writeln!(out, "streams of section {}", index.key())?;
-    for stream in index.streams() {
-        let style = session.palette.stream(&stream.labels);
+    for stream in index.streams().iter() {
+        let labels = stream.labels();
+        let style = session.palette.stream(&labels);
         let [from, to] = [stream.tmin, stream.tmax].map(|time| rfc3339_millis(time.as_nanos(), &session.zone));
         let (rows, raw) = (stream.rows, stream.raw_bytes);
-        writeln!(out, "  {rows:>10} rows {raw:>12} B  {from} to {to}  {style}{}{style:#}", stream.labels)?;
+        writeln!(out, "  {rows:>10} rows {raw:>12} B  {from} to {to}  {style}{labels}{style:#}")?;
     }
     Ok(())
 }

@@ -18,7 +18,9 @@ fn runs(texts: &[&str]) -> Vec<Stored> {
 }
 
 fn times(runs: &[Stored]) -> StreamTimes {
-    StreamTimes::new(runs.iter().enumerate().map(|(source, run)| (source, &run.entry, &run.index)), |_| true)
+    StreamTimes::new(
+        runs.iter().enumerate().map(|(source, run)| (source, &run.entry, &run.index, run.index.streams().all())),
+    )
 }
 
 /// Returns the collisions after at most this many `steps` of their comparison.

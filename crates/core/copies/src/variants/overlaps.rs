@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use skald_logql::demoted;
 use skald_model::{Labels, Rows, STREAM_SHARD_LABEL, Stretch, TimeSet, Timestamp, imported};
-use skald_segment::{Level, SectionEntry, SectionIndex, StreamMeta};
+use skald_segment::{Level, SectionEntry, SectionIndex, Stream};
 
 use super::original::{Variant, family, hash_without};
 
@@ -21,11 +21,11 @@ impl Extent {
     /// Describes `streams` of a section.
     pub fn of_section<'a>(
         section: &SectionEntry,
-        streams: impl IntoIterator<Item = &'a StreamMeta>,
+        streams: impl IntoIterator<Item = Stream<'a>>,
     ) -> impl Iterator<Item = Self> {
         let run = (section.level >= Level::FOLDED).then_some(section.run_id);
         let pushed = (run.is_none() || imported::has_pushed(&section.sources)).then_some(streams);
-        pushed.into_iter().flatten().map(move |stream| Self::new(&stream.labels, stream.tmin, stream.tmax, run))
+        pushed.into_iter().flatten().map(move |stream| Self::new(&stream.labels(), stream.tmin, stream.tmax, run))
     }
 
     /// Describes the streams of sorted `rows`.
@@ -49,12 +49,12 @@ impl Extent {
 
     /// Returns whether a section has a stream with altered labels, without visiting its streams.
     pub fn any_altered(index: &SectionIndex) -> bool {
-        !index.labels().demoted().is_empty() || Self::any_sharded(index)
+        !index.streams().demoted().is_empty() || Self::any_sharded(index)
     }
 
     /// Returns whether a section has a stream with a shard label.
     pub fn any_sharded(index: &SectionIndex) -> bool {
-        index.labels().names().iter().any(|name| &**name == STREAM_SHARD_LABEL)
+        index.streams().names().iter().any(|name| &**name == STREAM_SHARD_LABEL)
     }
 }
 

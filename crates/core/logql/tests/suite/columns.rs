@@ -50,7 +50,7 @@ impl Stored {
     }
 
     pub(crate) fn condition(&self, log: &LogExpr) -> LineCondition {
-        let names = || self.index.labels().names().iter().chain(self.index.metadata_keys());
+        let names = || self.index.streams().names().iter().chain(self.index.metadata_keys());
         LineConditions::of(log).given_lines(self.index.is_verbatim(), &|name| names().any(|known| **known == *name))
     }
 }

@@ -39,6 +39,11 @@ impl LabelsBuilder {
         Self::default()
     }
 
+    /// Creates an empty builder with room for `bytes` of names and values.
+    pub fn with_capacity(bytes: usize) -> Self {
+        Self { text: String::with_capacity(bytes), pairs: SmallVec::new() }
+    }
+
     /// Adds a pair, unless its value is empty.
     pub fn push(&mut self, name: &str, value: &str) {
         if !value.is_empty() {

@@ -85,7 +85,8 @@ impl Slots {
 
     /// Returns the fate of the slot whose last instant is `until`.
     pub(super) fn fate(&self, until: Timestamp) -> Fate {
-        self.fates[((until.0 - self.first.0) / self.interval_ns) as usize]
+        let slot = usize::try_from(until.0.saturating_sub(self.first.0) / self.interval_ns).ok();
+        slot.and_then(|slot| self.fates.get(slot).copied()).unwrap_or(Fate::Unused)
     }
 
     pub(super) fn has_counted(&self) -> bool {

@@ -10,11 +10,11 @@ use crate::{
     error::WriteError,
     fields::{FieldsDirectory, SectionShapes},
     filter::FilterDirectory,
-    format1::page_table,
+    format1::{page_table, streams::encode_streams},
     format2,
     page::PageMeta,
     sketch::SketchDirectory,
-    streams::{self, StreamMeta},
+    streams::StreamMeta,
 };
 
 /// The contents of an index region.
@@ -40,7 +40,7 @@ pub(crate) fn encode_index(
     codec: Codec,
     compressor: &mut Compressor,
 ) -> Result<Vec<u8>, WriteError> {
-    let streams = block(STREAMS, |out| streams::encode_streams(out, tables.streams));
+    let streams = block(STREAMS, |out| encode_streams(out, tables.streams));
     let mut blocks = match tables.format {
         SegmentFormat::V1 => {
             vec![streams, block(PAGES, |out| page_table::encode_pages(out, tables.keys, tables.pages))]

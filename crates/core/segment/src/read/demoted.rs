@@ -33,9 +33,7 @@ impl fmt::Debug for RowTest {
 impl PageRead {
     /// Restricts the read to rows whose demoted labels pass all `tests`. Other labels are not tested.
     pub fn select_rows(&mut self, tests: &[RowTest]) {
-        let applying = tests
-            .iter()
-            .filter(|test| self.selection.iter().any(|(labels, _)| labels.get(&test.name) == Some(DEMOTED_VALUE)));
+        let applying = tests.iter().filter(|test| self.selection.has_demoted(&test.name));
         self.tests = applying.cloned().collect();
     }
 

@@ -49,17 +49,7 @@ impl PageRead {
     /// Returns the names of the selected streams' labels and of the planned metadata, sorted and distinct.
     pub(super) fn names(&self) -> Vec<&str> {
         let mut names: Vec<&str> = self.chunks.iter().filter_map(|planned| planned.key.as_deref()).collect();
-        let mut previous = 0..0;
-        for (labels, _) in &self.selection {
-            let start = names.len();
-            names.extend(labels.iter().map(|(name, _)| name));
-            // Neighbouring streams mostly have the same names, which need not be sorted again and again.
-            if names[previous.clone()] == names[start..] {
-                names.truncate(start);
-            } else {
-                previous = start..names.len();
-            }
-        }
+        names.extend(self.selection.names());
         names.sort_unstable();
         names.dedup();
         names

@@ -94,7 +94,7 @@ impl PageRead {
 
     /// Returns whether no row of the page is left out, by stream, time or demoted label.
     pub(crate) fn selects_every_row(&self) -> bool {
-        self.selection.iter().map(|(_, rows)| rows.len()).sum::<usize>() == self.rows
+        self.selection.rows().map(|rows| rows.len()).sum::<usize>() == self.rows
             && self.tests.is_empty()
             && self.times.contains((self.span.0, self.span.1.next()))
     }

@@ -14,9 +14,10 @@ use super::{
 use crate::{
     codec::{Codec, Compressor},
     error::{SegmentError, WriteError},
+    format1::streams::encode_streams,
     histogram::{Histogram, HistogramCell, encode_groups},
     index::{SectionIndex, blocks},
-    streams::{StreamMeta, encode_streams},
+    streams::{StreamMeta, Streams},
 };
 
 /// With more cells by service and minute, that histogram is left out. They take about 2 MB in the object.
@@ -87,10 +88,10 @@ impl SummaryBuilder {
     pub fn resume(summary: &Summary) -> Result<Self, SegmentError> {
         let sections = summary.sections().to_vec();
         let mut builder = Self { sections, inexact: summary.inexact().clone(), ..Self::default() };
-        builder.add_tables(summary.streams(), summary.metadata_keys());
+        let labels = builder.add_tables(summary.streams(), summary.metadata_keys());
         for resolution in [Resolution::StreamHours, Resolution::ServiceMinutes] {
             match summary.histogram(resolution)? {
-                Some(histogram) => builder.add_histogram(resolution, summary.streams(), &histogram),
+                Some(histogram) => builder.add_histogram(resolution, &labels, &histogram),
                 None => builder.services = None,
             }
         }
@@ -107,13 +108,13 @@ impl SummaryBuilder {
     #[must_use]
     pub fn add_section(&mut self, section: SectionSpan, index: &SectionIndex) -> bool {
         self.sections.push(section);
-        self.add_tables(index.streams(), index.metadata_keys());
+        let labels = self.add_tables(index.streams(), index.metadata_keys());
         let histogram = index.histogram().ok().flatten();
         let Some(histogram) = histogram.filter(|histogram| histogram.groups() == index.streams().len()) else {
             return false;
         };
-        self.add_histogram(Resolution::StreamHours, index.streams(), &histogram);
-        self.add_histogram(Resolution::ServiceMinutes, index.streams(), &histogram);
+        self.add_histogram(Resolution::StreamHours, &labels, &histogram);
+        self.add_histogram(Resolution::ServiceMinutes, &labels, &histogram);
         true
     }
 
@@ -165,30 +166,35 @@ impl SummaryBuilder {
         Ok([MAGIC, blocks.as_slice()].concat())
     }
 
-    fn add_tables(&mut self, streams: &[StreamMeta], metadata_keys: &[Arc<str>]) {
+    /// Returns the labels of `streams`, which share their memory with those of the builder.
+    fn add_tables(&mut self, streams: &Streams, metadata_keys: &[Arc<str>]) -> Vec<Labels> {
         for key in metadata_keys {
             if self.metadata_keys.insert(key.clone()) {
                 self.table_bytes += ENTRY_BYTES + key.len();
             }
         }
-        for stream in streams {
-            let Some((sum, _)) = self.streams.get_mut(&stream.labels) else {
-                self.table_bytes += ENTRY_BYTES + stream.labels.heap_bytes();
-                self.streams.insert(stream.labels.clone(), (stream.clone(), Cells::default()));
-                continue;
-            };
-            sum.rows += stream.rows;
-            sum.raw_bytes += stream.raw_bytes;
-            sum.tmin = sum.tmin.min(stream.tmin);
-            sum.tmax = sum.tmax.max(stream.tmax);
-        }
+        streams.iter().map(|stream| self.add_stream(stream.to_meta())).collect()
+    }
+
+    fn add_stream(&mut self, stream: StreamMeta) -> Labels {
+        let Some((sum, _)) = self.streams.get_mut(&stream.labels) else {
+            let labels = stream.labels.clone();
+            self.table_bytes += ENTRY_BYTES + labels.heap_bytes();
+            self.streams.insert(labels.clone(), (stream, Cells::default()));
+            return labels;
+        };
+        sum.rows += stream.rows;
+        sum.raw_bytes += stream.raw_bytes;
+        sum.tmin = sum.tmin.min(stream.tmin);
+        sum.tmax = sum.tmax.max(stream.tmax);
+        sum.labels.clone()
     }
 
     /// Adds a histogram whose groups and cells are at least as fine as those of `resolution`.
-    fn add_histogram(&mut self, resolution: Resolution, streams: &[StreamMeta], histogram: &Histogram) {
+    fn add_histogram(&mut self, resolution: Resolution, streams: &[Labels], histogram: &Histogram) {
         let levels: Vec<u8> = histogram.levels().iter().map(|level| self.level_number(level.as_bytes())).collect();
         for group in 0..histogram.groups() {
-            let labels = &streams[histogram.streams_of(group).start as usize].labels;
+            let labels = &streams[histogram.streams_of(group).start as usize];
             let cells = histogram.cells(group).iter();
             let cells = cells.map(|cell| HistogramCell { level: levels[usize::from(cell.level)], ..*cell });
             self.add_cells(resolution, labels, cells);

@@ -74,7 +74,7 @@ fn columns_and_text_give_the_same_rows() {
 fn absent_literals_skip_the_page() {
     let object = folded(&[to_rows(&structured_rows(500))], 1 << 20, true);
     let index = index(&object, &directory(&object).sections[0]);
-    let all = vec![true; index.streams().len()];
+    let all = index.streams().all();
     let times = TimeSet::union([(Timestamp::MIN, Timestamp::MAX)]);
     let page = plan_streams(&index, &all, &times, &Columns::ALL).pages.remove(0);
     let fetched: Vec<Bytes> = page.ranges.iter().map(|range| cut(&object, range)).collect();
@@ -102,7 +102,7 @@ fn a_search_of_text_restores_only_the_lines_that_it_finds() {
         let object = folded(&[to_rows(&rows)], 1 << 20, false);
         let index = index(&object, &directory(&object).sections[0]);
         let times = TimeSet::union([(Timestamp(100), Timestamp(901))]);
-        let page = plan_streams(&index, &[true, false, true], &times, &Columns::ALL).pages.remove(0);
+        let page = plan_streams(&index, &[0, 2].into_iter().collect(), &times, &Columns::ALL).pages.remove(0);
         let fetched: Vec<Bytes> = page.ranges.iter().map(|range| cut(&object, range)).collect();
         let (stuck, others): (Vec<_>, Vec<_>) =
             from_rows(&page.decode(&fetched).unwrap()).into_iter().partition(|row| row.timestamp % 50 == 0);
@@ -129,7 +129,7 @@ fn access_logs_get_columns_with_more_text_than_other_formats() {
         let object = folded(&[to_rows(&rows.collect::<Vec<_>>())], 1 << 20, true);
         let index = index(&object, &directory(&object).sections[0]);
         let times = TimeSet::union([(Timestamp::MIN, Timestamp::MAX)]);
-        let page = plan_streams(&index, &[true], &times, &Columns::ALL).pages.remove(0);
+        let page = plan_streams(&index, &(0..1).into(), &times, &Columns::ALL).pages.remove(0);
         assert_eq!(page.has_columns(), has_columns, "{protocol} {letters}");
     }
 }

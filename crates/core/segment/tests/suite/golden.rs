@@ -139,7 +139,7 @@ fn a_stored_summary_can_be_read() {
     const START_NS: i64 = 1_798_416_000_000_000_000;
     let summary = Summary::decode(&Bytes::from_static(include_bytes!("../samples/summary-v1.sum"))).unwrap();
     assert_eq!((summary.sections().len(), summary.inexact().is_empty()), (4, true));
-    let streams = summary.streams().iter().map(|stream| (stream.labels.get("app"), stream.rows));
+    let streams = summary.streams().iter().map(|stream| (stream.value("app"), stream.rows));
     assert_eq!(Vec::from_iter(streams), [(Some("a"), 8), (Some("b"), 4)]);
     for (resolution, ends) in [(Resolution::StreamHours, [1, 2]), (Resolution::ServiceMinutes, [1, 61])] {
         let histogram = summary.histogram(resolution).unwrap().unwrap();

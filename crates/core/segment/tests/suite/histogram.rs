@@ -51,9 +51,9 @@ fn check(rows: &[Row]) -> Histogram {
     let streams = index.streams();
     assert_eq!(histogram.streams_of(histogram.groups() - 1).end as usize, streams.len());
     for group in 0..histogram.groups() {
-        let of_group: Vec<&Labels> = histogram.streams_of(group).map(|s| &streams[s as usize].labels).collect();
+        let of_group: Vec<Labels> = histogram.streams_of(group).map(|s| streams.get(s as usize).labels()).collect();
         let mut expected: BTreeMap<(i64, Vec<u8>), (u64, u64)> = BTreeMap::new();
-        for row in rows.iter().filter(|row| of_group.contains(&&row.labels)) {
+        for row in rows.iter().filter(|row| of_group.contains(&row.labels)) {
             let level = row.metadata.first().map_or(Vec::new(), |(_, value)| value.clone());
             let cell = expected.entry(((row.timestamp - 1).div_euclid(MINUTE) * MINUTE + MINUTE, level)).or_default();
             *cell = (cell.0 + 1, cell.1 + row.line.len() as u64);

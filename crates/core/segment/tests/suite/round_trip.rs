@@ -53,7 +53,7 @@ proptest! {
         let ends: Vec<Timestamp> = ends.into_iter().map(Timestamp).collect();
         let times = TimeSet::union(ends.chunks_exact(2).map(|ends| (ends[0], ends[1])));
         let index = index(&object, &directory(&object).sections[0]);
-        let wanted: Vec<bool> = index.streams().iter().map(|stream| stream.labels.get("pod") != Some("p-1")).collect();
+        let wanted = index.streams().all().filter(|number| index.streams().get(number).value("pod") != Some("p-1"));
         let columns = Columns { lines: LineSelection::Lengths, ..Columns::ALL };
         let found = read_pages(&object, &plan_streams(&index, &wanted, &times, &columns));
         let within = |row: &&Row| times.has(Timestamp(row.timestamp));

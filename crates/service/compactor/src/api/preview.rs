@@ -106,7 +106,7 @@ async fn preview(
         }
     }
     let expired = map_indexes(catalog.store(), &unclear, |_, rules, index| {
-        let expired = index.streams().iter().filter(|stream| stream.tmax < rules.of(&stream.labels).since(now));
+        let expired = index.streams().iter().filter(|stream| stream.tmax < rules.of(&stream.labels()).since(now));
         Ok(expired.map(|stream| stream.rows).sum::<u64>())
     });
     let expired = expired.await?;

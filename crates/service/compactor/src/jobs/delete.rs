@@ -71,7 +71,7 @@ fn verdict(
     let mut verdict = Verdict::Clean;
     for request in requests {
         let deletion = &compiled[&request.number];
-        let mut streams = index.streams().iter().map(|stream| deletion.covers(&stream.labels, entry.section.times()));
+        let mut streams = index.streams().iter().map(|stream| deletion.covers(&stream.labels(), entry.section.times()));
         if streams.clone().all(|covered| covered == Covered::All) {
             return Verdict::All(request.number);
         }

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, HashMap};
 use skald_catalog::{Catalog, Change, Entry, EntryKey, kept_after};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Keep, Retention};
-use skald_segment::StreamMeta;
+use skald_segment::Streams;
 
 use super::context::Context;
 use crate::{
@@ -36,11 +36,12 @@ pub(crate) struct ExpireJob {
 
 /// Time at which at least half of the bytes of `streams` will have expired. A stream whose period depends on
 /// demoted labels counts as expired with its shortest period.
-fn half_expiry(streams: &[StreamMeta], retention: &Retention) -> Timestamp {
+fn half_expiry(streams: &Streams, retention: &Retention) -> Timestamp {
     let mut ends: BTreeMap<Timestamp, u64> = BTreeMap::new();
-    for stream in streams {
-        let shortest = retention.shorter(&stream.labels).first().copied();
-        let end = match shortest.unwrap_or_else(|| retention.of(&stream.labels)) {
+    for stream in streams.iter() {
+        let labels = stream.labels();
+        let shortest = retention.shorter(&labels).first().copied();
+        let end = match shortest.unwrap_or_else(|| retention.of(&labels)) {
             Keep::Forever => Timestamp::MAX,
             Keep::For(period) => stream.tmax.later_by(period),
         };
@@ -251,7 +252,7 @@ mod tests {
             (&[("other", 1)], 30),
         ];
         for (streams, days) in cases {
-            let stream = |&(app, raw_bytes): &(&str, u64)| StreamMeta {
+            let stream = |&(app, raw_bytes): &(&str, u64)| skald_segment::StreamMeta {
                 labels: Labels::from_pairs([("app", app)]),
                 rows: 1,
                 first_row: 0,
@@ -260,7 +261,7 @@ mod tests {
                 raw_bytes,
             };
             let streams: Vec<_> = streams.iter().map(stream).collect();
-            assert_eq!(half_expiry(&streams, &rules), Timestamp::from_secs(days * DAY));
+            assert_eq!(half_expiry(&Streams::from_metas(&streams), &rules), Timestamp::from_secs(days * DAY));
         }
     }
 }

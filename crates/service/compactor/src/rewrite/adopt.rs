@@ -42,7 +42,7 @@ pub(super) fn candidates(
         if is_large_flush(section)
             && skipped_pages.is_empty()
             && packs.would_encode_like(index)
-            && index.streams().iter().all(|stream| visible.hiding(&stream.labels, stream.times()).is_empty())
+            && index.streams().iter().all(|stream| visible.hiding(&stream.labels(), stream.times()).is_empty())
             && has_one_class(index, retention)
             && !variant_times.overlaps(section.times())
             && group.existing.iter().chain(&group.imported).all(|other| section.is_disjoint_from(&other.section))
@@ -55,8 +55,11 @@ pub(super) fn candidates(
 
 /// Returns whether all streams have the same retention periods, so that the section can expire as a whole.
 fn has_one_class(index: &SectionIndex, retention: &Retention) -> bool {
-    let mut classes =
-        index.streams().iter().map(|stream| (retention.of(&stream.labels), retention.shorter(&stream.labels)));
+    let mut classes = index
+        .streams()
+        .iter()
+        .map(|stream| stream.labels())
+        .map(|labels| (retention.of(&labels), retention.shorter(&labels)));
     retention.uniform().is_some() || classes.next().is_none_or(|first| classes.all(|class| class == first))
 }
 
@@ -124,6 +127,6 @@ async fn read_section(reader: &Reader, input: &Input) -> Result<StoredSection, C
 fn verified(mut section: StoredSection) -> Option<StoredSection> {
     let index = SectionIndex::decode(&section.entry, &section.index).ok()?;
     verify_checksums(&section.entry, &index, &section.data).ok()?;
-    section.entry.labels = LabelFilter::of(index.streams().iter().map(|stream| &stream.labels));
+    section.entry.labels = LabelFilter::of(index.streams().iter().map(|stream| stream.labels()));
     Some(section)
 }

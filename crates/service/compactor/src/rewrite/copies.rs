@@ -37,8 +37,11 @@ impl Indexed {
     pub(crate) async fn collisions(&self) -> Result<Vec<Collision>, CompactError> {
         let Self { inputs, indexes } = self.clone();
         let found = blocking(move || {
-            let sources = (0..inputs.len()).map(|source| (source, &inputs[source].section, &*indexes[source]));
-            StreamTimes::new(sources, |_| true).collisions()
+            let sources = (0..inputs.len()).map(|source| {
+                let index = &*indexes[source];
+                (source, &inputs[source].section, index, index.streams().all())
+            });
+            StreamTimes::new(sources).collisions()
         });
         found.await.map_err(CompactError::from_blocking)
     }

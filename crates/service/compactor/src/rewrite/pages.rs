@@ -7,7 +7,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
 use skald_model::{Rows, TimeSet};
 use skald_runtime::blocking;
-use skald_segment::{Columns, PageRead, RowSource, SectionEntry, SectionIndex, SegmentError, plan_streams};
+use skald_segment::{Columns, PageRead, RowSource, SectionEntry, SectionIndex, SegmentError, StreamSet, plan_streams};
 
 use super::{
     group::Input,
@@ -109,10 +109,13 @@ fn ranges_of(plan: &Plan) -> Vec<Range<u64>> {
 }
 
 fn plan_slice(index: &SectionIndex, slice: &Slice, only: Option<&[StreamSize]>) -> Vec<PageRead> {
-    let mut selected = vec![false; index.streams().len()];
-    let in_slice = slice.range_in(index.streams(), |stream| &stream.labels);
-    for (selected, stream) in selected[in_slice.clone()].iter_mut().zip(&index.streams()[in_slice]) {
-        *selected = only.is_none_or(|only| only.binary_search_by(|size| size.labels.cmp(&stream.labels)).is_ok());
+    let streams = index.streams();
+    let mut selected = StreamSet::from(streams.between(&slice.first, &slice.last));
+    if let Some(only) = only {
+        selected = selected.filter(|number| {
+            let labels = streams.get(number).labels();
+            only.binary_search_by(|size| size.labels.cmp(&labels)).is_ok()
+        });
     }
     let times = TimeSet::union([(slice.from, slice.to)]);
     plan_streams(index, &selected, &times, &Columns::ALL).pages

@@ -42,7 +42,7 @@ pub(super) fn sizes(indexes: &[Arc<SectionIndex>]) -> Vec<StreamSize> {
         let rows: u64 = index.streams().iter().map(|stream| stream.rows).sum();
         let table_bytes_per_row = index.page_table_bytes() as u64 / rows.max(1);
         sizes.extend(index.streams().iter().map(|stream| StreamSize {
-            labels: stream.labels.clone(),
+            labels: stream.labels(),
             raw_bytes: stream.raw_bytes + stream.rows * table_bytes_per_row,
             tmin: stream.tmin,
             tmax: stream.tmax,

@@ -17,7 +17,7 @@ pub(super) fn overlaps(inputs: &[Input], indexes: &[Arc<SectionIndex>]) -> Overl
     }
     let sections = inputs.iter().zip(indexes);
     let extents: Vec<_> =
-        sections.flat_map(|(input, index)| Extent::of_section(&input.section, index.streams())).collect();
+        sections.flat_map(|(input, index)| Extent::of_section(&input.section, index.streams().iter())).collect();
     Overlaps::find(&extents)
 }
 

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use skald_copies::{Extent, Overlaps, RetryFilter};
 use skald_logql::RowCounts;
-use skald_model::{LineCondition, Rows, RowsBuilder, Timestamp};
+use skald_model::{Labels, LineCondition, Rows, RowsBuilder, Timestamp};
 use skald_planner::Counter;
-use skald_segment::{ColumnPage, Columns, Histogram, PageRead, RowSource, StreamMeta, merge};
+use skald_segment::{ColumnPage, Columns, Histogram, PageRead, RowSource, Streams, merge};
 use skald_server::TimeSlice;
 
 use super::{
@@ -246,18 +246,21 @@ impl<C: Consumer> Outlet<'_, C> {
     }
 
     /// Delivers the counts of a piece of the table with these `streams`. Returns the number of rows.
-    pub(super) fn counts(&mut self, streams: &[StreamMeta], counter: &Counter) -> Result<u64, Failure> {
+    pub(super) fn counts(&mut self, streams: &Streams, counter: &Counter) -> Result<u64, Failure> {
         let cost = &self.context.attempt.cost;
         let _timer = Timer::start(&cost.times.evaluate);
         let mut sums = counter.sums(streams).peekable();
         let mut total = 0;
+        let mut last: Option<(usize, Labels)> = None;
         while sums.peek().is_some() {
             self.time_slice.check()?;
             let mut rows = RowsBuilder::new();
             let mut counts = Vec::new();
             for sum in sums.by_ref().take(ROWS_AT_ONCE) {
                 let level = (!sum.level.is_empty()).then_some((Histogram::LEVEL_KEY, sum.level.as_bytes()));
-                rows.push(&streams[sum.stream].labels, sum.at, 0, b"", level);
+                last.take_if(|(stream, _)| *stream != sum.stream);
+                let (_, labels) = last.get_or_insert_with(|| (sum.stream, counter.labels(&streams.get(sum.stream))));
+                rows.push(labels, sum.at, 0, b"", level);
                 counts.push(sum.counts);
                 total += sum.counts.rows;
             }

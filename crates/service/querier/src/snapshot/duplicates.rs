@@ -9,10 +9,8 @@ mod compare;
 use std::sync::Arc;
 
 use skald_copies::{Collision, Comparison, Extent, Overlaps, StreamTimes};
-use skald_logql::demoted;
-use skald_model::{Rows, Stretch, TimeSet};
+use skald_model::{Rows, STREAM_SHARD_LABEL, Stretch, TimeSet};
 use skald_planner::Slice;
-use skald_segment::StreamMeta;
 
 use super::{context::ReadContext, layout::Layout, section::SectionSlice};
 use crate::fetch::SectionId;
@@ -130,9 +128,7 @@ fn merged_slice(selected: &SectionSlice, colliding: &[(usize, Stretch)], any_str
     if colliding.is_empty() {
         return None;
     }
-    let mut streams = vec![false; selected.slice.streams.len()];
-    colliding.iter().for_each(|&(stream, _)| streams[stream] = true);
-    Some(Slice { streams, times })
+    Some(Slice { streams: colliding.iter().map(|&(stream, _)| stream).collect(), times })
 }
 
 /// Returns those of `times` at which selected streams with altered labels have rows.
@@ -140,16 +136,19 @@ fn altered_times(sections: &[SectionSlice], times: &TimeSet) -> TimeSet {
     let sections = sections.iter().filter(|selected| {
         times.overlaps(selected.section.entry.times()) && Extent::any_altered(&selected.section.index)
     });
-    let altered = sections.flat_map(SectionSlice::streams).filter(|stream| demoted::is_altered(&stream.labels));
-    TimeSet::union(altered.map(StreamMeta::times)).intersection(times)
+    let altered = sections
+        .flat_map(SectionSlice::streams)
+        .filter(|stream| stream.has_demoted() || stream.has(STREAM_SHARD_LABEL));
+    TimeSet::union(altered.map(|stream| stream.times())).intersection(times)
 }
 
 /// Returns the collisions of the selected streams: first among sections, then with the `received` rows.
 fn collisions(sections: &[SectionSlice], overlapping: &[bool], received: &[Rows]) -> Vec<Collision> {
     // Most folded sections overlap nothing, and their streams need not be sorted.
     let numbered = sections.iter().enumerate().filter(|(source, _)| overlapping[*source]);
-    let sources = numbered.map(|(source, selected)| (source, &selected.section.entry, &*selected.section.index));
-    let times = StreamTimes::new(sources, |side| sections[side.source].slice.streams[side.stream]);
+    let sources = numbered
+        .map(|(source, selected)| (source, &selected.section.entry, &*selected.section.index, &selected.slice.streams));
+    let times = StreamTimes::new(sources);
     let mut collisions = times.collisions();
     collisions.extend(received.iter().flat_map(|rows| times.collisions_with(sections.len(), rows)));
     collisions

@@ -33,7 +33,7 @@ impl Layout {
     pub(crate) fn demoted_rows(&self, range: Stretch) -> u64 {
         self.sections
             .iter()
-            .map(|selected| demoted_rows(selected.section.index.labels(), selected.streams(), range))
+            .map(|selected| demoted_rows(selected.section.index.streams(), &selected.slice.streams, range))
             .sum()
     }
 

@@ -17,7 +17,7 @@ use skald_logql::demoted::Listing;
 use skald_model::{Labels, TimeSet, Timestamp};
 use skald_planner::{Presence, Slice, StreamTable, presence};
 use skald_ring::Instance;
-use skald_segment::{Resolution, StreamMeta};
+use skald_segment::{Resolution, StreamMeta, Streams};
 use skald_wire::{labels_from_bytes, pb};
 
 pub(crate) use found::FoundStreams;
@@ -52,17 +52,8 @@ struct Source {
     table: Arc<dyn StreamTable + Send + Sync>,
     /// The writer whose replica the rows belong to, or `None` if they have no duplicates.
     replica: Option<String>,
-    /// One for each stream. Those that need labels are listed from their rows.
+    /// One for each selected stream. Those that need labels are listed from their rows.
     presences: Vec<Presence>,
-}
-
-/// The streams in the memory of an ingester, which has restored their demoted labels.
-struct InMemory(Vec<StreamMeta>);
-
-impl StreamTable for InMemory {
-    fn streams(&self) -> &[StreamMeta] {
-        &self.0
-    }
 }
 
 impl Snapshot<StreamList> {
@@ -131,7 +122,7 @@ impl Lister {
     fn add_summary(&mut self, context: &ReadContext, valid: &ValidSummary) -> TimeSet {
         let range = context.scope.range;
         let table = valid.table(context, Resolution::StreamHours);
-        let scope = Slice { streams: valid.is_selected.clone(), times: TimeSet::from(range) };
+        let scope = Slice { streams: valid.selected.clone(), times: TimeSet::from(range) };
         let restores = restores(context, self.found.label_name(), valid.demoted_rows(range));
         let presences = presence(&table, &scope, &context.visible(), &restores);
         if presences.iter().any(|stream| stream.is_listed && (!stream.is_certain || stream.needs_labels)) {
@@ -154,10 +145,11 @@ fn restores<'c>(context: &'c ReadContext, name: Option<&str>, demoted_rows: u64)
     move |labels| reads_all || listing.needs_rows(&context.scope.expr.matchers, labels)
 }
 
+/// Lists the streams in the memory of an ingester, which has restored their demoted labels.
 fn in_memory_of(context: &ReadContext, instance: &Instance, streams: &[pb::StreamInfo]) -> Result<Source, Failure> {
-    let mut table = InMemory(Vec::with_capacity(streams.len()));
+    let mut metas = Vec::with_capacity(streams.len());
     for stream in streams {
-        table.0.push(StreamMeta {
+        metas.push(StreamMeta {
             labels: labels_from_bytes(&stream.labels)?,
             rows: stream.rows,
             first_row: 0,
@@ -166,7 +158,8 @@ fn in_memory_of(context: &ReadContext, instance: &Instance, streams: &[pb::Strea
             raw_bytes: stream.bytes,
         });
     }
-    let scope = Slice { streams: vec![true; streams.len()], times: TimeSet::from(context.scope.range) };
+    let table = Streams::from_metas(&metas);
+    let scope = Slice { streams: table.all(), times: TimeSet::from(context.scope.range) };
     let mut presences = presence(&table, &scope, &context.visible(), &|_| false);
     // Beyond the limit of a listing, streams keep their placeholders.
     presences.iter_mut().for_each(|presence| presence.needs_labels = false);

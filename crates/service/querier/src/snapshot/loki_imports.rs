@@ -49,7 +49,8 @@ impl LokiImports {
         let mut times = Vec::new();
         for import in &self.sections {
             let pushed = sections.iter().filter(|selected| may_copy(&selected.section.entry, &import.entry));
-            let shared = self.identity.shared_times(pushed.flat_map(SectionSlice::streams), import.index.streams());
+            let shared =
+                self.identity.shared_times(pushed.flat_map(SectionSlice::streams), import.index.streams().iter());
             times.extend_from_slice(shared.stretches());
         }
         TimeSet::union(times)

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use skald_logql::{LineConditions, LogExpr, MatchOp, Matcher, required_values};
-use skald_model::{DEMOTED_VALUE, LineCondition};
-use skald_segment::{Column, FilterPlan, PageRead, ReadPlan, RowTest, SectionIndex};
+use skald_model::LineCondition;
+use skald_segment::{Column, FilterPlan, PageRead, ReadPlan, RowTest, SectionIndex, StreamSet};
 
 /// Maximum number of metadata values to check per page. More would hardly exclude more pages.
 const VALUES_MAX: usize = 16;
@@ -63,7 +63,7 @@ impl PageFilter {
     }
 
     /// Prunes pages with the index alone, and plans the reads of the text filters.
-    pub(super) fn plan(&self, index: &SectionIndex, is_selected: &[bool], read: ReadPlan) -> Planned {
+    pub(super) fn plan(&self, index: &SectionIndex, is_selected: &StreamSet, read: ReadPlan) -> Planned {
         let planned = read.pages.len();
         let planned_bytes = read.pages.iter().map(PageRead::bytes).sum();
         let condition = Arc::new(self.condition(index, is_selected, &read.pages));
@@ -73,7 +73,7 @@ impl PageFilter {
             let page = &index.pages()[read.page as usize];
             metadata.iter().all(|(key, value)| index.may_hold(page, key, value.as_bytes()))
         });
-        if !index.labels().demoted().is_empty() {
+        if !index.streams().demoted().is_empty() {
             pages.iter_mut().for_each(|page| page.select_rows(&self.tests));
         }
         // A few pages with a field's name in their metadata must not keep the others from being searched for its value.
@@ -97,23 +97,22 @@ impl PageFilter {
     }
 
     /// Returns the metadata keys and values that matching rows of a section must have.
-    fn metadata(&self, index: &SectionIndex, is_selected: &[bool]) -> Vec<(&str, &str)> {
+    fn metadata(&self, index: &SectionIndex, is_selected: &StreamSet) -> Vec<(&str, &str)> {
         let values = self.values.iter().map(|value| (value.name(), value.value()));
         // If an ordinary stream label has the same name, rows can match without the metadata.
         values.filter(|(name, _)| !is_stream_label(index, is_selected, name)).collect()
     }
 
     /// Returns the line condition for `pages`. Labels that their streams or metadata have need not come from the line.
-    fn condition(&self, index: &SectionIndex, is_selected: &[bool], pages: &[PageRead]) -> LineCondition {
+    fn condition(&self, index: &SectionIndex, is_selected: &StreamSet, pages: &[PageRead]) -> LineCondition {
         self.conditions.given_lines(index.is_verbatim(), &|name| {
             has_label(index, is_selected, name) || has_metadata(index, pages, name)
         })
     }
 }
 
-fn has_label(index: &SectionIndex, is_selected: &[bool], name: &str) -> bool {
-    let mut selected = index.streams().iter().zip(is_selected).filter(|(_, is_selected)| **is_selected);
-    contains(index.labels().names(), name) && selected.any(|(stream, _)| stream.labels.get(name).is_some())
+fn has_label(index: &SectionIndex, is_selected: &StreamSet, name: &str) -> bool {
+    contains(index.streams().names(), name) && index.streams().of(is_selected).any(|stream| stream.has(name))
 }
 
 fn has_metadata(index: &SectionIndex, pages: &[PageRead], name: &str) -> bool {
@@ -123,12 +122,11 @@ fn has_metadata(index: &SectionIndex, pages: &[PageRead], name: &str) -> bool {
 }
 
 /// Returns whether a selected stream may have `name` as a label that is not demoted.
-fn is_stream_label(index: &SectionIndex, is_selected: &[bool], name: &str) -> bool {
-    if !contains(index.labels().demoted(), name) {
-        return contains(index.labels().names(), name);
+fn is_stream_label(index: &SectionIndex, is_selected: &StreamSet, name: &str) -> bool {
+    if !contains(index.streams().demoted(), name) {
+        return contains(index.streams().names(), name);
     }
-    let mut selected = index.streams().iter().zip(is_selected).filter(|(_, is_selected)| **is_selected);
-    selected.any(|(stream, _)| stream.labels.get(name).is_some_and(|value| value != DEMOTED_VALUE))
+    index.streams().of(is_selected).any(|stream| stream.has(name) && !stream.is_demoted(name))
 }
 
 fn contains(names: &[Arc<str>], name: &str) -> bool {

@@ -4,10 +4,10 @@ use std::{collections::HashMap, ops::Range, sync::Arc};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
-use skald_logql::{MatchOp, Matcher, demoted};
+use skald_logql::{MatchOp, Matcher};
 use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, StreamRange, Stretch, TimeSet};
 use skald_planner::{Action, Slice, StreamTable};
-use skald_segment::{Histogram, LabelTable, LabelTest, SectionEntry, SectionIndex, StreamMeta};
+use skald_segment::{Histogram, LabelTest, SectionEntry, SectionIndex, Stream, StreamSet, Streams};
 use skald_server::TimeSlice;
 use skald_wire::pb;
 
@@ -52,12 +52,8 @@ impl Section {
 }
 
 impl StreamTable for Section {
-    fn streams(&self) -> &[StreamMeta] {
+    fn streams(&self) -> &Streams {
         self.index.streams()
-    }
-
-    fn labels(&self) -> Option<&LabelTable> {
-        Some(self.index.labels())
     }
 
     fn metadata_keys(&self) -> &[Arc<str>] {
@@ -87,8 +83,8 @@ impl SectionSlice {
     }
 
     /// Returns the selected streams.
-    pub(crate) fn streams(&self) -> impl Iterator<Item = &StreamMeta> {
-        self.slice.streams_in(&*self.section).map(|(_, stream)| stream)
+    pub(crate) fn streams(&self) -> impl Iterator<Item = Stream<'_>> {
+        self.slice.streams_in(&*self.section)
     }
 
     /// Estimates the raw bytes of the pages that have selected streams.
@@ -96,22 +92,18 @@ impl SectionSlice {
         let pages = self.section.index.pages();
         let selected = pages
             .iter()
-            .filter(|page| self.slice.streams[page.first_stream as usize..=page.last_stream as usize].contains(&true));
+            .filter(|page| self.slice.streams.overlaps(page.first_stream as usize..page.last_stream as usize + 1));
         self.section.entry.raw_bytes / pages.len().max(1) as u64 * selected.count() as u64
     }
 }
 
-/// Returns the number of rows in those of `streams` that have demoted labels and overlap `range`.
-pub(super) fn demoted_rows<'a>(
-    labels: &LabelTable,
-    streams: impl Iterator<Item = &'a StreamMeta>,
-    range: Stretch,
-) -> u64 {
-    if labels.demoted().is_empty() {
+/// Returns the number of rows in those `selected` streams that have demoted labels and overlap `range`.
+pub(super) fn demoted_rows(streams: &Streams, selected: &StreamSet, range: Stretch) -> u64 {
+    if streams.demoted().is_empty() {
         return 0;
     }
-    let in_range = streams.filter(|stream| stream.tmin < range.1 && stream.tmax >= range.0);
-    in_range.filter(|stream| demoted::is_in(&stream.labels)).map(|stream| stream.rows).sum()
+    let in_range = streams.of(selected).filter(|stream| stream.tmin < range.1 && stream.tmax >= range.0);
+    in_range.filter(Stream::has_demoted).map(|stream| stream.rows).sum()
 }
 
 /// Returns the `times` of the sections' streams in `range` that match all matchers. Demoted labels are tested when
@@ -129,8 +121,8 @@ pub(crate) fn select(
     let mut selected = Vec::new();
     for section in sections {
         time_slice.check()?;
-        let streams = select_streams(section.index.streams(), section.index.labels(), matchers, range);
-        if streams.contains(&true) {
+        let streams = select_streams(section.index.streams(), matchers, range);
+        if !streams.is_empty() {
             let slice = Slice { streams, times: times.clone() };
             selected.push(SectionSlice { section: Arc::new(section), slice, asks_rows: false });
         }
@@ -138,23 +130,18 @@ pub(crate) fn select(
     Ok(selected)
 }
 
-/// Returns, for each of the sorted `streams`, whether it is in `range` and may match all matchers. CPU-bound.
-pub(super) fn select_streams(
-    streams: &[StreamMeta],
-    labels: &LabelTable,
-    matchers: &[Matcher],
-    range: &StreamRange,
-) -> Vec<bool> {
-    let values: Vec<_> = matchers.iter().map(|m| (m.name(), |value: &str| m.matches_value(value))).collect();
-    let tests: Vec<LabelTest<'_>> = values.iter().map(|(name, test)| (*name, test as _)).collect();
-    let mut is_selected = labels.select(&tests);
-    // Most tasks have all streams, and then need not load the labels of each.
-    if ![streams.first(), streams.last()].into_iter().flatten().all(|stream| range.contains(&stream.labels)) {
-        for (is_selected, stream) in is_selected.iter_mut().zip(streams) {
-            *is_selected = *is_selected && range.contains(&stream.labels);
-        }
-    }
-    is_selected
+/// Returns those of `streams` that are in `range` and may match all matchers. CPU-bound.
+pub(super) fn select_streams(streams: &Streams, matchers: &[Matcher], range: &StreamRange) -> StreamSet {
+    let selected = with_tests(matchers, |tests| streams.select(tests));
+    selected.intersection(&streams.in_range(range).into())
+}
+
+/// Calls `select` with `matchers` as tests of labels.
+pub(crate) fn with_tests<T>(matchers: &[Matcher], select: impl FnOnce(&[LabelTest<'_>]) -> T) -> T {
+    let parts = matchers.iter().map(|m| (m.name(), |value: &str| m.matches_value(value), m.all_values()));
+    let parts: Vec<_> = parts.collect();
+    let tests = parts.iter().map(|(name, passes, values)| LabelTest { name, passes, values: values.as_deref() });
+    select(&tests.collect::<Vec<_>>())
 }
 
 /// A section of a view with its decoded catalog entry. Its index is not loaded yet.

@@ -11,7 +11,7 @@ use skald_blob::BlobError;
 
 use skald_model::{Stretch, TimeSet, hull, stretch_ns};
 use skald_planner::{Need, Piece, Slice, StreamTable, plan_counts};
-use skald_segment::{Histogram, LabelTable, Resolution, SectionSpan, SegmentError, StreamMeta, Summary};
+use skald_segment::{Histogram, Resolution, SectionSpan, SegmentError, Stream, StreamSet, Streams, Summary};
 use skald_wire::pb;
 
 use super::{
@@ -53,8 +53,7 @@ enum Content {
 pub(super) struct ValidSummary {
     object: String,
     pub(super) summary: Arc<Summary>,
-    /// One flag per stream of the summary.
-    pub(super) is_selected: Vec<bool>,
+    pub(super) selected: StreamSet,
     /// The times of the range at which it has all rows of the tenant.
     pub(super) times: TimeSet,
 }
@@ -159,22 +158,20 @@ impl Candidate {
         foreign.extend(neighbours.map(|(_, times)| *times).filter(|times| times.0 < to && from < times.1));
         let in_range = TimeSet::from((from.max(scope.range.0), to.min(scope.range.1)));
         let times = in_range.without(others).without(&TimeSet::union(foreign));
-        let is_selected =
-            section::select_streams(summary.streams(), summary.labels(), &scope.expr.matchers, &scope.streams());
-        Some(ValidSummary { object, summary, is_selected, times })
+        let selected = section::select_streams(summary.streams(), &scope.expr.matchers, &scope.streams());
+        Some(ValidSummary { object, summary, selected, times })
     }
 }
 
 impl ValidSummary {
     /// Returns the selected streams.
-    pub(super) fn streams(&self) -> impl Iterator<Item = &StreamMeta> {
-        let streams = self.summary.streams().iter().zip(&self.is_selected);
-        streams.filter(|(_, is_selected)| **is_selected).map(|(stream, _)| stream)
+    pub(super) fn streams(&self) -> impl Iterator<Item = Stream<'_>> {
+        self.summary.streams().of(&self.selected)
     }
 
     /// Returns the number of rows in the selected streams that have demoted labels and overlap `range`.
     pub(super) fn demoted_rows(&self, range: Stretch) -> u64 {
-        section::demoted_rows(self.summary.labels(), self.streams(), range)
+        section::demoted_rows(self.summary.streams(), &self.selected, range)
     }
 
     /// Returns the summary as a table with one of its histograms.
@@ -184,7 +181,7 @@ impl ValidSummary {
 
     /// Returns the pieces that answer `need` for as much time as possible, and their times. CPU-bound.
     pub(super) fn plan(&self, context: &ReadContext, need: Need<'_>) -> (Vec<Piece>, TimeSet) {
-        let scope = Slice { streams: self.is_selected.clone(), times: self.times.without(self.summary.inexact()) };
+        let scope = Slice { streams: self.selected.clone(), times: self.times.without(self.summary.inexact()) };
         let plan = |resolution| plan_counts(&self.table(context, resolution), &scope, &context.visible(), need);
         let hours = plan(Resolution::StreamHours);
         if hours.1 == scope.times {
@@ -203,12 +200,8 @@ struct SummaryTable<'a> {
 }
 
 impl StreamTable for SummaryTable<'_> {
-    fn streams(&self) -> &[StreamMeta] {
+    fn streams(&self) -> &Streams {
         self.valid.summary.streams()
-    }
-
-    fn labels(&self) -> Option<&LabelTable> {
-        Some(self.valid.summary.labels())
     }
 
     fn metadata_keys(&self) -> &[Arc<str>] {

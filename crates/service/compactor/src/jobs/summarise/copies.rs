@@ -92,7 +92,7 @@ fn under_other_labels(Indexed { inputs, indexes }: &Indexed) -> Vec<Stretch> {
         found.extend(pushed.map(|entry| common(entry.times(), import.times())));
     }
     if indexes.iter().any(|index| Extent::any_altered(index)) {
-        let extents = entries.zip(indexes).flat_map(|(entry, index)| Extent::of_section(entry, index.streams()));
+        let extents = entries.zip(indexes).flat_map(|(entry, index)| Extent::of_section(entry, index.streams().iter()));
         found.extend_from_slice(Overlaps::find(&Vec::from_iter(extents)).times().stretches());
     }
     found

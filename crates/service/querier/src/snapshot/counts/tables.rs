@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use skald_logql::demoted;
 use skald_model::{Labels, TimeSet};
 use skald_planner::{Action, Need, Piece, Presence, presence};
-use skald_segment::{PageRead, StreamMeta};
+use skald_segment::{PageRead, Stream, Streams};
 use skald_server::TimeSlice;
 
 use super::tally::{Method, Tally};
@@ -67,10 +66,10 @@ pub(super) fn count_in_summary(valid: &ValidSummary, outlet: &mut Outlet<'_, Tal
 }
 
 /// Adds the pieces that are counted, and the source itself if it may have visible rows.
-fn add_counted(streams: &[StreamMeta], pieces: &[Piece], tally: &mut Tally) {
+fn add_counted(streams: &Streams, pieces: &[Piece], tally: &mut Tally) {
     for piece in pieces {
         if let Action::Count(counter) = &piece.action {
-            counter.sums(streams).for_each(|sum| tally.add_part(&streams[sum.stream], sum.counts.rows));
+            counter.sums(streams).for_each(|sum| tally.add_part(streams.get(sum.stream), sum.counts.rows));
         }
     }
     tally.sections += u64::from(pieces.iter().any(|piece| !matches!(piece.action, Action::Skip(_))));
@@ -91,8 +90,8 @@ pub(super) fn count_in_indexes(plan: &Plan, outlet: &mut Outlet<'_, Tally>) -> R
         if pieces.iter().any(|piece| piece.action.reads_pages()) {
             found = presence(&*selected.section, &selected.slice, &context.visible(), &restores);
         }
-        let deleted = streams.iter().zip(&found).filter(|(_, found)| found.is_listed && found.has_deletes);
-        with_deletes.extend(deleted.map(|(stream, _)| stream.raw_bytes));
+        let deleted = found.iter().filter(|found| found.is_listed && found.has_deletes);
+        with_deletes.extend(deleted.map(|found| streams.get(found.stream).raw_bytes));
         presences.push(found);
     }
 
@@ -131,9 +130,11 @@ impl Uncounted {
         tally: &mut Tally,
     ) {
         let mut rest = slice.clone();
-        let mut take = |is_taken: &dyn Fn(&StreamMeta, &Presence) -> bool| {
-            let taken = rest.with_streams(|stream| is_taken(&section.index.streams()[stream], &presences[stream]));
-            rest = rest.with_streams(|stream| !taken.streams[stream]);
+        let mut take = |is_taken: &dyn Fn(Stream<'_>, &Presence) -> bool| {
+            let taken = rest.with_streams(|stream| {
+                is_taken(section.index.streams().get(stream), &presences[Presence::position(presences, stream)])
+            });
+            rest.streams = rest.streams.without(&taken.streams);
             (!taken.is_empty()).then(|| SectionSlice::new(section, taken, action))
         };
         self.filtered.extend(take(&|stream, found| found.has_deletes && stream.raw_bytes < filters_below));
@@ -143,7 +144,7 @@ impl Uncounted {
         }
         // The table has the size of a stream that only merges cut. Their rows are usually few, and their pages cached.
         // But rows are counted under their restored labels, and those cannot be subtracted from the table's stream.
-        if let Some(mut whole) = take(&|stream, found| found.is_whole && !demoted::is_in(&stream.labels)) {
+        if let Some(mut whole) = take(&|stream, found| found.is_whole && !stream.has_demoted()) {
             whole.streams().for_each(|stream| tally.add_part(stream, stream.rows));
             whole.slice.times = span.without(&slice.times);
             self.merged.push(whole);
@@ -179,15 +180,15 @@ pub(super) fn count_cut(
 }
 
 /// Returns the stream of a page, if it has only one and all its rows count.
-fn only_stream<'s>(cut: &'s SectionSlice, page: &PageRead) -> Option<&'s StreamMeta> {
+fn only_stream<'s>(cut: &'s SectionSlice, page: &PageRead) -> Option<Stream<'s>> {
     let index = &cut.section.index;
     let meta = &index.pages()[page.page as usize];
     let (first, last) = page.span;
     let counts = meta.first_stream == meta.last_stream && cut.slice.times.contains((first, last.next()));
-    index.streams().get(meta.first_stream as usize).filter(|_| counts)
+    counts.then(|| index.streams().get(meta.first_stream as usize))
 }
 
 /// Counts the streams of `rows` as if their rows were spread evenly over time.
 fn estimate(rows: &SectionSlice, tally: &mut Tally) {
-    rows.streams().for_each(|stream| tally.add_part(stream, rows.slice.share_of(stream).rows));
+    rows.streams().for_each(|stream| tally.add_part(stream, rows.slice.share_of(&stream).rows));
 }

@@ -5,7 +5,7 @@ use std::{collections::HashMap, sync::Arc};
 use skald_logql::demoted::{self, Listing};
 use skald_model::{Labels, Rows};
 use skald_planner::Size;
-use skald_segment::StreamMeta;
+use skald_segment::Stream;
 use skald_server::TimeSlice;
 
 use crate::{
@@ -60,8 +60,8 @@ impl Tally {
     }
 
     /// Adds `rows` rows of a stream's mean size.
-    pub(super) fn add_part(&mut self, stream: &StreamMeta, rows: u64) {
-        self.add(stream.labels.clone(), rows as i64, bytes_of_part(stream, rows));
+    pub(super) fn add_part(&mut self, stream: Stream<'_>, rows: u64) {
+        self.add(stream.labels(), rows as i64, bytes_of_part(stream, rows));
     }
 
     /// Returns the streams in order, and the number of sections.
@@ -93,9 +93,8 @@ impl Tally {
             Method::Add => (1, bytes as f64),
             Method::Subtract => (-1, bytes as f64),
             Method::AddMean(section) => {
-                let streams = section.index.streams();
-                let found = streams.binary_search_by(|stream| stream.labels.cmp(stored));
-                (1, found.map_or(0.0, |at| bytes_of_part(&streams[at], rows as u64)))
+                let found = section.index.streams().find(stored);
+                (1, found.map_or(0.0, |stream| bytes_of_part(stream, rows as u64)))
             }
         };
         let label_bytes: usize = demoted::names(stored).filter_map(|name| original.get(name)).map(str::len).sum();
@@ -111,7 +110,7 @@ impl Tally {
     }
 }
 
-fn bytes_of_part(stream: &StreamMeta, rows: u64) -> f64 {
+fn bytes_of_part(stream: Stream<'_>, rows: u64) -> f64 {
     stream.raw_bytes as f64 * (rows as f64 / stream.rows.max(1) as f64)
 }
 

@@ -5,10 +5,10 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use skald_logql::{MatchOp, Matcher, demoted};
+use skald_logql::{MatchOp, Matcher};
 use skald_model::{Labels, Stretch, common, hull};
 use skald_planner::Presence;
-use skald_segment::StreamMeta;
+use skald_segment::Stream;
 
 use super::Source;
 use crate::{
@@ -35,8 +35,8 @@ pub(super) async fn remove(context: &Arc<ReadContext>, sources: Vec<Source>) -> 
         }
         for Source { table, presences, .. } in &mut sources {
             time_slice.check()?;
-            for (presence, stream) in presences.iter_mut().zip(table.streams()) {
-                presence.is_listed = presence.is_listed && !doubtful.contains_key(&stream.labels);
+            for presence in presences.iter_mut().filter(|presence| presence.is_listed && !presence.is_certain) {
+                presence.is_listed = !doubtful.contains_key(&table.streams().get(presence.stream).labels());
             }
         }
         Ok(sources)
@@ -48,22 +48,24 @@ pub(super) async fn remove(context: &Arc<ReadContext>, sources: Vec<Source>) -> 
 fn doubtful(sources: &[Source]) -> HashMap<Labels, Stretch> {
     let mut doubtful: HashMap<Labels, Stretch> = HashMap::new();
     for (stream, presence) in listed(sources) {
-        if presence.has_deletes && !presence.is_certain && !demoted::is_in(&stream.labels) {
-            let times = doubtful.entry(stream.labels.clone()).or_insert(stream.times());
+        if presence.has_deletes && !presence.is_certain && !stream.has_demoted() {
+            let times = doubtful.entry(stream.labels()).or_insert(stream.times());
             *times = hull([*times, stream.times()]);
         }
     }
     if !doubtful.is_empty() {
         for (stream, _) in listed(sources).filter(|(_, presence)| presence.is_certain) {
-            doubtful.remove(&stream.labels);
+            doubtful.remove(&stream.labels());
         }
     }
     doubtful
 }
 
-fn listed(sources: &[Source]) -> impl Iterator<Item = (&StreamMeta, &Presence)> {
-    let all = sources.iter().flat_map(|source| source.table.streams().iter().zip(&source.presences));
-    all.filter(|(_, presence)| presence.is_listed)
+fn listed(sources: &[Source]) -> impl Iterator<Item = (Stream<'_>, &Presence)> {
+    sources.iter().flat_map(|Source { table, presences, .. }| {
+        let listed = presences.iter().filter(|presence| presence.is_listed);
+        listed.map(|presence| (table.streams().get(presence.stream), presence))
+    })
 }
 
 /// Narrows the listing's scope to the times and the common labels of `streams`, if there are any.

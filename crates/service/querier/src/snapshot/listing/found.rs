@@ -50,20 +50,18 @@ impl FoundStreams {
 
     /// Adds the listed streams of `table`, except those that need labels. `replica` is `None` for rows without duplicates.
     pub(super) fn add_table(&mut self, table: &dyn StreamTable, replica: Option<&str>, presences: &[Presence]) {
-        let is_added: Vec<bool> =
-            presences.iter().map(|presence| presence.is_listed && !presence.needs_labels).collect();
-        match (&mut *self, table.labels()) {
+        let streams = table.streams();
+        let added = presences.iter().filter(|presence| presence.is_listed && !presence.needs_labels);
+        match self {
             // Labels shared by many streams are visited once.
-            (Self::Labels { name, texts }, Some(labels)) => {
-                return labels.texts_of(&is_added, name).into_iter().for_each(|text| texts.add_text(text));
+            Self::Labels { name, texts } => {
+                let added = added.map(|presence| presence.stream).collect();
+                streams.texts_of(&added, name).into_iter().for_each(|text| texts.add_text(text));
             }
-            (Self::Labels { .. }, None) => {}
-            (Self::Sizes { chunks, .. }, _) => {
-                *chunks += u64::from(presences.iter().any(|presence| presence.is_listed))
+            Self::Sizes { chunks, .. } => {
+                *chunks += u64::from(presences.iter().any(|presence| presence.is_listed));
+                added.for_each(|presence| self.add(&streams.get(presence.stream).labels(), replica, presence.size));
             }
-        }
-        for (number, stream) in table.streams().iter().enumerate().filter(|(number, _)| is_added[*number]) {
-            self.add(&stream.labels, replica, presences[number].size);
         }
     }
 

@@ -40,11 +40,13 @@ pub(super) fn plan(
         let mut presences = presence(&**section, scope, &visible, &restores);
         if demoted_rows > 0 {
             // Only the rows tell which of the original streams a delete request has emptied.
-            for (presence, stream) in presences.iter_mut().zip(section.index.streams()) {
+            for presence in &mut presences {
+                let stream = section.index.streams().get(presence.stream);
                 presence.needs_labels |=
-                    presence.has_deletes && demoted_rows <= OPTIONAL_ROWS_MAX && demoted::is_in(&stream.labels);
+                    presence.has_deletes && demoted_rows <= OPTIONAL_ROWS_MAX && stream.has_demoted();
             }
-            let restored = scope.with_streams(|stream| presences[stream].needs_labels);
+            let unlabelled = presences.iter().filter(|presence| presence.needs_labels);
+            let restored = scope.of(unlabelled.map(|presence| presence.stream).collect());
             let pieces = skald_planner::plan(&**section, &restored, &visible, None, Need::Columns);
             let read = pieces.into_iter().filter(|piece| piece.action.reads_pages());
             unread.extend(read.map(|piece| SectionSlice::new(section, piece.slice, &piece.action)));
@@ -83,8 +85,7 @@ impl Consumer for Lister {
 
 /// Estimates the size of `rows` rows of the stream `restored` from the mean of the stream `stored`.
 fn estimate(section: &Section, stored: &Labels, restored: &Labels, rows: u64) -> Size {
-    let streams = section.index.streams();
-    let stream = streams.binary_search_by(|stream| stream.labels.cmp(stored)).ok().map(|at| &streams[at]);
+    let stream = section.index.streams().find(stored);
     let mean = stream.map_or(0.0, |stream| stream.raw_bytes as f64 / stream.rows as f64);
     // The values of labels do not count as bytes.
     let values: usize = demoted::names(stored).filter_map(|name| restored.get(name)).map(str::len).sum();

@@ -41,8 +41,8 @@ const MEASURED_PORTIONS_MAX: usize = 4;
 /// Number of sections for each shard of such a scan.
 const SECTIONS_PER_SHARD: usize = 64;
 
-/// Estimated bytes to read per stream of a section.
-type StreamSizes = Vec<(Labels, u64)>;
+/// The streams of a section by their numbers, with the estimated bytes to read.
+type StreamSizes = Vec<(usize, u64)>;
 
 /// Checks a scan against its read limit, with estimates of increasing cost.
 ///
@@ -131,7 +131,8 @@ impl Estimate {
             for (sizes, section) in sizes.into_iter().zip(passing) {
                 let share = self.add_pages(&section.pages, gain) / section.planned_bytes.max(1) as f64;
                 for (stream, bytes) in sizes {
-                    *self.weights.entry(stream).or_default() += (bytes as f64 * share) as u64;
+                    let labels = section.section.index.streams().get(stream).labels();
+                    *self.weights.entry(labels).or_default() += (bytes as f64 * share) as u64;
                 }
             }
             Ok(self)
@@ -224,8 +225,8 @@ fn measure(
         time_slice.check()?;
         let mut sizes = StreamSizes::new();
         for piece in pieces.iter().filter(|piece| piece.action.reads_pages() || matches!(piece.action, Action::Merge)) {
-            for (_, stream) in piece.slice.streams_in(&*selected.section) {
-                sizes.push((stream.labels.clone(), bytes_to_read(piece.slice.share_of(stream), need)));
+            for stream in piece.slice.streams_in(&*selected.section) {
+                sizes.push((stream.number, bytes_to_read(piece.slice.share_of(&stream), need)));
             }
         }
         total += sizes.iter().map(|(_, bytes)| bytes).sum::<u64>();
