@@ -26,10 +26,10 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use quick_cache::{DefaultHashBuilder, Lifecycle, Weighter, sync::Cache as QuickCache};
+use quick_cache::{Lifecycle, Weighter};
 use skald_runtime::restarting_thread;
 
-use crate::{Cache, CacheStats, Found, VALUE_BYTES_MAX, counters::Counters};
+use crate::{Cache, CacheStats, Found, VALUE_BYTES_MAX, counters::Counters, table::Table};
 use files::{Files, Name};
 
 const TIER: &str = "disk";
@@ -109,7 +109,7 @@ enum Write {
 struct Shared {
     files: Files,
     /// File size of each value.
-    table: QuickCache<Name, u64, ByBlocks, DefaultHashBuilder, Evictions>,
+    table: Table<Name, u64, ByBlocks, Evictions>,
     evictions: Evictions,
     bytes_max: u64,
     /// The current limit, which is below `bytes_max` while the disk is short of room.
@@ -161,13 +161,7 @@ impl DiskCache {
         let estimate = usize::try_from(config.bytes_max / 32_768).unwrap_or(usize::MAX).clamp(64, 1 << 22);
         let evictions = Evictions::default();
         let shared = Arc::new(Shared {
-            table: QuickCache::with(
-                estimate,
-                config.bytes_max,
-                ByBlocks,
-                DefaultHashBuilder::default(),
-                evictions.clone(),
-            ),
+            table: Table::new(estimate, config.bytes_max, ByBlocks, evictions.clone()),
             evictions,
             bytes_max: config.bytes_max,
             size: AtomicU64::new(config.bytes_max),
@@ -260,19 +254,23 @@ impl Shared {
 
     /// Inserts a file into the table, and removes the files that it evicts.
     fn insert(&self, name: Name, bytes: u64) {
-        self.table.insert(name, bytes);
+        self.table.insert(name.part(), name, bytes);
         self.remove_evicted();
     }
 
     fn remove_evicted(&self) {
         let evicted = std::mem::take(&mut *self.evictions.0.lock());
         // A replaced value is reported as evicted, but its file now holds the new value.
-        evicted.into_iter().filter(|name| !self.table.contains_key(name)).for_each(|name| self.files.remove(name));
+        evicted.into_iter().filter(|name| !self.has(*name)).for_each(|name| self.files.remove(name));
+    }
+
+    fn has(&self, name: Name) -> bool {
+        self.table.part(name.part()).contains_key(&name)
     }
 
     fn read(&self, key: &str) -> Option<Bytes> {
         let name = Name::of(key);
-        self.table.get(&name)?;
+        self.table.part(name.part()).get(&name)?;
         match self.files.read(name, key) {
             Ok(Some(value)) => return Some(value),
             // Evicted since the lookup.
@@ -283,7 +281,7 @@ impl Shared {
                 self.files.remove(name);
             }
         }
-        self.table.remove(&name);
+        self.table.part(name.part()).remove(&name);
         None
     }
 }
@@ -298,7 +296,7 @@ fn round_down(bytes: u64) -> u64 {
 impl Cache for DiskCache {
     async fn get_many(&self, keys: &[String]) -> Vec<Option<Found>> {
         let mut values: Vec<Option<Bytes>> = vec![None; keys.len()];
-        let cached = keys.iter().enumerate().filter(|(_, key)| self.shared.table.contains_key(&Name::of(key)));
+        let cached = keys.iter().enumerate().filter(|(_, key)| self.shared.has(Name::of(key)));
         let cached: Vec<(usize, String)> = cached.map(|(i, key)| (i, key.clone())).collect();
         if !cached.is_empty() {
             let shared = self.shared.clone();

@@ -6,6 +6,7 @@
 //! - Tiers: [`MemoryCache`], [`DiskCache`], [`RedisCache`] and [`MemcachedCache`], combined by [`TieredCache`].
 //!   [`SelectiveCache`] restricts a tier to some keys.
 //! - [`ReadThrough`]: one shared fetch for concurrent misses.
+//! - `table`: eviction in the local tiers, where pages cannot push out other values.
 //! - `envelope`: the checksum around values on disk and on servers.
 //! - `write_queue`, `health`: background writes to a server, and its problems for the operator.
 //!
@@ -21,6 +22,7 @@ mod memory;
 mod read_through;
 mod redis;
 mod selective;
+mod table;
 mod tiered;
 mod write_queue;
 
@@ -36,6 +38,9 @@ pub use read_through::ReadThrough;
 pub use redis::{RedisCache, RedisConfig, RedisError, RedisServers};
 pub use selective::SelectiveCache;
 pub use tiered::TieredCache;
+
+/// The kind of [key](cache_key) for the bytes of pages. In the local tiers they leave half of the room to other kinds.
+pub const PAGE_KIND: &str = "page";
 
 /// Maximum size of a value in Memcached, and by default in the local tiers.
 const VALUE_BYTES_MAX: usize = 8 << 20;

@@ -5,10 +5,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use quick_cache::Weighter;
-use quick_cache::sync::Cache as QuickCache;
+use quick_cache::sync::DefaultLifecycle;
 use skald_memory::Shrinkable;
 
-use crate::{Cache, CacheStats, Found, VALUE_BYTES_MAX, counters::Counters};
+use crate::{
+    Cache, CacheStats, Found, VALUE_BYTES_MAX,
+    counters::Counters,
+    table::{Part, Table},
+};
 
 const TIER: &str = "memory";
 
@@ -34,7 +38,7 @@ impl Default for MemoryConfig {
 ///
 /// Values are not copied. A slice keeps its whole buffer alive, so callers should put copies of small slices.
 pub struct MemoryCache {
-    entries: QuickCache<Box<str>, Bytes, ByBytes>,
+    entries: Table<Box<str>, Bytes, ByBytes, DefaultLifecycle<Box<str>, Bytes>>,
     bytes_max: u64,
     value_bytes_max: usize,
     counters: Counters,
@@ -55,7 +59,7 @@ impl MemoryCache {
         // The estimate sizes the tables. Pages are tens of kilobytes, so it errs on the high side.
         let estimate = usize::try_from(config.bytes_max / 16_384).unwrap_or(usize::MAX).clamp(64, 1 << 20);
         MemoryCache {
-            entries: QuickCache::with_weighter(estimate, config.bytes_max, ByBytes),
+            entries: Table::new(estimate, config.bytes_max, ByBytes, DefaultLifecycle::default()),
             bytes_max: config.bytes_max,
             value_bytes_max: config.value_bytes_max,
             counters: Counters::default(),
@@ -63,7 +67,7 @@ impl MemoryCache {
     }
 
     fn lookup(&self, key: &str) -> Option<Bytes> {
-        let value = self.entries.get(key);
+        let value = self.entries.part(Part::of(key)).get(key);
         self.counters.looked_up(value.as_ref());
         value
     }
@@ -93,7 +97,7 @@ impl Cache for MemoryCache {
         let accepted = value.len() <= self.value_bytes_max;
         self.counters.offered(accepted);
         if accepted {
-            self.entries.insert(key.into(), value);
+            self.entries.insert(Part::of(key), key.into(), value);
         }
     }
 

@@ -8,10 +8,13 @@ use std::{
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::envelope;
+use crate::{envelope, table::Part};
 
 /// Name of the temporary file. One is enough, since there is one writer thread.
 const TEMPORARY: &str = "unfinished";
+
+/// These bits are zero in the names of values other than pages, so that a restart finds the part of each file.
+const PART_BITS: u128 = 0xffff;
 
 /// The hash of a key: the name of its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -19,7 +22,15 @@ pub(super) struct Name(u128);
 
 impl Name {
     pub(super) fn of(key: &str) -> Self {
-        Self(xxh3_128(key.as_bytes()))
+        let hash = xxh3_128(key.as_bytes());
+        match Part::of(key) {
+            Part::Pages => Self(hash),
+            Part::Others => Self(hash & !PART_BITS),
+        }
+    }
+
+    pub(super) fn part(self) -> Part {
+        if self.0 & PART_BITS == 0 { Part::Others } else { Part::Pages }
     }
 
     fn parse(folder: &str, file: &str) -> Option<Self> {
