@@ -63,7 +63,7 @@ impl AzureStore {
         let reads = client(remote::READ_TIMEOUT, remote::read_retry())?;
         let writes = client(remote::WRITE_TIMEOUT, remote::write_retry())?;
         let http = config.tls.client().map_err(fault)?;
-        let remote = Remote { reads: reads.clone(), writes, lister: Arc::new(lister::Lister(reads.clone())) };
+        let remote = Remote::new(reads.clone(), writes, Arc::new(lister::Lister(reads.clone())));
         Ok(AzureStore { remote, client: reads, account: config.account.clone(), container, http })
     }
 

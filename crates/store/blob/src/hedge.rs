@@ -1,7 +1,9 @@
 //! Hedged requests. A request can hang because of a lost packet, a connection dropped by a middlebox, or a stalled
 //! server. A second request is then sent alongside it, and the earlier response wins.
+//!
+//! A query waits for the slowest of its hundreds of reads, so those are also hedged when they are merely slow: see [`Pace`].
 
-use std::future::Future;
+use std::future::{Future, pending};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,10 +11,75 @@ use std::time::Duration;
 use futures::future::{Either, select};
 use object_store::{Error, Result};
 use parking_lot::Mutex;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 /// Time without progress after which a request is hedged. Buckets usually respond in a tenth of it.
 pub(crate) const HEDGE_AFTER: Duration = Duration::from_secs(2);
+
+/// A read is slow once it has taken this many times as long as recent ones of its size.
+const SLOW_FACTOR: f64 = 6.0;
+/// Bounds of that time. A shorter delay may be this process's own.
+const SLOW_MIN: Duration = Duration::from_millis(400);
+const SLOW_MAX: Duration = Duration::from_secs(5);
+/// The transfer of this many bytes takes about as long as the wait for the first.
+const LATENCY_BYTES: f64 = 2e6;
+/// Weight of the latest read in the usual duration.
+const SMOOTHING: f64 = 1.0 / 16.0;
+/// Number of reads that earn one hedge of a slow read. If all are slow, more requests would make it worse.
+const READS_PER_HEDGE: u32 = 20;
+/// Number of such hedges that can be saved up.
+const SAVED_HEDGES_MAX: u32 = 16;
+
+/// The speed of a bucket's recent reads of ranges, by which a slow one is recognised.
+#[derive(Default)]
+pub(crate) struct Pace(Mutex<Recent>);
+
+#[derive(Default)]
+struct Recent {
+    /// Usual duration of a small read.
+    seconds: f64,
+    /// Reads that have not been spent on a hedge.
+    credit: u32,
+}
+
+impl Pace {
+    /// Like [`hedged`], for a read of `bytes`. It is also hedged if it is slow, whatever its progress.
+    pub(crate) async fn hedged<T, F>(
+        &self,
+        bytes: u64,
+        limit: Duration,
+        request: impl Fn(Attempt, Progress) -> F,
+    ) -> Result<T>
+    where
+        F: Future<Output = Result<T>>,
+    {
+        let size = 1.0 + bytes as f64 / LATENCY_BYTES;
+        let started = Instant::now();
+        let result = hedged_from(self.slow(size), limit, request).await;
+        if result.is_ok() {
+            let mut recent = self.0.lock();
+            recent.seconds += (started.elapsed().as_secs_f64() / size - recent.seconds) * SMOOTHING;
+            recent.credit = (recent.credit + 1).min(READS_PER_HEDGE * SAVED_HEDGES_MAX);
+        }
+        result
+    }
+
+    /// Waits until a read of this relative `size` is slow. Never returns if no hedge is left then.
+    async fn slow(&self, size: f64) {
+        let seconds = self.0.lock().seconds * size * SLOW_FACTOR;
+        sleep(Duration::from_secs_f64(seconds.clamp(SLOW_MIN.as_secs_f64(), SLOW_MAX.as_secs_f64()))).await;
+        if !self.spend_hedge() {
+            pending::<()>().await;
+        }
+    }
+
+    fn spend_hedge(&self) -> bool {
+        let mut recent = self.0.lock();
+        let Some(left) = recent.credit.checked_sub(READS_PER_HEDGE) else { return false };
+        recent.credit = left;
+        true
+    }
+}
 
 /// The original request or its hedge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,12 +120,25 @@ pub(crate) async fn hedged<T, F>(limit: Duration, request: impl Fn(Attempt, Prog
 where
     F: Future<Output = Result<T>>,
 {
+    hedged_from(pending(), limit, request).await
+}
+
+/// Like [`hedged`], but also hedges once `slow` has returned.
+async fn hedged_from<T, F>(
+    slow: impl Future<Output = ()>,
+    limit: Duration,
+    request: impl Fn(Attempt, Progress) -> F,
+) -> Result<T>
+where
+    F: Future<Output = Result<T>>,
+{
     let progress = Progress::new();
     let mut first = pin!(request(Attempt::First, progress.clone()));
     tokio::select! {
         biased;
         result = &mut first => return result,
         () = progress.stalled(HEDGE_AFTER) => {}
+        () = slow => {}
     }
     let second = pin!(async {
         let timed_out = |_| Error::Generic { store: "object store", source: "no answer in time".into() };
@@ -78,9 +158,6 @@ fn is_definitive(error: &Error) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use futures::future::pending;
-    use tokio::time::sleep;
-
     use super::*;
 
     /// Behaviour of a request.
@@ -116,6 +193,39 @@ mod tests {
                     progress.record();
                 }
                 Ok(attempt)
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn reads_that_are_slower_than_the_others_are_hedged_within_a_budget() {
+        use Behaviour::*;
+        // Number and milliseconds of earlier small reads | bytes and first attempt of two more | their milliseconds
+        let table = [
+            (100, 20, 0, Responds(300), [300, 300]),
+            (100, 20, 0, Responds(1500), [410, 410]),
+            (100, 20, 0, Drips(14), [410, 410]),
+            (100, 300, 0, Responds(1500), [1500, 1500]),
+            (100, 100, 8_000_000, Responds(1500), [1500, 1500]),
+            (20, 20, 0, Responds(1500), [410, 1500]),
+            (0, 20, 0, Hangs, [2010, 2010]),
+        ];
+        for (i, (count, usual_ms, bytes, first, expected)) in table.into_iter().enumerate() {
+            let pace = Pace::default();
+            let read = async |bytes, first| {
+                let start = Instant::now();
+                let request = |attempt, progress| {
+                    run(if attempt == Attempt::First { first } else { Responds(10) }, attempt, progress)
+                };
+                pace.hedged(bytes, Duration::from_secs(15), request).await.unwrap();
+                start.elapsed().as_millis()
+            };
+            for _ in 0..count {
+                read(0, Responds(usual_ms)).await;
+            }
+            for ms in expected {
+                let took = read(bytes, first).await;
+                assert!((ms..ms + 10).contains(&took), "case {i}: {took} ms");
             }
         }
     }

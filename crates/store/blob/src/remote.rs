@@ -15,7 +15,7 @@ use object_store::{
 };
 use skald_runtime::Backoff;
 
-use crate::hedge::{Attempt, Progress, hedged};
+use crate::hedge::{Attempt, Pace, Progress, hedged};
 use crate::transport::{CONNECT_TIMEOUT, chain_text, connection_error};
 use crate::{BlobError, BlobMeta, check_key};
 
@@ -63,9 +63,18 @@ pub(crate) struct Remote {
     /// Also sends hedged reads, because it has separate connections.
     pub(crate) writes: Arc<dyn ObjectStore>,
     pub(crate) lister: Arc<dyn PaginatedListStore>,
+    pace: Pace,
 }
 
 impl Remote {
+    pub(crate) fn new(
+        reads: Arc<dyn ObjectStore>,
+        writes: Arc<dyn ObjectStore>,
+        lister: Arc<dyn PaginatedListStore>,
+    ) -> Self {
+        Self { reads, writes, lister, pace: Pace::default() }
+    }
+
     /// The client for an attempt to read.
     fn reader(&self, attempt: Attempt) -> Arc<dyn ObjectStore> {
         match attempt {
@@ -77,7 +86,10 @@ impl Remote {
     /// The bytes of `range`, or all, and the object's size.
     async fn fetch(&self, path: &ObjectPath, range: Option<GetRange>) -> object_store::Result<(Bytes, u64)> {
         let request = |attempt, progress| fetch(self.reader(attempt), path.clone(), range.clone(), progress);
-        hedged(READ_TIMEOUT, request).await
+        match &range {
+            Some(GetRange::Bounded(range)) => self.pace.hedged(range.end - range.start, READ_TIMEOUT, request).await,
+            _ => hedged(READ_TIMEOUT, request).await,
+        }
     }
 
     pub(crate) async fn get(&self, key: &str) -> Result<Bytes, BlobError> {

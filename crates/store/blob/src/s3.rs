@@ -84,7 +84,7 @@ impl S3Store {
             headers: config.options.headers()?,
             checksum: config.options.checksum,
         };
-        Ok(S3Store { remote: Remote { lister: reads.clone(), reads, writes }, uploader })
+        Ok(S3Store { remote: Remote::new(reads.clone(), writes, reads), uploader })
     }
 }
 

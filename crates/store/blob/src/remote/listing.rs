@@ -133,7 +133,7 @@ mod tests {
         ] {
             let store = Arc::new(InMemory::new());
             let lister = Arc::new(Always(keys.split_whitespace().collect()));
-            let remote = Remote { reads: store.clone(), writes: store, lister };
+            let remote = Remote::new(store.clone(), store, lister);
             match (remote.list(prefix, after, limit).await, expect) {
                 (Ok(found), Ok(expect)) => {
                     assert_eq!(found.into_iter().map(|meta| meta.key).collect::<Vec<_>>().join(" "), expect);
