@@ -3,7 +3,7 @@
 mod disk_room;
 mod memcached;
 
-use std::{fs, sync::Arc, time::Duration};
+use std::{fs, path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result};
 use prometheus_client::{
@@ -15,7 +15,7 @@ use skald_cache::{
     Cache, CacheStats, DiskCache, DiskConfig, MemoryCache, MemoryConfig, RedisCache, RedisConfig, RedisServers,
     TieredCache,
 };
-use skald_config::{CacheConfig, Config};
+use skald_config::{Backend, CacheConfig, Config, Role};
 use skald_memory::Memory;
 use skald_server::{Lifecycle, Metrics};
 use skald_tls::ClientFiles;
@@ -48,10 +48,8 @@ pub(crate) fn open(
         memory.add_cache(&tier);
         tiers.push(tier);
     }
-    if !config.disk.directory.is_empty() && config.disk.size.0 > 0 {
-        let disk = DiskConfig::new(config.disk.directory.clone().into(), config.disk.size.0);
-        let disk = DiskConfig { spare_bytes: disk_room::spare_bytes(process), ..disk };
-        tiers.push(Arc::new(DiskCache::open(disk).context("cache.disk.directory")?));
+    if let Some(disk) = disk(process)? {
+        tiers.push(Arc::new(disk));
     }
     if let Some(redis) = redis(config)? {
         let redis = Arc::new(redis);
@@ -64,6 +62,34 @@ pub(crate) fn open(
     let collector = Box::new(CacheCollector(Arc::clone(&cache)));
     metrics.register(|registry| registry.register_collector(collector));
     Ok(cache)
+}
+
+fn disk(process: &Config) -> Result<Option<DiskCache>> {
+    let Some(directory) = disk_directory(process) else { return Ok(None) };
+    let spare_bytes = disk_room::spare_bytes(process, directory.clone());
+    match DiskCache::open(DiskConfig { spare_bytes, ..DiskConfig::new(directory, process.cache.disk.size.0) }) {
+        // Nobody has asked for this cache, so it must not prevent a start.
+        Err(error) if process.cache.disk.directory.is_empty() => {
+            tracing::warn!(%error, "nothing is cached on disk; set cache.disk.directory, or cache.disk.size to 0");
+            Ok(None)
+        }
+        opened => opened.map(Some).context("cache.disk.directory"),
+    }
+}
+
+/// Returns the directory of the disk tier, if the process has one.
+fn disk_directory(process: &Config) -> Option<PathBuf> {
+    let disk = &process.cache.disk;
+    if disk.size.0 == 0 {
+        return None;
+    }
+    if !disk.directory.is_empty() {
+        return Some(disk.directory.clone().into());
+    }
+    // The processes of a cluster may share `path_prefix`, or have no volume for it.
+    let is_single = process.is_standalone() && Role::ALL.iter().all(|role| process.roles().contains(role));
+    let has_bucket = !matches!(process.storage_config.backend, Backend::Auto | Backend::Filesystem | Backend::InMemory);
+    (is_single && has_bucket).then(|| process.common.path_prefix.join("cache"))
 }
 
 fn redis(config: &CacheConfig) -> Result<Option<RedisCache>> {
@@ -139,6 +165,26 @@ mod tests {
     use prometheus_client::{encoding::text, registry::Registry};
 
     use super::*;
+
+    #[test]
+    fn a_single_process_on_a_bucket_caches_on_disk_by_default() {
+        type Change = fn(&mut Config);
+        let cases: [(Change, Option<&str>); 6] = [
+            (|_| (), Some("/data/cache")),
+            (|config| config.cache.disk.size.0 = 0, None),
+            (|config| config.cache.disk.directory = "/fast".into(), Some("/fast")),
+            (|config| config.storage_config.backend = Backend::Filesystem, None),
+            (|config| config.memberlist.join_members = vec!["other:7946".into()], None),
+            (|config| config.target = vec![skald_config::Target::Querier], None),
+        ];
+        for (number, (change, expected)) in cases.into_iter().enumerate() {
+            let mut config = Config::default();
+            config.common.path_prefix = "/data".into();
+            config.storage_config.backend = Backend::S3;
+            change(&mut config);
+            assert_eq!(disk_directory(&config), expected.map(PathBuf::from), "case {number}");
+        }
+    }
 
     #[tokio::test]
     async fn every_tier_counts() {

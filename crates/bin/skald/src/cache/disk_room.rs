@@ -37,9 +37,8 @@ impl Neighbour {
     }
 }
 
-/// Returns the bytes that the cache of `config` may still write to its disk.
-pub(super) fn spare_bytes(config: &Config) -> SpareBytes {
-    let cache = PathBuf::from(&config.cache.disk.directory);
+/// Returns the bytes that the cache in the directory `cache` may still write to its disk.
+pub(super) fn spare_bytes(config: &Config, cache: PathBuf) -> SpareBytes {
     let mut neighbours = neighbours(config);
     neighbours.push(machine(cache.clone(), std::env::var_os("KUBERNETES_SERVICE_HOST").is_some()));
     Arc::new(move || {
@@ -108,12 +107,11 @@ mod tests {
     fn the_disk_limits_the_cache_and_data_on_it_does_so_further() {
         let folder = tempfile::tempdir().unwrap();
         let mut config = Config::default();
-        config.cache.disk.directory = folder.path().display().to_string();
         config.ingester.wal.dir = folder.path().join("wal");
         config.storage_config.backend = Backend::Filesystem;
         config.storage_config.filesystem.directory = folder.path().join("objects");
         config.compactor.retention_disk_percent = 1;
-        let spare_bytes = spare_bytes(&config);
+        let spare_bytes = spare_bytes(&config, folder.path().into());
         let disk = rustix::fs::statvfs(folder.path()).unwrap();
         assert!(spare_bytes().unwrap() < i64::try_from(disk.f_bavail * disk.f_frsize).unwrap());
         fs::create_dir(&config.ingester.wal.dir).unwrap();

@@ -49,9 +49,11 @@ impl CacheConfig {
 #[serde(default)]
 pub struct DiskCacheConfig {
     /// Default empty. Data is cached in this directory, where it survives restarts. Each process needs its own. If
-    /// empty, nothing is cached on disk.
+    /// empty, a single process with all roles and a bucket uses `cache` below `common.path_prefix`, and other processes
+    /// cache nothing on disk.
     pub directory: String,
-    /// Default `10GB`. The cache on disk may grow to this size. A larger one saves requests to Redis and the bucket.
+    /// Default `10GB`. The cache on disk may grow to this size, while the disk has room. A larger one saves requests to
+    /// Redis and the bucket. `0` disables this cache.
     pub size: ByteSize,
 }
 
