@@ -79,7 +79,7 @@ impl Executor {
             Err(Failure::TooLarge(size)) => (Outcome::Shards(size.into()), None),
             Err(failure) => (Outcome::Error(failure.into_task_error()), None),
         };
-        pb::TaskOutcome { outcome: Some(outcome), stats: Some(stats), basis, querier: String::new() }
+        pb::TaskOutcome { outcome: Some(outcome), stats: Some(stats), basis, ..pb::TaskOutcome::default() }
     }
 
     /// Runs a task and records its metrics. `task` makes one attempt. Returns its result and the cost of all attempts.

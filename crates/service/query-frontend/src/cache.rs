@@ -1,4 +1,4 @@
-//! The results cache for metric range queries.
+//! The results cache for metric queries.
 //!
 //! A cached result is used only while it cannot have changed. An entry holds the results of one split of a query
 //! ([`extents`]), with the stamps that a freshness task returned before they were computed. A step is valid if a new task

@@ -48,6 +48,11 @@ impl QueryError {
         self.status == 400 && self.message.starts_with(SERIES_LIMIT)
     }
 
+    /// Returns whether the query exceeded the tenant's limit on its memory.
+    pub(crate) fn is_memory_limit(&self) -> bool {
+        self.status == 400 && self.message.contains("(max_query_memory)")
+    }
+
     /// Adds the configured `timeout` to the message of a timeout error.
     pub(crate) fn after(mut self, timeout: Period) -> Self {
         if self.status == 504 {

@@ -2,10 +2,10 @@
 
 use std::{num::NonZeroU64, time::Instant};
 
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, TryStreamExt, future::BoxFuture, stream};
 use skald_logql::{LogEntries, LogExpr};
 use skald_model::{Stretch, hull};
-use skald_wire::task::{LogTask, TooLarge, requested_range};
+use skald_wire::task::{INDEXED_BYTES_MAX, LogTask, TooLarge, requested_range};
 
 use crate::{
     context::RequestContext,
@@ -158,25 +158,49 @@ impl Engine {
             Limited::TooLarge(_) => return Err(unexpected_outcome()),
         };
         let length_ns = split.1.0.saturating_sub(split.0.0);
-        let part_ns = length_ns / i64::try_from(bytes.div_ceil(bytes_max.get())).unwrap_or(i64::MAX).max(1);
+        // A task of that size was refused before any filter was read. Its parts may have next to nothing to read, so they
+        // are made only as small as their indexes require, and are judged again.
+        let is_unpruned = bytes > INDEXED_BYTES_MAX;
+        let part_ns = if is_unpruned {
+            ((length_ns as f64 * INDEXED_BYTES_MAX as f64 / bytes as f64) as i64).min(length_ns - 1)
+        } else {
+            length_ns / i64::try_from(bytes.div_ceil(bytes_max.get())).unwrap_or(i64::MAX).max(1)
+        };
         let splits = split::log_splits(split, split::long_interval(interval_ns, part_ns), range.direction);
         stats.splits = splits.len() as u64 - 1;
         self.metrics.partitions.inc_by(stats.splits);
-        let parts = splits.into_iter().map(async |split| {
-            let mut stats = Stats::default();
-            let task = task_for(range, split);
-            Ok::<_, QueryError>((self.log_task(request, task, &mut stats).await?.complete()?, stats))
-        });
+        let may_divide = is_unpruned && splits.len() > 1;
+        let parts = splits.into_iter().map(|split| self.log_subpart(request, range, split, interval_ns, may_divide));
         let mut parts = stream::iter(parts).buffered(request.parallelism);
         let (mut found, mut count) = (Vec::new(), 0);
         while count < range.limit
             && let Some((entries, part)) = parts.try_next().await?
         {
-            count += entries.len() as u64;
-            found.push(entries);
+            count += entries.iter().map(LogEntries::len).sum::<usize>() as u64;
+            found.extend(entries);
             stats.merge(&part);
+            stats.splits += part.splits;
         }
         Ok((found, stats))
+    }
+
+    /// Runs a part of a split that was too large: like a split if it `may_divide` again, and otherwise as one task.
+    fn log_subpart<'a>(
+        &'a self,
+        request: &'a RequestContext,
+        range: &'a RangeRequest,
+        part: Stretch,
+        interval_ns: i64,
+        may_divide: bool,
+    ) -> BoxFuture<'a, Result<(Vec<LogEntries>, Stats), QueryError>> {
+        Box::pin(async move {
+            if may_divide {
+                return self.log_part(request, range, part, interval_ns).await;
+            }
+            let mut stats = Stats::default();
+            let entries = self.log_task(request, task_for(range, part), &mut stats).await?.complete()?;
+            Ok((vec![entries], stats))
+        })
     }
 
     async fn log_task(

@@ -1,5 +1,8 @@
 //! Instant metric queries.
 
+mod cached;
+mod pieces;
+
 use std::time::Instant;
 
 use skald_logql::MetricExpr;
@@ -29,7 +32,10 @@ impl Engine {
         self.check_size(request, tree::metric_selections(expr, time_ns, time_ns)).await?;
         let mut stats = Stats { splits: 1, ..Stats::default() };
         let task = MetricTask::new(query.to_owned(), time_ns, time_ns, 0);
-        let outcome = self.metric_task(request, task, &mut stats).await?;
+        let outcome = match self.instant_from_cache(request, &task, expr, &mut stats).await? {
+            Some(outcome) => outcome,
+            None => self.metric_task(request, task, &mut stats).await?,
+        };
         let mut merge = MetricMerge::new(request.series_max());
         let order = if tree::keeps_order(expr) { Order::Unchanged } else { Order::Labels };
         let (context, bytes) = (request.clone(), outcome.memory_bytes());

@@ -84,12 +84,7 @@ impl Engine {
         };
         let (series, entries, warning) = self.work(finish).await?;
         stats.warnings.extend(warning.into_iter().chain(expr.warning()));
-        if let Some(cache) = &self.cache {
-            stats.cache_stored += entries.len() as u64;
-            for (key, value) in entries {
-                cache.put(&key, value).await;
-            }
-        }
+        self.put_entries(entries, &mut stats).await;
         stats.entries = series.len() as u64;
         self.close(&mut stats, started);
         Ok((series, stats))

@@ -240,7 +240,7 @@ fn result(outcome: pb::MetricOutcome) -> Result<MetricResult, QueryError> {
     Ok(MetricResult::Matrix(series.collect::<Result<_, QueryError>>()?))
 }
 
-fn outcome(result: MetricResult) -> pb::MetricOutcome {
+pub(crate) fn outcome(result: MetricResult) -> pb::MetricOutcome {
     let scalar = matches!(result, MetricResult::Scalar { .. });
     let series = result.into_series().into_iter().map(|series| pb::MetricSeries::new(&series.labels, series.points));
     pb::MetricOutcome { scalar, series: series.collect() }

@@ -109,6 +109,19 @@ pub(crate) fn joined_up_to(
     joined
 }
 
+/// Divides consecutive `splits` into `count` parts or more, as far as there are splits. The parts end where the windows
+/// of storage do, so they share few sections, and are the same for a range that moves with the clock.
+pub(crate) fn aligned_parts(splits: &[StepSplit], count: usize, interval_ns: i64) -> Vec<&[StepSplit]> {
+    let Some((first, last)) = splits.first().zip(splits.last()) else { return Vec::new() };
+    let even_ns = last.end_ns.saturating_sub(first.start_ns) / i64::try_from(count.max(1)).unwrap_or(i64::MAX);
+    let length_ns = if even_ns >= DAY_NS { even_ns / DAY_NS * DAY_NS } else { long_interval(interval_ns, even_ns) };
+    let part_of = |split: &StepSplit| split.start_ns.div_euclid(length_ns.max(1));
+    if part_of(first) == part_of(last) {
+        return splits.chunks(1).collect();
+    }
+    splits.chunk_by(|a, b| part_of(a) == part_of(b)).collect()
+}
+
 /// Whether `part` directly follows `run` and keeps it within `length_ns`.
 fn continues(run: &[StepSplit], part: StepSplit, step_ns: i64, length_ns: i64) -> bool {
     run.last().is_some_and(|last| last.end_ns.checked_add(step_ns) == Some(part.start_ns))
@@ -184,6 +197,25 @@ mod tests {
             let joined = joined(parts.iter().copied().map(hours), 1);
             assert_eq!(joined.iter().map(Vec::len).collect::<Vec<_>>(), expect, "{parts:?}");
             assert!(joined.concat().iter().copied().eq(parts.iter().copied().map(hours)));
+        }
+    }
+
+    #[test]
+    fn parts_end_at_the_borders_of_windows() {
+        const HOUR: i64 = DAY_NS / 24;
+        // The hours of the splits, the least number of parts, and the splits in each.
+        let table: [(std::ops::Range<i64>, usize, &[usize]); 5] = [
+            (3..28, 6, &[1, 4, 4, 4, 4, 4, 4]),
+            (4..29, 6, &[4, 4, 4, 4, 4, 4, 1]),
+            (10..250, 4, &[38, 48, 48, 48, 48, 10]),
+            (0..3, 4, &[1, 1, 1]),
+            (0..3, usize::MAX, &[1, 1, 1]),
+        ];
+        for (hours, count, expect) in table {
+            let splits = hours.clone().map(|hour| StepSplit { start_ns: hour * HOUR, end_ns: hour * HOUR + 1 });
+            let splits: Vec<_> = splits.collect();
+            let lengths: Vec<_> = aligned_parts(&splits, count, HOUR).iter().map(|part| part.len()).collect();
+            assert_eq!(lengths, expect, "{hours:?} {count}");
         }
     }
 

@@ -4,21 +4,29 @@
 //! large says by how much before it reads any rows, and the task is divided accordingly: by time, or by streams if
 //! these are so quiet that one page spans several splits.
 
+mod division;
+
 use std::num::NonZeroU64;
 
 use futures::future::{BoxFuture, try_join_all};
 use skald_model::Timestamp;
 use skald_wire::{
     pb,
-    task::{INDEXED_BYTES_MAX, MetricTask, TooLarge},
+    task::{MetricTask, TooLarge},
 };
 
 use crate::{
-    context::RequestContext, engine::Engine, error::QueryError, output::Limited, split::StepSplit, stats::Stats,
+    context::RequestContext,
+    engine::Engine,
+    error::QueryError,
+    output::Limited,
+    split::{self, StepSplit},
+    stats::Stats,
 };
+use division::Division;
 
-/// Read limit of a task that combines several splits, about ten milliseconds of one querier. Larger work is spread over
-/// several tasks.
+/// Read limit of the first task that combines several splits, about ten milliseconds of one querier. Larger work is spread
+/// over several tasks.
 const COMBINED_BYTES_MAX: NonZeroU64 = NonZeroU64::new(32 << 20).expect("not zero");
 
 /// The steps and the result of each task, in time order.
@@ -32,6 +40,18 @@ impl Engine {
         task: MetricTask,
         splits: Vec<StepSplit>,
     ) -> BoxFuture<'a, Result<(StepResults, Stats), QueryError>> {
+        let bytes_max = request.task_bytes_max().unwrap_or(COMBINED_BYTES_MAX).min(COMBINED_BYTES_MAX);
+        self.compute_within(request, task, splits, bytes_max)
+    }
+
+    /// Like [`Engine::compute`]. A task that combines splits may read `bytes_max`.
+    fn compute_within<'a>(
+        &'a self,
+        request: &'a RequestContext,
+        task: MetricTask,
+        splits: Vec<StepSplit>,
+        bytes_max: NonZeroU64,
+    ) -> BoxFuture<'a, Result<(StepResults, Stats), QueryError>> {
         Box::pin(async move {
             let mut stats = Stats::default();
             let Some((first, last)) = splits.first().zip(splits.last()) else { return Ok((Vec::new(), stats)) };
@@ -41,25 +61,26 @@ impl Engine {
                 let result = self.metric_task(request, task, &mut stats).await?;
                 return Ok((vec![(all, result)], stats));
             }
-            let mut count = splits.len();
+            let mut division = Division { count: usize::MAX, bytes_max };
             if !request.scope.is_multi_tenant() {
-                let bytes_max = request.task_bytes_max().unwrap_or(COMBINED_BYTES_MAX).min(COMBINED_BYTES_MAX);
                 let combined = MetricTask { divisible: true, bytes_max: Some(bytes_max), ..task.clone() };
-                match self.metric_task_once(request, combined, &mut stats).await? {
+                let size = match self.metric_task_once(request, combined, &mut stats).await? {
                     Limited::Complete(result) => return Ok((vec![(all, result)], stats)),
-                    Limited::TooLarge(TooLarge::LongPages(shards))
-                        if self.distribution(&task).await?.suits_long_ranges() =>
-                    {
-                        let task = MetricTask { bytes_max: request.task_bytes_max(), ..task };
-                        let result = self.run_sharded(request, task, Some(shards), &mut stats).await?;
-                        return Ok((vec![(all, result)], stats));
-                    }
-                    Limited::TooLarge(size) => count = part_count(&size),
+                    Limited::TooLarge(size) => size,
+                };
+                division = Division::of(&size, bytes_max, request.task_bytes_max(), self.tasks.concurrency(request));
+                if let TooLarge::LongPages(shards) = size
+                    && self.distribution(&task).await?.suits_long_ranges()
+                {
+                    let task = MetricTask { bytes_max: request.task_bytes_max(), ..task };
+                    let result = self.run_sharded(request, task, Some(division.join(&shards)), &mut stats).await?;
+                    return Ok((vec![(all, result)], stats));
                 }
             }
+            let interval_ns = request.limits.split_queries_by_interval.as_nanos();
             let mut parts = Vec::new();
-            for part in splits.chunks((splits.len() / count).max(1)) {
-                parts.push(self.compute(request, task.clone(), part.to_vec()));
+            for part in split::aligned_parts(&splits, division.count, interval_ns) {
+                parts.push(self.compute_within(request, task.clone(), part.to_vec(), division.bytes_max));
             }
             let mut results = Vec::new();
             for (more, cost) in try_join_all(parts).await? {
@@ -69,13 +90,4 @@ impl Engine {
             Ok((results, stats))
         })
     }
-}
-
-/// Returns twice the number of tasks that evenly spread rows would need, so that few parts are refused again.
-fn part_count(size: &TooLarge) -> usize {
-    let needed = match size {
-        TooLarge::Bytes(bytes) => bytes.div_ceil(INDEXED_BYTES_MAX) as usize,
-        TooLarge::Shards(shards) | TooLarge::LongPages(shards) => shards.len(),
-    };
-    needed.max(2) * 2
 }

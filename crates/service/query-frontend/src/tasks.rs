@@ -1,7 +1,11 @@
 //! Sending of tasks to schedulers, with retries and the request's deadline.
 
 use std::{
-    sync::{Arc, atomic::Ordering},
+    num::NonZeroUsize,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
     time::{Duration, Instant},
 };
 
@@ -58,6 +62,8 @@ pub(crate) struct Tasks {
     spare_schedulers: Schedulers,
     spare_round_robin: RoundRobin,
     retries_max: u32,
+    /// See [`pb::TaskOutcome::slots`], of the latest outcome.
+    slots: AtomicU32,
     workers: Workers,
     metrics: Arc<Metrics>,
     pub(crate) meter: Arc<Meter>,
@@ -79,10 +85,16 @@ impl Tasks {
             spare_schedulers,
             spare_round_robin: RoundRobin::default(),
             retries_max,
+            slots: AtomicU32::new(0),
             workers,
             metrics,
             meter,
         }
+    }
+
+    /// Returns the number of the request's tasks that can run at once, if a scheduler has told it.
+    pub(crate) fn concurrency(&self, request: &RequestContext) -> Option<NonZeroUsize> {
+        NonZeroUsize::new(request.parallelism.min(self.slots.load(Ordering::Relaxed) as usize))
     }
 
     /// Runs a task within the request's scope. Dropping the future cancels it.
@@ -184,6 +196,9 @@ impl Tasks {
             };
             if let Err(RpcError::Unavailable(_)) = &response {
                 round_robin.note_failure(address, Instant::now());
+            }
+            if let Ok(outcome) = &response {
+                self.slots.store(outcome.slots, Ordering::Relaxed);
             }
             let querier = response.as_ref().ok().map(|outcome| outcome.querier.clone());
             let error = match check_response(request, tenant, response) {

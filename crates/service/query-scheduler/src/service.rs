@@ -214,7 +214,7 @@ mod tests {
         let (id, name) = querier.task().await;
         assert_eq!(name, "a");
         querier.finish(id).await;
-        assert_eq!(caller.await.unwrap(), Ok(pb::TaskOutcome { querier: "q".into(), ..Default::default() }));
+        assert_eq!(caller.await.unwrap(), Ok(pb::TaskOutcome { querier: "q".into(), slots: 1, ..Default::default() }));
     }
 
     #[tokio::test]

@@ -14,7 +14,7 @@ use skald_wire::{RpcError, pb};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
-    choice::{Candidate, choose},
+    choice::{Candidate, affinity, choose},
     metrics::{Metrics, user},
     queue::{FairQueue, Queued},
 };
@@ -167,8 +167,9 @@ impl State {
         let Some(entry) = self.workers.get_mut(&worker) else { return };
         entry.busy.remove(&done.id);
         let querier = entry.name.clone();
+        let slots = self.workers.values().map(|worker| worker.slots).sum();
         if let Some(Running { tenant, task, .. }) = self.take_running(worker, done.id) {
-            let outcome = done.outcome.map(|outcome| pb::TaskOutcome { querier, ..outcome });
+            let outcome = done.outcome.map(|outcome| pb::TaskOutcome { querier, slots, ..outcome });
             let missing = || RpcError::Internal("querier sent an empty outcome".into());
             // The caller may have dropped the receiver just before its guard runs.
             let _ = task.response.send(outcome.ok_or_else(missing));
@@ -225,13 +226,13 @@ impl State {
 
     /// Dispatches the waiting retries, then queued tasks, while queriers have free slots for them.
     fn dispatch(&mut self, now: Instant) {
-        if self.choose(&[]).is_none() {
+        if !self.has_room() {
             return;
         }
         for (number, (tenant, task)) in std::mem::take(&mut self.retries) {
             self.place(tenant, number, task, now);
         }
-        while self.choose(&[]).is_some()
+        while self.has_room()
             && let Some((tenant, number, task)) = self.queue.pop()
         {
             self.place(tenant, number, task, now);
@@ -242,14 +243,18 @@ impl State {
     fn place(&mut self, tenant: Arc<str>, number: u64, task: Task, now: Instant) {
         let may_wait = self.retries.len() < RETRIES_WAITING_MAX;
         let avoided: &[String] = if may_wait { &task.request.avoided_queriers } else { &[] };
-        match self.choose(avoided) {
+        match self.choose(avoided, affinity(&task.request)) {
             Some(worker) => self.start(worker, &tenant, number, task, now),
             None => _ = self.retries.insert(number, (tenant.clone(), task)),
         }
         self.update_gauges(&tenant);
     }
 
-    fn choose(&self, avoided: &[String]) -> Option<u64> {
+    fn has_room(&self) -> bool {
+        self.choose(&[], 0).is_some()
+    }
+
+    fn choose(&self, avoided: &[String], affinity: u64) -> Option<u64> {
         let serving = self.workers.iter().filter(|(_, worker)| worker.is_serving());
         let candidates = serving.map(|(&number, worker)| Candidate {
             number,
@@ -257,7 +262,7 @@ impl State {
             free_slots: worker.free(),
             is_well: worker.is_well,
         });
-        choose(candidates.collect(), avoided)
+        choose(candidates.collect(), avoided, affinity)
     }
 
     fn start(&mut self, id: u64, tenant: &Arc<str>, number: u64, mut task: Task, now: Instant) {

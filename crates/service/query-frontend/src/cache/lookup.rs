@@ -80,6 +80,15 @@ impl Engine {
         Ok(parts)
     }
 
+    /// Stores the keys and values of [`CachedSplit::into_entry`].
+    pub(crate) async fn put_entries(&self, entries: Vec<(String, Bytes)>, stats: &mut Stats) {
+        let Some(cache) = &self.cache else { return };
+        stats.cache_stored += entries.len() as u64;
+        for (key, value) in entries {
+            cache.put(&key, value).await;
+        }
+    }
+
     /// Gets the stamps of consecutive splits with one task, or day by day if the tenant has too many sections for that.
     async fn stamp_run(
         &self,

@@ -136,7 +136,7 @@ async fn steps_are_computed_together_where_they_can() {
 #[tokio::test]
 async fn tasks_follow_the_amount_of_data() {
     // The hours that fit into one task, and the tasks for 721 steps.
-    for (hours, tasks) in [(1000, 1), (181, 10), (1, 722)] {
+    for (hours, tasks) in [(1000, 1), (181, 12), (1, 722)] {
         let steps = Arc::new(AtomicUsize::new(0));
         let answer = clockwork(steps.clone(), Arc::default(), i64::MIN);
         let world = World::new(Limits::default(), move |task| match task {
@@ -165,5 +165,34 @@ async fn a_group_after_a_backslash_gets_a_warning() {
         let (status, body) =
             world.whole(&format!("/loki/api/v1/query_range?query={query}&step=600&since=1h"), &[]).await;
         assert_eq!((status, body.contains("label_replace: a backslash")), (200, is_warned), "{body}");
+    }
+}
+
+/// Each task waits for the bucket a few times, so tasks beyond the slots of the queriers only add round trips.
+#[tokio::test]
+async fn a_query_is_divided_only_as_far_as_queriers_can_run_its_parts_at_once() {
+    const HOUR_BYTES: u64 = 40 << 20;
+    // The slots of all queriers, and the tasks that compute the steps of 25 splits.
+    for (slots, expected) in [(1, 7), (4, 13), (32, 25), (0, 25)] {
+        let steps = Arc::new(AtomicUsize::new(0));
+        let computed = Arc::new(AtomicUsize::new(0));
+        let (answer, counter) = (clockwork(steps.clone(), Arc::default(), i64::MIN), computed.clone());
+        let world = World::new(Limits::default(), move |task| {
+            let Task::Metric(metric) = task else { return answer(task) };
+            let bytes = ((metric.end_ns - metric.start_ns) / HOUR + 1) as u64 * HOUR_BYTES;
+            if metric.divisible && bytes > metric.bytes_max {
+                let names = (0..bytes.div_ceil(metric.bytes_max)).map(|number| format!("{number:03}"));
+                let streams: Vec<_> = names.map(|name| Labels::from_pairs([("app", name.as_str())])).collect();
+                let shards = skald_model::StreamRange::cut(streams.iter().map(|s| (s, 1)), streams.len() as u64);
+                return Ok(Outcome::Shards(skald_wire::task::TooLarge::Shards(shards).into()));
+            }
+            counter.fetch_add(1, Ordering::Relaxed);
+            answer(task)
+        });
+        world.scheduler.slots.store(slots, Ordering::Relaxed);
+        let uri = "/loki/api/v1/query_range?query=rate({app=%22x%22}[5m])&step=300&since=24h";
+        let (status, body) = world.get(uri, &[("cache-control", "no-cache")]).await;
+        assert_eq!((status, steps.load(Ordering::Relaxed)), (200, 289), "{body}");
+        assert_eq!(computed.load(Ordering::Relaxed), expected, "{slots} slots");
     }
 }

@@ -41,6 +41,8 @@ pub(super) struct Scheduler {
     pub(super) last_avoided: Mutex<Vec<String>>,
     /// The basis of freshness tasks, and that of all others.
     pub(super) bases: Mutex<[Option<pb::Basis>; 2]>,
+    /// The slots that it reports; 0 like an older version.
+    pub(super) slots: AtomicUsize,
 }
 
 #[async_trait]
@@ -56,7 +58,13 @@ impl SchedulerApi for Scheduler {
         let bytes = if matches!(task, Task::Log(_) | Task::Metric(_)) { TASK_BYTES } else { 0 };
         let stats = pb::TaskStats { rows: 1, bytes, ..Default::default() };
         let basis = self.bases.lock()[usize::from(!matches!(task, Task::Freshness(_)))].clone();
-        Ok(pb::TaskOutcome { outcome: Some(outcome), stats: Some(stats), querier, basis })
+        Ok(pb::TaskOutcome {
+            outcome: Some(outcome),
+            stats: Some(stats),
+            querier,
+            basis,
+            slots: self.slots.load(Ordering::Relaxed) as u32,
+        })
     }
 
     async fn work(&self, _: RpcStream<pb::WorkerMessage>) -> Result<RpcStream<pb::SchedulerMessage>, RpcError> {
@@ -83,6 +91,7 @@ impl World {
         let scheduler = Arc::new(Scheduler {
             answer: Box::new(answer),
             tasks: Mutex::default(),
+            slots: AtomicUsize::new(0),
             last_caller: Mutex::default(),
             last_actors: Mutex::default(),
             last_avoided: Mutex::default(),

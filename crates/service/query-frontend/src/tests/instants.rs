@@ -1,0 +1,107 @@
+//! Instant queries over long ranges, and the results cache.
+
+use skald_logql::{Expr, MetricEvaluator, MetricParams};
+
+use super::*;
+
+const MINUTE: i64 = 60 * SECOND;
+
+/// Evaluates `task` over a line of one of five paths every ten minutes, some of them on the borders of hours. Returns
+/// its outcome and the number of lines in its range.
+fn evaluate(task: &pb::MetricTask) -> (Outcome, usize) {
+    let Expr::Metric(expr) = skald_logql::parse(&task.query).unwrap() else { panic!("{}", task.query) };
+    let (start, end) = (Timestamp(task.start_ns), Timestamp(task.end_ns));
+    let params = MetricParams { start, end, step_ns: task.step_ns, max_series: usize::MAX };
+    let mut evaluator = MetricEvaluator::new(&expr, params).unwrap();
+    let mut read = 0;
+    for need in evaluator.needs().to_vec() {
+        let mut rows = RowsBuilder::new();
+        for number in (0..2000i64).rev() {
+            let at = Timestamp(NOW - number * 10 * MINUTE);
+            let line = format!("path=p{} ms={}", number * number % 11 % 5, number * 7 % 101);
+            if (need.from..need.to).contains(&at) {
+                rows.push(&Labels::from_pairs([("app", "x")]), at, 0, line.as_bytes(), []);
+                read += 1;
+            }
+        }
+        evaluator.push(need.index, &rows.finish()).unwrap();
+    }
+    let series = evaluator.finish().unwrap().into_series().into_iter();
+    let series = series.map(|series| pb::MetricSeries::new(&series.labels, series.points)).collect();
+    (Outcome::Metric(pb::MetricOutcome { scalar: false, series }), read)
+}
+
+/// A world whose querier counts the lines that it has `read`, and stamps all times with `fingerprint`.
+fn world(limits: Limits, read: Arc<AtomicUsize>, fingerprint: Arc<AtomicUsize>) -> World {
+    World::new(limits, move |task| {
+        let (outcome, lines) = match task {
+            Task::Metric(task) => evaluate(task),
+            Task::Leaf(leaf) => evaluate(leaf.metric.as_ref().unwrap()),
+            Task::Freshness(task) => {
+                let fingerprint = fingerprint.load(Ordering::Relaxed) as u64;
+                let stamps = vec![pb::Stamp { from_ns: task.from_ns, to_ns: task.to_ns, fingerprint }];
+                (
+                    Outcome::Freshness(pb::FreshnessOutcome {
+                        stamps: Some(pb::Stamps { stamps }),
+                        ..Default::default()
+                    }),
+                    0,
+                )
+            }
+            other => panic!("unexpected task {other:?}"),
+        };
+        read.fetch_add(lines, Ordering::Relaxed);
+        Ok(outcome)
+    })
+}
+
+fn uri(query: &str, time_ns: i64) -> String {
+    let query = query.replace('L', "{app=\"x\"} | logfmt");
+    let encoded: String = query.bytes().map(|byte| format!("%{byte:02x}")).collect();
+    format!("/loki/api/v1/query?query={encoded}&time={time_ns}")
+}
+
+#[tokio::test]
+async fn a_later_instant_reads_only_the_ends_of_its_range() {
+    // The query, and the most lines that its repetition may read.
+    for (query, read_max) in [
+        ("topk(2, sum by (path) (count_over_time(L [23h])))", 12),
+        ("sum by (path) (count_over_time(L [6h] offset 95m))", 12),
+        ("rate(L | keep path [23h])", 12),
+        ("bytes_rate(L | keep path [10d])", 96),
+        ("rate(L | keep path, ms | unwrap ms [23h])", 12),
+        ("min(min_over_time(L | unwrap ms [5h]))", 12),
+        ("max_over_time(L | unwrap ms [23h]) by (path)", 12),
+        ("sum(count_over_time(L [30m])) / sum(count_over_time(L [23h]))", 15),
+        ("avg_over_time(L | unwrap ms [23h]) by (path)", 138),
+    ] {
+        let (read, fingerprint) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(1)));
+        let world = world(Limits::default(), read.clone(), fingerprint.clone());
+        let ask = async |time_ns: i64| {
+            let expected = world.get(&uri(query, time_ns), &[("cache-control", "no-cache")]).await;
+            assert!(expected.0 == 200 && expected.1.contains("\"value\""), "{query}: {expected:?}");
+            let whole = read.swap(0, Ordering::Relaxed);
+            assert_eq!(world.get(&uri(query, time_ns), &[]).await, expected, "{query} at {time_ns}");
+            (read.swap(0, Ordering::Relaxed), whole)
+        };
+        let (first, whole) = ask(NOW - HOUR).await;
+        assert_eq!(first, whole, "{query}: each line is read once");
+        for later_ns in [0, 1, 11 * MINUTE + 123_456_789] {
+            let (again, _) = ask(NOW - HOUR + later_ns).await;
+            assert!(again <= read_max, "{query}: {again} lines after {later_ns} ns");
+        }
+        fingerprint.store(2, Ordering::Relaxed);
+        assert_eq!(ask(NOW - HOUR).await, (whole, whole), "{query}: changed lines are read again");
+    }
+}
+
+#[tokio::test]
+async fn the_series_limit_applies_to_the_result_and_not_to_its_pieces() {
+    let world = world(Limits { max_query_series: 2, ..Limits::default() }, Arc::default(), Arc::default());
+    for _ in 0..2 {
+        let (status, body) = world.get(&uri("topk(2, sum by (path) (count_over_time(L [23h])))", NOW), &[]).await;
+        assert_eq!((status, body.matches("\"value\"").count()), (200, 2), "{body}");
+        let (status, body) = world.get(&uri("sum by (path) (count_over_time(L [23h]))", NOW), &[]).await;
+        assert!(status == 400 && body.contains("maximum number of series (2)"), "{body}");
+    }
+}
