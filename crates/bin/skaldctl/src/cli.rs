@@ -23,7 +23,7 @@ pub(crate) use backup::{
     BackupCommand, BackupCreateArgs, BackupListArgs, BackupPruneArgs, BackupRestoreArgs, RepositoryArgs,
 };
 pub(crate) use bucket::{
-    BucketArgs, BucketCommand, CatalogCommand, CatalogInspectArgs, CompactArgs, InspectArgs, RepairArgs,
+    BucketArgs, BucketCommand, CatalogCommand, CatalogInspectArgs, CompactArgs, InspectArgs, RepairArgs, RewriteArgs,
     SegmentCommand, VerifyArgs,
 };
 pub(crate) use compare::CompareArgs;
@@ -135,7 +135,7 @@ pub(crate) enum Command {
     /// Check, test, show and send alerting and recording rules
     #[command(subcommand)]
     Rules(RulesCommand),
-    /// Verify or compact a bucket
+    /// Verify, repair, compact or rewrite a bucket
     #[command(subcommand)]
     Bucket(BucketCommand),
     /// Inspect the catalog of a bucket
@@ -286,6 +286,9 @@ mod tests {
             ("bucket verify --config.file c.yaml --folder x", false),
             ("bucket verify --config.expand-env", false),
             ("bucket compact --wait --addr http://x:1", true),
+            ("bucket rewrite --format 1 --from now-7d --mb-per-second 5", true),
+            ("bucket rewrite --mb-per-second 0", false),
+            ("bucket rewrite --format 3", false),
             ("catalog inspect", true),
             ("catalog inspect cat/0/r/fffffffffffffffe --folder x", true),
             ("wat", false),

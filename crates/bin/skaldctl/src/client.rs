@@ -187,6 +187,14 @@ impl Client {
         response.text().await.with_context(|| format!("the answer of {} ended early", self.base))
     }
 
+    /// Like [`Client::post`], with parameters in the URL.
+    ///
+    /// # Errors
+    /// If the server is unreachable or returns an error ([`ServerError`]).
+    pub(crate) async fn post_with(&self, path: &str, params: &Params<'_>) -> anyhow::Result<String> {
+        self.post(&format!("{path}?{}", query_string(params))).await
+    }
+
     /// Posts `body`, a compressed protobuf push, and returns the response regardless of its status.
     ///
     /// # Errors

@@ -64,6 +64,7 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::Bucket(BucketCommand::Verify(args)) => bucket::verify(&session, &args).await,
         Command::Bucket(BucketCommand::Repair(args)) => bucket::repair(&session, &args).await,
         Command::Bucket(BucketCommand::Compact(args)) => bucket::compact(&session, &args).await,
+        Command::Bucket(BucketCommand::Rewrite(args)) => bucket::rewrite(&session, &args).await,
         Command::Catalog(CatalogCommand::Inspect(args)) => catalog::inspect(&session, &args).await,
         Command::Segment(SegmentCommand::Inspect(args)) => segment::inspect(&session, &args).await,
         Command::Import(ImportCommand::Loki(args)) => import::run(&session, &cli.global.server, &args).await,

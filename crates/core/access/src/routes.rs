@@ -90,6 +90,7 @@ pub const ROUTES: &[(&str, Need)] = &[
     ("/ingester/prepare_shutdown", OPERATE),
     ("/ingester/read_only", OPERATE),
     ("/compactor/run", OPERATE),
+    ("/compactor/rewrite", OPERATE),
     ("/compactor/retention", OPERATE),
     ("/ring", OPERATE),
     ("/distributor/ring", OPERATE),

@@ -142,10 +142,11 @@ impl<W: Write> ObjectWriter<W> {
     /// It is listed as `entry`, with new offsets.
     ///
     /// # Errors
-    /// If the section has another format than the object, or the output fails.
+    /// If a folded section has another format than the writer, or the output fails.
     pub fn copy_section(&mut self, mut entry: SectionEntry, data: &[u8], index: &[u8]) -> Result<(), WriteError> {
         debug_assert_eq!(entry.stored_bytes, (data.len() + index.len()) as u64, "the bytes are those of the entry");
-        if format_of(index) != Ok(self.options.format) {
+        // One section of a folded object tells the format of all.
+        if entry.level != Level::FLUSHED && format_of(index) != Ok(self.options.format) {
             return Err(WriteError::OtherFormat);
         }
         self.end_section()?;

@@ -1,4 +1,5 @@
-//! The HTTP API: `POST /compactor/run`, the retention preview (`preview`) and Loki's delete API (`deletes`).
+//! The HTTP API: `POST /compactor/run`, changes of format (`rewrite`), the retention preview (`preview`) and
+//! Loki's delete API (`deletes`).
 //!
 //! The last two reach the catalog through `requests`, independently of the lanes.
 
@@ -6,6 +7,7 @@ mod common;
 mod deletes;
 mod preview;
 mod requests;
+mod rewrite;
 
 use std::sync::Arc;
 
@@ -25,7 +27,10 @@ use crate::{error::CompactError, lanes::Lanes};
 /// `POST /compactor/run` forces a round and waits for it. It returns 200 with the summary, or 204 if there was nothing
 /// to do.
 pub(crate) fn router(lanes: Lanes, api: Arc<Api>) -> Router {
-    let run = Router::new().route("/compactor/run", post(run)).with_state(lanes);
+    let run = Router::new()
+        .route("/compactor/run", post(run))
+        .route("/compactor/rewrite", get(rewrite::survey).post(rewrite::step))
+        .with_state(lanes);
     let routes = Router::new()
         .route("/compactor/retention", get(preview::retention))
         .route("/loki/api/v1/delete", deletes::route(api.retention_enabled));

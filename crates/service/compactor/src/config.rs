@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use skald_catalog::{FoldPolicy, GRACE, MergePolicy};
+use skald_catalog::{FoldPolicy, GRACE, MergePolicy, WrittenFormat};
 
 /// Settings of a compactor.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,6 +15,8 @@ pub struct CompactorConfig {
     pub retention_enabled: bool,
     /// Whether structured lines are stored as columns of their fields.
     pub field_columns: bool,
+    /// The format of new sections.
+    pub segment_format: WrittenFormat,
     /// Directory for packs until their upload. If `None`, or if the disk fails, they are buffered in memory, up to
     /// about 60 MB.
     pub directory: Option<PathBuf>,
@@ -60,6 +62,7 @@ impl Default for CompactorConfig {
             merge: MergePolicy::default(),
             retention_enabled: false,
             field_columns: true,
+            segment_format: WrittenFormat::default(),
             directory: None,
             retention_interval: Duration::from_secs(600),
             delete_cancel_period: Duration::from_secs(24 * 3600),

@@ -16,7 +16,7 @@ use crate::error::CompactError;
 pub(crate) struct Damage {
     /// The first fault that was found.
     pub(crate) cause: String,
-    /// The unreadable rows. There are none if only the directory is damaged.
+    /// The unreadable rows. There are none if only the directory or runs of minutes are damaged.
     pub(crate) extents: Vec<Extent>,
     /// By the offset of a section's data.
     sections: BTreeMap<u64, Unreadable>,
@@ -43,6 +43,13 @@ impl Damage {
         }
         self.extents.push(extent);
         self.sections.insert(section.data.start, part);
+    }
+
+    /// Notes damage that costs no rows.
+    fn note(&mut self, cause: String) {
+        if self.cause.is_empty() {
+            self.cause = cause;
+        }
     }
 
     fn add_whole(&mut self, section: &SectionEntry, cause: String) {
@@ -89,7 +96,7 @@ fn check_object(body: &Bytes, entries: &[Entry]) -> Result<Option<Damage>, Segme
     for entry in entries {
         check_section(body, &entry.section, &mut damage)?;
     }
-    if damage.extents.is_empty() {
+    if damage.cause.is_empty() {
         let Err(error) = Directory::locate(body, body.len() as u64) else { return Ok(None) };
         damage.cause = error.to_string();
     }
@@ -118,6 +125,9 @@ fn check_section(body: &Bytes, section: &SectionEntry, damage: &mut Damage) -> R
             numbers.insert(page.page);
             let (from, through) = page.span;
             extents.push(Extent { from, through, rows: Some(page.size().0), ..Extent::of_section(section) });
+        } else if let Err(error) = page.check_minutes(|range| slice(body, range)) {
+            // No row is lost, but counts fail until the section is written again.
+            damage.note(damage_cause(&error).ok_or(error)?);
         }
     }
     if let Some(extent) = extents.into_iter().reduce(Extent::widened) {

@@ -9,6 +9,7 @@
 //! - `delete`: applies delete requests.
 //! - `review`: keeps the loss records up to date.
 //! - `merge`: merges folded sections into fewer, larger ones.
+//! - `reformat`: rewrites sections of another segment format, on request.
 //! - `summarise`: keeps the summaries of large windows up to date.
 //! - `gc`: deletes unreferenced objects.
 //! - `tidy`: archives settled delete requests, and retires ended logs.
@@ -27,6 +28,7 @@ mod gc;
 mod heal;
 mod mend;
 mod merge;
+mod reformat;
 mod relief;
 mod review;
 mod seal;
@@ -44,6 +46,7 @@ pub(crate) use self::{
     heal::{HealJob, find_incomplete},
     mend::{FlawSearch, MendJob},
     merge::MergeJob,
+    reformat::{Progress, ReformatJob},
     relief::Relief,
     review::ReviewJob,
     seal::SealJob,

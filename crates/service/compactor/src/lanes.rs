@@ -1,20 +1,24 @@
-//! The lanes of one compactor, and the work that it does on request: forced rounds, and parts for other compactors.
+//! The lanes of one compactor, and the work that it does on request: forced rounds, changes of format, and parts for
+//! other compactors.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use futures::future::{join, join_all};
 use skald_catalog::{Root, SHARD_ZERO};
-use skald_model::Timestamp;
+use skald_model::{SegmentFormat, Stretch, Timestamp};
 use skald_ring::Instance;
 use skald_runtime::restarting;
 use skald_wire::{RpcError, api::CompactorApi, pb};
-use tokio::{sync::Semaphore, time::timeout};
+use tokio::{
+    sync::{Mutex, Semaphore},
+    time::timeout,
+};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     error::CompactError,
-    jobs::{Context, Relief},
+    jobs::{Context, Progress, ReformatJob, Relief},
     notify::{Announcer, Notifier},
     rewrite::Part,
     round::{Lane, Round, Scope},
@@ -27,7 +31,7 @@ use crate::{
 /// Parts of other compactors that run or wait here. The owners merge further ones themselves.
 const PARTS_MAX: usize = 64;
 
-/// Forced rounds that run or wait. Further callers wait before theirs is accepted.
+/// Forced rounds and changes of format that run or wait. Further callers wait before theirs is accepted.
 const ROUNDS_MAX: usize = 8;
 
 /// Times that a forced round frees the disk and goes on, after it has filled it with replaced objects.
@@ -41,6 +45,7 @@ pub(crate) struct Lanes {
     collect: WorkerHandle,
     /// `None` unless the store is a directory.
     relief: Option<Relief>,
+    reformat: Arc<Mutex<ReformatJob>>,
     /// Shares its rewriter with the lane of merges.
     context: Arc<Context>,
     notifier: Notifier,
@@ -80,6 +85,7 @@ impl Lanes {
             merge,
             collect,
             relief,
+            reformat: Arc::new(ReformatJob::new(context.clone(), notifier.clone()).into()),
             context: Arc::new(context),
             notifier,
             announcer,
@@ -99,13 +105,39 @@ impl Lanes {
 
     /// Runs a forced round of each lane and waits for them. They go on if the caller stops waiting.
     pub(crate) async fn run_now(&self) -> Result<FoldSummary, CompactError> {
-        let accepted = self.rounds.clone().acquire_owned().await;
         let lanes = self.clone();
-        let round = self.tasks.spawn(async move {
+        self.detached(async move { lanes.run_with_room().await }).await
+    }
+
+    /// Returns the segment format that this compactor writes.
+    pub(crate) async fn segment_format(&self) -> Result<SegmentFormat, CompactError> {
+        Ok(self.context.config.segment_format.settle(self.context.state.catalog()).await?)
+    }
+
+    /// Counts the sections in `times` by their format.
+    pub(crate) async fn survey_formats(&self, times: Stretch) -> Result<Progress, CompactError> {
+        let job = self.reformat.clone();
+        self.detached(async move { job.lock().await.survey(times).await }).await
+    }
+
+    /// Rewrites some sections in `times` that have another format.
+    pub(crate) async fn reformat(&self, times: Stretch) -> Result<Progress, CompactError> {
+        let job = self.reformat.clone();
+        self.detached(async move { job.lock().await.step(times).await }).await
+    }
+
+    /// Runs `work` and waits for it. It goes on if the caller stops waiting, until the shutdown.
+    async fn detached<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = Result<T, CompactError>> + Send + 'static,
+    ) -> Result<T, CompactError> {
+        let accepted = self.rounds.clone().acquire_owned().await;
+        let work = self.shutdown.clone().run_until_cancelled_owned(Box::pin(work));
+        let task = self.tasks.spawn(async move {
             let _accepted = accepted;
-            lanes.shutdown.run_until_cancelled(lanes.run_with_room()).await
+            work.await
         });
-        round.await.ok().flatten().unwrap_or(Err(CompactError::Stopping))
+        task.await.ok().flatten().unwrap_or(Err(CompactError::Stopping))
     }
 
     async fn run_all(&self) -> Result<FoldSummary, CompactError> {

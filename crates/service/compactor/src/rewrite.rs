@@ -4,12 +4,13 @@
 //! - `split`, `task`, `messages`: spread a job over cores and compactors.
 //! - `adopt`, `copies`: keep large flushed sections as they are, if they have no copies. `probe` looks for copies early.
 //! - `slices`: cuts a group into slices that fit in memory.
-//! - `reader`, `pages`: read indexes and pages, for all jobs. A rewrite reads ahead.
+//! - `reader`, `pages`, `requests`: read indexes and pages, for all jobs. A rewrite reads ahead.
 //! - `rows`, `stored`, `variants`: merge and deduplicate the rows of a slice.
 //! - `pack`, `spool`: encode, buffer and upload the output.
 //!
 //! A task holds in memory the compressed pages of a few slices, one decoded page per input and the read-ahead buffers.
-//! Without a disk it also holds one pack. Rows that are compared with other sections are decoded in full, one
+//! Without a disk it also holds one pack, and with one the open group of segment format 2.
+//! Rows that are compared with other sections are decoded in full, one
 //! slice at a time.
 
 mod adopt;
@@ -21,6 +22,7 @@ mod pack;
 mod pages;
 mod probe;
 mod reader;
+mod requests;
 mod rows;
 mod slices;
 mod split;
@@ -75,6 +77,8 @@ const LANE_MEMORY_DIVISOR: u64 = 8;
 #[derive(Clone)]
 pub(crate) struct Rewriter {
     settings: PackSettings,
+    /// Knows the default segment format.
+    catalog: Catalog,
     /// Memory budget of the process.
     memory: Memory,
     tasks_max: usize,
@@ -101,11 +105,13 @@ impl Rewriter {
             limits,
             directory: config.directory.as_deref().and_then(spool::prepare),
             field_columns: config.field_columns,
+            format: config.segment_format.clone(),
         };
         let fitting = usize::try_from(memory.limit() / LANE_MEMORY_DIVISOR / TASK_BYTES).unwrap_or(usize::MAX);
         let tasks_max = config.cores.min(fitting).max(1);
         Self {
             settings,
+            catalog: catalog.clone(),
             memory,
             tasks_max,
             turns: Arc::new(Semaphore::new(tasks_max)),
@@ -161,6 +167,7 @@ impl Rewriter {
         created: Timestamp,
         helpers: &[Arc<dyn CompactorApi>],
     ) -> Result<Rewritten, CompactError> {
+        self.settings.format.settle(&self.catalog).await?;
         let capacity = Capacity {
             compactors: helpers.len() as u64 + 1,
             cores: self.tasks_max as u64,
@@ -192,6 +199,7 @@ impl Rewriter {
         rules: &Rules,
         created: Timestamp,
     ) -> Result<Rewritten, CompactError> {
+        self.settings.format.settle(&self.catalog).await?;
         let turn = self.turns.acquire().await;
         let memory = self.reserve_memory().await;
         let mut task =

@@ -163,7 +163,7 @@ impl Compactor {
         self.lanes.run_now().await
     }
 
-    /// The HTTP routes: `/compactor/run`, `/compactor/retention` and Loki's delete API.
+    /// The HTTP routes: `/compactor/run`, `/compactor/rewrite`, `/compactor/retention` and Loki's delete API.
     pub fn router(&self) -> Router {
         api::router(self.lanes.clone(), self.api.clone())
     }

@@ -19,6 +19,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use skald_catalog::WrittenFormat;
 use skald_config::LimitsHandle;
 use skald_limits::ChunkEncoding;
 use skald_memtable::Memtable;
@@ -40,6 +41,8 @@ use policy::SECTION_BYTES_MIN;
 pub(crate) struct Sections {
     /// See [`crate::Settings::field_columns`].
     pub(crate) field_columns: bool,
+    /// See [`crate::Settings::segment_format`].
+    pub(crate) format: WrittenFormat,
     has_replicas: bool,
     limits: LimitsHandle,
     clock: Clock,
@@ -80,9 +83,16 @@ impl Chains {
 }
 
 impl Sections {
-    pub(crate) fn new(field_columns: bool, has_replicas: bool, limits: LimitsHandle, clock: Clock) -> Self {
+    pub(crate) fn new(
+        field_columns: bool,
+        format: WrittenFormat,
+        has_replicas: bool,
+        limits: LimitsHandle,
+        clock: Clock,
+    ) -> Self {
         Self {
             field_columns,
+            format,
             has_replicas,
             limits,
             clock,

@@ -19,6 +19,7 @@
 //! - [`LogWriter`]: an ingester's commits, and the check of its volume against the bucket.
 //! - [`WatermarkRecord`]: the end of a log, which outlasts the loss of its last objects.
 //! - [`TimeRecord`]: the readings of the bucket's clock, against which compactors check it.
+//! - [`WrittenFormat`]: the segment format that a process writes.
 //!
 //! Not here: merging rows (`segment`, `compactor`), serving views (`index-gateway`), deleting objects (`compactor`).
 mod absence;
@@ -60,6 +61,7 @@ mod time_record;
 mod usage;
 mod view;
 mod watermark;
+mod written_format;
 
 pub use absence::Absence;
 pub use age::age;
@@ -98,3 +100,4 @@ pub use time_record::{Postdated, TimeRecord};
 pub use usage::Stored;
 pub use view::{LogObject, UnfoldedObject, View, ViewSection};
 pub use watermark::{LogListing, WatermarkRecord};
+pub use written_format::{WrittenFormat, format_range};

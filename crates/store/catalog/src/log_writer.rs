@@ -15,7 +15,7 @@ mod verdict;
 use std::time::Duration;
 
 use skald_blob::{BlobError, BlobMeta};
-use skald_model::{LogPosition, Writer};
+use skald_model::{LogPosition, SegmentFormat, Writer};
 use skald_runtime::MonotonicClock;
 use skald_segment::Directory;
 
@@ -29,6 +29,7 @@ use crate::{
     log::{FlushBody, FlushOutcome},
     outline::Registration,
     watermark::WatermarkRecord,
+    written_format::WrittenFormat,
 };
 use inventory::{Inventory, StoredLog};
 
@@ -52,6 +53,8 @@ pub struct LogWriter {
     clock: MonotonicClock,
     grace: Duration,
     proposed: ClusterId,
+    /// See [`Self::with_format`].
+    format: WrittenFormat,
     agreement: Option<Agreement>,
     registration: Option<Registration>,
     /// See [`Self::with_directory_created_at`].
@@ -87,6 +90,7 @@ impl LogWriter {
             clock,
             grace,
             proposed,
+            format: WrittenFormat::default(),
             agreement: None,
             registration: None,
             directory_created_ms: 0,
@@ -103,6 +107,12 @@ impl LogWriter {
     #[must_use]
     pub fn with_directory_created_at(self, directory_created_ms: i64) -> Self {
         Self { directory_created_ms, ..self }
+    }
+
+    /// States the segment format of the process. A new store gets its default from it, and joining the cluster settles it.
+    #[must_use]
+    pub fn with_format(self, format: WrittenFormat) -> Self {
+        Self { format, ..self }
     }
 
     /// States where the WAL ended at the start. A watermark record beyond that shows that the volume was rolled back.
@@ -262,10 +272,16 @@ impl LogWriter {
             self.lacked_registration |= volume.committed > 0;
             self.catalog.register_writer(&volume.writer).await?;
         }
-        match bucket {
-            Some(id) => Ok(id),
-            None => self.catalog.name_cluster(own.unwrap_or(self.proposed)).await,
-        }
+        let id = match (bucket, own) {
+            (Some(id), _) => id,
+            (None, Some(own)) => self.catalog.name_cluster(own, SegmentFormat::V1).await?,
+            (None, None) => {
+                let default = self.format.propose(&self.catalog).await?;
+                self.catalog.name_cluster(self.proposed, default).await?
+            }
+        };
+        self.format.settle(&self.catalog).await?;
+        Ok(id)
     }
 
     /// Whether there is proof that a bucket which lacks the end of a log was put back. Without it, readers must go on

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 use skald_catalog::Catalog;
 use skald_limits::{ChunkEncoding, LimitsTable};
 use skald_logql::Matcher;
-use skald_model::{Stretch, TenantId, Timestamp};
+use skald_model::{SegmentFormat, Stretch, TenantId, Timestamp};
 use skald_retention::Retention;
 use skald_runtime::{Clock, MonotonicClock};
 use skald_segment::{Codec, TextFilters, WriterOptions};
@@ -121,6 +121,8 @@ pub struct Destination {
     pub retention_enabled: bool,
     /// `compactor.field_columns`.
     pub field_columns: bool,
+    /// The format of new sections.
+    pub segment_format: SegmentFormat,
     /// Wall clock, for retention and the names of objects.
     pub clock: Clock,
     /// Clock that counts suspension, for following roots.
@@ -133,6 +135,7 @@ impl Destination {
     /// The options with which its compactors write packs.
     pub fn writer_options(&self) -> WriterOptions {
         WriterOptions {
+            format: self.segment_format,
             text_filters: TextFilters::Full,
             histogram: true,
             fields: self.field_columns,

@@ -806,6 +806,29 @@ paths:
       summary: Run all due folds, merges and removals, and wait for completion
       x-roles: [compactor]
       responses: {"200": {description: "A summary of the work done.", content: {application/json: {}}}, "204": {description: "There was nothing to do."}}
+  /compactor/rewrite:
+    x-needs: operate
+    get:
+      tags: [Cluster operations]
+      summary: Count the sections that have another segment format than the compactor writes
+      x-roles: [compactor]
+      parameters:
+        - {name: format, in: query, schema: {type: integer}, description: "The format that the compactor must write. Default: any."}
+        - {name: start, in: query, schema: {type: string}, description: "Only sections with lines from this time on, in Unix seconds or RFC 3339."}
+        - {name: end, in: query, schema: {type: string}, description: "Only sections with lines before this time."}
+      responses: {"200": {description: "The `format`, and the sections that are `done`, `left`, `unfolded` in another format, and `unreadable`.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}, "409": {description: "The compactor writes another format."}}
+      x-examples: [{params: {}, status: 200}]
+    post:
+      tags: [Cluster operations]
+      summary: Rewrite the oldest few objects of another segment format
+      description: "`skaldctl bucket rewrite` repeats this request at a bounded rate."
+      x-roles: [compactor]
+      parameters:
+        - {name: format, in: query, schema: {type: integer}, description: "The format that the compactor must write. Default: any."}
+        - {name: start, in: query, schema: {type: string}, description: "Only sections with lines from this time on, in Unix seconds or RFC 3339."}
+        - {name: end, in: query, schema: {type: string}, description: "Only sections with lines before this time."}
+      responses: {"200": {description: "The counts after this step, and the sections that it has `rewritten`. `is_lost` says that it was discarded and can be repeated.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}, "409": {description: "The compactor writes another format."}}
+      x-examples: [{params: {}, status: 200}]
   /compactor/retention:
     x-needs: operate
     get:

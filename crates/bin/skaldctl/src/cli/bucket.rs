@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
+use crate::values::{self, Moment};
+
 /// Options that select a bucket. The default is the bucket of a `skald` started here without a configuration.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Which bucket")]
@@ -39,6 +41,9 @@ pub(crate) enum BucketCommand {
     Repair(RepairArgs),
     /// Make a compactor (--addr) fold and merge now
     Compact(CompactArgs),
+    /// Make a compactor (--addr) rewrite older days in the segment format that it writes; can be stopped and repeated. Exits
+    /// with 1 if sections of another format are left
+    Rewrite(RewriteArgs),
 }
 
 #[derive(Debug, Args)]
@@ -64,6 +69,25 @@ pub(crate) struct CompactArgs {
     /// Wait until there is nothing left to do, however long that takes
     #[arg(long)]
     pub(crate) wait: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RewriteArgs {
+    /// Only count the sections of another format
+    #[arg(long)]
+    pub(crate) check: bool,
+    /// Fail unless the compactor writes this format (compactor.segment_format)
+    #[arg(long, value_name = "1|2", value_parser = clap::value_parser!(u8).range(1..=2))]
+    pub(crate) format: Option<u8>,
+    /// Only sections with lines from this time on, for example 2024-01-31 or now-7d
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = values::parse_moment)]
+    pub(crate) from: Option<Moment>,
+    /// Only sections with lines before this time
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = values::parse_moment)]
+    pub(crate) to: Option<Moment>,
+    /// Stored megabytes to rewrite in a second, on average
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) mb_per_second: u32,
 }
 
 /// Subcommands of `catalog`.

@@ -1,11 +1,13 @@
-//! `bucket`: verification, repair and compaction of a bucket.
+//! `bucket`: verification, repair, compaction and rewriting of a bucket.
 
 mod compact;
 mod examine;
 mod repair;
+mod rewrite;
 mod text;
 mod verify;
 
 pub(crate) use compact::compact;
 pub(crate) use repair::repair;
+pub(crate) use rewrite::rewrite;
 pub(crate) use verify::verify;

@@ -40,7 +40,7 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &ImportLok
     let config = bucket::config(&args.bucket)?;
     let settings = settings(session, args, &config)?;
     let source = loki::source(args).with_context(|| format!("Loki's configuration {}", args.config.display()))?;
-    let mut destination = destination(args, &config)?;
+    let mut destination = destination(args, &config).await?;
 
     let (progress, times) = (Arc::new(Progress::new(session.notes, args.dry_run)), settings.times);
     if !args.no_wait {
@@ -123,13 +123,13 @@ fn settings(session: &Session, args: &ImportLokiArgs, config: &Config) -> anyhow
     })
 }
 
-fn destination(args: &ImportLokiArgs, config: &Config) -> anyhow::Result<Destination> {
+async fn destination(args: &ImportLokiArgs, config: &Config) -> anyhow::Result<Destination> {
     let store = match bucket::open_storage(&config.storage_config) {
         // A forecast is useful before Skald is installed.
         Err(_) if args.dry_run && !args.bucket.is_given() => Arc::new(MemoryStore::new()),
         opened => opened.context("Skald's bucket (see --config.file and --folder)")?,
     };
-    bucket::destination(store, config)
+    bucket::destination(store, &args.bucket, config).await
 }
 
 /// Limits the C library's allocator to two arenas, one for each stage that computes.

@@ -26,7 +26,7 @@ pub(crate) const GROUP: u64 = 5;
 /// Bytes at the start of an index region that [`format_of`] needs. Every region is longer.
 pub const FORMAT_BYTES: u64 = 12;
 
-/// Returns the format of a section, and so of all sections of its object, from the `start` of its index region.
+/// Returns the format of a section from the `start` of its index region.
 ///
 /// # Errors
 /// If the bytes are corrupt or of a later format. They are not compared with their checksum.

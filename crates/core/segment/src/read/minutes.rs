@@ -63,7 +63,10 @@ impl PageRead {
 
     /// Checks that the runs of minutes, if the page has any, agree with its timestamps. The read must select every row.
     /// `fetch` returns the bytes of a range of the object.
-    pub(crate) fn check_minutes(&self, fetch: impl Fn(&Range<u64>) -> Bytes) -> Result<(), SegmentError> {
+    ///
+    /// # Errors
+    /// If they disagree, or either is corrupt.
+    pub fn check_minutes(&self, fetch: impl Fn(&Range<u64>) -> Bytes) -> Result<(), SegmentError> {
         let mut counted = self.clone();
         if !counted.count_by_minutes() {
             return Ok(());

@@ -42,6 +42,12 @@ impl WriterOptions {
         Self { text_filters: TextFilters::Full, histogram: true, fields, ..Self::default() }
     }
 
+    /// Returns these options for another `format`.
+    #[must_use]
+    pub fn in_format(self, format: SegmentFormat) -> Self {
+        Self { format, ..self }
+    }
+
     pub(super) fn is_complete(&self) -> bool {
         self.text_filters == TextFilters::Full && self.histogram && self.keep_arrivals == Arrivals::All
     }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use skald_limits::Period;
+use skald_model::SegmentFormat;
 
 /// Folding, merging and expiry of stored data.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -24,6 +25,16 @@ pub struct CompactorConfig {
     /// less space, and queries read only the fields that they use. If false, lines are folded as text, and existing
     /// columns stay readable.
     pub field_columns: bool,
+    /// Default `0`. The segment format that ingesters and compactors write: `1` or `2`, or `0` for the default of the store,
+    /// which is `1` so far. Format 2 is not complete, and release builds refuse it. Skald 0.6 cannot read it.
+    pub segment_format: u32,
+}
+
+impl CompactorConfig {
+    /// Returns the configured segment format, or `None` for the default of the store.
+    pub fn segment_format(&self) -> Option<SegmentFormat> {
+        SegmentFormat::from_number(self.segment_format.into())
+    }
 }
 
 impl Default for CompactorConfig {
@@ -34,6 +45,7 @@ impl Default for CompactorConfig {
             retention_disk_percent: 0,
             delete_request_cancel_period: Period::hours(24),
             field_columns: true,
+            segment_format: 0,
         }
     }
 }

@@ -4,7 +4,7 @@ use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
+use skald_blob::RANGE_JOIN_BYTES_MAX;
 use skald_model::{Rows, TimeSet};
 use skald_runtime::blocking;
 use skald_segment::{Columns, PageRead, RowSource, SectionEntry, SectionIndex, SegmentError, StreamSet, plan_streams};
@@ -12,6 +12,7 @@ use skald_segment::{Columns, PageRead, RowSource, SectionEntry, SectionIndex, Se
 use super::{
     group::Input,
     reader::Reader,
+    requests::{self, requests},
     slices::{Slice, StreamSize},
 };
 use crate::error::CompactError;
@@ -79,18 +80,20 @@ pub(super) async fn read_slices(
     bytes_max: u64,
 ) -> Result<Vec<Vec<PagesSource>>, CompactError> {
     let mut plans: Vec<Plan> = inputs.iter().map(|_| Plan::default()).collect();
+    let allowance = bytes_max / inputs.len().max(1) as u64;
     let mut sources: Vec<Vec<PagesSource>> = Vec::new();
     for slice in slices.iter().take(SLICES_MAX) {
         for (plan, index) in plans.iter_mut().zip(indexes) {
             plan.push(plan_slice(index, slice, only));
         }
-        if !sources.is_empty() && plans.iter().map(fetched_bytes).sum::<u64>() > bytes_max {
+        if !sources.is_empty() && plans.iter().map(|plan| fetched_bytes(plan, allowance)).sum::<u64>() > bytes_max {
             plans.iter_mut().for_each(|plan| plan.truncate(sources.len()));
             break;
         }
         sources.push(Vec::new());
     }
-    let reads: Vec<_> = inputs.iter().zip(plans).map(|(input, plan)| fetch_plan(reader, input, plan)).collect();
+    let reads: Vec<_> =
+        inputs.iter().zip(plans).map(|(input, plan)| fetch_plan(reader, input, plan, allowance)).collect();
     let fetched: Vec<_> = stream::iter(reads).buffered(INPUT_READS_MAX).try_collect().await?;
     for of_input in fetched {
         sources.iter_mut().zip(of_input).for_each(|(of_slice, source)| of_slice.push(source));
@@ -99,9 +102,8 @@ pub(super) async fn read_slices(
 }
 
 /// Bytes that the requests for `plan` return, with the gaps between their ranges.
-fn fetched_bytes(plan: &Plan) -> u64 {
-    let requests = join_ranges(&ranges_of(plan), RANGE_JOIN_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
-    requests.iter().map(|range| range.end - range.start).sum()
+fn fetched_bytes(plan: &Plan, allowance: u64) -> u64 {
+    requests::bytes(&requests(&ranges_of(plan), allowance))
 }
 
 fn ranges_of(plan: &Plan) -> Vec<Range<u64>> {
@@ -127,12 +129,17 @@ pub(crate) async fn fetch_pages(
     input: &Input,
     pages: Vec<PageRead>,
 ) -> Result<PagesSource, CompactError> {
-    Ok(fetch_plan(reader, input, vec![pages]).await?.remove(0))
+    Ok(fetch_plan(reader, input, vec![pages], RANGE_JOIN_BYTES_MAX).await?.remove(0))
 }
 
-async fn fetch_plan(reader: &Reader, input: &Input, mut plan: Plan) -> Result<Vec<PagesSource>, CompactError> {
+async fn fetch_plan(
+    reader: &Reader,
+    input: &Input,
+    mut plan: Plan,
+    allowance: u64,
+) -> Result<Vec<PagesSource>, CompactError> {
     plan.iter_mut().for_each(|pages| pages.retain(|page| !input.skipped_pages.contains(&page.page)));
-    let mut fetched = reader.pages(&input.object, &ranges_of(&plan)).await?.into_iter();
+    let mut fetched = reader.pages(&input.object, &ranges_of(&plan), allowance).await?.into_iter();
     let mut sources = Vec::new();
     for planned in plan {
         let mut pages = Vec::new();

@@ -7,18 +7,25 @@
 use std::{collections::HashMap, ops::Range, sync::Arc};
 
 use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
-use skald_blob::{BlobError, BlobStore};
+use skald_blob::{BlobError, BlobStore, slice_joined};
 use skald_segment::{Level, SectionEntry, SectionKey, is_worth_adopting};
 use tokio::sync::OnceCell;
 
-use super::group::{Group, Input};
+use super::{
+    group::{Group, Input},
+    requests::requests,
+};
 
 /// Read-ahead budget for all inputs of a job. Part of the job's memory.
 const READ_AHEAD_BYTES: u64 = 32 << 20;
 
 /// Maximum read-ahead per request. Beyond it, the transfer takes longer than another request.
 const READ_AHEAD_BYTES_MAX: u64 = 4 << 20;
+
+/// Concurrent requests for the pages of one input.
+const PAGE_REQUESTS_MAX: usize = 16;
 
 /// Reader for the inputs of one job.
 pub(crate) struct Reader {
@@ -138,11 +145,16 @@ impl Reader {
         self.get(object, &self.objects[object].data, data).await
     }
 
-    /// Reads `ranges` of a section's pages.
-    pub(super) async fn pages(&self, object: &Arc<str>, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, BlobError> {
+    /// Reads `ranges` of a section's pages. The gaps between them may add up to `allowance` bytes, or to their own size.
+    pub(super) async fn pages(
+        &self,
+        object: &Arc<str>,
+        ranges: &[Range<u64>],
+        allowance: u64,
+    ) -> Result<Vec<Bytes>, BlobError> {
         let Some(mut span) = ranges.first().cloned() else { return Ok(Vec::new()) };
         if !self.objects.contains_key(object) {
-            return self.store.get_ranges(object, ranges).await;
+            return self.get_ranges(object, ranges, allowance).await;
         }
         let requested: u64 = ranges.iter().map(|range| range.end - range.start).sum();
         ranges.iter().for_each(|range| widen(&mut span, range));
@@ -151,11 +163,18 @@ impl Reader {
         let is_useless =
             is_interleaved || span.end - span.start > self.read_ahead || requested * 2 < span.end - span.start;
         if is_useless && self.is_partial(object) {
-            return self.store.get_ranges(object, ranges).await;
+            return self.get_ranges(object, ranges, allowance).await;
         }
         let bytes = self.get(object, &self.objects[object].data, &span).await?;
         let part = |range: &Range<u64>| (range.start - span.start) as usize..(range.end - span.start) as usize;
         Ok(ranges.iter().map(|range| bytes.slice(part(range))).collect())
+    }
+
+    async fn get_ranges(&self, object: &str, ranges: &[Range<u64>], allowance: u64) -> Result<Vec<Bytes>, BlobError> {
+        let requests = requests(ranges, allowance);
+        let reads: Vec<_> = requests.iter().map(|range| self.store.get_range(object, range.clone())).collect();
+        let parts: Vec<Bytes> = stream::iter(reads).buffered(PAGE_REQUESTS_MAX).try_collect().await?;
+        Ok(slice_joined(ranges, &requests, &parts))
     }
 
     fn is_partial(&self, object: &str) -> bool {
@@ -208,7 +227,7 @@ mod tests {
             let part = |range: &Range<u64>| &body[range.start as usize..range.end as usize];
             assert_eq!(reader.index(&object, index).await.unwrap(), part(index));
             let ranges = [data.start..data.start + 15, data.start + 20..data.end];
-            let pages = reader.pages(&object, &ranges).await.unwrap();
+            let pages = reader.pages(&object, &ranges, 0).await.unwrap();
             assert_eq!(pages, [part(&ranges[0]), part(&ranges[1])]);
         }
         assert_eq!(metered.stats().of(Operation::GetRange).requests, 2);

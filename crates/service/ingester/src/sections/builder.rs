@@ -4,8 +4,9 @@ use std::{collections::HashSet, ops::Range, sync::Arc};
 
 use skald_memory::Part;
 use skald_memtable::Memtable;
-use skald_model::{LogPosition, TenantId};
+use skald_model::{LogPosition, SegmentFormat, TenantId};
 use skald_runtime::blocking;
+use skald_segment::FLUSHED_GROUP_BYTES;
 use skald_wal::WalDir;
 use tokio::time::Interval;
 use tokio_util::sync::CancellationToken;
@@ -23,7 +24,7 @@ use crate::{
 
 /// Memory limit for the sections of one memtable. Only rows that hardly compress reach it.
 const MEMTABLE_SECTION_BYTES_MAX: u64 = ROWS_BYTES_MAX / 4;
-/// Memory for the buffers of the object writer.
+/// Memory for the buffers of the object writer, without its open group.
 const WRITER_BYTES: u64 = 8 << 20;
 
 /// State of the job.
@@ -87,14 +88,16 @@ impl Builder {
     fn encode(&self, memtable: &Arc<Memtable>, tenant: &TenantId, offsets: Range<u64>) -> Option<MemoryObject> {
         let bytes_max = self.room(memtable).min(2 * (offsets.end - offsets.start));
         let reservation = self.tables.memory.share(Part::Rows);
-        if !reservation.hold_if_free(WRITER_BYTES + bytes_max) {
+        let format = self.sections.format.get();
+        let group_bytes = if format == SegmentFormat::V1 { 0 } else { FLUSHED_GROUP_BYTES.min(bytes_max) };
+        if !reservation.hold_if_free(WRITER_BYTES + group_bytes + bytes_max) {
             return None;
         }
         let id = random128(&self.entropy);
         let manifest = self.dir.manifest();
         // Readers only need to see that the rows were pushed. The flush records their real position.
         let position = LogPosition { writer: manifest.writer, seq: manifest.committed + 1 };
-        let encoding = Encoding { position, run_id: id, field_columns: self.sections.field_columns, bytes_max };
+        let encoding = Encoding { position, run_id: id, format, field_columns: self.sections.field_columns, bytes_max };
         let windows = WindowRows::of(memtable, tenant, offsets);
         let inputs = windows.into_iter().map(|rows| self.sections.complete(tenant, rows)).collect();
         let (bytes, directory) = encoding.write_in_memory(inputs, None).ok()?;

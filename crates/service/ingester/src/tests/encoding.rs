@@ -2,7 +2,7 @@
 
 use skald_catalog::keys::log_key;
 use skald_limits::ChunkEncoding;
-use skald_model::TenantId;
+use skald_model::{SegmentFormat, TenantId};
 use skald_segment::{Codec, verify};
 use tokio::sync::watch;
 
@@ -26,8 +26,7 @@ async fn flushed_sections(world: &World, codec: Codec) -> Vec<(i64, bool)> {
     for entry in &directory.sections {
         assert_eq!(entry.run_id, directory.commit.as_ref().unwrap().flush_id);
         let index = SectionIndex::decode(entry, &slice(&object, entry.index.start, entry.index.end)).unwrap();
-        sections
-            .push((entry.rows as i64, index.is_complete(skald_model::SegmentFormat::V1, codec, world.field_columns)));
+        sections.push((entry.rows as i64, index.is_complete(SegmentFormat::V1, codec, world.field_columns)));
     }
     sections
 }
@@ -106,8 +105,13 @@ async fn gateways_get_the_directory_of_an_earlier_upload_with_other_bytes() {
     let file = tables.frozen()[0].file().unwrap();
 
     // The earlier upload was encoded on two threads.
-    let encoding =
-        Encoding { position: file.position.clone(), run_id: file.flush_id, field_columns: true, bytes_max: u64::MAX };
+    let encoding = Encoding {
+        position: file.position.clone(),
+        run_id: file.flush_id,
+        format: SegmentFormat::V1,
+        field_columns: true,
+        bytes_max: u64::MAX,
+    };
     let inputs = encoding.encode_ahead(vec![SectionInput::Complete(rows, Codec::Lz4)], 2).unwrap();
     let (object, stored) = encoding.write_in_memory(inputs, file.directory.commit.clone()).unwrap();
     assert_eq!([stored.sections.len(), file.directory.sections.len()], [2, 1]);

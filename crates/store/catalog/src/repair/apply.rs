@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use skald_model::Writer;
 use skald_runtime::blocking;
+use skald_segment::WriterOptions;
 
 use super::{Action, Repair, Step};
 use crate::{
@@ -105,8 +106,8 @@ impl Repair {
         let remains = self.remains(key).await?;
         let new_key = keys::segment_key(self.catalog.shard(), self.now(), (self.ids)());
         let object: Arc<str> = new_key.as_str().into();
-        let fields = self.field_columns;
-        let salvaged = blocking(move || remains.salvage(&entries, &object, fields)).await??;
+        let options = WriterOptions::complete(self.field_columns).in_format(self.segment_format);
+        let salvaged = blocking(move || remains.salvage(&entries, &object, options)).await??;
         // Damage in transit does not repeat itself, so two reads must agree.
         if !salvaged.lost.iter().all(|extent| planned.extents.contains(extent)) {
             return Err(CatalogError::Unplanned { key: key.to_owned() });

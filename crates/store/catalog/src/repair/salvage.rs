@@ -4,9 +4,7 @@ use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use skald_model::{Rows, Timestamp};
-use skald_segment::{
-    Arrivals, Columns, ObjectWriter, SectionEntry, SectionIndex, SegmentError, TextFilters, WriterOptions, plan_read,
-};
+use skald_segment::{Columns, ObjectWriter, SectionEntry, SectionIndex, SegmentError, WriterOptions, plan_read};
 
 use crate::{entry::Entry, error::CatalogError, loss::Extent};
 
@@ -31,14 +29,12 @@ impl Remains {
     }
 
     /// Writes the readable rows of `entries` for the key `object`. Each section stays in its run.
-    pub(super) fn salvage(&self, entries: &[Entry], object: &Arc<str>, fields: bool) -> Result<Salvaged, CatalogError> {
-        let options = WriterOptions {
-            keep_arrivals: Arrivals::All,
-            text_filters: TextFilters::Full,
-            histogram: true,
-            fields,
-            ..WriterOptions::default()
-        };
+    pub(super) fn salvage(
+        &self,
+        entries: &[Entry],
+        object: &Arc<str>,
+        options: WriterOptions,
+    ) -> Result<Salvaged, CatalogError> {
         let mut writer = ObjectWriter::new(Vec::new(), options)?;
         let mut written = Vec::new();
         let mut lost = Vec::new();

@@ -18,8 +18,10 @@ use crate::{bucket, cli::RepairArgs, error::mark_closed_output, session::Session
 /// If the bucket fails, a step cannot be applied, or writing to stdout fails.
 pub(crate) async fn repair(session: &Session, args: &RepairArgs) -> anyhow::Result<()> {
     let config = bucket::config(&args.check.bucket)?;
+    let catalog = Catalog::new(bucket::open_storage(&config.storage_config)?, SHARD_ZERO);
     let repair = Repair {
-        catalog: Catalog::new(bucket::open_storage(&config.storage_config)?, SHARD_ZERO),
+        segment_format: bucket::segment_format(&catalog, &args.check.bucket, &config).await?,
+        catalog,
         clock: Clock::system(),
         ids: Arc::new(rand::random),
         spare_replicas: config.common.replication_factor as usize / 2,

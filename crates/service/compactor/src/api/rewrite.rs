@@ -1,0 +1,67 @@
+//! `/compactor/rewrite`: counts the sections of another segment format, and rewrites some of them.
+
+use axum::{
+    Json,
+    extract::{Query, State},
+    http::StatusCode,
+};
+use serde::Deserialize;
+use skald_model::{Stretch, Timestamp};
+use skald_server::ApiError;
+
+use super::common::{bad_request, bad_time, catalog_error, parse_time};
+use crate::{error::CompactError, jobs::Progress, lanes::Lanes};
+
+/// Query parameters. All may be empty.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Params {
+    /// The format that the caller expects the compactor to write.
+    format: String,
+    start: String,
+    end: String,
+}
+
+/// Serves `GET /compactor/rewrite`.
+pub(super) async fn survey(
+    State(lanes): State<Lanes>,
+    Query(params): Query<Params>,
+) -> Result<Json<Progress>, ApiError> {
+    let times = check(&lanes, &params).await?;
+    lanes.survey_formats(times).await.map(Json).map_err(failure)
+}
+
+/// Serves `POST /compactor/rewrite`.
+pub(super) async fn step(State(lanes): State<Lanes>, Query(params): Query<Params>) -> Result<Json<Progress>, ApiError> {
+    let times = check(&lanes, &params).await?;
+    lanes.reformat(times).await.map(Json).map_err(failure)
+}
+
+/// Checks the parameters, and returns their time range.
+async fn check(lanes: &Lanes, params: &Params) -> Result<Stretch, ApiError> {
+    let start = time("start", &params.start)?.unwrap_or(Timestamp::MIN);
+    let end = time("end", &params.end)?.unwrap_or(Timestamp::MAX);
+    if start >= end {
+        return Err(bad_request("start must be before end"));
+    }
+    let format = lanes.segment_format().await.map_err(failure)?;
+    if !params.format.is_empty() && params.format != format.to_string() {
+        let text = format!(
+            "this compactor writes segment format {format}; to rewrite in another, set compactor.segment_format on all \
+             ingesters and compactors first"
+        );
+        return Err(ApiError::push(StatusCode::CONFLICT, text));
+    }
+    Ok((start, end))
+}
+
+fn time(name: &str, text: &str) -> Result<Option<Timestamp>, ApiError> {
+    (!text.is_empty()).then(|| parse_time(text).ok_or_else(|| bad_request(bad_time(name)))).transpose()
+}
+
+fn failure(error: CompactError) -> ApiError {
+    match error {
+        CompactError::Stopping => ApiError::push(StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
+        error => catalog_error(error),
+    }
+}
