@@ -14,7 +14,7 @@ use crate::{process::Process, shared::Shared};
 /// Counts of a few streams are sent at the short interval. Larger ones wait, because one gateway merges them all.
 const SHORT_INTERVAL: Duration = Duration::from_secs(1);
 const LONG_INTERVAL: Duration = Duration::from_secs(15);
-const SMALL_BYTES_MAX: usize = 128 << 10;
+const SMALL_BYTES_MAX: usize = 64 << 10;
 
 /// A process that is always busy sends at this interval, once it has used up a burst of reports at the short one.
 const BUSY_INTERVAL: Duration = Duration::from_secs(5);
@@ -85,8 +85,8 @@ impl Reporter {
     async fn flush(&mut self) {
         self.send_pending().await;
         if self.pending.is_none() && self.meter.memory_bytes() > 0 {
-            let table = self.meter.take();
-            let encoded = blocking(move || table.encode()).await.ok();
+            let meter = Arc::clone(&self.meter);
+            let encoded = blocking(move || meter.take().encode()).await.ok();
             self.pending = encoded.map(|encoded| pb::UsageBatch { id: rand::random(), table: encoded.into() });
             self.send_pending().await;
         }

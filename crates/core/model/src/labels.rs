@@ -46,7 +46,7 @@ struct Inner {
 type Ends = SmallVec<[(u32, u32); ENDS_INLINE]>;
 
 /// Number of pairs whose offsets are stored inline. Kubernetes agents send four to eight, and `service_name` is added.
-const ENDS_INLINE: usize = 6;
+const ENDS_INLINE: usize = 8;
 
 impl Labels {
     /// The label set without labels.
@@ -171,26 +171,43 @@ impl Labels {
 
     /// Appends the encoded form: number of pairs, then name and value of each with their lengths.
     pub fn encode(&self, out: &mut Vec<u8>) {
+        let text = self.0.text.as_bytes();
+        out.reserve(text.len() + 2 * self.len() + 1);
         varint::put_u64(out, self.len() as u64);
-        for (name, value) in self.iter() {
-            varint::put_bytes(out, name.as_bytes());
-            varint::put_bytes(out, value.as_bytes());
+        let mut start = 0;
+        for end in self.0.ends.iter().flat_map(|&(name_end, value_end)| [name_end, value_end]) {
+            varint::put_bytes(out, &text[start..end as usize]);
+            start = end as usize;
         }
     }
 
     /// Decodes the output of [`Labels::encode`]. `None` if it is truncated or not UTF-8.
     pub fn decode(reader: &mut Reader<'_>) -> Option<Self> {
-        let mut pairs: SmallVec<[(&str, &str); 16]> = SmallVec::new();
+        let mut pairs: SmallVec<[(&[u8], &[u8]); 16]> = SmallVec::new();
         for _ in 0..reader.count()? {
-            pairs.push((reader.str()?, reader.str()?));
+            pairs.push((reader.bytes()?, reader.bytes()?));
         }
-        if !pairs.is_sorted_by(|a, b| a.0 < b.0) {
-            return Some(Self::from_all_pairs(pairs));
+        let mut text = Vec::with_capacity(pairs.iter().map(|(name, value)| name.len() + value.len()).sum());
+        let mut ends = Ends::with_capacity(pairs.len());
+        let mut service = (0, 0);
+        for (name, value) in &pairs {
+            text.extend_from_slice(name);
+            let name_end = u32::try_from(text.len()).ok()?;
+            text.extend_from_slice(value);
+            let pair_ends = (name_end, u32::try_from(text.len()).ok()?);
+            if *name == SERVICE_NAME_LABEL.as_bytes() {
+                service = pair_ends;
+            }
+            ends.push(pair_ends);
         }
-        let bytes = pairs.iter().map(|(name, value)| name.len() + value.len()).sum();
-        let mut sorted = Sorted::with_capacity(bytes, pairs.len());
-        pairs.iter().for_each(|(name, value)| sorted.push_pair(name, value));
-        Some(sorted.finish())
+        // One check of the whole text is much faster than one of each name and value.
+        let text = String::from_utf8(text).ok()?;
+        let is_whole = |end: u32| text.is_char_boundary(end as usize);
+        if !ends.iter().all(|&(name_end, value_end)| is_whole(name_end) && is_whole(value_end)) {
+            return None;
+        }
+        let labels = Sorted { text, ends, service }.finish();
+        Some(if pairs.is_sorted_by(|a, b| a.0 < b.0) { labels } else { Self::from_all_pairs(labels.iter()) })
     }
 
     /// The primary sort key: the value of `service_name`, or empty.

@@ -30,9 +30,10 @@ impl Subject {
         }
     }
 
-    fn row_bytes(&self) -> usize {
+    /// Size in memory of a hash table's entry with this key and a `Value`.
+    pub(crate) fn row_bytes<Value>(&self) -> usize {
         // A hash table may be half empty.
-        let slots = 2 * size_of::<(Self, Hours)>();
+        let slots = 2 * size_of::<(Self, Value)>();
         match self {
             Self::Received(labels) => slots + labels.heap_bytes(),
             Self::Read(selector) => slots + selector.len(),
@@ -57,7 +58,7 @@ impl Account {
             *labels = demote(labels, &self.demoted);
         }
         let sums = self.rows.entry(subject).or_insert_with_key(|subject| {
-            self.memory_bytes += subject.row_bytes();
+            self.memory_bytes += subject.row_bytes::<Hours>();
             Hours::default()
         });
         for (sum, bytes) in sums.iter_mut().zip(hours) {

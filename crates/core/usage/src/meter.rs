@@ -1,5 +1,7 @@
 //! The counts of a service since it last reported them.
 
+use std::collections::{BTreeMap, HashMap};
+
 use parking_lot::Mutex;
 use skald_model::{Labels, TenantId};
 
@@ -18,14 +20,21 @@ const QUERY_BYTES_MAX: usize = 4 << 10;
 /// Counts bytes. It knows no time: everything is in the first hour of its table.
 #[derive(Debug)]
 pub struct Meter {
-    table: Mutex<Table>,
+    counts: Mutex<Counts>,
     bytes_max: usize,
+}
+
+/// One number for each subject. That takes half the memory of a [`Table`], so reports are needed half as often.
+#[derive(Debug, Default)]
+struct Counts {
+    tenants: BTreeMap<TenantId, HashMap<Subject, u64>>,
+    memory_bytes: usize,
 }
 
 impl Meter {
     /// An empty meter for a process with this much memory.
     pub fn new(memory_limit: u64) -> Self {
-        Self { table: Mutex::default(), bytes_max: (memory_limit / MEMORY_PART).min(MEMORY_BYTES_MAX) as usize }
+        Self { counts: Mutex::default(), bytes_max: (memory_limit / MEMORY_PART).min(MEMORY_BYTES_MAX) as usize }
     }
 
     /// Counts the bytes of each stream of an acknowledged push.
@@ -43,7 +52,7 @@ impl Meter {
 
     /// Estimated size of the counts in memory; 0 if there are none.
     pub fn memory_bytes(&self) -> usize {
-        self.table.lock().memory_bytes()
+        self.counts.lock().memory_bytes
     }
 
     /// Whether the counts should be taken soon. A full meter counts new streams without their labels.
@@ -51,19 +60,35 @@ impl Meter {
         self.memory_bytes() > self.bytes_max / 2
     }
 
-    /// Returns the counts, and starts again from zero.
+    /// Returns the counts, and starts again from zero. CPU-bound.
     pub fn take(&self) -> Table {
-        std::mem::take(&mut *self.table.lock())
+        let counts = std::mem::take(&mut *self.counts.lock());
+        let mut table = Table::default();
+        let mut hours = Hours::default();
+        for (tenant, rows) in counts.tenants {
+            for (subject, bytes) in rows {
+                hours[0] = bytes;
+                table.add(&tenant, subject, &hours);
+            }
+        }
+        table
     }
 
     fn add(&self, tenant: &TenantId, counts: impl Iterator<Item = (Subject, u64)>) {
-        let mut table = self.table.lock();
-        let mut hours = Hours::default();
-        for (subject, bytes) in counts.filter(|(_, bytes)| *bytes > 0) {
-            let has_room = table.memory_bytes() < self.bytes_max
-                || table.accounts.get(tenant).is_some_and(|account| account.rows.contains_key(&subject));
-            hours[0] = bytes;
-            table.add(tenant, if has_room { subject } else { subject.anonymous() }, &hours);
+        let mut counts = counts.filter(|(_, bytes)| *bytes > 0).peekable();
+        if counts.peek().is_none() {
+            return;
+        }
+        let Counts { tenants, memory_bytes } = &mut *self.counts.lock();
+        let rows = tenants.entry(tenant.clone()).or_default();
+        for (subject, bytes) in counts {
+            let has_room = *memory_bytes < self.bytes_max || rows.contains_key(&subject);
+            let subject = if has_room { subject } else { subject.anonymous() };
+            let sum = rows.entry(subject).or_insert_with_key(|subject| {
+                *memory_bytes += subject.row_bytes::<u64>();
+                0
+            });
+            *sum = sum.saturating_add(bytes);
         }
     }
 }

@@ -116,3 +116,10 @@ fn encoding_round_trips() {
     let in_another_order = b"\x03\x02ns\x01y\x03app\x01w\x03app\x01x";
     assert_eq!(Labels::decode(&mut Reader::new(in_another_order)), Some(labels));
 }
+
+#[test]
+fn a_character_that_spans_name_and_value_is_not_decoded() {
+    let [first, second] = *"é".as_bytes() else { panic!("two bytes") };
+    assert!(Labels::decode(&mut Reader::new(&[1, 1, first, 1, second])).is_none());
+    assert!(Labels::decode(&mut Reader::new(&[1, 1, b'a', 2, first, second])).is_some());
+}

@@ -3,7 +3,7 @@
 //! This is the fast path for well-formed bodies, which nearly all are. On any error, the body is parsed again by
 //! [`json_lenient`], which produces the client's error messages.
 
-use std::{borrow::Cow, collections::BTreeMap, fmt, marker::PhantomData};
+use std::{borrow::Cow, fmt, marker::PhantomData};
 
 use serde::{
     Deserialize,
@@ -16,6 +16,9 @@ use super::{Allowance, Pair, PushBody, PushBodyError, PushEntry, PushStream, jso
 
 /// Limit on the memory of [`strict`] for each byte of a body. Streams with one empty line come closest.
 const EXPANSION_MAX: usize = 16;
+
+/// Streams with more labels are left to the lenient parser, since sorting them could exceed that limit.
+const LABELS_MAX: usize = 256;
 
 pub(super) fn parse<'a>(bytes: &'a [u8], allowance: &'a Allowance) -> Result<PushBody<'a>, PushBodyError> {
     match try_strict(EXPANSION_MAX * bytes.len(), allowance, || strict(bytes).ok()) {
@@ -56,7 +59,7 @@ fn strict(bytes: &[u8]) -> serde_json::Result<PushBody<'_>> {
 }
 
 /// A string that borrows from the body unless it holds escapes.
-#[derive(PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[derive(Deserialize)]
 pub(super) struct Text<'a>(#[serde(borrow)] pub(super) Cow<'a, str>);
 
 struct Stream<'a>(PushStream<'a>);
@@ -103,12 +106,38 @@ struct Labels<'a>(Vec<Pair<'a>>);
 
 impl<'de: 'a, 'a> Deserialize<'de> for Labels<'a> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let members = BTreeMap::<Text<'a>, &'a RawValue>::deserialize(deserializer)?;
-        let label = |(Text(name), value): (Text<'a>, &'a RawValue)| match value.get() {
-            text if text.starts_with('"') => serde_json::from_str(text).map(|Text(value)| (name, value)),
-            text => Ok((name, Cow::Borrowed(text))),
-        };
-        members.into_iter().map(label).collect::<Result<_, _>>().map(Self).map_err(de::Error::custom)
+        deserializer.deserialize_map(Labels::default())
+    }
+}
+
+impl<'de: 'a, 'a> Visitor<'de> for Labels<'a> {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object of labels")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self, A::Error> {
+        let Self(mut pairs) = self;
+        while let Some((Text(name), value)) = map.next_entry::<Text<'a>, &'a RawValue>()? {
+            let value = value.get();
+            let value = match value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+                Some(content) if content.contains('\\') => {
+                    serde_json::from_str::<Text<'a>>(value).map_err(de::Error::custom)?.0
+                }
+                content => Cow::Borrowed(content.unwrap_or(value)),
+            };
+            pairs.push((name, value));
+            if pairs.len() > LABELS_MAX {
+                return Err(de::Error::custom("too many labels"));
+            }
+        }
+        // The sort is stable, so the last value of a name then comes first, and stays.
+        pairs.reverse();
+        pairs.sort_by(|a, b| a.0.cmp(&b.0));
+        pairs.dedup_by(|a, b| a.0 == b.0);
+        pairs.shrink_to_fit();
+        Ok(Self(pairs))
     }
 }
 
