@@ -47,19 +47,21 @@ impl Bound {
         Ok(expr.to_string())
     }
 
-    /// Applies the bound to every selector of `expr`. Idempotent.
+    /// Applies the bound to every selector of `expr`, also those of inner queries. Idempotent.
     pub fn apply(&self, expr: &mut Expr) {
         match expr {
-            Expr::Log(log) => self.apply_to(log),
+            Expr::Log(log) => self.narrow(&mut log.matchers, false),
             Expr::Metric(metric) => metric.for_each_range_mut(&mut |range| {
                 self.narrow(&mut range.range.selector.matchers, range.op == RangeOp::AbsentOverTime);
             }),
         }
+        expr.for_each_inner_mut(&mut |inner| self.narrow(&mut inner.matchers, false));
     }
 
     /// Like [`Bound::apply`], for a log query.
     pub fn apply_to(&self, log: &mut LogExpr) {
         self.narrow(&mut log.matchers, false);
+        log.for_each_inner_mut(&mut |inner| self.narrow(&mut inner.matchers, false));
     }
 
     /// True if the matchers of `expr` prove that it reads no hidden stream. After [`Bound::apply`] it is false only for
@@ -67,7 +69,7 @@ impl Bound {
     pub fn covers(&self, expr: &Expr) -> bool {
         let implies =
             |requested: &[Matcher], own: &Matcher| requested.contains(own) || decided(requested, own) == Some(true);
-        expr.selectors().iter().all(|log| self.0.iter().all(|own| implies(&log.matchers, own)))
+        expr.all_selectors().iter().all(|log| self.0.iter().all(|own| implies(&log.matchers, own)))
     }
 
     /// Adds the bound's matchers to a selector. `absent_over_time` labels its series with the labels that have exactly
@@ -127,6 +129,16 @@ mod tests {
                 r#"label_replace(rate({app="a"}[1m]),"a","b","c","d") / sum(rate({app="b"}[1m]))"#,
                 r#"(label_replace(rate({app="a", env="prod"}[1m]),"a","b","c","d") / sum(rate({app="b", env="prod"}[1m])))"#,
                 (false, true),
+            ),
+            (
+                r#"{app="a", env="prod"} | a="1" or id in ({app="b"} | id not in ({app="a"}))"#,
+                r#"{app="a", env="prod"} | a="1" or id in ({app="b", env="prod"} | id not in ({app="a", env="prod"}))"#,
+                (false, true),
+            ),
+            (
+                r#"sum_over_time({app="a", env="prod"} | unwrap n | id in ({app="c"}) [1m])"#,
+                r#"sum_over_time({app="a", env="prod"} | unwrap n | id in ({app="c", env="prod", __hidden__!~".*"}) [1m])"#,
+                (false, false),
             ),
             (
                 r#"absent_over_time({app="a"}[1m])"#,

@@ -61,6 +61,7 @@ pub const ROUTES: &[(&str, Need)] = &[
     ("/loki/api/v1/index/volume", QUERY),
     ("/loki/api/v1/index/volume_range", QUERY),
     ("/loki/api/v1/patterns", QUERY),
+    ("/loki/api/v1/contrast", QUERY),
     ("/loki/api/v1/usage", QUERY),
     ("/loki/api/v1/usage/patterns", QUERY),
     ("/loki/api/v1/detected_labels", QUERY),

@@ -90,6 +90,11 @@ impl LogEntries {
         self.rows.truncate(len);
     }
 
+    /// Reverses the order of the entries.
+    pub fn reverse(&mut self) {
+        self.rows.reverse();
+    }
+
     /// Sorts the entries. Those with equal keys keep their order.
     pub fn sort_by_key<K: Ord>(&mut self, key: impl Fn(LogEntry<'_>) -> K) {
         let mut rows = std::mem::take(&mut self.rows);

@@ -4,6 +4,7 @@ mod best_lines;
 mod by_column;
 mod columns;
 mod hashed_series;
+mod inner;
 mod log;
 mod log_params;
 mod metric;
@@ -16,6 +17,7 @@ mod range_need;
 mod range_state;
 mod series;
 
+pub use inner::{resolve_in_rows, values_in};
 pub use log::LogEvaluator;
 pub use log_params::LogParams;
 pub use metric::MetricEvaluator;

@@ -12,6 +12,7 @@
 //!    and [`LineTest`] any line filter.
 //! 5. [`parse()`] and its variants: parsing plus validation of the stages. [`anchoring`] has the meaning of `|>` where
 //!    it destroys lines. [`PlainSearch`] turns plain words into a query with a `search` stage.
+//!    [`inner`] replaces inner queries with their values.
 //! 6. `analysis`: facts about a query that storage can prune with, such as [`LineConditions`].
 //! 7. [`Pipeline`]: runs the stages over a batch of rows. [`FieldPlan`] and [`FieldQuery`] find the fields that a query
 //!    reads from lines stored as columns.
@@ -29,6 +30,7 @@ mod entries;
 mod error;
 pub mod eval;
 mod fields;
+pub mod inner;
 pub mod label_names;
 mod line_regex;
 mod line_test;
@@ -57,8 +59,8 @@ pub use line_test::LineTest;
 pub use matcher::{MatchOp, Matcher};
 pub use metric::Counted;
 pub use parse::{
-    parse, parse_allow_empty, parse_log_selector, parse_log_selector_allow_empty, parse_matchers,
-    parse_matchers_allow_empty,
+    TASK_BYTES_MAX, parse, parse_allow_empty, parse_log_selector, parse_log_selector_allow_empty, parse_log_task,
+    parse_matchers, parse_matchers_allow_empty, parse_task,
 };
 pub use pipeline::Pipeline;
 pub use plain::PlainSearch;

@@ -4,15 +4,18 @@
 
 use crate::{
     matcher::Matcher,
-    stage,
+    stage::{self, INNER_QUERY_UNSUPPORTED},
     syntax::{
         self, ParseError,
-        ast::{Expr, LogExpr},
+        ast::{Expr, LogExpr, ResultStage, Stage},
     },
 };
 
 /// Limit on the length of a query in bytes.
 pub(crate) const QUERY_BYTES_MAX: usize = 131_072;
+
+/// Limit on the length of a task's query, which has the values of inner queries in their place.
+pub const TASK_BYTES_MAX: usize = 896 << 10;
 
 /// Parses and validates a query.
 ///
@@ -20,11 +23,42 @@ pub(crate) const QUERY_BYTES_MAX: usize = 131_072;
 /// The first error in the query.
 pub fn parse(query: &str) -> Result<Expr, ParseError> {
     let expr = parse_unchecked(query)?;
+    validate(&expr)?;
+    Ok(expr)
+}
+
+fn validate(expr: &Expr) -> Result<(), ParseError> {
     for selector in expr.selectors() {
         check_selector(selector)?;
     }
-    check_stages(&expr)?;
-    Ok(expr)
+    let inners = expr.inner_queries();
+    if inners.is_empty() {
+        return check_stages(expr);
+    }
+    for (inner, _) in &inners {
+        validate(&Expr::Log(inner.log.clone()))?;
+    }
+    let mut resolved = expr.clone();
+    resolved.resolve_inner(vec![Vec::new(); inners.len()]).map_err(|error| ParseError::general(error.to_string()))?;
+    check_stages(&resolved)
+}
+
+/// Like [`parse_allow_empty`], for the query of a task. It may be longer than a user's.
+///
+/// # Errors
+/// The first syntax error in the query.
+pub fn parse_task(query: &str) -> Result<Expr, ParseError> {
+    // Room for a user's selector, and for what a frontend puts around a query.
+    check_length(query, TASK_BYTES_MAX + QUERY_BYTES_MAX)?;
+    syntax::parse(query, stage::check_stage)
+}
+
+/// Like [`parse_task`], for a log query.
+///
+/// # Errors
+/// The first syntax error in the query, or it is a metric query.
+pub fn parse_log_task(query: &str) -> Result<LogExpr, ParseError> {
+    log_selector(parse_task(query)?)
 }
 
 /// Parses a query, allowing selectors that match every stream.
@@ -75,8 +109,13 @@ pub fn parse_matchers_allow_empty(query: &str) -> Result<Vec<Matcher>, ParseErro
 /// Accepts only queries that decide line by line. A delete request must not ignore a `top`, for example.
 fn log_selector(expr: Expr) -> Result<LogExpr, ParseError> {
     let Expr::Log(mut log) = expr else { return Err(ParseError::wrong_kind("only log selector is supported")) };
+    if !log.inner_queries().is_empty() {
+        return Err(ParseError::wrong_kind(INNER_QUERY_UNSUPPORTED));
+    }
     match log.take_result_stage() {
-        Some(_) => Err(ParseError::wrong_kind("top and context are supported only in range queries and exports")),
+        Some(_) => Err(ParseError::wrong_kind(
+            "top, bottom, first, last and context are supported only in range queries and exports",
+        )),
         None => Ok(log),
     }
 }
@@ -89,16 +128,16 @@ fn bare_selector(query: &str) -> Result<LogExpr, ParseError> {
 }
 
 fn parse_unchecked(query: &str) -> Result<Expr, ParseError> {
-    check_length(query)?;
+    check_length(query, QUERY_BYTES_MAX)?;
     let expr = syntax::parse(query, stage::check_stage)?;
     // Services send each other the canonical text, which may be longer than the original.
-    check_length(&expr.to_string())?;
+    check_length(&expr.to_string(), QUERY_BYTES_MAX)?;
     Ok(expr)
 }
 
-fn check_length(query: &str) -> Result<(), ParseError> {
-    if query.len() >= QUERY_BYTES_MAX {
-        return Err(ParseError::general(format!("input size too long ({} > {QUERY_BYTES_MAX})", query.len())));
+fn check_length(query: &str, bytes_max: usize) -> Result<(), ParseError> {
+    if query.len() >= bytes_max {
+        return Err(ParseError::general(format!("input size too long ({} > {bytes_max})", query.len())));
     }
     Ok(())
 }
@@ -118,6 +157,7 @@ fn check_selector(log: &LogExpr) -> Result<(), ParseError> {
 fn check_stages(expr: &Expr) -> Result<(), ParseError> {
     for log in expr.selectors() {
         stage::check(log).map_err(ParseError::general)?;
+        check_ranking(log)?;
     }
     let mut problem = Ok(());
     if let Expr::Metric(metric) = expr {
@@ -130,6 +170,19 @@ fn check_stages(expr: &Expr) -> Result<(), ParseError> {
         });
     }
     problem
+}
+
+/// Refuses to rank or group lines by the elements of an array, since a result has each line once.
+fn check_ranking(log: &LogExpr) -> Result<(), ParseError> {
+    let Some(Stage::Result(ResultStage::Ranked(ranking))) = log.stages.last() else { return Ok(()) };
+    let mut labels = ranking.per.iter().map(String::as_str).chain(ranking.order.label());
+    let arrays = log.array_labels();
+    match labels.find(|label| arrays.contains(label)) {
+        Some(label) => Err(ParseError::general(format!(
+            "lines cannot be ranked or grouped by {label}, which has the elements of an array; filter by one element"
+        ))),
+        None => Ok(()),
+    }
 }
 
 #[cfg(test)]
@@ -151,13 +204,42 @@ mod tests {
             ("S | top 0 by a", "top takes a whole number of lines from 1 to 1000000"),
             ("S | context 1.5", "context takes a whole number of lines from 0 to 1000"),
             ("S | context around=1", "context takes before and after, not around"),
-            ("S | top 1 by a | context 1", "a query can have only one top or context stage"),
+            (
+                "S | top 1 by a | context 1",
+                "a query can have only one of the stages top, bottom, first, last and context",
+            ),
+            ("S | last 1 per user | json", "S | json | last 1 per user"),
+            ("S | first per (a, b)", "S | first 1 per a,b"),
+            ("S | top 3 by took per path, per", "S | top 3 by took per path,per"),
+            ("S | bottom 3 by (took)", "S | bottom 3 by took"),
+            ("S | last 1 by user", "last names its groups after per, as in: per user"),
+            (
+                r#"S | first="a" | last>1 | per="b" in="c" | not="d""#,
+                r#"S | first="a" | last>1 | ( per="b" , in="c" ) | not="d""#,
+            ),
+            ("S | last in (S | json | in NOT in (S | last 2))", "S | last in (S | json | in not in (S | last 2))"),
+            (r#"S | a in ("x.", "y") | b not in ("z")"#, r#"S | a=~"x\\.|y" | b!="z""#),
+            ("rate(S | a in (S) [1m])", "rate(S | a in (S)[1m])"),
+            ("S | a in (S | context 1)", "an inner query cannot have a context stage"),
+            (
+                "S | a in (S | json b=`[`)",
+                r#"stage '| json b="["' : cannot parse expression [[]: syntax error: unexpected $end, expecting STRING or INDEX"#,
+            ),
+            (
+                "S | json t=`t[*]` | last per t",
+                "lines cannot be ranked or grouped by t, which has the elements of an array; filter by one element",
+            ),
         ] {
             let parsed = parse(&query.replace('S', r#"{a="b"}"#));
             let text = parsed.map_or_else(|error| error.message, |expr| expr.to_string());
             assert_eq!(text.replace(r#"{a="b"}"#, "S"), expect);
         }
         assert!(parse_log_selector_allow_empty("{} | top 1 by a").is_err());
+        assert!(parse_log_selector_allow_empty("{} | a=`1` or a in ({b=`c`})").is_err());
+        assert!(parse("{a=`b`} | a in ({b=~`.*`})").is_err());
+        let nested = |depth| format!("{}{{a=`b`}}{}", "{a=`b`} | a in (".repeat(depth), ")".repeat(depth));
+        assert_eq!(parse(&nested(8)).unwrap().all_selectors().len(), 9);
+        assert_eq!(parse(&nested(9)).unwrap_err().message, "a query can have at most 8 inner queries");
     }
 
     #[test]

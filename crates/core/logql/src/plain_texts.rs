@@ -31,6 +31,23 @@ pub(crate) fn plain_texts(pattern: &str) -> Option<Vec<String>> {
     Some(texts)
 }
 
+/// Returns the pattern whose alternatives are `texts`.
+pub(crate) fn alternation(texts: &[&str]) -> String {
+    let mut pattern = String::new();
+    for (i, text) in texts.iter().enumerate() {
+        if i > 0 {
+            pattern.push('|');
+        }
+        for c in text.chars() {
+            if META.contains(c) || matches!(c, '|' | '\\') {
+                pattern.push('\\');
+            }
+            pattern.push(c);
+        }
+    }
+    pattern
+}
+
 /// The set of alternatives of a literal-only pattern.
 #[derive(Clone, Debug)]
 pub(crate) struct TextSet(Arc<HashSet<Box<[u8]>, rapidhash::fast::RandomState>>);

@@ -4,6 +4,7 @@
 //! over whole columns. Compilation tracks which labels later stages and the result use ([`Needed`]), and parsers
 //! extract only those.
 
+pub(crate) mod arrays;
 mod decolorize;
 mod drop_keep;
 mod ip;
@@ -34,7 +35,7 @@ mod unpack;
 pub(crate) mod unwrap;
 mod words;
 
-pub(crate) use label_filter::LabelFilterExec;
+pub(crate) use label_filter::{INNER_QUERY_UNSUPPORTED, LabelFilterExec};
 pub use line_fields::line_fields;
 pub(crate) use line_filter::{DENSE_SHARE, LineFilterExec};
 use logfmt::Logfmt;

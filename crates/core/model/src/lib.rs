@@ -63,7 +63,7 @@ pub use label_texts::LabelTexts;
 pub use labels::{Labels, LabelsBuilder, is_label_name, write_pairs};
 pub use lines::{ColumnBuilder, LineColumn};
 pub use metadata::{MetadataBuilder, MetadataCollector, MetadataColumn, MetadataColumns, SparseValue, SparseValues};
-pub use pick::{Pick, Place};
+pub use pick::{Pick, Place, RankOrder, Ranking};
 pub use prefetch::{prefetch, prefetch_ahead};
 pub use rows::{Direction, RowKey, Rows, RowsBuilder, StreamRun};
 pub use rows_codec::RowsError;

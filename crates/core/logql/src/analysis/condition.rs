@@ -185,6 +185,8 @@ struct Origin<'a> {
     parsed: bool,
     /// Some parser that resolves escapes has run.
     unescaped: bool,
+    /// Some label has the elements of an array, whose text is not that of the line.
+    has_arrays: bool,
     /// Labels set by `label_format`.
     computed: HashSet<&'a str>,
     /// Labels that `line_format` has made the line.
@@ -194,7 +196,9 @@ struct Origin<'a> {
 impl<'a> Origin<'a> {
     /// Advances past `stage`. Returns false if later stages tell nothing about the stored line.
     fn advance(&mut self, stage: &'a Stage) -> bool {
+        self.has_arrays |= stage.reads_arrays();
         match stage {
+            Stage::LineFormat(_) if self.has_arrays => return false,
             Stage::Json(_) | Stage::Logfmt { .. } => (self.parsed, self.unescaped) = (true, true),
             Stage::Regexp(_) | Stage::Pattern(_) => self.parsed = true,
             Stage::LabelFormat(formats) => self.computed.extend(formats.iter().map(|format| format.label.as_str())),
@@ -278,6 +282,7 @@ fn filter_node(filter: &LabelFilter, origin: &Origin<'_>) -> ConditionNode {
         LabelFilter::Matcher(matcher) => matcher_part(matcher, origin),
         LabelFilter::And(filters) => ConditionNode::all(filters.iter().map(|filter| filter_node(filter, origin))),
         LabelFilter::Or(filters) => ConditionNode::any(filters.iter().map(|filter| filter_node(filter, origin))),
+        LabelFilter::In(_) => ConditionNode::ALWAYS,
         // A number has many spellings, and a conversion error lets the row pass.
         LabelFilter::Number(_) | LabelFilter::Duration(_) | LabelFilter::Bytes(_) | LabelFilter::Ip { .. } => {
             ConditionNode::ALWAYS

@@ -47,7 +47,7 @@ pub(super) fn may_fail(stage: &Stage) -> bool {
 
 fn converts(filter: &LabelFilter) -> bool {
     match filter {
-        LabelFilter::Matcher(_) | LabelFilter::Ip { .. } => false,
+        LabelFilter::Matcher(_) | LabelFilter::Ip { .. } | LabelFilter::In(_) => false,
         LabelFilter::Number(_) | LabelFilter::Duration(_) | LabelFilter::Bytes(_) => true,
         LabelFilter::And(filters) | LabelFilter::Or(filters) => filters.iter().any(converts),
     }

@@ -2,11 +2,16 @@
 //!
 //! Rows are chosen in each batch, and again whenever the chosen ones have doubled. Only those that are left at the end
 //! get all their labels.
+//!
+//! A ranking with groups keeps the best lines of each group, and of these the best `limit`. A kept line can only be
+//! displaced by a better one, so a line that was once beyond the limit never belongs to the result. The number of groups
+//! therefore costs no memory.
 
-use std::mem::take;
+use std::{hash::Hash, mem::take};
 
+use hashbrown::HashMap;
 use rapidhash::v3::rapidhash_v3;
-use skald_model::{Direction, Labels, Pick, Place, Rows, STREAM_SHARD_LABEL, Timestamp};
+use skald_model::{Direction, Labels, Pick, Place, RankOrder, Ranking, Rows, STREAM_SHARD_LABEL, Timestamp};
 
 use super::{
     log::LogEvaluator,
@@ -14,17 +19,17 @@ use super::{
 };
 use crate::{
     budget::{Account, Budget},
-    entries::LogEntries,
+    entries::{LogEntries, LogEntry},
     error::QueryError,
-    pipeline::{Program, runs},
-    row::{NameId, Names},
+    pipeline::{Passed, Program, runs},
+    row::{NameId, Names, label_hash},
     stage::{Needed, unwrap::convert},
     syntax::ast::{Conversion, LabelFormatSource, LogExpr, NameOrMatcher, Stage},
 };
 
-/// Sort key of a row, best first: its rank, its directed timestamp, its place and its hash. The first two are 0 for
-/// [`Pick::Near`].
-type Key = (u64, i64, Place, u64);
+/// Sort key of a row, best first: its rank, its directed timestamp, its place, its hash and the hash of its group. The
+/// first two are 0 for [`Pick::Near`].
+type Key = (u64, i64, Place, u64, u128);
 
 /// Chooses lines of one log query. The rows must be free of duplicates.
 #[derive(Debug)]
@@ -36,8 +41,10 @@ pub struct Picker {
     /// The query that is evaluated.
     log: LogExpr,
     program: Program,
-    /// The label of [`Pick::Largest`].
+    /// The label that ranks lines.
     label: Option<NameId>,
+    /// The labels of a ranking's groups, with the hashes of their names.
+    per: Vec<(NameId, u64)>,
     now: Timestamp,
     rows: Vec<Rows>,
     /// One for each of `rows`.
@@ -62,14 +69,20 @@ impl Picker {
         let stages = log.stages.clone();
         let mut names = Names::new();
         let mut label = None;
+        let mut per = Vec::new();
         match &pick {
-            Pick::Largest(name) => label = Some(names.id(name)),
+            Pick::Ranked(ranking) => {
+                label = ranking.order.label().map(|name| names.id(name));
+                per.extend(ranking.per.iter().map(|name| (names.id(name), Names::hash_of(name))));
+                params.direction = ranking.order.direction(params.direction);
+            }
             // One more line tells where to go on.
             Pick::HashedFrom(_) => params.limit = params.limit.saturating_add(1),
             Pick::Near { .. } => log.stages.clear(),
         }
         let mut needed = Needed::none();
         label.iter().for_each(|label| needed.add(*label));
+        per.iter().for_each(|(label, _)| needed.add(*label));
         let program = Program::compile(&log, names, needed, now)?;
         let account = Account::new(budget.clone());
         Ok(Self {
@@ -79,6 +92,7 @@ impl Picker {
             log,
             program,
             label,
+            per,
             now,
             rows: Vec::new(),
             keys: Vec::new(),
@@ -136,6 +150,7 @@ impl Picker {
         selection.retain(|row| (start.0..end.0).contains(&rows.timestamps[*row as usize]));
         self.program.filter_lines(rows, &mut selection);
         let is_near = matches!(self.pick, Pick::Near { .. });
+        let is_reversed = matches!(self.pick, Pick::Ranked(_)) && direction == Direction::Backward;
         let mut candidates = Vec::new();
         for run in runs(rows, &selection) {
             let shown = shown_stream(if is_near { &self.stages } else { &[] }, &run.labels);
@@ -143,16 +158,19 @@ impl Picker {
             let view = self.program.view(rows, &run);
             self.program.run(rows, &view, &run.selected, |passed| {
                 let row = passed.row;
-                let place = Place { stream, timestamp: rows.timestamps[row], arrival: rows.arrivals[row] };
+                let arrival = if is_reversed { !rows.arrivals[row] } else { rows.arrivals[row] };
+                let place = Place { stream, timestamp: rows.timestamps[row], arrival };
                 let rank = match &self.pick {
-                    Pick::Largest(_) => {
-                        self.label.and_then(|label| value_rank(&passed.labels.get_text(passed.view, label)?))
+                    Pick::Ranked(ranking) => {
+                        let value = self.label.and_then(|label| passed.labels.get_text(passed.view, label));
+                        rank_of(&ranking.order, value.as_deref())
                     }
                     Pick::HashedFrom(first) => Some(content_hash(&shown, rows, row)).filter(|hash| hash >= first),
                     Pick::Near { .. } => Some(0),
                 };
                 let time = if is_near { 0 } else { directed(direction, place.timestamp) };
-                candidates.extend(rank.map(|rank| ((rank, time, place, rows.row_hash(row)), row as u32)));
+                let key = |rank| (rank, time, place, rows.row_hash(row), group_hash(&self.per, &passed));
+                candidates.extend(rank.map(|rank| (key(rank), row as u32)));
                 Ok::<_, QueryError>(())
             })?;
         }
@@ -164,6 +182,12 @@ impl Picker {
         skald_job::spend(size_of_val(&*candidates));
         if let Pick::Near { places, before, after } = &self.pick {
             candidates = near(candidates, places, *before as usize, *after as usize);
+        } else if let Pick::Ranked(ranking) = &self.pick
+            && !ranking.per.is_empty()
+        {
+            candidates.sort_unstable();
+            let mut admits = group_quota(ranking);
+            candidates = candidates.into_iter().filter(|(key, _)| admits(key.4)).take(self.params.limit).collect();
         } else if candidates.len() > self.params.limit {
             candidates.select_nth_unstable(self.params.limit);
             candidates.truncate(self.params.limit);
@@ -196,7 +220,7 @@ fn near(mut candidates: Vec<(Key, u32)>, places: &[Place], before: usize, after:
     candidates.sort_unstable();
     let mut kept = Vec::new();
     for stream in candidates.chunk_by(|(a, _), (b, _)| a.2.stream == b.2.stream) {
-        let ((_, _, first, _), _) = stream[0];
+        let ((_, _, first, ..), _) = stream[0];
         let places = &places[places.partition_point(|place| place.stream < first.stream)..];
         let mut done = 0;
         for place in places.iter().take_while(|place| place.stream == first.stream) {
@@ -210,18 +234,52 @@ fn near(mut candidates: Vec<(Key, u32)>, places: &[Place], before: usize, after:
 
 /// Merges results of pickers, and keeps the best `limit` lines, best first.
 pub fn merge_picked(parts: Vec<LogEntries>, pick: &Pick, direction: Direction, limit: usize) -> LogEntries {
-    let mut all = LogEntries::interleave(parts, direction);
-    match pick {
-        Pick::Largest(label) => all.sort_by_key(|entry| {
-            let value = entry.labels().find(|(name, _)| *name == label.as_str());
-            value.and_then(|(_, value)| value_rank(value)).unwrap_or(u64::MAX)
-        }),
-        Pick::HashedFrom(_) | Pick::Near { .. } => return all,
+    let Pick::Ranked(ranking) = pick else { return LogEntries::interleave(parts, direction) };
+    let mut all = LogEntries::interleave(parts, ranking.order.direction(direction));
+    if let Some(label) = ranking.order.label() {
+        all.sort_by_key(|entry| rank_of(&ranking.order, Some(value_of(entry, label))).unwrap_or(u64::MAX));
     }
-    all.truncate(limit);
-    // Frees the others.
-    all.retain(|_| true);
+    let groups = all.iter().map(|entry| ranking.per.iter().map(|label| value_of(entry, label)).collect::<Vec<_>>());
+    let is_best: Vec<bool> = groups.map(group_quota(ranking)).collect();
+    let mut is_best = is_best.into_iter();
+    let mut kept = 0;
+    all.retain(|_| {
+        let is_kept = is_best.next() == Some(true) && kept < limit;
+        kept += usize::from(is_kept);
+        is_kept
+    });
     all
+}
+
+fn value_of<'a>(entry: LogEntry<'a>, label: &str) -> &'a str {
+    entry.labels().find(|(name, _)| *name == label).map_or("", |(_, value)| value)
+}
+
+/// Returns a function that is called with the group of each line, best first, and tells whether the line is chosen.
+fn group_quota<G: Hash + Eq>(ranking: &Ranking) -> impl FnMut(G) -> bool + use<G> {
+    let count = u64::from(ranking.count);
+    let mut sizes: HashMap<G, u64> = HashMap::new();
+    move |group| {
+        let size = sizes.entry(group).or_default();
+        *size += 1;
+        *size <= count
+    }
+}
+
+fn group_hash(per: &[(NameId, u64)], passed: &Passed<'_>) -> u128 {
+    let hash = |&(label, name_hash): &(NameId, u64)| {
+        label_hash(name_hash, passed.labels.get_text(passed.view, label).unwrap_or_default().as_bytes())
+    };
+    per.iter().map(hash).fold(0, u128::wrapping_add)
+}
+
+/// Returns the rank of a line whose ranking label has `value`, smaller for better lines, or `None` if it is left out.
+fn rank_of(order: &RankOrder, value: Option<&str>) -> Option<u64> {
+    match order {
+        RankOrder::First | RankOrder::Last => Some(0),
+        RankOrder::Top(_) => value_rank(value?),
+        RankOrder::Bottom(_) => value_rank(value?).map(|rank| !rank),
+    }
 }
 
 /// Returns the labels that tell streams apart for [`Pick::Near`]: those that `stages` leave as they are. A result has

@@ -120,14 +120,17 @@ impl RangeState {
             (None, RangeOp::BytesOverTime | RangeOp::BytesRate) => SampleKind::LineBytes,
             (None, _) => SampleKind::Line,
         };
+        let spread = keying.spread(unwrap.map(|unwrap| names.id(&unwrap.label)));
         // Exclude the unwrapped label, or each distinct value would create a series.
         if let (SampleKind::Unwrapped(unwrap), Keying::Without(labels)) = (&kind, &mut keying) {
             labels.push(unwrap.label);
         }
         let fields = FieldPlan::of_aggregation(&simple, grouping, kept);
+        let mut program = Program::compile(&simple.range.selector, names, needed, now)?;
+        program.spread = spread;
         Ok(Self {
             keeps_errors: matches!(&keying, Keying::By(labels) if labels.contains(&ERROR)),
-            program: Program::compile(&simple.range.selector, names, needed, now)?,
+            program,
             keying,
             fields: fields.map(Arc::new),
             selector: simple.range.selector,
@@ -213,7 +216,7 @@ impl RangeState {
         }
         self.selection = selection;
         self.end_batch();
-        Ok(())
+        self.program.check_spread()
     }
 
     /// Adds the rows of a run that need no row-by-row stages.

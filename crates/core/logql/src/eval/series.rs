@@ -11,7 +11,7 @@ use crate::{
     error::QueryError,
     label_names,
     row::{NameId, Names},
-    stage::Needed,
+    stage::{Needed, arrays::Spread},
     syntax::ast::Grouping,
 };
 
@@ -47,6 +47,16 @@ impl Keying {
         ids.sort_unstable();
         ids.dedup();
         Self::By(ids)
+    }
+
+    /// Returns the labels whose elements each give a sample: those of a series, and the `unwrapped` one.
+    pub(super) fn spread(&self, unwrapped: Option<NameId>) -> Spread {
+        match self {
+            Self::By(labels) => Spread::Only(labels.iter().copied().chain(unwrapped).collect()),
+            Self::Without(labels) => {
+                Spread::AllBut(labels.iter().copied().filter(|label| Some(*label) != unwrapped).collect())
+            }
+        }
     }
 
     /// Returns the labels needed to identify a series.

@@ -15,7 +15,10 @@ use crate::{
     error::QueryError,
     label_names,
     row::{LineBuffer, Names, RowLabels, StreamView},
-    stage::{self, LineFilterExec, Needed, RowContext, StageExec, Step, StepKind},
+    stage::{
+        self, LineFilterExec, Needed, RowContext, StageExec, Step, StepKind,
+        arrays::{Spread, too_many_combinations},
+    },
     syntax::ast::LogExpr,
 };
 
@@ -46,6 +49,10 @@ pub(crate) struct Program {
     text_bytes: usize,
     /// See [`RowContext::limit_error`]. It stays until it is taken.
     pub(super) limit_error: Option<&'static str>,
+    /// The labels for whose elements a row is passed on once each.
+    pub(crate) spread: Spread,
+    /// Whether a row was left out because its arrays have too many combinations.
+    has_overflowed: bool,
     _stages_memory: Reservation,
 }
 
@@ -102,6 +109,8 @@ impl Program {
             now: now.0,
             text_bytes,
             limit_error: None,
+            spread: Spread::NONE,
+            has_overflowed: false,
             _stages_memory: stages_memory,
         })
     }
@@ -236,6 +245,11 @@ impl Program {
             });
             match dropped_by {
                 Some(stage) => self.tally.dropped[stage] += self.tally.weight(&[row]),
+                None if self.labels.has_arrays() => {
+                    let (line, names) = (self.line.get(original), &mut self.names);
+                    let visit = |labels: &mut RowLabels| passed(Passed { row: i, view, line, labels, names });
+                    self.has_overflowed |= !self.spread.for_each(&mut self.labels, visit)?;
+                }
                 None => {
                     let line = self.line.get(original);
                     passed(Passed { row: i, view, line, labels: &mut self.labels, names: &mut self.names })?;
@@ -243,6 +257,11 @@ impl Program {
             }
         }
         Ok(())
+    }
+
+    /// Fails if a row could not be spread over the elements of its arrays.
+    pub(crate) fn check_spread(&self) -> Result<(), QueryError> {
+        if self.has_overflowed { Err(QueryError::BadRequest(too_many_combinations())) } else { Ok(()) }
     }
 
     /// Keeps the name table bounded. Must be called between batches. Returns whether name ids were reset.

@@ -1,6 +1,6 @@
 //! The labels of one row: stream labels, structured metadata and parsed labels.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, ops::Range};
 
 use skald_go_compat::text::{self, text};
 use skald_job::Reservation;
@@ -25,6 +25,15 @@ pub(crate) struct RowLabels {
     details: String,
     /// Index of the row in the batch.
     row: usize,
+    /// The values in the arena that are the elements of an array, each with the number of that array.
+    arrays: Vec<(Range<u32>, u64)>,
+}
+
+/// The part of a row's state that changes from one element of its arrays to the next.
+pub(crate) struct Checkpoint {
+    arena_len: usize,
+    error: Option<&'static str>,
+    details: String,
 }
 
 impl RowLabels {
@@ -36,6 +45,49 @@ impl RowLabels {
         self.error = None;
         self.details.clear();
         self.row = row;
+        self.arrays.clear();
+    }
+
+    /// Marks the parsed label `name` as having the elements of `array`, until it gets another value.
+    #[inline]
+    pub(crate) fn mark_array(&mut self, name: NameId, array: Option<u64>) {
+        if let Some(array) = array {
+            self.arrays.extend(self.parsed.find(name).map(|range| (range.clone(), array)));
+        }
+    }
+
+    /// Returns whether any label was marked as an array.
+    #[inline]
+    pub(crate) fn has_arrays(&self) -> bool {
+        !self.arrays.is_empty()
+    }
+
+    /// Returns the array whose elements the label has, if any.
+    pub(crate) fn array(&self, name: NameId) -> Option<u64> {
+        skald_job::spend(self.arrays.len());
+        let range = self.parsed.find(name)?;
+        self.arrays.iter().find(|(marked, _)| marked == range).map(|(_, array)| *array)
+    }
+
+    /// Returns the name, array and text of each marked label.
+    pub(crate) fn arrays(&self) -> impl Iterator<Item = (NameId, u64, &str)> {
+        self.parsed.iter().filter_map(|(name, _)| Some((*name, self.array(*name)?, self.parsed_value(*name)?)))
+    }
+
+    /// Returns the total length of the values that stages have set.
+    pub(crate) fn text_bytes(&self) -> usize {
+        self.parsed.iter().map(|(_, range)| 1 + range.len()).sum()
+    }
+
+    pub(crate) fn checkpoint(&self) -> Checkpoint {
+        Checkpoint { arena_len: self.arena.len(), error: self.error, details: self.details.clone() }
+    }
+
+    /// Restores the error of `checkpoint`, and frees the later values. Their labels must be set again.
+    pub(crate) fn rewind(&mut self, checkpoint: &Checkpoint) {
+        self.arena.truncate(checkpoint.arena_len);
+        self.error = checkpoint.error;
+        self.details.clone_from(&checkpoint.details);
     }
 
     /// Returns the value of a label of any category.

@@ -2,6 +2,7 @@
 
 use super::{
     RowContext,
+    arrays::{array_of, write_value},
     json::ERROR_VALUE,
     json_text::{BAD_ARRAY, BAD_OBJECT, Scanner, unescape},
     path::{self, Step},
@@ -11,10 +12,10 @@ use crate::{
     syntax::ast::Extraction,
 };
 
-/// The labels to extract, each with its path.
+/// The labels to extract, each with its path and, if that has `[*]`, its [array](array_of).
 #[derive(Clone, Debug)]
 pub(crate) struct Expressions {
-    extractions: Vec<(NameId, Vec<Step>)>,
+    extractions: Vec<(NameId, Vec<Step>, Option<u64>)>,
 }
 
 impl Expressions {
@@ -23,7 +24,8 @@ impl Expressions {
         for extraction in extractions {
             let steps = path::parse(&extraction.source)
                 .map_err(|error| format!("cannot parse expression [{}]: {error}", extraction.source))?;
-            compiled.push((names.id(&extraction.label), steps));
+            let array = array_of(&steps);
+            compiled.push((names.id(&extraction.label), steps, array));
         }
         Ok(Self { extractions: compiled })
     }
@@ -39,35 +41,26 @@ impl Expressions {
                 return;
             }
         }
-        for (name, steps) in &self.extractions {
+        for (name, steps, array) in &self.extractions {
             skald_job::spend(line.len());
-            let found = lookup(line, steps);
+            row.scratch.clear();
+            let found = match array {
+                Some(_) => write_array(line, steps, row.scratch),
+                None => lookup(line, steps).map(|value| value.map(|value| _ = write_value(value, row.scratch))),
+            };
             if let Some(Err(details)) = found {
                 row.labels.replace_error(ERROR_VALUE, details.to_owned());
             }
-            let Some(Ok(value)) = found else {
+            if found != Some(Ok(())) {
                 // Without a value, the label is still created, empty unless it already has a value.
                 if row.labels.get(row.view, *name).is_none() {
                     row.labels.set_parsed(*name, b"");
                 }
                 continue;
-            };
-            row.scratch.clear();
-            let _ = write_value(value, row.scratch);
+            }
             let name = row.labels.parsed_name(row.view, row.names, *name);
             row.labels.set_parsed(name, row.scratch);
-        }
-    }
-}
-
-/// Appends a value as text: strings unescaped, `null` as nothing, and anything else verbatim.
-fn write_value(value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
-    match value {
-        b"null" => Ok(()),
-        [b'"', body @ .., b'"'] => unescape(body, out),
-        raw => {
-            out.extend_from_slice(raw);
-            Ok(())
+            row.labels.mark_array(name, *array);
         }
     }
 }
@@ -78,6 +71,47 @@ type Value<'a> = Result<&'a [u8], &'static str>;
 /// Returns the value at the path `steps`. As in Loki, a line that ends before that value merely lacks it.
 fn lookup<'a>(line: &'a [u8], steps: &[Step]) -> Option<Value<'a>> {
     find(&mut Scanner { bytes: line, at: 0 }, steps)
+}
+
+/// Appends the values at a path with `[*]` to `out`, each followed by a comma. An element that lacks the rest of the
+/// path gives `null`, so that the paths into one array stay aligned.
+fn collect(json: &[u8], steps: &[Step], out: &mut Vec<u8>) -> Result<(), &'static str> {
+    let Some(star) = steps.iter().position(|step| *step == Step::Each) else {
+        out.extend_from_slice(lookup(json, steps).unwrap_or(Ok(b"null"))?);
+        out.push(b',');
+        return Ok(());
+    };
+    skald_job::spend(json.len());
+    let Some(array) = lookup(json, &steps[..star]) else { return Ok(()) };
+    let array = array?;
+    let mut scanner = Scanner { bytes: array, at: 0 };
+    let mut has_more = scanner.accept(b'[') && !scanner.accept(b']');
+    while has_more {
+        scanner.skip_blank();
+        let start = scanner.at;
+        scanner.skip_value()?;
+        let element = &array[start..scanner.at];
+        match &steps[star + 1..] {
+            [] => {
+                out.extend_from_slice(element);
+                out.push(b',');
+            }
+            deeper => collect(element, deeper, out)?,
+        }
+        has_more = scanner.accept(b',');
+    }
+    Ok(())
+}
+
+/// Writes the values at a path with `[*]` to `out` as a JSON array. Returns `None` if there are none.
+fn write_array(line: &[u8], steps: &[Step], out: &mut Vec<u8>) -> Option<Result<(), &'static str>> {
+    out.push(b'[');
+    if let Err(details) = collect(line, steps, out) {
+        return Some(Err(details));
+    }
+    out.pop_if(|last| *last == b',')?;
+    out.push(b']');
+    Some(Ok(()))
 }
 
 /// Like [`lookup`], starting at the scanner's position. If a key is repeated, each of its values is tried in turn.
@@ -124,6 +158,8 @@ fn find<'a>(scanner: &mut Scanner<'a>, steps: &[Step]) -> Option<Value<'a>> {
             }
             find(scanner, deeper)
         }
+        // `collect` divides a path at each of these.
+        Step::Each => None,
     }
 }
 

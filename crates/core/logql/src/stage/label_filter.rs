@@ -1,11 +1,11 @@
 //! `| name op value`: filters rows by a label's text, number, duration, size or address.
 //!
 //! A missing label fails every typed comparison. A value that cannot be converted keeps the row and marks it with
-//! `LabelFilterErr`.
+//! `LabelFilterErr`. A label with the elements of an array passes if any of them does.
 
 use skald_go_compat::{bytes, cast::parse_float, duration, literal::quote};
 
-use super::{ip::IpMatcher, text_test::TextTest};
+use super::{arrays::elements, ip::IpMatcher, text_test::TextTest};
 use crate::{
     matcher::{MatchOp, Matcher},
     row::{NameId, Names, RowLabels, StreamView},
@@ -13,6 +13,10 @@ use crate::{
 };
 
 const ERROR_VALUE: &str = "LabelFilterErr";
+
+/// Error for an inner query where rows are judged one by one.
+pub(crate) const INNER_QUERY_UNSUPPORTED: &str =
+    "in and not in with an inner query are supported only in queries and exports";
 
 /// A compiled label filter.
 #[derive(Clone, Debug)]
@@ -40,6 +44,7 @@ impl LabelFilterExec {
             LabelFilter::Ip { name, negative, pattern } => {
                 Self::Ip { name: names.id(name), negative: *negative, matcher: IpMatcher::compile(pattern)? }
             }
+            LabelFilter::In(_) => return Err(INNER_QUERY_UNSUPPORTED.to_owned()),
             LabelFilter::And(filters) => Self::All(Self::compile_all(filters, names)?),
             LabelFilter::Or(filters) => Self::Any(Self::compile_all(filters, names)?),
         })
@@ -74,6 +79,11 @@ impl LabelFilterExec {
 
     /// Returns whether the row passes. May mark the row with an error.
     pub(crate) fn matches(&self, view: &StreamView<'_>, labels: &mut RowLabels) -> bool {
+        if labels.has_arrays()
+            && let Some(passes) = self.matches_elements(view, labels)
+        {
+            return passes;
+        }
         match self {
             Self::Text { name, test, negative } => {
                 test.matches(labels.get(view, *name).unwrap_or_default()) != *negative
@@ -91,6 +101,28 @@ impl LabelFilterExec {
             Self::All(filters) => filters.iter().filter(|filter| !filter.matches(view, labels)).count() == 0,
             Self::Any(filters) => filters.iter().any(|filter| filter.matches(view, labels)),
         }
+    }
+
+    /// Like [`Self::matches`], if the filter is one comparison with a label that has the elements of an array.
+    fn matches_elements(&self, view: &StreamView<'_>, labels: &mut RowLabels) -> Option<bool> {
+        let name = match self {
+            Self::Ip { .. } if labels.error().is_some() => return None,
+            Self::Text { name, .. } | Self::Ip { name, .. } => *name,
+            Self::Number(name, _) | Self::Duration(name, _) | Self::Bytes(name, _) => *name,
+            Self::All(_) | Self::Any(_) => return None,
+        };
+        labels.array(name)?;
+        let mut unreadable = None;
+        for element in elements(labels.get(view, name)?) {
+            match self.holds_for(&element) {
+                Some(true) => return Some(true),
+                None if !element.is_empty() => unreadable = unreadable.or(Some(element)),
+                Some(false) | None => {}
+            }
+        }
+        let Some(element) = unreadable else { return Some(false) };
+        labels.set_error(ERROR_VALUE, || format!("cannot convert the element {}", quote(&element)));
+        Some(true)
     }
 }
 

@@ -64,7 +64,9 @@ impl LabelFormats {
                     row.scratch.clear();
                     let Some(value) = row.labels.get(row.view, *source) else { continue };
                     row.scratch.extend_from_slice(value);
+                    let array = row.labels.array(*source);
                     row.labels.overwrite(*label, row.scratch);
+                    row.labels.mark_array(*label, array);
                     row.labels.delete(*source);
                 }
                 NewValue::Template(_) if rendered => {}

@@ -131,6 +131,7 @@ impl Needed {
             LabelFilter::Duration(c) => self.add(names.id(&c.name)),
             LabelFilter::Bytes(c) => self.add(names.id(&c.name)),
             LabelFilter::Ip { name, .. } => self.add(names.id(name)),
+            LabelFilter::In(inner) => self.add(names.id(&inner.name)),
             LabelFilter::And(filters) | LabelFilter::Or(filters) => {
                 filters.iter().for_each(|filter| self.add_filter(filter, names));
             }

@@ -8,6 +8,8 @@ const STEPS_MAX: usize = 128;
 pub(crate) enum Step {
     Field(String),
     Index(usize),
+    /// `[*]`: every element of an array.
+    Each,
 }
 
 /// A token of a path.
@@ -76,7 +78,10 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Step>, String> {
 
 /// Parses the step after a `[`, including the `]`.
 fn bracketed(rest: &mut &str) -> Result<Step, String> {
+    // Anywhere else a star is an invalid token.
+    let is_star = rest.trim_start_matches([' ', '\t', '\n']).starts_with('*');
     let step = match token(rest) {
+        Token::Bad(_) if is_star => Step::Each,
         Token::Text(name) => Step::Field(name),
         Token::Index(index) => Step::Index(index),
         other => return other.unexpected("STRING or INDEX"),
@@ -169,6 +174,8 @@ mod tests {
             ("a.b[0]", Ok(vec![field("a"), field("b"), Step::Index(0)])),
             (r#"["k e"]"#, Ok(vec![field("k e")])),
             (r#"a["b"].c"#, Ok(vec![field("a"), field("b"), field("c")])),
+            ("a[*].b", Ok(vec![field("a"), Step::Each, field("b")])),
+            ("a*", Err("unexpected char *")),
             ("", Err("syntax error: unexpected $end, expecting LSB or FIELD")),
             ("a..b", Err("syntax error: unexpected DOT, expecting FIELD")),
             ("[x]", Err("syntax error: unexpected FIELD, expecting STRING or INDEX")),

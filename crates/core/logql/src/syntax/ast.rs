@@ -6,7 +6,7 @@ mod metric;
 mod operations;
 mod search;
 
-pub use label_filter::{CompareOp, Comparison, LabelFilter};
+pub use label_filter::{CompareOp, Comparison, InnerQuery, LabelFilter};
 pub use log::{
     Extraction, LabelFormat, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, LogExpr, NameOrMatcher,
     ResultStage, Stage,
@@ -29,6 +29,7 @@ pub enum Expr {
 
 impl Expr {
     /// Returns the selectors in source order: one for a log query, and one per range aggregation for a metric query.
+    /// [`Expr::all_selectors`] also has those of inner queries.
     pub fn selectors(&self) -> Vec<&LogExpr> {
         match self {
             Self::Log(log) => vec![log],

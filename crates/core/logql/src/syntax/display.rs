@@ -8,6 +8,7 @@ use skald_go_compat::{
     duration,
     literal::{format_general, quote},
 };
+use skald_model::{RankOrder, Ranking};
 
 use super::ast::{
     Binary, Conversion, Expr, Extraction, Group, Grouping, LabelFormat, LabelFormatSource, LabelReplace, LineFilter,
@@ -70,7 +71,7 @@ impl Display for Stage {
             }
             Self::Regexp(pattern) => write!(f, "| regexp {}", quote(pattern)),
             Self::Pattern(pattern) => write!(f, "| pattern {}", quote(pattern)),
-            Self::Result(ResultStage::Top { count, label }) => write!(f, "| top {count} by {label}"),
+            Self::Result(ResultStage::Ranked(ranking)) => write_ranking(f, ranking),
             Self::Result(ResultStage::Context { before, after }) => {
                 write!(f, "| context before={before} after={after}")
             }
@@ -92,6 +93,16 @@ impl Display for Stage {
             }
         }
     }
+}
+
+fn write_ranking(f: &mut Formatter<'_>, Ranking { order, count, per }: &Ranking) -> fmt::Result {
+    match order {
+        RankOrder::First => write!(f, "| first {count}")?,
+        RankOrder::Last => write!(f, "| last {count}")?,
+        RankOrder::Top(label) => write!(f, "| top {count} by {label}")?,
+        RankOrder::Bottom(label) => write!(f, "| bottom {count} by {label}")?,
+    }
+    if per.is_empty() { Ok(()) } else { write!(f, " per {}", per.join(",")) }
 }
 
 fn write_extractions(f: &mut Formatter<'_>, extractions: &[Extraction]) -> fmt::Result {

@@ -1,6 +1,7 @@
 //! A recursive descent parser. This file has the token cursor and its errors, and the submodules have the grammar.
 
 mod label_filter;
+mod membership;
 mod metric;
 mod range;
 mod result_stage;
@@ -33,7 +34,16 @@ type StageCheck = fn(&Stage) -> Result<(), String>;
 /// Parses a whole query. Calls `check_stage` on each `regexp` and `pattern` stage as soon as it is parsed, because Loki
 /// reports their errors before any later syntax error.
 pub(crate) fn parse(query: &str, check_stage: StageCheck) -> Parsed<Expr> {
-    let mut parser = Parser { tokens: tokens(query), at: 0, depth: 0, height: 0, regex_size: 0, check_stage };
+    let mut parser = Parser {
+        tokens: tokens(query),
+        at: 0,
+        depth: 0,
+        height: 0,
+        regex_size: 0,
+        check_stage,
+        inner_queries: 0,
+        filter_depth: 0,
+    };
     let expr = parser.expr()?;
     parser.end()?;
     Ok(expr)
@@ -49,6 +59,10 @@ pub(super) struct Parser {
     /// Total size of the regular expressions so far.
     regex_size: usize,
     check_stage: StageCheck,
+    /// Number of inner queries so far.
+    inner_queries: usize,
+    /// Nesting depth at which a label filter starts: 0, or the depth of the inner query that it belongs to.
+    filter_depth: usize,
 }
 
 impl Parser {

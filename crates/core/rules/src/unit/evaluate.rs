@@ -1,8 +1,8 @@
 //! Evaluation of queries over a test's input lines.
 
 use skald_logql::{
-    LogEvaluator, LogExpr, LogParams, MetricEvaluator, MetricParams, MetricResult, QueryError, parse,
-    parse_log_selector, parse_matchers_allow_empty,
+    Expr, LogEvaluator, LogExpr, LogParams, MetricEvaluator, MetricParams, MetricResult, QueryError,
+    eval::resolve_in_rows, parse, parse_matchers_allow_empty,
 };
 use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
 use skald_template::{LineResults, LogLine, Sample};
@@ -69,7 +69,9 @@ pub(super) fn instant(query: &str, now: i64, rows: &Rows) -> Result<Vec<Sample>,
 fn evaluate(query: &str, now: i64, rows: &Rows) -> Result<MetricResult, QueryError> {
     let at = Timestamp(now);
     let params = MetricParams { start: at, end: at, step_ns: 0, max_series: SERIES_MAX };
-    let mut evaluator = MetricEvaluator::new(&parse(query)?, params)?;
+    let mut expr = parse(query)?;
+    resolve_in_rows(&mut expr, (now, now), rows)?;
+    let mut evaluator = MetricEvaluator::new(&expr, params)?;
     for need in evaluator.needs().to_vec() {
         evaluator.push(need.index, &selected(rows, &need.selector))?;
     }
@@ -84,7 +86,11 @@ pub(super) fn lines(queries: &[LineQuery], rows: &Rows) -> Result<LineResults, S
 }
 
 fn search(query: &LineQuery, rows: &Rows) -> Result<Vec<LogLine>, QueryError> {
-    let log = parse_log_selector(&query.text)?;
+    let mut expr = parse(&query.text)?;
+    resolve_in_rows(&mut expr, (query.start, query.end), rows)?;
+    let Expr::Log(log) = expr else {
+        return Err(QueryError::Internal("the lines of an alert need a log query".into()));
+    };
     let params = LogParams {
         start: Timestamp(query.start),
         end: Timestamp(query.end),

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use skald_model::{Direction, Pick, Place, StreamRange, TenantId, Timestamp};
+use skald_model::{Direction, Pick, Place, RankOrder, Ranking, StreamRange, TenantId, Timestamp};
 
 use super::{
     FreshnessTask, LeafTask, Listing, LogTask, MetricTask, PickTask, StreamsTask, SurveyKind, SurveyTask, Task,
@@ -41,7 +41,19 @@ impl TryFrom<pb::PickTask> for PickTask {
 
     fn try_from(message: pb::PickTask) -> Result<Self, RpcError> {
         let pick = match message.pick.ok_or_else(unknown_task)? {
-            pick_task::Pick::Largest(label) => Pick::Largest(label),
+            // The limit of the task is the count.
+            pick_task::Pick::Largest(label) => {
+                Pick::Ranked(Ranking { order: RankOrder::Top(label), count: u32::MAX, per: Vec::new() })
+            }
+            pick_task::Pick::Ranked(pb::Ranking { label, descending, count, per }) => {
+                let order = match (label.is_empty(), descending) {
+                    (true, false) => RankOrder::First,
+                    (true, true) => RankOrder::Last,
+                    (false, false) => RankOrder::Bottom(label),
+                    (false, true) => RankOrder::Top(label),
+                };
+                Pick::Ranked(Ranking { order, count, per })
+            }
             pick_task::Pick::HashedFrom(hash) => Pick::HashedFrom(hash),
             pick_task::Pick::Near(pb::NearPlaces { places, before, after }) => {
                 let places =

@@ -1,6 +1,6 @@
 //! Conversion of typed tasks to messages.
 
-use skald_model::{Direction, Pick, StreamRange};
+use skald_model::{Direction, Pick, RankOrder, Ranking, StreamRange};
 
 use super::{
     FreshnessTask, LeafTask, Listing, LogTask, MetricTask, PickTask, StreamsTask, SurveyKind, SurveyTask, Task,
@@ -32,7 +32,16 @@ fn log(task: LogTask) -> pb::LogTask {
 
 fn pick(task: PickTask) -> pb::PickTask {
     let pick = match task.pick {
-        Pick::Largest(label) => pick_task::Pick::Largest(label),
+        // Every version knows this form.
+        Pick::Ranked(Ranking { order: RankOrder::Top(label), per, .. }) if per.is_empty() => {
+            pick_task::Pick::Largest(label)
+        }
+        Pick::Ranked(Ranking { order, count, per }) => pick_task::Pick::Ranked(pb::Ranking {
+            label: order.label().unwrap_or_default().to_owned(),
+            descending: matches!(order, RankOrder::Last | RankOrder::Top(_)),
+            count,
+            per,
+        }),
         Pick::HashedFrom(hash) => pick_task::Pick::HashedFrom(hash),
         Pick::Near { places, before, after } => {
             let places = places.iter().map(|at| pb::LinePlace {

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use skald_access::Bound;
 use skald_catalog::DeleteRequest;
 use skald_limits::{DeletionMode, Period};
-use skald_logql::{anchoring, parse_log_selector_allow_empty};
+use skald_logql::{anchoring, parse_log_selector_allow_empty, syntax::ast::Stage};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Deletion, check_cost};
 use skald_server::{ApiError, Bounded, JobError};
@@ -180,13 +180,23 @@ async fn cancel(
     Ok(StatusCode::NO_CONTENT)
 }
 
+/// Returns Loki's message for a query that is no log selector, with the reason if that is an inner query.
+fn invalid_query(query: &str) -> String {
+    let has_inner = skald_logql::parse_allow_empty(query).is_ok_and(|expr| !expr.inner_queries().is_empty());
+    format!("invalid query expression{}", if has_inner { ": a delete request cannot have an inner query" } else { "" })
+}
+
 impl Params {
     /// Validates a new request. Returns its first and last timestamp, or Loki's error message.
     fn check(&self, now: Timestamp) -> Result<(Timestamp, Timestamp), String> {
         if self.query.is_empty() {
             return Err("query not set".into());
         }
-        let log = parse_log_selector_allow_empty(&self.query).map_err(|_| "invalid query expression".to_owned())?;
+        let log = parse_log_selector_allow_empty(&self.query).map_err(|_| invalid_query(&self.query))?;
+        // A request is kept for good, and every version must read it.
+        if log.stages.iter().any(Stage::reads_arrays) {
+            return Err("a delete request cannot use [*]".into());
+        }
         if self.start.is_empty() {
             return Err("start time not set".into());
         }

@@ -1,7 +1,7 @@
 //! The part of a query that an ingester applies, so that it sends fewer rows.
 
 use memchr::memmem::Finder;
-use skald_logql::{LineConditions, Pipeline, parse_log_selector_allow_empty, syntax::ast::Stage};
+use skald_logql::{LineConditions, Pipeline, parse_log_task, syntax::ast::Stage};
 use skald_memtable::StreamRows;
 use skald_model::{LineCondition, StreamBatch, Timestamp};
 use skald_wire::RpcError;
@@ -28,7 +28,7 @@ impl Filter {
         if query.is_empty() {
             return Ok(Self::default());
         }
-        let mut log = parse_log_selector_allow_empty(query).map_err(|e| RpcError::Invalid(e.to_string()))?;
+        let mut log = parse_log_task(query).map_err(|e| RpcError::Invalid(e.to_string()))?;
         // The stages after the last filter drop no row, and the querier runs them anyway.
         let last = log.stages.iter().rposition(Stage::is_filter);
         let Some(last) = last else { return Ok(Self::default()) };

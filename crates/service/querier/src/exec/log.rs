@@ -41,7 +41,7 @@ pub(crate) async fn log(attempt: &Arc<Attempt>, task: &LogTask) -> Result<pb::Lo
 
 fn compile(attempt: &Attempt, task: LogTask) -> Result<Option<LogQuery>, Failure> {
     // The frontend has checked the query against the tenant's limits.
-    let expr = Arc::new(skald_logql::parse_log_selector_allow_empty(&task.query)?);
+    let expr = Arc::new(skald_logql::parse_log_task(&task.query)?);
     let Some(scope) = Scope::of_rows(attempt, expr.clone(), task.range) else { return Ok(None) };
     let scope = if task.bytes_max.is_some() { scope.abridged_if_long() } else { scope };
     let (start, end) = scope.range();

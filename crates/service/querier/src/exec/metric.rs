@@ -65,7 +65,7 @@ pub(crate) async fn leaf(attempt: &Arc<Attempt>, task: &LeafTask) -> Result<pb::
 fn compile(attempt: &Attempt, task: LeafTask, limit: SeriesLimit) -> Result<Option<MetricQuery>, Failure> {
     let LeafTask { metric: task, streams } = task;
     // The frontend has checked the query against the tenant's limits.
-    let expr = skald_logql::parse_allow_empty(&task.query)?;
+    let expr = skald_logql::parse_task(&task.query)?;
     if matches!(expr, Expr::Log(_)) {
         return Err(Failure::bad_request("a metric task with a log query"));
     }

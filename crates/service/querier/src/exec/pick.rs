@@ -19,7 +19,7 @@ pub(crate) async fn pick(attempt: &Arc<Attempt>, task: &PickTask) -> Result<pb::
 }
 
 fn compile(attempt: &Attempt, PickTask { log, pick }: PickTask) -> Result<Option<(Scope, Picker)>, Failure> {
-    let expr = skald_logql::parse_log_selector_allow_empty(&log.query)?;
+    let expr = skald_logql::parse_log_task(&log.query)?;
     let Some(scope) = Scope::of_rows(attempt, Arc::new(expr.clone()), log.range) else { return Ok(None) };
     let (start, end) = scope.range();
     let limit = usize::try_from(log.limit).unwrap_or(usize::MAX);

@@ -82,7 +82,7 @@ async fn run<S: Survey>(
 }
 
 fn compile<S: Survey>(attempt: &Attempt, task: SurveyTask, survey: S) -> Result<Option<SurveyQuery<S>>, Failure> {
-    let expr = Arc::new(skald_logql::parse_log_selector_allow_empty(&task.query)?);
+    let expr = Arc::new(skald_logql::parse_log_task(&task.query)?);
     let Some(scope) = Scope::of_rows(attempt, expr.clone(), task.range) else { return Ok(None) };
     let consumer = SurveyConsumer::new(attempt, survey, expr, scope.range());
     Ok(Some(SurveyQuery { scope, bytes_max: task.bytes_max, consumer }))

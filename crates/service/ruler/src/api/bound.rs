@@ -92,7 +92,7 @@ fn check(group: &RuleGroup, bound: &Bound) -> Result<(), String> {
 
 /// Returns whether `query` is within `bound`, and its number of selectors.
 fn covers(bound: &Bound, query: &str) -> (bool, usize) {
-    skald_logql::parse_allow_empty(query).map_or((false, 0), |expr| (bound.covers(&expr), expr.selectors().len()))
+    skald_logql::parse_allow_empty(query).map_or((false, 0), |expr| (bound.covers(&expr), expr.all_selectors().len()))
 }
 
 #[cfg(test)]

@@ -71,7 +71,7 @@ impl Pass {
 
     /// Goes back through the stages of `log`. Returns `None` if they need whole lines.
     pub(super) fn run(mut self, log: &LogExpr) -> Option<FieldPlan> {
-        if log.stages.len() > STAGES_MAX {
+        if log.stages.len() > STAGES_MAX || log.stages.iter().any(Stage::reads_arrays) {
             return None;
         }
         let mut stages = with_filters_first(log).stages;
@@ -152,6 +152,7 @@ impl Pass {
             LabelFilter::Number(comparison) => self.comparison(&comparison.name, filter, is_required),
             LabelFilter::Duration(comparison) => self.comparison(&comparison.name, filter, is_required),
             LabelFilter::Bytes(comparison) => self.comparison(&comparison.name, filter, is_required),
+            LabelFilter::In(inner) => self.read(&inner.name, Role::Compared),
             // A row with an error passes, whatever its address.
             LabelFilter::Ip { name, .. } => self.comparison(name, filter, false),
         }

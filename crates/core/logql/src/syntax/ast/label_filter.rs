@@ -1,6 +1,12 @@
 //! Label filters and their comparison operators.
 
-use crate::matcher::Matcher;
+use skald_go_compat::text::REPLACEMENT;
+
+use super::LogExpr;
+use crate::{
+    matcher::{MatchOp, Matcher},
+    plain_texts::alternation,
+};
 
 /// A condition on labels.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,10 +28,23 @@ pub enum LabelFilter {
         /// An address, range or network.
         pattern: String,
     },
+    /// `name in ({…})`. It must be [resolved](crate::inner) before the query is compiled.
+    In(Box<InnerQuery>),
     /// Conjunction of at least two filters. Left-associative chains are flattened, so the first is never an `And`.
     And(Vec<LabelFilter>),
     /// Disjunction of at least two filters. The first is never an `Or`.
     Or(Vec<LabelFilter>),
+}
+
+/// A label compared with the values that it has in the lines of another query.
+#[derive(Clone, Debug, PartialEq)]
+pub struct InnerQuery {
+    /// The label, in the lines of both queries.
+    pub name: String,
+    /// True for `not in`.
+    pub negative: bool,
+    /// The query that finds the values.
+    pub log: LogExpr,
 }
 
 /// A label compared with a quantity.
@@ -83,6 +102,47 @@ impl CompareOp {
 }
 
 impl LabelFilter {
+    /// Returns a filter that passes the rows whose label `name` has one of `values`, or none of them if `negative`. It
+    /// consists of matchers, so every version can evaluate it, and skips pages with it.
+    ///
+    /// # Errors
+    /// So many values contain U+FFFD that their regular expression is too large.
+    pub fn one_of(name: &str, negative: bool, values: &[String]) -> Result<Self, String> {
+        let (equal, listed) = if negative { (MatchOp::Ne, MatchOp::NotRe) } else { (MatchOp::Eq, MatchOp::Re) };
+        // Only a real regular expression takes invalid UTF-8 for U+FFFD. The other values need just a hash set.
+        let (replaced, plain): (Vec<&str>, Vec<&str>) =
+            values.iter().map(String::as_str).partition(|value| value.contains(REPLACEMENT));
+        let matcher = |op, value: &str| Matcher::new(name, op, value).map(Self::Matcher);
+        let mut parts = Vec::new();
+        match plain[..] {
+            [] => {}
+            [value] => parts.push(matcher(equal, value)?),
+            _ => parts.push(matcher(listed, &alternation(&plain))?),
+        }
+        if !replaced.is_empty() {
+            parts.push(matcher(listed, &alternation(&replaced))?);
+        }
+        match parts.len() {
+            0 => matcher(if negative { MatchOp::Re } else { MatchOp::NotRe }, ".*"),
+            1 => Ok(parts.remove(0)),
+            _ if negative => Ok(Self::And(parts)),
+            _ => Ok(Self::Or(parts)),
+        }
+    }
+
+    /// Returns the names of the labels that the filter tests.
+    pub fn names(&self) -> Vec<&str> {
+        match self {
+            Self::Matcher(matcher) => vec![matcher.name()],
+            Self::Number(Comparison { name, .. })
+            | Self::Duration(Comparison { name, .. })
+            | Self::Bytes(Comparison { name, .. })
+            | Self::Ip { name, .. } => vec![name],
+            Self::In(inner) => vec![&inner.name],
+            Self::And(filters) | Self::Or(filters) => filters.iter().flat_map(Self::names).collect(),
+        }
+    }
+
     /// Returns whether the filter contains an `ip(…)`.
     pub(crate) fn tests_addresses(&self) -> bool {
         match self {

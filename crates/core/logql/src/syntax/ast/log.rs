@@ -1,5 +1,7 @@
 //! Log queries: a selector followed by stages.
 
+use skald_model::Ranking;
+
 use super::LabelFilter;
 use super::search::Search;
 use crate::matcher::Matcher;
@@ -21,7 +23,7 @@ impl LogExpr {
         Self { matchers: self.matchers.clone(), stages: self.stages[..last.map_or(0, |last| last + 1)].to_vec() }
     }
 
-    /// Removes and returns the `top` or `context` stage.
+    /// Removes and returns the [`ResultStage`].
     pub fn take_result_stage(&mut self) -> Option<ResultStage> {
         match self.stages.pop_if(|stage| matches!(stage, Stage::Result(_)))? {
             Stage::Result(stage) => Some(stage),
@@ -66,20 +68,15 @@ pub enum Stage {
     Drop(Vec<NameOrMatcher>),
     /// `| keep …`.
     Keep(Vec<NameOrMatcher>),
-    /// `| top …` or `| context …`. Always the last stage, and never part of a metric query.
+    /// `| top …`, `| last …` or `| context …`. Always the last stage, and never part of a metric query.
     Result(ResultStage),
 }
 
 /// A stage that works on all matching lines together. Pipelines pass over it, and the query frontend carries it out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ResultStage {
-    /// `| top 20 by duration`.
-    Top {
-        /// Number of lines, at least 1.
-        count: u32,
-        /// The label whose value ranks a line.
-        label: String,
-    },
+    /// `| top 20 by duration`, `| last 1 per user`, and likewise `bottom` and `first`.
+    Ranked(Ranking),
     /// `| context before=2 after=10`.
     Context {
         /// Number of earlier lines to add to each match.

@@ -45,6 +45,9 @@ fn write(f: &mut Formatter<'_>, filter: &LabelFilter, in_pairs: bool) -> fmt::Re
         LabelFilter::Ip { name, negative, pattern } => {
             write!(f, "{name}{}ip({})", if *negative { "!=" } else { "=" }, quote(pattern))
         }
+        LabelFilter::In(inner) => {
+            write!(f, "{} {} ({})", inner.name, if inner.negative { "not in" } else { "in" }, inner.log)
+        }
         LabelFilter::And(operands) if in_pairs => write_pairs(f, operands, " , "),
         LabelFilter::Or(operands) if in_pairs => write_pairs(f, operands, " or "),
         // `and` binds tighter than `or`, and both are left-associative.

@@ -11,7 +11,7 @@ const AND: u8 = 2;
 impl Parser {
     /// Parses a whole filter. Its nesting limit is independent of its position in the query.
     pub(super) fn label_filter(&mut self) -> Parsed<LabelFilter> {
-        let outside = std::mem::take(&mut self.depth);
+        let outside = std::mem::replace(&mut self.depth, self.filter_depth);
         let filter = self.label_filter_from(OR);
         self.depth = outside;
         filter
@@ -56,6 +56,9 @@ impl Parser {
         }
         if self.kind() != Kind::Identifier {
             return self.unexpected(&[Kind::Identifier, Kind::OpenParen]);
+        }
+        if self.is_at_membership() {
+            return self.membership();
         }
         let name_at = self.at;
         let name = self.expect_text(Kind::Identifier)?;

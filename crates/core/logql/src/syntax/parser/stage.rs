@@ -21,7 +21,11 @@ impl Parser {
                 match self.result_stage()? {
                     None => stages.push(self.stage()?),
                     first if result.is_none() => result = first,
-                    Some(_) => return Err(ParseError::general("a query can have only one top or context stage")),
+                    Some(_) => {
+                        return Err(ParseError::general(
+                            "a query can have only one of the stages top, bottom, first, last and context",
+                        ));
+                    }
                 }
             } else {
                 return Ok((stages, result));

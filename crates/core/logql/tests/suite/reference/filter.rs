@@ -39,6 +39,7 @@ pub(super) fn label_filter(filter: &LabelFilter, record: &mut Record) -> bool {
             }
             record.get(name).is_some_and(|value| text::has_address(pattern, &value) != *negative)
         }
+        LabelFilter::In(_) => panic!("inner queries are resolved first"),
         LabelFilter::And(filters) => {
             // No short-circuiting, since each filter may set the record's error.
             let passed: Vec<bool> = filters.iter().map(|filter| label_filter(filter, record)).collect();
