@@ -9,13 +9,14 @@
 //! - `choose`: runs each template as a filter on all lines and keeps the most specific patterns.
 //!
 //! For unbounded input, [`Examples`] samples the lines from which patterns are built, and a [`PatternSet`] then counts
-//! all lines. [`fields`] collects the fields of lines.
+//! all lines. [`fields`] collects the fields of lines, and [`contrast`] judges the counts of their values.
 //!
 //! Not here: the source of lines, their time buckets, response formats and the decision to cancel.
 
 mod align;
 mod choose;
 mod cluster;
+pub mod contrast;
 mod dates;
 mod examples;
 pub mod fields;

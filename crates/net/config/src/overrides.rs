@@ -87,8 +87,12 @@ pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<
             let sets = |name: &str| leaves.iter().any(|leaf| leaf.path[0] == name);
             let (sets_alertmanager, sets_remote_write) =
                 (sets("ruler_alertmanager_config"), sets("ruler_remote_write_config"));
+            let sets_series = sets("max_query_series") || base.known_instant_series_max.is_some();
             let locations = Locations::of(&leaves);
             let Some(mut limits) = with_leaves::<Limits>(base_limits, leaves, &mut walk.problems) else { continue };
+            if sets_series {
+                limits.note_series_set();
+            }
             // Secrets are masked in the merged tree, so inherited ones are copied from the base.
             if !sets_alertmanager {
                 limits.ruler_alertmanager_config.clone_from(&base.ruler_alertmanager_config);
@@ -143,6 +147,20 @@ mod tests {
     use crate::steps;
     use skald_limits::{ByteSize, Limits};
     use skald_model::TenantId;
+
+    #[test]
+    fn a_series_limit_that_is_set_binds_instant_queries() {
+        let text = "overrides: {a: {max_query_series: 500}, b: {max_query_series: 0}, c: {ingestion_rate_mb: 1}}";
+        for (flags, expect) in
+            [(&[][..], [500, 0, 10_000, 10_000]), (&["-querier.max-query-series=500"], [500, 0, 500, 500])]
+        {
+            let flags = flags.iter().map(|flag| (*flag).to_owned());
+            let loaded = Config::load_with(flags, |_| None, |_| Err(std::io::ErrorKind::NotFound.into())).unwrap();
+            let (table, _) = parse("o.yaml", text, &loaded.config.limits_config).unwrap();
+            let of = |tenant| table.for_tenant(&TenantId::new(tenant).unwrap()).instant_series_max();
+            assert_eq!(["a", "b", "c", "d"].map(of), expect);
+        }
+    }
 
     #[test]
     fn tenants_start_from_the_base() {

@@ -52,6 +52,11 @@ impl Caller {
         })
     }
 
+    /// Returns whether the request evaluates a rule.
+    pub(crate) fn is_ruler(&self) -> bool {
+        self.tags.split(',').any(|tag| tag.trim().eq_ignore_ascii_case("source=ruler"))
+    }
+
     /// Adds the other possible sources of a limit to an error that names one.
     pub(crate) fn explain(&self, mut error: QueryError) -> QueryError {
         if self.has_own_limits && ["limits_config.", "max_entries_limit"].iter().any(|key| error.message.contains(key))

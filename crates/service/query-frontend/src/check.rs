@@ -7,7 +7,7 @@ use crate::{error::QueryError, tree};
 
 /// Checks the selectors and ranges of a query, independently of its time range.
 pub(crate) fn query(expr: &Expr, limits: &Limits) -> Result<(), QueryError> {
-    for LogExpr { matchers, .. } in expr.selectors() {
+    for LogExpr { matchers, .. } in expr.all_selectors() {
         selector(matchers, limits)?;
     }
     match expr {
@@ -16,7 +16,8 @@ pub(crate) fn query(expr: &Expr, limits: &Limits) -> Result<(), QueryError> {
     }
 }
 
-/// Returns whether a rule of `blocked_queries` matches the query, either as it was typed or in its canonical form.
+/// Returns whether a rule of `blocked_queries` matches the query, either as it was typed or in its canonical form,
+/// or one of its inner queries.
 pub(crate) fn is_blocked(expr: &Expr, typed: &str, tags: &str, limits: &Limits) -> bool {
     if limits.blocked_queries.is_empty() {
         return false;
@@ -29,6 +30,10 @@ pub(crate) fn is_blocked(expr: &Expr, typed: &str, tags: &str, limits: &Limits) 
     let canonical = expr.to_string();
     let mut rules = limits.blocked_queries.iter();
     rules.any(|rule| rule.blocks(typed, query_type, tags) || rule.blocks(&canonical, query_type, tags))
+        || expr
+            .inner_queries()
+            .into_iter()
+            .any(|(inner, _)| is_blocked(&Expr::Log(inner.log.clone()), &inner.log.to_string(), tags, limits))
 }
 
 /// Checks the range of a range aggregation, which is the length of time that one step reads.

@@ -32,6 +32,8 @@ pub(crate) struct RequestContext {
     pub(crate) bases: Option<Arc<Mutex<Bases>>>,
     /// Whether exceeding the series limit returns the largest series instead of an error.
     pub(crate) wants_largest: bool,
+    /// Series limit in place of `max_query_series`. Queriers do not know it, and are asked for one series more.
+    pub(crate) own_series_max: Option<u32>,
     /// Memory budget for the outputs of the tasks, and then for the response.
     pub(crate) memory: Budget,
     /// Bytes that the tasks of the request have read so far.
@@ -44,7 +46,12 @@ pub(crate) struct RequestContext {
 impl RequestContext {
     /// Returns the series limit for merging; 0 means no limit.
     pub(crate) fn series_max(&self) -> u32 {
-        if self.wants_largest { 0 } else { self.limits.max_query_series }
+        if self.wants_largest { 0 } else { self.own_series_max.unwrap_or(self.limits.max_query_series) }
+    }
+
+    /// Returns the context for metric queries with at most `max` series.
+    pub(crate) fn with_series_max(&self, max: u32) -> Self {
+        Self { own_series_max: (max != self.limits.max_query_series).then_some(max), ..self.clone() }
     }
 
     /// Bytes that one task may read, if the tenant has such a limit.

@@ -85,6 +85,27 @@ impl Cursor {
         let within = Within { tenant: tenant.parse().ok()?, hash: hash.parse().ok()? };
         Some(Self { time_ns: time.parse().ok()?, within: Some(within) })
     }
+
+    /// Returns the text for the client. `values` is the hash of the values of the query's inner queries, if it has any.
+    pub(crate) fn to_text(self, values: Option<u64>) -> String {
+        values.map_or_else(|| self.to_string(), |hash| format!("{self}.{hash:x}"))
+    }
+
+    /// Inverse of [`Cursor::to_text`].
+    ///
+    /// # Errors
+    /// If the text is no cursor, or the earlier pages were filtered by other values.
+    pub(crate) fn from_text(text: &str, values: Option<u64>) -> Result<Self, QueryError> {
+        if values.is_none() {
+            return text.parse();
+        }
+        let cursor: Self = text.split_once('.').map_or(text, |(position, _)| position).parse()?;
+        if cursor.to_text(values) == text {
+            return Ok(cursor);
+        }
+        let text = "the inner query finds other values than for the previous page; begin again with cursor=new";
+        Err(QueryError::bad_request(text))
+    }
 }
 
 impl FromStr for Cursor {

@@ -16,7 +16,7 @@ use crate::{
     response, sending::ResponseBody,
 };
 
-use explore::{fields, labels, patterns, streams, volume};
+use explore::{contrast, fields, labels, patterns, streams, volume};
 use query::{export, instant, legacy_query, range};
 
 /// An endpoint of the read API.
@@ -34,6 +34,7 @@ pub(crate) enum Endpoint {
     DetectedFieldValues(String),
     DrilldownLimits,
     Patterns,
+    Contrast,
     /// Volume of the whole time range.
     Volume,
     VolumeRange,
@@ -98,6 +99,7 @@ pub(crate) async fn handle(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
         Endpoint::DetectedFieldValues(name) => fields(&engine, &call, Some(name), response::detected_values_body).await,
         Endpoint::DrilldownLimits => Ok(response::drilldown_limits_body(&call.request.limits).into()),
         Endpoint::Patterns => patterns(&engine, &call).await,
+        Endpoint::Contrast => contrast(&engine, &call).await,
         Endpoint::Usage => usage::report(&engine, &call).await,
         Endpoint::UsagePatterns => usage::patterns(&engine, &call).await,
         Endpoint::Volume => volume(&engine, &call, false).await,

@@ -13,6 +13,9 @@ use skald_wire::pb;
 
 use crate::{error::QueryError, stats::Stats};
 
+/// Longer lines of an explanation are cut.
+const LINE_BYTES_MAX: usize = 2000;
+
 /// Explains a query that cost `stats`, for a user with `bounds`.
 ///
 /// # Errors
@@ -44,6 +47,11 @@ pub(crate) fn explain(expr: &Expr, stats: &Stats, bounds: &[String]) -> Result<S
         _ => vec![("time", time(stats.elapsed.as_nanos() as u64).to_string()), result(stats)],
     };
     out.extend(lines.into_iter().map(|(name, text)| format!("  {name:<9}{text}")));
+    // The values of an inner query can fill many screens.
+    for line in out.iter_mut().filter(|line| line.len() > LINE_BYTES_MAX) {
+        line.truncate(line.floor_char_boundary(LINE_BYTES_MAX));
+        line.push_str(" …");
+    }
     out.push(String::new());
     Ok(out.join("\n"))
 }

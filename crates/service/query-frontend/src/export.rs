@@ -106,7 +106,7 @@ impl Export {
 
     fn next_part(&self) -> Option<RangeRequest> {
         let mut part = self.cursor.rest(&self.query.range).filter(|rest| rest.limit > 0)?;
-        if self.query.is_top() {
+        if self.query.is_ranked() {
             return Some(part);
         }
         part.limit = part.limit.min(self.page_lines);

@@ -8,6 +8,7 @@
 //!   one kind to the `engine`. `shards` divides large metric queries, and `cache` stores results of range queries.
 //! - `lines` adds to a log query its `cursor`, its top lines (`pick`) or its context (`neighbours`). `export` reads one
 //!   page after another.
+//! - `inner` runs the inner queries of `in` before any of these. `contrast` compares the fields of two sets of lines.
 //! - `usage` reports bytes received, stored and read. It alone calls an index gateway.
 //! - Pure helpers: `tree` inspects a query, `split` splits it by time, `spacing` applies `interval`, and `merge`
 //!   combines results.
@@ -25,6 +26,7 @@ mod cache;
 mod caller;
 mod check;
 mod context;
+mod contrast;
 mod cursor;
 mod detected;
 mod endpoints;
@@ -33,6 +35,7 @@ mod error;
 mod explain;
 mod export;
 mod freshness;
+mod inner;
 mod join;
 mod largest;
 mod lines;

@@ -5,13 +5,13 @@ mod pieces;
 
 use std::time::Instant;
 
-use skald_logql::MetricExpr;
+use skald_logql::{Expr, MetricExpr};
 use skald_wire::task::MetricTask;
 
 use crate::{
     context::RequestContext,
     engine::Engine,
-    error::QueryError,
+    error::{QueryError, unexpected_outcome},
     largest,
     merge::{MetricMerge, Order, Series},
     output::TaskOutput,
@@ -20,6 +20,19 @@ use crate::{
 };
 
 impl Engine {
+    /// Runs an instant query that the frontend has written.
+    pub(crate) async fn own_instant(
+        &self,
+        request: &RequestContext,
+        query: String,
+        time_ns: i64,
+    ) -> Result<(Vec<Series>, Stats), QueryError> {
+        let (query, expr) = self.work(move || Ok(skald_logql::parse_task(&query).map(|expr| (query, expr))?)).await?;
+        let Expr::Metric(expr) = expr else { return Err(unexpected_outcome()) };
+        let (series, _, stats) = self.metric_instant(request, &query, time_ns, &expr).await?;
+        Ok((series, stats))
+    }
+
     /// Runs an instant query. Also returns whether the result is a scalar.
     pub(crate) async fn metric_instant(
         &self,

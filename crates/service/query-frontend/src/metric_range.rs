@@ -24,6 +24,14 @@ use crate::{
 };
 
 impl Engine {
+    /// Returns the first and the last step of a metric range query.
+    pub(crate) fn steps(&self, request: &RequestContext, range: &RangeRequest) -> StepSplit {
+        match request.limits.split_queries_by_interval.as_nanos() > 0 {
+            true => split::align(range.start_ns, range.end_ns, range.step_ns, self.align_with_step),
+            false => StepSplit { start_ns: range.start_ns, end_ns: range.end_ns },
+        }
+    }
+
     /// Runs a metric range query.
     pub(crate) async fn metric_range(
         &self,
@@ -35,12 +43,8 @@ impl Engine {
         self.check_size(request, tree::metric_selections(expr, range.start_ns, range.end_ns)).await?;
         let interval_ns = request.limits.split_queries_by_interval.as_nanos();
         let longest_ns = tree::longest_range(expr);
-        let (steps, interval_ns) = if interval_ns > 0 {
-            let steps = split::align(range.start_ns, range.end_ns, range.step_ns, self.align_with_step);
-            (steps, interval_ns.max(longest_ns))
-        } else {
-            (StepSplit { start_ns: range.start_ns, end_ns: range.end_ns }, 0)
-        };
+        let steps = self.steps(request, range);
+        let interval_ns = if interval_ns > 0 { interval_ns.max(longest_ns) } else { 0 };
         let splits = split::step_splits(steps, range.step_ns, interval_ns, longest_ns);
         let mut stats = Stats { splits: splits.len() as u64, ..Stats::default() };
         self.metrics.partitions.inc_by(stats.splits);

@@ -1,9 +1,9 @@
-//! Pick tasks, and `| top`, which merges one for each split.
+//! Pick tasks, and rankings such as `| top`, which merge one for each split.
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql::{LogEntries, eval::merge_picked};
-use skald_model::Pick;
-use skald_wire::task::PickTask;
+use skald_model::{Pick, Ranking};
+use skald_wire::{UNKNOWN_TASK, task::PickTask};
 
 use crate::{
     context::RequestContext, engine::Engine, error::QueryError, log_query::task_for, merge::log_entries,
@@ -11,23 +11,31 @@ use crate::{
 };
 
 impl Engine {
-    /// Returns the lines with the largest values of `label`, largest first.
-    pub(crate) async fn top(
+    /// Returns the best lines of each group, best first, up to the limit of `range`.
+    pub(crate) async fn ranked(
         &self,
         request: &RequestContext,
         range: &RangeRequest,
-        label: &str,
+        ranking: &Ranking,
         stats: &mut Stats,
     ) -> Result<LogEntries, QueryError> {
+        let limit = if ranking.per.is_empty() { range.limit.min(ranking.count.into()) } else { range.limit };
+        let range = &RangeRequest { limit, direction: ranking.order.direction(range.direction), ..range.clone() };
         let part_ns = range.end_ns.saturating_sub(range.start_ns) / request.parallelism as i64;
         let interval_ns = split::long_interval(request.limits.split_queries_by_interval.as_nanos(), part_ns);
         let mut tasks = Vec::new();
         for split in split::log_splits(range.times(), interval_ns, range.direction) {
-            tasks.push(PickTask { log: task_for(range, split), pick: Pick::Largest(label.to_owned()) });
+            tasks.push(PickTask { log: task_for(range, split), pick: Pick::Ranked(ranking.clone()) });
         }
-        stats.splits = tasks.len() as u64;
-        let lines = self.pick(request, tasks, stats).await?;
-        if lines.is_empty() {
+        stats.splits += tasks.len() as u64;
+        let lines =
+            self.pick(request, tasks, stats).await.map_err(|error| match error.message.contains(UNKNOWN_TASK) {
+                true => QueryError::bad_request(
+                    "per, first, last and bottom need all queriers and schedulers to be upgraded",
+                ),
+                false => error,
+            })?;
+        if let Some(label) = ranking.order.label().filter(|_| lines.is_empty()) {
             stats.warnings.push(format!("no line has a number, duration or size in the label {label}"));
         }
         Ok(lines)

@@ -71,6 +71,11 @@ impl RangeRequest {
         Ok(Self { query, start_ns, end_ns, step_ns, interval_ns, limit, direction })
     }
 
+    /// Creates a log query of the frontend's own.
+    pub(crate) fn of_lines(query: String, (from, to): Stretch, limit: u64, direction: Direction) -> Self {
+        Self { query, start_ns: from.0, end_ns: to.0, step_ns: SECOND_NS, interval_ns: 0, limit, direction }
+    }
+
     /// Returns the times of a log query. Equal ends stand for one instant.
     pub(crate) fn times(&self) -> Stretch {
         requested_range(self.start_ns, self.end_ns)
@@ -147,7 +152,7 @@ pub(crate) fn time_range(params: &Params, now_ns: i64) -> Result<(i64, i64), Que
     Ok((start_ns, end_ns))
 }
 
-fn bad_parameter(name: &str, error: &str) -> QueryError {
+pub(crate) fn bad_parameter(name: &str, error: &str) -> QueryError {
     QueryError::bad_request(format!("could not parse '{name}' parameter: {error}"))
 }
 

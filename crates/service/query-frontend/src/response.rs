@@ -3,6 +3,7 @@
 //! Bodies are written by hand instead of with a serialiser. Key order, escaping and number format are part of the
 //! contract, and there are only a few shapes.
 
+mod contrast;
 mod detected;
 mod legacy;
 mod metadata;
@@ -15,6 +16,7 @@ use skald_http_formats::json;
 
 use crate::stats::Stats;
 
+pub(crate) use contrast::contrast_body;
 pub(crate) use detected::{detected_fields_body, detected_labels_body, detected_values_body, drilldown_limits_body};
 pub(crate) use legacy::{legacy_labels_body, legacy_streams_body};
 pub(crate) use metadata::{format_query_body, index_stats_body, labels_body, series_body};

@@ -67,6 +67,7 @@ pub(crate) fn router(shared: Arc<RouteState>) -> Router {
         .route("/loki/api/v1/detected_field/{name}/values", read_named(Endpoint::DetectedFieldValues))
         .route("/loki/api/v1/drilldown-limits", read(Endpoint::DrilldownLimits))
         .route("/loki/api/v1/patterns", read(Endpoint::Patterns))
+        .route("/loki/api/v1/contrast", read(Endpoint::Contrast))
         .route("/loki/api/v1/index/volume", read(Endpoint::Volume))
         .route("/loki/api/v1/index/volume_range", read(Endpoint::VolumeRange))
         .route("/loki/api/v1/usage", read(Endpoint::Usage))
@@ -135,6 +136,7 @@ async fn serve_inner(
             deadline: Instant::now() + timeout,
             no_cache: cache_control.trim().eq_ignore_ascii_case("no-cache"),
             wants_largest: false,
+            own_series_max: None,
             memory: memory.clone(),
             bytes_read: audit.map_or_else(Arc::default, |audit| Arc::clone(&audit.bytes)),
         },

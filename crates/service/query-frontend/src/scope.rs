@@ -104,7 +104,7 @@ impl Scope {
         if let Some(cached) = rewritten.lock().get(query) {
             return Ok(cached.clone());
         }
-        let mut expr = skald_logql::parse_allow_empty(query)?;
+        let mut expr = skald_logql::parse_task(query)?;
         let texts = |expr: &Expr| expr.selectors().iter().map(ToString::to_string).collect::<Vec<_>>();
         let original = texts(&expr);
         let label = if self.is_multi_tenant() { TenantLabel::take(&mut expr, tenant)? } else { None };
@@ -141,6 +141,7 @@ fn strictest(a: &Limits, b: &Limits) -> Limits {
     Limits {
         max_entries_limit_per_query: least(a.max_entries_limit_per_query, b.max_entries_limit_per_query),
         max_query_series: least(a.max_query_series, b.max_query_series),
+        known_instant_series_max: Some(least(a.instant_series_max(), b.instant_series_max())),
         max_query_length: least(a.max_query_length, b.max_query_length),
         max_query_lookback: least(a.max_query_lookback, b.max_query_lookback),
         max_query_range: least(a.max_query_range, b.max_query_range),

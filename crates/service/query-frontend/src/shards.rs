@@ -68,8 +68,12 @@ impl Engine {
             !request.scope.is_multi_tenant() || task.without_metadata,
             "the results of whole queries cannot be joined across tenants"
         );
-        let largest =
-            if request.wants_largest && !task.without_metadata { largest::of_each_part(&request.limits) } else { 0 };
+        let largest = match request.own_series_max {
+            _ if task.without_metadata => 0,
+            _ if request.wants_largest => largest::of_each_part(&request.limits),
+            Some(max) => max.saturating_add(1),
+            None => 0,
+        };
         let (output, cost) = self.tasks.run(request, MetricTask { largest, ..task }).await?;
         stats.add(&cost);
         Ok(output)
@@ -77,7 +81,7 @@ impl Engine {
 
     pub(crate) async fn distribution(&self, task: &MetricTask) -> Result<Distribution, QueryError> {
         let query = task.query.clone();
-        self.work(move || match skald_logql::parse_allow_empty(&query)? {
+        self.work(move || match skald_logql::parse_task(&query)? {
             Expr::Metric(expr) => Ok(Distribution::of(&expr)),
             Expr::Log(_) => Err(unexpected_outcome()),
         })

@@ -511,6 +511,26 @@ paths:
       parameters: [{$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/step"}]
       responses: {"200": {description: "`pattern`, `level` and `samples` for each pattern.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"}'}, status: 200}]
+  /loki/api/v1/contrast:
+    x-needs: query
+    get:
+      tags: [Labels and fields]
+      summary: List the values whose share differs most between some lines and a baseline
+      description: The baseline comes from one of `where`, `against` and `baseline_start`. Without any, the most frequent values are listed. The query needs no parser.
+      x-roles: [query-frontend]
+      x-form: true
+      parameters:
+        - {$ref: "#/components/parameters/query"}
+        - {$ref: "#/components/parameters/start"}
+        - {$ref: "#/components/parameters/end"}
+        - {$ref: "#/components/parameters/since"}
+        - {name: where, in: query, schema: {type: string}, description: "Filters such as `status>=500`. The lines that pass them are compared with the others."}
+        - {name: against, in: query, schema: {type: string}, description: "A duration such as `7d`. The baseline is the same range, this much earlier."}
+        - {name: baseline_start, in: query, schema: {type: string}, description: "Start of the baseline. Its overlap with the range is left out."}
+        - {name: baseline_end, in: query, schema: {type: string}, description: "End of the baseline. The default is `start`."}
+        - {name: limit, in: query, schema: {type: integer}, description: "Number of values. The default is 20, and the maximum 1000."}
+      responses: {"200": {description: "The numbers of `selected` and `baseline` lines and of compared `fields`, the `skipped` fields, and `values`, each with `field`, `value`, `selected`, `baseline`, `selected_share`, `baseline_share` and the `filter` that selects its lines.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      x-examples: [{params: {query: '{app="web"}', where: 'status>=500'}, status: 200}, {params: {query: '{app="web"}', against: 1d}, status: 200}]
   /loki/api/v1/usage:
     x-needs: query
     get:

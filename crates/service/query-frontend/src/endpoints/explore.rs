@@ -8,7 +8,9 @@ use skald_wire::task::Listing;
 
 use super::{Call, encode, parsed};
 use crate::{
-    check, detected,
+    check,
+    contrast::ContrastRequest,
+    detected,
     engine::Engine,
     error::QueryError,
     request::{FieldsRequest, RangeRequest, StreamsRequest},
@@ -31,7 +33,9 @@ pub(super) async fn fields(
     let Some((start_ns, end_ns)) = check::time_range(lines.start_ns, lines.end_ns, call.now_ns, limits)? else {
         return Ok(body(&Default::default()).into());
     };
-    let parameters = FieldsRequest { lines: RangeRequest { start_ns, end_ns, ..lines }, limit };
+    let mut lines = RangeRequest { start_ns, end_ns, ..lines };
+    let (expr, _) = engine.resolve_log(&call.request, &mut lines, expr).await?;
+    let parameters = FieldsRequest { lines, limit };
     let found = engine.fields(&call.request, parameters, &expr, name).await?;
     encode(engine, move || Ok(body(&found))).await
 }
@@ -42,11 +46,24 @@ pub(super) async fn patterns(engine: &Engine, call: &Call) -> Result<Bytes, Quer
     let limits = &call.request.limits;
     let patterns = match check::time_range(range.start_ns, range.end_ns, call.now_ns, limits)? {
         Some((start_ns, end_ns)) => {
-            engine.patterns(&call.request, &RangeRequest { start_ns, end_ns, ..range }, &expr).await?
+            let mut range = RangeRequest { start_ns, end_ns, ..range };
+            let (expr, _) = engine.resolve_log(&call.request, &mut range, expr).await?;
+            engine.patterns(&call.request, &range, &expr).await?
         }
         None => Default::default(),
     };
     encode(engine, move || Ok(response::patterns_body(&patterns))).await
+}
+
+pub(super) async fn contrast(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
+    let parameters = ContrastRequest::parse(&call.params, call.now_ns, &call.request.limits)?;
+    let query = lines_query(engine, call, &mut call.params.get("query").to_owned()).await?;
+    let condition = match parameters.condition_query(&query) {
+        Some(mut text) => Some(lines_query(engine, call, &mut text).await?),
+        None => None,
+    };
+    let found = engine.contrast(&call.request, parameters, query, condition).await?;
+    encode(engine, move || Ok(response::contrast_body(&found))).await
 }
 
 pub(super) async fn volume(engine: &Engine, call: &Call, over_time: bool) -> Result<Bytes, QueryError> {
@@ -104,7 +121,7 @@ async fn checked_streams_request(
     Ok(times.map(|(start_ns, end_ns)| StreamsRequest { start_ns, end_ns, ..parameters }))
 }
 
-/// Parses and checks a log query. Removes `top` and `context` from it, so that all matching lines are described.
+/// Parses and checks a log query. Removes its ranking or `context`, so that all matching lines are described.
 async fn lines_query(engine: &Engine, call: &Call, text: &mut String) -> Result<LogExpr, QueryError> {
     let Expr::Log(mut expr) = parsed(engine, call, text).await? else {
         return Err(QueryError::bad_request("only log selector is supported"));

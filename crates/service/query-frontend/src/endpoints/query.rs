@@ -11,9 +11,10 @@ use crate::{
     check,
     cursor::{Cursor, Page},
     engine::Engine,
-    error::QueryError,
+    error::{QueryError, unexpected_outcome},
     explain::explain,
     export::{Export, Format},
+    inner::InnerRun,
     lines::LinesQuery,
     request::{InstantRequest, RangeRequest},
     response::{self, StreamsBody},
@@ -24,30 +25,41 @@ use crate::{
 
 pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, QueryError> {
     let range = RangeRequest::parse(&call.params, call.now_ns)?;
-    let expr = parsed(engine, call, &range.query).await?;
+    let mut expr = parsed(engine, call, &range.query).await?;
     let limits = &call.request.limits;
     if matches!(expr, Expr::Log(_)) {
         check::entries(range.limit, limits)?;
     }
     let times = check::time_range(range.start_ns, range.end_ns, call.now_ns, limits)?;
-    let range = times.map(|(start_ns, end_ns)| RangeRequest { start_ns, end_ns, ..range.clone() });
+    let mut range = times.map(|(start_ns, end_ns)| RangeRequest { start_ns, end_ns, ..range.clone() });
+    let mut inner = InnerRun::default();
+    if let Some(range) = &mut range {
+        let mut times = (range.start_ns, range.end_ns);
+        if let Expr::Metric(metric) = &expr {
+            range.start_ns = range.start_ns.max(first_step(call, metric, range.end_ns, range.step_ns)?);
+            let steps = engine.steps(&call.request, range);
+            times = (steps.start_ns, steps.end_ns);
+        }
+        inner = engine.resolve(&call.request, &mut range.query, &mut expr, times).await?;
+    }
     let explain_bounds = call.explain_bounds();
     match &expr {
         Expr::Log(log) => {
             let query = range.clone().map(|range| LinesQuery::new(range, log.clone()));
-            let is_top = query.as_ref().is_some_and(LinesQuery::is_top);
-            let Page { parts, stats, next } = match query {
-                Some(query) => page(engine, call, query).await?,
+            let keeps_order = query.as_ref().is_some_and(LinesQuery::is_ordered_by_value);
+            let Page { parts, mut stats, next } = match query {
+                Some(query) => page(engine, call, query, inner.hash).await?,
                 None => Default::default(),
             };
+            inner.add_to(&mut stats);
             let mut stats = stats.shown_to(&call.request.scope, &parts);
             let direction = range.map_or(Direction::Backward, |r| r.direction);
             let categorize = call.categorize;
             let write = move || {
                 add_explanation(explain_bounds, &expr, &mut stats)?;
                 let mut body = StreamsBody::new(parts, direction, categorize, stats);
-                body.set_cursor(next.map(|cursor| cursor.to_string()));
-                if is_top {
+                body.set_cursor(next.map(|cursor| cursor.to_text(inner.hash)));
+                if keeps_order {
                     body.keep_order();
                 }
                 let first = body.next().unwrap_or_default();
@@ -60,10 +72,8 @@ pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, 
             engine.work(write).await
         }
         Expr::Metric(metric) => {
-            let (series, stats) = match &range {
+            let (series, mut stats) = match &range {
                 Some(range) => {
-                    let start_ns = range.start_ns.max(first_step(call, metric, range.end_ns, range.step_ns)?);
-                    let range = &RangeRequest { start_ns, ..range.clone() };
                     let mut result = engine.metric_range(&call.request, range, metric).await;
                     if let Some(request) = call.largest_instead(&result) {
                         result = engine.metric_range(&request, range, metric).await;
@@ -72,6 +82,7 @@ pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, 
                 }
                 None => Default::default(),
             };
+            inner.add_to(&mut stats);
             let mut stats = stats.shown_to(&call.request.scope, &[]);
             let write = move || {
                 add_explanation(explain_bounds, &expr, &mut stats)?;
@@ -82,13 +93,13 @@ pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, 
     }
 }
 
-async fn page(engine: &Engine, call: &Call, mut query: LinesQuery) -> Result<Page, QueryError> {
+async fn page(engine: &Engine, call: &Call, mut query: LinesQuery, values: Option<u64>) -> Result<Page, QueryError> {
     let cursor = match call.params.get("cursor") {
         "" => None,
         "new" => Some(Cursor::first(query.range.direction)),
-        text => Some(text.parse()?),
+        text => Some(Cursor::from_text(text, values)?),
     };
-    if query.is_top() && call.params.get("limit").is_empty() {
+    if query.is_ranked() && call.params.get("limit").is_empty() {
         query.range.limit = u64::MAX;
     }
     engine.lines(&call.request, &query, &query.range, cursor).await.map(|(page, _)| page)
@@ -113,6 +124,7 @@ pub(super) async fn export(engine: Arc<Engine>, call: Call) -> Result<ResponseBo
         let text = format!("the export reaches further back than {lookback} (limits_config.max_query_lookback)");
         return Err(QueryError::bad_request(text));
     }
+    let (expr, _) = engine.resolve_log(&call.request, &mut range, expr).await?;
     let mut export = Export::start(engine, call.request, LinesQuery::new(range, expr), format).await?;
     // An error of the first page can still become the status.
     let mut first = format.heading();
@@ -121,8 +133,8 @@ pub(super) async fn export(engine: Arc<Engine>, call: Call) -> Result<ResponseBo
 }
 
 pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
-    let instant = InstantRequest::parse(&call.params, call.now_ns)?;
-    let expr = parsed(engine, call, &instant.query).await?;
+    let mut instant = InstantRequest::parse(&call.params, call.now_ns)?;
+    let mut expr = parsed(engine, call, &instant.query).await?;
     let Expr::Metric(metric) = &expr else {
         let text = "log queries are not supported as an instant query type, please change your query to a range query \
                     type";
@@ -133,11 +145,19 @@ pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, Query
         return Ok(response::vector_body(&[], &Stats::default()).into());
     }
     first_step(call, metric, time_ns, 0)?;
-    let mut result = engine.metric_instant(&call.request, &instant.query, time_ns, metric).await;
+    let inner = engine.resolve(&call.request, &mut instant.query, &mut expr, (time_ns, time_ns)).await?;
+    let Expr::Metric(metric) = &expr else { return Err(unexpected_outcome()) };
+    // Each series of a rule is an alert or a recorded series, and Logs Drilldown draws a panel for each.
+    let request = match call.request.caller.is_ruler() || call.is_drilldown {
+        true => call.request.clone(),
+        false => call.request.with_series_max(call.request.limits.instant_series_max()),
+    };
+    let mut result = engine.metric_instant(&request, &instant.query, time_ns, metric).await;
     if let Some(request) = call.largest_instead(&result) {
         result = engine.metric_instant(&request, &instant.query, time_ns, metric).await;
     }
-    let (series, scalar, stats) = result?;
+    let (series, scalar, mut stats) = result?;
+    inner.add_to(&mut stats);
     let mut stats = stats.shown_to(&call.request.scope, &[]);
     let explain_bounds = call.explain_bounds();
     // The cost of an explanation depends on the query, not on the result.
@@ -162,7 +182,8 @@ pub(super) async fn legacy_query(engine: &Engine, call: &Call) -> Result<Bytes, 
     check::entries(range.limit, limits)?;
     let (parts, stats) = match check::time_range(range.start_ns, range.end_ns, call.now_ns, limits)? {
         Some((start_ns, end_ns)) => {
-            let range = RangeRequest { start_ns, end_ns, ..range.clone() };
+            let mut range = RangeRequest { start_ns, end_ns, ..range.clone() };
+            let (expr, _) = engine.resolve_log(&call.request, &mut range, expr).await?;
             engine.log(&call.request, &range, &expr).await?
         }
         None => Default::default(),

@@ -120,7 +120,7 @@ impl Engine {
         let length_ms = from.0.abs_diff(to.0).div_ceil(1_000_000);
         let query = format!("sum(count_over_time({expr} | drop __error__, __error_details__[{length_ms}ms]))");
         let text = query.clone();
-        let Expr::Metric(counting) = self.work(move || Ok(skald_logql::parse_allow_empty(&text)?)).await? else {
+        let Expr::Metric(counting) = self.work(move || Ok(skald_logql::parse_task(&text)?)).await? else {
             return Err(unexpected_outcome());
         };
         let (series, _, stats) = self.metric_instant(request, &query, to.0 - 1, &counting).await?;

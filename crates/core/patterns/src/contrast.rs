@@ -1,0 +1,165 @@
+//! The judgement of a contrast: which values have a different share among selected lines than in a baseline.
+//!
+//! A difference must be large enough to matter, and too large for chance. For the second, the logarithm of the likelihood
+//! ratio `L` of the two-by-two table is compared with a threshold. If both sides have the same distribution, it exceeds
+//! `t` with a probability of about `2 exp(-t)` at most. The threshold grows with the number of values that were looked at,
+//! so that the chance of any false report in a whole contrast stays below [`FALSE_REPORTS`].
+
+use std::cmp::Reverse;
+
+use skald_logql::label_names::{self, sanitize, stem};
+use skald_model::{DETECTED_LEVEL, is_label_name};
+
+/// Bound on the share of contrasts that report a value although nothing differs, given independent lines.
+pub const FALSE_REPORTS: f64 = 0.001;
+
+/// Least difference of shares that is reported, as its inverse: one percentage point.
+const DIFFERENCE_PARTS: u64 = 100;
+
+/// Least number of lines of a reported value.
+const LINES_MIN: u64 = 3;
+
+/// Fields from which the level of a line is detected, in lower case.
+const LEVEL_FIELDS: [&str; 7] =
+    [DETECTED_LEVEL, "level", "log_level", "lvl", "severity", "severity_text", "severity_number"];
+
+/// A number of lines on each side.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Lines {
+    /// Among the selected lines.
+    pub selected: u64,
+    /// In the baseline.
+    pub baseline: u64,
+}
+
+/// The lines with one value of a label or field.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ValueLines {
+    /// Name of the label or field.
+    pub field: String,
+    /// Empty for the lines without the field.
+    pub value: String,
+    /// Their numbers.
+    pub lines: Lines,
+}
+
+/// Returns whether a difference in `field` would be news. It is none in the `tested` labels, which select the lines, or
+/// in the time of a line.
+pub fn is_telling(field: &str, tested: &[String]) -> bool {
+    let is_level = |name: &str| LEVEL_FIELDS.iter().any(|level| level.eq_ignore_ascii_case(stem(name)));
+    let is_tested = tested.iter().any(|name| stem(name) == stem(field) || is_level(name) && is_level(field));
+    let is_time = skald_timestamps::FIELDS.iter().any(|name| sanitize(name) == stem(field));
+    is_label_name(field) && !label_names::is_reserved(field) && !is_tested && !is_time
+}
+
+/// Returns whether a value with `lines` of the `total` lines of one side has enough to differ from the other side.
+pub fn may_differ(lines: u64, total: u64) -> bool {
+    lines >= LINES_MIN && lines.saturating_mul(DIFFERENCE_PARTS) >= total
+}
+
+/// Returns the `values` whose shares of `totals` differ, largest difference first. They were chosen among `compared`.
+pub fn differing(mut values: Vec<ValueLines>, totals: Lines, compared: u64) -> Vec<ValueLines> {
+    let threshold = (2.0 * compared.max(1) as f64 / FALSE_REPORTS).ln();
+    // The difference of the shares, times both totals.
+    let product = |a: u64, b: u64| i128::from(a) * i128::from(b);
+    let gap = |lines: Lines| product(lines.selected, totals.baseline) - product(lines.baseline, totals.selected);
+    let gap_min = product(totals.selected, totals.baseline) / i128::from(DIFFERENCE_PARTS);
+    values.retain(|found| {
+        gap(found.lines).abs() >= gap_min && log_ratio(found.lines, totals) > threshold && !is_time(&found.value)
+    });
+    // Both values of a field with two have the same difference. The one that the selected lines have is the finding.
+    values.sort_by_key(|found| (Reverse(gap(found.lines).abs()), gap(found.lines) < 0));
+    values
+}
+
+/// Returns the `values` by their selected lines, most first. Those that all lines share come last.
+pub fn frequent(mut values: Vec<ValueLines>, totals: Lines) -> Vec<ValueLines> {
+    values.retain(|found| !found.value.is_empty());
+    values.sort_by_key(|found| (found.lines.selected >= totals.selected, Reverse(found.lines.selected)));
+    values
+}
+
+/// Returns the logarithm of the likelihood ratio between a share for each side and one for both.
+fn log_ratio(lines: Lines, totals: Lines) -> f64 {
+    // A line counts once for each element of an array, which may repeat.
+    let sides = [(lines.selected, totals.selected), (lines.baseline, totals.baseline)];
+    let sides = sides.map(|(lines, total)| (lines.min(total) as f64, total as f64));
+    let share = (sides[0].0 + sides[1].0) / (sides[0].1 + sides[1].1);
+    let term = |seen: f64, expected: f64| if seen > 0.0 { seen * (seen / expected).ln() } else { 0.0 };
+    sides.iter().map(|(lines, total)| term(*lines, total * share) + term(total - lines, total * (1.0 - share))).sum()
+}
+
+/// Returns whether `value` begins with a date and an hour, such as `2026-01-02T15`.
+fn is_time(value: &str) -> bool {
+    const FORM: &[u8] = b"0000-00-00T00";
+    let fits = |(byte, form): (u8, &u8)| match form {
+        b'0' => byte.is_ascii_digit(),
+        b'-' => matches!(byte, b'-' | b'/'),
+        _ => matches!(byte, b'T' | b' '),
+    };
+    value.len() >= FORM.len() && value.bytes().zip(FORM).all(fits)
+}
+
+#[cfg(test)]
+mod tests {
+    use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+    use super::*;
+
+    fn found(value: &str, selected: u64, baseline: u64) -> ValueLines {
+        ValueLines { field: "f".to_owned(), value: value.to_owned(), lines: Lines { selected, baseline } }
+    }
+
+    #[test]
+    fn a_difference_must_be_large_and_beyond_chance() {
+        // The lines of a value, all lines, and whether it is reported among 500 values.
+        for ((selected, baseline), (all_selected, all_baseline), expect) in [
+            ((20, 1000), (20, 10_000), true),
+            ((3, 1000), (3, 10_000), false),
+            ((0, 5000), (100, 10_000), true),
+            ((60, 5000), (100, 10_000), false),
+            ((5_050_000, 5_000_000), (10_000_000, 10_000_000), false),
+            ((5_150_000, 5_000_000), (10_000_000, 10_000_000), true),
+            ((100, 10_000), (100, 10_000), false),
+        ] {
+            let totals = Lines { selected: all_selected, baseline: all_baseline };
+            let reported = differing(vec![found("v", selected, baseline)], totals, 500);
+            assert_eq!(!reported.is_empty(), expect, "{selected} of {all_selected}, {baseline} of {all_baseline}");
+        }
+    }
+
+    #[test]
+    fn the_value_of_the_selected_lines_comes_first_and_times_never() {
+        let values = vec![found("old", 10, 900), found("2026-01-02T15:04:05Z", 95, 0), found("new", 90, 100)];
+        let reported = differing(values, Lines { selected: 100, baseline: 1000 }, 3);
+        assert_eq!(reported.iter().map(|found| &found.value[..]).collect::<Vec<_>>(), ["new", "old"]);
+    }
+
+    #[test]
+    fn equal_distributions_give_no_report() {
+        for seed in 0..300 {
+            let totals = Lines { selected: 5 + seed, baseline: 600 };
+            let mut values = Vec::new();
+            for field in 0..20 {
+                let mut lines = vec![Lines::default(); 2 + field as usize];
+                for line in 0..totals.selected + totals.baseline {
+                    let value = xxh3_64_with_seed(&(line * 20 + field).to_le_bytes(), seed) % (2 + field);
+                    let Lines { selected, baseline } = &mut lines[value as usize];
+                    *if line < totals.selected { selected } else { baseline } += 1;
+                }
+                values.extend(lines.iter().map(|lines| found("v", lines.selected, lines.baseline)));
+            }
+            let compared = values.len() as u64;
+            assert_eq!(differing(values, totals, compared), [], "{seed}");
+        }
+    }
+
+    #[test]
+    fn tested_labels_and_times_tell_nothing() {
+        let tested = ["status".to_owned(), "level".to_owned()];
+        for field in ["status", "status_extracted", "detected_level", "ts", "_timestamp", "__error__"] {
+            assert!(!is_telling(field, &tested), "{field}");
+        }
+        assert!(is_telling("path", &tested) && is_telling("detected_level", &[]));
+    }
+}
