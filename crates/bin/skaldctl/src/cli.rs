@@ -28,7 +28,9 @@ pub(crate) use bucket::{
 };
 pub(crate) use compare::CompareArgs;
 pub(crate) use delete::{DeleteCommand, DeleteCreateArgs};
-pub(crate) use explore::{DetectedFieldsArgs, FormatArgs, PatternsArgs, SeriesArgs, StatsArgs, UsageArgs, VolumeArgs};
+pub(crate) use explore::{
+    ContrastArgs, DetectedFieldsArgs, FormatArgs, PatternsArgs, SeriesArgs, StatsArgs, UsageArgs, VolumeArgs,
+};
 pub(crate) use import::{ImportCommand, ImportLokiArgs};
 pub(crate) use push::{PushArgs, TryRulesArgs};
 pub(crate) use query::{ExportArgs, InstantArgs, LabelsArgs, PartsArgs, QueryArgs, TailArgs};
@@ -111,6 +113,8 @@ pub(crate) enum Command {
     DetectedFields(DetectedFieldsArgs),
     /// Show common patterns of lines, with the number of lines that match each
     Patterns(PatternsArgs),
+    /// Show the values of labels and fields that set some lines apart from the others, or from an earlier range
+    Contrast(ContrastArgs),
     /// Show bytes received, stored and read, and the patterns with the most bytes
     Usage(UsageArgs),
     /// Format a query canonically

@@ -4,6 +4,7 @@ mod backup;
 mod bucket;
 mod catalog;
 mod compare;
+mod contrast;
 mod delete;
 mod detected_fields;
 mod export;
@@ -53,6 +54,7 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::Compare(args) => compare::run(&session, &cli.global.server, &args).await,
         Command::DetectedFields(args) => detected_fields::run(&session, &args).await,
         Command::Patterns(args) => patterns::run(&session, &args).await,
+        Command::Contrast(args) => contrast::run(&session, &args).await,
         Command::Usage(args) => usage::run(&session, &args).await,
         Command::Format(args) => format::run(&session, &args).await,
         Command::Push(args) => push::run(&session, &args).await,

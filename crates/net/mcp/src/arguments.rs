@@ -21,6 +21,9 @@ pub(crate) struct Arguments {
     pub(crate) by: String,
     pub(crate) step: String,
     pub(crate) time: String,
+    #[serde(rename = "where")]
+    pub(crate) condition: String,
+    pub(crate) against: String,
     since: String,
     start: String,
     end: String,

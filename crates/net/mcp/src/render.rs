@@ -85,12 +85,63 @@ pub(crate) fn counts(response: &Value, limit: usize) -> Answer {
     let rows = series.into_iter().map(|series| {
         let mut row = format!("{} {}", total(series), braced(pairs(&series["metric"])));
         for sample in items(&series["values"]) {
-            let millis = (sample[0].as_f64().unwrap_or(0.0) * 1e3).round() as i64;
-            row += &format!("\n  until {} {}", timestamp(millis.saturating_mul(1_000_000)), text(&sample[1]));
+            row += &format!("\n  until {} {}", sample_time(sample), text(&sample[1]));
         }
         row
     });
     Answer::of(rows, limit)
+}
+
+/// Renders the result of any metric query, with the largest values first.
+pub(crate) fn metrics(response: &Value, limit: usize) -> Answer {
+    let result = &response["data"]["result"];
+    if response["data"]["resultType"] == "scalar" {
+        return Answer::of([text(&result[1]).to_owned()], limit);
+    }
+    let peak = |series: &Value| {
+        let samples = items(&series["values"]).chain(series.get("value"));
+        samples.filter_map(|sample| text(&sample[1]).parse().ok()).fold(f64::NEG_INFINITY, f64::max)
+    };
+    let mut all: Vec<(f64, &Value)> = items(result).map(|series| (peak(series), series)).collect();
+    all.sort_by(|a, b| b.0.total_cmp(&a.0));
+    let rows = all.into_iter().map(|(_, series)| {
+        let labels = braced(pairs(&series["metric"]));
+        match series.get("value") {
+            Some(sample) => format!("{} {labels}", text(&sample[1])),
+            None => items(&series["values"])
+                .fold(labels, |row, sample| format!("{row}\n  {} {}", sample_time(sample), text(&sample[1]))),
+        }
+    });
+    Answer::of(rows, limit)
+}
+
+/// Renders the values of a contrast, and the numbers of all lines.
+pub(crate) fn contrast(response: &Value, limit: usize) -> Answer {
+    let data = &response["data"];
+    let has_baseline = data["baseline"] != 0;
+    let rows = items(&data["values"]).map(|found| {
+        let side = |name: &str| {
+            format!("{} ({:.1}%)", found[name], 100.0 * found[format!("{name}_share")].as_f64().unwrap_or(0.0))
+        };
+        let baseline = if has_baseline { format!(" against {}", side("baseline")) } else { String::new() };
+        shorten(&format!("{}{baseline} {}={}", side("selected"), text(&found["field"]), quote(text(&found["value"]))))
+    });
+    let mut answer = Answer::of(rows, limit);
+    if has_baseline && data["selected"] != 0 && items(&data["values"]).next().is_none() {
+        answer.notes.push("nothing differs beyond chance".to_owned());
+    }
+    let (selected, baseline, fields) = (&data["selected"], &data["baseline"], &data["fields"]);
+    answer.notes.push(format!("{selected} selected lines against {baseline} in the baseline, {fields} fields"));
+    let skipped: Vec<&str> = items(&data["skipped"]).map(text).collect();
+    if !skipped.is_empty() {
+        answer.notes.push(format!("not compared, for too many values: {}", skipped.join(", ")));
+    }
+    answer
+}
+
+fn sample_time(sample: &Value) -> String {
+    let millis = (sample[0].as_f64().unwrap_or(0.0) * 1e3).round() as i64;
+    timestamp(millis.saturating_mul(1_000_000))
 }
 
 fn total(series: &Value) -> u64 {

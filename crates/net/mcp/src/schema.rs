@@ -22,6 +22,12 @@ const DIRECTION: Argument = ("direction", "string", "backward (newest first, the
 const BY: Argument = ("by", "string", "Labels or parsed fields to group by, separated by commas");
 const STEP: Argument = ("step", "string", "Count for each interval of this length, such as 5m");
 const TIME: Argument = ("time", "string", "Timestamp of the line, as search prints it");
+const METRIC_QUERY: Argument =
+    ("query", "string", r#"Such as quantile_over_time(0.99, {app="shop"} | json | unwrap took [1h]) by (path)"#);
+const METRIC_STEP: Argument = ("step", "string", "Time between values, such as 5m");
+const WHERE: Argument = ("where", "string", r#"Filters that select the lines, such as status>=500 or |= "timeout""#);
+const AGAINST: Argument =
+    ("against", "string", "Instead of where: compare with the range this much earlier, such as 1d");
 
 #[derive(Clone, Copy)]
 pub(crate) enum Kind {
@@ -31,6 +37,8 @@ pub(crate) enum Kind {
     Fields,
     Patterns,
     Context,
+    Metrics,
+    Contrast,
 }
 
 pub(crate) struct Tool {
@@ -41,7 +49,7 @@ pub(crate) struct Tool {
     pub(crate) optional: &'static [Argument],
 }
 
-pub(crate) static TOOLS: [Tool; 6] = [
+pub(crate) static TOOLS: [Tool; 8] = [
     Tool {
         kind: Kind::Labels,
         name: "labels",
@@ -83,6 +91,21 @@ pub(crate) static TOOLS: [Tool; 6] = [
         description: "Returns the lines of a stream around a time, up to an hour away, oldest first.",
         required: &[SELECTOR, TIME],
         optional: &[LIMIT],
+    },
+    Tool {
+        kind: Kind::Metrics,
+        name: "metrics",
+        description: "Runs a LogQL metric query: rates, ratios, sums, quantiles. At the end of the range, or for each step.",
+        required: &[METRIC_QUERY],
+        optional: &[METRIC_STEP, SINCE, START, END, LIMIT],
+    },
+    Tool {
+        kind: Kind::Contrast,
+        name: "contrast",
+        description: "Finds what is different about some lines: the values of labels and fields whose share differs most \
+            from the other lines, or from an earlier range. Needs no parser.",
+        required: &[QUERY],
+        optional: &[WHERE, AGAINST, SINCE, START, END, LIMIT],
     },
 ];
 

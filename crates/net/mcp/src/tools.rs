@@ -1,11 +1,13 @@
 //! The queries of each tool, and the refusal of costly ones.
 
+mod numbers;
+
 use std::{cmp::Reverse, ops::Range};
 
 use serde_json::Value;
 use skald_http_formats::params;
 use skald_logql::{
-    Expr, Matcher,
+    Expr, LogExpr, Matcher,
     syntax::ast::{ResultStage, Stage},
 };
 use skald_model::is_label_name;
@@ -24,6 +26,9 @@ const CONTEXT_NS: i64 = 3_600_000_000_000;
 /// Limit on the intervals of a count, so that a series fits into an answer.
 const STEPS_MAX: u64 = 200;
 
+/// Limit on the selectors of a call, since the size of each is asked for.
+const READS_MAX: usize = 32;
+
 /// Runs a tool. An error is the text for the assistant.
 pub(crate) async fn run(api: &Api, tool: &Tool, arguments: &Value) -> Result<Answer, String> {
     let arguments = Arguments::parse(tool, arguments)?;
@@ -35,6 +40,8 @@ pub(crate) async fn run(api: &Api, tool: &Tool, arguments: &Value) -> Result<Ans
         Kind::Fields => call.fields().await,
         Kind::Patterns => call.patterns().await,
         Kind::Context => call.context().await,
+        Kind::Metrics => call.metrics().await,
+        Kind::Contrast => call.contrast().await,
     }
 }
 
@@ -49,9 +56,26 @@ struct Call<'a> {
 struct Query {
     text: String,
     selector: String,
+    /// The selectors of its inner queries.
+    inner_selectors: Vec<String>,
     has_stages: bool,
-    /// Whether `| top` orders the lines.
+    /// Whether `| top` or `| bottom` orders the lines.
     is_ranked: bool,
+}
+
+/// A selector, and the times at which its streams are read.
+type Read = (String, Range<i64>);
+
+impl Query {
+    fn reads(&self, range: &Range<i64>) -> Vec<Read> {
+        let selectors = std::iter::once(&self.selector).chain(&self.inner_selectors);
+        selectors.map(|selector| (selector.clone(), range.clone())).collect()
+    }
+}
+
+fn selector_of(log: &LogExpr) -> String {
+    let matchers: Vec<String> = log.matchers.iter().map(Matcher::to_string).collect();
+    format!("{{{}}}", matchers.join(","))
 }
 
 impl Call<'_> {
@@ -184,13 +208,22 @@ impl Call<'_> {
     async fn query(&self) -> Result<Query, String> {
         let text = self.arguments.query.clone();
         let parsing = self.api.work(move || match &skald_logql::parse(&text) {
-            Ok(Expr::Log(log)) => {
-                let matchers: Vec<String> = log.matchers.iter().map(Matcher::to_string).collect();
-                let selector = format!("{{{}}}", matchers.join(","));
-                let is_ranked = log.stages.iter().any(|stage| matches!(stage, Stage::Result(ResultStage::Top { .. })));
-                Ok(Query { text: log.to_string(), selector, has_stages: !log.stages.is_empty(), is_ranked })
+            Ok(expr @ Expr::Log(log)) => {
+                let selector = selector_of(log);
+                let inner_selectors = expr.all_selectors().into_iter().skip(1).map(selector_of).collect();
+                let is_ranked = matches!(
+                    log.stages.last(),
+                    Some(Stage::Result(ResultStage::Ranked(ranking))) if ranking.order.label().is_some()
+                );
+                Ok(Query {
+                    text: log.to_string(),
+                    selector,
+                    inner_selectors,
+                    has_stages: !log.stages.is_empty(),
+                    is_ranked,
+                })
             }
-            Ok(Expr::Metric(_)) => Err("query must be a log query; the tool count aggregates one".to_owned()),
+            Ok(Expr::Metric(_)) => Err("query must be a log query; the tool metrics runs metric queries".to_owned()),
             Err(error) => Err(format!(r#"{error}; a query looks like {{service_name="shop"}} |= "text""#)),
         });
         parsing.await
@@ -209,20 +242,32 @@ impl Call<'_> {
 
     /// Refuses a query whose streams are too large, before it runs.
     async fn check_cost(&self, query: &Query) -> Result<(), String> {
+        self.check_reads(&query.reads(&self.range)).await
+    }
+
+    /// Refuses to read `reads` if their streams are too large together.
+    async fn check_reads(&self, reads: &[Read]) -> Result<(), String> {
         let bytes_max = self.api.parts.query_bytes_max;
         if bytes_max == 0 {
             return Ok(());
         }
-        let stats = self.api.get("index/stats", &self.range, &[("query", &query.selector)]).await?;
-        let bytes = stats["bytes"].as_u64().unwrap_or(0);
+        if reads.len() > READS_MAX {
+            return Err(format!("refused: the query has more than {READS_MAX} different selectors"));
+        }
+        let mut bytes = 0;
+        let mut streams = 0;
+        for (selector, range) in reads {
+            let stats = self.api.get("index/stats", range, &[("query", selector)]).await?;
+            bytes += stats["bytes"].as_u64().unwrap_or(0);
+            streams += stats["streams"].as_u64().unwrap_or(0);
+        }
         if bytes <= bytes_max {
             return Ok(());
         }
         Err(format!(
-            "refused: the query would read up to {bytes} bytes in {} streams, {:.1} times the limit \
+            "refused: the query would read up to {bytes} bytes in {streams} streams, {:.1} times the limit \
              (frontend.mcp_max_query_bytes_read). Shorten the range or add labels to the selector; filters and retries \
              do not help",
-            stats["streams"],
             bytes as f64 / bytes_max as f64
         ))
     }

@@ -68,6 +68,18 @@ async fn tools_answer_briefly_within_the_rights_of_the_user() -> Result<()> {
         ("patterns", json!({"query": shop}), false, " info \"level=info env=prod "),
         ("context", json!({"query": shop, "time": (start_ns + 7).to_string(), "limit": 2}), false, "order=6\n"),
         ("search", json!({"query": "{app=`big`} |= `x`"}), true, "refused: the query would read up to "),
+        (
+            "metrics",
+            json!({"query": "max_over_time({app=`shop`} | logfmt | unwrap order [1h]) by ()"}),
+            false,
+            "29 {}\n[at ",
+        ),
+        ("metrics", json!({"query": "sum(count_over_time({app=`shop`} [1h]))", "step": "5m"}), false, "Z 30\n"),
+        ("metrics", json!({"query": "rate({app=`big`} |= `x` [1h])"}), true, "refused: the query would read up to "),
+        ("metrics", json!({"query": shop}), true, "this is a log query"),
+        ("search", json!({"query": "{app=`shop`} | a in ({app=`big`})"}), true, "refused: the query would read up to "),
+        ("contrast", json!({"query": shop}), false, "20 (66.7%) status=\"200\"\n"),
+        ("contrast", json!({"query": shop, "where": "order<15"}), false, "chance]\n[15 selected lines against 15 "),
         ("search", json!({"query": "timeout"}), true, "a query looks like"),
         ("search", json!({"query": shop, "from": "1h"}), true, "has no argument \"from\""),
     ];
@@ -82,7 +94,7 @@ async fn tools_answer_briefly_within_the_rights_of_the_user() -> Result<()> {
     let output: Value = serde_json::from_slice(&output.stdout)?;
 
     let tools = output["tools"].as_array().context("no tools")?;
-    ensure!(tools.len() == 6 && tools.iter().all(|tool| tool["annotations"]["readOnlyHint"] == true), "{tools:?}");
+    ensure!(tools.len() == 8 && tools.iter().all(|tool| tool["annotations"]["readOnlyHint"] == true), "{tools:?}");
     for (index, (name, arguments, fails, expect)) in cases.into_iter().enumerate() {
         let result = &output["results"][index];
         let text = result["content"][0]["text"].as_str().context("no text")?;

@@ -83,6 +83,23 @@ pub(crate) struct PatternsArgs {
 }
 
 #[derive(Debug, Args)]
+pub(crate) struct ContrastArgs {
+    /// For example '{app="shop"}'. Without --where and --against, its most frequent values are listed
+    pub(crate) query: String,
+    /// Compare the lines that pass these filters with the others, for example 'status>=500' or '|= "timeout"'
+    #[arg(long = "where", value_name = "FILTERS")]
+    pub(crate) condition: Option<String>,
+    /// Compare with the same range this much earlier, for example 7d
+    #[arg(long, value_name = "DURATION", value_parser = values::parse_duration, conflicts_with = "condition")]
+    pub(crate) against: Option<Duration>,
+    /// Maximum number of values to show, largest difference first; at most 1000
+    #[arg(long, value_name = "N", default_value_t = 20)]
+    pub(crate) limit: u64,
+    #[command(flatten)]
+    pub(crate) range: RangeArgs,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct UsageArgs {
     /// For example '{env="prod"}' [default: all streams]
     pub(crate) selector: Option<String>,

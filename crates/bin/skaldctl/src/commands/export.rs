@@ -40,7 +40,8 @@ pub(crate) async fn run(session: &Session, args: &ExportArgs) -> anyhow::Result<
     download(session, params, |lines| Ok(out.write_all(lines).map_err(mark_closed_output)?)).await
 }
 
-/// Returns the query with the context that the options ask for, and its limit, if it has `top` or `context`.
+/// Returns the query with the context that the options ask for, and its limit, if only an export can page through
+/// it: with a ranking or `context`, or with an inner query, which must see the whole range.
 pub(super) fn ordered_query(args: &QueryArgs) -> Option<(String, u64)> {
     let sides = [args.before_context, args.after_context].map(|lines| lines.or(args.context));
     if sides != [None, None] {
@@ -49,10 +50,13 @@ pub(super) fn ordered_query(args: &QueryArgs) -> Option<(String, u64)> {
         return Some((format!("{}\n| context before={before} after={after}", args.query), args.limit));
     }
     let Ok(Expr::Log(mut log)) = skald_logql::parse_allow_empty(&args.query) else { return None };
-    match log.take_result_stage()? {
-        ResultStage::Top { count, .. } => Some((args.query.clone(), count.into())),
-        ResultStage::Context { .. } => Some((args.query.clone(), args.limit)),
-    }
+    let limit = match log.take_result_stage() {
+        // The query says how many lines it wants.
+        Some(ResultStage::Ranked(_)) => 0,
+        None if log.inner_queries().is_empty() || args.tail => return None,
+        Some(ResultStage::Context { .. }) | None => args.limit,
+    };
+    Some((args.query.clone(), limit))
 }
 
 /// Prints up to `limit` matches of `query` (0 for all), in the server's order.

@@ -28,7 +28,10 @@ use crate::{
 pub(crate) async fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<()> {
     let ordered = export::ordered_query(args);
     if session.stdin {
-        anyhow::ensure!(ordered.is_none(), "top and context need a server, and do not work with --stdin");
+        anyhow::ensure!(
+            ordered.is_none(),
+            "top, bottom, first, last, context and inner queries need a server, and do not work with --stdin"
+        );
         return stdin::run(session, args);
     }
     if args.tail {

@@ -1,0 +1,100 @@
+//! `contrast`: lists the values whose share differs between some lines and a baseline.
+
+use std::io::Write;
+
+use anstyle::Style;
+use serde::{Deserialize, Serialize};
+use skald_logql::syntax::quote;
+
+use crate::{
+    cli::ContrastArgs,
+    error::mark_closed_output,
+    params::nanos_param,
+    response::Envelope,
+    session::Session,
+    table::{self, Align, Cell},
+    terminal,
+    values::Mode,
+};
+
+/// A contrast, with the keys of the API.
+#[derive(Debug, Default, Deserialize)]
+struct Contrast {
+    selected: u64,
+    baseline: u64,
+    fields: u64,
+    values: Vec<Value>,
+    skipped: Vec<String>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+struct Value {
+    field: String,
+    value: String,
+    selected: u64,
+    baseline: u64,
+    selected_share: f64,
+    baseline_share: f64,
+    filter: String,
+}
+
+/// Runs `contrast`.
+///
+/// # Errors
+/// If the request fails, or writing to stdout fails.
+pub(crate) async fn run(session: &Session, args: &ContrastArgs) -> anyhow::Result<()> {
+    let range = args.range.resolve(session.now, &session.zone)?;
+    let mut params = vec![
+        ("query", args.query.clone()),
+        ("start", nanos_param(range.start)),
+        ("end", nanos_param(range.end)),
+        ("limit", if args.limit == 0 { u32::MAX.into() } else { args.limit }.to_string()),
+    ];
+    params.extend(args.condition.clone().map(|condition| ("where", condition)));
+    params.extend(args.against.map(|shift| ("against", format!("{}ms", shift.as_millis()))));
+    let response: Envelope<Contrast> = session.client.get("loki/api/v1/contrast", params).await?;
+    session.report(&response.warnings, None);
+    let contrast = response.data;
+    if !contrast.skipped.is_empty() {
+        session.notes.print(&format!("Not compared, for too many values: {}", contrast.skipped.join(", ")));
+    }
+    let text = match session.mode {
+        Mode::Default => {
+            render(&contrast, args.condition.is_some() || args.against.is_some(), session.palette.heading())
+        }
+        Mode::Raw => contrast.values.iter().map(|value| format!("{}\n", value.filter)).collect(),
+        Mode::Jsonl => {
+            let lines = contrast.values.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
+            lines.iter().map(|line| format!("{line}\n")).collect()
+        }
+    };
+    Ok(terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
+}
+
+/// Renders the table, followed by the numbers of all lines.
+fn render(contrast: &Contrast, has_baseline: bool, heading: Style) -> String {
+    let Contrast { selected, baseline, fields, values, .. } = contrast;
+    let totals = match has_baseline {
+        true => format!("{selected} selected lines, {baseline} in the baseline, {fields} fields compared.\n"),
+        false => format!("{selected} lines, {fields} fields.\n"),
+    };
+    if values.is_empty() {
+        let is_compared = has_baseline && *fields > 0;
+        return if is_compared { format!("Nothing differs beyond chance.\n{totals}") } else { totals };
+    }
+    let row = |value: &Value| -> Vec<Cell> {
+        let percent = |share: f64| format!("{:.1}%", 100.0 * share);
+        let mut cells = vec![value.selected.to_string(), percent(value.selected_share)];
+        if has_baseline {
+            cells.extend([value.baseline.to_string(), percent(value.baseline_share)]);
+        }
+        cells.push(format!("{}={}", value.field, quote(&value.value)));
+        cells.into_iter().map(|cell| (cell, Style::new())).collect()
+    };
+    let mut headings = vec![(if has_baseline { "Selected" } else { "Lines" }, Align::Right), ("Share", Align::Right)];
+    if has_baseline {
+        headings.extend([("Baseline", Align::Right), ("Share", Align::Right)]);
+    }
+    headings.push(("Value", Align::Left));
+    table::render(&headings, &values.iter().map(row).collect::<Vec<_>>(), heading) + &totals
+}
