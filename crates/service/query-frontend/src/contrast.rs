@@ -257,8 +257,7 @@ fn missing_terms<'a>(part: &Part, fields: &'a [String], candidates: &[BTreeSet<S
 fn tested_labels(condition: &LogExpr) -> Result<Vec<String>, QueryError> {
     let mut labels = Vec::new();
     for stage in &condition.stages {
-        let alone = LogExpr { matchers: Vec::new(), stages: vec![stage.clone()] };
-        if alone.filtering().stages.is_empty() {
+        if !stage.is_filter() {
             return Err(QueryError::bad_request(format!("where takes only filters; put {stage} into the query")));
         }
         if let Stage::LabelFilter(filter) = stage {
