@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use skald_blob::{MeteredStore, Operation};
-use skald_catalog::{FoldPolicy, MergePolicy};
+use skald_catalog::{FoldPolicy, MergePolicy, WrittenFormat};
 use skald_compactor::{Compactor, CompactorConfig, CompactorParts, MarkSealed};
 use skald_index_gateway::{GatewayConfig, GatewayParts, IndexGateway};
 use skald_memory::Memory;
@@ -69,7 +69,8 @@ impl World {
     /// Starts compactor `i`.
     pub(crate) fn start_compactor(&self, i: usize) {
         self.services.starts.set(self.services.starts.get() + 1);
-        let mut rng = SmallRng::seed_from_u64(self.services.next_seed());
+        let seed = self.services.next_seed();
+        let mut rng = SmallRng::seed_from_u64(seed);
         let pushes = Mutex::new(SmallRng::seed_from_u64(rng.random()));
         let ids = Mutex::new(rng);
         let (gateways, gossip, time) = (self.services.gateways.clone(), self.network.gossip.clone(), self.time);
@@ -78,7 +79,10 @@ impl World {
         let skew_ns = SKEWS_S[self.random_below(SKEWS_S.len() as u64) as usize] * 1_000_000_000;
         let limits = self.limits.clone();
         let parts = CompactorParts {
-            config: self.compactor_config(),
+            config: CompactorConfig {
+                segment_format: WrittenFormat::fixed(rows::format(seed)),
+                ..self.compactor_config()
+            },
             instance_id: compactor_id(i),
             store: Arc::new(access),
             wall_clock: Clock::new(move || time.now_ns() + skew_ns),

@@ -5,6 +5,7 @@ mod damage;
 mod deletion;
 mod demoted;
 mod floors;
+mod formats;
 mod full_bucket;
 mod imported;
 mod progress;

@@ -1,5 +1,24 @@
 //! Tests of whole tasks, with fake ingesters and gateways and real segments in an in-memory bucket.
 
+/// Makes an asynchronous function two tests, in which the fakes write each of the segment formats.
+macro_rules! in_both_formats {
+    ($test:ident) => {
+        mod $test {
+            #[tokio::test]
+            async fn format_1() {
+                crate::tests::fakes::FORMAT.set(skald_model::SegmentFormat::V1);
+                super::$test().await;
+            }
+
+            #[tokio::test]
+            async fn format_2() {
+                crate::tests::fakes::FORMAT.set(skald_model::SegmentFormat::V2);
+                super::$test().await;
+            }
+        }
+    };
+}
+
 mod any_bytes;
 mod cancel;
 mod copies;
@@ -97,7 +116,7 @@ fn expected(rows: &[(Row, Vec<Location>)]) -> Vec<(String, i64, String)> {
     all
 }
 
-#[tokio::test]
+in_both_formats!(rows_are_deduplicated_across_all_locations);
 async fn rows_are_deduplicated_across_all_locations() {
     let rows = rows(mixed_locations);
     let world = World::new(&rows).await;
@@ -110,14 +129,14 @@ async fn rows_are_deduplicated_across_all_locations() {
     assert_eq!(count(&world).await, 1_400.0);
 }
 
-#[tokio::test]
+in_both_formats!(folded_rows_are_counted_from_the_columns_needed);
 async fn folded_rows_are_counted_from_the_columns_needed() {
     let rows = rows(|_| vec![Location::Folded]);
     let world = World::new(&rows).await;
     assert_eq!(count(&world).await, 1_400.0);
 }
 
-#[tokio::test]
+in_both_formats!(a_limit_takes_the_first_rows_of_the_direction);
 async fn a_limit_takes_the_first_rows_of_the_direction() {
     let rows = rows(mixed_locations);
     let world = World::new(&rows).await;
@@ -136,7 +155,7 @@ async fn a_limit_takes_the_first_rows_of_the_direction() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(equal_timestamps_keep_the_order_of_arrival);
 async fn equal_timestamps_keep_the_order_of_arrival() {
     // A thousand lines with one timestamp. Some have metadata, which splits the streams of the result.
     for locations in [
@@ -210,7 +229,7 @@ async fn an_ingester_lost_in_the_middle_is_left_out_once() {
     assert_eq!(error(&world, Task::Log(log_task(false, 5_000))).await.0, 500);
 }
 
-#[tokio::test]
+in_both_formats!(a_vanished_object_means_a_new_view);
 async fn a_vanished_object_means_a_new_view() {
     let rows = rows(|_| vec![Location::Folded]);
     let world = World::new(&rows).await;
@@ -222,7 +241,7 @@ async fn a_vanished_object_means_a_new_view() {
     assert_eq!(error(&world, Task::Log(log_task(false, 100))).await.0, 500);
 }
 
-#[tokio::test]
+in_both_formats!(lagging_gateway_catches_up_to_the_commit_vector);
 async fn lagging_gateway_catches_up_to_the_commit_vector() {
     let rows = rows(|_| vec![Location::Flushed(0), Location::Flushed(1)]);
     let world = World::new(&rows).await;
@@ -234,7 +253,7 @@ async fn lagging_gateway_catches_up_to_the_commit_vector() {
     assert_eq!(error(&world, Task::Log(log_task(false, 100))).await.0, 500);
 }
 
-#[tokio::test]
+in_both_formats!(freshness_follows_commits_and_memory);
 async fn freshness_follows_commits_and_memory() {
     async fn fresh(world: &World) -> (u64, bool) {
         let task = pb::FreshnessTask { from_ns: WINDOW, to_ns: WINDOW + 14_400 * SECOND, ..Default::default() };
@@ -260,7 +279,7 @@ async fn freshness_follows_commits_and_memory() {
     assert_eq!(fresh(&folded).await, hidden, "results from before the request are out of date for ever");
 }
 
-#[tokio::test]
+in_both_formats!(streams_are_exact_and_duplicates_count_once);
 async fn streams_are_exact_and_duplicates_count_once() {
     let rows = rows(|i| match i % 3 {
         0 => vec![Location::Memory(0), Location::Memory(1), Location::Memory(2)],
@@ -292,13 +311,13 @@ async fn streams_are_exact_and_duplicates_count_once() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(other_tenants_see_nothing);
 async fn other_tenants_see_nothing() {
     let world = World::new(&rows(|_| vec![Location::Folded])).await;
     assert_eq!(fakes::shown_of(world.run_as("other", Task::Log(log_task(false, 100))).await), []);
 }
 
-#[tokio::test]
+in_both_formats!(stored_bytes_are_fetched_once);
 async fn stored_bytes_are_fetched_once() {
     let world = World::new(&rows(|_| vec![Location::Folded])).await;
     let first = world.stats(Task::Log(log_task(false, 5_000))).await;
@@ -308,7 +327,7 @@ async fn stored_bytes_are_fetched_once() {
     assert_eq!(first.rows, second.rows);
 }
 
-#[tokio::test]
+in_both_formats!(text_filters_spare_pages_and_lose_no_line);
 async fn text_filters_spare_pages_and_lose_no_line() {
     let names = ["alpha", "kappa", "gamma", "delta", "epsilon", "omicron"];
     // Each line fills a page of its own, and has few distinct words for its size.
@@ -332,7 +351,7 @@ async fn text_filters_spare_pages_and_lose_no_line() {
     assert_eq!(lines(&world, all).await.len(), 6);
 }
 
-#[tokio::test]
+in_both_formats!(large_tasks_come_back_as_shards_that_make_up_the_whole);
 async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
     let world = World::new(&rows(mixed_locations)).await;
     let end_ns = WINDOW + 14_400 * SECOND - 1;
@@ -358,7 +377,7 @@ async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
     assert!(matches!(world.run(Task::Metric(pb::MetricTask { query, ..task(5_000) })).await, Outcome::Metric(_)));
 }
 
-#[tokio::test]
+in_both_formats!(large_tasks_tell_whether_their_pages_span_several_splits);
 async fn large_tasks_tell_whether_their_pages_span_several_splits() {
     for (gap_ns, is_long) in [(SECOND, false), (1000 * SECOND, true)] {
         let rows = ["a", "b"].into_iter().flat_map(|app| (0..7).map(move |i| row(app, WINDOW + i * gap_ns, 0, "line")));
@@ -377,7 +396,7 @@ async fn large_tasks_tell_whether_their_pages_span_several_splits() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(pruned_pages_do_not_count_towards_task_size);
 async fn pruned_pages_do_not_count_towards_task_size() {
     // Each line fills a page.
     let line = |name: &str| format!("{name} has happened; ").repeat(400);
@@ -392,7 +411,7 @@ async fn pruned_pages_do_not_count_towards_task_size() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(a_query_beyond_its_memory_fails_alone);
 async fn a_query_beyond_its_memory_fails_alone() {
     let allow = |world: &World, max_query_memory: ByteSize| {
         let limits = Limits { max_query_memory, ..Limits::default() };

@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 
 use crate::{
     client::{Answer, Client, Query},
-    coverage::CUTOFF,
+    coverage::{CUTOFF, REWRITE},
     environment::{Environment, INGESTERS, Role},
     fault::Fault,
     http::Server,
@@ -19,13 +19,14 @@ use crate::{
     process::{Blocking, Process, TICK},
     question::{Kind, Question},
     roles::{Start, Started},
-    scenario::Scenario,
+    scenario::{Formats, Scenario},
     storage::Volume,
 };
 
-/// Average ticks between two pushes, two queries, and two delete requests.
+/// Average ticks between two pushes, two queries, two delete requests, and two requests to rewrite sections.
 const PUSH_TICKS: usize = 15;
 const QUERY_TICKS: usize = 50;
+const REWRITE_TICKS: usize = 200;
 const DELETE_TICKS: usize = 600;
 
 /// Timeout of every wait, in virtual time.
@@ -240,6 +241,13 @@ impl Cluster {
             && let Some(compactor) = self.server(self.any_peer(Role::Compactor))
         {
             self.client.delete(&compactor);
+        }
+        if environment.scenario.formats == Formats::Changing
+            && environment.one_in(REWRITE_TICKS)
+            && let Some(compactor) = self.server(self.any_peer(Role::Compactor))
+        {
+            let coverage = environment.coverage.clone();
+            compactor.rewrite(move || coverage.note(REWRITE));
         }
         // A query waits in the scheduler for as long as there is no querier.
         if let Some(question) = self.client.next_question(environment.one_in(QUERY_TICKS))

@@ -7,7 +7,7 @@ use axum::Router;
 use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
 use skald_cache::{Cache, MemoryCache, MemoryConfig};
-use skald_catalog::FoldPolicy;
+use skald_catalog::{FoldPolicy, WrittenFormat};
 use skald_compactor::{Compactor, CompactorConfig, CompactorParts};
 use skald_config::{IngesterConfig, LimitsHandle};
 use skald_disk::{RealDisk, SimDisk};
@@ -76,13 +76,16 @@ pub(crate) struct Start {
     role: Role,
     incarnation: Incarnation,
     limits: LimitsHandle,
+    format: WrittenFormat,
 }
 
 impl Start {
     pub(crate) fn new(environment: Environment, role: Role) -> Self {
         let incarnation = Incarnation { started_ms: environment.gossip.now_ms(), random: environment.random() };
-        let limits = environment.scenario.limits(environment.one_in(2));
-        Self { environment, role, incarnation, limits: LimitsHandle::new(LimitsTable::new(limits)) }
+        let coin = environment.one_in(2);
+        let limits = environment.scenario.limits(coin);
+        let format = WrittenFormat::fixed(environment.scenario.format(coin));
+        Self { environment, role, incarnation, format, limits: LimitsHandle::new(LimitsTable::new(limits)) }
     }
 
     pub(crate) async fn distributor(self) -> Result<Started> {
@@ -113,6 +116,7 @@ impl Start {
         let settings = Settings {
             flush_dir: folder.path().join("flush"),
             marker: folder.path().join("marker"),
+            segment_format: self.format.clone(),
             // As in the chart.
             unregister_on_shutdown: false,
             ..Settings::from_config(&config, Path::new(WAL_DIR))
@@ -173,6 +177,7 @@ impl Start {
             config: CompactorConfig {
                 policy: FoldPolicy { fold_age: MEMTABLE_AGE, ..FoldPolicy::default() },
                 merge: environment.scenario.merge_policy(),
+                segment_format: self.format.clone(),
                 retention_enabled: true,
                 retention_interval: GRACE / 2,
                 delete_cancel_period: GRACE / 2,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use skald_catalog::MergePolicy;
 use skald_limits::{ByteSize, DemoteLabels, Limits, Period, StreamRetention};
+use skald_model::SegmentFormat;
 
 use crate::line::{Label, Line};
 
@@ -37,6 +38,14 @@ pub(crate) enum Demotion {
     Sometimes,
 }
 
+/// The segment formats that ingesters and compactors write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Formats {
+    Only(SegmentFormat),
+    /// Each start of a process decides anew, and an operator has the compactors rewrite sections.
+    Changing,
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scenario {
     pub(crate) replication_factor: usize,
@@ -55,6 +64,7 @@ pub(crate) struct Scenario {
     has_many_sections: bool,
     pub(crate) caches_results: bool,
     splits_queries: bool,
+    pub(crate) formats: Formats,
 }
 
 impl Scenario {
@@ -83,6 +93,8 @@ impl Scenario {
             has_many_sections: rng.random(),
             caches_results: rng.random_ratio(2, 3),
             splits_queries: rng.random(),
+            formats: [Formats::Only(SegmentFormat::V2), Formats::Changing, Formats::Only(SegmentFormat::V1)]
+                [rng.random_range(0..3)],
         }
     }
 
@@ -109,6 +121,15 @@ impl Scenario {
             retention_size: ByteSize(if self.has_size_limit { RETENTION_SIZE } else { 0 }),
             demote_labels: DemoteLabels { names, ..DemoteLabels::default() },
             ..defaults
+        }
+    }
+
+    /// The segment format of a process. `coin` decides what differs between its starts.
+    pub(crate) fn format(&self, coin: bool) -> SegmentFormat {
+        match self.formats {
+            Formats::Only(format) => format,
+            Formats::Changing if coin => SegmentFormat::V2,
+            Formats::Changing => SegmentFormat::V1,
         }
     }
 

@@ -22,11 +22,11 @@ fn sample(codec: Codec) -> Bytes {
     }
     write_sections(
         &[("t1", &sections[..1]), ("t2", &sections[1..])],
-        WriterOptions { page_bytes: 1000, codec, ..WriterOptions::default() },
+        WriterOptions { page_bytes: 1000, codec, ..defaults() },
     )
 }
 
-#[test]
+in_both_formats!(every_flipped_byte_is_reported_and_costs_no_more_than_its_part);
 fn every_flipped_byte_is_reported_and_costs_no_more_than_its_part() {
     let object = sample(Codec::default());
     let whole = verify(&object);
@@ -58,7 +58,7 @@ fn every_flipped_byte_is_reported_and_costs_no_more_than_its_part() {
     }
 }
 
-#[test]
+in_both_formats!(every_truncation_is_rejected);
 fn every_truncation_is_rejected() {
     let object = sample(Codec::default());
     for end in 0..object.len() {
@@ -66,7 +66,7 @@ fn every_truncation_is_rejected() {
     }
 }
 
-#[test]
+in_both_formats!(messages_name_section_column_and_offset);
 fn messages_name_section_column_and_offset() {
     let object = sample(Codec::default());
     let entry = &directory(&object).sections[0];
@@ -79,7 +79,7 @@ fn messages_name_section_column_and_offset() {
     );
 }
 
-#[test]
+in_both_formats!(bytes_of_another_section_are_rejected);
 fn bytes_of_another_section_are_rejected() {
     let object = sample(Codec::default());
     let sections = directory(&object).sections;
@@ -89,7 +89,7 @@ fn bytes_of_another_section_are_rejected() {
     assert_eq!(error.fault, Fault::Malformed("tables and directory disagree"));
 }
 
-#[test]
+in_both_formats!(fewer_bytes_than_planned_are_an_error);
 fn fewer_bytes_than_planned_are_an_error() {
     let object = sample(Codec::default());
     let entry = &directory(&object).sections[0];
@@ -124,15 +124,16 @@ fn crc32(bytes: &[u8]) -> [u8; 4] {
     crc32fast::hash(bytes).to_le_bytes()
 }
 
-/// Repairs the checksums of an uncompressed index region. Its layout: version, two block heads (tag, codec, stored
+/// Repairs the checksums of an uncompressed index region. Its layout: version, count, block heads (tag, codec, stored
 /// length, raw length, CRC), CRC, contents.
 fn reseal_index(region: &mut [u8]) {
     let mut reader = skald_model::varint::Reader::new(region);
     let mut heads = Vec::new();
     let header_len = (|| {
-        reader.take(2)?;
-        for _ in 0..2 {
-            reader.take(2)?;
+        reader.u8()?;
+        for _ in 0..reader.count()? {
+            reader.u64()?;
+            reader.u8()?;
             let len = reader.usize()?;
             reader.u64()?;
             heads.push((reader.position(), len));
@@ -152,7 +153,7 @@ fn reseal_index(region: &mut [u8]) {
     region[header_len..header_len + 4].copy_from_slice(&crc);
 }
 
-#[test]
+in_both_formats!(hostile_tables_with_good_checksums_never_panic);
 fn hostile_tables_with_good_checksums_never_panic() {
     let object = sample(Codec::None);
     assert!(verify(&resealed(&object, 0, object[0])).faults.is_empty(), "resealing changes nothing by itself");
@@ -164,10 +165,10 @@ fn hostile_tables_with_good_checksums_never_panic() {
     }
 }
 
+in_both_formats!(random_bytes_never_panic);
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(skald_effort::cases(400)))]
 
-    #[test]
     fn random_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..300), mutations in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..8)) {
         let _ = verify(&bytes.into());
         let mut object = sample(Codec::None);

@@ -37,7 +37,7 @@ fn sample(services: usize, pods: usize, rows: usize) -> Vec<Row> {
 
 fn write_with_histogram(rows: &[Row]) -> Bytes {
     let batches: Vec<Rows> = rows.chunks(777).map(to_rows).collect();
-    write(&batches, WriterOptions { histogram: true, page_bytes: 20_000, ..WriterOptions::default() })
+    write(&batches, WriterOptions { histogram: true, page_bytes: 20_000, ..defaults() })
 }
 
 fn histogram_of(object: &Bytes) -> (SectionIndex, Histogram) {
@@ -70,13 +70,13 @@ fn check(rows: &[Row]) -> Histogram {
     histogram
 }
 
-#[test]
+in_both_formats!(cells_match_row_counts);
 fn cells_match_row_counts() {
     let histogram = check(&sample(3, 4, 50));
     assert_eq!((histogram.groups(), histogram.levels().len()), (12, 3));
 }
 
-#[test]
+in_both_formats!(many_small_streams_share_the_cells_of_their_service);
 fn many_small_streams_share_the_cells_of_their_service() {
     let rows = sample(3, 400, 20);
     let histogram = check(&rows);
@@ -84,7 +84,7 @@ fn many_small_streams_share_the_cells_of_their_service() {
     assert_eq!(groups, [0..400, 400..800, 800..1200]);
 }
 
-#[test]
+in_both_formats!(a_minute_ends_with_its_last_instant);
 fn a_minute_ends_with_its_last_instant() {
     let cases = [(0, 0), (1, 1), (MINUTE, 1), (MINUTE + 1, 2), (-1, 0), (-MINUTE, -1), (1 - MINUTE, 0)];
     for (timestamp, minute) in cases {
@@ -92,7 +92,7 @@ fn a_minute_ends_with_its_last_instant() {
     }
 }
 
-#[test]
+in_both_formats!(a_damaged_histogram_costs_nothing_else);
 fn a_damaged_histogram_costs_nothing_else() {
     let rows = sample(2, 3, 40);
     let object = write_with_histogram(&rows);
@@ -106,7 +106,7 @@ fn a_damaged_histogram_costs_nothing_else() {
     assert_eq!(read_all(&damaged), rows);
 }
 
-#[test]
+in_both_formats!(too_many_levels_give_no_histogram);
 fn too_many_levels_give_no_histogram() {
     let mut rows = sample(1, 1, 100);
     for (i, row) in rows.iter_mut().enumerate() {
@@ -116,7 +116,7 @@ fn too_many_levels_give_no_histogram() {
     assert_eq!(index(&object, &directory(&object).sections[0]).histogram(), Ok(None));
 }
 
-#[test]
+in_both_formats!(pages_are_skipped_by_the_values_of_metadata);
 fn pages_are_skipped_by_the_values_of_metadata() {
     let labels = Labels::from_pairs([("app", "a")]);
     let mut builder = RowsBuilder::new();
@@ -129,7 +129,7 @@ fn pages_are_skipped_by_the_values_of_metadata() {
         builder.push(&labels, Timestamp(i as i64), i, b"line", metadata);
     }
     let rows = builder.finish();
-    let object = write(std::slice::from_ref(&rows), WriterOptions { page_bytes: 3000, ..WriterOptions::default() });
+    let object = write(std::slice::from_ref(&rows), WriterOptions { page_bytes: 3000, ..defaults() });
     assert_eq!(read_all(&object), from_rows(&rows));
     let index = index(&object, &directory(&object).sections[0]);
     let holding = |key: &str, value: &str| {

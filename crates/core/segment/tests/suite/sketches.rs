@@ -57,7 +57,7 @@ fn request(i: usize) -> Row {
 }
 
 fn folded(rows: impl Iterator<Item = Row>, page_bytes: usize) -> Bytes {
-    let options = WriterOptions { page_bytes, fields: true, ..WriterOptions::default() };
+    let options = WriterOptions { page_bytes, fields: true, ..defaults() };
     let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
     writer.begin_section(key("fake"), Level::FOLDED, 1, sources()).unwrap();
     writer.push(&to_rows(&rows.collect::<Vec<_>>())).unwrap();
@@ -91,12 +91,12 @@ fn check_requests(object: &Bytes, rows: usize) {
     assert_eq!(found[&METADATA].1, of(|i| ["7ms", "1.5s"][i % 2].into()));
 }
 
-#[test]
+in_both_formats!(heads_and_sketches_have_all_values);
 fn heads_and_sketches_have_all_values() {
     check_requests(&folded((0..30_000).map(request), 64 << 10), 30_000);
 }
 
-#[test]
+in_both_formats!(plain_text_has_sketches_only_if_it_has_keys);
 fn plain_text_has_sketches_only_if_it_has_keys() {
     for (before, has_sketches) in [("id=", true), ("id ", false)] {
         let line = |i: usize| format!("request {i} has the {before}{}", identifier(i));
@@ -113,7 +113,7 @@ fn stored_sketches_can_be_read() {
     assert_eq!(read_all(&object), (0..2200).map(request).collect::<Vec<_>>());
 }
 
-#[test]
+in_both_formats!(sketches_take_at_most_a_64th_of_a_section);
 fn sketches_take_at_most_a_64th_of_a_section() {
     let wide: fn(usize) -> Row = |i| {
         let number = |key: usize| xxh3_64(&(i * 40 + key).to_le_bytes()) % 900;
@@ -132,7 +132,7 @@ fn sketches_take_at_most_a_64th_of_a_section() {
     assert!(with_sketches >= 2);
 }
 
-#[test]
+in_both_formats!(the_pages_of_damaged_sketches_are_left_to_be_read);
 fn the_pages_of_damaged_sketches_are_left_to_be_read() {
     let mut object = folded((0..30_000).map(request), 64 << 10).to_vec();
     let sound = Bytes::from(object.clone());

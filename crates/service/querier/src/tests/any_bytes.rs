@@ -128,7 +128,7 @@ fn kept(query: &str, rows: &[Row]) -> Vec<i64> {
     rows.iter().filter(&mut keeps).map(|row| row.time).collect()
 }
 
-#[tokio::test]
+in_both_formats!(queries_find_any_bytes_wherever_they_are);
 async fn queries_find_any_bytes_wherever_they_are() {
     let rows = rows();
     let locations: [fn(usize) -> Vec<Location>; 4] =

@@ -38,7 +38,7 @@ fn history(seed: u64) -> Vec<(Row, Vec<Location>)> {
     rows
 }
 
-#[tokio::test]
+in_both_formats!(answers_equal_those_of_one_merged_section);
 async fn answers_equal_those_of_one_merged_section() {
     for seed in 0..24 {
         let rows = history(seed);
@@ -65,7 +65,7 @@ async fn answers_equal_those_of_one_merged_section() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(rows_without_copies_are_counted_in_indexes);
 async fn rows_without_copies_are_counted_in_indexes() {
     // A flushed section has streams a and b at the seconds 2, 4 to 40. One more row, and the rows counted in indexes.
     for (app, second, line, location, expect) in [
@@ -89,7 +89,7 @@ async fn rows_without_copies_are_counted_in_indexes() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(an_answer_that_is_too_large_to_receive_in_advance_is_merged_by_its_times);
 async fn an_answer_that_is_too_large_to_receive_in_advance_is_merged_by_its_times() {
     let line = "x".repeat(90_000);
     let long = (1..=100).map(|i| (row("a", WINDOW + i, 0, &line), vec![Memory(0)]));

@@ -16,7 +16,7 @@ async fn damage(world: &World, divisor: usize) -> (String, Bytes) {
     (key, intact)
 }
 
-#[tokio::test]
+in_both_formats!(the_other_replica_answers_unless_an_ingester_is_silent);
 async fn the_other_replica_answers_unless_an_ingester_is_silent() {
     for divisor in [1, 4] {
         let world = World::new(&rows(|_| vec![Location::Flushed(0), Location::Flushed(1)])).await;
@@ -28,7 +28,7 @@ async fn the_other_replica_answers_unless_an_ingester_is_silent() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(bad_bytes_leave_the_cache_when_the_object_is_intact);
 async fn bad_bytes_leave_the_cache_when_the_object_is_intact() {
     for divisor in [1, 4] {
         let world = World::new(&rows(|_| vec![Location::Folded])).await;
@@ -42,7 +42,7 @@ async fn bad_bytes_leave_the_cache_when_the_object_is_intact() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(lost_rows_fail_the_query_and_bypass_the_results_cache);
 async fn lost_rows_fail_the_query_and_bypass_the_results_cache() {
     let world = World::new(&rows(|_| vec![Location::Folded])).await;
     world.gateway_reports_lost_rows("gone");

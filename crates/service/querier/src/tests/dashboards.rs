@@ -22,7 +22,7 @@ fn identifier(number: u64) -> String {
     format!("{:032x}", u128::from(number).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835))
 }
 
-#[tokio::test]
+in_both_formats!(each_row_is_read_at_most_once_and_in_the_cheapest_form);
 async fn each_row_is_read_at_most_once_and_in_the_cheapest_form() {
     let world = folded(|i| format!(r#"{{"status":{},"took":{i}}}"#, if i.is_multiple_of(4) { 500 } else { 200 })).await;
     // The value, the rows counted in indexes, the rows read, and whether most of these came from columns.
@@ -45,7 +45,7 @@ async fn each_row_is_read_at_most_once_and_in_the_cheapest_form() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(a_field_prunes_like_a_line_filter_unless_an_escape_may_hide_it);
 async fn a_field_prunes_like_a_line_filter_unless_an_escape_may_hide_it() {
     // Smaller pages have no text filters. The escapes hide no identifier.
     let padding = r"text \u003c\n".repeat(400);
@@ -60,7 +60,7 @@ async fn a_field_prunes_like_a_line_filter_unless_an_escape_may_hide_it() {
     assert_eq!(run_query(&escaped, &by_field, INSTANT).await.0, expect);
 }
 
-#[tokio::test]
+in_both_formats!(metadata_with_the_name_of_a_field_keeps_only_its_own_pages);
 async fn metadata_with_the_name_of_a_field_keeps_only_its_own_pages() {
     let mut rows = Vec::new();
     for i in 1..=ROWS {

@@ -110,26 +110,26 @@ fn survey(random: &mut Random) -> Task {
     Task::Survey(pb::SurveyTask { query, from_ns: WINDOW, to_ns: END, bytes_max: 1 << 30, question })
 }
 
-#[tokio::test]
+in_both_formats!(log_queries_agree);
 async fn log_queries_agree() {
     compare(&Worlds::new(1).await, 1, 150, log).await;
 }
 
-#[tokio::test]
+in_both_formats!(metric_queries_and_volumes_agree);
 async fn metric_queries_and_volumes_agree() {
     let worlds = Worlds::new(2).await;
     compare(&worlds, 2, 300, metric).await;
     compare(&worlds, 3, 30, volume).await;
 }
 
-#[tokio::test]
+in_both_formats!(streams_labels_fields_and_patterns_agree);
 async fn streams_labels_fields_and_patterns_agree() {
     let worlds = Worlds::new(3).await;
     compare(&worlds, 4, 100, |random| Task::Streams(listing(random))).await;
     compare(&worlds, 5, 40, survey).await;
 }
 
-#[tokio::test]
+in_both_formats!(delete_requests_hide_the_same_rows);
 async fn delete_requests_hide_the_same_rows() {
     let worlds = Worlds::new(4).await;
     let all = || Task::Log(log_task(false, 5_000));
@@ -147,7 +147,7 @@ async fn delete_requests_hide_the_same_rows() {
     compare(&worlds, 8, 40, |random| Task::Streams(listing(random))).await;
 }
 
-#[tokio::test]
+in_both_formats!(retention_hides_the_same_rows);
 async fn retention_hides_the_same_rows() {
     let worlds = Worlds::new(5).await;
     let rule = |selector: &str, priority, minutes: u64| StreamRetention {
@@ -181,7 +181,7 @@ async fn retention_hides_the_same_rows() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(shards_make_up_the_whole);
 async fn shards_make_up_the_whole() {
     let (worlds, mut random) = (Worlds::new(6).await, Random(9));
     let (world, mut merged_count, mut unmergeable) = (&worlds.demoted[2].1, 0, 0);
@@ -229,7 +229,7 @@ fn pods(app: &str, count: usize, is_demoted: bool, pod: impl Fn(usize) -> String
     (0..count).map(|i| (one(i), vec![Location::Folded])).collect()
 }
 
-#[tokio::test]
+in_both_formats!(a_query_for_one_value_skips_pages);
 async fn a_query_for_one_value_skips_pages() {
     let world = World::new(&pods("a", 2_000, true, |i| format!("p{:02}", i / 100))).await;
     let stats =
@@ -241,7 +241,7 @@ async fn a_query_for_one_value_skips_pages() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(rows_are_counted_from_the_index_unless_their_demoted_label_is_used);
 async fn rows_are_counted_from_the_index_unless_their_demoted_label_is_used() {
     let rows = [pods("a", 300, true, |i| format!("p{}", i % 3)), pods("b", 200, false, |i| format!("p{}", i % 2))];
     let world = World::new(&rows.concat()).await;
@@ -256,7 +256,7 @@ async fn rows_are_counted_from_the_index_unless_their_demoted_label_is_used() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(listings_are_bounded_and_count_every_row);
 async fn listings_are_bounded_and_count_every_row() {
     const EXTRA: usize = 50;
     let world = World::new(&pods("a", Listing::RESTORED_MAX + EXTRA, true, |i| format!("p{i}"))).await;

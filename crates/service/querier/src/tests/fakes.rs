@@ -6,6 +6,7 @@ mod memory_sections;
 mod summaries;
 
 use std::{
+    cell::Cell,
     collections::{BTreeMap, HashMap},
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -18,7 +19,9 @@ use skald_cache::{MemoryCache, MemoryConfig};
 use skald_config::LimitsHandle;
 use skald_logql::{LogEntries, LogEntry};
 use skald_memory::Memory;
-use skald_model::{CommitVector, DEMOTED_VALUE, Labels, Rows, RowsBuilder, TenantId, Timestamp, Writer, imported};
+use skald_model::{
+    CommitVector, DEMOTED_VALUE, Labels, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp, Writer, imported,
+};
 use skald_ring::{Health, INDEX_GATEWAY_RING, INGESTER_RING, Instance, RingConfig, Rings, State};
 use skald_runtime::Clock;
 use skald_segment::{Arrivals, Codec, Level, ObjectWriter, SectionKey, TextFilters, WriterOptions, sort_rows};
@@ -41,6 +44,11 @@ pub(super) const WINDOW: i64 = 1_699_992_000 * SECOND;
 const WINDOW_LEN: i64 = 7_200 * SECOND;
 const TENANT: &str = "t";
 const INGESTERS: usize = 3;
+
+thread_local! {
+    /// The segment format of all objects that the running test writes. Set by `in_both_formats!`.
+    pub(super) static FORMAT: Cell<SegmentFormat> = const { Cell::new(SegmentFormat::V1) };
+}
 
 /// Location of a row or of one of its duplicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -374,7 +382,7 @@ async fn put(
     let text_filters = if histogram { TextFilters::Full } else { TextFilters::None };
     // Uncompressed pages are large enough to make filters worth reading. Lines with fields become columns.
     let options = WriterOptions {
-        format: skald_model::SegmentFormat::V1,
+        format: FORMAT.get(),
         page_bytes: 512,
         codec: Codec::None,
         keep_arrivals,

@@ -76,7 +76,7 @@ async fn worlds() -> (World, [World; 3]) {
     (only(Location::Memory(0)).await, [only(Location::Flushed(0)).await, only(Location::Folded).await, mixed])
 }
 
-#[tokio::test]
+in_both_formats!(columns_text_and_memory_give_the_same_answer);
 async fn columns_text_and_memory_give_the_same_answer() {
     let (in_memory, others) = worlds().await;
     let end = WINDOW + 175 * MINUTE;
@@ -93,7 +93,7 @@ async fn columns_text_and_memory_give_the_same_answer() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(log_queries_find_the_same_lines_before_and_after_a_delete_request);
 async fn log_queries_find_the_same_lines_before_and_after_a_delete_request() {
     let (in_memory, others) = worlds().await;
     let stages = [

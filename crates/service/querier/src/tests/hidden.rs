@@ -17,7 +17,7 @@ use crate::{
     snapshot::{Storage, freshness},
 };
 
-#[tokio::test]
+in_both_formats!(deleted_rows_are_hidden_and_the_limit_is_filled_with_others);
 async fn deleted_rows_are_hidden_and_the_limit_is_filled_with_others() {
     let rows = rows(mixed_locations);
     let world = World::new(&rows).await;
@@ -49,7 +49,7 @@ async fn deleted_rows_are_hidden_and_the_limit_is_filled_with_others() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(expired_rows_are_hidden_exactly_at_the_limit);
 async fn expired_rows_are_hidden_exactly_at_the_limit() {
     let rows = rows(mixed_locations);
     let world = World::new(&rows).await;
@@ -94,7 +94,7 @@ async fn listed_apps(world: &World) -> Vec<String> {
     values.labels
 }
 
-#[tokio::test]
+in_both_formats!(emptied_streams_leave_listings_and_deleted_rows_leave_statistics);
 async fn emptied_streams_leave_listings_and_deleted_rows_leave_statistics() {
     let middle = WINDOW + 5_000 * SECOND;
     let stages: [fn(usize) -> Vec<Location>; 3] =
@@ -121,7 +121,7 @@ async fn emptied_streams_leave_listings_and_deleted_rows_leave_statistics() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(ranges_and_offsets_end_at_the_lookback);
 async fn ranges_and_offsets_end_at_the_lookback() {
     let rows = rows(mixed_locations);
     let world = World::new(&rows).await;

@@ -17,7 +17,7 @@ fn metric_task(query: &str) -> pb::MetricTask {
     pb::MetricTask { query: query.into(), start_ns: ALL.end - 1, end_ns: ALL.end - 1, ..Default::default() }
 }
 
-#[tokio::test]
+in_both_formats!(every_kind_of_query_has_each_row_once);
 async fn every_kind_of_query_has_each_row_once() {
     let rows = rows(mixed_locations);
     for reads in [Reads::Succeed, Reads::FailAfter(0), Reads::FailAfter(3), Reads::ReturnZeros, Reads::ReturnNothing] {
@@ -33,14 +33,14 @@ async fn every_kind_of_query_has_each_row_once() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(rows_that_are_only_in_a_dropped_section_are_sent_instead);
 async fn rows_that_are_only_in_a_dropped_section_are_sent_instead() {
     let world = World::new(&rows(|_| vec![Location::Memory(0)])).await;
     world.encode_memory(0, UNFLUSHED, Reads::FailAfter(2));
     assert_eq!(lines(&world, log_task(true, 5_000)).await.len(), 1_400);
 }
 
-#[tokio::test]
+in_both_formats!(sections_are_counted_sharded_and_cached_like_stored_ones);
 async fn sections_are_counted_sharded_and_cached_like_stored_ones() {
     let world = World::new(&rows(|i| vec![Location::Memory(i % 3)])).await;
     (0..3).for_each(|ingester| world.encode_memory(ingester, UNFLUSHED, Reads::Succeed));
@@ -58,14 +58,14 @@ async fn sections_are_counted_sharded_and_cached_like_stored_ones() {
     assert!(matches!(&outcome, Outcome::Shards(shards) if shards.streams.len() == 3), "{outcome:?}");
 }
 
-#[tokio::test]
+in_both_formats!(sections_whose_flush_is_in_the_view_are_skipped);
 async fn sections_whose_flush_is_in_the_view_are_skipped() {
     let world = World::new(&rows(|_| vec![Location::Memory(0), Location::Flushed(0)])).await;
     world.encode_memory(0, 1, Reads::Succeed);
     assert_eq!((count(&world).await, world.section_reads(0)), (1_400.0, 0));
 }
 
-#[tokio::test]
+in_both_formats!(pending_and_finished_deletes_hide_rows_in_sections);
 async fn pending_and_finished_deletes_hide_rows_in_sections() {
     let world = World::new(&rows(|_| vec![Location::Memory(0)])).await;
     world.encode_memory(0, UNFLUSHED, Reads::Succeed);

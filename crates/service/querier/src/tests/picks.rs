@@ -6,7 +6,7 @@ use skald_wire::pb::pick_task::Pick;
 
 use super::*;
 
-#[tokio::test]
+in_both_formats!(picks_see_each_row_once_with_its_arrival);
 async fn picks_see_each_row_once_with_its_arrival() {
     let stored = (0..70).map(|i| (row("a", WINDOW, i as u64 + 1, &format!("n={i}")), mixed_locations(i)));
     let world = World::new(&stored.collect::<Vec<_>>()).await;

@@ -49,7 +49,7 @@ fn locations() -> impl Iterator<Item = (Location, Location)> {
     pairs.filter(|pair| *pair != (Folded, Folded))
 }
 
-#[tokio::test]
+in_both_formats!(lines_are_returned_and_counted_once);
 async fn lines_are_returned_and_counted_once() {
     for (plain, altered) in locations() {
         for alter in [demote, shard] {
@@ -66,7 +66,7 @@ async fn lines_are_returned_and_counted_once() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(statistics_are_those_of_the_pushed_streams);
 async fn statistics_are_those_of_the_pushed_streams() {
     for (plain, altered) in locations() {
         let [all, once] = stored(plain, altered, demote);
@@ -78,7 +78,7 @@ async fn statistics_are_those_of_the_pushed_streams() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(stored_shard_labels_can_be_selected);
 async fn stored_shard_labels_can_be_selected() {
     let [all, _] = stored(Location::Memory(0), Location::Folded, shard);
     let world = World::new(&all).await;
@@ -88,7 +88,7 @@ async fn stored_shard_labels_can_be_selected() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(the_shards_of_a_large_query_keep_variants_together);
 async fn the_shards_of_a_large_query_keep_variants_together() {
     let [all, _] = stored(Location::Folded, Location::Flushed(0), demote);
     let world = World::new(&all).await;
@@ -106,8 +106,8 @@ async fn the_shards_of_a_large_query_keep_variants_together() {
     assert_eq!(sum, LINES as f64);
 }
 
+in_both_formats!(one_attempt_is_enough_unless_an_ingester_announces_nothing);
 /// An attempt is not repeated without an executor, so it shows whether the first plan was right.
-#[tokio::test]
 async fn one_attempt_is_enough_unless_an_ingester_announces_nothing() {
     let end_ns = ALL.end - 1;
     // With the padding, the ingesters' answers are too large to be received before the plan is made.

@@ -93,7 +93,7 @@ fn shown(fields: &[pb::DetectedField]) -> Vec<(&str, &'static str, u64)> {
     fields.iter().map(|field| (&*field.name, Kind::from_code(field.kind).name(), count(field))).collect()
 }
 
-#[tokio::test]
+in_both_formats!(a_small_budget_finds_every_field_with_its_type_and_number_of_values);
 async fn a_small_budget_finds_every_field_with_its_type_and_number_of_values() {
     let worlds = worlds(json).await;
     let examples = pb::SurveyTask { question: Some(Question::Examples(10)), ..task(ALL, None) };
@@ -123,7 +123,7 @@ async fn a_small_budget_finds_every_field_with_its_type_and_number_of_values() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(sketches_never_count_rows_that_the_query_does_not_see);
 async fn sketches_never_count_rows_that_the_query_does_not_see() {
     let worlds = worlds(json).await;
     for rows in [0..FLOAT, FLOAT + 1..ROWS, RARE..RARE + 2000] {
@@ -134,7 +134,7 @@ async fn sketches_never_count_rows_that_the_query_does_not_see() {
     compare(&worlds, &task(ALL, None)).await;
 }
 
-#[tokio::test]
+in_both_formats!(values_are_listed_from_the_columns_that_heads_do_not_list);
 async fn values_are_listed_from_the_columns_that_heads_do_not_list() {
     let worlds = worlds(json).await;
     for name in ["bytes", "said", "detected_level"] {
@@ -142,7 +142,7 @@ async fn values_are_listed_from_the_columns_that_heads_do_not_list() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(keys_that_are_several_fields_are_read_from_their_columns);
 async fn keys_that_are_several_fields_are_read_from_their_columns() {
     let worlds = worlds(ambiguous).await;
     for query in [ALL, "{app=\"b\"}", "{app=~\"a|d\"}"] {
@@ -150,7 +150,7 @@ async fn keys_that_are_several_fields_are_read_from_their_columns() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(backslashes_are_read_as_parsers_read_them);
 async fn backslashes_are_read_as_parsers_read_them() {
     let worlds = worlds(backslashes).await;
     for name in [None, Some("dir"), Some("user"), Some("both"), Some("said")] {

@@ -129,7 +129,7 @@ async fn answers(attempt: &Arc<Attempt>, number: u64) -> Vec<String> {
     answers
 }
 
-#[tokio::test]
+in_both_formats!(answers_equal_those_of_the_sections_under_retention_and_deletes);
 async fn answers_equal_those_of_the_sections_under_retention_and_deletes() {
     let worlds = worlds().await;
     let stages = [
@@ -154,7 +154,7 @@ async fn answers_equal_those_of_the_sections_under_retention_and_deletes() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(portions_return_each_line_once_and_in_order);
 async fn portions_return_each_line_once_and_in_order() {
     let worlds = worlds().await;
     for (backward, limit) in [(false, 5000), (true, 5000), (false, 110), (true, 30)] {
@@ -165,7 +165,7 @@ async fn portions_return_each_line_once_and_in_order() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(one_request_for_each_window_serves_counts_and_listings);
 async fn one_request_for_each_window_serves_counts_and_listings() {
     let rows = folded();
     let summaries = World::new(&rows).await.summaries(LATE_RUN, &TimeSet::new()).await;
@@ -187,7 +187,7 @@ async fn one_request_for_each_window_serves_counts_and_listings() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(many_sections_without_a_summary_are_sharded_before_any_is_opened);
 async fn many_sections_without_a_summary_are_sharded_before_any_is_opened() {
     let mut rows = folded();
     for (number, (_, locations)) in rows.iter_mut().enumerate() {

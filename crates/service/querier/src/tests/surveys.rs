@@ -79,7 +79,7 @@ async fn run_query(world: &World, task: pb::SurveyTask) -> pb::SurveyOutcome {
     }
 }
 
-#[tokio::test]
+in_both_formats!(fields_are_the_same_wherever_rows_are);
 async fn fields_are_the_same_wherever_rows_are() {
     let [in_memory, others @ ..] = worlds().await;
     let found = run_query(&in_memory, task("{app=\"b\"}", fields(None))).await.fields;
@@ -101,7 +101,7 @@ async fn fields_are_the_same_wherever_rows_are() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lines);
 async fn typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lines() {
     let line = |i: usize| {
         let n = xxh3_64(&i.to_le_bytes());
@@ -130,7 +130,7 @@ async fn typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lin
     }
 }
 
-#[tokio::test]
+in_both_formats!(patterns_count_the_lines_that_their_filter_finds);
 async fn patterns_count_the_lines_that_their_filter_finds() {
     let odd = [
         "<_>",
@@ -166,7 +166,7 @@ async fn patterns_count_the_lines_that_their_filter_finds() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(heads_lead_to_rare_fields_and_values_where_few_pages_are_read);
 async fn heads_lead_to_rare_fields_and_values_where_few_pages_are_read() {
     let world = world(|_| vec![Location::Folded]).await;
     let few = |kind| pb::SurveyTask { bytes_max: 700, ..task("{app=\"b\"}", kind) };
@@ -181,7 +181,7 @@ async fn heads_lead_to_rare_fields_and_values_where_few_pages_are_read() {
     assert_eq!((scaled.sampled, scaled.counts[0].lines.iter().sum::<f64>().round()), (true, 2000.0));
 }
 
-#[tokio::test]
+in_both_formats!(the_heads_of_unread_pages_give_all_values_of_their_dictionaries);
 async fn the_heads_of_unread_pages_give_all_values_of_their_dictionaries() {
     let value = |i: usize| format!("v{:03}{}", i / 20, ["x", "y"][i % 2]);
     let one = |i: usize| (row("a", time(i), 0, &format!("k={} n={i}", value(i))), vec![Location::Folded]);
@@ -202,7 +202,7 @@ async fn the_heads_of_unread_pages_give_all_values_of_their_dictionaries() {
     assert!(!values(few).await.contains(&value(3000)));
 }
 
-#[tokio::test]
+in_both_formats!(deleted_and_expired_rows_show_nowhere);
 async fn deleted_and_expired_rows_show_nowhere() {
     let shows = |outcome: pb::SurveyOutcome| {
         format!("{outcome:?}").contains("secret") || outcome.counts.iter().any(|counts| !counts.lines.is_empty())
@@ -229,7 +229,7 @@ async fn deleted_and_expired_rows_show_nowhere() {
     }
 }
 
-#[tokio::test]
+in_both_formats!(an_identifier_in_metadata_is_found_in_its_page_alone);
 async fn an_identifier_in_metadata_is_found_in_its_page_alone() {
     let trace = |i: usize| format!("{:016x}", xxh3_64(&i.to_le_bytes()));
     // Distinct lines make pages cost more than their filters.
