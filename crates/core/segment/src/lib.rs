@@ -1,7 +1,9 @@
 //! The columnar segment format, in which rows are stored in the bucket.
 //!
 //! Flushed log objects and folded segments share one container: sections of sorted rows, an index region for each
-//! section, and a directory at the end. `docs/format/segment.md` specifies every byte. The entry points are:
+//! section, and a directory at the end. `docs/format/segment.md` and `segment-2.md` specify every byte.
+//!
+//! The entry points are:
 //!
 //! - [`ObjectWriter`]: writes sorted rows as an object, with one page, or one group of stored pages, in memory at a time.
 //! - [`Directory`], [`SectionEntry`]: the contents of an object, stored in the catalog and pushed by RPC.
