@@ -1,6 +1,7 @@
 //! Decodes rows from the bytes of one page.
 
 mod assemble;
+mod beside_lines;
 mod columns;
 mod decode;
 mod demoted;

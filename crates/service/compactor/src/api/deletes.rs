@@ -197,6 +197,9 @@ impl Params {
         if log.stages.iter().any(Stage::reads_arrays) {
             return Err("a delete request cannot use [*]".into());
         }
+        if log.stages.iter().any(|stage| matches!(stage, Stage::Search(_))) {
+            return Err("a delete request cannot have a search stage: use line filters and label filters".into());
+        }
         if self.start.is_empty() {
             return Err("start time not set".into());
         }

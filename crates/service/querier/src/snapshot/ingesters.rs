@@ -129,9 +129,19 @@ pub(super) async fn rows(attempt: &Attempt, request: &pb::QueryRows) -> Result<R
         let mut request = request.clone();
         request.selection.get_or_insert_default().standby = Some(standby);
         async move {
-            let mut rest = api.query(request).await?;
-            let first = rest.next().await;
-            let mut first = first.ok_or_else(|| RpcError::Internal("an ingester answered nothing".into()))??;
+            let begin = |request| async {
+                let mut rest = api.query(request).await?;
+                let first = rest.next().await;
+                let first = first.ok_or_else(|| RpcError::Internal("an ingester answered nothing".into()))??;
+                Ok::<_, RpcError>((first, rest))
+            };
+            // An ingester of 0.6.1 refuses this stage. It can still send all rows, since the querier runs the stages too.
+            let unfiltered = request.query.contains("| search ");
+            let unfiltered = unfiltered.then(|| pb::QueryRows { query: String::new(), limit: 0, ..request.clone() });
+            let (mut first, rest) = match (begin(request).await, unfiltered) {
+                (Err(RpcError::Invalid(_)), Some(unfiltered)) => begin(unfiltered).await?,
+                (begun, _) => begun?,
+            };
             Reply::new(first.need.take(), first.reliance.take(), (api, first, rest))
         }
     });

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use skald_logql::{LineConditions, LogExpr, MatchOp, Matcher, required_values};
+use skald_logql::{LineConditions, LogExpr, MatchOp, Matcher, SearchCondition, required_values};
 use skald_model::LineCondition;
 use skald_segment::{Column, FilterPlan, PageRead, ReadPlan, RowTest, SectionIndex, StreamSet};
 
@@ -21,6 +21,8 @@ pub(crate) struct PageFilter {
     tests: Vec<RowTest>,
     /// Whether stages require values.
     filters_values: bool,
+    /// The `search` stages, which need more than the index and the text filters.
+    pub(super) search: Option<Arc<SearchCondition>>,
 }
 
 /// Number of skipped pages, by reason.
@@ -54,12 +56,13 @@ impl PageFilter {
             let owned = matcher.clone();
             RowTest::new(matcher.name(), move |value| owned.matches_bytes(value))
         });
-        Self { conditions: LineConditions::of(expr), values, tests: tests.collect(), filters_values }
+        let search = SearchCondition::of(expr).map(Arc::new);
+        Self { conditions: LineConditions::of(expr), values, tests: tests.collect(), filters_values, search }
     }
 
     /// Returns whether the stages of the query may exclude pages.
     pub(super) fn is_search(&self) -> bool {
-        self.filters_values || self.conditions.given(&|_| false) != LineCondition::Always
+        self.filters_values || self.search.is_some() || self.conditions.given(&|_| false) != LineCondition::Always
     }
 
     /// Prunes pages with the index alone, and plans the reads of the text filters.

@@ -3,6 +3,8 @@
 //! Pages are excluded by stream, time, the ranges of their metadata values, and their text filters for lines and
 //! metadata. If a filter is damaged its pages are read, so results never depend on filters.
 
+mod search;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -72,7 +74,12 @@ pub(crate) async fn passing(
     let mut pruned = Vec::with_capacity(slices.len());
     while !slices.is_empty() {
         let batch: Vec<_> = slices.drain(..slices.len().min(SECTIONS_AT_ONCE)).collect();
-        pruned.extend(prune_batch(context, batch, columns.clone()).await?);
+        let mut sections = prune_batch(context, batch, columns.clone()).await?;
+        // Estimates of sizes plan no metadata, without which a search can exclude nothing.
+        if let (Some(search), MetadataSelection::All) = (&context.scope.page_filter.search, &columns.metadata) {
+            sections = search::prune(context, search, sections).await?;
+        }
+        pruned.extend(sections);
     }
     Ok(pruned)
 }
@@ -137,13 +144,18 @@ async fn fetch_filters(context: &ReadContext, object: &str, plan: &FilterPlan) -
     attempt.storage.fetcher.stripes(&attempt.cost, &attempt.tenant, object, &plan.ranges).await
 }
 
-fn apply_filters(context: &ReadContext, pruned: &mut SectionPages, plan: FilterPlan, fetched: &[Bytes]) {
+/// Returns whether each page of `plan` passes its filters.
+fn evaluate(context: &ReadContext, object: &str, plan: &FilterPlan, fetched: &[Bytes]) -> Vec<bool> {
     let verdict = plan.evaluate(fetched);
     for fault in &verdict.faults {
-        tracing::warn!(tenant = %context.attempt.tenant, object = %pruned.section.object, %fault, "damaged text filter");
+        tracing::warn!(tenant = %context.attempt.tenant, %object, %fault, "damaged text filter");
     }
+    verdict.passes
+}
+
+fn apply_filters(context: &ReadContext, pruned: &mut SectionPages, plan: FilterPlan, fetched: &[Bytes]) {
     let considered = pruned.pages.len();
-    let mut passes = verdict.passes.into_iter();
+    let mut passes = evaluate(context, &pruned.section.object, &plan, fetched).into_iter();
     let mut is_exempt = std::mem::take(&mut pruned.is_exempt).into_iter();
     pruned.pages.retain(|_| passes.next().unwrap_or(true) | is_exempt.next().unwrap_or(false));
     pruned.skipped.by_text = considered - pruned.pages.len();

@@ -20,7 +20,7 @@ pub struct SearchCondition {
 }
 
 /// The words of a [`SearchCondition`] that the labels or the metadata of a storage unit may have.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SearchHits(Vec<bool>);
 
 impl SearchCondition {

@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use skald_logql::{LineConditions, LogExpr, RangeNeed, required_values};
+use skald_logql::{LineConditions, LogExpr, RangeNeed, SearchCondition, required_values};
 use skald_model::StreamRange;
 use skald_wire::task::MetricTask;
 
@@ -69,8 +69,10 @@ fn reads_alike(a: &RangeNeed, b: &RangeNeed) -> bool {
 }
 
 fn prunes_alike(a: &LogExpr, b: &LogExpr) -> bool {
+    let searched = |log| SearchCondition::of(log).map(|search| search.on_lines_alone());
     LineConditions::of(a).given(&|_| false) == LineConditions::of(b).given(&|_| false)
         && required_values(a) == required_values(b)
+        && searched(a) == searched(b)
 }
 
 /// Returns the matchers and the first stages that all selectors of a group have in common.

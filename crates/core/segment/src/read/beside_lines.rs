@@ -1,0 +1,27 @@
+//! The labels and the metadata of a page, for a search that must not skip it on its lines alone.
+
+use skald_model::Labels;
+
+use super::{PageRead, joined_ranges};
+use crate::page::Column;
+
+impl PageRead {
+    /// Returns the labels of the selected streams, as they are stored.
+    pub fn stream_labels(&self) -> impl Iterator<Item = &Labels> {
+        self.selection.iter().map(|(labels, _)| labels)
+    }
+
+    /// Returns the metadata keys that are read.
+    pub fn metadata_keys(&self) -> impl Iterator<Item = &str> {
+        self.chunks.iter().filter_map(|planned| planned.key.as_deref())
+    }
+
+    /// Returns a read of the same rows that has only their timestamps and metadata.
+    #[must_use]
+    pub fn without_lines(&self) -> Self {
+        let mut read = Self { blank_lines: false, ..self.clone() };
+        read.chunks.retain(|planned| matches!(planned.chunk.column, Column::Timestamps | Column::Metadata(_)));
+        read.ranges = joined_ranges(&read.chunks, 0);
+        read
+    }
+}
