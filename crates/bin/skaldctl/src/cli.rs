@@ -90,7 +90,7 @@ pub(crate) struct Global {
 /// A command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run a LogQL query over a time range
+    /// Search for plain words, or run a LogQL query, over a time range
     Query(QueryArgs),
     /// Run a LogQL metric query at one instant
     InstantQuery(InstantArgs),

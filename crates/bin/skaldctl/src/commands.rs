@@ -19,6 +19,7 @@ mod ready;
 mod retention;
 mod ring;
 mod rules;
+mod search;
 mod segment;
 mod series;
 mod stats;
@@ -40,6 +41,7 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         login::apply_saved(&mut cli.global.server, needs_user)?;
     }
     let session = Session::new(&cli.global)?;
+    search::translate(&session, &mut cli.command).await?;
     match cli.command {
         Command::Query(args) => query::run(&session, &args).await,
         Command::InstantQuery(args) => query::run_instant(&session, &args).await,

@@ -52,6 +52,8 @@ pub const ROUTES: &[(&str, Need)] = &[
     ("/loki/api/v1/query", QUERY),
     ("/loki/api/v1/query_range", QUERY),
     ("/loki/api/v1/export", QUERY),
+    ("/loki/api/v1/search/query", QUERY),
+    ("/loki/api/v1/search/reasons", QUERY),
     ("/loki/api/v1/tail", QUERY),
     ("/loki/api/v1/labels", QUERY),
     ("/loki/api/v1/label", QUERY),

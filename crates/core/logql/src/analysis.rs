@@ -3,11 +3,13 @@
 //! - [`LineConditions`]: the literals that a line must contain to pass the pipeline. Storage prunes with them.
 //! - [`required_values`]: the labels or structured metadata that a row must have.
 //! - [`only_values`]: the values of a label that pass a matcher.
+//! - [`grouped_labels`]: the labels that a metric query expects its lines to have.
 //! - `line_filters`: moves line filters to the front and merges them.
 //! - `simplify`: removes the stages that change no row (`no_ops`) and those whose output is `unused`.
 //! - `pushdown`: the work that range aggregations take over from vector aggregations.
 
 mod condition;
+mod grouped;
 mod line_filters;
 mod no_ops;
 mod pushdown;
@@ -17,6 +19,7 @@ mod values;
 
 pub use condition::LineConditions;
 pub(crate) use condition::{Hint, hints};
+pub use grouped::grouped_labels;
 pub(crate) use line_filters::with_filters_first;
 pub(crate) use pushdown::{Pushdown, with_sums_under_counts};
 pub use simplify::filters_of;

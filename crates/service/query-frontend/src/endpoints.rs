@@ -2,6 +2,7 @@
 
 mod explore;
 mod query;
+mod search;
 mod usage;
 
 use std::sync::Arc;
@@ -35,6 +36,8 @@ pub(crate) enum Endpoint {
     DrilldownLimits,
     Patterns,
     Contrast,
+    SearchQuery,
+    SearchReasons,
     /// Volume of the whole time range.
     Volume,
     VolumeRange,
@@ -100,6 +103,8 @@ pub(crate) async fn handle(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
         Endpoint::DrilldownLimits => Ok(response::drilldown_limits_body(&call.request.limits).into()),
         Endpoint::Patterns => patterns(&engine, &call).await,
         Endpoint::Contrast => contrast(&engine, &call).await,
+        Endpoint::SearchQuery => search::query(&engine, &call).await,
+        Endpoint::SearchReasons => search::reasons(&engine, &call).await,
         Endpoint::Usage => usage::report(&engine, &call).await,
         Endpoint::UsagePatterns => usage::patterns(&engine, &call).await,
         Endpoint::Volume => volume(&engine, &call, false).await,

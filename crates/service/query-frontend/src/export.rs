@@ -1,5 +1,6 @@
 //! Exports: all lines of a log query, read and encoded page by page.
 
+mod columns;
 mod format;
 
 use std::{sync::Arc, time::Instant};
@@ -78,7 +79,7 @@ impl Export {
         let (page, matches) = result.map_err(|error| error.after(timeout))?;
         let next = page.next;
         self.request.memory.charge(2 * page.parts.iter().map(LogEntries::bytes).sum::<usize>())?;
-        let format = self.format;
+        let format = self.format.clone();
         let text = self.engine.work(move || Ok(format.encode(&page.parts))).await?;
         // The two pages before it may still be on their way to the client.
         self.request.release_since(0, 3 * text.len())?;

@@ -9,6 +9,7 @@
 //! - `lines` adds to a log query its `cursor`, its top lines (`pick`) or its context (`neighbours`). `export` reads one
 //!   page after another.
 //! - `inner` runs the inner queries of `in` before any of these. `contrast` compares the fields of two sets of lines.
+//! - `reasons` finds out why a query has no result.
 //! - `usage` reports bytes received, stored and read. It alone calls an index gateway.
 //! - Pure helpers: `tree` inspects a query, `split` splits it by time, `spacing` applies `interval`, and `merge`
 //!   combines results.
@@ -48,6 +49,7 @@ mod neighbours;
 mod output;
 mod patterns;
 mod pick;
+mod reasons;
 mod request;
 mod response;
 mod round_robin;

@@ -57,6 +57,8 @@ pub(crate) fn router(shared: Arc<RouteState>) -> Router {
         .route("/loki/api/v1/query", read(Endpoint::Query))
         .route("/loki/api/v1/query_range", read(Endpoint::QueryRange))
         .route("/loki/api/v1/export", read(Endpoint::Export))
+        .route("/loki/api/v1/search/query", read(Endpoint::SearchQuery))
+        .route("/loki/api/v1/search/reasons", read(Endpoint::SearchReasons))
         .route("/loki/api/v1/labels", read(Endpoint::Labels))
         .route("/loki/api/v1/label", read(Endpoint::Labels))
         .route("/loki/api/v1/label/{name}/values", read_named(Endpoint::LabelValues))

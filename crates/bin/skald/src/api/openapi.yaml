@@ -347,6 +347,7 @@ paths:
         - {$ref: "#/components/parameters/end"}
         - {$ref: "#/components/parameters/since"}
         - {name: format, in: query, schema: {type: string, default: jsonl}, description: "`jsonl`, `csv` or `raw`."}
+        - {name: columns, in: query, schema: {type: string}, description: "Labels or fields with a column of their own in CSV, such as `user,status`. `line` is the line."}
         - {name: direction, in: query, schema: {type: string, default: forward}, description: "`backward` begins with the newest line."}
         - {name: limit, in: query, schema: {type: integer}, description: "Maximum number of matching lines. Default: all."}
       responses:
@@ -355,6 +356,32 @@ paths:
         "504": {$ref: "#/components/responses/late"}
       x-examples:
         - {params: {query: '{app="web"}', since: 1h, format: csv}, status: 200}
+  /loki/api/v1/search/query:
+    x-needs: query
+    get:
+      tags: [Queries]
+      summary: Turn a plain search into LogQL
+      description: LogQL is returned as it is.
+      x-roles: [query-frontend]
+      x-form: true
+      parameters:
+        - {name: query, in: query, required: true, schema: {type: string}, description: "Words, quotes, `-word`, `OR`, `*` and `field:value`, optionally after a selector."}
+        - {$ref: "#/components/parameters/start"}
+        - {$ref: "#/components/parameters/end"}
+        - {$ref: "#/components/parameters/since"}
+      responses: {"200": {description: "`data.query` is the LogQL, and `data.plain` is false if the text was LogQL already.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      x-examples: [{params: {query: 'failed status:>=500'}, status: 200}]
+  /loki/api/v1/search/reasons:
+    x-needs: query
+    get:
+      tags: [Queries]
+      summary: Tell why a query finds nothing, or groups by a label that no line has
+      description: It runs each condition of the query on its own, so it can cost more than the query.
+      x-roles: [query-frontend]
+      x-form: true
+      parameters: [{$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}]
+      responses: {"200": {description: "`data` lists the reasons, each with a `message`, a `kind` (`no_lines`, `no_field`, `no_value` or `no_match`) and the `field`, if it is about one.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      x-examples: [{params: {query: '{app="web"} | search "stauts:500"'}, status: 200}]
   /loki/api/v1/query:
     x-needs: query
     get:

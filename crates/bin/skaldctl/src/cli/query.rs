@@ -12,7 +12,7 @@ use crate::values::{self, Moment};
 
 #[derive(Debug, Args)]
 pub(crate) struct QueryArgs {
-    /// For example '{app="shop"} |= "error"' or 'sum by (app) (rate({app=~".+"}[5m]))'
+    /// For example 'timeout status:>=500', '{app="shop"} |= "error"' or 'sum by (app) (rate({app=~".+"}[5m]))'
     pub(crate) query: String,
     #[command(flatten)]
     pub(crate) range: RangeArgs,
@@ -67,6 +67,9 @@ pub(crate) struct ExportArgs {
     /// Format of the lines; jsonl unless --output is raw
     #[arg(long, value_parser = ["jsonl", "csv", "raw"])]
     pub(crate) format: Option<String>,
+    /// Write CSV with a column for the time and for each of these labels or fields; "line" is the line
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    pub(crate) columns: Vec<String>,
     /// Newest lines first
     #[arg(long)]
     pub(crate) backward: bool,

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use skald_logql::{Expr, syntax::ast::ResultStage};
 use skald_model::Labels;
 
+use super::search;
 use crate::{
     cli::{ExportArgs, QueryArgs},
     client::Params,
@@ -34,10 +35,31 @@ enum Record {
 /// If the export fails or is cut short, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &ExportArgs) -> anyhow::Result<()> {
     let is_raw = session.mode == Mode::Raw;
-    let mut params = params(args.query.clone(), args.range.resolve(session.now, &session.zone)?, !args.backward);
-    params.push(("format", args.format.as_deref().unwrap_or(if is_raw { "raw" } else { "jsonl" }).to_owned()));
+    let range = args.range.resolve(session.now, &session.zone)?;
+    let mut params = params(args.query.clone(), range, !args.backward);
+    let usual = match is_raw {
+        _ if !args.columns.is_empty() => "csv",
+        true => "raw",
+        false => "jsonl",
+    };
+    let format = args.format.as_deref().unwrap_or(usual);
+    params.push(("format", format.to_owned()));
+    params.extend((!args.columns.is_empty()).then(|| ("columns", args.columns.join(","))));
     let mut out = terminal::stdout().unless(is_raw);
-    download(session, params, |lines| Ok(out.write_all(lines).map_err(mark_closed_output)?)).await
+    let mut written = 0;
+    download(session, params, |lines| {
+        // A server that does not know the parameter ignores it.
+        if written == 0 && !args.columns.is_empty() && lines.starts_with(b"timestamp,labels,line") {
+            bail!("this server cannot export chosen columns: upgrade it, or leave out --columns");
+        }
+        written += lines.iter().filter(|byte| **byte == b'\n').count();
+        Ok(out.write_all(lines).map_err(mark_closed_output)?)
+    })
+    .await?;
+    if written == usize::from(format == "csv") {
+        search::explain(session, &args.query, range).await;
+    }
+    Ok(())
 }
 
 /// Returns the query with the context that the options ask for, and its limit, if only an export can page through
@@ -61,17 +83,24 @@ pub(super) fn ordered_query(args: &QueryArgs) -> Option<(String, u64)> {
 
 /// Prints up to `limit` matches of `query` (0 for all), in the server's order.
 pub(super) async fn print(session: &Session, args: &QueryArgs, query: String, limit: u64) -> anyhow::Result<()> {
-    let mut params = params(query, args.range.resolve(session.now, &session.zone)?, args.forward);
+    let range = args.range.resolve(session.now, &session.zone)?;
+    let mut params = params(query, range, args.forward);
+    let mut is_empty = true;
     params.extend((limit > 0).then(|| ("limit", limit.to_string())));
     let mut printer = Printer::to_stdout(session, &args.output);
     download(session, params, |text| {
         let lines = text.split_inclusive(|byte| *byte == b'\n').map(parse_line).collect::<Result<Vec<_>, _>>()?;
+        is_empty = false;
         if let Some(common) = printer.page(&lines)? {
             session.notes.print(&format!("Common labels: {common}"));
         }
         Ok(())
     })
-    .await
+    .await?;
+    if is_empty {
+        search::explain(session, &args.query, range).await;
+    }
+    Ok(())
 }
 
 fn params(query: String, range: Range, forward: bool) -> Params<'static> {

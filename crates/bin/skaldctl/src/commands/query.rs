@@ -7,7 +7,7 @@ use std::io::Write;
 
 use anyhow::Context;
 
-use super::{export, tail};
+use super::{export, search, tail};
 use crate::{
     cli::{InstantArgs, QueryArgs, TailArgs},
     client::ServerError,
@@ -77,6 +77,9 @@ pub(crate) async fn print_pages<W: Write>(
     printer: &mut Printer<W>,
 ) -> anyhow::Result<()> {
     let mut pager = Pager::new(range, args.forward, limit, args.batch);
+    // A part of a long range may well be empty.
+    let explains = !args.parts.is_enabled();
+    let mut is_empty = true;
     while let Some(page) = pager.page() {
         let response = fetch_page(session, args, page, pager.edge_lines()).await?;
         if args.explain {
@@ -86,13 +89,23 @@ pub(crate) async fn print_pages<W: Write>(
         match response.data.result {
             QueryResult::Streams(streams) => {
                 let lines = pager.accept(page, streams);
+                is_empty &= lines.is_empty();
                 let new_common = printer.page(&lines)?;
                 if let Some(common) = new_common {
                     session.notes.print(&format!("Common labels: {common}"));
                 }
             }
-            series => return Ok(printer.metric(&series)?),
+            series => {
+                printer.metric(&series)?;
+                if explains {
+                    search::explain_series(session, &args.query, range, &series).await;
+                }
+                return Ok(());
+            }
         }
+    }
+    if explains && is_empty {
+        search::explain(session, &args.query, range).await;
     }
     Ok(())
 }
@@ -114,7 +127,9 @@ pub(crate) async fn run_instant(session: &Session, args: &InstantArgs) -> anyhow
         return print_explanation(response.data.stats);
     }
     session.report(&response.warnings, response.data.stats.as_ref());
-    Printer::to_stdout(session, &args.output).metric(&response.data.result).context("cannot print the result")
+    Printer::to_stdout(session, &args.output).metric(&response.data.result).context("cannot print the result")?;
+    search::explain_series(session, &args.query, Range { start: time, end: time }, &response.data.result).await;
+    Ok(())
 }
 
 fn print_explanation(stats: Option<Stats>) -> anyhow::Result<()> {

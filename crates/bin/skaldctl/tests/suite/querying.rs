@@ -91,7 +91,7 @@ async fn options_reach_the_server_and_the_screen() {
             "",
         ),
         (&["--since", "5s", "-o", "raw"], streams, "x\ny\n", "", "&start=1700000000000000000&"),
-        (&["--instant"], scalar, "2\n", "", "/loki/api/v1/query?query=q&time=1700000010000000000"),
+        (&["--instant"], scalar, "2\n", "", "/loki/api/v1/query?query=%7Bq%3D%60q%60%7D&time=1700000010000000000"),
         (
             &["--color", "always", "--forward", "--limit", "1", "-q"],
             streams,
@@ -102,7 +102,7 @@ async fn options_reach_the_server_and_the_screen() {
     ];
     for (options, response, stdout, stderr, uri) in cases {
         let server = Server::start([(200, *response)]).await;
-        let run = server.run(&[&["query", "q"][..], &RANGE, options].concat(), b"").await;
+        let run = server.run(&[&["query", "{q=`q`}"][..], &RANGE, options].concat(), b"").await;
         assert_eq!((run.code, &*run.stdout), (Some(0), *stdout), "{options:?}: {}", run.stderr);
         let message = run.stderr.replace("Common labels: {app=\"shop\"}\n", "");
         assert_eq!(message, *stderr, "{options:?}");
@@ -131,7 +131,7 @@ async fn long_ranges_are_read_in_parts() {
         files
     };
     let run = async |options: &[&str]| {
-        let parts = ["query", "q", "-o", "raw", "--parallel-duration", "4s", "--parallel-max-workers", "3"];
+        let parts = ["query", "{q=`q`}", "-o", "raw", "--parallel-duration", "4s", "--parallel-max-workers", "3"];
         let mut command = command(&[&parts[..], &RANGE, options].concat());
         command.env("SKALD_ADDR", &addr);
         let run = finish(command, b"").await;
@@ -206,7 +206,7 @@ async fn too_many_lines_at_one_timestamp_are_explained() {
     let page = r#"{"data":{"resultType":"streams","result":[
         {"stream":{"a":"b"},"values":[["1700000005000000000","x"],["1700000005000000000","y"]]}]}}"#;
     let server = Server::start([(200, page), (400, "max entries limit per query exceeded")]).await;
-    let run = server.run(&[&["query", "q", "--batch", "2", "-o", "raw"][..], &RANGE].concat(), b"").await;
+    let run = server.run(&[&["query", "{q=`q`}", "--batch", "2", "-o", "raw"][..], &RANGE].concat(), b"").await;
     assert_eq!((run.code, &*run.stdout), (Some(1), "x\ny\n"));
     assert_eq!(
         run.stderr,
@@ -220,7 +220,7 @@ async fn queries_are_explained_by_the_server() {
     let explained =
         r#"{"data":{"resultType":"streams","result":[],"stats":{"summary":{},"explanation":"Cost\n  time\n"}}}"#;
     let silent = r#"{"data":{"resultType":"streams","result":[],"stats":{"summary":{}}}}"#;
-    for command in [&["query", "q", "--explain"][..], &["instant-query", "q", "--explain"]] {
+    for command in [&["query", "{q=`q`}", "--explain"][..], &["instant-query", "q", "--explain"]] {
         let server = Server::start([(200, explained)]).await;
         let run = server.run(command, b"").await;
         assert_eq!((run.code, &*run.stdout), (Some(0), "Cost\n  time\n"), "{}", run.stderr);

@@ -97,7 +97,7 @@ async fn lines_are_printed_at_once_and_an_interrupt_exits_cleanly() {
         })
     };
     let addr = serve(Router::new().route("/loki/api/v1/tail", any(hold))).await;
-    let mut child = command(&["query", "-t", "q", "-o", "raw", "--addr", &addr]).spawn().unwrap();
+    let mut child = command(&["query", "-t", "{q=`q`}", "-o", "raw", "--addr", &addr]).spawn().unwrap();
     let mut stdout = BufReader::new(child.stdout.take().unwrap());
     let mut line = String::new();
     stdout.read_line(&mut line).await.unwrap();
@@ -114,7 +114,7 @@ async fn lines_are_printed_at_once_and_an_interrupt_exits_cleanly() {
 #[tokio::test]
 async fn a_server_without_tail_is_an_error_at_once() {
     let addr = serve(Router::new()).await;
-    let run = finish(command(&["tail", "q", "--addr", &addr]), b"").await;
+    let run = finish(command(&["tail", "{q=`q`}", "--addr", &addr]), b"").await;
     assert_eq!(run.code, Some(1));
     assert!(run.stderr.starts_with("error: the server answered 404 Not Found"), "{run:?}");
 }

@@ -106,7 +106,7 @@ async fn page(engine: &Engine, call: &Call, mut query: LinesQuery, values: Optio
 }
 
 pub(super) async fn export(engine: Arc<Engine>, call: Call) -> Result<ResponseBody, QueryError> {
-    let format = Format::parse(call.params.get("format"))?;
+    let format = Format::parse(call.params.get("format"), call.params.get("columns"))?;
     let mut range = RangeRequest::parse(&call.params, call.now_ns)?;
     let Expr::Log(expr) = parsed(&engine, &call, &range.query).await? else {
         return Err(QueryError::bad_request("only log queries can be exported"));
@@ -125,9 +125,9 @@ pub(super) async fn export(engine: Arc<Engine>, call: Call) -> Result<ResponseBo
         return Err(QueryError::bad_request(text));
     }
     let (expr, _) = engine.resolve_log(&call.request, &mut range, expr).await?;
+    let mut first = format.heading();
     let mut export = Export::start(engine, call.request, LinesQuery::new(range, expr), format).await?;
     // An error of the first page can still become the status.
-    let mut first = format.heading();
     first.extend(export.next_page().await?.unwrap_or_default());
     Ok(ResponseBody::Export(first, Box::new(export)))
 }

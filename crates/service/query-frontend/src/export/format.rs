@@ -1,23 +1,31 @@
 //! The formats of an export.
 
+use std::sync::Arc;
+
 use skald_http_formats::json;
 use skald_logql::{LogEntries, LogEntry};
 use skald_model::write_pairs;
 
+use super::columns::{Columns, TIMESTAMP};
 use crate::error::QueryError;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Format {
     /// One object for each line, with the keys of `logcli`.
     JsonLines,
+    /// The time, all labels in one cell, and the line.
     Csv,
+    /// CSV with chosen columns.
+    Table(Arc<Columns>),
     /// The bytes of each line, and a line feed.
     Raw,
 }
 
 impl Format {
-    pub(crate) fn parse(name: &str) -> Result<Self, QueryError> {
+    pub(crate) fn parse(name: &str, columns: &str) -> Result<Self, QueryError> {
         match name {
+            "" | "csv" if !columns.is_empty() => Ok(Self::Table(Arc::new(Columns::parse(columns)?))),
+            _ if !columns.is_empty() => Err(QueryError::bad_request("columns can be chosen only for the format csv")),
             "" | "jsonl" => Ok(Self::JsonLines),
             "csv" => Ok(Self::Csv),
             "raw" => Ok(Self::Raw),
@@ -26,40 +34,49 @@ impl Format {
     }
 
     /// Returns the headers of the response.
-    pub(crate) fn headers(self) -> [(&'static str, &'static str); 3] {
+    pub(crate) fn headers(&self) -> [(&'static str, &'static str); 3] {
         let (content_type, disposition) = match self {
             Self::JsonLines => ("application/x-ndjson", "attachment; filename=\"logs.jsonl\""),
-            Self::Csv => ("text/csv; charset=utf-8", "attachment; filename=\"logs.csv\""),
+            Self::Csv | Self::Table(_) => ("text/csv; charset=utf-8", "attachment; filename=\"logs.csv\""),
             Self::Raw => ("text/plain; charset=utf-8", "attachment; filename=\"logs.txt\""),
         };
         [("content-type", content_type), ("content-disposition", disposition), ("x-content-type-options", "nosniff")]
     }
 
     /// Returns the text before the first line.
-    pub(crate) fn heading(self) -> Vec<u8> {
-        if self == Self::Csv { b"timestamp,labels,line\r\n".to_vec() } else { Vec::new() }
+    pub(crate) fn heading(&self) -> Vec<u8> {
+        match self {
+            Self::Csv => b"timestamp,labels,line\r\n".to_vec(),
+            Self::Table(columns) => {
+                let mut out = Vec::new();
+                cells(&mut out, columns.names(), cell);
+                out.push(b'\n');
+                out
+            }
+            Self::JsonLines | Self::Raw => Vec::new(),
+        }
     }
 
-    pub(super) fn encode(self, parts: &[LogEntries]) -> Vec<u8> {
+    pub(super) fn encode(&self, parts: &[LogEntries]) -> Vec<u8> {
         let mut out = Vec::new();
         parts.iter().flat_map(|part| part.iter()).for_each(|entry| self.write(&mut out, entry));
         out
     }
 
     /// Returns the last line of an export that has failed.
-    pub(crate) fn failure(self, error: &QueryError) -> Vec<u8> {
+    pub(crate) fn failure(&self, error: &QueryError) -> Vec<u8> {
         let text = format!("export failed: {error}").replace('\n', " ");
         let mut out = Vec::new();
         match self {
             Self::JsonLines => json::pairs(&mut out, [("error", text.as_str())].into_iter()),
-            Self::Csv => cell(&mut out, &text),
+            Self::Csv | Self::Table(_) => cell(&mut out, &text),
             Self::Raw => out = text.into_bytes(),
         }
         out.push(b'\n');
         out
     }
 
-    fn write(self, out: &mut Vec<u8>, entry: LogEntry<'_>) {
+    fn write(&self, out: &mut Vec<u8>, entry: LogEntry<'_>) {
         match self {
             Self::JsonLines => {
                 out.extend_from_slice(b"{\"labels\":");
@@ -77,6 +94,13 @@ impl Format {
                 cell(out, &String::from_utf8_lossy(entry.line()));
                 out.push(b'\r');
             }
+            Self::Table(columns) => {
+                cells(out, columns.names().zip(columns.values(entry)), |out, (name, value)| match name {
+                    TIMESTAMP => json::plain(out, format_args!("{:.9}", time_of(entry))),
+                    _ if is_exact_number(&value) => out.extend_from_slice(value.as_bytes()),
+                    _ => cell(out, &value),
+                })
+            }
             Self::Raw => out.extend_from_slice(entry.line()),
         }
         out.push(b'\n');
@@ -85,6 +109,24 @@ impl Format {
 
 fn time_of(entry: LogEntry<'_>) -> jiff::Timestamp {
     jiff::Timestamp::from_nanosecond(entry.timestamp().0.into()).expect("64 bits of nanoseconds are in range")
+}
+
+/// Writes a row of CSV without its line feed.
+fn cells<T>(out: &mut Vec<u8>, items: impl Iterator<Item = T>, write: impl Fn(&mut Vec<u8>, T)) {
+    for (at, item) in items.enumerate() {
+        if at > 0 {
+            out.push(b',');
+        }
+        write(out, item);
+    }
+    out.push(b'\r');
+}
+
+/// Returns whether a spreadsheet reads `text` as a number and shows it unchanged, so that a column of them can be added
+/// up. `007`, `1.10` and long identifiers are none.
+fn is_exact_number(text: &str) -> bool {
+    const DIGITS_MAX: usize = 11;
+    text.len() <= DIGITS_MAX && text.parse::<f64>().is_ok_and(|number| number.is_finite() && number.to_string() == text)
 }
 
 /// Writes a quoted cell. An apostrophe keeps a spreadsheet from running it as a formula or converting it.
@@ -107,6 +149,28 @@ fn is_value(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn chosen_columns() {
+        let mut rows = skald_model::RowsBuilder::new();
+        let line = br#"{"app":"own","user":"=1+1","http":{"status":502},"id":"007","tags":["a","b"]}"#;
+        let labels = skald_model::Labels::from_pairs([("app", "shop")]);
+        rows.push(&labels, skald_model::Timestamp(1), 0, line, [("took", &b"-1.5"[..])]);
+        let (start, end) = (skald_model::Timestamp(0), skald_model::Timestamp(2));
+        let params =
+            skald_logql::LogParams { start, end, direction: skald_model::Direction::Forward, limit: 1, interval_ns: 0 };
+        let log = skald_logql::parse_log_selector(r#"{app="shop"}"#).unwrap();
+        let mut evaluator = skald_logql::LogEvaluator::new(&log, params).unwrap();
+        evaluator.push(&rows.finish()).unwrap();
+        let format = Format::parse("csv", "app, app_extracted,user,http.status,took,id,tags,@none").unwrap();
+        let text = String::from_utf8([format.heading(), format.encode(&[evaluator.finish()])].concat()).unwrap();
+        let expect = [
+            r#""timestamp","app","app_extracted","user","http.status","took","id","tags","'@none""#,
+            r#"1970-01-01T00:00:00.000000001Z,"shop","own","'=1+1",502,-1.5,"'007","a, b","""#,
+        ];
+        assert_eq!(text, expect.join("\r\n") + "\r\n");
+        assert!(Format::parse("raw", "a").is_err() && Format::parse("csv", "a,,b").is_err());
+    }
 
     #[test]
     fn cells_stay_text() {

@@ -1,6 +1,8 @@
 //! `query --stdin`: runs a log query over stdin, without a server.
 
-use skald_logql::{LogEntry, LogEvaluator, LogParams, parse_log_selector_allow_empty, syntax::ast::LogExpr};
+use skald_logql::{
+    LogEntry, LogEvaluator, LogParams, PlainSearch, parse_log_selector_allow_empty, syntax::ast::LogExpr,
+};
 use skald_model::{Direction, Labels, RowsBuilder, Timestamp};
 
 use crate::{
@@ -17,7 +19,9 @@ use crate::{
 /// If the query is not a valid log query, or reading stdin or writing to stdout fails.
 pub(crate) fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<()> {
     let selector = if args.query.trim_start().starts_with('{') { "" } else { "{} " };
-    let query = parse_log_selector_allow_empty(&format!("{selector}{}", args.query))?;
+    let text = format!("{selector}{}", args.query);
+    let plain = PlainSearch::of(&text).filter(|_| !session.is_logcli);
+    let query = parse_log_selector_allow_empty(&plain.map_or_else(|| text.clone(), |plain| plain.to_logql("")))?;
     let mut printer = Printer::to_stdout(session, &args.output);
     let mut time = session.now;
     let mut outcome = Ok(());

@@ -1,0 +1,60 @@
+//! The columns that a user has chosen for a CSV export.
+
+use skald_logql::{LogEntry, label_names::sanitize, line_fields};
+
+use crate::error::QueryError;
+
+/// Limit on the number of columns.
+const COLUMNS_MAX: usize = 200;
+
+/// The column of each line's time. It comes first, unless it is listed.
+pub(super) const TIMESTAMP: &str = "timestamp";
+/// The column of the line itself.
+const LINE: &str = "line";
+
+/// Names of labels, metadata or fields, as they were requested and as label names.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Columns(Vec<(String, String)>);
+
+impl Columns {
+    /// Parses names that are separated by commas.
+    pub(super) fn parse(list: &str) -> Result<Self, QueryError> {
+        let mut names: Vec<&str> = list.split(',').map(str::trim).take(COLUMNS_MAX + 1).collect();
+        if names.len() > COLUMNS_MAX || names.contains(&"") {
+            let text =
+                format!("columns must be 1 to {COLUMNS_MAX} names with commas between them, such as user,status");
+            return Err(QueryError::bad_request(text));
+        }
+        if !names.contains(&TIMESTAMP) {
+            names.insert(0, TIMESTAMP);
+        }
+        Ok(Self(names.into_iter().map(|name| (name.to_owned(), sanitize(name))).collect()))
+    }
+
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|(name, _)| name.as_str())
+    }
+
+    /// Returns the value of each column but the timestamp. A name that is no label of `entry` is looked for in its line,
+    /// so that the query needs no parser. The elements of an array are joined by commas.
+    pub(super) fn values(&self, entry: LogEntry<'_>) -> Vec<String> {
+        let label = |name: &str| entry.labels().find(|(other, _)| *other == name).map(|(_, value)| value.to_owned());
+        let known = |(_, name): &(String, String)| match name.as_str() {
+            TIMESTAMP => Some(String::new()),
+            LINE => Some(String::from_utf8_lossy(entry.line()).into_owned()),
+            name => label(name),
+        };
+        let known: Vec<Option<String>> = self.0.iter().map(known).collect();
+        let mut in_line: Vec<Vec<String>> = vec![Vec::new(); known.len()];
+        if known.contains(&None) {
+            line_fields(entry.line(), &mut |name, value| {
+                // A parser would have renamed a field that is named like a label.
+                let is_named = |column: &str| skald_logql::label_names::origins(column).any(|origin| origin == name);
+                for (_, values) in self.0.iter().zip(&mut in_line).filter(|((_, column), _)| is_named(column)) {
+                    values.push(String::from_utf8_lossy(value).into_owned());
+                }
+            });
+        }
+        known.into_iter().zip(in_line).map(|(known, values)| known.unwrap_or_else(|| values.join(", "))).collect()
+    }
+}

@@ -1,0 +1,146 @@
+//! The messages of reasons, with suggestions. Pure.
+
+use std::{cmp::Reverse, collections::BTreeSet};
+
+use serde::Serialize;
+use skald_limits::Period;
+use skald_logql::{
+    LogEntries, LogExpr, Matcher, line_fields,
+    syntax::{ast::Stage, quote},
+};
+
+/// Number of names or values that a message suggests, and the length to which each is cut.
+const SUGGESTED_MAX: usize = 5;
+const TEXT_BYTES_MAX: usize = 80;
+/// Number of different names or values among which they are chosen.
+const CANDIDATES_MAX: usize = 10_000;
+
+/// One reason, as the API returns it.
+#[derive(Debug, Serialize)]
+pub(crate) struct Reason {
+    /// `no_lines`, `no_field`, `no_value` or `no_match`.
+    kind: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    field: Option<String>,
+    message: String,
+}
+
+impl Reason {
+    fn new(kind: &'static str, field: Option<&str>, message: String) -> Self {
+        Self { kind, field: field.map(str::to_owned), message }
+    }
+
+    pub(super) fn no_lines() -> Self {
+        Self::new("no_lines", None, "There are no lines at all in this time range.".to_owned())
+    }
+
+    pub(super) fn beyond_lookback(lookback: Period) -> Self {
+        let message = format!("Lines older than {lookback} cannot be queried (limits_config.max_query_lookback).");
+        Self::new("no_lines", None, message)
+    }
+
+    pub(super) fn at_other_times(selector: &LogExpr, when: &str) -> Self {
+        Self::new("no_lines", None, format!("{selector} has no lines in this time range, but it has {when} ones."))
+    }
+
+    pub(super) fn no_stream(selector: &LogExpr) -> Self {
+        Self::new("no_lines", None, format!("{selector} has no lines in this time range."))
+    }
+
+    pub(super) fn no_label(name: &str, names: Vec<String>) -> Self {
+        let others = suggest("Labels", name, names.into_iter().filter(|name| !name.starts_with("__")), str::to_owned);
+        Self::new("no_field", Some(name), format!("No stream in this time range has the label {name}.{others}"))
+    }
+
+    pub(super) fn no_label_value(matcher: &Matcher, values: Vec<String>) -> Self {
+        let others = suggest(&format!("Values of {}", matcher.name()), matcher.value(), values, quote);
+        Self::new("no_value", Some(matcher.name()), format!("No stream in this time range has {matcher}.{others}"))
+    }
+
+    pub(super) fn no_parser(name: &str, parser: &Stage) -> Self {
+        let message =
+            format!("The field {name} is in the lines, but no stage extracts it: add {parser} before its use.");
+        Self::new("no_field", Some(name), message)
+    }
+
+    pub(super) fn no_field(name: &str, sample: &[LogEntries]) -> Self {
+        let names = collect(sample, |name, _| (!name.starts_with("__")).then(|| name.to_owned()));
+        let message = if names.contains(name) {
+            format!("The field {name} is in the lines, but the stages of the query do not extract or keep it.")
+        } else {
+            format!("No line has the field {name}.{}", suggest("Fields", name, names, str::to_owned))
+        };
+        Self::new("no_field", Some(name), message)
+    }
+
+    pub(super) fn no_value(condition: &str, name: &str, sample: &[LogEntries]) -> Self {
+        let is_named = |other: &str| other == name || (name == "level" && other == skald_model::DETECTED_LEVEL);
+        let values =
+            collect(sample, |other, value| is_named(other).then(|| String::from_utf8_lossy(value).into_owned()));
+        let wanted = condition.strip_prefix(name).unwrap_or(condition);
+        let others = suggest(&format!("Values of {name}"), wanted, values, quote);
+        Self::new("no_value", Some(name), format!("No line has {condition}.{others}"))
+    }
+
+    pub(super) fn no_match(condition: &str) -> Self {
+        Self::new("no_match", None, format!("There are lines in this time range, but none matches {condition}."))
+    }
+
+    pub(super) fn not_together() -> Self {
+        Self::new("no_match", None, "There are lines for each condition, but no line meets all of them.".to_owned())
+    }
+}
+
+/// Returns what `pick` makes of the labels and fields of the lines in `sample`.
+fn collect(sample: &[LogEntries], pick: impl Fn(&str, &[u8]) -> Option<String>) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    let mut add = |name: &str, value: &[u8]| {
+        if found.len() < CANDIDATES_MAX && !value.is_empty() {
+            found.extend(pick(name, value).map(|text| cut(&text).to_owned()));
+        }
+    };
+    for entry in sample.iter().flat_map(|entries| entries.iter()) {
+        entry.labels().for_each(|(name, value)| add(name, value.as_bytes()));
+        line_fields(entry.line(), &mut add);
+    }
+    found
+}
+
+/// Returns a sentence with the `candidates` that are most like `wanted`, or nothing if there are none.
+fn suggest(
+    title: &str,
+    wanted: &str,
+    candidates: impl IntoIterator<Item = String>,
+    show: fn(&str) -> String,
+) -> String {
+    let wanted = letter_pairs(cut(wanted));
+    let mut candidates: Vec<String> = candidates.into_iter().take(CANDIDATES_MAX).collect();
+    candidates.sort_by_cached_key(|candidate| {
+        let pairs = letter_pairs(cut(candidate));
+        Reverse(1000 * pairs.intersection(&wanted).count() / (pairs.len() + wanted.len()).max(1))
+    });
+    let shown: Vec<String> = candidates.iter().take(SUGGESTED_MAX).map(|candidate| show(cut(candidate))).collect();
+    if shown.is_empty() { String::new() } else { format!(" {title} include {}.", shown.join(", ")) }
+}
+
+/// Returns the pairs of adjacent bytes in `text`, whose overlap measures how alike two texts are.
+fn letter_pairs(text: &str) -> BTreeSet<(u8, u8)> {
+    let lower = || text.bytes().map(|byte| byte.to_ascii_lowercase());
+    std::iter::once(b' ').chain(lower()).zip(lower()).collect()
+}
+
+fn cut(text: &str) -> &str {
+    &text[..text.floor_char_boundary(TEXT_BYTES_MAX)]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_closest_names_come_first() {
+        let names = ["a", "b", "c", "d", "msg", "state", "status"].map(str::to_owned);
+        assert_eq!(suggest("Fields", "Statsu", names, str::to_owned), " Fields include state, status, a, b, c.");
+        assert_eq!(suggest("Fields", "a", [], str::to_owned), "");
+    }
+}
