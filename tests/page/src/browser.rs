@@ -2,6 +2,8 @@
 
 use std::{
     fs,
+    io::{Read, Write},
+    net::{Ipv4Addr, TcpStream},
     os::unix::fs::MetadataExt,
     path::Path,
     process::Stdio,
@@ -27,8 +29,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(30);
 /// Attempts to start the driver. It picks a port that is free for IPv4, and exits if that port is taken for IPv6.
 const PORTS_MAX: usize = 10;
 
-/// Flags that disable the window, the GPU and background activity.
-const ARGUMENTS: [&str; 6] = [
+/// Flags that disable the window, the GPU and background activity. Over a pipe, the browser notices if its driver dies.
+const ARGUMENTS: [&str; 7] = [
+    "--remote-debugging-pipe",
     "--headless=new",
     "--disable-gpu",
     "--disable-dev-shm-usage",
@@ -66,9 +69,10 @@ impl Key {
 
 /// A browser with one page.
 pub struct Browser {
-    // Dropping this kills the driver and with it the browser.
+    // Dropping this kills the driver.
     _driver: Child,
-    // Temporary files of the driver and the browser, which are killed and so cannot clean up.
+    port: u16,
+    // Temporary files of the driver, which is killed and so cannot clean up.
     _folder: TempDir,
     http: reqwest::Client,
     session: String,
@@ -95,7 +99,7 @@ impl Browser {
             }}
         });
         let url = format!("http://127.0.0.1:{port}/session");
-        let mut browser = Self { _driver: driver, _folder: folder, http, session: url.clone() };
+        let mut browser = Self { _driver: driver, port, _folder: folder, http, session: url.clone() };
         let session = browser.call("", capabilities).await.context("no browser")?;
         browser.session = format!("{url}/{}", session["sessionId"].as_str().context("no session")?);
         // A window is at least 500 pixels wide, so emulate the viewport size.
@@ -237,6 +241,21 @@ impl Browser {
         let messages = log.as_array().context("no log")?.iter().filter(|entry| entry["source"] != "network");
         Ok(messages.filter_map(|entry| entry["message"].as_str().map(str::to_owned)).collect())
     }
+}
+
+impl Drop for Browser {
+    fn drop(&mut self) {
+        // If this fails, the driver is gone already, and the closed pipe ends the browser.
+        let _ = quit(self.port, self.session.rsplit('/').next().unwrap_or_default());
+    }
+}
+
+/// Ends a session. The driver answers once its browser has exited. This blocks, because a destructor cannot await.
+fn quit(port: u16, session: &str) -> std::io::Result<()> {
+    let mut driver = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
+    driver.set_read_timeout(Some(TIMEOUT))?;
+    driver.write_all(format!("DELETE /session/{session} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\n\r\n").as_bytes())?;
+    driver.read_exact(&mut [0])
 }
 
 /// Starts a driver with its temporary files in `folder`, and returns it with its port.
