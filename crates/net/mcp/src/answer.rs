@@ -29,6 +29,16 @@ impl Answer {
         answer
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rows.is_empty()
+    }
+
+    /// Returns whether a row shows a series with the label `name`.
+    pub(crate) fn has_label(&self, name: &str) -> bool {
+        let forms = [format!("{{{name}=\""), format!(", {name}=\"")];
+        self.rows.iter().any(|row| forms.iter().any(|form| row.contains(form)))
+    }
+
     pub(crate) fn into_text(mut self) -> String {
         if self.rows.is_empty() {
             self.rows.push("No results.".to_owned());

@@ -24,6 +24,7 @@ pub(crate) struct Arguments {
     #[serde(rename = "where")]
     pub(crate) condition: String,
     pub(crate) against: String,
+    pub(crate) compare: bool,
     since: String,
     start: String,
     end: String,
@@ -47,6 +48,23 @@ impl Arguments {
             && let Some(whole) = limit.as_f64().filter(|number| *number >= 0.0 && number.fract() == 0.0)
         {
             *limit = Value::from(whole as u64);
+        }
+        // Assistants often send names as a list.
+        if let Some(by) = given.get_mut("by")
+            && let Some(names) =
+                by.as_array().and_then(|names| names.iter().map(Value::as_str).collect::<Option<Vec<_>>>())
+        {
+            *by = Value::from(names.join(","));
+        }
+        for (name, kind, description) in tool.required.iter().chain(tool.optional) {
+            let fits = |value: &Value| match *kind {
+                "integer" => value.is_u64(),
+                "boolean" => value.is_boolean(),
+                _ => value.is_string(),
+            };
+            if !given.get(*name).is_none_or(fits) {
+                return Err(format!("the argument {name} must be of the type {kind}: {description}"));
+            }
         }
         serde_json::from_value(Value::Object(given)).map_err(|error| error.to_string())
     }

@@ -70,10 +70,12 @@ pub(crate) fn fields(response: &Value, limit: usize) -> Answer {
     Answer::of(fields.chain(items(&response["values"]).map(|value| shorten(text(value)))), limit)
 }
 
-pub(crate) fn patterns(response: &Value, limit: usize) -> Answer {
-    let rows = items(&response["data"]).map(|pattern| {
+/// Renders patterns. The first ones are followed by their `details`.
+pub(crate) fn patterns(response: &Value, details: &[String], limit: usize) -> Answer {
+    let rows = items(&response["data"]).enumerate().map(|(at, pattern)| {
         let lines: u64 = items(&pattern["samples"]).filter_map(|sample| sample[1].as_u64()).sum();
         shorten(&format!("{lines} {} {}", text(&pattern["level"]), quote(text(&pattern["pattern"]))))
+            + &shorten(details.get(at).map_or("", String::as_str))
     });
     Answer::of(rows, limit)
 }
@@ -166,10 +168,10 @@ fn pairs(object: &Value) -> impl Iterator<Item = (&str, &str)> {
     object.as_object().into_iter().flatten().map(|(name, value)| (name.as_str(), text(value)))
 }
 
-fn items(array: &Value) -> impl Iterator<Item = &Value> {
+pub(crate) fn items(array: &Value) -> impl Iterator<Item = &Value> {
     array.as_array().into_iter().flatten()
 }
 
-fn text(value: &Value) -> &str {
+pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }

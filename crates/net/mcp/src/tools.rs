@@ -1,6 +1,8 @@
 //! The queries of each tool, and the refusal of costly ones.
 
 mod numbers;
+mod patterns;
+mod plain;
 
 use std::{cmp::Reverse, ops::Range};
 
@@ -32,8 +34,10 @@ const READS_MAX: usize = 32;
 /// Runs a tool. An error is the text for the assistant.
 pub(crate) async fn run(api: &Api, tool: &Tool, arguments: &Value) -> Result<Answer, String> {
     let arguments = Arguments::parse(tool, arguments)?;
-    let call = Call { api, range: arguments.range(api.parts.clock.now_ns())?, limit: arguments.limit(), arguments };
-    match tool.kind {
+    let mut call = Call { api, range: arguments.range(api.parts.clock.now_ns())?, limit: arguments.limit(), arguments };
+    let is_search = !matches!(tool.kind, Kind::Labels | Kind::Context);
+    let notes = if is_search { call.translate().await? } else { Vec::new() };
+    let mut answer = match tool.kind {
         Kind::Labels => call.labels().await,
         Kind::Search => call.search().await,
         Kind::Count => call.count().await,
@@ -42,7 +46,12 @@ pub(crate) async fn run(api: &Api, tool: &Tool, arguments: &Value) -> Result<Ans
         Kind::Context => call.context().await,
         Kind::Metrics => call.metrics().await,
         Kind::Contrast => call.contrast().await,
+    }?;
+    if is_search {
+        let reasons = call.reasons(&answer).await;
+        answer.notes.extend(reasons.into_iter().chain(notes));
     }
+    Ok(answer)
 }
 
 struct Call<'a> {
@@ -147,11 +156,6 @@ impl Call<'_> {
             name => format!("detected_field/{}/values", encoded(name)),
         };
         self.answer(&path, &[("query", &self.arguments.query)], render::fields).await
-    }
-
-    async fn patterns(&self) -> Result<Answer, String> {
-        self.check_cost(&self.query().await?).await?;
-        self.answer("patterns", &[("query", &self.arguments.query)], render::patterns).await
     }
 
     async fn context(&self) -> Result<Answer, String> {

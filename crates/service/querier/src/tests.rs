@@ -37,6 +37,7 @@ mod live;
 mod memory_sections;
 mod picks;
 mod retries;
+mod searches;
 mod sketches;
 mod snapshots;
 mod stamps;

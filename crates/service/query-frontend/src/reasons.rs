@@ -47,13 +47,14 @@ impl<'a> Inquiry<'a> {
     }
 
     /// Returns the reasons for `expr`. There are none if it has lines, and these have all labels that it groups by.
-    pub(crate) async fn reasons(self, expr: &Expr) -> Result<Vec<Reason>, QueryError> {
+    pub(crate) async fn reasons(self, mut expr: Expr) -> Result<Vec<Reason>, QueryError> {
         let limits = &self.request.limits;
         let Some((start_ns, end_ns)) = check::time_range(self.start_ns, self.end_ns, self.now_ns, limits)? else {
             return Ok(vec![Reason::beyond_lookback(limits.max_query_lookback)]);
         };
         let inquiry = Self { start_ns, end_ns, ..self };
-        match expr {
+        self.engine.resolve(self.request, &mut String::new(), &mut expr, (start_ns, end_ns)).await?;
+        match &expr {
             Expr::Log(log) => Ok(Vec::from_iter(inquiry.of_log(log).await?)),
             Expr::Metric(metric) => inquiry.of_metric(metric).await,
         }
@@ -186,6 +187,9 @@ impl<'a> Inquiry<'a> {
         let mut log = log.clone();
         log.stages.retain(|stage| !matches!(stage, Stage::Result(_)));
         let (query, direction) = (log.to_string(), Direction::Backward);
+        if check::is_blocked(&Expr::Log(log.clone()), &query, &self.request.caller.tags, &self.request.limits) {
+            return Err(QueryError::bad_request("query blocked by policy (blocked_queries)"));
+        }
         let range = RangeRequest { query, start_ns, end_ns, step_ns: DAY_NS, interval_ns: 0, limit, direction };
         Ok(self.engine.log(self.request, &range, &log).await?.0)
     }

@@ -80,7 +80,15 @@ async fn tools_answer_briefly_within_the_rights_of_the_user() -> Result<()> {
         ("search", json!({"query": "{app=`shop`} | a in ({app=`big`})"}), true, "refused: the query would read up to "),
         ("contrast", json!({"query": shop}), false, "20 (66.7%) status=\"200\"\n"),
         ("contrast", json!({"query": shop, "where": "order<15"}), false, "chance]\n[15 selected lines against 15 "),
-        ("search", json!({"query": "timeout"}), true, "a query looks like"),
+        ("search", json!({"query": "{app=shop}"}), true, "a query looks like"),
+        ("search", json!({"query": "{app=`shop`} order:7"}), false, r#"[LogQL: {app=`shop`} | search "order:7"]"#),
+        ("search", json!({"query": "timeout"}), true, "refused: the query would read up to "),
+        ("count", json!({"query": "{app=`shop`} order:>26", "by": ["status"]}), false, "2 {status=\"200\"}\n1 {"),
+        ("count", json!({"query": shop, "by": "status"}), false, "no stage extracts it: add | logfmt"),
+        ("count", json!({"query": shop, "by": 5}), true, "the argument by must be of the type string"),
+        ("search", json!({"query": "{env=`dev`}"}), false, "Values of env include \"prod\".]"),
+        ("search", json!({"query": "{app=`shop`} stauts:500"}), false, "has the field stauts. Fields include status"),
+        ("patterns", json!({"query": shop, "compare": true}), false, " from \"shop\" before: 0\n"),
         ("search", json!({"query": shop, "from": "1h"}), true, "has no argument \"from\""),
     ];
     let calls: Value =

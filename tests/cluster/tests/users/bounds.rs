@@ -150,6 +150,12 @@ fn requests(rng: &mut StdRng, is_several: bool) -> Vec<(String, Vec<(&'static st
     for path in ["patterns", "detected_fields", "detected_field/from/values"] {
         add(path, "$", &[("line_limit", "5")]);
     }
+    add("search/query", "error -took:>20", &[]);
+    add("query_range", "$ | search `prod took:>20`", &[("limit", "1000")]);
+    for query in ["$", "$ | search `from:none`", "$ | logfmt | field9=`1`", "{pod=`none`}", "{none=`x`}"] {
+        add("search/reasons", query, &[]);
+    }
+    add("search/reasons", "sum by (field0, took) (count_over_time($ [1m]))", &[]);
     add("drilldown-limits", "", &[]);
     all
 }

@@ -106,6 +106,8 @@ pub(crate) enum Stage {
     Text(String),
     /// A parser, and a label filter for a kind.
     Field(String),
+    /// A plain search for a kind, and for a word that only a label has.
+    Search(String),
 }
 
 /// A log query. The default selects all lines.
@@ -135,6 +137,7 @@ impl Filter {
         match &self.stage {
             Stage::None => selector,
             Stage::Text(kind) => format!(r#"{selector} |= "{kind}""#),
+            Stage::Search(kind) => format!(r#"{selector} | search "SIM kind:{kind} -none""#),
             Stage::Field(kind) => format!(r#"{selector} {} | kind="{kind}""#, parser(tenant)),
         }
     }
@@ -146,7 +149,7 @@ impl Filter {
     pub(crate) fn matches(&self, line: &Line) -> bool {
         let passes_stage = match &self.stage {
             Stage::None => true,
-            Stage::Text(kind) | Stage::Field(kind) => line.value(Label::Kind) == kind,
+            Stage::Text(kind) | Stage::Field(kind) | Stage::Search(kind) => line.value(Label::Kind) == kind,
         };
         passes_stage && self.selects_stream(line)
     }

@@ -147,6 +147,12 @@ impl Question {
     /// A question with a random filter and range.
     pub(crate) fn new(environment: &Environment, tenant: &'static str, kind: Kind) -> Self {
         let mut question = Self { filter: Filter::any(environment, 3), ..Self::unfiltered(environment, tenant, kind) };
+        // Only questions search, since delete requests may not.
+        if let Stage::Text(kind) = &question.filter.stage
+            && environment.one_in(2)
+        {
+            question.filter.stage = Stage::Search(kind.clone());
+        }
         if kind.is_about_streams() {
             question.filter.stage = Stage::None;
         }

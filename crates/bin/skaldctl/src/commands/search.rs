@@ -34,6 +34,7 @@ pub(super) async fn translate(session: &Session, command: &mut Command) -> anyho
         Command::Export(args) => (&mut args.query, args.range.clone()),
         Command::DetectedFields(args) => (&mut args.query, args.range.clone()),
         Command::Patterns(args) => (&mut args.query, args.range.clone()),
+        Command::Contrast(args) => (&mut args.query, args.range.clone()),
         Command::Tail(args) => {
             let to = Moment::BeforeNow(std::time::Duration::ZERO);
             (&mut args.query, RangeArgs { since: args.since, from: args.from.clone(), to })

@@ -230,3 +230,21 @@ async fn queries_are_explained_by_the_server() {
         assert!(run.stderr.contains("does not tell how it runs queries"), "{}", run.stderr);
     }
 }
+
+#[tokio::test]
+async fn plain_words_are_translated_and_an_empty_result_is_explained() {
+    let translated = r#"{"data":{"query":"{a=~\".+\"} | search \"stauts:5\"","plain":true}}"#;
+    let nothing = r#"{"data":{"resultType":"streams","result":[]}}"#;
+    let reasons = r#"{"data":[{"kind":"no_field","message":"No line has the field stauts."}]}"#;
+    let server = Server::start([(200, translated), (200, nothing), (200, reasons)]).await;
+    let run = server.run(&["query", "stauts:5"], b"").await;
+    let notes = "LogQL: {a=~\".+\"} | search \"stauts:5\"\nNo line has the field stauts.\n";
+    assert_eq!((run.code, &*run.stdout, &*run.stderr), (Some(0), "", notes));
+    assert!(server.received()[1].uri.contains("search"), "{:?}", server.received());
+
+    // Loki knows neither endpoint.
+    let loki = Server::start([(200, nothing), (404, ""), (404, "")]).await;
+    let run = loki.run(&["query", "{a=`b`}"], b"").await;
+    assert_eq!((run.code, &*run.stderr), (Some(0), ""));
+    assert!(loki.run(&["query", "words"], b"").await.stderr.contains("this server has no plain search"));
+}

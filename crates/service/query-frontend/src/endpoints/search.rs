@@ -56,6 +56,6 @@ async fn common_label(engine: &Engine, call: &Call) -> Result<Option<String>, Qu
 pub(super) async fn reasons(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
     let range = request::time_range(&call.params, call.now_ns)?;
     let expr = parsed(engine, call, call.params.get("query")).await?;
-    let reasons = Inquiry::new(engine, &call.request, call.now_ns, range).reasons(&expr).await?;
+    let reasons = Inquiry::new(engine, &call.request, call.now_ns, range).reasons(expr).await?;
     Ok(json!({"status": "success", "data": reasons}).to_string().into())
 }

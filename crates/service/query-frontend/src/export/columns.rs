@@ -25,6 +25,9 @@ impl Columns {
                 format!("columns must be 1 to {COLUMNS_MAX} names with commas between them, such as user,status");
             return Err(QueryError::bad_request(text));
         }
+        // Repeated columns would multiply the size of a page.
+        let mut seen = std::collections::BTreeSet::new();
+        names.retain(|name| seen.insert(sanitize(name)));
         if !names.contains(&TIMESTAMP) {
             names.insert(0, TIMESTAMP);
         }

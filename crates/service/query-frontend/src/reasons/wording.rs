@@ -79,11 +79,12 @@ impl Reason {
             collect(sample, |other, value| is_named(other).then(|| String::from_utf8_lossy(value).into_owned()));
         let wanted = condition.strip_prefix(name).unwrap_or(condition);
         let others = suggest(&format!("Values of {name}"), wanted, values, quote);
-        Self::new("no_value", Some(name), format!("No line has {condition}.{others}"))
+        Self::new("no_value", Some(name), format!("No line has {}.{others}", excerpt(condition)))
     }
 
     pub(super) fn no_match(condition: &str) -> Self {
-        Self::new("no_match", None, format!("There are lines in this time range, but none matches {condition}."))
+        let message = format!("There are lines in this time range, but none matches {}.", excerpt(condition));
+        Self::new("no_match", None, message)
     }
 
     pub(super) fn not_together() -> Self {
@@ -127,6 +128,11 @@ fn suggest(
 fn letter_pairs(text: &str) -> BTreeSet<(u8, u8)> {
     let lower = || text.bytes().map(|byte| byte.to_ascii_lowercase());
     std::iter::once(b' ').chain(lower()).zip(lower()).collect()
+}
+
+/// Shortens a condition, which may list all values of an inner query.
+fn excerpt(text: &str) -> String {
+    if cut(text) == text { text.to_owned() } else { format!("{}…", cut(text)) }
 }
 
 fn cut(text: &str) -> &str {

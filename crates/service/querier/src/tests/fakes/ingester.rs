@@ -40,7 +40,7 @@ pub(super) enum Mode {
     PausesMidway(Duration),
     /// Serves queries, but hangs on tails.
     HangsTails,
-    /// Does not say whether it has altered streams, like 0.6.1.
+    /// Does not say whether it has altered streams, and refuses the stage `search`, like 0.6.1.
     AnnouncesNothing,
 }
 
@@ -162,6 +162,9 @@ impl IngesterApi for FakeIngester {
 
     async fn query(&self, request: pb::QueryRows) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
         self.check().await?;
+        if *self.mode.lock() == Mode::AnnouncesNothing && request.query.contains("| search") {
+            return Err(RpcError::Invalid("parse error: syntax error: unexpected STRING".into()));
+        }
         *self.last_caller.lock() = (skald_server::current_request_id(), skald_server::current_traceparent());
         let pause = self.pause_midway();
         if let Some(object) = self.encoded.lock().as_ref().filter(|_| request.sections) {

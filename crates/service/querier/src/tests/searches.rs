@@ -1,0 +1,87 @@
+//! A plain search skips pages as a line filter does, but none whose labels or metadata have its words.
+
+use skald_wire::pb::{self, query_task::Task};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::{
+    fakes::{self, Location, Row, SECOND, WINDOW, World, row},
+    log_task, mixed_locations,
+};
+
+const ROWS: usize = 1500;
+
+fn word(number: usize) -> String {
+    format!("w{:016x}", xxh3_64(&number.to_le_bytes()))
+}
+
+/// Each row has a word of its own in its line. Some also have one in metadata, in a label, or in a demoted label.
+fn record(i: usize, has_notes: bool) -> Row {
+    // Distinct lines make pages cost more than their filters.
+    let padding: String = word(i).bytes().map(|digit| char::from(b'g' + digit % 20)).collect();
+    let line = format!("id={} {}", word(i), padding.repeat(15));
+    let mut row = row("a", WINDOW + i as i64 * SECOND, 4 * i as u64, &line);
+    match i {
+        700 => row.labels = vec![("pod", word(ROWS + i))],
+        900 => (row.labels, row.demoted) = (vec![("pod", word(ROWS + i))], vec!["pod"]),
+        _ if has_notes => row.note = format!("see {}!", word(ROWS + i).to_uppercase()).into(),
+        _ => {}
+    }
+    row
+}
+
+async fn world(has_notes: bool, locations: fn(usize) -> Vec<Location>) -> World {
+    World::new(&(0..ROWS).map(|i| (record(i, has_notes), locations(i))).collect::<Vec<_>>()).await
+}
+
+/// Returns the numbers of the rows that pass `stage`.
+async fn found(world: &World, stage: &str) -> (Vec<usize>, pb::TaskStats) {
+    let query = format!("{{app=`a`}} {stage}");
+    let outcome = world.outcome(Task::Log(pb::LogTask { query, ..log_task(true, 10) })).await;
+    let lines = fakes::shown_of(outcome.outcome.unwrap());
+    let mut numbers: Vec<usize> = lines.iter().map(|(_, time, _)| ((time - WINDOW) / SECOND) as usize).collect();
+    numbers.sort_unstable();
+    (numbers, outcome.stats.unwrap())
+}
+
+fn cases() -> Vec<(String, Vec<usize>)> {
+    vec![
+        (word(5), vec![5]),
+        (word(ROWS + 1234), vec![1234]),
+        (word(ROWS + 700), vec![700]),
+        (word(ROWS + 900), vec![900]),
+        (format!("{} {}", word(300), word(ROWS + 300)), vec![300]),
+        (format!("{} {}", word(300), word(ROWS + 301)), vec![]),
+        (format!("id:{} OR note:{} OR pod:{}", word(1), word(ROWS + 1400), word(ROWS + 900)), vec![1, 900, 1400]),
+    ]
+}
+
+in_both_formats!(words_are_found_in_each_part_of_a_record_by_reading_few_pages);
+async fn words_are_found_in_each_part_of_a_record_by_reading_few_pages() {
+    let world = world(true, |_| vec![Location::Folded]).await;
+    for (text, expect) in cases() {
+        let (rows, stats) = found(&world, &format!("| search `{text}`")).await;
+        assert_eq!(rows, expect, "{text}");
+        assert!(stats.pages_skipped_by_text > stats.pages_read, "{text}: {stats:?}");
+    }
+}
+
+in_both_formats!(without_metadata_a_search_reads_what_a_line_filter_reads);
+async fn without_metadata_a_search_reads_what_a_line_filter_reads() {
+    let world = world(false, |_| vec![Location::Folded]).await;
+    let (expect, by_filter) = found(&world, &format!("|~ `(?i){}`", word(77))).await;
+    let (rows, stats) = found(&world, &format!("| search `{}`", word(77))).await;
+    assert!(expect == [77] && by_filter.pages_skipped_by_text > 0, "{by_filter:?}");
+    assert_eq!(
+        (rows, stats.pages_read, stats.pages_skipped_by_text),
+        (expect, by_filter.pages_read, by_filter.pages_skipped_by_text)
+    );
+}
+
+in_both_formats!(copies_are_found_once_even_with_an_ingester_that_lacks_the_stage);
+async fn copies_are_found_once_even_with_an_ingester_that_lacks_the_stage() {
+    let world = world(true, mixed_locations).await;
+    (0..3).for_each(|ingester| world.announce_nothing(ingester));
+    for (text, expect) in cases() {
+        assert_eq!(found(&world, &format!("| search `{text}`")).await.0, expect, "{text}");
+    }
+}
