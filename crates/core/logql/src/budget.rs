@@ -2,7 +2,7 @@
 //!
 //! Evaluators charge all memory that grows with the data: series and their labels, window buckets, retained samples,
 //! row identities, buffered lines and step values. Growth is charged after the fact, so a query can exceed its budget by
-//! the cost of one row. The row in the pipeline is not charged here: stages reserve it from the current
+//! the cost of one row and a few kilobytes. The row in the pipeline is not charged here: stages reserve it from the current
 //! [job](skald_job).
 //!
 //! With [`Budget::within`] the usage also counts against the memory of the process, which may cancel the query to make
@@ -83,11 +83,13 @@ impl Budget {
 pub(crate) struct Account {
     budget: Budget,
     charged: usize,
+    /// The sum of small amounts that are not charged yet.
+    pending: usize,
 }
 
 impl Account {
     pub(crate) fn new(budget: Budget) -> Self {
-        Self { budget, charged: 0 }
+        Self { budget, charged: 0, pending: 0 }
     }
 
     /// Charges `bytes`.
@@ -101,6 +103,21 @@ impl Account {
         }
         self.charged += bytes;
         self.budget.charge(bytes)
+    }
+
+    /// Charges `bytes` that are never released on their own, together with others once they are worth the shared counter.
+    ///
+    /// # Errors
+    /// The budget is exceeded.
+    #[inline]
+    pub(crate) fn add_small(&mut self, bytes: usize) -> Result<(), QueryError> {
+        const PENDING_BYTES_MAX: usize = 4096;
+        self.pending += bytes;
+        if self.pending < PENDING_BYTES_MAX {
+            return Ok(());
+        }
+        let pending = std::mem::take(&mut self.pending);
+        self.add(pending)
     }
 
     /// Releases `bytes` that were added earlier.

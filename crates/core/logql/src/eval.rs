@@ -23,7 +23,7 @@ pub use log_params::LogParams;
 pub use metric::MetricEvaluator;
 pub use metric_params::MetricParams;
 pub(crate) use metric_params::steps_of;
-pub use metric_result::{MetricResult, Sample, Series};
+pub use metric_result::{EncodedSeries, MetricResult, Sample, Series};
 pub(crate) use metric_result::{build_result, millis};
 pub(crate) use operators::{Operands, evaluate};
 pub use pick::{Picker, merge_picked, shown_stream};

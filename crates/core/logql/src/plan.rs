@@ -6,7 +6,9 @@
 mod distribute;
 mod explain;
 mod line_use;
+mod merge;
 
-pub use distribute::{Distribution, Leaf, Merge, MergedLeaf};
+pub use distribute::{Distribution, Leaf};
 pub use explain::{ExplainedLeaf, Explanation};
 pub use line_use::LineUse;
+pub use merge::{Merge, MergedLeaf};

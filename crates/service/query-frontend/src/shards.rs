@@ -7,7 +7,7 @@ use std::num::NonZeroU64;
 
 use futures::future::try_join_all;
 use skald_logql::{
-    Budget, Expr, MetricParams, MetricResult, Series,
+    Budget, EncodedSeries, Expr, MetricParams, MetricResult,
     plan::{Distribution, Merge, MergedLeaf},
 };
 use skald_model::StreamRange;
@@ -21,7 +21,6 @@ use crate::{
     engine::Engine,
     error::{QueryError, unexpected_outcome},
     largest,
-    merge::label_set,
     output::Limited,
     stats::Stats,
 };
@@ -187,7 +186,7 @@ impl Engine {
         &self,
         sharded: &ShardedQuery<'_>,
         leaf: usize,
-        results: Vec<MetricResult>,
+        results: Vec<Vec<EncodedSeries>>,
     ) -> Result<Option<MergedLeaf>, QueryError> {
         let (distribution, params) = (sharded.distribution.clone(), sharded.params);
         self.work(move || Ok(distribution.merge(leaf, &params, results)?)).await
@@ -198,7 +197,7 @@ impl Engine {
         &self,
         sharded: &ShardedQuery<'_>,
         leaf: usize,
-        result: MetricResult,
+        result: Vec<EncodedSeries>,
     ) -> Result<MergedLeaf, QueryError> {
         self.merged(sharded, leaf, vec![result]).await?.ok_or_else(unexpected_outcome)
     }
@@ -211,7 +210,7 @@ impl Engine {
         streams: StreamRange,
         bytes_max: Option<NonZeroU64>,
         stats: &mut Stats,
-    ) -> Result<Limited<MetricResult>, QueryError> {
+    ) -> Result<Limited<Vec<EncodedSeries>>, QueryError> {
         let query = sharded.distribution.leaves()[leaf].expr.to_string();
         let metric = MetricTask { query, bytes_max, ..sharded.task };
         let (output, cost) = self.tasks.run(sharded.request, LeafTask { metric, streams }).await?;
@@ -221,7 +220,7 @@ impl Engine {
                 let points: usize = outcome.series.iter().map(|series| series.values.len()).sum();
                 let labels: usize = outcome.series.iter().map(|series| series.labels.len()).sum();
                 sharded.budget.charge(points * size_of::<(i64, f64)>() + labels)?;
-                self.work(move || result(outcome)).await.map(Limited::Complete)
+                self.work(move || Ok(encoded_series(outcome))).await.map(Limited::Complete)
             }
             Limited::TooLarge(size) => Ok(Limited::TooLarge(size)),
         }
@@ -236,12 +235,9 @@ fn shards_of(size: TooLarge) -> Result<Vec<StreamRange>, QueryError> {
     }
 }
 
-fn result(outcome: pb::MetricOutcome) -> Result<MetricResult, QueryError> {
-    let series = outcome.series.into_iter().map(|series| {
-        let labels = label_set(&series.labels)?;
-        Ok(Series { labels, points: series.timestamps_ms.into_iter().zip(series.values).collect() })
-    });
-    Ok(MetricResult::Matrix(series.collect::<Result<_, QueryError>>()?))
+fn encoded_series(outcome: pb::MetricOutcome) -> Vec<EncodedSeries> {
+    let encoded = |pb::MetricSeries { labels, timestamps_ms, values }| EncodedSeries { labels, timestamps_ms, values };
+    outcome.series.into_iter().map(encoded).collect()
 }
 
 pub(crate) fn outcome(result: MetricResult) -> pb::MetricOutcome {

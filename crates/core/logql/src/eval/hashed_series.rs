@@ -4,50 +4,56 @@
 //! only `route` reaches the result. The hash has 128 bits and is a sum over the labels, so they need not be sorted or
 //! copied, and storage can add up those of a row straight from its columns.
 
-use hashbrown::{HashMap, hash_map::Entry};
+use std::hash::BuildHasher;
+
+use hashbrown::HashTable;
 use skald_go_compat::text::text;
-use skald_model::{Labels, LabelsBuilder};
+use skald_model::Labels;
 
 use crate::{
     budget::Account,
     error::QueryError,
     label_names,
+    metric::{LabelEncoder, LabelSets, Members},
     row::{NameId, Names, RowLabels, StreamView, label_hash},
 };
 
-/// Overhead of a series or a group in the maps and lists, excluding labels and buckets.
-const ENTRY_BYTES: usize = 160;
+/// Overhead of a series in the table and the lists, with its first bucket.
+const SERIES_BYTES: usize = 160;
+
+/// A series: the hash of all its labels, and the number of those that it keeps.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct HashedLabels {
+    pub(super) hash: u128,
+    pub(super) set: u32,
+}
 
 /// All series so far, numbered in order of first appearance.
 #[derive(Debug)]
 pub(super) struct HashedSeries {
-    /// The labels that series keep.
+    /// The labels that series keep, sorted by name.
     kept: Vec<(NameId, String)>,
-    /// The number of each series, by the hash of all its labels.
-    numbers: HashMap<u128, u32, rapidhash::fast::RandomState>,
-    series: Vec<Series>,
-    /// The number of each distinct set of kept labels, by its hash.
-    group_numbers: HashMap<u128, u32, rapidhash::fast::RandomState>,
-    groups: Vec<Labels>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Series {
-    hash: u128,
-    number: u32,
-    /// The number of its kept labels.
-    group: u32,
+    /// The distinct sets of kept labels.
+    pub(super) sets: LabelSets,
+    /// The identity of a series is the hash of all its labels.
+    pub(super) members: Members,
+    numbers: HashTable<u32>,
+    hasher: rapidhash::fast::RandomState,
+    encoder: LabelEncoder,
 }
 
 impl HashedSeries {
     pub(super) fn new(kept: &[String], names: &mut Names) -> Self {
-        let kept = kept.iter().map(|label| (names.id(label), label.clone())).collect();
+        let mut kept: Vec<_> = kept.iter().map(|label| (names.id(label), label.clone())).collect();
+        kept.sort_unstable_by(|a, b| a.1.cmp(&b.1));
+        kept.dedup();
         Self {
             kept,
-            numbers: HashMap::default(),
-            series: Vec::new(),
-            group_numbers: HashMap::default(),
-            groups: Vec::new(),
+            sets: LabelSets::default(),
+            members: Members::default(),
+            numbers: HashTable::new(),
+            hasher: Default::default(),
+            encoder: LabelEncoder::default(),
         }
     }
 
@@ -74,69 +80,66 @@ impl HashedSeries {
             true => add(hash, names.hash(name), value),
             false => add(hash, names.hash(name), text(value).as_bytes()),
         });
-        self.number(hash, |name, _| row.get(view, name).unwrap_or_default(), account)
+        self.number_with(hash, |name, _| row.get(view, name).unwrap_or_default(), account)
     }
 
     /// Returns the number of the series with these labels.
     pub(super) fn number_of_labels(&mut self, labels: &Labels, account: &mut Account) -> Result<u32, QueryError> {
         let hash = labels.iter().fold(0, |hash, (name, value)| add(hash, Names::hash_of(name), value.as_bytes()));
-        self.number(hash, |_, name| labels.get(name).unwrap_or_default().as_bytes(), account)
+        self.number_with(hash, |_, name| labels.get(name).unwrap_or_default().as_bytes(), account)
     }
 
-    /// Returns the number of the series that has the labels of series `base`, and further ones whose hashes add up to
-    /// `digest`. None of those may be kept.
-    pub(super) fn number_of_digest(
-        &mut self,
-        base: u32,
-        digest: u128,
-        account: &mut Account,
-    ) -> Result<u32, QueryError> {
-        let Series { hash, group, .. } = self.series[base as usize];
-        self.number_in(hash.wrapping_add(digest), group, account)
+    pub(super) fn get(&self, series: u32) -> HashedLabels {
+        HashedLabels { hash: self.members.identities[series as usize], set: self.members.sets[series as usize] }
     }
 
-    fn number<'a>(
+    /// Returns the number of a series, adding it if it is new.
+    #[inline]
+    pub(super) fn number(&mut self, labels: HashedLabels, account: &mut Account) -> Result<u32, QueryError> {
+        match self.find(labels.hash) {
+            Some(number) => Ok(number),
+            None => self.insert(labels, account),
+        }
+    }
+
+    fn number_with<'a>(
         &mut self,
         hash: u128,
         value_of: impl Fn(NameId, &str) -> &'a [u8],
         account: &mut Account,
     ) -> Result<u32, QueryError> {
-        if let Some(&number) = self.numbers.get(&hash) {
+        if let Some(number) = self.find(hash) {
             return Ok(number);
         }
         skald_job::spend(self.kept.len());
-        let kept = self.kept.iter().fold(0, |hash, (id, name)| add(hash, Names::hash_of(name), value_of(*id, name)));
-        let group = match self.group_numbers.entry(kept) {
-            Entry::Occupied(group) => *group.get(),
-            Entry::Vacant(group) => {
-                let mut builder = LabelsBuilder::new();
-                self.kept.iter().for_each(|(id, name)| builder.push(name, &text(value_of(*id, name))));
-                let labels = builder.build();
-                account.add(ENTRY_BYTES + labels.heap_bytes())?;
-                self.groups.push(labels);
-                *group.insert(self.groups.len() as u32 - 1)
-            }
-        };
-        self.number_in(hash, group, account)
-    }
-
-    /// Returns the number of the series with this hash, and adds it to `group` if it is new.
-    fn number_in(&mut self, hash: u128, group: u32, account: &mut Account) -> Result<u32, QueryError> {
-        match self.numbers.entry(hash) {
-            Entry::Occupied(known) => Ok(*known.get()),
-            Entry::Vacant(new) => {
-                account.add(ENTRY_BYTES)?;
-                let number = self.series.len() as u32;
-                self.series.push(Series { hash, number, group });
-                Ok(*new.insert(number))
-            }
+        self.encoder.clear();
+        for (id, name) in &self.kept {
+            self.encoder.push(name.as_bytes(), text(value_of(*id, name)).as_bytes());
         }
+        let encoded = self.encoder.finish();
+        let (set, is_new) = self.sets.insert(encoded);
+        if is_new {
+            account.add_small(LabelSets::bytes_of(encoded))?;
+        }
+        self.insert(HashedLabels { hash, set }, account)
     }
 
-    /// Returns the number and the kept labels of each series, in the order of their hashes.
-    pub(super) fn into_sorted(mut self) -> Vec<(u32, Labels)> {
-        self.series.sort_unstable_by_key(|series| series.hash);
-        self.series.iter().map(|series| (series.number, self.groups[series.group as usize].clone())).collect()
+    #[inline]
+    fn find(&self, hash: u128) -> Option<u32> {
+        let is_same = |&number: &u32| self.members.identities[number as usize] == hash;
+        self.numbers.find(self.hasher.hash_one(hash), is_same).copied()
+    }
+
+    #[inline]
+    fn insert(&mut self, HashedLabels { hash, set }: HashedLabels, account: &mut Account) -> Result<u32, QueryError> {
+        account.add_small(SERIES_BYTES)?;
+        let Self { members, numbers, hasher, .. } = self;
+        let number = members.sets.len() as u32;
+        members.sets.push(set);
+        members.identities.push(hash);
+        let hash_of = |&number: &u32| hasher.hash_one(members.identities[number as usize]);
+        numbers.insert_unique(hasher.hash_one(hash), number, hash_of);
+        Ok(number)
     }
 }
 

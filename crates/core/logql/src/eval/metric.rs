@@ -4,16 +4,17 @@ use skald_model::{GroupedRows, Rows, Timestamp};
 
 use super::{
     metric_params::{MetricParams, steps_of},
-    metric_result::{MetricResult, build_result},
-    operators::{Operands, evaluate},
+    metric_result::{EncodedSeries, MetricResult, build_result, encode_series},
+    operators::{Operands, Value, evaluate},
     range_need::{RangeNeed, RowCounts},
     range_state::RangeState,
+    series::{AGGREGATED_SERIES_MAX, RANGE_SERIES_MAX},
 };
 use crate::{
     analysis::{Pushdown, with_sums_under_counts},
     budget::Budget,
     error::QueryError,
-    metric::{Grid, StepSeries, Steps, TrimmedSeries, aggregate},
+    metric::{Grid, SeriesSet, Steps},
     stage::Step,
     syntax::ast::{Expr, MetricExpr, RangeAggregation, VectorOp},
 };
@@ -40,7 +41,8 @@ impl MetricEvaluator {
         let steps = steps_of(&params)?;
         let expr = with_sums_under_counts(expr);
         let mut evaluator = Self { expr: expr.clone(), params, steps, needs: Vec::new(), ranges: Vec::new() };
-        evaluator.plan(&expr, &Pushdown::None)?;
+        let series_max = params.max_series.clamp(RANGE_SERIES_MAX, AGGREGATED_SERIES_MAX);
+        evaluator.plan(&expr, &Pushdown::None, series_max)?;
         Ok(evaluator)
     }
 
@@ -56,22 +58,28 @@ impl MetricEvaluator {
         self
     }
 
-    /// Creates one state per range aggregation, in tree order.
-    fn plan(&mut self, expr: &MetricExpr, pushdown: &Pushdown) -> Result<(), QueryError> {
+    /// Creates one state per range aggregation, in tree order. `series_max` limits the series of `expr`.
+    fn plan(&mut self, expr: &MetricExpr, pushdown: &Pushdown, series_max: usize) -> Result<(), QueryError> {
         match expr {
             MetricExpr::Range(aggregation) => {
                 let grid = Grid::new(self.steps, aggregation.range.range_ns, aggregation.range.offset_ns);
-                let state = RangeState::new(aggregation, grid, pushdown, self.params.end)?;
+                let state = RangeState::new(aggregation, grid, pushdown, series_max, self.params.end)?;
                 self.needs.push(state.need(aggregation, grid, self.needs.len()));
                 self.ranges.push(state);
                 Ok(())
             }
-            MetricExpr::Vector(vector) => self.plan(&vector.inner, &Pushdown::of(vector)),
-            MetricExpr::Binary(binary) => {
-                self.plan(&binary.left, &Pushdown::None)?;
-                self.plan(&binary.right, &Pushdown::None)
+            MetricExpr::Vector(vector) => {
+                let pushdown = Pushdown::of(vector);
+                let keeps_all = pushdown.grouping().is_some() || matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc);
+                self.plan(&vector.inner, &pushdown, if keeps_all { series_max } else { AGGREGATED_SERIES_MAX })
             }
-            MetricExpr::LabelReplace(replace) => self.plan(&replace.inner, &Pushdown::None),
+            MetricExpr::Binary(binary) => {
+                let has_scalar = [&binary.left, &binary.right].iter().any(|side| matches!(side, MetricExpr::Literal(_)));
+                let series_max = if has_scalar { series_max } else { RANGE_SERIES_MAX };
+                self.plan(&binary.left, &Pushdown::None, series_max)?;
+                self.plan(&binary.right, &Pushdown::None, series_max)
+            }
+            MetricExpr::LabelReplace(replace) => self.plan(&replace.inner, &Pushdown::None, RANGE_SERIES_MAX),
             MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => Ok(()),
         }
     }
@@ -139,47 +147,31 @@ impl MetricEvaluator {
     /// Vector matching fails, or the result has too many series.
     pub fn finish(self) -> Result<MetricResult, QueryError> {
         let Self { expr, params, steps, ranges, .. } = self;
-        let value = evaluate(&expr, &mut Collected { ranges: ranges.into_iter(), steps }, steps)?;
+        let value = evaluate(&expr, &mut Collected(ranges.into_iter()), steps)?;
         build_result(&expr, value, steps, &params)
+    }
+
+    /// Returns the result of a [leaf](crate::plan::Leaf) for its merge, without a limit on its series.
+    ///
+    /// # Errors
+    /// The query is a scalar, vector matching fails, or the budget is exceeded.
+    pub fn finish_leaf(self) -> Result<Vec<EncodedSeries>, QueryError> {
+        let Self { expr, steps, ranges, .. } = self;
+        match evaluate(&expr, &mut Collected(ranges.into_iter()), steps)? {
+            Value::Vector(series) => encode_series(series, steps),
+            Value::Scalar(_) => Err(QueryError::BadRequest("a number is no part of a sharded query".to_owned())),
+        }
     }
 }
 
 /// The states of the range aggregations, in tree order.
-struct Collected {
-    ranges: std::vec::IntoIter<RangeState>,
-    steps: Steps,
-}
-
-impl Collected {
-    /// Returns the series of the next range aggregation and the budget to charge them to.
-    fn next(&mut self, range: &RangeAggregation) -> Result<(impl Iterator<Item = TrimmedSeries>, Budget), QueryError> {
-        let missing = || QueryError::Internal("a range aggregation was not planned".to_owned());
-        let state = self.ranges.next().ok_or_else(missing)?;
-        let budget = state.budget().clone();
-        Ok((state.into_series(range), budget))
-    }
-}
+struct Collected(std::vec::IntoIter<RangeState>);
 
 impl Operands for Collected {
-    fn take(&mut self, expr: &MetricExpr) -> Result<Option<Vec<StepSeries>>, QueryError> {
-        let steps = self.steps.count;
-        if let Some(range) = collected(expr) {
-            let (series, budget) = self.next(range)?;
-            let charged = |series: TrimmedSeries| {
-                budget.charge(size_of::<StepSeries>() + steps * size_of::<f64>())?;
-                Ok(series.padded(steps))
-            };
-            return series.map(charged).collect::<Result<_, _>>().map(Some);
-        }
-        match expr {
-            MetricExpr::Vector(vector) if !matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc) => {
-                let Some(range) = collected(&vector.inner) else { return Ok(None) };
-                // Aggregating the series one by one avoids having them all in memory.
-                let (series, budget) = self.next(range)?;
-                aggregate(vector, series, steps, &budget).map(Some)
-            }
-            _ => Ok(None),
-        }
+    fn take(&mut self, expr: &MetricExpr) -> Result<Option<SeriesSet>, QueryError> {
+        let Some(range) = collected(expr) else { return Ok(None) };
+        let missing = || QueryError::Internal("a range aggregation was not planned".to_owned());
+        Ok(Some(self.0.next().ok_or_else(missing)?.into_series(range)))
     }
 }
 

@@ -1,11 +1,12 @@
 //! The result of a metric query.
 
+use bytes::Bytes;
 use skald_model::{Labels, Timestamp};
 
 use super::{metric_params::MetricParams, operators::Value};
 use crate::{
     error::QueryError,
-    metric::{StepSeries, Steps, is_absent},
+    metric::{SeriesSet, StepSeries, Steps, TrimmedValues, is_absent},
     syntax::ast::{MetricExpr, VectorOp},
 };
 
@@ -27,6 +28,17 @@ pub struct Series {
     pub labels: Labels,
     /// Pairs of milliseconds since the epoch and value, in time order. Steps without a value are omitted.
     pub points: Vec<(i64, f64)>,
+}
+
+/// One series of a leaf, as it goes from a shard to the merge.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct EncodedSeries {
+    /// Labels of the series, in the form of [`Labels::encode`].
+    pub labels: Bytes,
+    /// Milliseconds since the epoch of the steps that have a value, ascending.
+    pub timestamps_ms: Vec<i64>,
+    /// The value at each of them.
+    pub values: Vec<f64>,
 }
 
 /// The result of a metric query.
@@ -67,19 +79,46 @@ pub(crate) fn build_result(
     steps: Steps,
     params: &MetricParams,
 ) -> Result<MetricResult, QueryError> {
-    let result = match value {
+    let mut series = match value {
         Value::Scalar(value) if params.step_ns == 0 => {
             return Ok(MetricResult::Scalar { timestamp_ms: millis(steps.start), value });
         }
         Value::Scalar(value) => vec![StepSeries { labels: Labels::empty(), values: vec![value; steps.count] }],
-        Value::Vector(series) => series,
+        Value::Vector(series) => series.into_series(steps.count)?,
     };
-    let mut series: Vec<StepSeries> = result.into_iter().filter(|series| !series.is_empty()).collect();
     if series.len() > params.max_series {
         return Err(QueryError::SeriesLimit { limit: params.max_series });
     }
     series.sort_by_cached_key(|series| series.labels.to_string());
     if params.step_ns == 0 { Ok(vector_result(expr, series, steps)) } else { Ok(matrix_result(series, steps)) }
+}
+
+/// Returns the series that have values, in any order and without building their labels.
+///
+/// # Errors
+/// The budget is exceeded.
+pub(super) fn encode_series(mut input: SeriesSet, steps: Steps) -> Result<Vec<EncodedSeries>, QueryError> {
+    let (mut all, mut labels, mut ends) = (Vec::new(), Vec::new(), Vec::new());
+    let mut trimmed = TrimmedValues::default();
+    for series in 0..input.len() {
+        if !input.take(series, &mut trimmed) {
+            continue;
+        }
+        let (timestamps_ms, values): (Vec<_>, Vec<_>) =
+            trimmed.present().map(|(step, value)| (millis(steps.at(step)), value)).unzip();
+        let encoded = input.labels.get(input.set_of(series));
+        labels.extend_from_slice(encoded);
+        ends.push(labels.len());
+        let bytes = size_of::<EncodedSeries>() + encoded.len() + values.len() * size_of::<(i64, f64)>();
+        input.account.add_small(bytes)?;
+        all.push(EncodedSeries { labels: Bytes::new(), timestamps_ms, values });
+    }
+    // All labels share one buffer.
+    let (labels, mut start) = (Bytes::from(labels), 0);
+    for (series, end) in all.iter_mut().zip(ends) {
+        series.labels = labels.slice(std::mem::replace(&mut start, end)..end);
+    }
+    Ok(all)
 }
 
 /// Converts nanoseconds to the milliseconds used in results.

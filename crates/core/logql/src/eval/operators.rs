@@ -3,10 +3,9 @@
 use skald_model::Labels;
 
 use crate::{
-    budget::Budget,
     error::QueryError,
     metric::{
-        Growth, StepSeries, Steps, aggregate, label_replace, scalar_with_vector, vector_with_scalar, vector_with_vector,
+        Growth, SeriesSet, Side, StepSeries, Steps, aggregate, label_replace, vector_with_scalar, vector_with_vector,
     },
     syntax::ast::MetricExpr,
 };
@@ -17,13 +16,19 @@ pub(crate) trait Operands {
     ///
     /// # Errors
     /// The series cannot be produced.
-    fn take(&mut self, expr: &MetricExpr) -> Result<Option<Vec<StepSeries>>, QueryError>;
+    fn take(&mut self, expr: &MetricExpr) -> Result<Option<SeriesSet>, QueryError>;
 }
 
 /// The value of a subexpression.
 pub(crate) enum Value {
     Scalar(f64),
-    Vector(Vec<StepSeries>),
+    Vector(SeriesSet),
+}
+
+impl Value {
+    fn of_series(series: Vec<StepSeries>) -> Self {
+        Self::Vector(SeriesSet::of(series))
+    }
 }
 
 /// Evaluates `expr`.
@@ -34,21 +39,7 @@ pub(crate) fn evaluate(expr: &MetricExpr, operands: &mut dyn Operands, steps: St
     operand(expr, operands, steps, &mut Growth::default())
 }
 
-/// Evaluates `expr`, and reports the work of reading its value.
 fn operand(
-    expr: &MetricExpr,
-    operands: &mut dyn Operands,
-    steps: Steps,
-    growth: &mut Growth,
-) -> Result<Value, QueryError> {
-    let value = apply(expr, operands, steps, growth)?;
-    if let Value::Vector(series) = &value {
-        skald_job::spend(series.iter().map(|series| steps.count + series.labels.heap_bytes()).sum());
-    }
-    Ok(value)
-}
-
-fn apply(
     expr: &MetricExpr,
     operands: &mut dyn Operands,
     steps: Steps,
@@ -60,23 +51,21 @@ fn apply(
     Ok(match expr {
         MetricExpr::Literal(value) => Value::Scalar(*value),
         MetricExpr::VectorLiteral(value) => {
-            Value::Vector(vec![StepSeries { labels: Labels::empty(), values: vec![*value; steps.count] }])
+            Value::of_series(vec![StepSeries { labels: Labels::empty(), values: vec![*value; steps.count] }])
         }
         MetricExpr::Range(_) => {
             return Err(QueryError::Internal("a range aggregation was not planned".to_owned()));
         }
         MetricExpr::Vector(aggregation) => match operand(&aggregation.inner, operands, steps, growth)? {
-            // No budget is needed, because aggregation never increases the number of series.
-            Value::Vector(series) => {
-                Value::Vector(aggregate(aggregation, series.into_iter(), steps.count, &Budget::unlimited())?)
-            }
+            Value::Vector(series) => Value::Vector(aggregate(aggregation, series, steps.count)?),
             Value::Scalar(_) => {
                 return Err(QueryError::BadRequest(format!("{} of a number instead of series", aggregation.op.name())));
             }
         },
         MetricExpr::LabelReplace(replace) => match operand(&replace.inner, operands, steps, growth)? {
             Value::Vector(series) => {
-                Value::Vector(label_replace(replace, series, growth).map_err(QueryError::BadRequest)?)
+                let series = series.into_series(steps.count)?;
+                Value::of_series(label_replace(replace, series, growth).map_err(QueryError::BadRequest)?)
             }
             Value::Scalar(_) => {
                 return Err(QueryError::BadRequest("label_replace of a number instead of series".to_owned()));
@@ -87,10 +76,11 @@ fn apply(
             let right = operand(&binary.right, operands, steps, growth)?;
             match (left, right) {
                 (Value::Scalar(left), Value::Scalar(right)) => Value::Scalar(binary.op.apply(left, right)),
-                (Value::Vector(left), Value::Scalar(right)) => Value::Vector(vector_with_scalar(binary, left, right)),
-                (Value::Scalar(left), Value::Vector(right)) => Value::Vector(scalar_with_vector(binary, left, right)),
+                (Value::Vector(left), Value::Scalar(right)) => Value::Vector(vector_with_scalar(binary, left, right, Side::Right)),
+                (Value::Scalar(left), Value::Vector(right)) => Value::Vector(vector_with_scalar(binary, right, left, Side::Left)),
                 (Value::Vector(left), Value::Vector(right)) => {
-                    Value::Vector(vector_with_vector(binary, left, right, steps.count, growth)?)
+                    let (left, right) = (left.into_series(steps.count)?, right.into_series(steps.count)?);
+                    Value::of_series(vector_with_vector(binary, left, right, steps.count, growth)?)
                 }
             }
         }

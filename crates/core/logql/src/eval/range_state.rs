@@ -20,7 +20,8 @@ use crate::{
     budget::{Account, Budget},
     error::QueryError,
     fields::FieldPlan,
-    metric::{ABSENT, Grid, RangeStore, RunSeries, RunValues, StepSeries, TrimmedSeries, is_absent, new_store},
+    label_names,
+    metric::{ABSENT, Grid, LabelEncoder, RangeStore, RunSeries, RunValues, SeriesSet, StepSeries, TrimmedValues, is_absent, new_store},
     pipeline::{Program, Run, stored_runs},
     row::{ERROR, NameId, Names},
     stage::{Step, unwrap::UnwrapExec},
@@ -74,6 +75,7 @@ pub(super) struct RangeState {
     key: Vec<u8>,
     previous: Vec<u8>,
     builder: LabelsBuilder,
+    encoder: LabelEncoder,
     selection: Vec<u32>,
 }
 
@@ -88,6 +90,7 @@ impl RangeState {
         aggregation: &RangeAggregation,
         grid: Grid,
         pushdown: &Pushdown,
+        series_max: usize,
         now: Timestamp,
     ) -> Result<Self, QueryError> {
         let mut names = Names::new();
@@ -108,7 +111,7 @@ impl RangeState {
         let kept = pushdown.kept();
         let series = match kept {
             Some(labels) => SeriesTable::Hashed(Box::new(HashedSeries::new(labels, &mut names))),
-            None => SeriesTable::Labelled(LabelledSeries::default()),
+            None => SeriesTable::Labelled(LabelledSeries::new(series_max)),
         };
         if let Some(unwrap) = unwrap {
             needed.add_unwrap(unwrap, &mut names);
@@ -143,6 +146,7 @@ impl RangeState {
             key: Vec::new(),
             previous: Vec::new(),
             builder: LabelsBuilder::new(),
+            encoder: LabelEncoder::default(),
             selection: Vec::new(),
         })
     }
@@ -202,9 +206,13 @@ impl RangeState {
         }
         self.program.filter_lines(rows, &mut selection);
         let plain = self.program.only_line_filters() && !matches!(self.kind, SampleKind::Unwrapped(_));
+        let is_by_streams = plain && self.is_by_streams(rows);
         for (labels, selected) in stored_runs(rows, &selection) {
             if plain && self.keying.ignores_demoted(labels, &self.program.names) {
-                self.push_plain(rows, &Run::new(labels, selected))?;
+                match is_by_streams {
+                    true => self.push_stream(rows, labels, selected)?,
+                    false => self.push_plain(rows, &Run::new(labels, selected))?,
+                }
                 continue;
             }
             for run in Run::restore(rows, labels, selected) {
@@ -217,6 +225,21 @@ impl RangeState {
         self.selection = selection;
         self.end_batch();
         self.program.check_spread()
+    }
+
+    /// Returns whether the series of `rows` follow from the stream labels in `by`, because no metadata is among them.
+    fn is_by_streams(&self, rows: &Rows) -> bool {
+        let Keying::By(list) = &self.keying else { return false };
+        let mut keys = list.iter().flat_map(|name| label_names::origins(self.program.names.text(*name)));
+        let is_metadata = |key: &str| rows.metadata.columns().iter().any(|column| *column.name == *key);
+        !self.keeps_errors && rows.metadata.sparse().is_empty() && !keys.any(is_metadata)
+    }
+
+    /// Adds rows of one stream without setting up a view of its labels, which costs more than a short run does.
+    fn push_stream(&mut self, rows: &Rows, labels: &Labels, selected: &[u32]) -> Result<(), QueryError> {
+        let series = RunSeries::One(self.series_of_stream(labels)?);
+        let grown = self.store.add_run(series, &rows.timestamps, selected, self.kind.of_rows(rows));
+        self.account.add(grown)
     }
 
     /// Adds the rows of a run that need no row-by-row stages.
@@ -258,7 +281,7 @@ impl RangeState {
             self.builder.push(self.program.names.text(name), &text(value));
         }
         let labels = self.builder.build();
-        self.series.number(labels, &mut self.account)
+        self.series.number(&labels, &mut self.account)
     }
 
     /// Adds the rows of a run whose series depends on one metadata column, with one series per value.
@@ -277,27 +300,18 @@ impl RangeState {
         self.account.add(grown)
     }
 
-    /// Yields the series in an order that is independent of the order of the rows. The samples of each series are freed
-    /// as its values are computed.
-    pub(super) fn into_series(self, aggregation: &RangeAggregation) -> Box<dyn Iterator<Item = TrimmedSeries>> {
+    /// Returns the series. The samples of each are freed as its values are computed.
+    pub(super) fn into_series(self, aggregation: &RangeAggregation) -> SeriesSet {
         let Self { series, mut store, account, grid, .. } = self;
         if aggregation.op == RangeOp::AbsentOverTime {
-            let present = store.take(0).padded(grid.steps().count);
+            let mut present = TrimmedValues::default();
+            store.take(0, &mut present);
+            let present = present.padded(grid.steps().count);
             let values = present.into_iter().map(|value| if is_absent(value) { 1.0 } else { ABSENT }).collect();
-            let labels = absent_labels(&aggregation.range.selector);
-            return Box::new(std::iter::once(TrimmedSeries::from(StepSeries { labels, values })));
+            return SeriesSet::of(vec![StepSeries { labels: absent_labels(&aggregation.range.selector), values }]);
         }
-        let series = series.into_sorted().into_iter().map(move |(number, labels)| {
-            let _until_the_last = &account;
-            let steps = store.take(number);
-            skald_job::spend(1 + steps.values.len());
-            TrimmedSeries { labels, steps }
-        });
-        Box::new(series.filter(|series| series.steps.present().next().is_some()))
-    }
-
-    pub(super) fn budget(&self) -> &Budget {
-        self.account.budget()
+        let (labels, members) = series.into_parts();
+        SeriesSet { labels, members, values: store, account }
     }
 }
 

@@ -10,16 +10,20 @@ use crate::{
     demoted,
     error::QueryError,
     label_names,
+    metric::{LabelEncoder, LabelSets, Members},
     row::{NameId, Names},
     stage::{Needed, arrays::Spread},
     syntax::ast::Grouping,
 };
 
-/// Maximum number of series of one range aggregation, before any further aggregation. Bounds memory.
-const RANGE_SERIES_MAX: usize = 200_000;
+/// Maximum number of series of one range aggregation whose labels are all built. Bounds memory.
+pub(super) const RANGE_SERIES_MAX: usize = 200_000;
 
-/// Overhead of a series in the map and lists, excluding its labels and buckets.
-const SERIES_BYTES: usize = 128;
+/// The same for series that are aggregated further, whose labels stay encoded.
+pub(super) const AGGREGATED_SERIES_MAX: usize = 5_000_000;
+
+/// Overhead of a series in the store, with its first bucket.
+const SERIES_BYTES: usize = 96;
 
 /// Maximum number of cached row identities.
 const IDENTITIES_MAX: usize = 100_000;
@@ -30,7 +34,7 @@ const IDENTITY_BYTES: usize = 64;
 /// The labels that identify a series.
 #[derive(Debug)]
 pub(super) enum Keying {
-    /// Only these labels, if present.
+    /// Only these labels, if present. They are sorted by name.
     By(Vec<NameId>),
     /// All labels except these.
     Without(Vec<NameId>),
@@ -44,7 +48,7 @@ impl Keying {
         if grouping.without {
             return Self::Without(ids);
         }
-        ids.sort_unstable();
+        ids.sort_unstable_by(|a, b| names.text(*a).cmp(names.text(*b)));
         ids.dedup();
         Self::By(ids)
     }
@@ -97,48 +101,45 @@ impl SeriesTable {
     ///
     /// # Errors
     /// The series limit or the budget is exceeded.
-    pub(super) fn number(&mut self, labels: Labels, account: &mut Account) -> Result<u32, QueryError> {
+    pub(super) fn number(&mut self, labels: &Labels, account: &mut Account) -> Result<u32, QueryError> {
         match self {
-            Self::Labelled(series) => series.number(labels, account),
-            Self::Hashed(series) => series.number_of_labels(&labels, account),
+            Self::Labelled(series) => series.number(LabelEncoder::default().encode(labels), account),
+            Self::Hashed(series) => series.number_of_labels(labels, account),
         }
     }
 
-    /// Returns the number and labels of each series, in an order that is independent of the order of the rows.
-    pub(super) fn into_sorted(self) -> Vec<(u32, Labels)> {
+    /// Returns the label sets, and the series if several may share a set.
+    pub(super) fn into_parts(self) -> (LabelSets, Option<Members>) {
         match self {
-            Self::Labelled(series) => series.into_sorted(),
-            Self::Hashed(series) => series.into_sorted(),
+            Self::Labelled(series) => (series.sets, None),
+            Self::Hashed(series) => (series.sets, Some(series.members)),
         }
     }
 }
 
 /// Series with all their labels.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct LabelledSeries {
-    numbers: HashMap<Labels, u32>,
-    labels: Vec<Labels>,
+    pub(super) sets: LabelSets,
+    limit: usize,
 }
 
 impl LabelledSeries {
-    fn number(&mut self, labels: Labels, account: &mut Account) -> Result<u32, QueryError> {
-        if let Some(number) = self.numbers.get(&labels) {
-            return Ok(*number);
-        }
-        if self.labels.len() >= RANGE_SERIES_MAX {
-            return Err(QueryError::SeriesLimit { limit: RANGE_SERIES_MAX });
-        }
-        account.add(labels.heap_bytes() + SERIES_BYTES)?;
-        let number = self.labels.len() as u32;
-        self.labels.push(labels.clone());
-        self.numbers.insert(labels, number);
-        Ok(number)
+    pub(super) fn new(limit: usize) -> Self {
+        Self { sets: LabelSets::default(), limit }
     }
 
-    fn into_sorted(self) -> Vec<(u32, Labels)> {
-        let mut series: Vec<(u32, Labels)> = (0..).zip(self.labels).collect();
-        series.sort_by_cached_key(|(_, labels)| labels.hash64());
-        series
+    /// Like [`SeriesTable::number`], for encoded labels.
+    #[inline]
+    pub(super) fn number(&mut self, encoded: &[u8], account: &mut Account) -> Result<u32, QueryError> {
+        let (number, is_new) = self.sets.insert(encoded);
+        if is_new {
+            if self.sets.len() > self.limit {
+                return Err(QueryError::SeriesLimit { limit: self.limit });
+            }
+            account.add_small(LabelSets::bytes_of(encoded) + SERIES_BYTES)?;
+        }
+        Ok(number)
     }
 }
 
@@ -177,11 +178,4 @@ impl Identities {
         self.series.clear();
         account.sub(std::mem::take(&mut self.bytes));
     }
-}
-
-/// Appends the value of one label of `by` to an identity.
-#[inline]
-pub(super) fn append_to_identity(identity: &mut Vec<u8>, value: &[u8]) {
-    identity.extend_from_slice(&(value.len() as u32).to_le_bytes());
-    identity.extend_from_slice(value);
 }

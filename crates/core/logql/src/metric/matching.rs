@@ -28,7 +28,7 @@ pub(crate) fn vector_with_vector(
             None => one_to_one(binary, left, right, steps)?,
         }
     };
-    result.retain(|series| !series.is_empty());
+    result.retain(|series| !series.values.iter().all(|value| is_absent(*value)));
     Ok(result)
 }
 

@@ -19,20 +19,6 @@ pub(crate) struct StepSeries {
     pub(crate) values: Vec<f64>,
 }
 
-impl StepSeries {
-    /// Returns whether no step has a value.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.values.iter().all(|value| is_absent(*value))
-    }
-
-    /// Applies `f` to every present value.
-    pub(crate) fn map(&mut self, mut f: impl FnMut(f64) -> f64) {
-        for value in self.values.iter_mut().filter(|value| !is_absent(**value)) {
-            *value = f(*value);
-        }
-    }
-}
-
 /// The values of consecutive steps, outside of which a series has none. Where series are many, most are short.
 #[derive(Debug, Default)]
 pub(crate) struct TrimmedValues {
@@ -56,24 +42,5 @@ impl TrimmedValues {
         let mut all = vec![ABSENT; steps];
         all[self.first..][..self.values.len()].copy_from_slice(&self.values);
         all
-    }
-}
-
-/// One series over the steps at which it may have values.
-#[derive(Debug)]
-pub(crate) struct TrimmedSeries {
-    pub(crate) labels: Labels,
-    pub(crate) steps: TrimmedValues,
-}
-
-impl TrimmedSeries {
-    pub(crate) fn padded(self, steps: usize) -> StepSeries {
-        StepSeries { labels: self.labels, values: self.steps.padded(steps) }
-    }
-}
-
-impl From<StepSeries> for TrimmedSeries {
-    fn from(StepSeries { labels, values }: StepSeries) -> Self {
-        Self { labels, steps: TrimmedValues { first: 0, values } }
     }
 }

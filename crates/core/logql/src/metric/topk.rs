@@ -5,15 +5,10 @@
 //!
 //! There may be very many series, so they are processed one by one and only the best values so far are kept.
 
-use std::{
-    cmp::Ordering,
-    collections::{BTreeMap, BinaryHeap, binary_heap::PeekMut},
-};
+use std::{cmp::Ordering, collections::BTreeMap};
 
-use skald_model::Labels;
-
-use super::{ABSENT, StepSeries, TrimmedSeries, groups::Groups};
-use crate::{budget::Budget, error::QueryError, syntax::ast::Grouping};
+use super::{ABSENT, SeriesSet, StepSeries, TrimmedValues, groups::Groups, label_sets::compare};
+use crate::{error::QueryError, syntax::ast::Grouping};
 
 /// The number of series to select per group, and from which end.
 #[derive(Clone, Copy, Debug)]
@@ -23,92 +18,96 @@ pub(super) struct Choice {
     pub(super) top: bool,
 }
 
-/// Selects from `series` at each of `steps` steps.
+/// The value of a series at one step.
+#[derive(Clone, Copy, Debug)]
+struct Candidate {
+    value: f64,
+    series: u32,
+}
+
+/// The candidates of one group at one step: the best k, and fewer than k others.
+#[derive(Default)]
+struct Best {
+    candidates: Vec<Candidate>,
+    /// The worst of the best k when they were last chosen.
+    threshold: Option<Candidate>,
+}
+
+/// Selects from `input` at each of `steps` steps.
 ///
 /// # Errors
 /// The budget is exceeded.
 pub(super) fn select(
-    series: impl Iterator<Item = TrimmedSeries>,
+    mut input: SeriesSet,
     grouping: Option<&Grouping>,
     choice: Choice,
     steps: usize,
-    budget: &Budget,
 ) -> Result<Vec<StepSeries>, QueryError> {
-    let mut groups = Groups::new(grouping);
-    // One heap of best values per group and step.
-    let mut best: Vec<BinaryHeap<Ranked>> = Vec::new();
-    for (number, TrimmedSeries { labels, steps: values }) in series.enumerate() {
-        let group = groups.of(&labels);
-        best.resize_with(groups.labels.len() * steps, BinaryHeap::new);
-        let mut added = 0;
+    let mut groups = Groups::new(grouping, &input);
+    let mut best: Vec<Best> = Vec::new();
+    let mut values = TrimmedValues::default();
+    for series in 0..input.len() {
+        if !input.take(series, &mut values) {
+            continue;
+        }
+        let group = groups.of(&input, series);
+        if group * steps == best.len() {
+            input.account.add(steps * size_of::<Best>())?;
+            best.resize_with(best.len() + steps, Best::default);
+        }
+        let mut grown = 0;
         for (step, value) in values.present() {
-            added += usize::from(choice.offer(&mut best[group * steps + step], value, &labels, number));
+            grown += choice.offer(&mut best[group * steps + step], Candidate { value, series }, &input);
         }
-        budget.charge(added * size_of::<Ranked>())?;
+        input.account.add_small(grown)?;
     }
-    let mut chosen: BTreeMap<usize, StepSeries> = BTreeMap::new();
-    for (at, best) in best.into_iter().enumerate() {
-        for Ranked { value, labels, series, .. } in best {
-            let series = chosen.entry(series).or_insert_with(|| StepSeries { labels, values: vec![ABSENT; steps] });
-            series.values[at % steps] = value;
+
+    let mut chosen: BTreeMap<u32, Vec<f64>> = BTreeMap::new();
+    for (at, mut best) in best.into_iter().enumerate() {
+        choice.cut(&mut best, &input);
+        for Candidate { value, series } in best.candidates {
+            chosen.entry(series).or_insert_with(|| vec![ABSENT; steps])[at % steps] = value;
         }
     }
-    Ok(chosen.into_values().collect())
+    let labelled = |(series, values)| Ok(StepSeries { labels: input.labels_of(series)?, values });
+    let mut chosen: Vec<StepSeries> = chosen.into_iter().map(labelled).collect::<Result<_, QueryError>>()?;
+    chosen.sort_by_key(|series| series.labels.hash64());
+    Ok(chosen)
 }
 
 impl Choice {
-    /// Inserts a value if it is among the best. Returns whether the heap grew.
-    fn offer(self, best: &mut BinaryHeap<Ranked>, value: f64, labels: &Labels, series: usize) -> bool {
-        let full = best.len() >= self.k;
-        if full {
-            match best.peek_mut() {
-                Some(worst) if order(self.top, (value, labels), (worst.value, &worst.labels)).is_lt() => {
-                    PeekMut::pop(worst);
-                }
-                _ => return false,
-            }
+    /// Adds a candidate if it may be among the best. Returns the growth in bytes.
+    #[inline]
+    fn offer(self, best: &mut Best, candidate: Candidate, input: &SeriesSet) -> usize {
+        if best.threshold.is_some_and(|threshold| self.order(candidate, threshold, input).is_gt()) {
+            return 0;
         }
-        best.push(Ranked { value, top: self.top, labels: labels.clone(), series });
-        !full
+        let before = best.candidates.capacity();
+        best.candidates.push(candidate);
+        if best.candidates.len() >= self.k.saturating_mul(2) {
+            self.cut(best, input);
+        }
+        (best.candidates.capacity() - before) * size_of::<Candidate>()
+    }
+
+    /// Keeps only the best k candidates.
+    fn cut(self, best: &mut Best, input: &SeriesSet) {
+        if let Some(last) = self.k.checked_sub(1).filter(|_| best.candidates.len() > self.k) {
+            let (_, worst, _) = best.candidates.select_nth_unstable_by(last, |a, b| self.order(*a, *b, input));
+            best.threshold = Some(*worst);
+        }
+        best.candidates.truncate(self.k);
+    }
+
+    /// Orders candidates best first, with NaN last. Several series may have equal labels.
+    #[inline]
+    fn order(self, a: Candidate, b: Candidate, input: &SeriesSet) -> Ordering {
+        let by_value = match (a.value.is_nan(), b.value.is_nan()) {
+            (false, false) if self.top => b.value.partial_cmp(&a.value).unwrap_or(Ordering::Equal),
+            (false, false) => a.value.partial_cmp(&b.value).unwrap_or(Ordering::Equal),
+            (a, b) => a.cmp(&b),
+        };
+        let labels = |candidate: Candidate| input.labels.get(input.set_of(candidate.series));
+        by_value.then_with(|| compare(labels(a), labels(b))).then(a.series.cmp(&b.series))
     }
 }
-
-/// Orders values best first, with NaN last.
-fn order(top: bool, a: (f64, &Labels), b: (f64, &Labels)) -> Ordering {
-    let by_value = match (a.0.is_nan(), b.0.is_nan()) {
-        (false, false) if top => b.0.partial_cmp(&a.0).unwrap_or(Ordering::Equal),
-        (false, false) => a.0.partial_cmp(&b.0).unwrap_or(Ordering::Equal),
-        (a, b) => a.cmp(&b),
-    };
-    by_value.then_with(|| a.1.cmp(b.1))
-}
-
-/// A heap entry. The greatest entry is the worst.
-#[derive(Debug)]
-struct Ranked {
-    value: f64,
-    top: bool,
-    labels: Labels,
-    /// Index of the series. Needed because several series may have equal labels.
-    series: usize,
-}
-
-impl Ord for Ranked {
-    fn cmp(&self, other: &Self) -> Ordering {
-        order(self.top, (self.value, &self.labels), (other.value, &other.labels)).then(self.series.cmp(&other.series))
-    }
-}
-
-impl PartialOrd for Ranked {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl PartialEq for Ranked {
-    fn eq(&self, other: &Self) -> bool {
-        self.cmp(other).is_eq()
-    }
-}
-
-impl Eq for Ranked {}

@@ -2,38 +2,32 @@
 //! `topk` and `bottomk` are in [`super::topk`].
 
 use super::{
-    ABSENT, StepSeries, TrimmedSeries,
+    ABSENT, LabelSets, SeriesSet, SeriesValues, TrimmedValues,
     groups::Groups,
     sum::Sum,
     topk::{Choice, select},
 };
 use crate::{
-    budget::Budget,
+    budget::Account,
     error::QueryError,
     syntax::ast::{Grouping, VectorAggregation, VectorOp},
 };
 
 /// Aggregates series of `steps` steps, consuming them one by one. Memory that grows with their number is charged to
-/// `budget`.
+/// their budget.
 ///
 /// # Errors
 /// The budget is exceeded.
-pub(crate) fn aggregate(
-    aggregation: &VectorAggregation,
-    series: impl Iterator<Item = impl Into<TrimmedSeries>>,
-    steps: usize,
-    budget: &Budget,
-) -> Result<Vec<StepSeries>, QueryError> {
-    let series = series.map(Into::<TrimmedSeries>::into);
+pub(crate) fn aggregate(aggregation: &VectorAggregation, input: SeriesSet, steps: usize) -> Result<SeriesSet, QueryError> {
     let grouping = aggregation.grouping.as_ref();
     match (aggregation.op, aggregation.k) {
         // Sorting happens when the final result is built.
-        (VectorOp::Sort | VectorOp::SortDesc, _) => Ok(series.map(|series| series.padded(steps)).collect()),
+        (VectorOp::Sort | VectorOp::SortDesc, _) => Ok(input),
         (VectorOp::Topk | VectorOp::ApproxTopk, Some(k)) => {
-            select(series, grouping, Choice { k, top: true }, steps, budget)
+            select(input, grouping, Choice { k, top: true }, steps).map(SeriesSet::of)
         }
-        (VectorOp::Bottomk, Some(k)) => select(series, grouping, Choice { k, top: false }, steps, budget),
-        (op, _) => reduce(op, series, grouping, steps, budget),
+        (VectorOp::Bottomk, Some(k)) => select(input, grouping, Choice { k, top: false }, steps).map(SeriesSet::of),
+        (op, _) => reduce(op, input, grouping, steps),
     }
 }
 
@@ -47,31 +41,45 @@ struct State {
     rest: f64,
 }
 
-fn reduce(
+/// The accumulators of all groups, step by step.
+#[derive(Debug)]
+struct Reduced {
     op: VectorOp,
-    series: impl Iterator<Item = TrimmedSeries>,
-    grouping: Option<&Grouping>,
     steps: usize,
-    budget: &Budget,
-) -> Result<Vec<StepSeries>, QueryError> {
-    let mut groups = Groups::new(grouping);
+    states: Vec<State>,
+}
+
+impl SeriesValues for Reduced {
+    fn take(&mut self, group: u32, out: &mut TrimmedValues) {
+        let states = &self.states[group as usize * self.steps..][..self.steps];
+        out.first = 0;
+        out.values.clear();
+        out.values.extend(states.iter().map(|state| state.value(self.op)));
+    }
+}
+
+fn reduce(op: VectorOp, mut input: SeriesSet, grouping: Option<&Grouping>, steps: usize) -> Result<SeriesSet, QueryError> {
+    let mut account = Account::new(input.account.budget().clone());
+    let mut groups = Groups::new(grouping, &input);
     let mut states: Vec<State> = Vec::new();
-    for TrimmedSeries { labels, steps: values } in series {
-        let group = groups.of(&labels);
+    let mut values = TrimmedValues::default();
+    // The rounding of deviations depends on the order of the series. Sums are compensated, and are not worth a sort.
+    let order = matches!(op, VectorOp::Stddev | VectorOp::Stdvar).then(|| input.sorted());
+    for at in 0..input.len() {
+        let series = order.as_ref().map_or(at, |order| order[at as usize]);
+        if !input.take(series, &mut values) {
+            continue;
+        }
+        let group = groups.of(&input, series);
         if group * steps == states.len() {
-            budget.charge(steps * (size_of::<State>() + size_of::<f64>()))?;
+            account.add_small(steps * size_of::<State>() + LabelSets::bytes_of(groups.labels.get(group as u32)))?;
             states.resize(states.len() + steps, State::default());
         }
         for (step, value) in values.present() {
             states[group * steps + step].add(op, value);
         }
     }
-    let mut reduced = Vec::with_capacity(groups.labels.len());
-    for (group, labels) in groups.labels.into_iter().enumerate() {
-        let values = states[group * steps..(group + 1) * steps].iter().map(|state| state.value(op)).collect();
-        reduced.push(StepSeries { labels, values });
-    }
-    Ok(reduced)
+    Ok(SeriesSet { labels: groups.labels, members: None, values: Box::new(Reduced { op, steps, states }), account })
 }
 
 impl State {
@@ -118,7 +126,7 @@ mod tests {
     use skald_model::Labels;
 
     use super::*;
-    use crate::metric::is_absent;
+    use crate::metric::{StepSeries, is_absent};
     use crate::syntax::ast::{Expr, MetricExpr};
 
     fn input() -> Vec<StepSeries> {
@@ -159,7 +167,8 @@ mod tests {
                     series.values.iter().map(|v| if is_absent(*v) { "-".to_owned() } else { crate::format_value(*v) });
                 format!("{} {}", series.labels, values.collect::<Vec<_>>().join(" "))
             };
-            let series = aggregate(&aggregation, input().into_iter(), 2, &Budget::unlimited()).unwrap();
+            let mut series = aggregate(&aggregation, SeriesSet::of(input()), 2).unwrap().into_series(2).unwrap();
+            series.sort_by_key(|series| series.labels.to_string());
             let got: Vec<String> = series.iter().map(show).collect();
             assert_eq!(got.join(", "), expect, "{query}");
         }

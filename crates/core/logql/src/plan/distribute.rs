@@ -18,33 +18,14 @@
 //! sums may differ by one rounding per shard. That adds `ε·Σ|Sᵢ|` to the error bound of a single sum, where `Sᵢ` are
 //! the sums of the shards and `ε = 2⁻⁵³`.
 
-use hashbrown::HashMap;
-use skald_model::Labels;
-
+use super::merge::{Merge, MergedLeaf};
 use crate::{
     analysis::with_sums_under_counts,
     error::QueryError,
-    eval::{MetricParams, MetricResult, Operands, build_result, evaluate, millis, steps_of},
-    metric::{ABSENT, StepSeries, Steps, Sum, is_absent},
+    eval::{EncodedSeries, MetricParams, MetricResult, Operands, build_result, evaluate, steps_of},
+    metric::SeriesSet,
     syntax::ast::{BinaryOp, MetricExpr, RangeAggregation, RangeOp, Stage, VectorOp},
 };
-
-/// The way the shards' results for one leaf are merged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Merge {
-    /// Values of a series are added.
-    Sum,
-    /// The smallest value wins.
-    Min,
-    /// The largest value wins.
-    Max,
-    /// A value is present only if every shard has it.
-    Everywhere,
-    /// Every series comes from one shard.
-    Disjoint,
-    /// Not sharded: one task reads all streams.
-    Unsharded,
-}
 
 /// A part of the query that is evaluated over rows.
 #[derive(Clone, Debug, PartialEq)]
@@ -61,10 +42,6 @@ pub struct Distribution {
     expr: MetricExpr,
     leaves: Vec<Leaf>,
 }
-
-/// The result of a leaf over all streams.
-#[derive(Clone, Debug)]
-pub struct MergedLeaf(Vec<StepSeries>);
 
 impl Distribution {
     /// Splits a query.
@@ -103,12 +80,12 @@ impl Distribution {
         &self,
         leaf: usize,
         params: &MetricParams,
-        parts: Vec<MetricResult>,
+        parts: Vec<Vec<EncodedSeries>>,
     ) -> Result<Option<MergedLeaf>, QueryError> {
         let steps = steps_of(params)?;
         let missing = || QueryError::Internal(format!("the query has no part {leaf}"));
         let merge = self.leaves.get(leaf).ok_or_else(missing)?.merge;
-        Ok(merged(merge, parts, steps).map(MergedLeaf))
+        Ok(MergedLeaf::of(merge, parts, steps))
     }
 
     /// Computes the query's result from the results of its leaves.
@@ -126,7 +103,7 @@ impl Distribution {
 struct Leaves(std::vec::IntoIter<MergedLeaf>);
 
 impl Operands for Leaves {
-    fn take(&mut self, expr: &MetricExpr) -> Result<Option<Vec<StepSeries>>, QueryError> {
+    fn take(&mut self, expr: &MetricExpr) -> Result<Option<SeriesSet>, QueryError> {
         if merge_of(expr).is_none() {
             return Ok(None);
         }
@@ -211,97 +188,6 @@ fn merge_of_range(range: &RangeAggregation) -> Merge {
                 Merge::Unsharded
             }
         }
-    }
-}
-
-/// Merges the shards' results. Returns `None` if a series occurs in two shards and `merge` does not allow that.
-fn merged(merge: Merge, parts: Vec<MetricResult>, steps: Steps) -> Option<Vec<StepSeries>> {
-    let shards = parts.len();
-    let step_of: HashMap<i64, usize> = (0..steps.count).map(|i| (millis(steps.at(i)), i)).collect();
-    let mut index: HashMap<Labels, usize> = HashMap::new();
-    let mut series: Vec<MergedSeries> = Vec::new();
-    for part in parts {
-        for (labels, points) in labelled(part) {
-            let at = *index.entry(labels).or_insert_with_key(|labels| {
-                series.push(MergedSeries::new(labels.clone(), steps.count));
-                series.len() - 1
-            });
-            series[at].parts += 1;
-            if series[at].parts > 1 && matches!(merge, Merge::Disjoint | Merge::Unsharded) {
-                return None;
-            }
-            for (ms, value) in points {
-                if let Some(step) = step_of.get(&ms) {
-                    series[at].add(merge, *step, value);
-                }
-            }
-        }
-    }
-    Some(series.into_iter().map(|series| series.finish(merge, shards)).collect())
-}
-
-/// A series being merged from several shards.
-struct MergedSeries {
-    labels: Labels,
-    /// Number of shards that have the series.
-    parts: usize,
-    values: Vec<f64>,
-    /// Number of shards that have a value, per step.
-    counts: Vec<u32>,
-    /// Rounding error of the sum, per step. Empty until a second shard is added.
-    lost: Vec<f64>,
-}
-
-impl MergedSeries {
-    fn new(labels: Labels, steps: usize) -> Self {
-        Self { labels, parts: 0, values: vec![ABSENT; steps], counts: vec![0; steps], lost: Vec::new() }
-    }
-
-    fn add(&mut self, merge: Merge, step: usize, value: f64) {
-        self.counts[step] += 1;
-        let current = self.values[step];
-        if is_absent(current) {
-            self.values[step] = value;
-            return;
-        }
-        match merge {
-            Merge::Sum => {
-                self.lost.resize(self.values.len(), 0.0);
-                let mut sum = Sum::of((current, self.lost[step]));
-                sum.add(value);
-                (self.values[step], self.lost[step]) = sum.parts();
-            }
-            Merge::Min if value < current || current.is_nan() => self.values[step] = value,
-            Merge::Max if value > current || current.is_nan() => self.values[step] = value,
-            _ => {}
-        }
-    }
-
-    fn finish(mut self, merge: Merge, shards: usize) -> StepSeries {
-        for (value, lost) in self.values.iter_mut().zip(&self.lost) {
-            if !is_absent(*value) {
-                *value = Sum::of((*value, *lost)).value();
-            }
-        }
-        if merge == Merge::Everywhere {
-            for (value, count) in self.values.iter_mut().zip(&self.counts) {
-                if (*count as usize) < shards {
-                    *value = ABSENT;
-                }
-            }
-        }
-        StepSeries { labels: self.labels, values: self.values }
-    }
-}
-
-/// Returns the labels and points of every series of a result.
-fn labelled(result: MetricResult) -> Vec<(Labels, Vec<(i64, f64)>)> {
-    match result {
-        MetricResult::Scalar { timestamp_ms, value } => vec![(Labels::empty(), vec![(timestamp_ms, value)])],
-        MetricResult::Vector(samples) => {
-            samples.into_iter().map(|s| (s.labels, vec![(s.timestamp_ms, s.value)])).collect()
-        }
-        MetricResult::Matrix(series) => series.into_iter().map(|s| (s.labels, s.points)).collect(),
     }
 }
 

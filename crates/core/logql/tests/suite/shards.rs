@@ -1,7 +1,7 @@
 //! Checks that evaluation split by stream shard or by time agrees with unsplit evaluation.
 
 use skald_logql::{
-    Expr, MetricEvaluator, MetricExpr, MetricParams, MetricResult, QueryError, parse,
+    EncodedSeries, Expr, MetricEvaluator, MetricExpr, MetricParams, MetricResult, QueryError, parse,
     plan::{Distribution, Merge},
 };
 use skald_model::Timestamp;
@@ -35,7 +35,7 @@ fn params(request: &MetricRequest) -> MetricParams {
     }
 }
 
-fn evaluate(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Result<MetricResult, QueryError> {
+fn fed(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Result<MetricEvaluator, QueryError> {
     let mut evaluator = MetricEvaluator::new(&Expr::Metric(expr.clone()), params(request))?;
     for need in evaluator.needs().to_vec() {
         let rows = selected(rows, &need.selector.matchers, need.needs_lines, need.needs_metadata);
@@ -43,7 +43,11 @@ fn evaluate(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Result<
             evaluator.push(need.index, &batch)?;
         }
     }
-    evaluator.finish()
+    Ok(evaluator)
+}
+
+fn evaluate_leaf(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Result<Vec<EncodedSeries>, QueryError> {
+    fed(expr, request, rows)?.finish_leaf()
 }
 
 /// Evaluates as a frontend does: each leaf per shard, then unsharded if the shards' results overlap.
@@ -61,9 +65,9 @@ fn distributed(
         let shard_of = |row: &Row| labels(&row.stream).hash64() as usize % shards;
         let shard = |shard: usize| {
             let rows: Vec<Row> = rows.iter().filter(|row| shard_of(row) == shard).cloned().collect();
-            evaluate(&leaf.expr, request, &rows)
+            evaluate_leaf(&leaf.expr, request, &rows)
         };
-        let whole = || Ok::<_, QueryError>(vec![evaluate(&leaf.expr, request, rows)?]);
+        let whole = || Ok::<_, QueryError>(vec![evaluate_leaf(&leaf.expr, request, rows)?]);
         let parts =
             if leaf.merge == Merge::Unsharded { whole()? } else { (0..shards).map(shard).collect::<Result<_, _>>()? };
         let answer = match distribution.merge(i, &params(request), parts)? {

@@ -5,7 +5,7 @@ mod selectors;
 
 use std::{num::NonZeroUsize, sync::Arc};
 
-use skald_logql::{Expr, MetricEvaluator, MetricParams, MetricResult};
+use skald_logql::{EncodedSeries, Expr, MetricEvaluator, MetricParams, MetricResult};
 use skald_model::StreamRange;
 use skald_server::TimeSlice;
 use skald_wire::{
@@ -58,8 +58,8 @@ pub(crate) async fn metric(attempt: &Arc<Attempt>, task: &MetricTask) -> Result<
 
 /// Runs one leaf of a metric query over a range of streams.
 pub(crate) async fn leaf(attempt: &Arc<Attempt>, task: &LeafTask) -> Result<pb::MetricOutcome, Failure> {
-    run_phases(attempt, task.clone(), |attempt, task| compile(attempt, task, SeriesLimit::Unlimited), read, finish)
-        .await
+    let compile_leaf = |attempt: &Attempt, task| compile(attempt, task, SeriesLimit::Unlimited);
+    run_phases(attempt, task.clone(), compile_leaf, read, finish_leaf).await
 }
 
 fn compile(attempt: &Attempt, task: LeafTask, limit: SeriesLimit) -> Result<Option<MetricQuery>, Failure> {
@@ -90,11 +90,22 @@ async fn read(attempt: Arc<Attempt>, mut query: MetricQuery) -> Result<MetricQue
     Ok(query)
 }
 
-fn finish(attempt: &Attempt, query: MetricQuery, _: &TimeSlice) -> Result<pb::MetricOutcome, Failure> {
-    let MetricQuery { evaluator, limit, .. } = query;
+fn record_pipelines(attempt: &Attempt, evaluator: &MetricEvaluator) {
     for need in evaluator.needs() {
         attempt.cost.pipeline(need.text.clone(), evaluator.rows_left(need.index));
     }
+}
+
+fn finish_leaf(attempt: &Attempt, query: MetricQuery, _: &TimeSlice) -> Result<pb::MetricOutcome, Failure> {
+    record_pipelines(attempt, &query.evaluator);
+    let _timer = Timer::start(&attempt.cost.times.evaluate);
+    let message = |EncodedSeries { labels, timestamps_ms, values }| pb::MetricSeries { labels, timestamps_ms, values };
+    Ok(pb::MetricOutcome { scalar: false, series: query.evaluator.finish_leaf()?.into_iter().map(message).collect() })
+}
+
+fn finish(attempt: &Attempt, query: MetricQuery, _: &TimeSlice) -> Result<pb::MetricOutcome, Failure> {
+    let MetricQuery { evaluator, limit, .. } = query;
+    record_pipelines(attempt, &evaluator);
     let _timer = Timer::start(&attempt.cost.times.evaluate);
     let result = evaluator.finish()?;
     let scalar = matches!(result, MetricResult::Scalar { .. });

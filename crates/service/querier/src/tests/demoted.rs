@@ -198,11 +198,8 @@ async fn shards_make_up_the_whole() {
         for streams in shards.streams {
             let shard = Task::Leaf(pb::LeafTask { metric: Some(leaf.clone()), streams: Some(streams) });
             let Outcome::Metric(outcome) = world.run(shard).await else { panic!("{task:?}") };
-            let series = outcome.series.into_iter().map(|s| Series {
-                labels: labels_from_bytes(&s.labels).unwrap(),
-                points: s.timestamps_ms.into_iter().zip(s.values).collect(),
-            });
-            parts.push(MetricResult::Matrix(series.collect()));
+            let encoded = |pb::MetricSeries { labels, timestamps_ms, values }| EncodedSeries { labels, timestamps_ms, values };
+            parts.push(outcome.series.into_iter().map(encoded).collect());
         }
         let (start, end) = (Timestamp(task.start_ns), Timestamp(task.end_ns));
         let params = MetricParams { start, end, step_ns: task.step_ns, max_series: usize::MAX };

@@ -1,16 +1,22 @@
 //! Grouped and pre-counted rows, for which the stages run once per group.
 
-use skald_model::{GroupedRows, Labels, Rows};
+use skald_model::{GroupedRows, Labels, Rows, Subgroups};
 
 use super::{RangeState, SampleKind, Samples};
 use crate::{
     error::QueryError,
     eval::{
         RowCounts,
-        series::{Keying, SeriesTable, append_to_identity},
+        hashed_series::HashedLabels,
+        series::{Keying, SeriesTable},
     },
+    metric::{LabelEncoder, LabelSets, encoded_pairs},
     pipeline::runs,
+    row::{Names, label_hash},
 };
+
+/// The series and the sample of each group whose rows pass the stages.
+type Kept<Series> = Vec<Option<(Series, f64)>>;
 
 impl RangeState {
     /// Adds pre-counted rows. Only for counting aggregations.
@@ -47,20 +53,15 @@ impl RangeState {
     }
 
     /// Returns the series that the labels in `by` select for a stream.
-    fn series_of_stream(&mut self, labels: &Labels) -> Result<u32, QueryError> {
-        let Keying::By(grouping) = &self.keying else { unreachable!("only called for `by`") };
-        let names = grouping.iter().map(|name| &**self.program.names.text(*name));
-        let pairs = names.map(|name| (name, labels.get(name).unwrap_or_default()));
-        self.key.clear();
-        pairs.clone().for_each(|(_, value)| append_to_identity(&mut self.key, value.as_bytes()));
-        if let Some(series) = self.identities.series(&self.key) {
-            return Ok(series);
+    pub(super) fn series_of_stream(&mut self, labels: &Labels) -> Result<u32, QueryError> {
+        let (Keying::By(grouping), SeriesTable::Labelled(series)) = (&self.keying, &mut self.series) else {
+            unreachable!("only called for `by`, whose series are not hashed")
+        };
+        self.encoder.clear();
+        for name in grouping.iter().map(|name| self.program.names.text(*name)) {
+            self.encoder.push(name.as_bytes(), labels.get(name).unwrap_or_default().as_bytes());
         }
-        self.builder.clear();
-        pairs.for_each(|(name, value)| self.builder.push(name, value));
-        let series = self.series.number(self.builder.build(), &mut self.account)?;
-        self.identities.insert(&self.key, series, &mut self.account)?;
-        Ok(series)
+        series.number(self.encoder.finish(), &mut self.account)
     }
 
     /// Adds grouped rows. Each row gets the outcome of its group's example row.
@@ -78,8 +79,11 @@ impl RangeState {
         if kept.iter().all(Option::is_none) {
             return Ok(());
         }
-        if !rows.digests.is_empty() {
+        if !rows.digests.is_empty() || rows.subgroups.is_some() && matches!(self.series, SeriesTable::Hashed(_)) {
             return self.add_by_digest(rows, &kept);
+        }
+        if let Some(subgroups) = &rows.subgroups {
+            kept = self.series_of_subgroups(subgroups, &kept)?;
         }
         let grown = match self.kind {
             SampleKind::Line => self.store.count_groups(rows, &kept),
@@ -88,17 +92,101 @@ impl RangeState {
         self.account.add(grown)
     }
 
+    /// Gives each subgroup the series of its group, with its own values for the keyed labels.
+    fn series_of_subgroups(&mut self, subgroups: &Subgroups, kept: &Kept<u32>) -> Result<Kept<u32>, QueryError> {
+        let (SeriesTable::Labelled(series), Some(plan)) = (&mut self.series, &self.fields) else {
+            return Err(QueryError::Internal("subgroups of a query without keyed labels".to_owned()));
+        };
+        let keys = Keys { names: plan.keyed_labels(), subgroups };
+        let mut of_subgroups = Vec::with_capacity(subgroups.groups.len());
+        for (subgroup, &group) in subgroups.groups.iter().enumerate() {
+            let Some((base, sample)) = kept[group as usize] else {
+                of_subgroups.push(None);
+                continue;
+            };
+            let encoded = keys.replace(series.sets.get(base), subgroup, &mut self.encoder, |_, _, _| ());
+            of_subgroups.push(Some((series.number(encoded, &mut self.account)?, sample)));
+        }
+        Ok(of_subgroups)
+    }
+
     /// Adds the rows of the groups that have a series and a value in `kept`. A row's digest completes that series.
-    fn add_by_digest(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> Result<(), QueryError> {
-        let SeriesTable::Hashed(series) = &mut self.series else {
+    fn add_by_digest(&mut self, rows: &GroupedRows, kept: &Kept<u32>) -> Result<(), QueryError> {
+        let (SeriesTable::Hashed(series), Some(plan)) = (&mut self.series, &self.fields) else {
             return Err(QueryError::Internal("only hashed series take digests".to_owned()));
         };
-        skald_job::spend(rows.digests.len());
-        for (row, (&group, &digest)) in rows.groups.iter().zip(&rows.digests).enumerate() {
-            let Some((base, value)) = kept[group as usize] else { continue };
-            let number = series.number_of_digest(base, digest, &mut self.account)?;
-            self.account.add(self.store.add(number, rows.timestamps[row], rows.sample(row).unwrap_or(value)))?;
+        let mut bases: Kept<HashedLabels> =
+            kept.iter().map(|kept| kept.map(|(base, sample)| (series.get(base), sample))).collect();
+        if let Some(subgroups) = &rows.subgroups {
+            let keys = Keys { names: plan.keyed_labels(), subgroups };
+            let (of_subgroups, grown) = keys.rehash(&bases, &mut series.sets, &mut self.encoder);
+            self.account.add(grown)?;
+            bases = of_subgroups;
+        }
+        skald_job::spend(rows.timestamps.len());
+        for (row, (&part, &timestamp)) in rows.finest().0.iter().zip(&rows.timestamps).enumerate() {
+            let Some((HashedLabels { hash, set }, value)) = bases[part as usize] else { continue };
+            let hash = hash.wrapping_add(rows.digests.get(row).copied().unwrap_or(0));
+            let number = series.number(HashedLabels { hash, set }, &mut self.account)?;
+            self.account.add(self.store.add(number, timestamp, rows.sample(row).unwrap_or(value)))?;
         }
         Ok(())
+    }
+}
+
+/// The values that subgroups have for the keyed labels.
+struct Keys<'a> {
+    names: &'a [String],
+    subgroups: &'a Subgroups,
+}
+
+impl Keys<'_> {
+    /// Returns the encoded labels `base` with the values of a subgroup. `replaced` gets the number of each keyed label
+    /// that changes, with its old and its new value.
+    #[inline]
+    fn replace<'e>(
+        &self,
+        base: &[u8],
+        subgroup: usize,
+        encoder: &'e mut LabelEncoder,
+        mut replaced: impl FnMut(usize, &[u8], &[u8]),
+    ) -> &'e [u8] {
+        encoder.clear();
+        for (name, old) in encoded_pairs(base) {
+            let key = self.names.iter().position(|keyed| keyed.as_bytes() == name);
+            match key.and_then(|key| Some((key, self.subgroups.value(key, subgroup)?))) {
+                Some((key, new)) => {
+                    replaced(key, old, new);
+                    encoder.push(name, new);
+                }
+                None => encoder.push(name, old),
+            }
+        }
+        let encoded = encoder.finish();
+        skald_job::spend(encoded.len());
+        encoded
+    }
+
+    /// Returns the labels of each subgroup, given those of the groups, and the bytes by which `sets` has grown.
+    fn rehash(
+        &self,
+        bases: &Kept<HashedLabels>,
+        sets: &mut LabelSets,
+        encoder: &mut LabelEncoder,
+    ) -> (Kept<HashedLabels>, usize) {
+        let name_hashes: Vec<u64> = self.names.iter().map(|name| Names::hash_of(name)).collect();
+        let mut grown = 0;
+        let of_subgroup = |(subgroup, &group): (usize, &u32)| {
+            let (HashedLabels { mut hash, set }, sample) = bases[group as usize]?;
+            let encoded = self.replace(sets.get(set), subgroup, encoder, |key, old, new| {
+                hash = hash.wrapping_sub(label_hash(name_hashes[key], old));
+                hash = hash.wrapping_add(label_hash(name_hashes[key], new));
+            });
+            let (set, is_new) = sets.insert(encoded);
+            grown += usize::from(is_new) * LabelSets::bytes_of(encoded);
+            Some((HashedLabels { hash, set }, sample))
+        };
+        let of_subgroups = self.subgroups.groups.iter().enumerate().map(of_subgroup).collect();
+        (of_subgroups, grown)
     }
 }

@@ -9,7 +9,7 @@ use crate::{
     eval::{
         RowCounts,
         hashed_series::HashedSeries,
-        series::{Keying, SeriesTable, append_to_identity},
+        series::{Keying, SeriesTable},
     },
     pipeline::{Passed, Run},
 };
@@ -29,11 +29,12 @@ impl RangeState {
             key,
             previous,
             builder,
+            encoder,
             ..
         } = self;
         let view = program.view(rows, run);
         let hashes_rows = matches!(series, SeriesTable::Hashed(_)) && HashedSeries::takes_rows(&view, &program.names);
-        // Series of the previous row, whose key is in `previous`.
+        // Series of the previous row. Under `without`, its key is in `previous`.
         let mut number = None;
         program.run(rows, &view, &run.selected, |passed| {
             let Passed { row, view, line, labels, names } = passed;
@@ -64,39 +65,42 @@ impl RangeState {
                 let series = labels.build(view, names, builder, &[]);
                 return Err(QueryError::Pipeline { kind: error.to_owned(), series });
             }
-            if hashes_rows && let (SeriesTable::Hashed(hashed), Keying::Without(list)) = (&mut *series, &*keying) {
-                let found = hashed.number_of_row(labels, view, names, list, account)?;
-                return account.add(add(found));
-            }
-            key.clear();
-            match &*keying {
-                Keying::By(list) => {
-                    for name in list {
-                        append_to_identity(key, labels.get(view, *name).unwrap_or_default());
+            let without = match (&*keying, &mut *series) {
+                (Keying::By(list), SeriesTable::Labelled(series)) => {
+                    encoder.clear();
+                    for &name in list {
+                        let value = labels.get(view, name).unwrap_or_default();
+                        match value.is_ascii() {
+                            true => encoder.push(names.text(name).as_bytes(), value),
+                            false => encoder.push(names.text(name).as_bytes(), text(value).as_bytes()),
+                        }
                     }
+                    let encoded = encoder.finish();
+                    let found = match number.filter(|&number| series.sets.get(number) == encoded) {
+                        Some(number) => number,
+                        None => series.number(encoded, account)?,
+                    };
+                    number = Some(found);
+                    return account.add(add(found));
                 }
-                Keying::Without(list) => labels.identity(view, list, key),
-            }
+                (Keying::By(_), SeriesTable::Hashed(_)) => unreachable!("only series with all labels are hashed"),
+                (Keying::Without(list), SeriesTable::Hashed(hashed)) if hashes_rows => {
+                    let found = hashed.number_of_row(labels, view, names, list, account)?;
+                    return account.add(add(found));
+                }
+                (Keying::Without(list), _) => list,
+            };
+            key.clear();
+            labels.identity(view, without, key);
             if let Some(number) = number
-                && (key.is_empty() || *key == *previous)
+                && *key == *previous
             {
                 return account.add(add(number));
             }
             let found = match identities.series(key) {
                 Some(number) => number,
                 None => {
-                    let series_labels = match &*keying {
-                        Keying::By(list) => {
-                            builder.clear();
-                            for name in list {
-                                let value = labels.get(view, *name).unwrap_or_default();
-                                builder.push(names.text(*name), &text(value));
-                            }
-                            builder.build()
-                        }
-                        Keying::Without(list) => labels.build(view, names, builder, list),
-                    };
-                    let number = series.number(series_labels, account)?;
+                    let number = series.number(&labels.build(view, names, builder, without), account)?;
                     identities.insert(key, number, account)?;
                     number
                 }

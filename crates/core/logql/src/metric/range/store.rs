@@ -9,13 +9,13 @@ use skald_model::GroupedRows;
 
 use self::buckets::Buckets;
 use super::{Bucket, Finish, RunSeries, RunValues};
-use crate::metric::{ABSENT, Grid, TrimmedValues, grid::Bucket as Bounds};
+use crate::metric::{ABSENT, Grid, SeriesValues, TrimmedValues, grid::Bucket as Bounds};
 
 /// Collects the samples of many series, which are numbered from 0.
 ///
 /// The methods that add samples return the store's growth in bytes since it last reported any. They return 0 while the
 /// growth is too small to report.
-pub(crate) trait RangeStore: Send + std::fmt::Debug {
+pub(crate) trait RangeStore: SeriesValues {
     /// Adds one sample.
     fn add(&mut self, series: u32, timestamp: i64, value: f64) -> usize;
 
@@ -25,10 +25,11 @@ pub(crate) trait RangeStore: Send + std::fmt::Debug {
     /// Adds the selected rows. Only for counting aggregations.
     fn add_run(&mut self, series: RunSeries<'_>, timestamps: &[i64], selected: &[u32], values: RunValues<'_>) -> usize;
 
-    /// Adds the rows of the groups that have a series and a value in `kept`.
+    /// Adds the rows of the groups that have a series and a value in `kept`, which is by [finest](GroupedRows::finest)
+    /// group.
     fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {
         let mut grown = 0;
-        for (row, (&timestamp, &group)) in rows.timestamps.iter().zip(&rows.groups).enumerate() {
+        for (row, (&timestamp, &group)) in rows.timestamps.iter().zip(rows.finest().0).enumerate() {
             if let Some((series, value)) = kept[group as usize] {
                 grown += self.add(series, timestamp, rows.sample(row).unwrap_or(value));
             }
@@ -38,9 +39,6 @@ pub(crate) trait RangeStore: Send + std::fmt::Debug {
 
     /// Like [`RangeStore::add_groups`], with the value 1 for each row. Only for counting aggregations.
     fn count_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize;
-
-    /// Removes a series and returns its values.
-    fn take(&mut self, series: u32) -> TrimmedValues;
 }
 
 #[derive(Debug)]
@@ -66,7 +64,7 @@ impl<B: Bucket> Store<B> {
     fn series(&mut self, series: u32) -> &mut Buckets<B> {
         let at = series as usize;
         if at >= self.series.len() {
-            self.series.resize_with(at + 1, || Buckets { base: 0, list: Vec::new() });
+            self.series.resize_with(at + 1, Buckets::default);
         }
         &mut self.series[at]
     }
@@ -98,17 +96,17 @@ impl<B: Bucket> Store<B> {
         Finish { window_end: self.grid.window_end(step), ..self.finish }
     }
 
-    fn values(&self, buckets: &Buckets<B>) -> TrimmedValues {
+    fn values(&self, buckets: &Buckets<B>, out: &mut TrimmedValues) {
         let len = self.grid.window_len();
         let end = buckets.base + buckets.list.len();
         let steps = self.grid.steps_with(buckets.base..end);
-        let mut out = TrimmedValues { first: steps.start, values: vec![ABSENT; steps.len()] };
+        out.first = steps.start;
+        out.values.resize(steps.len(), ABSENT);
         if B::MERGES_IN_CONSTANT_TIME
             && len.min(buckets.list.len()) > 2
             && let Some(_sketches) = reserve_for_sliding(&buckets.list, len)
         {
-            self.slide(buckets, &mut out);
-            return out;
+            return self.slide(buckets, out);
         }
         for (i, value) in steps.zip(&mut out.values) {
             let mut window = B::default();
@@ -120,7 +118,6 @@ impl<B: Bucket> Store<B> {
             }
             *value = window.value(&self.finish(i));
         }
-        out
     }
 
     /// Computes sliding windows from blocks of one window's length. A window is a suffix of one block plus a prefix of
@@ -175,18 +172,19 @@ fn reserve_for_sliding<B: Bucket>(buckets: &[B], window_len: usize) -> Option<Re
 /// Returns the timestamps and groups of at least the rows whose group is `kept`. The others are left out if they are
 /// most, because that is cheaper than counting them.
 fn kept_rows<'a>(rows: &'a GroupedRows, kept: &[Option<(u32, f64)>]) -> (Cow<'a, [i64]>, Cow<'a, [u32]>) {
-    let count: usize = kept.iter().zip(&rows.sizes).filter_map(|(kept, &size)| kept.map(|_| size as usize)).sum();
-    if count * 2 > rows.groups.len() {
-        return (Cow::Borrowed(&rows.timestamps), Cow::Borrowed(&rows.groups));
+    let (groups, sizes) = rows.finest();
+    let count: usize = kept.iter().zip(sizes).filter_map(|(kept, &size)| kept.map(|_| size as usize)).sum();
+    if count * 2 > groups.len() {
+        return (Cow::Borrowed(&rows.timestamps), Cow::Borrowed(groups));
     }
     let is_kept: Vec<bool> = kept.iter().map(Option::is_some).collect();
     let (mut indexes, mut len) = (vec![0u32; count + 1], 0);
     // Branchless, because the results of filters are unpredictable.
-    for (index, &group) in rows.groups.iter().enumerate() {
+    for (index, &group) in groups.iter().enumerate() {
         indexes[len] = index as u32;
         len += usize::from(is_kept[group as usize]);
     }
-    let kept_row = |&index: &u32| (rows.timestamps[index as usize], rows.groups[index as usize]);
+    let kept_row = |&index: &u32| (rows.timestamps[index as usize], groups[index as usize]);
     let (timestamps, groups): (Vec<i64>, Vec<u32>) = indexes[..len].iter().map(kept_row).unzip();
     (timestamps.into(), groups.into())
 }
@@ -281,11 +279,15 @@ impl<B: Bucket> RangeStore for Store<B> {
         }
         self.grow(0)
     }
+}
 
-    fn take(&mut self, series: u32) -> TrimmedValues {
-        match self.series.get_mut(series as usize).map(|buckets| std::mem::take(&mut buckets.list)) {
-            Some(list) if !list.is_empty() => self.values(&Buckets { base: self.series[series as usize].base, list }),
-            _ => TrimmedValues::default(),
+impl<B: Bucket> SeriesValues for Store<B> {
+    fn take(&mut self, series: u32, out: &mut TrimmedValues) {
+        out.first = 0;
+        out.values.clear();
+        let buckets = self.series.get_mut(series as usize).map(std::mem::take);
+        if let Some(buckets) = buckets.filter(|buckets| !buckets.list.is_empty()) {
+            self.values(&buckets, out);
         }
     }
 }

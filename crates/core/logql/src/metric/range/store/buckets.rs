@@ -1,12 +1,15 @@
 //! The storage of one series.
 
+use smallvec::SmallVec;
+
 use crate::metric::range::Bucket;
 
 /// The buckets of one series, from the first used bucket to the last.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Buckets<B> {
     pub(super) base: usize,
-    pub(super) list: Vec<B>,
+    /// Where series are many, most never get a second bucket.
+    pub(super) list: SmallVec<[B; 1]>,
 }
 
 impl<B: Bucket> Buckets<B> {
@@ -16,16 +19,13 @@ impl<B: Bucket> Buckets<B> {
         if at < self.list.len() { &mut self.list[at] } else { self.extend_to(id) }
     }
 
-    #[cold]
     fn extend_to(&mut self, id: usize) -> &mut B {
         if self.list.is_empty() {
             self.base = id;
-            // Where series are many, most never get a second bucket.
-            self.list.reserve_exact(1);
         }
         if id < self.base {
             let missing = self.base - id;
-            self.list.splice(0..0, std::iter::repeat_with(B::default).take(missing));
+            self.list.insert_many(0, std::iter::repeat_n(B::default(), missing));
             self.base = id;
         }
         let at = id - self.base;
@@ -35,9 +35,9 @@ impl<B: Bucket> Buckets<B> {
         &mut self.list[at]
     }
 
-    /// Returns the size of the buckets, excluding their own allocations.
+    /// Returns the size of the buckets if there are several, excluding their own allocations.
     pub(super) fn bytes(&self) -> usize {
-        self.list.capacity() * size_of::<B>()
+        if self.list.spilled() { self.list.capacity() * size_of::<B>() } else { 0 }
     }
 
     pub(super) fn get(&self, id: usize) -> Option<&B> {

@@ -9,6 +9,12 @@ use crate::{
     syntax::ast::RangeOp,
 };
 
+fn padded(store: &mut dyn SeriesValues, steps: usize) -> Vec<f64> {
+    let mut values = TrimmedValues::default();
+    store.take(0, &mut values);
+    values.padded(steps)
+}
+
 /// Sliding, direct merging and counting by definition agree.
 #[test]
 fn windows_agree_with_the_definition() {
@@ -28,8 +34,8 @@ fn windows_agree_with_the_definition() {
                     counts.add(0, *timestamp, 1.0);
                     values.add(0, *timestamp, *timestamp as f64);
                 }
-                let counts = counts.take(0).padded(count);
-                let values = values.take(0).padded(count);
+                let counts = padded(&mut *counts, count);
+                let values = padded(&mut *values, count);
                 for i in 0..count {
                     let t = steps.at(i);
                     let inside: Vec<i64> = samples.iter().copied().filter(|x| t - range < *x && *x <= t).collect();
