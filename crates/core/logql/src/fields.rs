@@ -8,6 +8,8 @@
 //! - `label_test`: the filters on one label, which storage applies to a column before it groups rows.
 //! - `marks`, `probe`: the slots that `json` and `logfmt` turn into used labels.
 //! - `within_values`: the labels that these two may find within a value.
+//! - `pairs`: the conditions under which `logfmt` finds the same pairs in all lines of a text shape.
+//! - `inner_shape`, `slot_bytes`: the shape of the text within a JSON string.
 //! - `captures`: the slots that `pattern` turns into used labels.
 //! - `regexp_forms`, `shape_regex`, `regex_groups`: the same for `regexp`.
 //! - `reach`: the slots that the matches of a regular expression or of `|>` can reach.
@@ -15,8 +17,10 @@
 
 mod captures;
 mod excerpt;
+mod inner_shape;
 mod label_test;
 mod marks;
+mod pairs;
 mod parser;
 mod plan;
 mod probe;
@@ -24,18 +28,28 @@ mod reach;
 mod regex_groups;
 mod regexp_forms;
 mod shape_regex;
+mod slot_bytes;
 mod within_values;
 
-use std::sync::Arc;
-
-use skald_model::{
-    FieldReader, LineColumn, LineCondition, LineKind, LineShape, LineTest, Outcome, SampleCache, ShapeUse,
+use std::{
+    borrow::Cow,
+    ops::{ControlFlow, RangeInclusive},
+    sync::Arc,
 };
 
+use skald_go_compat::text::text;
+use skald_model::{
+    FieldReader, LineColumn, LineCondition, LineKind, LineShape, LineTest, MetadataUse, Outcome, SampleCache, ShapeUse,
+};
+
+use inner_shape::InnerShape;
 use label_test::LabelTestExec;
+use marks::slots_in;
+use parser::Input;
 pub use plan::FieldPlan;
-use plan::Sample;
-use probe::Probe;
+use plan::{Sample, TextParser};
+use probe::{Probe, Probed};
+use slot_bytes::SlotBytes;
 
 use crate::{
     error::QueryError,
@@ -72,6 +86,39 @@ impl FieldQuery {
             plan,
         })
     }
+
+    /// Adds the slots that `pattern` and `regexp` read. Returns `None` if they need whole lines, and breaks if the
+    /// query drops all lines of the shape.
+    fn add_text_parsers(&self, probed: &Probed, slots: &SlotBytes<'_>, used: &mut ShapeUse) -> Option<ControlFlow<()>> {
+        let plan = &*self.plan;
+        // A label that `json` sets as well is compared, like one whose name is taken.
+        let taken: Cow<'_, [String]> = match &probed.contested {
+            Some(contested) if contested.is_empty() => Cow::Borrowed(&self.taken),
+            Some(contested) => [&self.taken[..], &contested[..]].concat().into(),
+            None => self.taken.iter().cloned().chain(plan.labels_with_json_source()).collect(),
+        };
+        let inner: Vec<Option<InnerShape<'_>>> = probed.lines.iter().map(|(_, line)| InnerShape::new(line, slots)).collect();
+        for (input, parser) in &plan.text_parsers {
+            let (shape, marked): (Option<&dyn LineShape>, _) = match input {
+                Input::Label(name) => {
+                    // Otherwise the rows of a group agree in that label already.
+                    let Some(at) = probed.lines.iter().position(|(label, _)| label == name) else { continue };
+                    (inner[at].as_ref().map(|inner| inner as _), Some(&probed.lines[at].1))
+                }
+                Input::Stored | Input::Formatted => (Some(slots.shape), None),
+            };
+            let added = shape.and_then(|shape| match parser {
+                TextParser::Pattern(pattern) => Some(captures::add(pattern, plan, &taken, shape, used)),
+                TextParser::Regexp(regex) => regex_groups::add(regex, plan, &taken, shape, used).map(ControlFlow::Continue),
+            });
+            match added {
+                Some(ControlFlow::Break(())) => return added,
+                Some(ControlFlow::Continue(())) => {}
+                None => used.compared.extend(slots_in(marked?)),
+            }
+        }
+        Some(ControlFlow::Continue(()))
+    }
 }
 
 impl FieldReader for FieldQuery {
@@ -88,6 +135,18 @@ impl FieldReader for FieldQuery {
         self.plan.role(name, &self.taken).is_some()
     }
 
+    fn metadata_use(&self, name: &str) -> MetadataUse {
+        self.plan.metadata_use(name)
+    }
+
+    fn keyed_labels(&self) -> usize {
+        self.plan.keyed_labels().len()
+    }
+
+    fn parses_lines(&self) -> bool {
+        self.plan.parses_lines()
+    }
+
     fn reads_lengths(&self) -> bool {
         self.plan.sample == Sample::Length
     }
@@ -95,22 +154,18 @@ impl FieldReader for FieldQuery {
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
         let plan = &*self.plan;
         // The slots that parsers read depend on the shape alone, and are cached. All the rest depends on the page.
-        let parsed = self.probe.uses(plan, &self.taken, shape)?;
+        let slots = SlotBytes::new(shape);
+        let probed = self.probe.uses(plan, &self.taken, &slots)?;
         if !plan.stored_logfmt().all(|parser| follows_shape(&parser.stage, shape)) {
             return None;
         }
         if !plan.parses_text() {
-            return Some(parsed);
+            return Some(probed.used.clone());
         }
-        let mut used = ShapeUse::clone(&parsed);
-        for pattern in &plan.patterns {
-            if captures::add(pattern, plan, &self.taken, shape, &mut used).is_break() {
-                // All lines of the shape are dropped, which any one of them shows.
-                return Some(Arc::default());
-            }
-        }
-        for regex in &plan.regexes {
-            regex_groups::add(regex, plan, &self.taken, shape, &mut used)?;
+        let mut used = ShapeUse::clone(&probed.used);
+        if self.add_text_parsers(&probed, &slots, &mut used)?.is_break() {
+            // All lines of the shape are dropped, which any one of them shows.
+            return Some(Arc::default());
         }
         used.compared.sort_unstable();
         used.compared.dedup();
@@ -131,7 +186,8 @@ impl FieldReader for FieldQuery {
     }
 
     fn digest(&self, name_hash: u64, value: &[u8]) -> u128 {
-        label_hash(name_hash, value)
+        // Metadata may be invalid UTF-8.
+        if value.is_ascii() { label_hash(name_hash, value) } else { label_hash(name_hash, text(value).as_bytes()) }
     }
 
     fn line_tests(&self) -> &[LineTest] {
@@ -155,6 +211,10 @@ impl FieldReader for FieldQuery {
 
     fn test_numbers(&self, number: usize, values: &[f64]) -> Option<Vec<Outcome>> {
         self.plan.label_tests[number].of_numbers(values)
+    }
+
+    fn drops_numbers(&self, number: usize, range: RangeInclusive<f64>) -> bool {
+        self.plan.label_tests[number].drops_all_in(&range)
     }
 
     fn drops_by_value(&self) -> bool {

@@ -18,7 +18,7 @@ mod line_fields;
 mod line_filter;
 mod line_format;
 mod line_text;
-mod logfmt;
+pub(crate) mod logfmt;
 mod many_texts;
 mod needed;
 pub(crate) mod path;

@@ -5,8 +5,12 @@
 //! one example line per group. Storage therefore needs no query language, and parsers and filters are implemented once.
 //!
 //! Filters come before that: storage deselects the rows that a [`LineTest`] or the [`Outcome`] of one value rules out.
+//! Values that only name a series or give a sample travel beside the groups, and need no example each.
 
-use std::{ops::Range, sync::Arc};
+use std::{
+    ops::{Range, RangeInclusive},
+    sync::Arc,
+};
 
 use crate::{LineColumn, LineCondition, Rows};
 
@@ -63,6 +67,11 @@ pub trait LineShape {
 
     /// True when a slot may be empty in some rows of this page and filled in others.
     fn may_be_empty(&self, slot: usize) -> bool;
+
+    /// True if a quoted slot takes only values whose escapes are [valid](crate::escapes::are_valid).
+    fn has_valid_escapes(&self, _slot: usize) -> bool {
+        false
+    }
 }
 
 /// A line of a shape, and the positions of its values.
@@ -90,6 +99,8 @@ pub struct ExampleValue {
 pub struct ShapeUse {
     /// Slots in which the rows of a group must agree, ascending.
     pub compared: Vec<usize>,
+    /// Slots whose values only name the series of a row: see [`KeyedValues`].
+    pub keyed: Vec<KeyedSlot>,
     /// A further slot that only gives the row's sample: see [`FieldReader::sample`].
     pub sampled: Option<usize>,
     /// Slots that label filters test. They may be compared or sampled as well.
@@ -109,9 +120,50 @@ impl ShapeUse {
     pub fn reads(&self, slot: usize) -> bool {
         self.sampled == Some(slot)
             || self.compared.binary_search(&slot).is_ok()
+            || self.keyed.iter().any(|keyed| keyed.slot == slot)
             || self.tested.iter().any(|tested| tested.slot == slot)
             || self.hashed.iter().any(|hashed| hashed.slot == slot)
     }
+}
+
+/// A slot that is the whole value of a keyed label.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyedSlot {
+    /// The slot.
+    pub slot: usize,
+    /// The number of the label, less than [`FieldReader::keyed_labels`]. A shape has at most one slot for each.
+    pub key: usize,
+}
+
+/// The way a query reads a metadata key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MetadataUse {
+    /// The part that its values have in the result.
+    pub role: MetadataRole,
+    /// The number of the [test](FieldReader::test) that its values meet.
+    pub test: Option<usize>,
+    /// True if a row without the key lacks the label, so that the test of an empty value applies to it.
+    pub is_only_source: bool,
+}
+
+impl MetadataUse {
+    /// The use that suits every key.
+    pub const COMPARED: Self = Self { role: MetadataRole::Compared, test: None, is_only_source: false };
+}
+
+/// The part that the values of a metadata key have in a result, like the lists of a [`ShapeUse`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MetadataRole {
+    /// The rows of a group must agree in it.
+    Compared,
+    /// It is the keyed label with this number.
+    Keyed(usize),
+    /// It gives the row's sample.
+    Sampled,
+    /// It only enters the row's digest, with this hash of its name.
+    Hashed(u64),
+    /// Only its presence and the outcome of its test matter.
+    Tested,
 }
 
 /// A slot whose values are passed to [`FieldReader::test`].
@@ -190,6 +242,21 @@ pub trait FieldReader {
     /// True when the rows of a group must agree in the stream label and the metadata with this `name`.
     fn reads_label(&self, name: &str) -> bool;
 
+    /// The use of a metadata key that is [read](FieldReader::reads_label), and is no label of the page's streams.
+    fn metadata_use(&self, _name: &str) -> MetadataUse {
+        MetadataUse::COMPARED
+    }
+
+    /// The number of labels whose values only name the series of a row.
+    fn keyed_labels(&self) -> usize {
+        0
+    }
+
+    /// False if nothing but line filters and lengths read stored lines. Examples are then empty lines.
+    fn parses_lines(&self) -> bool {
+        true
+    }
+
     /// True when the sample of a row is the length of its line.
     fn reads_lengths(&self) -> bool;
 
@@ -204,7 +271,7 @@ pub trait FieldReader {
         false
     }
 
-    /// The hash of the label that a [hashed](ShapeUse::hashed) slot gives. Escapes in `value` are resolved.
+    /// The hash of the label that a [hashed](ShapeUse::hashed) slot or key gives. Escapes in `value` are resolved.
     fn digest(&self, _name_hash: u64, _value: &[u8]) -> u128 {
         0
     }
@@ -231,6 +298,11 @@ pub trait FieldReader {
     /// Like [`FieldReader::test`], for plain decimal numbers; `None`: the test needs their text.
     fn test_numbers(&self, _number: usize, _values: &[f64]) -> Option<Vec<Outcome>> {
         None
+    }
+
+    /// True if test `number` gives [`Outcome::Dropped`] for every plain decimal number in `range`.
+    fn drops_numbers(&self, _number: usize, _range: RangeInclusive<f64>) -> bool {
+        false
     }
 
     /// True if a test can give [`Outcome::Dropped`].
@@ -273,9 +345,11 @@ impl SampleCache {
 /// Rows in groups that a query distinguishes only by timestamp, sample and digest. A group may span streams.
 #[derive(Clone, Debug, Default)]
 pub struct GroupedRows {
-    /// One row a group, with the metadata that is read. Its line is an [`Excerpt`], or has placeholders in the slots
-    /// that are not read. The rows have passed the line filters, which their examples may not.
+    /// One row a group, unless groups are `keyed`, with the metadata that is read. Its line is an [`Excerpt`], or has
+    /// placeholders in the slots that are not read. The rows have passed the line filters, which their examples may not.
     pub examples: Rows,
+    /// The values in which the groups of one example differ.
+    pub keyed: Option<KeyedValues>,
     /// The number of rows in each group.
     pub sizes: Vec<u32>,
     /// The timestamp of each row, ascending within a stream.
@@ -284,13 +358,49 @@ pub struct GroupedRows {
     pub groups: Vec<u32>,
     /// The sample of each row. If it is NaN or the list is empty, the example's sample applies.
     pub samples: Vec<f64>,
-    /// For each row, the wrapping sum of the [hashes](FieldReader::digest) of its hashed slots. Empty if there are none.
+    /// For each row, the wrapping sum of the [hashes](FieldReader::digest) of its hashed slots and metadata, less those
+    /// of its example's metadata. Empty if all are 0.
     pub digests: Vec<u128>,
     /// The number of rows whose whole lines were read, including those that were then deselected.
     pub whole_rows: usize,
 }
 
+/// The values of keyed labels, such as `path` in `sum by (path)`. The stages do not read them, so groups that differ in
+/// nothing else share an example, and a group's values replace those of that example in the result.
+#[derive(Clone, Debug, Default)]
+pub struct KeyedValues {
+    /// The example of each group.
+    pub examples: Vec<u32>,
+    /// The number of keyed labels.
+    pub keys: usize,
+    /// For each group and label, the place of its value in `text`. It is empty if the example's label applies.
+    pub spans: Vec<Range<u32>>,
+    /// The values.
+    pub text: Vec<u8>,
+}
+
+impl KeyedValues {
+    /// True if every parser turns the stored `value` into a label as it is. Other values get examples of their own.
+    #[inline]
+    pub fn is_plain(value: &[u8]) -> bool {
+        !value.is_empty() && value.iter().fold(true, |is_plain, &byte| is_plain & byte.is_ascii() & (byte != b'\\'))
+    }
+
+    /// Returns the value that a group has for a label, unless it is that of its example.
+    #[inline]
+    pub fn get(&self, group: usize, key: usize) -> Option<&[u8]> {
+        let span = &self.spans[group * self.keys + key];
+        (!span.is_empty()).then(|| &self.text[span.start as usize..span.end as usize])
+    }
+}
+
 impl GroupedRows {
+    /// Returns the index of a group's example.
+    #[inline]
+    pub fn example_of(&self, group: u32) -> usize {
+        self.keyed.as_ref().map_or(group, |keyed| keyed.examples[group as usize]) as usize
+    }
+
     /// Returns the sample of a row, unless it is that of its example.
     #[inline]
     pub fn sample(&self, row: usize) -> Option<f64> {

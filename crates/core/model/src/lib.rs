@@ -55,7 +55,7 @@ pub use batch::{BatchEncoder, BatchError, BatchId, StreamBatch, StreamBatchBuild
 pub use commit::{CommitVector, LogPosition, Writer};
 pub use condition::LineCondition;
 pub use fields::{
-    ExampleLine, ExampleValue, Excerpt, FieldReader, GroupedRows, HashedSlot, LineKind, LineShape, LineTest, Members,
+    ExampleLine, ExampleValue, Excerpt, FieldReader, GroupedRows, HashedSlot, KeyedSlot, KeyedValues, LineKind, LineShape, LineTest, Members, MetadataRole, MetadataUse,
     Outcome, SampleCache, ShapeUse, TestedSlot,
 };
 pub use hyper_log_log::{HyperLogLog, SizedHyperLogLog};

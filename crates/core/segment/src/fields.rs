@@ -39,7 +39,7 @@ use hashbrown::HashMap;
 
 use crate::hasher::BuildSliceHasher;
 pub(crate) use directory::{FieldsDirectory, PageFields, PlannedFields};
-pub(crate) use read::{Destination, HeadSummary, OpenPage, Partition};
+pub(crate) use read::{Destination, Grouping, HeadSummary, KeyedGroups, OpenPage, Outcomes, Partition};
 pub use read::{Selection, ValueSink};
 pub(crate) use shapes::SectionShapes;
 pub(crate) use write::{Encoder, formats_clash, is_structured};

@@ -8,21 +8,23 @@ use skald_model::{
 };
 
 use super::marks::MarkedLine;
+use crate::stage::logfmt::{Token, tokens};
 
 /// Deeper objects are not cut.
 const DEPTH_MAX: usize = 64;
 /// The start of excerpts that are not JSON. `json` rejects it, and `logfmt` ignores it.
 const NOT_JSON: &[u8] = b"_";
 
-/// Returns the part of `line` that has the ascending slots `read`, and the keys with `null` if it `keeps_nulls`.
-pub(super) fn excerpt(kind: LineKind, line: &MarkedLine, read: &[usize], keeps_nulls: bool) -> Option<Excerpt> {
+/// Returns the part of `line` that has the ascending slots `read`, and the keys with `null` if it `keeps_nulls`. Of a
+/// line that is not JSON, it also has the pairs whose value is one of `labels`.
+pub(super) fn excerpt(kind: LineKind, line: &MarkedLine, read: &[usize], labels: &[&str], keeps_nulls: bool) -> Option<Excerpt> {
     let mut cutter = Cutter { line, read, keeps_nulls, parts: Vec::new() };
     let mut excerpt = Excerpt::default();
     if kind == LineKind::Json {
         cutter.object(0, 0)?;
     } else {
         excerpt.after.extend_from_slice(NOT_JSON);
-        read.iter().for_each(|&slot| cutter.pair(slot));
+        cutter.pairs(labels);
     }
     for (separator, part) in cutter.parts {
         excerpt.after.extend(separator);
@@ -58,12 +60,17 @@ struct Cutter<'a> {
 }
 
 impl Cutter<'_> {
-    /// Keeps the `logfmt` pair of a slot.
-    fn pair(&mut self, slot: usize) {
+    /// Keeps the `logfmt` pairs that have a slot that is read, or one of the values in `labels`.
+    fn pairs(&mut self, labels: &[&str]) {
         let MarkedLine { text, slots } = self.line;
-        let start = memchr::memrchr(b' ', &text[..slots[slot].start]).map_or(0, |space| space + 1);
-        let end = slots[slot].end + usize::from(text.get(slots[slot].end) == Some(&b'"'));
-        self.parts.push((Some(b' '), start..end));
+        for Token { whole, pair } in tokens(text) {
+            let is_label = pair.is_some_and(|(_, value)| {
+                !value.is_empty() && labels.iter().any(|label| *label.as_bytes() == text[value.clone()])
+            });
+            if is_label || self.read.iter().any(|&slot| whole.contains(&slots[slot].start)) {
+                self.parts.push((Some(b' '), whole));
+            }
+        }
     }
 
     /// Keeps the braces and the needed members of the object at `start`. Returns its end, and whether it has any.
@@ -126,18 +133,19 @@ mod tests {
     #[test]
     fn only_the_keys_of_read_slots_remain() {
         let json = r#"{"a":?, "b":{"c":"?","d":null,"e":[?,{"f":?}]},"g":{},"h":"?"}"#;
-        let cases: [(LineKind, &str, &[usize], bool, &str); 6] = [
+        let cases: [(LineKind, &str, &[usize], bool, &str); 7] = [
             (LineKind::Json, json, &[], false, "{}"),
             (LineKind::Json, json, &[1, 4], false, r#"{"b":{"c":"?"},"h":"?"}"#),
             (LineKind::Json, json, &[3], false, r#"{"b":{"e":[0,{"f":?}]}}"#),
             (LineKind::Json, json, &[0], true, r#"{"a":?,"b":{"d":null}}"#),
             (LineKind::Logfmt, r#"a=? word b=? c="?" d="#, &[0, 2], false, r#"_ a=? c="?""#),
+            (LineKind::Text, "[?] in: a=?:? p=TCP q=UDP", &[1, 2], false, "_ a=?:? p=TCP"),
             (LineKind::Text, "took ?", &[], false, "_"),
         ];
         for (kind, shape, read, keeps_nulls, expect) in cases {
             let slots = shape.match_indices('?').map(|(at, _)| at..at + 1).collect();
             let line = MarkedLine { text: shape.into(), slots };
-            let cut = line.fill(&excerpt(kind, &line, read, keeps_nulls).unwrap());
+            let cut = line.fill(&excerpt(kind, &line, read, &["TCP"], keeps_nulls).unwrap());
             assert_eq!(String::from_utf8_lossy(&cut), expect);
         }
     }

@@ -1,6 +1,6 @@
 //! The filters on one label, applied to stored values without parsing their lines.
 
-use std::sync::OnceLock;
+use std::{ops::RangeInclusive, sync::OnceLock};
 
 use skald_model::Outcome;
 
@@ -75,6 +75,18 @@ impl LabelTest {
             }
         }
         Some(passed.into_iter().map(|passed| self.outcome(passed)).collect())
+    }
+
+    /// Returns whether the query drops every number in `range`.
+    pub(super) fn drops_all_in(&self, range: &RangeInclusive<f64>) -> bool {
+        self.comparisons.iter().enumerate().any(|(bit, comparison)| match comparison {
+            LabelFilter::Number(with) if self.required & (1 << bit) != 0 => {
+                // A comparison has one result below its value, one at it, and one above it.
+                let numbers = [*range.start(), *range.end(), with.value];
+                !numbers.iter().any(|number| range.contains(number) && with.op.holds(number, &with.value))
+            }
+            _ => false,
+        })
     }
 
     /// `passed` has one bit for each comparison that holds.

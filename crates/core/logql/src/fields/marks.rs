@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use skald_model::{Excerpt, LineShape};
+use skald_model::{Excerpt, LineShape, json};
 
 /// Prefix of a mark, followed by the slot number. Any digits would do that meet these conditions:
 ///
@@ -11,8 +11,8 @@ use skald_model::{Excerpt, LineShape};
 /// - The first digit does not recur, so no match can begin in the text before a mark and hide it.
 /// - The prefix is longer than a slot number, and unlikely in a key.
 ///
-/// The values of stored lines are never searched for marks. A key that resembles one can reach a label only within an
-/// extracted JSON object. It then names a further slot to compare, which costs time but changes no result.
+/// The values of stored lines are never searched for marks. The lines of a shape whose own text resembles one are read
+/// whole.
 const MARK: &str = "90817263";
 const SLOT_DIGITS: usize = 4;
 pub(super) const SLOTS_MAX: usize = 10usize.pow(SLOT_DIGITS as u32);
@@ -22,6 +22,11 @@ pub(super) struct MarkedLine {
     pub(super) text: Vec<u8>,
     /// The position of each slot.
     pub(super) slots: Vec<Range<usize>>,
+}
+
+/// Returns whether the text of a shape has no part that resembles a mark.
+pub(super) fn has_only_own_marks(line: &MarkedLine) -> bool {
+    marks_in(&line.text).all(|(slot, mark)| line.slots.get(slot).is_some_and(|place| place.contains(&mark.start)))
 }
 
 impl MarkedLine {
@@ -58,10 +63,32 @@ impl MarkedLine {
         line
     }
 
-    /// Returns the key of the object in `slot`.
-    pub(super) fn object_key(&self, slot: usize) -> &str {
-        let key = self.text[..self.slots[slot].start].rsplit(|&byte| byte == b'"').nth(1);
-        key.and_then(|key| str::from_utf8(key).ok()).unwrap_or_default()
+    /// Returns each of the shape's objects: its slot, and the keys that lead to it, as they are written.
+    pub(super) fn objects(&self, shape: &dyn LineShape) -> Vec<(usize, Vec<&str>)> {
+        let mut objects = Vec::new();
+        // The current key of each open object.
+        let mut path: Vec<&str> = Vec::new();
+        let mut at = 0;
+        for slot in (0..self.slots.len()).filter(|&slot| shape.is_object(slot)) {
+            while at < self.slots[slot].start {
+                match self.text[at] {
+                    b'{' => path.push(""),
+                    b'}' => _ = path.pop(),
+                    b'"' => {
+                        let end = json::string_end(&self.text, at + 1).map_or(self.text.len(), |end| end.quote);
+                        let is_key = self.text.get(json::whitespace_end(&self.text, end + 1)) == Some(&b':');
+                        if let Some(key) = path.last_mut().filter(|_| is_key) {
+                            *key = str::from_utf8(&self.text[at + 1..end]).unwrap_or_default();
+                        }
+                        at = end;
+                    }
+                    _ => {}
+                }
+                at += 1;
+            }
+            objects.push((slot, path.clone()));
+        }
+        objects
     }
 }
 
@@ -71,10 +98,17 @@ fn put_mark(slot: usize, line: &mut Vec<u8>) {
     line.extend_from_slice(&digits.map(|digit| b'0' + (digit % 10) as u8));
 }
 
+/// Returns the slot and the place of each mark in `text`.
+pub(super) fn marks_in(text: &[u8]) -> impl Iterator<Item = (usize, Range<usize>)> {
+    memchr::memchr_iter(MARK.as_bytes()[0], text).filter_map(|at| {
+        let digits = text[at..].strip_prefix(MARK.as_bytes())?.get(..SLOT_DIGITS)?;
+        Some((str::from_utf8(digits).ok()?.parse().ok()?, at..at + MARK.len() + SLOT_DIGITS))
+    })
+}
+
 /// Returns the slots whose marks `value` contains.
 pub(super) fn slots_in(value: &str) -> impl Iterator<Item = usize> {
-    let starts = memchr::memchr_iter(MARK.as_bytes()[0], value.as_bytes());
-    starts.filter_map(|at| value[at..].strip_prefix(MARK)?.get(..SLOT_DIGITS)?.parse().ok())
+    marks_in(value.as_bytes()).map(|(slot, _)| slot)
 }
 
 /// Returns the slot if `value` consists of exactly one mark.

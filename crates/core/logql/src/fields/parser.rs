@@ -14,7 +14,7 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Input {
     Stored,
-    /// The value of this label. Shapes show the keys of JSON within JSON, so its fields have slots of their own.
+    /// The value of this label. Shapes show the JSON or the text within a JSON string, which has slots of its own.
     Label(String),
     /// A line that no shape describes.
     Formatted,
@@ -50,6 +50,16 @@ impl Parser {
     /// Returns whether a probe sees the labels that it sets.
     pub(super) fn is_probed(&self) -> bool {
         matches!(self.stage, Stage::Json(_) | Stage::Logfmt { .. }) && self.input != Input::Formatted
+    }
+
+    /// Returns whether it is `pattern` or `regexp`, over a line that a shape describes.
+    pub(super) fn reads_text(&self) -> bool {
+        matches!(self.stage, Stage::Pattern(_) | Stage::Regexp(_)) && self.input != Input::Formatted
+    }
+
+    /// Returns whether it is `logfmt` that ignores errors and keys without a value.
+    pub(super) fn is_lenient_logfmt(&self) -> bool {
+        matches!(self.stage, Stage::Logfmt { strict: false, keep_empty: false, .. })
     }
 
     /// Returns whether it turns all keys of the stored line into labels.

@@ -4,9 +4,9 @@ mod backward;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skald_model::{HashedSlot, LineTest, ShapeUse, TestedSlot};
+use skald_model::{HashedSlot, KeyedSlot, LineTest, MetadataRole, MetadataUse, ShapeUse, TestedSlot};
 
-use super::{label_test::LabelTest, parser::Parser, reach::Reach, regexp_forms::RegexpForms};
+use super::{label_test::LabelTest, parser::{Input, Parser}, reach::Reach, regexp_forms::RegexpForms};
 use crate::{
     label_names,
     row::Names,
@@ -20,15 +20,17 @@ use backward::Pass;
 /// The way a label affects the result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    /// Its exact value matters, for example to the series of a row.
+    /// Its exact value matters, for example to a template.
     Compared,
+    /// It names the series of a row, and filters may test it.
+    Keyed,
     /// It only tells series apart, for which its hash is enough.
     Hashed,
     /// It provides the sample value, and filters may test it.
     Sampled,
     /// Only filters read it.
     Tested,
-    /// It only becomes the line that further `json` stages parse.
+    /// It only becomes the line that further parsers read.
     Line,
 }
 
@@ -53,6 +55,13 @@ pub(super) enum Sample {
     Value(Conversion),
 }
 
+/// A parser that is matched against the text of a shape.
+#[derive(Debug)]
+pub(super) enum TextParser {
+    Pattern(Vec<PatternToken>),
+    Regexp(RegexpForms),
+}
+
 /// The parts of a line that a query reads, if it does not need the whole line.
 #[derive(Debug, Default)]
 pub struct FieldPlan {
@@ -64,13 +73,14 @@ pub struct FieldPlan {
     stages: Vec<Stage>,
     /// The parsers among them, by position.
     pub(super) parsers: BTreeMap<usize, Parser>,
-    /// Those that also see the text between the values of stored lines.
-    pub(super) patterns: Vec<Vec<PatternToken>>,
-    pub(super) regexes: Vec<RegexpForms>,
+    /// Those that also see the text between the values of a shape, each with the line that it reads.
+    pub(super) text_parsers: Vec<(Input, TextParser)>,
     /// The labels that the query names.
     labels: BTreeMap<String, LabelUse>,
     /// The role of all further labels, if they identify a series.
     others: Option<Role>,
+    /// The labels that are [`Role::Keyed`].
+    keyed: Vec<String>,
     /// In the order of the pipeline.
     pub(super) label_tests: Vec<LabelTest>,
     pub(super) sample: Sample,
@@ -104,7 +114,53 @@ impl FieldPlan {
 
     /// Returns whether a parser sees the text between the values of stored lines.
     pub(super) fn parses_text(&self) -> bool {
-        !self.patterns.is_empty() || !self.regexes.is_empty()
+        !self.text_parsers.is_empty()
+    }
+
+    /// Returns whether a parser reads stored lines.
+    pub(super) fn parses_lines(&self) -> bool {
+        self.parsers.values().any(|parser| parser.input == Input::Stored)
+    }
+
+    /// Returns the labels whose values storage passes beside its groups, in the order of their numbers.
+    pub(crate) fn keyed_labels(&self) -> &[String] {
+        &self.keyed
+    }
+
+    /// Returns whether `pattern` or `regexp` may set the label `name`.
+    pub(super) fn has_text_source(&self, name: &str) -> bool {
+        self.parsers.values().any(|parser| parser.reads_text() && parser.may_set(name))
+    }
+
+    /// Returns the used labels that `json` may set.
+    pub(super) fn labels_with_json_source(&self) -> impl Iterator<Item = String> {
+        let is_json = |at: &usize| self.parsers.get(at).is_some_and(|parser| parser.json_paths().is_some());
+        let labels = self.labels.iter().filter(move |(_, label)| label.role.is_some() && label.sources.iter().any(is_json));
+        labels.map(|(name, _)| name.clone())
+    }
+
+    /// Returns the use of a metadata key that is no stream label. Where a row has it, parsers leave its name alone.
+    pub(super) fn metadata_use(&self, name: &str) -> MetadataUse {
+        let label = self.labels.get(name);
+        let role = label.map_or(self.others, |label| label.role);
+        let sources = label.iter().flat_map(|label| &label.sources);
+        let is_changed = sources.clone().any(|position| !self.parsers.contains_key(position));
+        let may_be_removed = label.is_none() && self.stages.iter().any(|stage| matches!(stage, Stage::Keep(_)));
+        if label_names::may_be_generated(name) || role.is_some() && (is_changed || may_be_removed) {
+            return MetadataUse::COMPARED;
+        }
+        let role = match role {
+            Some(Role::Compared | Role::Line) => MetadataRole::Compared,
+            Some(Role::Keyed) => self.key_of(name).map_or(MetadataRole::Compared, MetadataRole::Keyed),
+            Some(Role::Hashed) => MetadataRole::Hashed(Names::hash_of(name)),
+            Some(Role::Sampled) => MetadataRole::Sampled,
+            Some(Role::Tested) | None => MetadataRole::Tested,
+        };
+        MetadataUse { role, test: self.test_of(name, &[]), is_only_source: sources.count() == 0 }
+    }
+
+    fn key_of(&self, name: &str) -> Option<usize> {
+        self.keyed.iter().position(|keyed| keyed == name)
     }
 
     /// Returns the `logfmt` stages that parse stored lines.
@@ -148,6 +204,7 @@ impl FieldPlan {
     pub(super) fn use_slot(&self, slot: usize, name: &str, taken: &[String], used: &mut ShapeUse) {
         match self.role(name, taken) {
             Some(Role::Compared | Role::Line) => used.compared.push(slot),
+            Some(Role::Keyed) => used.keyed.extend(self.key_of(name).map(|key| KeyedSlot { slot, key })),
             Some(Role::Hashed) => used.hashed.push(HashedSlot { slot, name_hash: Names::hash_of(name) }),
             Some(Role::Sampled) => used.sampled = Some(slot),
             Some(Role::Tested) | None => {}

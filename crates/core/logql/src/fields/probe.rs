@@ -5,17 +5,19 @@
 //! `{"http":{"status":908172630000},"path":"908172630001"}`. The parser returns `http_status="908172630000"`, which
 //! shows that this label comes from slot 0.
 
-use std::{convert::Infallible, sync::Arc};
+use std::{collections::BTreeMap, convert::Infallible, sync::Arc};
 
 use hashbrown::HashMap;
 use skald_model::{Excerpt, Labels, LineCondition, LineKind, LineShape, Members, RowsBuilder, ShapeUse, Timestamp};
 
 use super::{
     excerpt::excerpt,
-    marks::{MarkedLine, SLOTS_MAX, only_slot, slots_in},
+    marks::{MarkedLine, SLOTS_MAX, has_only_own_marks, only_slot, slots_in},
+    pairs::PairConditions,
     parser::{Input, Parser},
     plan::{FieldPlan, Role},
-    within_values::{may_look_into, may_use_pairs, members_read, stray_pairs},
+    slot_bytes::SlotBytes,
+    within_values::{logfmt_keys, may_look_into, may_use_pairs, members_read, stray_pairs},
 };
 use crate::{
     error::QueryError,
@@ -30,6 +32,34 @@ use crate::{
 const CACHE_BYTES_MAX: usize = 4 << 20;
 /// Size of a cached use for each slot that it reads, apart from texts.
 const SLOT_BYTES: usize = 128;
+
+/// The use that `json` and `logfmt` make of a shape.
+#[derive(Debug, Default)]
+pub(super) struct Probed {
+    pub(super) used: Arc<ShapeUse>,
+    /// The labels that become the line of text parsers, with their marked values. Their slots are not in `used`.
+    pub(super) lines: Vec<(String, String)>,
+    /// The labels that both these parsers and a text parser may set, or `None` if that may be any.
+    pub(super) contested: Option<Vec<String>>,
+}
+
+/// All that is cached for a shape.
+#[derive(Debug)]
+struct CachedShape {
+    /// The use for any values, or `None` if any part of a line may matter.
+    general: Option<Arc<Probed>>,
+    /// The use where the marked text shows all pairs of `logfmt`, with the conditions for that.
+    exact: Option<(PairConditions, Arc<Probed>)>,
+}
+
+/// The assumption about pairs of `logfmt` in text.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pairs {
+    /// Values may have pairs, or break them.
+    Any,
+    /// The marked line shows all of them.
+    Shown,
+}
 
 /// A used label of a marked line.
 #[derive(PartialEq)]
@@ -48,6 +78,8 @@ struct Parsed {
     has_error: bool,
     /// Whether further labels may come from within a value.
     is_partial: bool,
+    /// The labels that parsers read as text.
+    lines: Vec<(String, String)>,
 }
 
 impl Parsed {
@@ -70,10 +102,9 @@ impl Parsed {
         self.labels.iter().any(|label| label.parser == parser && *label.name == *name)
     }
 
-    /// Removes the label `name`, and returns the JSON object in it. The shape shows its keys, unless all of it is one
-    /// value.
-    fn take_object(&mut self, name: &str) -> Option<String> {
-        let at = self.only(name).filter(|&at| self.labels[at].value.starts_with('{'))?;
+    /// Removes the label `name`, and returns its value, if `is_described` finds that the shape shows its content.
+    fn take(&mut self, name: &str, is_described: impl Fn(&str) -> bool) -> Option<String> {
+        let at = self.only(name).filter(|&at| is_described(&self.labels[at].value))?;
         Some(self.labels.remove(at).value)
     }
 }
@@ -81,8 +112,6 @@ impl Parsed {
 /// A parser that runs on its own.
 #[derive(Debug)]
 struct CompiledParser {
-    position: usize,
-    input: Input,
     syntax: LineKind,
     program: Program,
 }
@@ -90,28 +119,27 @@ struct CompiledParser {
 /// The parsers of a query, with a cache of their results per shape.
 #[derive(Debug)]
 pub(super) struct Probe {
-    /// In the order of the pipeline, so those of the stored line come first.
-    parsers: Vec<CompiledParser>,
+    /// By position.
+    parsers: BTreeMap<usize, CompiledParser>,
+    /// The keys that `logfmt` reads, or `None` for all.
+    logfmt_keys: Option<Vec<String>>,
     /// The lines that may have such pairs, if the query looks for any.
     pub(super) stray_pairs: Option<LineCondition>,
-    uses: HashMap<Box<[u8]>, Option<Arc<ShapeUse>>>,
+    uses: HashMap<Box<[u8]>, CachedShape>,
     cached_bytes: usize,
 }
 
 impl Probe {
     pub(super) fn new(plan: &FieldPlan) -> Result<Self, QueryError> {
         let probed = plan.parsers.iter().filter(|(_, parser)| parser.is_probed());
-        let parsers = probed.map(|(&position, parser)| CompiledParser::new(plan, position, parser));
+        let parsers = probed.map(|(&position, parser)| Ok((position, CompiledParser::new(plan, parser)?)));
         Ok(Self {
-            parsers: parsers.collect::<Result<_, _>>()?,
+            parsers: parsers.collect::<Result<_, QueryError>>()?,
+            logfmt_keys: logfmt_keys(plan),
             stray_pairs: stray_pairs(plan),
             uses: HashMap::new(),
             cached_bytes: 0,
         })
-    }
-
-    fn parses_stored_lines(&self) -> bool {
-        self.parsers.first().is_some_and(|parser| parser.input == Input::Stored)
     }
 
     pub(super) fn clear_cache(&mut self) {
@@ -120,54 +148,90 @@ impl Probe {
     }
 
     /// Returns the slots that the parsers read, or `None` if any part of a line may matter.
-    pub(super) fn uses(&mut self, plan: &FieldPlan, taken: &[String], shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
+    pub(super) fn uses(&mut self, plan: &FieldPlan, taken: &[String], slots: &SlotBytes<'_>) -> Option<Arc<Probed>> {
+        let shape = slots.shape;
         // Without parsers, all shapes are equivalent here.
-        let id = if self.parses_stored_lines() { shape.id() } else { &[] };
-        if let Some(cached) = self.uses.get(id) {
-            return cached.clone();
+        let id = if probes_stored_lines(plan) { shape.id() } else { &[] };
+        if !self.uses.contains_key(id) {
+            if self.cached_bytes > CACHE_BYTES_MAX {
+                self.clear_cache();
+            }
+            let general = self.probe(plan, taken, shape, Pairs::Any).map(Arc::new);
+            let cached = CachedShape { general, exact: self.probe_shown_pairs(plan, taken, shape) };
+            self.cached_bytes += id.len() + cached.heap_bytes(id.len());
+            self.uses.insert(id.into(), cached);
         }
-        if self.cached_bytes > CACHE_BYTES_MAX {
-            self.clear_cache();
+        let CachedShape { general, exact } = &self.uses[id];
+        match exact {
+            Some((conditions, probed)) if conditions.hold(slots, self.logfmt_keys.as_deref()) => Some(probed.clone()),
+            _ => general.clone(),
         }
-        let used = self.probe(plan, taken, shape).map(Arc::new);
-        let slots = used.as_ref().map_or(0, |used| used.compared.len() + used.hashed.len());
-        self.cached_bytes += 2 * id.len() + SLOT_BYTES * (1 + slots);
-        self.uses.insert(id.into(), used.clone());
-        used
     }
 
-    fn probe(&mut self, plan: &FieldPlan, taken: &[String], shape: &dyn LineShape) -> Option<ShapeUse> {
-        if !self.parses_stored_lines() {
-            return Some(ShapeUse { excerpt: (!plan.parses_text()).then(Excerpt::default), ..ShapeUse::default() });
+    /// Probes a shape whose text `logfmt` reads, for the pages in which the marked text shows all pairs.
+    fn probe_shown_pairs(
+        &mut self,
+        plan: &FieldPlan,
+        taken: &[String],
+        shape: &dyn LineShape,
+    ) -> Option<(PairConditions, Arc<Probed>)> {
+        let is_logfmt = |parser: &&Parser| parser.is_probed() && parser.json_paths().is_none();
+        let reads_text = |parser: &Parser| match shape.kind() {
+            LineKind::Text => parser.input == Input::Stored,
+            LineKind::Json => parser.input != Input::Stored,
+            LineKind::Logfmt => false,
+        };
+        if !probes_stored_lines(plan) || !plan.parsers.values().filter(is_logfmt).any(reads_text) {
+            return None;
+        }
+        let probed = self.probe(plan, taken, shape, Pairs::Shown)?;
+        let mut conditions = PairConditions::default();
+        if shape.kind() == LineKind::Text {
+            conditions.add(&MarkedLine::new(shape, &[]).text, shape, true)?;
+        }
+        for (_, line) in &probed.lines {
+            conditions.add(line.as_bytes(), shape, false)?;
+        }
+        Some((conditions, Arc::new(probed)))
+    }
+
+    fn probe(&mut self, plan: &FieldPlan, taken: &[String], shape: &dyn LineShape, pairs: Pairs) -> Option<Probed> {
+        if !probes_stored_lines(plan) {
+            let used = ShapeUse { excerpt: (!plan.parses_text()).then(Excerpt::default), ..ShapeUse::default() };
+            // A `json` may still read a label that a text parser has set.
+            let contested = self.parsers.is_empty().then(Vec::new);
+            return Some(Probed { used: Arc::new(used), lines: Vec::new(), contested });
         }
         let kind = shape.kind();
         let line = MarkedLine::new(shape, &[]);
         // `json` rejects most non-JSON lines at their first byte, regardless of the rest.
         let resembles_json = kind != LineKind::Json
             && line.text.first().is_none_or(|first| matches!(first, 0..=b' ' | b'{' | b'[' | b'"'));
-        let is_stored_json = |parser: &CompiledParser| parser.syntax == LineKind::Json && parser.input == Input::Stored;
-        if shape.slots() > SLOTS_MAX || resembles_json && self.parsers.iter().any(is_stored_json) {
+        let is_stored_json = |parser: &Parser| parser.json_paths().is_some() && parser.input == Input::Stored;
+        let is_unknown = resembles_json && plan.parsers.values().any(is_stored_json);
+        if shape.slots() > SLOTS_MAX || is_unknown || !has_only_own_marks(&line) {
             return None;
         }
+        let shows_pairs = kind == LineKind::Logfmt || kind == LineKind::Text && pairs == Pairs::Shown;
 
         // A slot matters if its mark turns up in a used label.
-        let mut parsed = self.parse(plan, taken, kind, &line.text);
+        let mut parsed = self.parse(plan, taken, kind, pairs, &line.text);
         let occurrences = parsed.slots(shape);
         // An invalid escape hides a pair, and a duplicate key may then replace it. Such lines are read whole.
-        if kind == LineKind::Logfmt && occurrences.iter().any(|&slot| shape.is_quoted(slot)) {
-            let escaped = self.parse(plan, taken, kind, &MarkedLine::new(shape, &occurrences).text);
+        if shows_pairs && occurrences.iter().any(|&slot| shape.is_quoted(slot)) {
+            let escaped = self.parse(plan, taken, kind, pairs, &MarkedLine::new(shape, &occurrences).text);
             if escaped.slots(shape).iter().any(|slot| occurrences.binary_search(slot).is_err()) {
                 return None;
             }
         }
-        let objects = (0..shape.slots()).filter(|&slot| shape.is_object(slot));
-        let mut read: Vec<usize> = objects.filter(|&slot| may_look_into(plan, line.object_key(slot))).collect();
-        let is_partial = parsed.is_partial || !read.is_empty();
+        let mut objects = line.objects(shape);
+        objects.retain(|(_, path)| may_look_into(plan, path));
+        let is_partial = parsed.is_partial || !objects.is_empty();
         // The mark of an object is in a label if a path selects all of it.
-        let entered = read.iter().filter(|slot| occurrences.binary_search(slot).is_err());
-        let members =
-            entered.filter_map(|&slot| Some(Members { slot, keys: members_read(plan, line.object_key(slot))? }));
+        let entered = objects.iter().filter(|(slot, _)| occurrences.binary_search(slot).is_err());
+        let members = entered.filter_map(|(slot, path)| Some(Members { slot: *slot, keys: members_read(plan, path.last()?)? }));
         let mut used = ShapeUse { members: members.collect(), ..ShapeUse::default() };
+        let mut read: Vec<usize> = objects.iter().map(|(slot, _)| *slot).collect();
         read.extend(&occurrences);
         read.sort_unstable();
         read.dedup();
@@ -176,52 +240,71 @@ impl Probe {
         for &slot in &read {
             let is_once = !is_partial && occurrences.iter().filter(|&&other| other == slot).count() == 1;
             let label = parsed.labels.iter().find(|label| is_once && only_slot(&label.value) == Some(slot));
-            match label.filter(|label| parsed.only(&label.name).is_some()) {
+            match label.filter(|label| parsed.only(&label.name).is_some() && !plan.has_text_source(&label.name)) {
                 Some(label) => plan.use_slot(slot, &label.name, taken, &mut used),
                 None => used.compared.push(slot),
             }
         }
         used.has_exceptions = self.stray_pairs.is_some()
-            && kind != LineKind::Logfmt
+            && !shows_pairs
             && may_use_pairs(plan, |parser, name| parsed.is_set_by(parser, name));
+
+        let contested = parsed.labels.iter().map(|label| label.name.to_string()).filter(|name| plan.has_text_source(name));
+        let contested = (!is_partial).then(|| contested.collect());
+        let lines = parsed.lines.clone();
 
         // Patterns and errors see the text between the values, and so does a parser that keeps keys without one.
         let keeps_empty =
             plan.stored_logfmt().any(|parser| matches!(parser.stage, Stage::Logfmt { keep_empty: true, .. }));
-        if !plan.parses_text() && !parsed.has_error && !keeps_empty {
+        if !plan.parses_text() && !parsed.has_error && !keeps_empty && lines.is_empty() {
             // A path gives an empty label for `null` and for a missing key, but only the first replaces a value.
             let keeps_nulls = parsed.labels.iter().any(|label| label.value.is_empty());
             // Hashed slots are left out, and so must their labels be.
             let is_hashed = |slot: usize| used.hashed.binary_search_by_key(&slot, |hashed| hashed.slot).is_ok();
             read.retain(|&slot| !is_hashed(slot));
             parsed.labels.retain(|label| !only_slot(&label.value).is_some_and(is_hashed));
-            let excerpt = excerpt(kind, &line, &read, keeps_nulls);
-            used.excerpt = excerpt.filter(|excerpt| self.parse(plan, taken, kind, &line.fill(excerpt)) == parsed);
+            let values: Vec<&str> = parsed.labels.iter().map(|label| label.value.as_str()).collect();
+            let excerpt = excerpt(kind, &line, &read, &values, keeps_nulls);
+            used.excerpt = excerpt.filter(|excerpt| self.parse(plan, taken, kind, pairs, &line.fill(excerpt)) == parsed);
         }
         if used.excerpt.is_none() {
             used.compared.extend(used.hashed.drain(..).map(|hashed| hashed.slot));
             used.compared.sort_unstable();
         }
         // Without an excerpt, a placeholder could be an exception.
-        (used.excerpt.is_some() || !used.has_exceptions).then_some(used)
+        (used.excerpt.is_some() || !used.has_exceptions).then(|| Probed { used: Arc::new(used), lines, contested })
     }
 
     /// Runs each parser on its own.
-    fn parse(&mut self, plan: &FieldPlan, taken: &[String], kind: LineKind, line: &[u8]) -> Parsed {
+    fn parse(&mut self, plan: &FieldPlan, taken: &[String], kind: LineKind, pairs: Pairs, line: &[u8]) -> Parsed {
         let mut parsed = Parsed::default();
-        for parsers in self.parsers.chunk_by_mut(|a, b| a.input == b.input) {
-            let inner;
-            let line = match &parsers[0].input {
+        let described: Vec<_> = plan.parsers.iter().filter(|(_, parser)| parser.input != Input::Formatted).collect();
+        for parsers in described.chunk_by(|(_, a), (_, b)| a.input == b.input) {
+            let (_, first) = parsers[0];
+            let inner = match &first.input {
                 Input::Label(name) => {
                     let is_only_line = kind == LineKind::Json && plan.role(name, taken) == Some(Role::Line);
-                    inner = if is_only_line { parsed.take_object(name) } else { None };
-                    inner.as_ref().map(String::as_bytes)
+                    let is_json = first.json_paths().is_some();
+                    let finds_pairs = pairs == Pairs::Shown || parsers.iter().all(|(_, parser)| !parser.is_probed());
+                    let is_described = |value: &str| match is_json {
+                        // The shape shows the keys of an object, unless all of it is one value.
+                        true => value.starts_with('{'),
+                        // The values in an object are still escaped, and text parsers would see that.
+                        false => finds_pairs && slots_in(value).next().is_some() && !value.starts_with(['{', '[']),
+                    };
+                    let Some(inner) = is_only_line.then(|| parsed.take(name, is_described)).flatten() else {
+                        parsed.is_partial = true;
+                        continue;
+                    };
+                    parsed.lines.extend((!is_json).then(|| (name.clone(), inner.clone())));
+                    Some(inner)
                 }
-                Input::Stored | Input::Formatted => Some(line),
+                Input::Stored | Input::Formatted => None,
             };
-            match line {
-                Some(line) => parsers.iter_mut().for_each(|parser| parser.run(kind, line, &mut parsed)),
-                None => parsed.is_partial = true,
+            for &(position, _) in parsers {
+                if let Some(parser) = self.parsers.get_mut(position) {
+                    parser.run(*position, kind, inner.as_ref().map_or(line, String::as_bytes), &mut parsed);
+                }
             }
         }
         parsed.labels.retain(|label| !label_names::is_reserved(&label.name) && plan.role(&label.name, taken).is_some());
@@ -229,9 +312,25 @@ impl Probe {
     }
 }
 
+fn probes_stored_lines(plan: &FieldPlan) -> bool {
+    plan.parsers.values().any(|parser| parser.is_probed() && parser.input == Input::Stored)
+}
+
+impl CachedShape {
+    /// Returns about the size of the entry, for a shape whose own text has `text_bytes`.
+    fn heap_bytes(&self, text_bytes: usize) -> usize {
+        let of_use = |probed: &Probed| {
+            let ShapeUse { compared, keyed, hashed, .. } = &*probed.used;
+            text_bytes + SLOT_BYTES * (1 + compared.len() + keyed.len() + hashed.len())
+        };
+        let exact = self.exact.as_ref().map_or(0, |(conditions, probed)| conditions.heap_bytes() + of_use(probed));
+        self.general.as_deref().map_or(SLOT_BYTES, of_use) + exact
+    }
+}
+
 impl CompiledParser {
     /// Compiles a parser that extracts the labels of `plan`.
-    fn new(plan: &FieldPlan, position: usize, parser: &Parser) -> Result<Self, QueryError> {
+    fn new(plan: &FieldPlan, parser: &Parser) -> Result<Self, QueryError> {
         let mut names = Names::new();
         let mut needed = Needed::All;
         if let Some(labels) = plan.used_labels() {
@@ -242,23 +341,23 @@ impl CompiledParser {
         let alone = LogExpr { matchers: Vec::new(), stages: vec![parser.stage.clone()] };
         let program = Program::compile(&alone, names, needed, Timestamp(0))?;
         let syntax = if parser.json_paths().is_some() { LineKind::Json } else { LineKind::Logfmt };
-        Ok(Self { position, input: parser.input.clone(), syntax, program })
+        Ok(Self { syntax, program })
     }
 
-    fn run(&mut self, kind: LineKind, line: &[u8], parsed: &mut Parsed) {
+    fn run(&mut self, position: usize, kind: LineKind, line: &[u8], parsed: &mut Parsed) {
         // Without stream labels or metadata, keys keep their names. `FieldPlan::role` allows for the taken ones.
         let stream = Labels::empty();
         let mut rows = RowsBuilder::new();
         rows.push(&stream, Timestamp(0), 0, line, []);
         let rows = rows.finish();
         let run = Run::new(&stream, &[0]);
-        let Self { position, syntax, program, .. } = self;
+        let Self { syntax, program } = self;
         let view = program.view(&rows, &run);
         let Ok(()) = program.run(&rows, &view, &[0], |passed| {
             parsed.has_error |= *syntax == kind && passed.labels.error().is_some();
             for (name, value) in passed.labels.parsed_pairs() {
                 parsed.labels.push(UsedLabel {
-                    parser: *position,
+                    parser: position,
                     name: passed.names.text(name).clone(),
                     value: value.to_owned(),
                 });

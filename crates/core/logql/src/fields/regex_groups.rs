@@ -51,6 +51,9 @@ fn add_groups(
         return None;
     }
     let example = shape.example();
+    if example.values.iter().any(|value| shape.may_be_empty(value.slot)) {
+        return None;
+    }
     let mut steps = STEPS_MAX;
     let groups = find_groups(regex, shape, &example, &mut steps, &mut used.compared);
     skald_job::spend(STEPS_MAX - steps);

@@ -9,17 +9,66 @@ use super::{
 use crate::{
     label_names,
     stage::path::{self, Step},
+    syntax::ast::Stage,
 };
 
 /// The first bytes of the non-ASCII spaces, which are trimmed from keys.
 const SPACE_STARTS: [u8; 4] = [0xc2, 0xe1, 0xe2, 0xe3];
 
-/// Returns whether a used label may come from within the JSON object under `key`.
-pub(super) fn may_look_into(plan: &FieldPlan, key: &str) -> bool {
-    let parsers = plan.parsers.values().filter(|parser| parser.is_probed());
-    let mut paths = parsers.filter_map(Parser::json_paths).flatten();
-    paths.any(|path| path.source.contains(key) || path.source.contains('\\'))
-        || plan.used_labels().is_none_or(|mut labels| labels.any(|(name, _)| name.contains(key)))
+/// Returns whether a used label may come from within the JSON object to which the keys of `path` lead.
+pub(super) fn may_look_into(plan: &FieldPlan, path: &[&str]) -> bool {
+    let key = path.last().copied().unwrap_or_default();
+    let has_escapes = path.iter().any(|key| key.contains('\\'));
+    plan.parsers.values().filter(|parser| parser.is_probed()).any(|parser| {
+        // The keys of a line within the line lack the start of the path.
+        let is_exact = parser.input == Input::Stored && !has_escapes;
+        match parser.json_paths() {
+            None => false,
+            Some([]) => plan.used_labels().is_none_or(|mut labels| {
+                labels.any(|(name, _)| has_words(name, key) && (!is_exact || may_begin_with(name, path)))
+            }),
+            Some(paths) if is_exact => paths.iter().any(|extraction| may_enter(&extraction.source, path)),
+            Some(paths) => paths.iter().any(|path| path.source.contains(key) || path.source.contains('\\')),
+        }
+    })
+}
+
+/// Returns the letters and digits of `text`, which are all that sanitizing is sure to keep.
+fn kept_bytes(text: &str) -> impl Iterator<Item = u8> {
+    text.bytes().filter(u8::is_ascii_alphanumeric)
+}
+
+/// Returns whether the label `name` has all words of `key`.
+fn has_words(name: &str, key: &str) -> bool {
+    key.split(|character: char| !character.is_ascii_alphanumeric()).all(|word| name.contains(word))
+}
+
+/// Returns whether the label `name` may be made of the keys of `path` and further ones.
+fn may_begin_with(name: &str, path: &[&str]) -> bool {
+    let mut of_name = kept_bytes(name);
+    path.iter().flat_map(|key| kept_bytes(key)).all(|byte| of_name.next() == Some(byte))
+}
+
+/// Returns whether the path of an extraction may lead to the object at `path`, or into it.
+fn may_enter(source: &str, path: &[&str]) -> bool {
+    let Ok(steps) = path::parse(source) else { return true };
+    let mut fields = steps.iter().filter_map(|step| if let Step::Field(field) = step { Some(field) } else { None });
+    path.iter().all(|key| fields.next().is_some_and(|field| field == key))
+}
+
+/// Returns the keys that can give a used label in `logfmt`, apart from their sanitizing, or `None` if any can.
+pub(super) fn logfmt_keys(plan: &FieldPlan) -> Option<Vec<String>> {
+    let mut keys = Vec::new();
+    for parser in plan.parsers.values().filter(|parser| parser.is_probed()) {
+        let Stage::Logfmt { extractions, .. } = &parser.stage else { continue };
+        if extractions.is_empty() {
+            keys.extend(plan.used_labels()?.map(|(name, _)| name.to_owned()));
+        }
+        for extraction in extractions {
+            keys.push(path::parse_key(&extraction.source).ok()?);
+        }
+    }
+    Some(keys)
 }
 
 /// Returns the keys that paths select in the JSON object under `key`, or `None` if the query may read any.
@@ -45,11 +94,11 @@ pub(super) fn members_read(plan: &FieldPlan, key: &str) -> Option<Vec<String>> {
 
 /// Returns a condition that every line with a used pair meets, or `None` if no `logfmt` reads stored lines.
 pub(super) fn stray_pairs(plan: &FieldPlan) -> Option<LineCondition> {
-    let keys_are_labels = plan.stored_logfmt().map(Parser::takes_all_keys).min()?;
+    plan.stored_logfmt().next()?;
     let pair = LineCondition::literal(*b"=");
-    let Some(labels) = plan.used_labels().filter(|_| keys_are_labels) else { return Some(pair) };
+    let Some(keys) = logfmt_keys(plan) else { return Some(pair) };
     // An underscore may stand for any character, so only the last word of a label is sure to be in its key.
-    let words = labels.filter_map(|(name, _)| name.rsplit('_').next());
+    let words = keys.iter().filter_map(|key| key.rsplit('_').next());
     let keys = words.map(|word| LineCondition::literal(format!("{word}=").into_bytes()));
     Some(pair.and(LineCondition::any(keys.chain(SPACE_STARTS.map(|byte| LineCondition::literal([byte]))))))
 }

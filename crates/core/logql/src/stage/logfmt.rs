@@ -1,5 +1,7 @@
 //! `| logfmt`: extracts `key=value key="quoted value" bare` as labels.
 
+use std::ops::Range;
+
 use skald_go_compat::text::text;
 use skald_model::{escapes, json};
 use smallvec::SmallVec;
@@ -156,6 +158,27 @@ pub(super) fn for_each_pair(line: &[u8], visit: &mut dyn FnMut(&[u8], &[u8])) {
 /// Returns the sanitized form of a key, or `None` if it needs no sanitizing.
 fn sanitized_key(key: &[u8]) -> Option<Vec<u8>> {
     (!label_names::is_sanitized(key)).then(|| label_names::sanitize(&text(key)).into_bytes())
+}
+
+/// A pair, a bare key or a malformed word of a line.
+pub(crate) struct Token {
+    pub(crate) whole: Range<usize>,
+    /// The key and the value without its quotes, unless the word is malformed.
+    pub(crate) pair: Option<(Range<usize>, Range<usize>)>,
+}
+
+/// Returns the places of the tokens of a line.
+pub(crate) fn tokens(line: &[u8]) -> impl Iterator<Item = Token> {
+    let mut pairs = Pairs { line, at: 0 };
+    std::iter::from_fn(move || {
+        pairs.skip_blanks();
+        let start = pairs.at;
+        let pair = pairs.next()?.ok().map(|Pair { key, value }| {
+            let end = pairs.at - usize::from(line[pairs.at - 1] == b'"');
+            (start..start + key.len(), end - value.text.len()..end)
+        });
+        Some(Token { whole: start..pairs.at, pair })
+    })
 }
 
 /// A key and its value.

@@ -91,7 +91,7 @@ pub(crate) fn push_stored(
             };
             columns.selection.retain(|_, timestamp| need.is_in_window(timestamp));
             let rows = columns.groups(&condition, reader).unwrap();
-            saved.set(saved.get() + u32::from(rows.sizes.len() * 4 < rows.groups.len()));
+            saved.set(saved.get() + u32::from(rows.examples.len() * 4 < rows.groups.len()));
             evaluator.push_groups(need.index, &rows)?;
         }
     }

@@ -91,7 +91,7 @@ fn check(line: fn(u64) -> String, by: &str, stages: &str) -> (usize, usize) {
     let groups = columns.groups(&stored.condition(&need.selector), &mut readers[0]).unwrap();
     by_group.push_groups(0, &groups).unwrap();
     assert_eq!(format!("{:?}", by_group.finish()), format!("{:?}", by_row.finish()), "{query}");
-    (groups.sizes.len(), groups.whole_rows)
+    (groups.examples.len(), groups.whole_rows)
 }
 
 #[test]

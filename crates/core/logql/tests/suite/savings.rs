@@ -49,7 +49,7 @@ impl Page {
         let fetched = self.stored.fetch(&page);
         let mut columns = page.open(&fetched).unwrap().expect("the page has columns");
         let grouped = columns.groups(&self.stored.condition(&need.selector), &mut reader).unwrap();
-        assert!(grouped.sizes.len() <= groups_max, "{query}: {} groups", grouped.sizes.len());
+        assert!(grouped.examples.len() <= groups_max, "{query}: {} groups", grouped.examples.len());
     }
 }
 

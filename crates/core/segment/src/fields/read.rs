@@ -12,6 +12,7 @@
 //! - `search`, `hits`: find the rows that contain a text.
 //! - `filter`, `outcomes`: deselect the rows that line filters and label filters drop.
 //! - `group`, `partition`: group the rows by the values that a query reads.
+//! - `keyed`: lets groups that differ only in the labels of their series share an example.
 //! - `members`: cuts objects down to the members that a query reads.
 //! - `digest`: hashes the values that only tell series apart.
 //! - `restore`: restores the lines, or only their lengths.
@@ -22,6 +23,7 @@ mod digest;
 mod filter;
 mod group;
 mod hits;
+mod keyed;
 mod listed;
 mod literal;
 mod members;
@@ -37,8 +39,10 @@ mod sink;
 mod summary;
 mod template;
 
+pub(crate) use keyed::{Grouping, KeyedGroups};
 pub(crate) use listed::{Destination, HeadSummary};
 pub(crate) use open::OpenPage;
+pub(crate) use outcomes::Outcomes;
 pub(crate) use partition::Partition;
 pub use selection::Selection;
 pub use sink::ValueSink;

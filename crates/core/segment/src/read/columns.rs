@@ -1,14 +1,13 @@
 //! Reads a columnar page. Rows are selected first, and lines are restored last, if at all.
 
 use bytes::Bytes;
-use hashbrown::HashMap;
-use skald_model::{FieldReader, GroupedRows, LineCondition, Rows, StreamRun};
+use skald_model::{FieldReader, GroupedRows, LineCondition, Rows};
 
-use super::{PageRead, PlannedChunk};
+use super::{PageRead, PlannedChunk, groups::LabelColumns};
 use crate::{
-    column::{self, MetadataValues},
+    column,
     error::{Fault, SegmentError},
-    fields::{OpenPage, Partition, Selection},
+    fields::{Grouping, OpenPage, Selection},
     page::Column,
 };
 
@@ -42,10 +41,15 @@ impl PageRead {
         if self.chunk(Column::Fields).is_none() {
             return Ok(None);
         }
+        self.selected_rows(fetched).map(Some)
+    }
+
+    /// Returns the rows that the streams, the times and the tests of demoted labels select.
+    pub(super) fn selected_rows(&self, fetched: &[Bytes]) -> Result<Selection, SegmentError> {
         let timestamps = self.all_timestamps(fetched)?;
         let selected = self.selected_ranges(&timestamps, self.passing(fetched)?.as_deref());
         let selected: Vec<_> = selected.into_iter().map(|(_, rows)| rows).collect();
-        Ok(Some(Selection::of(timestamps, &selected)))
+        Ok(Selection::of(timestamps, &selected))
     }
 
     /// Opens the page with a `selection` made from it earlier.
@@ -97,17 +101,24 @@ impl ColumnPage<'_> {
         reader: &mut dyn FieldReader,
     ) -> Result<GroupedRows, SegmentError> {
         // The page's labels and metadata keys can rename fields, and so change the slots that the query reads.
-        let mut names = self.read.names();
+        let names = self.read.names();
         reader.begin_page(&names);
+        let mut labels = LabelColumns::new(self.read, self.fetched, names, reader);
+        labels.test(&mut self.selection, reader)?;
         // Filtering first leaves fewer rows to group, and often none. Dictionaries are cheaper to test than lines.
         let mut early = None;
-        if reader.drops_by_value() && !reader.line_tests().is_empty() {
+        if reader.parses_lines() && reader.drops_by_value() && !reader.line_tests().is_empty() {
             let projection = early.insert(self.fields.project(&self.selection, reader));
             self.fields.test_listed(&mut self.selection, projection, reader).map_err(|fault| self.fail(fault))?;
         }
         let restored = self.fields.filter(&mut self.selection, reader).map_err(|fault| self.fail(fault))?;
         if self.selection.is_empty() {
             return Ok(GroupedRows { whole_rows: restored.len(), ..GroupedRows::default() });
+        }
+        if !reader.parses_lines() {
+            let lengths = if reader.reads_lengths() { self.fields.length_samples(&self.selection) } else { Ok(Vec::new()) };
+            let rows = labels.groups(&self.selection, lengths.map_err(|fault| self.fail(fault))?, reader)?;
+            return Ok(GroupedRows { whole_rows: restored.len(), ..rows });
         }
         let mut projection = early.unwrap_or_else(|| self.fields.project(&self.selection, reader));
         self.fields.find_exceptions(&self.selection, &mut projection, reader).map_err(|fault| self.fail(fault))?;
@@ -121,40 +132,32 @@ impl ColumnPage<'_> {
         }
 
         // Stages see labels and metadata as well as the line, so the rows of a group must agree in all three.
-        let rows = self.selection.rows();
-        names.retain(|name| reader.reads_label(name));
-        let mut partition = by_labels(&self.read.runs(rows), &names);
-        let metadata = self.read.metadata(self.fetched, |key| names.binary_search(&key).is_ok())?;
-        for (_, values) in &metadata {
-            let rows = rows.iter().map(|&row| row as usize);
-            match values {
-                MetadataValues::Coded(coded) => {
-                    partition.split_all(coded.len(), rows.map(|row| coded.code(row).into()))
-                }
-                MetadataValues::Plain(plain) => partition.split(rows.map(|row| plain.get(row)).enumerate()),
-            }
-        }
-        let mut cut = self.fields.cut_objects(&self.selection, &projection).map_err(|fault| self.fail(fault))?;
-        self.fields.swap_columns(&mut cut);
-        let samples = self.fields.split(&self.selection, &projection, reader, &mut partition);
-        let samples = samples.map_err(|fault| self.fail(fault))?;
-        outcomes.split(&self.selection, &mut partition);
-        let groups = partition.finish();
-        let digests = self.fields.digests(&self.selection, &projection, reader).map_err(|fault| self.fail(fault))?;
+        let Self { read, chunk, fields, selection, .. } = self;
+        let fail = |fault| read.fail(fault, chunk);
+        let mut rows = GroupedRows { whole_rows, ..GroupedRows::default() };
+        let mut partition = labels.split(selection, reader, &mut rows.samples)?;
+        let mut cut = fields.cut_objects(selection, &projection).map_err(fail)?;
+        fields.swap_columns(&mut cut);
+        fields.split(selection, &projection, reader, &mut partition, &mut rows.samples).map_err(fail)?;
+        outcomes.split(selection, &mut partition);
+
+        // Values that only name a series make groups, but no further examples.
+        let mut grouping = Grouping::new(partition, reader.keyed_labels());
+        labels.split_by_keys(selection, &mut grouping);
+        fields.split_by_keys(selection, &projection, &mut grouping).map_err(fail)?;
+        let mut groups = grouping.finish(selection);
+        labels.add_keys(&mut groups);
+        fields.add_keys(&projection, reader.keyed_labels(), &mut groups).map_err(fail)?;
+        let firsts = groups.into_rows(selection, &mut rows);
+        rows.digests = fields.digests(selection, &projection, reader).map_err(fail)?;
+        labels.add_digests(selection, &firsts, reader, &mut rows);
 
         // Any row can stand for its group, so only the first of each is restored.
-        let firsts = self.selection.gather(&groups.firsts);
-        let lines = self.fields.examples(&firsts, &projection).map_err(|fault| self.fail(fault))?;
-        self.fields.swap_columns(&mut cut);
-        Ok(GroupedRows {
-            examples: self.read.assemble(&firsts, lines, metadata)?,
-            sizes: groups.sizes,
-            timestamps: self.selection.timestamps().to_vec(),
-            groups: groups.of_rows,
-            samples,
-            digests,
-            whole_rows,
-        })
+        let examples = selection.gather(&firsts);
+        let lines = fields.examples(&examples, &projection).map_err(fail)?;
+        fields.swap_columns(&mut cut);
+        rows.examples = labels.examples(&examples, lines)?;
+        Ok(rows)
     }
 
     /// Restores the selected rows.
@@ -177,14 +180,4 @@ impl ColumnPage<'_> {
     pub(super) fn fail(&self, fault: Fault) -> SegmentError {
         self.read.fail(fault, self.chunk)
     }
-}
-
-/// Groups the rows of the streams that agree in the labels with the sorted `names`.
-fn by_labels(runs: &[StreamRun], names: &[&str]) -> Partition {
-    let mut groups = HashMap::new();
-    Partition::of_runs(runs.iter().map(|run| {
-        let read: Vec<_> = run.labels.iter().filter(|(name, _)| names.binary_search(name).is_ok()).collect();
-        let next = groups.len() as u32;
-        (run.end as usize, *groups.entry(read).or_insert(next))
-    }))
 }

@@ -5,7 +5,7 @@ mod data;
 use std::collections::BTreeMap;
 
 use skald_limits::{Limits, Period, StreamRetention};
-use skald_logql::{Expr, LogEntries, MetricParams, MetricResult, Series, demoted::Listing, plan::Distribution};
+use skald_logql::{EncodedSeries, Expr, LogEntries, MetricParams, demoted::Listing, plan::Distribution};
 use skald_model::{DEMOTED_VALUE, Timestamp};
 use skald_retention::Retention;
 use skald_wire::{

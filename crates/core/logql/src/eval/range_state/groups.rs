@@ -1,6 +1,6 @@
 //! Grouped and pre-counted rows, for which the stages run once per group.
 
-use skald_model::{GroupedRows, Labels, Rows, Subgroups};
+use skald_model::{GroupedRows, KeyedValues, Labels, Rows};
 
 use super::{RangeState, SampleKind, Samples};
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
     row::{Names, label_hash},
 };
 
-/// The series and the sample of each group whose rows pass the stages.
+/// The series and the sample of each example or group whose rows pass the stages.
 type Kept<Series> = Vec<Option<(Series, f64)>>;
 
 impl RangeState {
@@ -69,7 +69,9 @@ impl RangeState {
         let examples = &rows.examples;
         let selection: Vec<u32> = (0..examples.len() as u32).collect();
         let mut kept = vec![None; examples.len()];
-        self.program.weigh(&rows.sizes);
+        let mut weights = vec![0; examples.len()];
+        (0..).zip(&rows.sizes).for_each(|(group, size)| weights[rows.example_of(group)] += size);
+        self.program.weigh(&weights);
         self.program.skip_line_filters(&selection);
         for run in runs(examples, &selection) {
             self.push_rows(examples, &run, Samples::Kept(&mut kept))?;
@@ -79,11 +81,11 @@ impl RangeState {
         if kept.iter().all(Option::is_none) {
             return Ok(());
         }
-        if !rows.digests.is_empty() || rows.subgroups.is_some() && matches!(self.series, SeriesTable::Hashed(_)) {
+        if !rows.digests.is_empty() || rows.keyed.is_some() && matches!(self.series, SeriesTable::Hashed(_)) {
             return self.add_by_digest(rows, &kept);
         }
-        if let Some(subgroups) = &rows.subgroups {
-            kept = self.series_of_subgroups(subgroups, &kept)?;
+        if let Some(keyed) = &rows.keyed {
+            kept = self.series_of_groups(keyed, &kept)?;
         }
         let grown = match self.kind {
             SampleKind::Line => self.store.count_groups(rows, &kept),
@@ -92,22 +94,22 @@ impl RangeState {
         self.account.add(grown)
     }
 
-    /// Gives each subgroup the series of its group, with its own values for the keyed labels.
-    fn series_of_subgroups(&mut self, subgroups: &Subgroups, kept: &Kept<u32>) -> Result<Kept<u32>, QueryError> {
+    /// Gives each group the series of its example, with its own values for the keyed labels.
+    fn series_of_groups(&mut self, keyed: &KeyedValues, kept: &Kept<u32>) -> Result<Kept<u32>, QueryError> {
         let (SeriesTable::Labelled(series), Some(plan)) = (&mut self.series, &self.fields) else {
-            return Err(QueryError::Internal("subgroups of a query without keyed labels".to_owned()));
+            return Err(QueryError::Internal("keyed values for a query without keyed labels".to_owned()));
         };
-        let keys = Keys { names: plan.keyed_labels(), subgroups };
-        let mut of_subgroups = Vec::with_capacity(subgroups.groups.len());
-        for (subgroup, &group) in subgroups.groups.iter().enumerate() {
-            let Some((base, sample)) = kept[group as usize] else {
-                of_subgroups.push(None);
+        let keys = Keys { names: plan.keyed_labels(), keyed };
+        let mut of_groups = Vec::with_capacity(keyed.examples.len());
+        for (group, &example) in keyed.examples.iter().enumerate() {
+            let Some((base, sample)) = kept[example as usize] else {
+                of_groups.push(None);
                 continue;
             };
-            let encoded = keys.replace(series.sets.get(base), subgroup, &mut self.encoder, |_, _, _| ());
-            of_subgroups.push(Some((series.number(encoded, &mut self.account)?, sample)));
+            let encoded = keys.replace(series.sets.get(base), group, &mut self.encoder, |_, _, _| ());
+            of_groups.push(Some((series.number(encoded, &mut self.account)?, sample)));
         }
-        Ok(of_subgroups)
+        Ok(of_groups)
     }
 
     /// Adds the rows of the groups that have a series and a value in `kept`. A row's digest completes that series.
@@ -117,15 +119,15 @@ impl RangeState {
         };
         let mut bases: Kept<HashedLabels> =
             kept.iter().map(|kept| kept.map(|(base, sample)| (series.get(base), sample))).collect();
-        if let Some(subgroups) = &rows.subgroups {
-            let keys = Keys { names: plan.keyed_labels(), subgroups };
-            let (of_subgroups, grown) = keys.rehash(&bases, &mut series.sets, &mut self.encoder);
+        if let Some(keyed) = &rows.keyed {
+            let keys = Keys { names: plan.keyed_labels(), keyed };
+            let (of_groups, grown) = keys.rehash(&bases, &mut series.sets, &mut self.encoder);
             self.account.add(grown)?;
-            bases = of_subgroups;
+            bases = of_groups;
         }
         skald_job::spend(rows.timestamps.len());
-        for (row, (&part, &timestamp)) in rows.finest().0.iter().zip(&rows.timestamps).enumerate() {
-            let Some((HashedLabels { hash, set }, value)) = bases[part as usize] else { continue };
+        for (row, (&group, &timestamp)) in rows.groups.iter().zip(&rows.timestamps).enumerate() {
+            let Some((HashedLabels { hash, set }, value)) = bases[group as usize] else { continue };
             let hash = hash.wrapping_add(rows.digests.get(row).copied().unwrap_or(0));
             let number = series.number(HashedLabels { hash, set }, &mut self.account)?;
             self.account.add(self.store.add(number, timestamp, rows.sample(row).unwrap_or(value)))?;
@@ -134,27 +136,27 @@ impl RangeState {
     }
 }
 
-/// The values that subgroups have for the keyed labels.
+/// The values that groups have for the keyed labels.
 struct Keys<'a> {
     names: &'a [String],
-    subgroups: &'a Subgroups,
+    keyed: &'a KeyedValues,
 }
 
 impl Keys<'_> {
-    /// Returns the encoded labels `base` with the values of a subgroup. `replaced` gets the number of each keyed label
+    /// Returns the encoded labels `base` with the values of a group. `replaced` gets the number of each keyed label
     /// that changes, with its old and its new value.
     #[inline]
     fn replace<'e>(
         &self,
         base: &[u8],
-        subgroup: usize,
+        group: usize,
         encoder: &'e mut LabelEncoder,
         mut replaced: impl FnMut(usize, &[u8], &[u8]),
     ) -> &'e [u8] {
         encoder.clear();
         for (name, old) in encoded_pairs(base) {
-            let key = self.names.iter().position(|keyed| keyed.as_bytes() == name);
-            match key.and_then(|key| Some((key, self.subgroups.value(key, subgroup)?))) {
+            let key = self.names.iter().position(|label| label.as_bytes() == name);
+            match key.and_then(|key| Some((key, self.keyed.get(group, key)?))) {
                 Some((key, new)) => {
                     replaced(key, old, new);
                     encoder.push(name, new);
@@ -167,7 +169,7 @@ impl Keys<'_> {
         encoded
     }
 
-    /// Returns the labels of each subgroup, given those of the groups, and the bytes by which `sets` has grown.
+    /// Returns the labels of each group, given those of the examples, and the bytes by which `sets` has grown.
     fn rehash(
         &self,
         bases: &Kept<HashedLabels>,
@@ -176,9 +178,9 @@ impl Keys<'_> {
     ) -> (Kept<HashedLabels>, usize) {
         let name_hashes: Vec<u64> = self.names.iter().map(|name| Names::hash_of(name)).collect();
         let mut grown = 0;
-        let of_subgroup = |(subgroup, &group): (usize, &u32)| {
-            let (HashedLabels { mut hash, set }, sample) = bases[group as usize]?;
-            let encoded = self.replace(sets.get(set), subgroup, encoder, |key, old, new| {
+        let of_group = |(group, &example): (usize, &u32)| {
+            let (HashedLabels { mut hash, set }, sample) = bases[example as usize]?;
+            let encoded = self.replace(sets.get(set), group, encoder, |key, old, new| {
                 hash = hash.wrapping_sub(label_hash(name_hashes[key], old));
                 hash = hash.wrapping_add(label_hash(name_hashes[key], new));
             });
@@ -186,7 +188,7 @@ impl Keys<'_> {
             grown += usize::from(is_new) * LabelSets::bytes_of(encoded);
             Some((HashedLabels { hash, set }, sample))
         };
-        let of_subgroups = self.subgroups.groups.iter().enumerate().map(of_subgroup).collect();
-        (of_subgroups, grown)
+        let of_groups = self.keyed.examples.iter().enumerate().map(of_group).collect();
+        (of_groups, grown)
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use skald_model::{LineCondition, LineTest};
 use skald_template::{LabelId, Template};
 
-use super::{FieldPlan, LabelUse, Role, Sample};
+use super::{FieldPlan, LabelUse, Role, Sample, TextParser};
 use crate::{
     analysis::with_filters_first,
     fields::{
@@ -51,11 +51,11 @@ impl Pass {
         let unwrap = aggregation.range.unwrap.as_ref();
         let listed = grouping.iter().flat_map(|grouping| &grouping.labels);
         if grouping.is_some_and(|grouping| !grouping.without) {
-            listed.for_each(|name| pass.read(name, Role::Compared));
+            listed.for_each(|name| pass.label(name).role = Some(Role::Keyed));
         } else {
             pass.plan.others = Some(if kept.is_some() { Role::Hashed } else { Role::Compared });
             listed.chain(unwrap.map(|unwrap| &unwrap.label)).for_each(|name| pass.label(name).role = None);
-            kept.into_iter().flatten().for_each(|name| pass.read(name, Role::Compared));
+            kept.into_iter().flatten().for_each(|name| pass.label(name).role = Some(Role::Keyed));
         }
         if let Some(unwrap) = unwrap {
             // Storage converts stored values, but a hash needs them unescaped.
@@ -93,13 +93,15 @@ impl Pass {
 
         let mut plan = FieldPlan { stages, reach: Reach::of(&self.plan.line_filters), ..self.plan };
         plan.line_tests.sort_by_key(|test| !test.is_exact);
-        for parser in plan.parsers.values().filter(|parser| parser.input == Input::Stored) {
-            match &parser.stage {
-                Stage::Pattern(text) => plan.patterns.push(pattern::tokens(text).ok()?),
-                Stage::Regexp(text) => plan.regexes.push(RegexpForms::of(text)?),
+        plan.keyed = plan.labels.iter().filter(|(_, label)| label.role == Some(Role::Keyed)).map(|(name, _)| name.clone()).collect();
+        for parser in plan.parsers.values().filter(|parser| parser.input != Input::Formatted) {
+            let text_parser = match &parser.stage {
+                Stage::Pattern(text) => TextParser::Pattern(pattern::tokens(text).ok()?),
+                Stage::Regexp(text) => TextParser::Regexp(RegexpForms::of(text)?),
                 Stage::Unpack => return None,
-                _ => {}
-            }
+                _ => continue,
+            };
+            plan.text_parsers.push((parser.input.clone(), text_parser));
         }
         Some(plan)
     }
@@ -201,9 +203,14 @@ impl Pass {
         }
         let readers: Vec<_> = self.plan.parsers.values_mut().filter(|parser| parser.input == Input::Stored).collect();
         let is_read = self.reads_line || !readers.is_empty();
-        let is_only_json = !self.reads_line && readers.iter().all(|parser| parser.json_paths().is_some());
+        let is_only_json = readers.iter().all(|parser| parser.json_paths().is_some());
+        let is_only_text = readers.iter().all(|parser| match &parser.stage {
+            Stage::Regexp(text) => RegexpForms::of(text).is_some(),
+            stage => matches!(stage, Stage::Pattern(_)) || parser.is_lenient_logfmt(),
+        });
+        let is_only_parsed = !self.reads_line && (is_only_json || is_only_text);
         let (input, role) = match &names[..] {
-            [name] if parts == Some(1) && !may_fail && is_only_json => (Input::Label(name.clone()), Role::Line),
+            [name] if parts == Some(1) && !may_fail && is_only_parsed => (Input::Label(name.clone()), Role::Line),
             _ => (Input::Formatted, Role::Compared),
         };
         readers.into_iter().for_each(|parser| parser.input = input.clone());
@@ -235,7 +242,7 @@ impl Pass {
         let label = self.label(name);
         label.role = match (label.role, role) {
             (None, _) => Some(role),
-            (Some(Role::Sampled | Role::Tested), Role::Tested) => label.role,
+            (Some(Role::Keyed | Role::Sampled | Role::Tested), Role::Tested) => label.role,
             _ => Some(Role::Compared),
         };
     }
@@ -251,8 +258,8 @@ impl Pass {
         if !self.is_parsed_later(name) {
             self.label(name).role = None;
             take_test(&mut self.plan.label_tests, name);
-        } else if self.label(name).role == Some(Role::Line) {
-            // The slots within the removed value must not pass for the fields of the line.
+        } else if matches!(self.label(name).role, Some(Role::Line | Role::Keyed)) {
+            // The slots of the removed value must not pass for those of the label that is parsed later.
             self.read(name, Role::Compared);
         }
         self.overwrite(name);
@@ -283,14 +290,20 @@ impl Pass {
         let FieldPlan { labels, parsers, others, .. } = &mut self.plan;
         let untraceable = labels.iter().filter(|(name, label)| {
             let sources: Vec<&Parser> = label.sources.iter().filter_map(|at| parsers.get(at)).collect();
-            // A probe sees its parsers together, whereas each text parser is matched on its own.
-            let is_visible = sources.iter().all(|parser| parser.is_probed())
-                || matches!(sources[..], [parser] if parser.input == Input::Stored);
+            // A probe sees its parsers together, whereas each text parser is matched on its own. It can only be told
+            // the labels that `json` sets in a shape.
+            let (probed, unprobed): (Vec<&Parser>, Vec<&Parser>) = sources.iter().partition(|parser| parser.is_probed());
+            let is_visible = match unprobed[..] {
+                [] => true,
+                [parser] if label.role == Some(Role::Line) => parser.input == Input::Stored && probed.is_empty(),
+                [parser] => parser.reads_text() && probed.iter().all(|parser| parser.json_paths().is_some()),
+                _ => false,
+            };
             label.role.is_some() && (!is_visible || label_names::may_be_generated(name))
         });
         let untraceable: Vec<String> = untraceable.map(|(name, _)| name.clone()).collect();
         // Example lines lack the hashed labels, so a second parser could set them. Paths unescape in their own way.
-        if parsers.len() != 1 || !parsers.values().all(Parser::takes_all_keys) {
+        if parsers.len() > 1 || !parsers.values().all(Parser::takes_all_keys) {
             *others = others.map(|_| Role::Compared);
         }
         for name in &untraceable {
@@ -304,10 +317,11 @@ impl Pass {
         let FieldPlan { labels, others, label_tests, .. } = &mut self.plan;
         let compared = labels.values().filter(|label| label.role == Some(Role::Compared)).count();
         let compares_one = compared == 1 && others.is_none();
-        // Empty values get a group of their own anyway if the label is sampled, or is the only one that is compared.
+        // Empty values get a group of their own anyway if the label is keyed, sampled, or the only one that is compared.
+        // Dropping them early still pays where all labels of a row would be hashed.
         label_tests.retain(|test| match labels[&test.label].role {
             Some(Role::Compared) => test.required != 0 && !(compares_one && test.only_needs_value()),
-            Some(Role::Sampled) => !test.only_needs_value(),
+            Some(Role::Keyed | Role::Sampled) => !test.only_needs_value() || others.is_some() && test.required != 0,
             _ => true,
         });
     }

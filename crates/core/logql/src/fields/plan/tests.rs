@@ -19,10 +19,12 @@ fn describe(grouping: &str, stages: &str) -> String {
 #[test]
 fn each_label_gets_its_role_and_its_sources() {
     let cases = [
-        ("by (a)", "|= `x` | json | b > 1 | unwrap c", "a Compared {0}; b Tested! {0}; c Sampled {0}"),
+        ("by (a)", "|= `x` | json | b > 1 | unwrap c", "a Keyed {0}; b Tested! {0}; c Sampled {0}"),
         ("by ()", "| json | a > 1 or b > 1", "a Tested {0}; b Tested {0}"),
-        ("by (a)", "| json | a = `x`", "a Compared! {0}"),
-        ("by (a)", "| json | a != ``", "a Compared {0}"),
+        ("by (a)", "| json | a = `x`", "a Keyed! {0}"),
+        ("by (a)", "| json | a != ``", "a Keyed {0}"),
+        ("by (a)", "| json | label_format b=`{{.a}}`", "a Compared {0}; b Compared {0, 1}"),
+        ("by (a)", "| json | drop a | logfmt", "a Compared {0, 1, 2}"),
         // A filter drops rows in their columns only if it sees the value that is there.
         ("by ()", "| a = `x` | json", "a Tested {1}"),
         ("by ()", "| json | a = `x` | logfmt b", "a Tested! {0}"),
@@ -35,12 +37,15 @@ fn each_label_gets_its_role_and_its_sources() {
         ("by ()", "| json | drop a | logfmt | a = `x`", "a Tested {0, 1, 2}"),
         ("by (a_extracted)", "| json | drop a", "a Compared {0, 1}; a_extracted Compared {0}"),
         ("by ()", "| json | a_extracted = `x`", "a Compared {0}; a_extracted Compared {0}"),
-        // A text parser must be the only source.
-        ("by ()", "| pattern `<a> <_>` | json | a > 1 | b > 1", "a Compared {0, 1}; b Tested! {1}"),
+        // A text parser must be the only source, apart from `json`.
+        ("by ()", "| pattern `<a> <_>` | json | a > 1 | b > 1", "a Tested! {0, 1}; b Tested! {1}"),
+        ("by ()", "| pattern `<a> <_>` | logfmt | a > 1", "a Compared {0, 1}"),
         ("by ()", "| pattern `<a> <_>` | regexp `n=(?P<b>.)` | a > 1 | unwrap b", "a Tested! {0}; b Sampled {1}"),
-        // Only `json` finds slots within a label.
+        // Parsers find slots within a label, if all read it as JSON or all as text.
         ("by ()", "| json | line_format `{{.l}}` | json | a > 1", "a Tested! {0, 2}; l Line {0, 2}"),
-        ("by ()", "| json | line_format `{{.l}}` | logfmt | a > 1", "a Compared {0, 2}; l Compared {0, 2}"),
+        ("by ()", "| json | line_format `{{.l}}` | logfmt | a > 1", "a Tested! {0, 2}; l Line {0, 2}"),
+        ("by (a)", "| json | line_format `{{.l}}` | pattern `<_> <a>`", "a Keyed {0, 2}; l Line {0}"),
+        ("by (a)", "| json | line_format `{{.l}}` | json | logfmt", "a Compared {0, 2, 3}; l Compared {0, 2, 3}"),
         ("by ()", "| json | line_format `{{.l}}` |= `x` | a > 1", "a Tested! {0}; l Compared {0}"),
         ("by ()", "| json | l != `x` | line_format `{{.l}}` | json a", "l Compared! {0}"),
         ("by ()", "| json | drop l | logfmt | line_format `{{.l}}` | json a", "l Compared {0, 1, 2}"),

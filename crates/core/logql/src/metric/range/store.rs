@@ -25,11 +25,10 @@ pub(crate) trait RangeStore: SeriesValues {
     /// Adds the selected rows. Only for counting aggregations.
     fn add_run(&mut self, series: RunSeries<'_>, timestamps: &[i64], selected: &[u32], values: RunValues<'_>) -> usize;
 
-    /// Adds the rows of the groups that have a series and a value in `kept`, which is by [finest](GroupedRows::finest)
-    /// group.
+    /// Adds the rows of the groups that have a series and a value in `kept`.
     fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {
         let mut grown = 0;
-        for (row, (&timestamp, &group)) in rows.timestamps.iter().zip(rows.finest().0).enumerate() {
+        for (row, (&timestamp, &group)) in rows.timestamps.iter().zip(&rows.groups).enumerate() {
             if let Some((series, value)) = kept[group as usize] {
                 grown += self.add(series, timestamp, rows.sample(row).unwrap_or(value));
             }
@@ -172,19 +171,18 @@ fn reserve_for_sliding<B: Bucket>(buckets: &[B], window_len: usize) -> Option<Re
 /// Returns the timestamps and groups of at least the rows whose group is `kept`. The others are left out if they are
 /// most, because that is cheaper than counting them.
 fn kept_rows<'a>(rows: &'a GroupedRows, kept: &[Option<(u32, f64)>]) -> (Cow<'a, [i64]>, Cow<'a, [u32]>) {
-    let (groups, sizes) = rows.finest();
-    let count: usize = kept.iter().zip(sizes).filter_map(|(kept, &size)| kept.map(|_| size as usize)).sum();
-    if count * 2 > groups.len() {
-        return (Cow::Borrowed(&rows.timestamps), Cow::Borrowed(groups));
+    let count: usize = kept.iter().zip(&rows.sizes).filter_map(|(kept, &size)| kept.map(|_| size as usize)).sum();
+    if count * 2 > rows.groups.len() {
+        return (Cow::Borrowed(&rows.timestamps), Cow::Borrowed(&rows.groups));
     }
     let is_kept: Vec<bool> = kept.iter().map(Option::is_some).collect();
     let (mut indexes, mut len) = (vec![0u32; count + 1], 0);
     // Branchless, because the results of filters are unpredictable.
-    for (index, &group) in groups.iter().enumerate() {
+    for (index, &group) in rows.groups.iter().enumerate() {
         indexes[len] = index as u32;
         len += usize::from(is_kept[group as usize]);
     }
-    let kept_row = |&index: &u32| (rows.timestamps[index as usize], groups[index as usize]);
+    let kept_row = |&index: &u32| (rows.timestamps[index as usize], rows.groups[index as usize]);
     let (timestamps, groups): (Vec<i64>, Vec<u32>) = indexes[..len].iter().map(kept_row).unzip();
     (timestamps.into(), groups.into())
 }

@@ -4,6 +4,7 @@ use hashbrown::HashMap;
 use skald_model::{FieldReader, ShapeUse};
 
 use super::{
+    keyed::{Grouping, KeyedGroups},
     open::{Cells, CodeColumns, OpenPage},
     page_head::MALFORMED,
     partition::Partition,
@@ -17,14 +18,15 @@ use crate::{
 };
 
 impl OpenPage<'_> {
-    /// Splits the groups of the selected rows by shape and by compared values. Returns the samples of the rows.
+    /// Splits the groups of the selected rows by shape and by compared values. Writes the samples that lines give.
     pub(crate) fn split(
         &mut self,
         selection: &Selection,
         projection: &Projection,
         reader: &mut dyn FieldReader,
         partition: &mut Partition,
-    ) -> Result<Vec<f64>, Fault> {
+        samples: &mut Vec<f64>,
+    ) -> Result<(), Fault> {
         assert_eq!(partition.rows(), selection.len(), "the partition is that of the selected rows");
 
         // One line will stand for each group, so its rows must agree in everything that the query compares.
@@ -34,7 +36,7 @@ impl OpenPage<'_> {
         // object: an object is one value because hardly two are alike.
         let mut is_alone = vec![false; projection.0.len()];
         codes.iter().for_each(|&code| is_alone[code] = self.reads_whole_or_object(code, projection));
-        let mut compared = self.varying(&codes, projection, |used| &used.compared);
+        let mut compared = self.varying(&codes, projection, |used| used.compared.iter().copied());
         compared.iter_mut().filter(|of_code| is_alone[of_code.code]).for_each(|of_code| of_code.columns.clear());
         for (column, cells) in self.cells(selection, compared)? {
             split_by_value(self.column(column)?, &cells, selection, partition)?;
@@ -46,17 +48,67 @@ impl OpenPage<'_> {
 
         // Samples travel beside the groups. Splitting by them would leave about one row in each.
         if reader.reads_lengths() {
-            return Ok(self.lengths(selection)?.into_iter().map(|len| len as f64).collect());
+            *samples = self.length_samples(selection)?;
+            return Ok(());
         }
-        let mut samples = Vec::new();
-        let sampled = self.varying(&codes, projection, |used| used.sampled.as_slice());
+        let sampled = self.varying(&codes, projection, |used| used.sampled.into_iter());
         for (column, cells) in self.cells(selection, sampled)? {
             samples.resize(selection.len(), f64::NAN);
-            let unconverted = self.sample(column, &cells, selection, reader, &mut samples)?;
+            let unconverted = self.sample(column, &cells, selection, reader, samples)?;
             // The query must see a value that does not convert, to report its own error for it.
             split_by_value(self.column(column)?, &unconverted, selection, partition)?;
         }
-        Ok(samples)
+        Ok(())
+    }
+
+    /// Returns the lengths of the selected lines.
+    pub(crate) fn length_samples(&mut self, selection: &Selection) -> Result<Vec<f64>, Fault> {
+        Ok(self.lengths(selection)?.into_iter().map(|len| len as f64).collect())
+    }
+
+    /// Separates the selected rows that differ in keyed slots.
+    pub(crate) fn split_by_keys(
+        &mut self,
+        selection: &Selection,
+        projection: &Projection,
+        grouping: &mut Grouping,
+    ) -> Result<(), Fault> {
+        if projection.0.iter().flatten().all(|used| used.keyed.is_empty()) {
+            return Ok(());
+        }
+        let mut keyed = self.varying(&self.codes_of(selection), projection, |used| used.keyed.iter().map(|keyed| keyed.slot));
+        for of_code in &mut keyed {
+            // Two parsers can read one slot.
+            of_code.columns.sort_unstable();
+            of_code.columns.dedup();
+        }
+        for (column, cells) in self.cells(selection, keyed)? {
+            split_by_value(self.column(column)?, &cells, selection, grouping.by_keys())?;
+        }
+        Ok(())
+    }
+
+    /// Gives the groups the values of their slots for the query's `keys` keyed labels.
+    pub(crate) fn add_keys(&mut self, projection: &Projection, keys: usize, groups: &mut KeyedGroups) -> Result<(), Fault> {
+        let KeyedGroups { firsts, values, .. } = groups;
+        if firsts.is_empty() {
+            return Ok(());
+        }
+        let codes = self.codes_of(firsts);
+        let mut text = OutputBuffer::new(64);
+        for key in 0..keys {
+            let keyed = self.varying(&codes, projection, |used| {
+                used.keyed.iter().filter(move |keyed| keyed.key == key).map(|keyed| keyed.slot)
+            });
+            for (column, cells) in self.cells(firsts, keyed)? {
+                cells.each(firsts, |group, position| {
+                    self.print(column, position, firsts.timestamps()[group], &mut text)?;
+                    values.set(group, key, text.bytes());
+                    Some(())
+                })?;
+            }
+        }
+        Ok(())
     }
 
     fn reads_whole_or_object(&self, code: usize, projection: &Projection) -> bool {
@@ -70,16 +122,16 @@ impl OpenPage<'_> {
     }
 
     /// Returns each code with the non-constant columns of its `slots`.
-    fn varying(
+    fn varying<'p, Slots: Iterator<Item = usize>>(
         &self,
         codes: &[usize],
-        projection: &Projection,
-        slots: impl Fn(&ShapeUse) -> &[usize],
+        projection: &'p Projection,
+        slots: impl Fn(&'p ShapeUse) -> Slots,
     ) -> Vec<CodeColumns> {
         let mut varying = Vec::with_capacity(codes.len());
         for &code in codes {
-            let slots = projection.0[code].as_deref().map_or(&[][..], &slots);
-            let columns = slots.iter().map(|&slot| self.head.slot_columns[code][slot]);
+            let slots = projection.0[code].as_deref().into_iter().flat_map(&slots);
+            let columns = slots.map(|slot| self.head.slot_columns[code][slot]);
             let columns = columns.filter(|&column| !self.head.columns[column].is_constant()).collect();
             varying.push(CodeColumns { code, columns });
         }

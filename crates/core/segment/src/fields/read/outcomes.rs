@@ -30,16 +30,26 @@ enum Tested {
 }
 
 /// The outcomes by row, for each test whose outcomes differ within a shape.
+#[derive(Default)]
 pub(crate) struct Outcomes(Vec<Vec<u8>>);
 
 impl Outcomes {
+    /// Adds the `outcomes` of one test for the selected rows of a page of `rows`. `None` is for a row that is not tested.
+    pub(crate) fn add(&mut self, rows: usize, selection: &Selection, outcomes: &[Option<Outcome>]) {
+        let mut of_rows = vec![UNTESTED; rows];
+        for (&row, outcome) in selection.rows().iter().zip(outcomes) {
+            of_rows[row as usize] = outcome.map_or(UNTESTED, encode);
+        }
+        self.0.push(of_rows);
+    }
+
     /// Separates the selected rows that the filters can tell apart.
     pub(crate) fn split(&self, selection: &Selection, partition: &mut Partition) {
         for of_rows in &self.0 {
             let outcomes = selection.rows().iter().map(|&row| of_rows[row as usize]);
             let mut is_present = [false; 256];
             outcomes.clone().for_each(|outcome| is_present[usize::from(outcome)] = true);
-            // Small keys keep the partition from hashing. Untested rows are already apart by their shapes.
+            // Small keys keep the partition from hashing. Untested rows are apart by their shapes or missing keys.
             let mut keys = [0; 256];
             let mut count = 0;
             for class in (0..usize::from(Outcome::CLASSES)).filter(|&class| is_present[class]) {

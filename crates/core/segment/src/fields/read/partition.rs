@@ -9,6 +9,7 @@ use hashbrown::HashMap;
 const COMPUTED_MAX: usize = 1 << 14;
 
 /// The group of each row.
+#[derive(Clone)]
 pub(crate) struct Partition {
     groups: Vec<u32>,
     /// Exclusive upper bound of the numbers in `groups`.
@@ -35,6 +36,11 @@ impl Partition {
             count = count.max(group as usize + 1);
         }
         Self { groups, count, is_finest: false }
+    }
+
+    /// Returns the partition of only these `rows`.
+    pub(super) fn of_rows(&self, rows: &[u32]) -> Self {
+        Self { groups: rows.iter().map(|&row| self.groups[row as usize]).collect(), ..*self }
     }
 
     /// Returns the number of rows.
