@@ -39,7 +39,8 @@ use std::{
 
 use skald_go_compat::text::text;
 use skald_model::{
-    FieldReader, LineColumn, LineCondition, LineKind, LineShape, LineTest, MetadataUse, Outcome, SampleCache, ShapeUse,
+    FieldReader, KeyedValues, LineColumn, LineCondition, LineKind, LineShape, LineTest, MetadataUse, Outcome,
+    SampleCache, ShapeUse,
 };
 
 use inner_shape::InnerShape;
@@ -97,7 +98,8 @@ impl FieldQuery {
             Some(contested) => [&self.taken[..], &contested[..]].concat().into(),
             None => self.taken.iter().cloned().chain(plan.labels_with_json_source()).collect(),
         };
-        let inner: Vec<Option<InnerShape<'_>>> = probed.lines.iter().map(|(_, line)| InnerShape::new(line, slots)).collect();
+        let inner: Vec<Option<InnerShape<'_>>> =
+            probed.lines.iter().map(|(_, line)| InnerShape::new(line, slots)).collect();
         for (input, parser) in &plan.text_parsers {
             let (shape, marked): (Option<&dyn LineShape>, _) = match input {
                 Input::Label(name) => {
@@ -109,7 +111,9 @@ impl FieldQuery {
             };
             let added = shape.and_then(|shape| match parser {
                 TextParser::Pattern(pattern) => Some(captures::add(pattern, plan, &taken, shape, used)),
-                TextParser::Regexp(regex) => regex_groups::add(regex, plan, &taken, shape, used).map(ControlFlow::Continue),
+                TextParser::Regexp(regex) => {
+                    regex_groups::add(regex, plan, &taken, shape, used).map(ControlFlow::Continue)
+                }
             });
             match added {
                 Some(ControlFlow::Break(())) => return added,
@@ -176,7 +180,10 @@ impl FieldReader for FieldQuery {
 
     fn sample(&self, value: &[u8]) -> Option<f64> {
         let Sample::Value(conversion) = self.plan.sample else { return None };
-        // A number contains no backslash, so a value that converts needs no unescaping.
+        // A number contains no backslash, so a value that converts needs no unescaping. Any value has a hash.
+        if conversion == Conversion::Hash && !KeyedValues::is_plain(value) {
+            return None;
+        }
         let text = str::from_utf8(value).ok().filter(|text| !text.is_empty())?;
         unwrap::convert(conversion, text).ok()
     }

@@ -52,7 +52,8 @@ pub use budget::Budget;
 pub use entries::{LogEntries, LogEntry, Pairs};
 pub use error::{QueryError, StatusClass};
 pub use eval::{
-    EncodedSeries, LogEvaluator, LogParams, MetricEvaluator, MetricParams, MetricResult, RangeNeed, RowCounts, Sample, Series,
+    EncodedSeries, LogEvaluator, LogParams, MetricEvaluator, MetricParams, MetricResult, RangeNeed, RowCounts, Sample,
+    Series,
 };
 pub use fields::{FieldPlan, FieldQuery};
 pub use line_test::LineTest;

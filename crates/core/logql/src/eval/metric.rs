@@ -70,11 +70,13 @@ impl MetricEvaluator {
             }
             MetricExpr::Vector(vector) => {
                 let pushdown = Pushdown::of(vector);
-                let keeps_all = pushdown.grouping().is_some() || matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc);
+                let keeps_all =
+                    pushdown.grouping().is_some() || matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc);
                 self.plan(&vector.inner, &pushdown, if keeps_all { series_max } else { AGGREGATED_SERIES_MAX })
             }
             MetricExpr::Binary(binary) => {
-                let has_scalar = [&binary.left, &binary.right].iter().any(|side| matches!(side, MetricExpr::Literal(_)));
+                let has_scalar =
+                    [&binary.left, &binary.right].iter().any(|side| matches!(side, MetricExpr::Literal(_)));
                 let series_max = if has_scalar { series_max } else { RANGE_SERIES_MAX };
                 self.plan(&binary.left, &Pushdown::None, series_max)?;
                 self.plan(&binary.right, &Pushdown::None, series_max)

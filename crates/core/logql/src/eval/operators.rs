@@ -76,8 +76,12 @@ fn operand(
             let right = operand(&binary.right, operands, steps, growth)?;
             match (left, right) {
                 (Value::Scalar(left), Value::Scalar(right)) => Value::Scalar(binary.op.apply(left, right)),
-                (Value::Vector(left), Value::Scalar(right)) => Value::Vector(vector_with_scalar(binary, left, right, Side::Right)),
-                (Value::Scalar(left), Value::Vector(right)) => Value::Vector(vector_with_scalar(binary, right, left, Side::Left)),
+                (Value::Vector(left), Value::Scalar(right)) => {
+                    Value::Vector(vector_with_scalar(binary, left, right, Side::Right))
+                }
+                (Value::Scalar(left), Value::Vector(right)) => {
+                    Value::Vector(vector_with_scalar(binary, right, left, Side::Left))
+                }
                 (Value::Vector(left), Value::Vector(right)) => {
                     let (left, right) = (left.into_series(steps.count)?, right.into_series(steps.count)?);
                     Value::of_series(vector_with_vector(binary, left, right, steps.count, growth)?)

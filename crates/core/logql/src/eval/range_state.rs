@@ -21,7 +21,10 @@ use crate::{
     error::QueryError,
     fields::FieldPlan,
     label_names,
-    metric::{ABSENT, Grid, LabelEncoder, RangeStore, RunSeries, RunValues, SeriesSet, StepSeries, TrimmedValues, is_absent, new_store},
+    metric::{
+        ABSENT, Grid, LabelEncoder, RangeStore, RunSeries, RunValues, SeriesSet, StepSeries, TrimmedValues, is_absent,
+        new_store,
+    },
     pipeline::{Program, Run, stored_runs},
     row::{ERROR, NameId, Names},
     stage::{Step, unwrap::UnwrapExec},

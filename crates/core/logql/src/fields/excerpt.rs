@@ -17,7 +17,13 @@ const NOT_JSON: &[u8] = b"_";
 
 /// Returns the part of `line` that has the ascending slots `read`, and the keys with `null` if it `keeps_nulls`. Of a
 /// line that is not JSON, it also has the pairs whose value is one of `labels`.
-pub(super) fn excerpt(kind: LineKind, line: &MarkedLine, read: &[usize], labels: &[&str], keeps_nulls: bool) -> Option<Excerpt> {
+pub(super) fn excerpt(
+    kind: LineKind,
+    line: &MarkedLine,
+    read: &[usize],
+    labels: &[&str],
+    keeps_nulls: bool,
+) -> Option<Excerpt> {
     let mut cutter = Cutter { line, read, keeps_nulls, parts: Vec::new() };
     let mut excerpt = Excerpt::default();
     if kind == LineKind::Json {

@@ -37,7 +37,7 @@ impl<'a> InnerShape<'a> {
         };
         let alphabet = slots.alphabet(slot);
         if alphabet[usize::from(b'\\')] {
-            if !has_valid_escapes(self.outer, slot) {
+            if !slots.has_valid_escapes(slot) {
                 return None;
             }
             // An escape can stand for any byte.
@@ -73,11 +73,6 @@ impl<'a> InnerShape<'a> {
             (start + 1..=start + within).any(|end| fits_after(&literal[end..]))
         })
     }
-}
-
-/// Returns whether all values of a slot in this page can be unescaped.
-fn has_valid_escapes(shape: &dyn LineShape, slot: usize) -> bool {
-    shape.has_valid_escapes(slot) || shape.listed(slot).is_some_and(|values| values.into_iter().all(escapes::are_valid))
 }
 
 impl LineShape for InnerShape<'_> {

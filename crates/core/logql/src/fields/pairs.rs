@@ -16,6 +16,8 @@ use crate::stage::logfmt::{Token, tokens};
 enum Place {
     /// In a word without `=`. Any value will do that has none either.
     Prose,
+    /// The same within a JSON string, where an escape could stand for `=`, or empty the whole string.
+    EscapedProse,
     /// In a word with `=`. The value must not be empty, and must have no byte that means something to `logfmt`.
     Word,
     /// It is all of a quoted value.
@@ -51,11 +53,13 @@ impl PairConditions {
                 return None;
             }
             for (slot, mark) in &within {
-                let is_quoted_value = pair.as_ref().is_some_and(|(key, value)| value == mark && value.start > key.end + 1);
+                let is_quoted_value =
+                    pair.as_ref().is_some_and(|(key, value)| value == mark && value.start > key.end + 1);
                 let place = match text.contains(&b'=') {
                     true if is_quoted_value && is_stored && shape.is_quoted(*slot) => Place::Quoted,
                     true => Place::Word,
-                    false => Place::Prose,
+                    false if is_stored => Place::Prose,
+                    false => Place::EscapedProse,
                 };
                 self.places.push((*slot, place));
             }
@@ -80,6 +84,11 @@ impl PairConditions {
     pub(super) fn hold(&self, slots: &SlotBytes<'_>, keys: Option<&[String]>) -> bool {
         let fits = |&(slot, place): &(usize, Place)| match place {
             Place::Prose => !slots.alphabet(slot)[usize::from(b'=')],
+            Place::EscapedProse => {
+                let alphabet = slots.alphabet(slot);
+                let has = |byte: u8| alphabet[usize::from(byte)];
+                !has(b'=') && (!has(b'\\') || !has(b'u') && slots.has_valid_escapes(slot))
+            }
             Place::Word => !slots.shape.may_be_empty(slot) && !has_special(&slots.alphabet(slot)),
             Place::Quoted => !slots.shape.may_be_empty(slot),
         };

@@ -6,7 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skald_model::{HashedSlot, KeyedSlot, LineTest, MetadataRole, MetadataUse, ShapeUse, TestedSlot};
 
-use super::{label_test::LabelTest, parser::{Input, Parser}, reach::Reach, regexp_forms::RegexpForms};
+use super::{
+    label_test::LabelTest,
+    parser::{Input, Parser},
+    reach::Reach,
+    regexp_forms::RegexpForms,
+};
 use crate::{
     label_names,
     row::Names,
@@ -135,7 +140,8 @@ impl FieldPlan {
     /// Returns the used labels that `json` may set.
     pub(super) fn labels_with_json_source(&self) -> impl Iterator<Item = String> {
         let is_json = |at: &usize| self.parsers.get(at).is_some_and(|parser| parser.json_paths().is_some());
-        let labels = self.labels.iter().filter(move |(_, label)| label.role.is_some() && label.sources.iter().any(is_json));
+        let labels =
+            self.labels.iter().filter(move |(_, label)| label.role.is_some() && label.sources.iter().any(is_json));
         labels.map(|(name, _)| name.clone())
     }
 

@@ -229,7 +229,8 @@ impl Probe {
         let is_partial = parsed.is_partial || !objects.is_empty();
         // The mark of an object is in a label if a path selects all of it.
         let entered = objects.iter().filter(|(slot, _)| occurrences.binary_search(slot).is_err());
-        let members = entered.filter_map(|(slot, path)| Some(Members { slot: *slot, keys: members_read(plan, path.last()?)? }));
+        let members =
+            entered.filter_map(|(slot, path)| Some(Members { slot: *slot, keys: members_read(plan, path.last()?)? }));
         let mut used = ShapeUse { members: members.collect(), ..ShapeUse::default() };
         let mut read: Vec<usize> = objects.iter().map(|(slot, _)| *slot).collect();
         read.extend(&occurrences);
@@ -249,7 +250,8 @@ impl Probe {
             && !shows_pairs
             && may_use_pairs(plan, |parser, name| parsed.is_set_by(parser, name));
 
-        let contested = parsed.labels.iter().map(|label| label.name.to_string()).filter(|name| plan.has_text_source(name));
+        let contested =
+            parsed.labels.iter().map(|label| label.name.to_string()).filter(|name| plan.has_text_source(name));
         let contested = (!is_partial).then(|| contested.collect());
         let lines = parsed.lines.clone();
 
@@ -265,7 +267,8 @@ impl Probe {
             parsed.labels.retain(|label| !only_slot(&label.value).is_some_and(is_hashed));
             let values: Vec<&str> = parsed.labels.iter().map(|label| label.value.as_str()).collect();
             let excerpt = excerpt(kind, &line, &read, &values, keeps_nulls);
-            used.excerpt = excerpt.filter(|excerpt| self.parse(plan, taken, kind, pairs, &line.fill(excerpt)) == parsed);
+            used.excerpt =
+                excerpt.filter(|excerpt| self.parse(plan, taken, kind, pairs, &line.fill(excerpt)) == parsed);
         }
         if used.excerpt.is_none() {
             used.compared.extend(used.hashed.drain(..).map(|hashed| hashed.slot));
@@ -289,8 +292,8 @@ impl Probe {
                     let is_described = |value: &str| match is_json {
                         // The shape shows the keys of an object, unless all of it is one value.
                         true => value.starts_with('{'),
-                        // The values in an object are still escaped, and text parsers would see that.
-                        false => finds_pairs && slots_in(value).next().is_some() && !value.starts_with(['{', '[']),
+                        // A path gives an object or an array as it is stored, with the escapes of its strings.
+                        false => finds_pairs && slots_in(value).next().is_some() && !is_container(value),
                     };
                     let Some(inner) = is_only_line.then(|| parsed.take(name, is_described)).flatten() else {
                         parsed.is_partial = true;
@@ -310,6 +313,10 @@ impl Probe {
         parsed.labels.retain(|label| !label_names::is_reserved(&label.name) && plan.role(&label.name, taken).is_some());
         parsed
     }
+}
+
+fn is_container(value: &str) -> bool {
+    value.starts_with(['{', '[']) && value.ends_with(['}', ']'])
 }
 
 fn probes_stored_lines(plan: &FieldPlan) -> bool {

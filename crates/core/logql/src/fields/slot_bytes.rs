@@ -2,7 +2,7 @@
 
 use std::cell::OnceCell;
 
-use skald_model::{ExampleLine, ExampleValue, LineShape};
+use skald_model::{ExampleLine, ExampleValue, LineShape, escapes};
 
 /// A shape with its example line, which has the prefixes and suffixes that [`LineShape::alphabet`] leaves out.
 pub(super) struct SlotBytes<'a> {
@@ -23,6 +23,12 @@ impl<'a> SlotBytes<'a> {
     pub(super) fn value(&self, slot: usize) -> Option<&ExampleValue> {
         let values = &self.example().values;
         values.binary_search_by_key(&slot, |value| value.slot).ok().map(|at| &values[at])
+    }
+
+    /// Returns whether all values of a slot in this page can be unescaped.
+    pub(super) fn has_valid_escapes(&self, slot: usize) -> bool {
+        self.shape.has_valid_escapes(slot)
+            || self.shape.listed(slot).is_some_and(|values| values.into_iter().all(escapes::are_valid))
     }
 
     /// Returns for each byte whether a value of `slot`, or its placeholder, may have it.

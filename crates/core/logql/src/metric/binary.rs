@@ -55,5 +55,9 @@ impl SeriesValues for WithScalar {
 
 /// Applies the operator if both values are present, and returns [`ABSENT`] otherwise.
 pub(super) fn combine_present(binary: &Binary, left: f64, right: f64) -> f64 {
-    if is_absent(left) || is_absent(right) { ABSENT } else { combine(binary.op, binary.return_bool, (left, right), left) }
+    if is_absent(left) || is_absent(right) {
+        ABSENT
+    } else {
+        combine(binary.op, binary.return_bool, (left, right), left)
+    }
 }

@@ -45,7 +45,8 @@ pub(crate) struct SeriesSet {
 impl SeriesSet {
     /// Creates a set of `series`, whose memory is accounted for elsewhere.
     pub(crate) fn of(series: Vec<StepSeries>) -> Self {
-        let (mut labels, mut members, mut encoder) = (LabelSets::default(), Members::default(), LabelEncoder::default());
+        let (mut labels, mut members, mut encoder) =
+            (LabelSets::default(), Members::default(), LabelEncoder::default());
         let mut values = Vec::with_capacity(series.len());
         for (identity, series) in (0..).zip(series) {
             skald_job::spend(series.labels.heap_bytes());
@@ -105,7 +106,9 @@ impl SeriesSet {
             let mut values = TrimmedValues::default();
             if self.take(series, &mut values) {
                 let labels = self.labels_of(series)?;
-                self.account.budget().charge(size_of::<StepSeries>() + labels.heap_bytes() + steps * size_of::<f64>())?;
+                self.account
+                    .budget()
+                    .charge(size_of::<StepSeries>() + labels.heap_bytes() + steps * size_of::<f64>())?;
                 skald_job::spend(steps);
                 all.push(StepSeries { labels, values: values.padded(steps) });
             }

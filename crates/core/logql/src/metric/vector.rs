@@ -18,7 +18,11 @@ use crate::{
 ///
 /// # Errors
 /// The budget is exceeded.
-pub(crate) fn aggregate(aggregation: &VectorAggregation, input: SeriesSet, steps: usize) -> Result<SeriesSet, QueryError> {
+pub(crate) fn aggregate(
+    aggregation: &VectorAggregation,
+    input: SeriesSet,
+    steps: usize,
+) -> Result<SeriesSet, QueryError> {
     let grouping = aggregation.grouping.as_ref();
     match (aggregation.op, aggregation.k) {
         // Sorting happens when the final result is built.
@@ -58,7 +62,12 @@ impl SeriesValues for Reduced {
     }
 }
 
-fn reduce(op: VectorOp, mut input: SeriesSet, grouping: Option<&Grouping>, steps: usize) -> Result<SeriesSet, QueryError> {
+fn reduce(
+    op: VectorOp,
+    mut input: SeriesSet,
+    grouping: Option<&Grouping>,
+    steps: usize,
+) -> Result<SeriesSet, QueryError> {
     let mut account = Account::new(input.account.budget().clone());
     let mut groups = Groups::new(grouping, &input);
     let mut states: Vec<State> = Vec::new();

@@ -93,7 +93,9 @@ impl Parts {
         let others = points[1..].iter().map(|&(_, value)| value);
         // Any number replaces a NaN.
         let extreme = |is_better: fn(&f64, &f64) -> bool| {
-            others.clone().fold(first, |best, value| if is_better(&value, &best) || best.is_nan() { value } else { best })
+            others
+                .clone()
+                .fold(first, |best, value| if is_better(&value, &best) || best.is_nan() { value } else { best })
         };
         match self.merge {
             Merge::Sum if points.len() > 1 => {

@@ -116,7 +116,8 @@ impl ColumnPage<'_> {
             return Ok(GroupedRows { whole_rows: restored.len(), ..GroupedRows::default() });
         }
         if !reader.parses_lines() {
-            let lengths = if reader.reads_lengths() { self.fields.length_samples(&self.selection) } else { Ok(Vec::new()) };
+            let lengths =
+                if reader.reads_lengths() { self.fields.length_samples(&self.selection) } else { Ok(Vec::new()) };
             let rows = labels.groups(&self.selection, lengths.map_err(|fault| self.fail(fault))?, reader)?;
             return Ok(GroupedRows { whole_rows: restored.len(), ..rows });
         }

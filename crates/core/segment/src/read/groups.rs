@@ -5,9 +5,7 @@
 
 use bytes::Bytes;
 use hashbrown::HashMap;
-use skald_model::{
-    FieldReader, GroupedRows, Labels, LineColumn, MetadataRole, MetadataUse, Outcome, Rows, StreamRun,
-};
+use skald_model::{FieldReader, GroupedRows, Labels, LineColumn, MetadataRole, MetadataUse, Outcome, Rows, StreamRun};
 
 use super::{PageRead, PlannedChunk};
 use crate::{

@@ -198,7 +198,8 @@ async fn shards_make_up_the_whole() {
         for streams in shards.streams {
             let shard = Task::Leaf(pb::LeafTask { metric: Some(leaf.clone()), streams: Some(streams) });
             let Outcome::Metric(outcome) = world.run(shard).await else { panic!("{task:?}") };
-            let encoded = |pb::MetricSeries { labels, timestamps_ms, values }| EncodedSeries { labels, timestamps_ms, values };
+            let encoded =
+                |pb::MetricSeries { labels, timestamps_ms, values }| EncodedSeries { labels, timestamps_ms, values };
             parts.push(outcome.series.into_iter().map(encoded).collect());
         }
         let (start, end) = (Timestamp(task.start_ns), Timestamp(task.end_ns));

@@ -22,7 +22,7 @@ use crate::{
     row::{NameId, Names},
     syntax::{
         ast::{
-            Conversion, Grouping, LabelFilter, LabelFormat, LabelFormatSource, LineFilter, LogExpr, NameOrMatcher,
+            Grouping, LabelFilter, LabelFormat, LabelFormatSource, LineFilter, LogExpr, NameOrMatcher,
             RangeAggregation, RangeOp, Stage,
         },
         pattern,
@@ -58,9 +58,7 @@ impl Pass {
             kept.into_iter().flatten().for_each(|name| pass.label(name).role = Some(Role::Keyed));
         }
         if let Some(unwrap) = unwrap {
-            // Storage converts stored values, but a hash needs them unescaped.
-            let role = if unwrap.conversion == Conversion::Hash { Role::Compared } else { Role::Sampled };
-            pass.read(&unwrap.label, role);
+            pass.read(&unwrap.label, Role::Sampled);
             pass.plan.sample = Sample::Value(unwrap.conversion);
             unwrap.filters.iter().rev().for_each(|filter| pass.label_filter(filter, false));
         } else if matches!(aggregation.op, RangeOp::BytesOverTime | RangeOp::BytesRate) {
@@ -93,7 +91,12 @@ impl Pass {
 
         let mut plan = FieldPlan { stages, reach: Reach::of(&self.plan.line_filters), ..self.plan };
         plan.line_tests.sort_by_key(|test| !test.is_exact);
-        plan.keyed = plan.labels.iter().filter(|(_, label)| label.role == Some(Role::Keyed)).map(|(name, _)| name.clone()).collect();
+        plan.keyed = plan
+            .labels
+            .iter()
+            .filter(|(_, label)| label.role == Some(Role::Keyed))
+            .map(|(name, _)| name.clone())
+            .collect();
         for parser in plan.parsers.values().filter(|parser| parser.input != Input::Formatted) {
             let text_parser = match &parser.stage {
                 Stage::Pattern(text) => TextParser::Pattern(pattern::tokens(text).ok()?),
@@ -292,7 +295,8 @@ impl Pass {
             let sources: Vec<&Parser> = label.sources.iter().filter_map(|at| parsers.get(at)).collect();
             // A probe sees its parsers together, whereas each text parser is matched on its own. It can only be told
             // the labels that `json` sets in a shape.
-            let (probed, unprobed): (Vec<&Parser>, Vec<&Parser>) = sources.iter().partition(|parser| parser.is_probed());
+            let (probed, unprobed): (Vec<&Parser>, Vec<&Parser>) =
+                sources.iter().partition(|parser| parser.is_probed());
             let is_visible = match unprobed[..] {
                 [] => true,
                 [parser] if label.role == Some(Role::Line) => parser.input == Input::Stored && probed.is_empty(),

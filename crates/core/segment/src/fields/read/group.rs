@@ -76,7 +76,8 @@ impl OpenPage<'_> {
         if projection.0.iter().flatten().all(|used| used.keyed.is_empty()) {
             return Ok(());
         }
-        let mut keyed = self.varying(&self.codes_of(selection), projection, |used| used.keyed.iter().map(|keyed| keyed.slot));
+        let mut keyed =
+            self.varying(&self.codes_of(selection), projection, |used| used.keyed.iter().map(|keyed| keyed.slot));
         for of_code in &mut keyed {
             // Two parsers can read one slot.
             of_code.columns.sort_unstable();
@@ -89,7 +90,12 @@ impl OpenPage<'_> {
     }
 
     /// Gives the groups the values of their slots for the query's `keys` keyed labels.
-    pub(crate) fn add_keys(&mut self, projection: &Projection, keys: usize, groups: &mut KeyedGroups) -> Result<(), Fault> {
+    pub(crate) fn add_keys(
+        &mut self,
+        projection: &Projection,
+        keys: usize,
+        groups: &mut KeyedGroups,
+    ) -> Result<(), Fault> {
         let KeyedGroups { firsts, values, .. } = groups;
         if firsts.is_empty() {
             return Ok(());
