@@ -38,6 +38,13 @@ impl PageRead {
 }
 
 impl MetadataPage<'_> {
+    /// Returns the selected rows' share of the metadata that is read, in bytes after decompression.
+    pub fn selected_bytes(&self) -> u64 {
+        let metadata = self.read.chunks.iter().filter(|planned| planned.key.is_some());
+        let bytes: u64 = metadata.map(|planned| planned.chunk.raw_len).sum();
+        bytes.saturating_mul(self.selection.len() as u64).div_ceil(self.read.rows.max(1) as u64)
+    }
+
     /// Groups the selected rows by the labels and metadata that `reader` reads. Its query must not read lines.
     ///
     /// # Errors

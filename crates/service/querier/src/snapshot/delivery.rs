@@ -9,7 +9,7 @@ use skald_copies::{Extent, Overlaps, RetryFilter};
 use skald_logql::RowCounts;
 use skald_model::{Labels, LineCondition, Rows, RowsBuilder, Timestamp};
 use skald_planner::Counter;
-use skald_segment::{ColumnPage, Columns, Histogram, PageRead, RowSource, Streams, merge};
+use skald_segment::{ColumnPage, Columns, Histogram, MetadataPage, PageRead, RowSource, Streams, merge};
 use skald_server::TimeSlice;
 
 use super::{
@@ -40,6 +40,8 @@ pub(crate) enum Batch<'a, 'page> {
     Stubs(Rows),
     /// The selected rows of a page that stores lines as columns. Every matching line meets `condition`.
     Columns { page: &'a mut ColumnPage<'page>, condition: &'a LineCondition },
+    /// The selected rows of a page, for a consumer that [takes metadata](Consumer::takes_metadata).
+    Metadata(&'a mut MetadataPage<'page>),
     /// Rows that were counted in an index: one placeholder in `rows` for each group, and the group's size.
     Counts { rows: &'a Rows, counts: &'a [RowCounts] },
     /// The head of a columnar page whose rows a sample leaves out.
@@ -57,6 +59,11 @@ impl Batch<'_, '_> {
 pub(crate) trait Consumer: Send + 'static {
     /// Whether the rows count as processed, in the task's cost and against the tenant's read limit.
     const IS_METERED: bool = true;
+
+    /// Returns whether it reads no lines, and can group rows by their metadata columns.
+    fn takes_metadata(&self) -> bool {
+        false
+    }
 
     /// Consumes a batch, on a query worker.
     fn consume(&mut self, batch: Batch<'_, '_>, time_slice: &TimeSlice) -> Result<(), Failure>;
@@ -209,6 +216,14 @@ impl<C: Consumer> Outlet<'_, C> {
                 }
                 let batch = Batch::Columns { page: &mut columns, condition: &page.condition };
                 return self.consumer.consume(batch, self.time_slice);
+            }
+            if self.consumer.takes_metadata()
+                && let Some(mut metadata) = page.page.open_metadata(&page.fetched)?
+            {
+                drop(opening);
+                let bytes = metadata.selected_bytes();
+                attempt.meter(metadata.selection.len() as u64, bytes, bytes)?;
+                return self.consumer.consume(Batch::Metadata(&mut metadata), self.time_slice);
             }
         }
         self.rows(page.decode(&attempt.cost)?, Content::Whole)

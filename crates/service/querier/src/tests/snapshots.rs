@@ -35,7 +35,7 @@ impl Consumer for Recorder {
         match batch {
             Batch::Rows(rows) | Batch::Stubs(rows) => self.0.extend(rows.timestamps.iter()),
             Batch::Columns { page, .. } => self.0.extend(page.selection.timestamps()),
-            Batch::Counts { .. } | Batch::Head(_) => return Err(Batch::unrequested()),
+            Batch::Metadata(_) | Batch::Counts { .. } | Batch::Head(_) => return Err(Batch::unrequested()),
         }
         Ok(())
     }

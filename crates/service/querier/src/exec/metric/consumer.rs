@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use skald_logql::{FieldQuery, MetricEvaluator, RangeNeed, RowCounts, demoted};
-use skald_model::{LineCondition, Rows};
-use skald_segment::ColumnPage;
+use skald_model::{GroupedRows, Rows};
+use skald_segment::{SegmentError, Selection};
 use skald_server::TimeSlice;
 
 use crate::{
@@ -26,10 +26,22 @@ pub(super) struct MetricConsumer {
 }
 
 impl Consumer for MetricConsumer {
+    fn takes_metadata(&self) -> bool {
+        !self.request.need.needs_lines
+    }
+
     fn consume(&mut self, batch: Batch<'_, '_>, time_slice: &TimeSlice) -> Result<(), Failure> {
         match batch {
             Batch::Counts { rows, counts } => self.push_counts(rows, counts),
-            Batch::Columns { page, condition } => self.push_groups(page, condition, time_slice),
+            Batch::Columns { page, condition } => self.push_groups(
+                page,
+                |page| &mut page.selection,
+                |page, reader| page.groups(condition, reader),
+                time_slice,
+            ),
+            Batch::Metadata(page) => {
+                self.push_groups(page, |page| &mut page.selection, |page, reader| page.groups(reader), time_slice)
+            }
             // A query that needs lines gets stubs only if it needs just their lengths.
             Batch::Stubs(stubs) if self.request.need.needs_lines => self.push_rows(stubs.blank_lines(), time_slice),
             Batch::Stubs(rows) | Batch::Rows(rows) => self.push_rows(rows, time_slice),
@@ -60,10 +72,11 @@ impl MetricConsumer {
     }
 
     /// Groups the rows that agree in the fields that a selector reads. The stages then run on one line per group.
-    fn push_groups(
+    fn push_groups<Page>(
         &mut self,
-        page: &mut ColumnPage<'_>,
-        condition: &LineCondition,
+        page: &mut Page,
+        selection: impl Fn(&mut Page) -> &mut Selection,
+        group: impl Fn(&mut Page, &mut FieldQuery) -> Result<GroupedRows, SegmentError>,
         time_slice: &TimeSlice,
     ) -> Result<(), Failure> {
         if self.readers.is_empty() {
@@ -71,21 +84,21 @@ impl MetricConsumer {
         }
         assert_eq!(self.readers.len(), self.selectors.len(), "a scan yields columns only if all selectors read fields");
         let need = &self.request.need;
-        let rows = page.selection.len();
+        let rows = selection(page).len();
         let mut whole_rows = 0;
         if need.has_gaps() {
             // A row between windows must not fail the query.
-            page.selection.retain(|_, timestamp| need.is_in_window(timestamp));
+            selection(page).retain(|_, timestamp| need.is_in_window(timestamp));
         }
         // Each selector deselects the rows that its own filters drop.
-        let shared = (self.selectors.len() > 1).then(|| page.selection.clone());
+        let shared = (self.selectors.len() > 1).then(|| selection(page).clone());
         for (&selector, reader) in self.selectors.iter().zip(&mut self.readers) {
             time_slice.check()?;
             if let Some(shared) = &shared {
-                page.selection.clone_from(shared);
+                selection(page).clone_from(shared);
             }
             let grouping = Timer::start(&self.cost.times.decode);
-            let mut groups = page.groups(condition, reader)?;
+            let mut groups = group(page, reader)?;
             drop(grouping);
             whole_rows = groups.whole_rows.max(whole_rows);
             let _timer = Timer::start(&self.cost.times.evaluate);

@@ -58,7 +58,7 @@ impl<S: Survey> Consumer for SurveyConsumer<S> {
                 self.survey.head(page);
                 Ok(())
             }
-            Batch::Stubs(_) | Batch::Counts { .. } => Err(Batch::unrequested()),
+            Batch::Stubs(_) | Batch::Metadata(_) | Batch::Counts { .. } => Err(Batch::unrequested()),
         }
     }
 }
