@@ -1,8 +1,10 @@
 //! Users: their rights, the selectors that restrict their access, and multi-tenant queries.
 
+mod additions;
 mod assistant;
 mod audit;
 mod bounds;
+mod contrast;
 mod hidden;
 mod processes;
 mod rights;

@@ -23,8 +23,15 @@ const LABELS: [(&str, &[&str]); 3] =
 const TENANT_LABEL: &str = "A_tenant";
 
 /// Queries, with `$` for a selector.
-const LOGS: [&str; 3] = ["$", "$ |= \"error\" | logfmt | took > 20", "$ | env=\"prod\" # }"];
-const METRICS: [&str; 10] = [
+const LOGS: [&str; 5] = [
+    "$",
+    "$ |= \"error\" | logfmt | took > 20",
+    "$ | env=\"prod\" # }",
+    "$ | logfmt | took in ({pod=~\".+\"} |= \"error\" | logfmt)",
+    "$ | logfmt | took not in ({pod=~\".+\"} |= \"error\" | logfmt) | last 2 per pod",
+];
+const METRICS: [&str; 11] = [
+    "sum by (app) (count_over_time($ | logfmt | took in ({pod=~\".+\"} |= \"error\" | logfmt) [1h]))",
     "count_over_time($[20m])",
     "sum(bytes_over_time($[1h]))",
     "sum by (app, __tenant_id__) (count_over_time($ |= \"error\" [30m]))",

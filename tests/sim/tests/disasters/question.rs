@@ -44,10 +44,23 @@ pub(crate) enum Metric {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    Lines { limit: usize, is_forward: bool },
-    Cursor { is_forward: bool },
+    Lines {
+        limit: usize,
+        is_forward: bool,
+    },
+    Cursor {
+        is_forward: bool,
+    },
     Export,
-    Top { limit: usize },
+    Top {
+        limit: usize,
+    },
+    /// The newest lines among those that are the newest of their number, which all are.
+    LastPer {
+        limit: usize,
+    },
+    /// The lines whose kind an inner query finds in the same lines, which all do.
+    Inner,
     Context,
     Tail,
     Instant(Metric, Label),
@@ -66,7 +79,7 @@ pub(crate) enum Kind {
 
 impl Kind {
     /// One of each kind, with random parameters.
-    pub(crate) fn all(environment: &Environment) -> [Self; 19] {
+    pub(crate) fn all(environment: &Environment) -> [Self; 21] {
         let metric = || environment.choose(&[Metric::Count, Metric::Count, Metric::Bytes, Metric::Took, Metric::Kinds]);
         let of_stream = || environment.choose(&Label::OF_STREAMS);
         [
@@ -75,6 +88,8 @@ impl Kind {
             Self::Cursor { is_forward: environment.one_in(2) },
             Self::Export,
             Self::Top { limit: 5 },
+            Self::LastPer { limit: 9 },
+            Self::Inner,
             Self::Context,
             Self::Tail,
             Self::Instant(metric(), environment.choose(&Label::ALL)),
@@ -178,7 +193,7 @@ impl Question {
         };
         let may: Vec<&Line> = bounds.may.iter().copied().filter(is_possible).collect();
         let mut must: Vec<&Line> = bounds.must.iter().copied().filter(is_due).collect();
-        if let Kind::Lines { limit, .. } | Kind::Top { limit } = self.kind {
+        if let Kind::Lines { limit, .. } | Kind::Top { limit } | Kind::LastPer { limit } = self.kind {
             ensure!(answer.len() <= limit, "it has {} lines", answer.len());
             let returned = may.iter().filter(|line| answer.contains_key(&line.description));
             let last = returned.map(|line| self.rank(line)).max().filter(|_| answer.len() == limit);
@@ -225,7 +240,14 @@ impl Question {
             Metric::Kinds => distinct(key, line.value(Label::Kind)),
         };
         match self.kind {
-            Kind::Lines { .. } | Kind::Cursor { .. } | Kind::Export | Kind::Top { .. } | Kind::Context | Kind::Tail => {
+            Kind::Lines { .. }
+            | Kind::Cursor { .. }
+            | Kind::Export
+            | Kind::Top { .. }
+            | Kind::LastPer { .. }
+            | Kind::Inner
+            | Kind::Context
+            | Kind::Tail => {
                 vec![own(&line.description, 1)]
             }
             Kind::Instant(metric, label) => vec![measured(line.value(label), metric)],

@@ -2,6 +2,7 @@
 
 #![cfg(test)]
 
+mod additions;
 mod budget;
 mod cases;
 mod columns;

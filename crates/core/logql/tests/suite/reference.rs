@@ -4,13 +4,16 @@
 //! its own parsers for JSON, logfmt, patterns, templates and quantities, recomputes every window at every step, and
 //! never merges partial results.
 
+mod arrays;
 mod binary;
 mod filter;
+mod inner;
 mod json;
 mod log;
 mod metric;
 mod pipeline;
 mod quantity;
+mod ranking;
 mod record;
 mod search;
 mod template;
@@ -20,8 +23,10 @@ mod window;
 
 use std::{cell::RefCell, collections::BTreeMap, collections::HashMap, rc::Rc};
 
+pub(crate) use inner::{resolve_log, resolve_metric};
 pub(crate) use log::{Line, LogRequest, log};
 pub(crate) use metric::{MetricRequest, Point, metric};
+pub(crate) use ranking::ranked;
 use regex::Regex;
 
 /// Label names and values.

@@ -47,6 +47,15 @@ impl Question {
                 let query = format!("{query} {} | top {limit} by took", parser(self.tenant));
                 lines(&json("query_range", asked(&query)).await?["data"]["result"])
             }
+            Kind::LastPer { limit } => {
+                let query = format!("{query} {} | last 1 per n", parser(self.tenant));
+                lines(&json("query_range", asked(&query).with("limit", limit)).await?["data"]["result"])
+            }
+            Kind::Inner => {
+                let parsed = format!("{query} {}", parser(self.tenant));
+                let parameters = asked(&format!("{parsed} | kind in ({parsed})")).with("limit", super::NO_LIMIT);
+                lines(&json("query_range", parameters).await?["data"]["result"])
+            }
             Kind::Context => {
                 let parameters = asked(&format!("{query} | context 1")).with("limit", 10_000);
                 lines(&json("query_range", parameters).await?["data"]["result"])

@@ -24,6 +24,12 @@ fn compare(matcher: &Matcher, value: &str, flags: &str) -> bool {
 
 /// Returns whether a record passes. May set its error.
 pub(super) fn label_filter(filter: &LabelFilter, record: &mut Record) -> bool {
+    if !matches!(filter, LabelFilter::And(_) | LabelFilter::Or(_))
+        && let [name] = filter.names()[..]
+        && let Some(elements) = record.arrays.get(name)
+    {
+        return any_element(filter, name, &elements.values.clone(), record);
+    }
     match filter {
         LabelFilter::Matcher(matcher) => {
             // Only a lone wildcard matches newlines.
@@ -47,6 +53,24 @@ pub(super) fn label_filter(filter: &LabelFilter, record: &mut Record) -> bool {
         }
         LabelFilter::Or(filters) => filters.iter().any(|filter| label_filter(filter, record)),
     }
+}
+
+/// Applies a comparison to each element. One that cannot be converted is an error only if no other passes.
+fn any_element(filter: &LabelFilter, name: &str, elements: &[String], record: &mut Record) -> bool {
+    let mut has_failed = false;
+    for element in elements {
+        let mut one = record.clone();
+        one.error = None;
+        one.set(name, element);
+        if label_filter(filter, &mut one) && one.error.is_none() {
+            return true;
+        }
+        has_failed |= one.error.is_some() && !element.is_empty();
+    }
+    if has_failed {
+        record.fail("LabelFilterErr");
+    }
+    has_failed
 }
 
 fn quantity(record: &mut Record, name: &str, op: CompareOp, target: f64, read: impl Fn(&str) -> Option<f64>) -> bool {

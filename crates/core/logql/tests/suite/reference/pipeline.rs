@@ -3,6 +3,7 @@
 use skald_logql::syntax::ast::{LabelFormatSource, NameOrMatcher, Stage};
 
 use super::{
+    arrays,
     filter::{label_filter, matches},
     json::{self, Json},
     record::{Record, sanitize},
@@ -46,6 +47,10 @@ fn apply(stage: &Stage, record: &mut Record, lenient: bool) -> bool {
                 return true;
             }
             for extraction in extractions {
+                if extraction.source.contains("[*]") {
+                    arrays::extract(record, &extraction.label, &extraction.source);
+                    continue;
+                }
                 let found = json::lookup(&line, &extraction.source);
                 if found.is_err() && !lenient {
                     record.replace_error("JSONParserErr", true);
@@ -116,7 +121,9 @@ fn apply(stage: &Stage, record: &mut Record, lenient: bool) -> bool {
                 match &format.source {
                     LabelFormatSource::Label(source) => {
                         if let Some(value) = record.get(source) {
+                            let elements = record.arrays.get(source).cloned();
                             record.set(&format.label, &value);
+                            record.arrays.extend(elements.map(|elements| (format.label.clone(), elements)));
                             record.remove(source);
                         }
                     }

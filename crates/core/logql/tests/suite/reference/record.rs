@@ -1,11 +1,14 @@
 //! State of a row in a pipeline: three categories of labels, the line and the error.
 
-use super::{Map, Row};
+use std::collections::BTreeMap;
+
+use super::{Map, Row, arrays::Elements};
 use crate::raw_bytes;
 
 /// Placeholder for `__error_details__`, whose text is unspecified.
 pub(crate) const SOME_DETAILS: &str = "*";
 
+#[derive(Clone)]
 pub(super) struct Record {
     /// The row as it is stored.
     pub(super) row: Row,
@@ -16,6 +19,8 @@ pub(super) struct Record {
     pub(super) stream: Map,
     pub(super) metadata: Map,
     pub(super) parsed: Map,
+    /// The parsed labels that have the elements of an array.
+    pub(super) arrays: BTreeMap<String, Elements>,
     pub(super) error: Option<&'static str>,
     pub(super) details: bool,
 }
@@ -33,6 +38,7 @@ impl Record {
             stream: row.stream.clone(),
             metadata: row.metadata.iter().map(|(name, value)| (clash(name), raw_bytes::as_read(value))).collect(),
             parsed: Map::new(),
+            arrays: BTreeMap::new(),
             error: None,
             details: false,
         }
@@ -79,6 +85,7 @@ impl Record {
     /// Stores the value of a parser expression, replacing any earlier one.
     pub(super) fn parse_overwriting(&mut self, name: &str, value: &str) {
         let name = self.parser_name(name);
+        self.arrays.remove(&name);
         self.parsed.insert(name, value.to_owned());
     }
 
@@ -90,6 +97,7 @@ impl Record {
 
     pub(super) fn remove(&mut self, name: &str) {
         self.parsed.remove(name);
+        self.arrays.remove(name);
         self.metadata.remove(name);
         self.stream.remove(name);
     }

@@ -7,7 +7,9 @@ use skald_logql::{
     syntax::ast::{Conversion, Grouping, RangeAggregation, RangeOp},
 };
 
-use super::{Map, Row, filter::label_filter, log::selected, metric::Vector, pipeline, quantity, record::Record};
+use super::{
+    Map, Row, arrays, filter::label_filter, log::selected, metric::Vector, pipeline, quantity, record::Record,
+};
 use crate::raw_bytes;
 
 /// A line's contribution to a range aggregation.
@@ -24,12 +26,15 @@ pub(super) struct Sample {
 pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], lenient: bool) -> Vec<Sample> {
     let log = &range.range.selector;
     let mut out = Vec::new();
+    let mut records = Vec::new();
     let mut numbers = BTreeMap::new();
     for row in selected(log, rows).filter(|row| times.iter().any(|time| inside(range, row.time, *time))) {
         let mut record = Record::new(row);
-        if !pipeline::run(&log.stages, &mut record, lenient) {
-            continue;
+        if pipeline::run(&log.stages, &mut record, lenient) {
+            records.extend(arrays::spread(record, range));
         }
+    }
+    for mut record in records {
         let bytes = matches!(range.op, RangeOp::BytesOverTime | RangeOp::BytesRate);
         let mut value = if bytes { raw_bytes::to_bytes(&record.line).len() as f64 } else { 1.0 };
         if let Some(unwrap) = &range.range.unwrap {
@@ -49,7 +54,12 @@ pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], len
             }
         }
         let by_error = range.grouping.as_ref().is_some_and(|g| !g.without && g.labels.iter().any(|l| l == "__error__"));
-        out.push(Sample { time: row.time, labels: record.series(), value, error: record.error.filter(|_| !by_error) });
+        out.push(Sample {
+            time: record.time,
+            labels: record.series(),
+            value,
+            error: record.error.filter(|_| !by_error),
+        });
     }
     out
 }
