@@ -2,18 +2,21 @@
 
 mod comparisons;
 mod filter_blocks;
+mod flights;
 mod from_ingester;
+mod pages;
 mod stripes;
 mod summaries;
+mod units;
 mod whole_sections;
 mod write_only;
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use skald_blob::{BlobError, BlobStore, RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges, slice_joined};
+use skald_blob::{BlobError, BlobStore, RANGE_JOIN_BYTES_MAX, join_ranges};
 use skald_cache::{Cache, ReadThrough, TieredCache, cache_key};
-use skald_memory::Shrinkable;
+use skald_memory::{Memory, Shrinkable};
 use skald_model::TenantId;
 use skald_segment::{SectionEntry, SectionIndex};
 use skald_server::Workers;
@@ -28,8 +31,11 @@ use crate::{
 
 pub(crate) use comparisons::{Comparisons, SectionId};
 use filter_blocks::FilterBlocks;
+use flights::Flights;
 pub(crate) use from_ingester::Object;
+pub(crate) use pages::Lookup;
 use summaries::SummaryCache;
+pub(crate) use units::{Units, total_bytes};
 use whole_sections::FetchCounts;
 use write_only::WriteOnly;
 
@@ -45,6 +51,12 @@ const SMALL_READS_MAX: usize = 256;
 
 /// Default of [`Fetcher::portion_bytes`]. Decoded, the indexes take about nine times as much.
 const PORTION_BYTES: u64 = 8 << 20;
+
+/// Default of [`Fetcher::staged_bytes_min`]. Fewer bytes arrive in less time than another round trip takes.
+const STAGED_BYTES_MIN: u64 = 2 << 20;
+
+/// Default of [`Fetcher::window_bytes`]. At 30 ms a round trip, it lets a task read 800 MB a second.
+const WINDOW_BYTES: u64 = 24 << 20;
 
 /// Memory limit for decoded indexes, enough for about 15 GB of lines. Most queries use recently used indexes, and
 /// decoding an index takes longer than searching it.
@@ -72,6 +84,13 @@ pub(crate) struct Fetcher {
     pub(crate) summaries: SummaryCache,
     /// Stored bytes of the indexes that one task loads at a time.
     pub(crate) portion_bytes: u64,
+    /// Pages of up to this many bytes in all are fetched whole, and not in stages.
+    pub(crate) staged_bytes_min: u64,
+    /// Bytes of pages that one read may fetch ahead.
+    pub(crate) window_bytes: u64,
+    /// The budget in which these are reserved.
+    pub(crate) memory: Memory,
+    flights: Arc<Flights>,
     fetch_counts: FetchCounts,
     small_reads: Arc<Semaphore>,
     filter_locks: [Mutex<()>; FILTER_LOCKS],
@@ -116,6 +135,10 @@ impl Fetcher {
         let decoded_max = DECODED_BYTES_MAX.min(memory / DECODED_PART);
         let decoded = quick_cache::sync::Cache::with_weighter(DECODED_ESTIMATE, decoded_max, ByMemory);
         Self {
+            flights: Flights::new(store.clone(), cache.clone()),
+            staged_bytes_min: STAGED_BYTES_MIN,
+            window_bytes: WINDOW_BYTES,
+            memory: Memory::unlimited(),
             store,
             workers,
             indexes: ReadThrough::new(cache.clone()),
@@ -133,9 +156,15 @@ impl Fetcher {
         }
     }
 
+    /// Makes reads reserve the pages that they fetch ahead in `memory`.
+    pub(crate) fn reserving(self, memory: Memory) -> Self {
+        Self { memory, ..self }
+    }
+
     /// Returns a fetcher that reads everything from the bucket, and replaces the cached bytes with it.
     pub(crate) fn refreshing(&self) -> Self {
         Self::new(self.store.clone(), Arc::new(WriteOnly(self.cache.clone())), 0, self.workers.clone())
+            .reserving(self.memory.clone())
     }
 
     /// Returns the index of a section. Concurrent callers share one fetch and decode. `around` is the range to fetch on
@@ -202,43 +231,6 @@ impl Fetcher {
             None => cost.index_cache.stored(bytes.len() as u64),
         }
         Ok(bytes)
-    }
-
-    /// Returns `ranges` of pages in the requested order. Cache misses close to each other are fetched together.
-    pub(crate) async fn pages(
-        &self,
-        cost: &TaskCost,
-        tenant: &TenantId,
-        object: &Object<'_>,
-        ranges: &[Range<u64>],
-    ) -> Result<Vec<Bytes>, Failure> {
-        let keys: Vec<String> =
-            ranges.iter().map(|range| cache_key("page", tenant.as_str(), object.name, &range_text(range))).collect();
-        cost.page_cache.requested(keys.len() as u64);
-        let cache = self.cache_for(object);
-        let cached = cache.get_many(&keys).await;
-        for hit in cached.iter().flatten() {
-            cost.found(&cost.page_cache, hit.tier, hit.value.len() as u64);
-        }
-        let mut found: Vec<Option<Bytes>> = cached.into_iter().map(|hit| Some(hit?.value)).collect();
-        let missing: Vec<usize> = (0..ranges.len()).filter(|&i| found[i].is_none()).collect();
-        let needed: Vec<Range<u64>> = missing.iter().map(|&i| ranges[i].clone()).collect();
-        // An ingester takes all ranges in one request.
-        let gap = if object.ingester.is_some() { 0 } else { RANGE_JOIN_GAP_BYTES };
-        let requests = join_ranges(&needed, gap, RANGE_JOIN_BYTES_MAX);
-        let fetched = self.read_parts(cost, tenant, object, &requests).await?;
-        for (i, bytes) in missing.into_iter().zip(slice_joined(&needed, &requests, &fetched)) {
-            cost.page_cache.stored(bytes.len() as u64);
-            // Copy, because a cached slice would keep the whole buffer alive.
-            let is_whole_buffer = needed.len() == 1 && object.ingester.is_none() && object.unfolded.is_empty();
-            let owned = if is_whole_buffer { bytes } else { Bytes::copy_from_slice(&bytes) };
-            cache.put(&keys[i], owned.clone()).await;
-            found[i] = Some(owned);
-        }
-        found
-            .into_iter()
-            .map(|b| b.ok_or_else(|| Failure::internal("the bucket gave fewer ranges than asked")))
-            .collect()
     }
 
     /// Returns `ranges` of a section's text filters or sketches, which occupy `area`. Blocks fetched in the gaps are
@@ -379,11 +371,13 @@ mod tests {
         let tenant = TenantId::new("t").unwrap();
         for (unfolded, expected) in [(vec![], (20, 200)), (vec![0..100, 100..900_100], (5, 900_040))] {
             let fetcher = fetcher().await;
-            let cost = TaskCost::default();
+            let cost = Arc::new(TaskCost::default());
             let stored = Object { name: "o", ingester: None, unfolded };
             for start in (1000..=20_000).step_by(1000) {
                 let range = start as u64..start as u64 + 10;
-                let found = fetcher.pages(&cost, &tenant, &stored, &[range]).await.unwrap();
+                let ranges = std::slice::from_ref(&range);
+                let lookup = fetcher.look_up(&cost, &tenant, stored.clone(), Units::Ranges, ranges).await;
+                let found = lookup.finish().await.unwrap();
                 assert_eq!(found, [object().slice(start..start + 10)]);
             }
             let stats = cost.to_stats();

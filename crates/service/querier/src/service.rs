@@ -67,11 +67,12 @@ impl Querier {
     pub fn start(parts: QuerierParts<'_>) -> Arc<Self> {
         let stop = parts.shutdown.child_token();
         let clock = parts.cluster.clock.clone();
+        let fetcher = Fetcher::new(parts.store, parts.cache, parts.memory.limit(), parts.workers.clone());
         let executor = Arc::new(Executor {
             id: parts.id,
             health: parts.health,
             cluster: Arc::new(parts.cluster),
-            fetcher: Arc::new(Fetcher::new(parts.store, parts.cache, parts.memory.limit(), parts.workers.clone())),
+            fetcher: Arc::new(fetcher.reserving(parts.memory.clone())),
             workers: parts.workers,
             retention_enabled: parts.retention_enabled,
             deletions: Arc::default(),

@@ -70,9 +70,6 @@ pub(crate) use sample::{Coverage, SampleConsumer};
 pub(crate) use scan::ScanRequest;
 pub(crate) use scope::Scope;
 
-#[cfg(test)]
-pub(crate) use {feed::FETCHES_AHEAD, ordered::STEPS_AHEAD};
-
 use crate::{cost::add, cpu::Compute, error::Failure};
 use context::ReadContext;
 use duplicates::{CopySearch, MemoryRows};

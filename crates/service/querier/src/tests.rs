@@ -40,6 +40,7 @@ mod retries;
 mod searches;
 mod sketches;
 mod snapshots;
+mod staged;
 mod stamps;
 mod statistics;
 mod summaries;

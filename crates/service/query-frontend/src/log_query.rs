@@ -30,6 +30,9 @@ const LOG_BYTES_MAX: NonZeroU64 = NonZeroU64::new(600 << 20).expect("not zero");
 /// Read limit of a log task that spans several days. More is worth spreading over queriers.
 const RUN_BYTES_MAX: NonZeroU64 = NonZeroU64::new(64 << 20).expect("not zero");
 
+/// Usual number of a querier's slots. One log task keeps several cores busy, so a search needs only one for each querier.
+const SLOTS_PER_QUERIER: usize = 4;
+
 impl Engine {
     /// Runs a log query and returns the first entries in its direction.
     pub(crate) async fn log(
@@ -159,10 +162,12 @@ impl Engine {
         };
         let length_ns = split.1.0.saturating_sub(split.0.0);
         // A task of that size was refused before any filter was read. Its parts may have next to nothing to read, so they
-        // are made only as small as their indexes require, and are judged again.
+        // are made only as small as their indexes and the queriers require, and are judged again.
         let is_unpruned = bytes > INDEXED_BYTES_MAX;
         let part_ns = if is_unpruned {
-            ((length_ns as f64 * INDEXED_BYTES_MAX as f64 / bytes as f64) as i64).min(length_ns - 1)
+            let indexed_ns = (length_ns as f64 * INDEXED_BYTES_MAX as f64 / bytes as f64) as i64;
+            let queriers = self.tasks.concurrency(request).map_or(1, |slots| slots.get().div_ceil(SLOTS_PER_QUERIER));
+            indexed_ns.min((length_ns - 1) / queriers as i64)
         } else {
             length_ns / i64::try_from(bytes.div_ceil(bytes_max.get())).unwrap_or(i64::MAX).max(1)
         };

@@ -180,6 +180,8 @@ impl RangeState {
                 | RangeOp::AbsentOverTime
         );
         let plain = self.program.only_line_filters() && !matches!(self.kind, SampleKind::Unwrapped(_));
+        let orders_samples =
+            matches!(aggregation.op, RangeOp::FirstOverTime | RangeOp::LastOverTime | RangeOp::RateCounter);
         RangeNeed {
             index,
             text: aggregation.range.selector.to_string(),
@@ -191,6 +193,8 @@ impl RangeState {
             needs_metadata: !(by_nothing && plain),
             labels: self.program.used_labels(),
             takes_counts: counts && self.program.reads_only_labels() && !matches!(self.kind, SampleKind::Unwrapped(_)),
+            // A query whose templates read the time has no plan of fields.
+            takes_minutes: grid.has_whole_minutes() && !orders_samples && self.fields.is_some(),
             fields: self.fields.clone(),
             grid,
         }

@@ -88,6 +88,13 @@ impl Grid {
         self.whole == 0 && self.steps.count > 1
     }
 
+    /// Returns whether all windows begin and end at whole minutes.
+    pub(crate) fn has_whole_minutes(&self) -> bool {
+        const MINUTE: i64 = 60_000_000_000;
+        let step = if self.steps.count > 1 { self.steps.step } else { 0 };
+        [self.window_end(0), self.range, step].iter().all(|nanos| nanos % MINUTE == 0)
+    }
+
     /// Returns whether the range spans all steps.
     fn long(&self) -> bool {
         self.whole >= self.steps.count as i64

@@ -54,6 +54,9 @@ impl PageRead {
 
     /// Returns the time of each row of the page, from [`PageRead::time_chunk`].
     pub(super) fn times_of_rows(&self, fetched: &[Bytes]) -> Result<Vec<i64>, SegmentError> {
+        if self.ignores_times() {
+            return Ok(vec![self.span.0.0; self.rows]);
+        }
         let Some(runs) = self.time_chunk().filter(|_| self.counts_by_minutes()) else {
             return self.exact_timestamps(fetched);
         };

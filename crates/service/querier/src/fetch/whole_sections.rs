@@ -13,7 +13,7 @@ use std::{
 
 use bytes::Bytes;
 use skald_blob::{RANGE_JOIN_GAP_BYTES, slice_joined};
-use skald_cache::cache_key;
+use skald_cache::{PAGE_KIND, cache_key};
 use skald_model::TenantId;
 
 use super::{Fetcher, Object, range_text};
@@ -53,10 +53,10 @@ impl Fetcher {
         object: &Object<'_>,
         requests: &[Range<u64>],
     ) -> Result<Vec<Bytes>, Failure> {
-        let Some(data) = object.unfolded.iter().find(|data| may_serve(data, requests)) else {
+        let Some(data) = object.small_section(requests) else {
             return self.read_object(cost, object, requests).await;
         };
-        let key = cache_key("page", tenant.as_str(), object.name, &range_text(data));
+        let key = cache_key(PAGE_KIND, tenant.as_str(), object.name, &range_text(data));
         let paid_after = FETCHES_MIN.max((data.end - data.start) / RANGE_JOIN_GAP_BYTES);
         let earlier = self.fetch_counts.add(&key);
         let whole = std::slice::from_ref(data);
@@ -73,6 +73,13 @@ impl Fetcher {
             return Ok(slice_joined(requests, whole, &[bytes]));
         }
         self.read_object(cost, object, requests).await
+    }
+}
+
+impl Object<'_> {
+    /// Returns the pages of the section that has all `ranges`, if it may be fetched whole.
+    pub(super) fn small_section(&self, ranges: &[Range<u64>]) -> Option<&Range<u64>> {
+        self.unfolded.iter().find(|data| may_serve(data, ranges))
     }
 }
 

@@ -185,11 +185,6 @@ impl Attempt {
         Object { name, ingester: self.offered.lock().get(name).cloned(), unfolded }
     }
 
-    /// See [`Fetcher::pages`].
-    pub(super) async fn fetch_pages(&self, object: &str, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, Failure> {
-        self.storage.fetcher.pages(&self.cost, &self.tenant, &self.locate(object), ranges).await
-    }
-
     /// See [`Fetcher::filters`].
     pub(super) async fn fetch_filters(
         &self,
@@ -229,7 +224,11 @@ impl Attempt {
 
     /// Meters the selected rows of a page, with a proportional share of its bytes.
     pub(super) fn meter_selection(&self, page: &PageRead, selection: &Selection) -> Result<(), Failure> {
-        let selected = selection.len() as u64;
+        self.meter_share(page, selection.len() as u64)
+    }
+
+    /// Like [`Attempt::meter_selection`], for a number of rows.
+    pub(super) fn meter_share(&self, page: &PageRead, selected: u64) -> Result<(), Failure> {
         let (rows, bytes) = page.size();
         self.meter(selected, bytes * selected / rows.max(1), 0)
     }

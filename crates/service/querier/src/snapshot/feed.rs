@@ -1,37 +1,50 @@
 //! Feeds of rows and pages. Async tasks fetch them, and a job on a query worker decodes them.
 //!
 //! A merge pulls from all its feeds at once, so each feed buffers only a few fetches. Memory is therefore bounded
-//! by the number of sections, not by their rows.
+//! by the number of sections, not by their rows. Pages that need no merge are fetched in `batches`, as far ahead as a
+//! `window` of bytes allows, and some in `stages`.
 //!
 //! A [`Fetching`] owns the async tasks. Dropping it aborts them and stops the job before its next page,
 //! which is how a query task is cancelled.
 
+mod batches;
 mod fetching;
+mod stages;
+mod window;
 
-#[cfg(test)]
-pub(crate) use fetching::FETCHES_AHEAD;
-pub(crate) use fetching::{Fetching, next_fetch};
+pub(crate) use batches::{next_batch, next_columns, next_fetch};
+pub(crate) use fetching::{Fetching, PageBatch};
+pub(crate) use stages::{StagedPage, Stages, StepReader};
+pub(crate) use window::Lease;
 
 use std::{collections::VecDeque, sync::Arc};
 
 use bytes::Bytes;
 use skald_logql::demoted;
+use skald_memory::Part;
 use skald_model::{LineCondition, Rows};
 use skald_segment::{PageRead, RowSource};
 use tokio::sync::mpsc::{self, error::TryRecvError};
 use tokio_util::sync::CancellationToken;
 
-use super::attempt::Attempt;
+use super::{attempt::Attempt, context::ReadContext};
 use crate::{
     cost::{TaskCost, Timer, add},
     cpu::Compute,
     error::Failure,
 };
+use window::Window;
+
+/// Returns a read-ahead window for a read of `context`, which begins with `steps`.
+pub(super) fn window_for(context: &ReadContext, steps: usize) -> Arc<Window> {
+    let fetcher = &context.attempt.storage.fetcher;
+    Window::new(steps, fetcher.window_bytes, fetcher.memory.share(Part::Queries))
+}
 
 /// Message from a fetching task. A channel that closes without `End` was cancelled.
 enum Message {
     /// All pages of one fetch. Waking the thread for each page would cost more than reading one of its columns.
-    Pages(Vec<FetchedPage>),
+    Pages(Vec<FetchedPage>, Option<Lease>),
     Rows(Rows),
     End,
 }
@@ -57,6 +70,12 @@ impl FetchedPage {
         let fetched: Vec<Bytes> = fetched.take(page.ranges.len()).collect();
         debug_assert_eq!(fetched.len(), page.ranges.len(), "each range of the page was fetched");
         Self { fetched, page, condition: condition.clone(), asks_rows }
+    }
+
+    /// Begins a staged read of `page`.
+    pub(crate) fn deferred(mut page: PageRead, condition: &Arc<LineCondition>, asks_rows: bool) -> Self {
+        page.defer();
+        Self { fetched: Vec::new(), page, condition: condition.clone(), asks_rows }
     }
 
     /// Decodes the selected rows that may match. The others count as processed.
@@ -85,19 +104,16 @@ pub(crate) enum RowFeed {
 }
 
 /// The pages of several sections that need no merge, one section after another.
-pub(crate) struct PageChain(VecDeque<FeedReceiver>);
+pub(crate) struct PageChain(FeedReceiver);
 
 impl PageChain {
     /// Returns the next page, and waits for it if necessary.
     pub(crate) fn next_page(&mut self) -> Result<Option<Box<FetchedPage>>, Failure> {
-        while let Some(section) = self.0.front_mut() {
-            match section.receive()? {
-                Some(RowsOrPage::Page(page)) => return Ok(Some(page)),
-                Some(RowsOrPage::Rows(_)) => unreachable!("only the feeds of merges decode pages in advance"),
-                None => _ = self.0.pop_front(),
-            }
+        match self.0.receive()? {
+            Some(RowsOrPage::Page(page)) => Ok(Some(page)),
+            Some(RowsOrPage::Rows(_)) => unreachable!("only the feeds of merges decode pages in advance"),
+            None => Ok(None),
         }
-        Ok(None)
     }
 }
 
@@ -106,6 +122,8 @@ pub(crate) struct FeedReceiver {
     messages: mpsc::Receiver<Result<Message, Failure>>,
     /// Unread pages of the last fetch.
     pages: VecDeque<FetchedPage>,
+    /// Their part of a read-ahead window.
+    lease: Option<Lease>,
     attempt: Arc<Attempt>,
     content: Content,
     cancelled: CancellationToken,
@@ -159,16 +177,26 @@ impl FeedReceiver {
     }
 
     fn receive(&mut self) -> Result<Option<RowsOrPage>, Failure> {
-        if self.ended {
-            return Ok(None);
+        while !self.ended {
+            if self.cancelled.is_cancelled() {
+                return Err(Failure::Cancelled);
+            }
+            if let Some(page) = self.pages.pop_front() {
+                add(&self.attempt.cost.pages_read, 1);
+                return Ok(Some(RowsOrPage::Page(Box::new(page))));
+            }
+            // The next fetch may be waiting for its bytes.
+            drop(self.lease.take());
+            match self.next_message()? {
+                Message::End => self.ended = true,
+                Message::Rows(rows) => return Ok(Some(RowsOrPage::Rows(rows))),
+                Message::Pages(pages, lease) => (self.pages, self.lease) = (pages.into(), lease),
+            }
         }
-        if self.cancelled.is_cancelled() {
-            return Err(Failure::Cancelled);
-        }
-        if let Some(page) = self.pages.pop_front() {
-            add(&self.attempt.cost.pages_read, 1);
-            return Ok(Some(RowsOrPage::Page(Box::new(page))));
-        }
+        Ok(None)
+    }
+
+    fn next_message(&mut self) -> Result<Message, Failure> {
         let message = match self.messages.try_recv() {
             Ok(message) => Some(message),
             Err(TryRecvError::Disconnected) => None,
@@ -178,18 +206,6 @@ impl FeedReceiver {
                 self.attempt.workers().wait(|| self.messages.blocking_recv())
             }
         };
-        match message {
-            None => Err(Failure::Cancelled),
-            Some(Err(failure)) => Err(failure),
-            Some(Ok(Message::End)) => {
-                self.ended = true;
-                Ok(None)
-            }
-            Some(Ok(Message::Rows(rows))) => Ok(Some(RowsOrPage::Rows(rows))),
-            Some(Ok(Message::Pages(pages))) => {
-                self.pages = pages.into();
-                self.receive()
-            }
-        }
+        message.ok_or(Failure::Cancelled)?
     }
 }

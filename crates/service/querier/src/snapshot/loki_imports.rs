@@ -60,14 +60,14 @@ impl LokiImports {
     pub(crate) async fn without_copies(&self, attempt: &Arc<Attempt>, rows: Rows) -> Result<Rows, Failure> {
         let origin = Origin::Pushed(self.identity.clone());
         let mut search = attempt.compute(move |_, _| Ok(Search::new(&origin, vec![rows]))).await?;
-        for Section { object, entry, index, .. } in &self.sections {
+        for section @ Section { entry, index, .. } in &self.sections {
             if !search.may_be_in(entry) {
                 continue;
             }
             let index = index.clone();
             search = attempt.compute(move |_, _| Ok(search.open(&index))).await?;
             while let Some(ranges) = search.ranges() {
-                let fetched = attempt.fetch_pages(object, &ranges).await?;
+                let fetched = section.fetch(attempt, &ranges).await?;
                 search =
                     attempt.compute(move |_, _| Ok(search.read(&fetched, |page, bytes| page.decode(bytes))?)).await?;
             }

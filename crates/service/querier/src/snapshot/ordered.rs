@@ -2,14 +2,16 @@
 //!
 //! - `time_spans`: the spans whose indexes are loaded together. `horizon`: the time beyond which reading can stop.
 //! - `plan`: the steps of a span. `reach`: the pages that are worth fetching together. `read`: runs the steps.
-//! - `decode`, `columns`: pages without duplicates.
+//! - `pages`, `sieve`, `decode`, `columns`: pages without duplicates.
 
 mod columns;
 mod decode;
 mod horizon;
+mod pages;
 mod plan;
 mod reach;
 mod read;
+mod sieve;
 mod time_spans;
 
 use std::{mem::take, num::NonZeroU64, sync::Arc};
@@ -27,7 +29,6 @@ use super::{
     context::ReadContext,
     delivery::{Consumer, Delivery},
     duplicates::{MemoryRows, times_of},
-    feed::FetchedPage,
     ingester_query::FirstRows,
     plan::Plan,
     portions::Portion,
@@ -37,9 +38,9 @@ use super::{
 use crate::{cpu::Compute, error::Failure};
 use columns::ColumnFilter;
 
-/// Number of steps that are fetched and decoded concurrently. Hides the bucket's latency and keeps the cores of a small
+/// Number of steps that are fetched and decoded concurrently while a cache has their pages. Keeps the cores of a small
 /// machine busy. Each step holds the pages of one fetch.
-pub(crate) const STEPS_AHEAD: usize = 4;
+const STEPS_AHEAD: usize = 4;
 
 /// Largest limit for which timestamps move the horizon before lines are decoded. These timestamps are kept twice.
 const EARLY_BOUND_ROWS_MAX: u64 = 10_000;
@@ -71,9 +72,14 @@ struct OrderedRead {
 }
 
 impl OrderedRead {
-    /// Returns whether the matching rows of `page` may move the horizon before they are evaluated.
-    fn may_bound_early(&self, page: &FetchedPage) -> bool {
-        self.request.limit <= EARLY_BOUND_ROWS_MAX && !page.asks_rows
+    /// Returns whether the matching rows of a page may move the horizon before they are evaluated.
+    fn may_bound_early(&self, asks_rows: bool) -> bool {
+        self.request.limit <= EARLY_BOUND_ROWS_MAX && !asks_rows
+    }
+
+    /// Returns whether no stage of the query drops a row.
+    fn passes_all(&self) -> bool {
+        self.context.scope.takes_every_row() || self.request.filter.as_ref().is_some_and(ColumnFilter::passes_all)
     }
 }
 

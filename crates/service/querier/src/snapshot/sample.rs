@@ -225,7 +225,7 @@ async fn read_pages<C: SampleConsumer>(
     while !sections.is_empty() {
         let count = sections.len().min(SECTIONS_AT_ONCE);
         // `_fetching` must outlive the job, since dropping it cancels the fetches.
-        let (_fetching, mut pages) = Fetching::pages(context, sections.drain(..count));
+        let (_fetching, mut pages) = Fetching::pages(context, sections.drain(..count).collect());
         let job = delivery.run(move |outlet| {
             while let Some(page) = pages.next_page()? {
                 outlet.consumer.set_weight(weights.next().expect("each sampled page has a weight"));

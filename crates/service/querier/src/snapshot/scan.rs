@@ -5,21 +5,26 @@
 //! - Merges read whole rows, because copies are recognised by content. If the query ignores lines, stubs replace them,
 //!   and ingesters send stubs too.
 
+mod request;
 mod shards;
+mod staging;
 
-use std::{num::NonZeroU64, sync::Arc};
+use std::sync::Arc;
 
-use parking_lot::Mutex;
-use skald_logql::{FieldPlan, FieldQuery, RangeNeed};
+use futures::{StreamExt, stream};
+use skald_logql::RangeNeed;
 use skald_model::TimeSet;
 use skald_planner::{Action, Need};
 use skald_segment::{Columns, LineSelection, MetadataSelection};
+use tokio_util::task::AbortOnDropHandle;
+
+pub(crate) use request::ScanRequest;
 
 use super::{
     Snapshot,
     context::ReadContext,
     delivery::{Consumer, Delivery, Outlet},
-    feed::{Fetching, PageChain},
+    feed::Fetching,
     ingester_query::AllRows,
     plan::Plan,
     prune::{self, SectionPages},
@@ -32,46 +37,12 @@ use crate::{
     error::Failure,
 };
 
-/// Number of sections without copies that are read in one job. As many are fetched meanwhile.
+/// Limits of the sections whose pages are planned in one job: their number and their raw bytes. A plan takes a few KB
+/// for each page.
 const SECTIONS_AT_ONCE: usize = 32;
-/// Raw bytes from which a section fills the buffers of its feed.
-const LARGE_SECTION_BYTES: u64 = 32 << 20;
-/// Number of such sections in one job. This bounds its memory, also if they are smaller and more.
-const LARGE_SECTIONS_AT_ONCE: u64 = 4;
-
-/// The requirements of a scan's consumer.
-pub(crate) struct ScanRequest {
-    /// Union of the requirements of its range selectors.
-    pub(crate) need: RangeNeed,
-    /// Fields that each selector reads; `None` if any needs whole lines.
-    pub(crate) fields: Option<Vec<Arc<FieldPlan>>>,
-    /// Readers for `fields` that are not in use. They remember the shapes that they have seen.
-    pub(crate) idle_readers: Mutex<Option<Vec<FieldQuery>>>,
-    /// See [`skald_wire::task::MetricTask::bytes_max`].
-    pub(crate) bytes_max: Option<NonZeroU64>,
-    /// Whether the frontend can split the task by time.
-    pub(crate) divisible: bool,
-}
-
-impl ScanRequest {
-    /// Returns a reader for the fields of each selector. Columnar pages have only the columns that these read.
-    pub(crate) fn field_readers(&self) -> Result<Vec<FieldQuery>, Failure> {
-        if let Some(readers) = self.idle_readers.lock().take() {
-            return Ok(readers);
-        }
-        Ok(self.fields.iter().flatten().cloned().map(FieldQuery::new).collect::<Result<_, _>>()?)
-    }
-
-    /// Returns whether a few columns of a page can replace its lines.
-    fn reads_fields(&self) -> bool {
-        self.fields.is_some() && self.need.needs_lines
-    }
-
-    /// Returns whether those columns are known before the page is fetched.
-    fn fetches_fields(&self) -> bool {
-        self.reads_fields() && !self.fields.iter().flatten().any(|plan| plan.filters_lines())
-    }
-}
+const RAW_BYTES_AT_ONCE: u64 = 2 << 30;
+/// Number of such jobs that run ahead of the fetches, to hide the round trip for their text filters.
+const JOBS_AHEAD: usize = 3;
 
 impl Snapshot<AllRows> {
     /// Passes all rows to `consumer`: as counts, columns or stubs where `request` allows it.
@@ -174,22 +145,30 @@ async fn read_unique<C: Consumer>(
     slices: &[SectionSlice],
     delivery: &mut Delivery<C>,
 ) -> Result<(), Failure> {
-    let columns = columns_to_read(&request.need);
-    let wants_columns = request.fields.is_some();
-    let mut chunks = jobs(slices).into_iter();
-    let mut prefetched = prefetch(context, request, chunks.next(), &columns).await?;
-    // `_fetching` must outlive the job, since dropping it cancels the fetches.
-    while let Some((_fetching, mut pages)) = prefetched {
-        let job = delivery.run(move |outlet| {
-            while let Some(page) = outlet.context.attempt.cost.times.reading(|| pages.next_page())? {
-                outlet.page(&page, wants_columns)?;
-            }
-            Ok(())
-        });
-        // Poll both, so that the next sections arrive meanwhile and do not hold resources that others wait for.
-        ((), prefetched) = tokio::try_join!(job, prefetch(context, request, chunks.next(), &columns))?;
+    if slices.is_empty() {
+        return Ok(());
     }
-    Ok(())
+    let jobs: Vec<Vec<SectionSlice>> = jobs(slices).into_iter().map(<[_]>::to_vec).collect();
+    let shared = (context.clone(), request.clone());
+    // Tasks of their own do not hold resources that others wait for while the window is full.
+    let plans = stream::iter(jobs).map(move |slices| {
+        let (context, request) = shared.clone();
+        AbortOnDropHandle::new(tokio::spawn(plan_pages(context, request, slices)))
+    });
+    let plans =
+        plans.buffered(JOBS_AHEAD).map(|joined| joined.map_err(|error| Failure::internal(error.to_string()))?);
+    let staged = request.clone();
+    let fetch = move |context, batch, lease| staging::fetch(context, staged.clone(), batch, lease);
+    // `_fetching` must outlive the job, since dropping it cancels the fetches.
+    let (_fetching, mut pages) = Fetching::chain(context, plans.boxed(), fetch);
+    let wants_columns = request.fields.is_some();
+    let job = delivery.run(move |outlet| {
+        while let Some(page) = outlet.context.attempt.cost.times.reading(|| pages.next_page())? {
+            outlet.page(&page, wants_columns)?;
+        }
+        Ok(())
+    });
+    job.await
 }
 
 /// Divides `slices` into those of each job.
@@ -198,11 +177,8 @@ fn jobs(slices: &[SectionSlice]) -> Vec<&[SectionSlice]> {
     let mut start = 0;
     let mut bytes = 0;
     for (end, slice) in (1..).zip(slices) {
-        bytes += slice.page_bytes().min(LARGE_SECTION_BYTES);
-        if end == slices.len()
-            || end - start == SECTIONS_AT_ONCE
-            || bytes >= LARGE_SECTIONS_AT_ONCE * LARGE_SECTION_BYTES
-        {
+        bytes += slice.page_bytes();
+        if end == slices.len() || end - start == SECTIONS_AT_ONCE || bytes >= RAW_BYTES_AT_ONCE {
             jobs.push(&slices[start..end]);
             start = end;
             bytes = 0;
@@ -229,35 +205,20 @@ fn columns_to_read(need: &RangeNeed) -> Columns {
     Columns { lines, metadata, arrivals: false }
 }
 
-/// Starts fetching the pages of `slices`. Returns `None` if there are no more slices.
-async fn prefetch(
-    context: &Arc<ReadContext>,
-    request: &Arc<ScanRequest>,
-    slices: Option<&[SectionSlice]>,
-    columns: &Columns,
-) -> Result<Option<(Fetching, PageChain)>, Failure> {
-    let Some(slices) = slices else { return Ok(None) };
-    let mut sections = prune::pages(context, slices.to_vec(), columns).await?;
-    sections.retain(|section| !section.pages.is_empty());
-    if request.fetches_fields() && !sections.is_empty() {
-        sections = narrow_to_fields(context, request.clone(), sections).await?;
-    }
-    Ok(Some(Fetching::pages(context, sections)))
-}
-
-/// Narrows the pages that will be delivered as columns to the fields that the query reads.
-async fn narrow_to_fields(
-    context: &Arc<ReadContext>,
+/// Returns the pages of `slices` that may have matching rows, narrowed to the parts that the query reads.
+async fn plan_pages(
+    context: Arc<ReadContext>,
     request: Arc<ScanRequest>,
-    mut sections: Vec<SectionPages>,
+    slices: Vec<SectionSlice>,
 ) -> Result<Vec<SectionPages>, Failure> {
-    let job = context.compute(move |_, time_slice| {
-        let mut readers = request.field_readers()?;
-        for page in sections.iter_mut().filter(|section| !section.asks_rows).flat_map(|section| &mut section.pages) {
-            time_slice.check()?;
-            page.narrow_to_fields(&mut readers);
-        }
-        *request.idle_readers.lock() = Some(readers);
+    let mut sections = prune::pages(&context, slices, &columns_to_read(&request.need)).await?;
+    sections.retain(|section| !section.pages.is_empty());
+    let has_lanes = sections.iter().any(|section| section.pages[0].is_in_lanes());
+    if sections.is_empty() || !(has_lanes || request.fetches_fields()) {
+        return Ok(sections);
+    }
+    let job = context.compute(move |context, time_slice| {
+        staging::narrow(context, &request, &mut sections, time_slice)?;
         Ok(sections)
     });
     job.await

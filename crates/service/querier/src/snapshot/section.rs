@@ -2,10 +2,11 @@
 
 use std::{collections::HashMap, ops::Range, sync::Arc};
 
+use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
 use skald_logql::{MatchOp, Matcher};
-use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, StreamRange, Stretch, TimeSet};
+use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, SegmentFormat, StreamRange, Stretch, TimeSet};
 use skald_planner::{Action, Slice, StreamTable};
 use skald_segment::{Histogram, LabelTest, SectionEntry, SectionIndex, Stream, StreamSet, Streams};
 use skald_server::TimeSlice;
@@ -15,6 +16,7 @@ use super::attempt::Attempt;
 use crate::{
     cost::{RowPath, TaskCost, Timer, add},
     error::Failure,
+    fetch::{Lookup, Units},
 };
 
 /// Number of index regions that one task fetches concurrently. Hides the bucket's latency but leaves connections for
@@ -32,6 +34,21 @@ pub(crate) struct Section {
 }
 
 impl Section {
+    /// Begins to read `ranges` of its pages.
+    pub(super) async fn look_up<'a>(&'a self, attempt: &'a Attempt, ranges: &'a [Range<u64>]) -> Lookup<'a> {
+        let units = match self.index.format() {
+            SegmentFormat::V1 => Units::Ranges,
+            SegmentFormat::V2 => Units::Blocks(self.entry.data.clone()),
+        };
+        let object = attempt.locate(&self.object);
+        attempt.storage.fetcher.look_up(&attempt.cost, &attempt.tenant, object, units, ranges).await
+    }
+
+    /// Returns `ranges` of its pages.
+    pub(super) async fn fetch(&self, attempt: &Attempt, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, Failure> {
+        self.look_up(attempt, ranges).await.finish().await
+    }
+
     /// Records that a query reads `rows` of the section by `path`.
     pub(crate) fn record_rows(&self, cost: &TaskCost, path: RowPath, rows: u64) {
         if self.unfolded {

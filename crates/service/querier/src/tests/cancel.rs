@@ -20,7 +20,7 @@ use crate::{
     cpu::{self, Compute},
     error::Failure,
     exec,
-    snapshot::{Attempt, FETCHES_AHEAD, STEPS_AHEAD, Storage},
+    snapshot::{Attempt, Storage},
 };
 
 /// A few megabytes of incompressible rows, so that their section takes many requests to fetch.
@@ -75,9 +75,11 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
     };
     let rows = many_rows();
     // `stuck_call` is the first bucket request that hangs; request 1 fetches the index and later ones fetch pages.
-    // `ahead` is the number of concurrent fetches.
-    for (name, run, stuck_call, ahead) in [("log", log, 6, STEPS_AHEAD), ("metric", metric, 4, FETCHES_AHEAD)] {
-        let world = World::new(&rows).await;
+    // `ahead` is the number of concurrent fetches that fill the window.
+    let (stuck_call, ahead) = (4, 2);
+    for (name, run) in [("log", log), ("metric", metric)] {
+        let mut world = World::new(&rows).await;
+        world.fetcher_mut().window_bytes = 5 << 19;
         let calls = Arc::new(AtomicUsize::new(0));
         let (sender, mut stuck) = mpsc::channel::<()>(1);
         let counted = calls.clone();
@@ -101,7 +103,8 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
             _ = stuck.recv() => {}
         }
         // Wait until the fetched pages are read, so that the task is in the middle of its work.
-        while cost.pages_read.load(Ordering::Relaxed) < 100 {
+        while cost.pages_read.load(Ordering::Relaxed) < 100 || calls.load(Ordering::Relaxed) < stuck_call + ahead - 1 {
+            assert!(futures::poll!(&mut task).is_pending(), "{name}: the task ended");
             tokio::task::yield_now().await;
         }
         let begun = calls.load(Ordering::Relaxed);

@@ -48,6 +48,8 @@ const INGESTERS: usize = 3;
 thread_local! {
     /// The segment format of all objects that the running test writes. Set by `in_both_formats!`.
     pub(super) static FORMAT: Cell<SegmentFormat> = const { Cell::new(SegmentFormat::V1) };
+    /// The size of their pages.
+    pub(super) static PAGE_BYTES: Cell<usize> = const { Cell::new(512) };
 }
 
 /// Location of a row or of one of its duplicates.
@@ -161,7 +163,17 @@ impl World {
         let rings = watch::Sender::new(Arc::default());
         let health = Arc::new(Mutex::new(Health::Well));
         let executor = Arc::new(executor(bucket.clone(), &ingesters, &gateway, &rings, health.clone()));
-        Self { executor, bucket, rings, health, ingesters, gateway }
+        let mut world = Self { executor, bucket, rings, health, ingesters, gateway };
+        if FORMAT.get() == SegmentFormat::V2 {
+            // The sections of tests are too small to be read in stages otherwise.
+            world.fetcher_mut().staged_bytes_min = 0;
+        }
+        world
+    }
+
+    /// Returns the fetcher, to change its limits before the first task.
+    pub(super) fn fetcher_mut(&mut self) -> &mut Fetcher {
+        Arc::get_mut(&mut Arc::get_mut(&mut self.executor).unwrap().fetcher).unwrap()
     }
 
     /// Adds a delete request to the catalog.
@@ -383,7 +395,7 @@ async fn put(
     // Uncompressed pages are large enough to make filters worth reading. Lines with fields become columns.
     let options = WriterOptions {
         format: FORMAT.get(),
-        page_bytes: 512,
+        page_bytes: PAGE_BYTES.get(),
         codec: Codec::None,
         keep_arrivals,
         text_filters,

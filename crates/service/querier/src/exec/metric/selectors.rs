@@ -115,6 +115,7 @@ fn widen(need: &mut RangeNeed, other: &RangeNeed) {
     need.needs_lines |= other.needs_lines;
     need.needs_metadata |= other.needs_metadata;
     need.takes_counts &= other.takes_counts;
+    need.takes_minutes &= other.takes_minutes;
     match (&mut need.labels, &other.labels) {
         (Some(labels), Some(more)) => labels.extend(more.iter().cloned()),
         _ => need.labels = None,

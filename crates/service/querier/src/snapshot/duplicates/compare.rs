@@ -64,7 +64,7 @@ impl CopySearch {
 
     async fn fetch(&self, context: &ReadContext, source: usize, pages: &[PageRead]) -> Result<Vec<Bytes>, Failure> {
         let ranges: Vec<_> = pages.iter().flat_map(|page| page.ranges.iter().cloned()).collect();
-        context.attempt.fetch_pages(&self.layout.sections[source].section.object, &ranges).await
+        self.layout.sections[source].section.fetch(&context.attempt, &ranges).await
     }
 
     fn advance(

@@ -2,34 +2,66 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use futures::StreamExt;
+use futures::{
+    StreamExt,
+    stream::{self, BoxStream},
+};
 use skald_model::{LineCondition, Rows};
 use skald_segment::PageRead;
 use tokio::{sync::mpsc, task::JoinSet};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::{Content, FeedReceiver, FetchedPage, Message, PageChain, RowFeed};
+use super::{
+    Content, FeedReceiver, FetchedPage, Message, PageChain, RowFeed,
+    batches::{next_batch, next_fetch},
+    stages::StepReader,
+    window::Lease,
+    window_for,
+};
 use crate::{
     cost::{RowPath, Timer, add},
     cpu::Compute,
     error::Failure,
-    snapshot::{context::ReadContext, prune::SectionPages, recent::RecentRows},
+    snapshot::{context::ReadContext, prune::SectionPages, recent::RecentRows, section::Section},
 };
 
 /// Number of buffered fetches or messages per feed, enough to overlap fetching with reading.
 const MESSAGES_AHEAD: usize = 1;
 
-/// Number of concurrent fetches per section, to hide the bucket's latency.
-pub(crate) const FETCHES_AHEAD: usize = 2;
+/// Number of concurrent fetches per section of a merge, to hide the bucket's latency.
+const FETCHES_AHEAD: usize = 2;
 
-/// Pages of one section are fetched together up to this many bytes.
-const FETCH_BYTES: u64 = 1 << 20;
-
-/// A request for single columns may grow by this factor through the gaps between them, which are dropped immediately.
-const GAPS_FACTOR: u64 = 4;
+/// Number of concurrent fetches of a [`PageChain`] while a cache has their pages.
+const CACHED_FETCHES_AHEAD: usize = 8;
 
 type Sender = mpsc::Sender<Result<Message, Failure>>;
 type Receiver = mpsc::Receiver<Result<Message, Failure>>;
+
+/// Pages of one section that are fetched together.
+pub(crate) struct PageBatch {
+    pub(crate) section: Arc<Section>,
+    pub(crate) pages: Vec<PageRead>,
+    /// Condition that every matching line meets.
+    pub(crate) condition: Arc<LineCondition>,
+    /// Whether some of their rows may be hidden.
+    pub(crate) asks_rows: bool,
+}
+
+impl PageBatch {
+    /// Fetches the ranges of all pages at once.
+    pub(crate) async fn fetch(
+        self,
+        context: Arc<ReadContext>,
+        mut lease: Lease,
+    ) -> Result<(Vec<FetchedPage>, Lease), Failure> {
+        let Self { section, pages, condition, asks_rows } = self;
+        let ranges: Vec<_> = pages.iter().flat_map(|page| page.ranges.iter().cloned()).collect();
+        let mut reader = StepReader { context: &context, section: &section, lease: &mut lease, widens: true };
+        let mut fetched = reader.fetch(&ranges).await?.into_iter();
+        let pages = pages.into_iter().map(|page| FetchedPage::take(page, &mut fetched, &condition, asks_rows));
+        Ok((pages.collect(), lease))
+    }
+}
 
 /// The tasks that fetch for one job.
 pub(crate) struct Fetching {
@@ -67,13 +99,30 @@ impl Fetching {
     }
 
     /// Starts fetching the pages of `sections`, which need no merge.
-    pub(crate) fn pages(
+    pub(crate) fn pages(context: &Arc<ReadContext>, sections: Vec<SectionPages>) -> (Self, PageChain) {
+        Self::chain(context, stream::iter([Ok(sections)]).boxed(), |context, batch, lease| batch.fetch(context, lease))
+    }
+
+    /// Like [`Fetching::pages`], for sections that are planned meanwhile. `fetch` returns the pages of a batch.
+    pub(crate) fn chain<F>(
         context: &Arc<ReadContext>,
-        sections: impl IntoIterator<Item = SectionPages>,
-    ) -> (Self, PageChain) {
+        sections: BoxStream<'static, Result<Vec<SectionPages>, Failure>>,
+        fetch: impl Fn(Arc<ReadContext>, PageBatch, Lease) -> F + Send + 'static,
+    ) -> (Self, PageChain)
+    where
+        F: Future<Output = Result<(Vec<FetchedPage>, Lease), Failure>> + Send + 'static,
+    {
+        let counted = context.clone();
+        let batches = sections.flat_map(move |sections| stream::iter(batches_of(&counted, sections)));
+        let shared = context.clone();
+        let fetched = window_for(context, CACHED_FETCHES_AHEAD).run(batches, move |batch, lease| {
+            let fetch = batch.map(|batch| fetch(shared.clone(), batch, lease));
+            async move { fetch?.await }
+        });
         let mut fetching = Self::new(context);
-        let receivers = sections.into_iter().filter_map(|section| fetching.section(section)).collect();
-        (fetching, PageChain(receivers))
+        let messages = fetching.spawn(|_, sender| send_batches(fetched, sender));
+        let receiver = fetching.receiver(messages, false);
+        (fetching, PageChain(receiver))
     }
 
     /// Starts fetching the pages of `sections`. Returns a feed for each section that has any.
@@ -108,6 +157,7 @@ impl Fetching {
         FeedReceiver {
             messages,
             pages: VecDeque::new(),
+            lease: None,
             attempt: self.context.attempt.clone(),
             content: self.content,
             cancelled: self.cancelled.clone(),
@@ -135,29 +185,57 @@ async fn send(sender: &Sender, message: Message) -> Result<(), Failure> {
     sender.send(Ok(message)).await.map_err(|_| Failure::Cancelled)
 }
 
+/// Divides `sections` into batches, and records their rows as read.
+fn batches_of(context: &ReadContext, sections: Result<Vec<SectionPages>, Failure>) -> Vec<Result<PageBatch, Failure>> {
+    let sections = match sections {
+        Ok(sections) => sections,
+        Err(failure) => return vec![Err(failure)],
+    };
+    let mut batches = Vec::new();
+    for SectionPages { section, pages, condition, asks_rows, .. } in sections {
+        section.record_rows(&context.attempt.cost, RowPath::Unmerged, pages.iter().map(|page| page.size().0).sum());
+        let mut pages = VecDeque::from(pages);
+        while let Some(pages) = next_batch(&mut pages) {
+            batches.push(Ok(PageBatch { section: section.clone(), pages, condition: condition.clone(), asks_rows }));
+        }
+    }
+    batches
+}
+
+async fn send_batches(
+    mut batches: BoxStream<'static, Result<(Vec<FetchedPage>, Lease), Failure>>,
+    sender: Sender,
+) -> Result<(), Failure> {
+    while let Some(batch) = batches.next().await {
+        let (pages, lease) = batch?;
+        send(&sender, Message::Pages(pages, Some(lease))).await?;
+    }
+    Ok(())
+}
+
 /// Fetches the pages of a section and sends them in order.
 async fn send_pages(context: Arc<ReadContext>, pages: SectionPages, sender: Sender) -> Result<(), Failure> {
     let SectionPages { section, pages, condition, asks_rows, .. } = pages;
     let mut pages = VecDeque::from(pages);
-    let batches = futures::stream::iter(std::iter::from_fn(|| next_fetch(&mut pages)));
+    let batches = stream::iter(std::iter::from_fn(|| next_fetch(&mut pages)));
     let mut fetches =
-        batches.map(|batch| fetch(&context, &section.object, batch, &condition, asks_rows)).buffered(FETCHES_AHEAD);
+        batches.map(|batch| fetch(&context, &section, batch, &condition, asks_rows)).buffered(FETCHES_AHEAD);
     while let Some(fetched) = fetches.next().await {
-        send(&sender, Message::Pages(fetched?)).await?;
+        send(&sender, Message::Pages(fetched?, None)).await?;
     }
     Ok(())
 }
 
 async fn fetch(
     context: &ReadContext,
-    object: &str,
+    section: &Section,
     pages: Vec<PageRead>,
     condition: &Arc<LineCondition>,
     asks_rows: bool,
 ) -> Result<Vec<FetchedPage>, Failure> {
     let _timer = Timer::start(&context.attempt.cost.times.fetch);
     let ranges: Vec<_> = pages.iter().flat_map(|page| page.ranges.iter().cloned()).collect();
-    let mut fetched = context.attempt.fetch_pages(object, &ranges).await?.into_iter();
+    let mut fetched = section.fetch(&context.attempt, &ranges).await?.into_iter();
     Ok(pages.into_iter().map(|page| FetchedPage::take(page, &mut fetched, condition, asks_rows)).collect())
 }
 
@@ -181,7 +259,7 @@ async fn forward_without_copies(
     loop {
         match messages.recv().await.ok_or(Failure::Cancelled)?? {
             Message::Rows(rows) => send_without_copies(&context, rows, &sender).await?,
-            Message::Pages(pages) => {
+            Message::Pages(pages, _lease) => {
                 for page in pages {
                     add(&context.attempt.cost.pages_read, 1);
                     let rows = context.attempt.compute(move |attempt, _| page.decode(&attempt.cost)).await?;
@@ -196,20 +274,4 @@ async fn forward_without_copies(
 async fn send_without_copies(context: &ReadContext, rows: Rows, sender: &Sender) -> Result<(), Failure> {
     let rows = context.imports.without_copies(&context.attempt, rows).await?;
     send(sender, Message::Rows(rows)).await
-}
-
-/// Takes the pages of one fetch from the front of `pages`: the first, and more up to [`FETCH_BYTES`].
-pub(crate) fn next_fetch(pages: &mut VecDeque<PageRead>) -> Option<Vec<PageRead>> {
-    let first = pages.pop_front()?;
-    let mut bytes = fetch_bytes(&first);
-    let mut batch = vec![first];
-    while let Some(page) = pages.pop_front_if(|page| bytes + fetch_bytes(page) <= FETCH_BYTES) {
-        bytes += fetch_bytes(&page);
-        batch.push(page);
-    }
-    Some(batch)
-}
-
-fn fetch_bytes(page: &PageRead) -> u64 {
-    page.bytes().max(page.planned_bytes() / GAPS_FACTOR)
 }

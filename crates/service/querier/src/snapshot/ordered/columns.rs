@@ -3,12 +3,13 @@
 //! Filters are evaluated on the columns, and the timestamps of matching rows move the horizon. Lines are restored only
 //! for the rows that end up within the horizon.
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use skald_logql::{FieldPlan, FieldQuery, LogExpr, Pipeline};
 use skald_model::{LineCondition, Rows, Timestamp};
-use skald_segment::{ColumnPage, Selection};
+use skald_segment::{ColumnPage, Need, PageRead, Selection};
 
 use super::horizon::Horizon;
 use crate::{error::Failure, snapshot::feed::FetchedPage};
@@ -32,19 +33,38 @@ impl ColumnFilter {
         self.filters.stages.is_empty()
     }
 
+    /// Returns whether it has line filters.
+    pub(super) fn filters_lines(&self) -> bool {
+        self.plan.filters_lines()
+    }
+
+    /// Returns the ranges of `page` that [`ColumnFilter::select`] will read and that are not `fetched` yet.
+    pub(super) fn missing(
+        &self,
+        page: &PageRead,
+        fetched: &[Bytes],
+        condition: &LineCondition,
+    ) -> Result<Vec<Range<u64>>, Failure> {
+        let (mut reader, pipeline) = self.compiled()?;
+        let missing = page.missing(fetched, Need::Groups(condition, &mut reader))?;
+        self.idle.lock().push((reader, pipeline));
+        Ok(missing)
+    }
+
+    fn compiled(&self) -> Result<(FieldQuery, Pipeline), Failure> {
+        if let Some(compiled) = self.idle.lock().pop() {
+            return Ok(compiled);
+        }
+        // A query that reads the current time has no plan.
+        Ok((FieldQuery::new(self.plan.clone())?, Pipeline::compile(&self.plan.example_stages(), Timestamp(0))?))
+    }
+
     /// Narrows the page's selection to exactly the matching rows. Returns the number of whole lines that this took.
     pub(super) fn select(&self, page: &mut ColumnPage<'_>, condition: &LineCondition) -> Result<usize, Failure> {
         if self.passes_all() || page.selection.is_empty() {
             return Ok(0);
         }
-        let idle = self.idle.lock().pop();
-        let (mut reader, mut pipeline) = match idle {
-            Some(compiled) => compiled,
-            // A query that reads the current time has no plan.
-            None => {
-                (FieldQuery::new(self.plan.clone())?, Pipeline::compile(&self.plan.example_stages(), Timestamp(0))?)
-            }
-        };
+        let (mut reader, mut pipeline) = self.compiled()?;
         let rows = page.groups(condition, &mut reader)?;
         let mut passed = Vec::new();
         let mut passes = vec![false; rows.sizes.len()];

@@ -2,18 +2,19 @@
 
 use std::sync::Arc;
 
-use skald_model::{LineCondition, Rows, Stretch};
-use skald_segment::PageRead;
+use skald_model::Rows;
+use skald_segment::Selection;
 
 use super::{
     OrderedRead,
     columns::{Candidates, ColumnFilter},
+    pages::{PlannedPage, PlannedPages},
 };
 use crate::{
     cost::{RowPath, Timer, add},
     cpu::Compute,
     error::Failure,
-    snapshot::{feed::FetchedPage, section::Section},
+    snapshot::feed::{FetchedPage, Lease, StepReader},
 };
 
 /// Rows decoded from a batch of pages.
@@ -27,24 +28,23 @@ impl OrderedRead {
     /// Fetches and decodes a batch of pages.
     pub(super) async fn decode(
         self: &Arc<Self>,
-        section: Arc<Section>,
-        pages: Vec<(Stretch, PageRead)>,
-        condition: Arc<LineCondition>,
-        asks_rows: bool,
+        batch: PlannedPages,
+        lease: &mut Lease,
+        widens: bool,
     ) -> Result<Decoded, Failure> {
-        let attempt = &self.context.attempt;
-        let ranges: Vec<_> = pages.iter().flat_map(|(_, page)| page.ranges.iter().cloned()).collect();
-        let fetching = Timer::start(&attempt.cost.times.fetch);
-        let mut fetched = attempt.fetch_pages(&section.object, &ranges).await?.into_iter();
-        drop(fetching);
+        let PlannedPages { section, mut pages, condition, asks_rows } = batch;
+        pages.retain(|planned| !self.request.horizon.excludes(planned.span));
+        let ranges: Vec<_> = pages.iter().flat_map(|planned| planned.page.ranges.iter().cloned()).collect();
+        let mut reader = StepReader { context: &self.context, section: &section, lease, widens };
+        let mut fetched = reader.fetch(&ranges).await?.into_iter();
         self.compute(move |read, time_slice| {
             let mut decoded = Decoded::default();
-            for (span, page) in pages {
+            for PlannedPage { page, span, matching, is_observed } in pages {
                 time_slice.check()?;
                 let page = FetchedPage::take(page, &mut fetched, &condition, asks_rows);
                 if !read.request.horizon.excludes(span) {
                     section.record_rows(&read.context.attempt.cost, RowPath::Unmerged, page.page.size().0);
-                    read.decode_page(page, &mut decoded)?;
+                    read.decode_page(page, matching, is_observed, &mut decoded)?;
                 }
             }
             decoded.rows.retain(|rows| !rows.is_empty());
@@ -53,21 +53,31 @@ impl OrderedRead {
         .await
     }
 
-    fn decode_page(&self, mut page: FetchedPage, decoded: &mut Decoded) -> Result<(), Failure> {
+    /// See [`PlannedPage`] for `matching` and `is_observed`.
+    fn decode_page(
+        &self,
+        mut page: FetchedPage,
+        matching: Option<Selection>,
+        is_observed: bool,
+        decoded: &mut Decoded,
+    ) -> Result<(), Failure> {
         let _timer = Timer::start(&self.context.attempt.cost.times.decode);
         page.page.narrow(&self.request.horizon.times());
         let Some(mut selection) = page.page.select(&page.fetched)? else {
-            decoded.rows.push(self.decode_text(page)?);
+            decoded.rows.push(self.decode_text(page, is_observed)?);
             return Ok(());
         };
         add(&self.context.attempt.cost.pages_read, 1);
         self.context.attempt.meter_selection(&page.page, &selection)?;
         // If the columns tell exactly which rows match, their lines can wait: later pages may displace them.
-        let is_deferred = self.request.filter.is_some() && self.may_bound_early(&page);
+        let is_deferred = self.request.filter.is_some() && self.may_bound_early(page.asks_rows);
         let rows = selection.len();
         let rows_from_columns = &self.context.attempt.cost.rows_from_columns;
         if is_deferred && self.request.filter.as_ref().is_some_and(ColumnFilter::passes_all) {
             add(rows_from_columns, rows as u64);
+        } else if let Some(matching) = matching.filter(|_| is_deferred) {
+            add(rows_from_columns, rows as u64);
+            selection.intersect(&matching);
         } else {
             let mut columns = page.page.reopen(&page.fetched, selection)?;
             let whole_rows = match &self.request.filter {
@@ -85,16 +95,18 @@ impl OrderedRead {
             selection = columns.selection;
         }
         if !selection.is_empty() {
-            self.request.horizon.observe(selection.timestamps());
+            if !is_observed {
+                self.request.horizon.observe(selection.timestamps());
+            }
             decoded.candidates.push(Candidates { page, selection });
         }
         Ok(())
     }
 
-    fn decode_text(&self, page: FetchedPage) -> Result<Rows, Failure> {
-        let may_bound_early = self.may_bound_early(&page);
+    fn decode_text(&self, page: FetchedPage, is_observed: bool) -> Result<Rows, Failure> {
+        let may_bound_early = self.may_bound_early(page.asks_rows);
         let FetchedPage { mut page, fetched, condition, .. } = page;
-        if may_bound_early && self.context.scope.takes_every_row() {
+        if may_bound_early && !is_observed && self.context.scope.takes_every_row() {
             // Every row matches, so the timestamps alone may show that the lines need not be decompressed.
             let timestamps = page.timestamps(&fetched)?;
             self.request.horizon.observe(&timestamps);

@@ -4,36 +4,52 @@
 //! those streams and times are merged, because the order of rows with equal timestamps depends on which duplicate
 //! comes first.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::sync::Arc;
 
-use skald_model::{LineCondition, Stretch, TimeSet, common, hull};
-use skald_segment::{Columns, PageRead};
+use skald_model::{LineCondition, Stretch, TimeSet};
+use skald_segment::Columns;
 use skald_wire::task::TooLarge;
 
 use super::{
-    OrderedRead,
+    OrderedRead, STEPS_AHEAD,
+    pages::{PlannedPage, PlannedPages},
     reach::{Reach, rank},
     time_spans,
 };
 use crate::{
     error::Failure,
     snapshot::{
-        feed::next_fetch,
+        feed::{next_batch, next_columns, next_fetch},
         plan::Plan,
-        prune::{self, SectionPages},
-        section::{Section, SectionSlice},
+        prune,
+        section::SectionSlice,
     },
 };
+
+/// Approximate speedup of testing a few columns of a page over reading its lines.
+const SIEVE_GAIN: u64 = 16;
+
+/// A filter is first tried on the pages that have about this many times the limit in rows. That is enough for a common
+/// value, whose read then plans no other page.
+const FIRST_SIEVE_FACTOR: u64 = 256;
+
+/// If all rows match, the sieve takes this many times more bytes to pay off: many of the first pages are needed anyway.
+const UNFILTERED_SIEVE_FACTOR: u64 = 4;
+
+/// If all rows match, the estimate of the reach has failed once this many steps were needed.
+const UNFILTERED_FIRST_STEPS: usize = 4 * STEPS_AHEAD;
 
 /// A unit of reading, with the time span of its rows.
 pub(super) struct ReadStep {
     pub(super) span: Stretch,
     pub(super) input: StepInput,
+    /// Whether a read that gets here probably needs the next steps too, so that they are worth fetching ahead.
+    pub(super) widens: bool,
 }
 
 pub(super) enum StepInput {
-    /// Pages of one section that have no duplicates, each with its time span.
-    Pages { section: Arc<Section>, pages: Vec<(Stretch, PageRead)>, condition: Arc<LineCondition>, asks_rows: bool },
+    /// Pages that have no duplicates.
+    Pages(PlannedPages),
     /// The rows at these times that may have duplicates.
     Merge(TimeSet),
 }
@@ -55,7 +71,8 @@ impl OrderedRead {
         for times in pieces.layout.merge_batches(&merged_times) {
             debug_assert!(!times.is_empty(), "a merge covers some time");
             for span in self.slices(times.hull(), &merged) {
-                steps.push(ReadStep { span, input: StepInput::Merge(times.intersection(&TimeSet::from(span))) });
+                let input = StepInput::Merge(times.intersection(&TimeSet::from(span)));
+                steps.push(ReadStep { span, input, widens: false });
             }
         }
         let unfolded = merged.iter().filter(|slice| slice.section.unfolded);
@@ -67,54 +84,98 @@ impl OrderedRead {
     ///
     /// # Errors
     /// [`Failure::TooLarge`] if the plan exceeds the read limit.
-    pub(super) async fn plan_pages(&self, span: Stretch, plan: &mut SpanPlan) -> Result<(), Failure> {
+    pub(super) async fn plan_pages(self: &Arc<Self>, span: Stretch, plan: &mut SpanPlan) -> Result<(), Failure> {
         let sections = prune::pages(&self.context, plan.pieces.unique(), &Columns::ALL).await?;
+        let mut sections: Vec<_> = sections.into_iter().map(|pruned| PlannedPages::new(pruned, span)).collect();
+        let reach = self.passes_all().then(|| self.reach(&sections, 1));
+        let sieved = self.take_sieved(&mut sections, reach);
         // Judged after pruning, so that a search for something rare stays one task.
-        let page_bytes = sections.iter().flat_map(|section| &section.pages).map(|page| page.size().1);
-        let bytes = plan.unfolded_bytes + page_bytes.sum::<u64>();
+        let gain = if reach.is_some() { 1 } else { SIEVE_GAIN };
+        let bytes = plan.unfolded_bytes + line_bytes(&sections) + line_bytes(&sieved) / gain;
         if self.request.bytes_max.is_some_and(|max| bytes > max.get()) {
             return Err(Failure::TooLarge(TooLarge::Bytes(bytes)));
         }
 
-        let mut steps = self.page_steps(span, sections);
+        let mut steps = Vec::new();
+        if !sieved.is_empty() {
+            let kept = self.sieve(self.sieve_batches(sieved)).await?;
+            let batches = kept.into_iter().flat_map(|pages| pages.batches(next_batch));
+            steps.extend(batches.map(|batch| {
+                let is_needed = batch.pages.iter().all(|page| page.is_observed || page.matching.is_some());
+                self.step(batch, is_needed)
+            }));
+        }
+        for section in sections {
+            self.add_steps(section, reach, &mut steps);
+        }
         steps.append(&mut plan.steps);
         steps.sort_by_key(|step| rank(step.span, self.request.horizon.direction));
+        // The first steps often fill the limit. If they have not, it may take any number.
+        let first_steps = if reach.is_some() { UNFILTERED_FIRST_STEPS } else { STEPS_AHEAD };
+        steps.iter_mut().skip(first_steps).for_each(|step| step.widens = true);
         plan.steps = steps;
         Ok(())
     }
 
-    /// Groups the pages of `sections` into fetches.
-    ///
-    /// Without filters, few pages fill the limit, and adjacent pages usually cover other times. So only those within
-    /// reach share a fetch, and the others are fetched singly.
-    fn page_steps(&self, span: Stretch, sections: Vec<SectionPages>) -> Vec<ReadStep> {
-        let direction = self.request.horizon.direction;
-        let all = sections.iter().flat_map(|section| &section.pages).map(|page| (page_span(page, span), page.size().0));
-        let reach = self.context.scope.takes_every_row().then(|| Reach::new(all, self.request.limit, direction));
-        let mut steps = Vec::new();
-        for SectionPages { section, pages, condition, asks_rows, .. } in sections {
-            let (mut near, far): (VecDeque<_>, VecDeque<_>) =
-                pages.into_iter().partition(|page| reach.is_none_or(|reach| reach.includes(page_span(page, span))));
-            if reach.is_some() {
-                // Each page moves the horizon, which may spare the decoding of the next.
-                near.make_contiguous().sort_by_key(|page| rank(page_span(page, span), direction));
-            }
-            let shared_fetches = std::iter::from_fn(|| next_fetch(&mut near));
-            let single_fetches = far.into_iter().map(|page| vec![page]);
-            for fetch in shared_fetches.chain(single_fetches) {
-                let pages: Vec<_> = fetch.into_iter().map(|page| (page_span(&page, span), page)).collect();
-                steps.push(ReadStep {
-                    span: hull(pages.iter().map(|(span, _)| *span)),
-                    input: StepInput::Pages {
-                        section: section.clone(),
-                        pages,
-                        condition: condition.clone(),
-                        asks_rows,
-                    },
-                });
-            }
+    /// Estimates the pages that have `factor` times the limit in rows.
+    fn reach(&self, sections: &[PlannedPages], factor: u64) -> Reach {
+        let pages = sections.iter().flat_map(|section| &section.pages).map(|page| (page.span, page.page.size().0));
+        Reach::new(pages, self.request.limit.saturating_mul(factor), self.request.horizon.direction)
+    }
+
+    /// Removes and returns the pages for the sieve: none, if they are too few to be worth its round trip.
+    fn take_sieved(&self, sections: &mut [PlannedPages], reach: Option<Reach>) -> Vec<PlannedPages> {
+        let mut bytes = 0;
+        let is_sieved = |page: &PlannedPage, condition: &LineCondition, asks_rows: bool| {
+            reach.is_none_or(|reach| reach.includes(page.span)) && self.can_sieve(&page.page, condition, asks_rows)
+        };
+        for section in &*sections {
+            let pages = section.pages.iter().filter(|page| is_sieved(page, &section.condition, section.asks_rows));
+            bytes += pages.map(|page| page.page.bytes()).sum::<u64>();
         }
-        steps
+        let factor = if reach.is_some() { UNFILTERED_SIEVE_FACTOR } else { 1 };
+        if bytes <= self.context.attempt.storage.fetcher.staged_bytes_min * factor {
+            return Vec::new();
+        }
+        let take = |section: &mut PlannedPages| {
+            let (condition, asks_rows) = (section.condition.clone(), section.asks_rows);
+            section.extract(|page| is_sieved(page, &condition, asks_rows))
+        };
+        sections.iter_mut().map(take).collect()
+    }
+
+    /// Divides the pages for the sieve into batches.
+    fn sieve_batches(&self, sections: Vec<PlannedPages>) -> Vec<PlannedPages> {
+        let first = self.reach(&sections, FIRST_SIEVE_FACTOR);
+        let mut batches = Vec::new();
+        for mut section in sections {
+            batches.extend(section.extract(|page| first.includes(page.span)).batches(next_columns));
+            batches.extend(section.batches(next_columns));
+        }
+        batches
+    }
+
+    /// Groups the pages of `section` into fetches.
+    ///
+    /// If all rows match, few pages fill the limit, and adjacent pages usually cover other times. So only those within
+    /// `reach` share a fetch, and the others are fetched singly.
+    fn add_steps(&self, mut section: PlannedPages, reach: Option<Reach>, steps: &mut Vec<ReadStep>) {
+        let far = section.extract(|page| reach.is_some_and(|reach| !reach.includes(page.span)));
+        let is_in_lanes = section.pages.first().is_some_and(|page| page.page.is_in_lanes());
+        let shared = if reach.is_some() && !is_in_lanes {
+            section.pages.sort_by_key(|page| rank(page.span, self.request.horizon.direction));
+            section.batches(next_fetch)
+        } else {
+            section.batches(next_batch)
+        };
+        let single = far.batches(|pages| pages.pop_front().map(|page| vec![page]));
+        steps.extend(shared.into_iter().chain(single).map(|batch| self.step(batch, false)));
+    }
+
+    fn step(&self, mut batch: PlannedPages, widens: bool) -> ReadStep {
+        // Each page moves the horizon, which may spare the decoding of the next.
+        batch.pages.sort_by_key(|page| rank(page.span, self.request.horizon.direction));
+        ReadStep { span: batch.span(), input: StepInput::Pages(batch), widens }
     }
 
     /// Splits a span into slices that are merged separately.
@@ -132,8 +193,7 @@ fn matching_rows(slice: &SectionSlice, (from, to): Stretch) -> u64 {
     slice.streams().filter(|s| s.tmin < to && s.tmax >= from).map(|s| s.rows).sum()
 }
 
-/// Returns the times of a page within a span.
-fn page_span(page: &PageRead, span: Stretch) -> Stretch {
-    let (first, last) = page.span;
-    common((first, last.next()), span)
+/// Returns the bytes of the selected lines.
+fn line_bytes(sections: &[PlannedPages]) -> u64 {
+    sections.iter().flat_map(|section| &section.pages).map(|page| page.page.size().1).sum()
 }

@@ -6,7 +6,6 @@ use futures::{StreamExt, stream};
 use skald_copies::Overlaps;
 use skald_model::TimeSet;
 use skald_segment::Columns;
-use tokio_util::task::AbortOnDropHandle;
 
 use super::{
     OrderedRead, STEPS_AHEAD,
@@ -19,7 +18,7 @@ use crate::{
     error::Failure,
     snapshot::{
         delivery::{Consumer, Delivery, Outlet, rows_at},
-        feed::{Content, Fetching, RowFeed},
+        feed::{Content, Fetching, Lease, RowFeed, window_for},
         plan::Plan,
         prune,
     },
@@ -47,21 +46,26 @@ impl OrderedRead {
         // Without filters the first merge usually fills the limit.
         let ahead = if has_merges && self.context.scope.takes_every_row() { 1 } else { STEPS_AHEAD };
         let pieces = Arc::new(plan.pieces);
-        let started = stream::iter(plan.steps).map(|step| {
-            let span = step.span;
-            // A task of its own makes progress while this one waits for the consumer.
-            let task = AbortOnDropHandle::new(tokio::spawn(self.clone().prefetch(step, pieces.clone())));
-            async move { (span, task.await) }
-        });
-        let mut steps = started.buffered(ahead);
+        let read = self.clone();
+        let prefetch = move |step: ReadStep, mut lease: Lease| {
+            let (read, pieces) = (read.clone(), pieces.clone());
+            async move {
+                let span = step.span;
+                // The failure of a step beyond the horizon does not matter.
+                let prefetched = read.prefetch(step, pieces, &mut lease).await;
+                Ok((span, prefetched, lease))
+            }
+        };
+        let mut steps = window_for(&self.context, ahead).run(stream::iter(plan.steps), prefetch);
         let mut waiting = Vec::new();
         let mut waiting_bytes = 0;
-        while let Some((span, prefetched)) = steps.next().await {
+        while let Some(step) = steps.next().await {
+            let (span, prefetched, _lease) = step?;
             // Steps are sorted, so all later ones are beyond the horizon too.
             if self.request.horizon.excludes(span) {
                 break;
             }
-            let mut prefetched = prefetched.map_err(|error| Failure::internal(error.to_string()))??;
+            let mut prefetched = prefetched?;
             if let Prefetched::Pages(Decoded { candidates, .. }) = &mut prefetched {
                 waiting_bytes += candidates.iter().map(Candidates::bytes).sum::<u64>();
                 waiting.append(candidates);
@@ -75,15 +79,20 @@ impl OrderedRead {
         self.clone().deliver(Prefetched::Pages(Decoded { rows: Vec::new(), candidates: waiting }), delivery).await
     }
 
-    async fn prefetch(self: Arc<Self>, step: ReadStep, pieces: Arc<Plan>) -> Result<Prefetched, Failure> {
+    async fn prefetch(
+        self: Arc<Self>,
+        step: ReadStep,
+        pieces: Arc<Plan>,
+        lease: &mut Lease,
+    ) -> Result<Prefetched, Failure> {
         if self.request.horizon.excludes(step.span) {
             return Ok(Prefetched::Pages(Decoded::default()));
         }
         match step.input {
-            StepInput::Pages { section, pages, condition, asks_rows } => {
-                self.decode(section, pages, condition, asks_rows).await.map(Prefetched::Pages)
-            }
+            StepInput::Pages(batch) => self.decode(batch, lease, step.widens).await.map(Prefetched::Pages),
             StepInput::Merge(times) => {
+                // Its feeds have buffers of their own, so a wide window must not start many merges.
+                lease.grow(lease.part_of_window(STEPS_AHEAD)).await;
                 let pages = prune::pages(&self.context, pieces.merged(&times), &Columns::ALL).await?;
                 let mut fetching = Fetching::for_merge(&self.context, Content::Whole);
                 Ok(Prefetched::Merge(fetching.sections(pages), times, pieces.layout.overlaps.clone(), fetching))

@@ -13,7 +13,7 @@ use skald_segment::{Columns, PageRead};
 use skald_server::TimeSlice;
 use skald_wire::task::TooLarge;
 
-use super::ScanRequest;
+use super::request::ScanRequest;
 use crate::{
     cpu::Compute,
     error::Failure,
@@ -25,6 +25,9 @@ use crate::{
 /// Approximate speedup of reading a few fields of a page over parsing its lines. It enters the decision to split a task
 /// by time, which makes every part read the same pages again.
 const COLUMNS_GAIN: u64 = 32;
+
+/// The same for a task that can only be sharded, if its pages are in lanes. Each shard pays its own round trips.
+const SHARDED_LANES_GAIN: u64 = 4;
 
 /// A task is sharded instead of split by time if the splits would read more than this share of its pages again.
 const REREAD_SHARE_MAX: f64 = 0.1;
@@ -125,11 +128,11 @@ impl Estimate {
         });
         let Some(sizes) = job.await? else { return Ok(self) };
         // Text filters must be fetched, but may exclude nearly all pages.
-        let gain = if request.divisible && request.reads_fields() { COLUMNS_GAIN } else { 1 };
+        let request = request.clone();
         let passing = prune::passing(context, plan.layout.sections.clone(), &Columns::ALL).await?;
         let job = context.compute(move |_, _| {
             for (sizes, section) in sizes.into_iter().zip(passing) {
-                let share = self.add_pages(&section.pages, gain) / section.planned_bytes.max(1) as f64;
+                let share = self.add_pages(&section.pages, &request) / section.planned_bytes.max(1) as f64;
                 for (stream, bytes) in sizes {
                     let labels = section.section.index.streams().get(stream).labels();
                     *self.weights.entry(labels).or_default() += (bytes as f64 * share) as u64;
@@ -140,11 +143,16 @@ impl Estimate {
         job.await
     }
 
-    /// Returns the cost of `pages`: their stored bytes, with those of columnar pages divided by `gain`.
-    fn add_pages(&mut self, pages: &[PageRead], gain: u64) -> f64 {
+    /// Returns the cost of `pages`: their stored bytes, with those of columnar pages reduced if `request` reads fields.
+    fn add_pages(&mut self, pages: &[PageRead], request: &ScanRequest) -> f64 {
         let before = self.page_cost;
         for page in pages {
-            let cost = if page.has_columns() { page.bytes() / gain } else { page.bytes() };
+            let gain = match (request.reads_fields() && page.has_columns(), request.divisible) {
+                (true, true) => COLUMNS_GAIN,
+                (true, false) if page.is_in_lanes() => SHARDED_LANES_GAIN,
+                _ => 1,
+            };
+            let cost = page.bytes() / gain;
             let (first, last) = page.span;
             self.page_cost += cost as f64;
             self.page_cost_ns += cost as f64 * last.0.abs_diff(first.0) as f64;

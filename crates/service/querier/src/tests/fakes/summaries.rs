@@ -35,7 +35,6 @@ impl World {
 
     /// Makes tasks load about two indexes at a time.
     pub(crate) fn shrink_portions(&mut self) {
-        let executor = Arc::get_mut(&mut self.executor).unwrap();
-        Arc::get_mut(&mut executor.fetcher).unwrap().portion_bytes = 32 << 10;
+        self.fetcher_mut().portion_bytes = 32 << 10;
     }
 }

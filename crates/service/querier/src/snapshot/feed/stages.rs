@@ -1,0 +1,98 @@
+//! Fetches the pages of one step within its lease: all at once, or in stages.
+//!
+//! In a staged read, a query worker looks at the bytes that have arrived, and says which ranges it needs next. Each stage
+//! is one round trip for all pages of the step.
+
+use std::{ops::Range, sync::Arc};
+
+use bytes::Bytes;
+use skald_server::TimeSlice;
+
+use super::{FetchedPage, window::Lease};
+use crate::{
+    cost::Timer,
+    cpu::Compute,
+    error::Failure,
+    snapshot::{context::ReadContext, section::Section},
+};
+
+/// A page of a staged read, with the reader's `state` for it.
+pub(crate) struct StagedPage<T> {
+    pub(crate) page: FetchedPage,
+    /// The ranges to fetch in the next stage.
+    pub(crate) missing: Vec<Range<u64>>,
+    pub(crate) state: T,
+}
+
+/// The reader of a staged read.
+pub(crate) trait Stages: Send + 'static {
+    /// Its state for each page.
+    type State: Send + 'static;
+
+    /// Takes `pages` as far as their bytes allow. It may remove some, and sets the `missing` ranges of the others.
+    fn advance(
+        &mut self,
+        context: &ReadContext,
+        pages: &mut Vec<StagedPage<Self::State>>,
+        time_slice: &TimeSlice,
+    ) -> Result<(), Failure>;
+}
+
+/// The reads of one step from a section.
+pub(crate) struct StepReader<'a> {
+    pub(crate) context: &'a Arc<ReadContext>,
+    pub(crate) section: &'a Section,
+    pub(crate) lease: &'a mut Lease,
+    /// Whether later steps will probably be needed too, so that a miss of the cache widens the window.
+    pub(crate) widens: bool,
+}
+
+impl StepReader<'_> {
+    /// Returns the bytes of `ranges`, which the lease then holds.
+    pub(crate) async fn fetch(&mut self, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, Failure> {
+        let attempt = &self.context.attempt;
+        let before = self.lease.bytes();
+        let wanted = crate::fetch::total_bytes(ranges);
+        self.lease.grow(wanted).await;
+        let _timer = Timer::start(&attempt.cost.times.fetch);
+        let lookup = self.section.look_up(attempt, ranges).await;
+        let held = lookup.held_bytes();
+        let missing = lookup.missing_bytes();
+        self.lease.grow(held.max(missing).saturating_sub(wanted)).await;
+        if missing > 0 && self.widens {
+            self.lease.widen();
+        }
+        let fetched = lookup.finish().await?;
+        self.lease.shrink_to(before + held);
+        Ok(fetched)
+    }
+
+    /// Fetches what `stages` finds missing of `pages`, until nothing is. Returns both.
+    pub(crate) async fn run<S: Stages>(
+        &mut self,
+        mut stages: S,
+        mut pages: Vec<StagedPage<S::State>>,
+    ) -> Result<(S, Vec<StagedPage<S::State>>), Failure> {
+        let mut arrived = Vec::new();
+        loop {
+            let job = self.context.compute(move |context, time_slice| {
+                let mut arrived = arrived.into_iter();
+                for StagedPage { page, missing, .. } in &mut pages {
+                    let more = missing.drain(..).zip(&mut arrived).collect();
+                    page.page.supply(&mut page.fetched, more);
+                }
+                stages.advance(context, &mut pages, time_slice)?;
+                Ok((stages, pages))
+            });
+            (stages, pages) = job.await?;
+            if pages.is_empty() {
+                self.lease.shrink_to(0);
+            }
+            let ranges: Vec<_> = pages.iter().flat_map(|page| page.missing.iter().cloned()).collect();
+            if ranges.is_empty() {
+                return Ok((stages, pages));
+            }
+            arrived = self.fetch(&ranges).await?;
+        }
+    }
+}

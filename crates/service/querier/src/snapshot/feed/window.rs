@@ -1,0 +1,226 @@
+//! The read-ahead window of a read: it bounds the number and the bytes of the steps that are started and not yet consumed.
+//!
+//! The window begins with a few steps, which is best for cached data: little is decoded in vain. Steps that must wait
+//! for the bucket widen it, until only the bytes limit it. So the round trips of a read follow its bytes.
+//!
+//! Steps are consumed in the order of their leases. The oldest lease never waits, so the window cannot deadlock.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use futures::{Stream, StreamExt, stream::BoxStream};
+use parking_lot::Mutex;
+use skald_memory::Share;
+use tokio::sync::Notify;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::error::Failure;
+
+/// Maximum number of steps in a window.
+const STEPS_MAX: usize = 256;
+
+/// Number of further steps that each waiting one admits.
+const STEPS_PER_MISS: usize = 2;
+
+/// The read-ahead window of one read.
+pub(crate) struct Window {
+    bytes_max: u64,
+    /// Reserves the bytes in the memory of the process. Without room there, only the oldest step runs.
+    share: Share,
+    state: Mutex<State>,
+    changed: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    steps_max: usize,
+    bytes: u64,
+    /// The numbers of all leases, and of those that wait for bytes.
+    leases: BTreeSet<u64>,
+    waiting: BTreeSet<u64>,
+    next_number: u64,
+}
+
+/// The part of a window that one step holds, until it is dropped.
+pub(crate) struct Lease {
+    window: Arc<Window>,
+    number: u64,
+    bytes: u64,
+}
+
+impl Window {
+    /// Creates a window of `bytes_max` that begins with `steps`.
+    pub(crate) fn new(steps: usize, bytes_max: u64, share: Share) -> Arc<Self> {
+        let state = Mutex::new(State { steps_max: steps, ..State::default() });
+        Arc::new(Self { bytes_max, share, state, changed: Notify::new() })
+    }
+
+    /// Runs `work` for each of `steps` as soon as there is room, and returns the results in order. Each runs as a task of
+    /// its own, so that it makes progress while the caller waits for something else.
+    pub(crate) fn run<S, T, F>(
+        self: Arc<Self>,
+        steps: impl Stream<Item = S> + Send + 'static,
+        work: impl Fn(S, Lease) -> F + Send + 'static,
+    ) -> BoxStream<'static, Result<T, Failure>>
+    where
+        S: Send + 'static,
+        T: Send + 'static,
+        F: Future<Output = Result<T, Failure>> + Send + 'static,
+    {
+        let admitted = steps.then(move |step| self.clone().admit(step));
+        let tasks = admitted.map(move |(step, lease)| AbortOnDropHandle::new(tokio::spawn(work(step, lease))));
+        let results = tasks.buffered(STEPS_MAX);
+        results.map(|joined| joined.map_err(|error| Failure::internal(error.to_string()))?).boxed()
+    }
+
+    async fn admit<S>(self: Arc<Self>, step: S) -> (S, Lease) {
+        let number = self.wait_for(|state| {
+            (state.leases.len() < state.steps_max && state.waiting.is_empty()).then(|| {
+                state.next_number += 1;
+                state.leases.insert(state.next_number);
+                state.next_number
+            })
+        });
+        let number = number.await;
+        (step, Lease { window: self, number, bytes: 0 })
+    }
+
+    /// Calls `attempt` after each change, until it succeeds.
+    async fn wait_for<T>(&self, mut attempt: impl FnMut(&mut State) -> Option<T>) -> T {
+        loop {
+            let changed = self.changed.notified();
+            let outcome = attempt(&mut self.state.lock());
+            match outcome {
+                Some(value) => return value,
+                None => changed.await,
+            }
+        }
+    }
+
+    fn change(&self, change: impl FnOnce(&mut State)) {
+        change(&mut self.state.lock());
+        self.changed.notify_waiters();
+    }
+}
+
+impl Lease {
+    /// Returns the bytes that it holds.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Returns the bytes of one of `parts` equal parts of the window.
+    pub(crate) fn part_of_window(&self, parts: usize) -> u64 {
+        self.window.bytes_max / parts as u64
+    }
+
+    /// Waits until the window has room for `more` bytes, and takes them.
+    pub(crate) async fn grow(&mut self, more: u64) {
+        if more == 0 {
+            return;
+        }
+        let (window, number) = (&*self.window, self.number);
+        let taken = window.wait_for(|state| {
+            let total = state.bytes + more;
+            let is_oldest = state.leases.first() == Some(&number);
+            let is_next = state.waiting.first().is_none_or(|&first| number <= first);
+            let is_reserved = (is_oldest || is_next && total <= window.bytes_max) && window.share.hold_if_free(total);
+            if !is_reserved && !is_oldest {
+                state.waiting.insert(number);
+                return None;
+            }
+            state.bytes = total;
+            Some(state.waiting.remove(&number))
+        });
+        let has_waited = taken.await;
+        self.bytes += more;
+        if has_waited {
+            self.window.changed.notify_waiters();
+        }
+    }
+
+    /// Gives back all but `bytes`.
+    pub(crate) fn shrink_to(&mut self, bytes: u64) {
+        let freed = self.bytes.saturating_sub(bytes);
+        if freed == 0 {
+            return;
+        }
+        self.bytes = bytes;
+        self.window.change(|state| {
+            state.bytes -= freed;
+            self.window.share.force_hold(state.bytes.min(self.window.share.reserved()));
+        });
+    }
+
+    /// Admits further steps, because this one is about to wait for the bucket.
+    pub(crate) fn widen(&self) {
+        self.window.change(|state| state.steps_max = (state.steps_max + STEPS_PER_MISS).min(STEPS_MAX));
+    }
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        self.shrink_to(0);
+        self.window.change(|state| {
+            state.leases.remove(&self.number);
+            state.waiting.remove(&self.number);
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        sync::atomic::{AtomicU64, Ordering::Relaxed},
+        time::Duration,
+    };
+
+    use futures::stream;
+    use skald_memory::{Memory, Part};
+    use tokio::time::{Instant, sleep};
+
+    use super::*;
+
+    const MB: u64 = 1 << 20;
+    const ROUND_TRIP: Duration = Duration::from_millis(30);
+
+    #[tokio::test(start_paused = true)]
+    async fn round_trips_follow_the_bytes_and_not_the_steps() {
+        // The MB of the stages of each of 100 steps, whether they miss the cache, the MB of the process, the most round
+        // trips, and the most MB that are held at once.
+        type Case<'a> = (&'a [u64], bool, u64, u32, u64);
+        let cases: [Case<'static>; 7] = [
+            (&[0], true, 1000, 1, 0),
+            (&[1], true, 1000, 5, 21),
+            (&[1], false, 1000, 25, 4),
+            (&[0, 1], true, 1000, 6, 21),
+            (&[1, 4], true, 1000, 60, 25),
+            (&[30], true, 1000, 100, 30),
+            (&[1], true, 6, 100, 6),
+        ];
+        for (stages, misses, memory_mb, trips_max, held_mb_max) in cases {
+            let memory = Memory::new(memory_mb * MB);
+            let window = Window::new(4, 20 * MB, memory.share(Part::Queries));
+            let peak = Arc::new(AtomicU64::new(0));
+            let (observed, started) = (peak.clone(), Instant::now());
+            let results = window.run(stream::iter(0..100), move |step, mut lease| {
+                let peak = observed.clone();
+                async move {
+                    for megabytes in stages {
+                        lease.grow(megabytes * MB).await;
+                        peak.fetch_max(lease.window.state.lock().bytes, Relaxed);
+                        if misses {
+                            lease.widen();
+                        }
+                        sleep(ROUND_TRIP).await;
+                    }
+                    Ok((step, lease))
+                }
+            });
+            let steps: Vec<i32> = results.map(|result| result.unwrap().0).collect().await;
+            assert!(steps.into_iter().eq(0..100));
+            let (took, peak) = (started.elapsed(), peak.load(Relaxed));
+            assert!(took <= ROUND_TRIP * trips_max && peak <= held_mb_max * MB, "{stages:?}: {took:?}, {peak}");
+            assert_eq!(memory.reserved(Part::Queries), 0);
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! A first pass over many pages that fetches only what decides whether they have a row of the result.
+//!
+//! - If all rows match, that is their timestamps, which move the horizon.
+//! - Otherwise it is the columns that the filters test. A rare value needs no timestamps. Once the limit may be
+//!   reached, they are read too, so that the horizon ends the pass.
+//!
+//! The steps of the read then fetch the lines of the pages that are left.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering::Relaxed},
+};
+
+use futures::{StreamExt, stream};
+use skald_model::{LineCondition, Stretch, Timestamp};
+use skald_segment::{Need, PageRead};
+use skald_server::TimeSlice;
+
+use super::{
+    OrderedRead, STEPS_AHEAD,
+    pages::{PlannedPage, PlannedPages},
+    reach::rank,
+};
+use crate::{
+    cost::{RowPath, Timer, add},
+    error::Failure,
+    snapshot::{
+        context::ReadContext,
+        feed::{FetchedPage, Lease, StagedPage, Stages, StepReader, window_for},
+        section::Section,
+    },
+};
+
+/// The sieve of one batch of pages. Each staged page is a copy of its planned one that reads less.
+struct Sieve {
+    read: Arc<OrderedRead>,
+    section: Arc<Section>,
+    /// Rows that have matched in all batches.
+    matches: Arc<AtomicU64>,
+    kept: Vec<PlannedPage>,
+}
+
+/// The state of a page after one stage.
+enum Verdict {
+    Undecided,
+    Kept,
+    /// This many rows were tested, and none of them is in the result.
+    Dropped(u64),
+}
+
+impl OrderedRead {
+    /// Returns whether the sieve can rule out `page`.
+    pub(super) fn can_sieve(&self, page: &PageRead, condition: &LineCondition, asks_rows: bool) -> bool {
+        if self.passes_all() {
+            return self.may_bound_early(asks_rows);
+        }
+        let is_decided_by_few = *condition != LineCondition::Always
+            || self.request.filter.as_ref().is_some_and(|filter| !filter.filters_lines());
+        page.is_in_lanes() && page.has_columns() && is_decided_by_few
+    }
+
+    /// Returns the pages of `batches` that may have rows of the result.
+    pub(super) async fn sieve(self: &Arc<Self>, mut batches: Vec<PlannedPages>) -> Result<Vec<PlannedPages>, Failure> {
+        let horizon = &self.request.horizon;
+        batches.sort_by_key(|batch| rank(batch.span(), horizon.direction));
+        let read = self.clone();
+        let matches = Arc::new(AtomicU64::new(0));
+        let sieve = move |batch, lease| read.clone().sieve_batch(batch, matches.clone(), lease);
+        let mut sieved = window_for(&self.context, STEPS_AHEAD).run(stream::iter(batches), sieve);
+        let mut kept = Vec::new();
+        while let Some(batch) = sieved.next().await {
+            kept.push(batch?);
+        }
+        for batch in &mut kept {
+            batch.pages.retain(|page| !horizon.excludes(page.span));
+            batch.pages.sort_by_key(|planned| planned.page.page);
+        }
+        Ok(kept)
+    }
+
+    async fn sieve_batch(
+        self: Arc<Self>,
+        mut batch: PlannedPages,
+        matches: Arc<AtomicU64>,
+        mut lease: Lease,
+    ) -> Result<PlannedPages, Failure> {
+        let horizon = &self.request.horizon;
+        batch.pages.retain(|page| !horizon.excludes(page.span));
+        if batch.pages.is_empty() {
+            return Ok(batch);
+        }
+        // Each page may move the horizon, and so spare the next.
+        batch.pages.sort_by_key(|page| rank(page.span, horizon.direction));
+        let mut pages = Vec::with_capacity(batch.pages.len());
+        for planned in std::mem::take(&mut batch.pages) {
+            let mut page = planned.page.clone();
+            if !self.passes_all() {
+                page.ignore_times();
+            }
+            let page = FetchedPage::deferred(page, &batch.condition, batch.asks_rows);
+            pages.push(StagedPage { page, missing: Vec::new(), state: planned });
+        }
+        let sieve = Sieve { read: self.clone(), section: batch.section.clone(), matches, kept: Vec::new() };
+        let mut reader =
+            StepReader { context: &self.context, section: &batch.section, lease: &mut lease, widens: true };
+        let (sieve, _) = reader.run(sieve, pages).await?;
+        batch.pages = sieve.kept;
+        Ok(batch)
+    }
+}
+
+impl Stages for Sieve {
+    type State = PlannedPage;
+
+    fn advance(
+        &mut self,
+        context: &ReadContext,
+        pages: &mut Vec<StagedPage<PlannedPage>>,
+        time_slice: &TimeSlice,
+    ) -> Result<(), Failure> {
+        let cost = &context.attempt.cost;
+        let _timer = Timer::start(&cost.times.decode);
+        for mut staged in std::mem::take(pages) {
+            time_slice.check()?;
+            if self.read.request.horizon.excludes(staged.state.span) {
+                continue;
+            }
+            match if self.read.passes_all() { self.by_time(&mut staged)? } else { self.by_filter(&mut staged)? } {
+                Verdict::Undecided => pages.push(staged),
+                Verdict::Kept => self.kept.push(staged.state),
+                Verdict::Dropped(rows) => {
+                    let page = &staged.state.page;
+                    self.section.record_rows(cost, RowPath::Unmerged, page.size().0);
+                    add(&cost.pages_read, 1);
+                    add(&cost.rows_from_columns, rows);
+                    context.attempt.meter_share(page, rows)?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Sieve {
+    fn by_time(&self, staged: &mut StagedPage<PlannedPage>) -> Result<Verdict, Failure> {
+        let StagedPage { page: FetchedPage { page, fetched, .. }, missing, state: planned } = staged;
+        *missing = page.missing_for_timestamps();
+        if !missing.is_empty() {
+            return Ok(Verdict::Undecided);
+        }
+        let timestamps = page.timestamps(fetched)?;
+        Ok(if self.observe(planned, &timestamps) { Verdict::Kept } else { Verdict::Dropped(0) })
+    }
+
+    fn by_filter(&self, staged: &mut StagedPage<PlannedPage>) -> Result<Verdict, Failure> {
+        let StagedPage { page: FetchedPage { page, fetched, condition, asks_rows }, missing, state: planned } = staged;
+        let request = &self.read.request;
+        if page.ignores_times() && self.matches.load(Relaxed) >= request.limit {
+            // Only the consumer can move the horizon then, so it must get some lines.
+            if request.filter.is_none() || !self.read.may_bound_early(*asks_rows) {
+                return Ok(Verdict::Kept);
+            }
+            let ranges = std::mem::take(&mut page.ranges);
+            page.clone_from(&planned.page);
+            page.ranges = ranges;
+        }
+        *missing = match &request.filter {
+            Some(filter) => filter.missing(page, fetched, condition)?,
+            None => page.missing(fetched, Need::Search(condition))?,
+        };
+        if !missing.is_empty() {
+            return Ok(Verdict::Undecided);
+        }
+
+        let Some(mut columns) = page.open(fetched)? else { return Ok(Verdict::Kept) };
+        let mut rows = columns.selection.len() as u64;
+        match &request.filter {
+            Some(filter) => _ = filter.select(&mut columns, condition)?,
+            None => columns.search(condition)?,
+        }
+        let matching = columns.selection;
+        self.matches.fetch_add(matching.len() as u64, Relaxed);
+        let is_needed = if page.ignores_times() {
+            rows = (rows as f64 * share_within(page, planned.span)).round() as u64;
+            !matching.is_empty()
+        } else {
+            self.observe(planned, matching.timestamps())
+        };
+        planned.matching = request.filter.is_some().then_some(matching);
+        Ok(if is_needed { Verdict::Kept } else { Verdict::Dropped(rows) })
+    }
+
+    /// Moves the horizon by the `timestamps` of a page's matching rows, and narrows the page's span to them. Returns
+    /// whether any is within the horizon.
+    fn observe(&self, planned: &mut PlannedPage, timestamps: &[i64]) -> bool {
+        let Some((&first, &last)) = timestamps.iter().min().zip(timestamps.iter().max()) else { return false };
+        let horizon = &self.read.request.horizon;
+        horizon.observe(timestamps);
+        planned.is_observed = true;
+        planned.span = (Timestamp(first), Timestamp(last).next());
+        !horizon.excludes(planned.span)
+    }
+}
+
+/// Returns the part of a page's times that lies in `span`.
+fn share_within(page: &PageRead, (from, to): Stretch) -> f64 {
+    let (first, last) = page.span;
+    to.0.abs_diff(from.0) as f64 / (last.0.abs_diff(first.0) as f64 + 1.0)
+}
