@@ -89,8 +89,8 @@ pub fn plan_merges<'a>(
     let planner = Planner { now, eager, policy };
     let mut groups: Vec<(MergeReason, MergeGroup)> = Vec::new();
     // Most days have a single section, and so nothing to merge.
-    for ((day, _), sections) in days.iter().filter(|(_, sections)| sections.len() > 1) {
-        planner.day(Timestamp(day * DAY_NS), sections, &mut groups);
+    for sections in days.values().filter(|sections| sections.len() > 1) {
+        planner.day(day_of(&sections[0].section.key).window_start, sections, &mut groups);
     }
     groups.retain(|(_, group)| !is_futile(&group.inputs, &group.existing));
     planner.jobs(groups)
