@@ -104,6 +104,8 @@ pub struct LeafTask {
     pub metric: MetricTask,
     /// Shard of the streams to read.
     pub streams: StreamRange,
+    /// The labels that its series need, if a hash can stand for the others.
+    pub kept: Option<Vec<String>>,
 }
 
 /// Outcome of a task that is too large for one querier.
@@ -266,8 +268,14 @@ mod tests {
         check(Task::Metric(metric.clone()), Message::Metric(message.clone()));
         let shard = StreamRange { from: Labels::from_pairs([("app", "a")]), to: None };
         for (encoded, streams) in [(None, StreamRange::all()), (Some((&shard).into()), shard)] {
-            let leaf = pb::LeafTask { metric: Some(message.clone()), streams: encoded };
-            check(Task::Leaf(LeafTask { metric: metric.clone(), streams }), Message::Leaf(leaf));
+            let leaf = pb::LeafTask { metric: Some(message.clone()), streams: encoded, kept: None };
+            check(Task::Leaf(LeafTask { metric: metric.clone(), streams, kept: None }), Message::Leaf(leaf));
+        }
+        for names in [Vec::new(), vec!["a".to_owned()]] {
+            let kept = Some(pb::KeptLabels { names: names.clone() });
+            let leaf = pb::LeafTask { metric: Some(message.clone()), streams: None, kept };
+            let task = LeafTask { metric: metric.clone(), streams: StreamRange::all(), kept: Some(names) };
+            check(Task::Leaf(task), Message::Leaf(leaf));
         }
     }
 
@@ -339,7 +347,7 @@ mod tests {
         assert_eq!(decoded("t", Some(Message::Survey(pb::SurveyTask::default()))), unknown);
         assert!(matches!(decoded("", Some(Message::Log(pb::LogTask::default()))), Err(RpcError::Invalid(_))));
         let streams = Some(pb::StreamRange { from: vec![9].into(), ..Default::default() });
-        let leaf = Message::Leaf(pb::LeafTask { metric: None, streams });
+        let leaf = Message::Leaf(pb::LeafTask { metric: None, streams, kept: None });
         assert_eq!(decoded("t", Some(leaf)), Err(RpcError::Invalid("malformed labels".into())));
     }
 }

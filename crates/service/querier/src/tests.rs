@@ -370,7 +370,7 @@ async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
     assert_eq!(shards.streams.len(), 3, "{shards:?}");
     let mut parts = Vec::new();
     for streams in shards.streams {
-        let leaf = pb::LeafTask { metric: Some(task(0)), streams: Some(streams) };
+        let leaf = pb::LeafTask { metric: Some(task(0)), streams: Some(streams), kept: None };
         parts.extend(series(world.run(Task::Leaf(leaf)).await));
     }
     assert_eq!(parts, whole);

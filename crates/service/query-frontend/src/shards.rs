@@ -95,8 +95,13 @@ impl Engine {
         shards: Option<Vec<StreamRange>>,
         stats: &mut Stats,
     ) -> Result<pb::MetricOutcome, QueryError> {
+        let mut distribution = self.distribution(&task).await?;
+        if request.scope.is_multi_tenant() {
+            // The label of the tenant is added later, and may rename another.
+            distribution.keep_all_labels();
+        }
         let sharded = ShardedQuery {
-            distribution: self.distribution(&task).await?,
+            distribution,
             params: MetricParams {
                 start: task.start,
                 end: task.end,
@@ -213,7 +218,8 @@ impl Engine {
     ) -> Result<Limited<Vec<EncodedSeries>>, QueryError> {
         let query = sharded.distribution.leaves()[leaf].expr.to_string();
         let metric = MetricTask { query, bytes_max, ..sharded.task };
-        let (output, cost) = self.tasks.run(sharded.request, LeafTask { metric, streams }).await?;
+        let kept = sharded.distribution.leaves()[leaf].kept.clone();
+        let (output, cost) = self.tasks.run(sharded.request, LeafTask { metric, streams, kept }).await?;
         stats.add(&cost);
         match output {
             Limited::Complete(outcome) => {

@@ -22,7 +22,7 @@ pub(crate) enum Pushdown {
 impl Pushdown {
     pub(crate) fn of(vector: &VectorAggregation) -> Self {
         let MetricExpr::Range(range) = &vector.inner else { return Self::None };
-        if range.grouping.is_some() || range.op == RangeOp::AbsentOverTime || !reduces(vector.op) {
+        if !has_all_labels(range) || !reduces(vector.op) {
             return Self::None;
         }
         let mut grouping = vector.grouping.clone().unwrap_or(Grouping { without: false, labels: Vec::new() });
@@ -40,6 +40,14 @@ impl Pushdown {
             (VectorOp::Max, RangeOp::MaxOverTime) | (VectorOp::Min, RangeOp::MinOverTime) => Self::Extreme(grouping),
             _ if grouping.without => Self::None,
             _ => Self::Labels(grouping.labels),
+        }
+    }
+
+    /// Returns the pushdown for `expr` below an aggregation that reads only the labels in `kept`.
+    pub(crate) fn keeping(kept: &[String], expr: &MetricExpr) -> Self {
+        match expr {
+            MetricExpr::Range(range) if has_all_labels(range) => Self::Labels(kept.to_vec()),
+            _ => Self::None,
         }
     }
 
@@ -84,6 +92,11 @@ fn rewrite(expr: &mut MetricExpr, is_counted: bool) {
         MetricExpr::LabelReplace(replace) => rewrite(&mut replace.inner, false),
         _ => {}
     }
+}
+
+/// Returns whether the series of `range` have the labels of its rows.
+fn has_all_labels(range: &RangeAggregation) -> bool {
+    range.grouping.is_none() && range.op != RangeOp::AbsentOverTime
 }
 
 /// Returns whether `op` makes one series of each group.

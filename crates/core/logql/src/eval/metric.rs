@@ -25,6 +25,8 @@ pub struct MetricEvaluator {
     expr: MetricExpr,
     params: MetricParams,
     steps: Steps,
+    /// Whether the series of the result have only some of their labels.
+    is_hashed: bool,
     needs: Vec<RangeNeed>,
     ranges: Vec<RangeState>,
 }
@@ -35,14 +37,25 @@ impl MetricEvaluator {
     /// # Errors
     /// `expr` is a log query, or a pattern, template or regular expression is invalid.
     pub fn new(expr: &Expr, params: MetricParams) -> Result<Self, QueryError> {
+        Self::of_leaf(expr, None, params)
+    }
+
+    /// Compiles a [leaf](crate::plan::Leaf) of a query, whose series need only the labels in `kept`, if any.
+    ///
+    /// # Errors
+    /// Same as [`MetricEvaluator::new`].
+    pub fn of_leaf(expr: &Expr, kept: Option<&[String]>, params: MetricParams) -> Result<Self, QueryError> {
         let Expr::Metric(expr) = expr else {
             return Err(QueryError::BadRequest("a log query has no numeric answer".to_owned()));
         };
         let steps = steps_of(&params)?;
         let expr = with_sums_under_counts(expr);
-        let mut evaluator = Self { expr: expr.clone(), params, steps, needs: Vec::new(), ranges: Vec::new() };
+        let pushdown = kept.map_or(Pushdown::None, |kept| Pushdown::keeping(kept, &expr));
+        let is_hashed = pushdown.kept().is_some();
+        let mut evaluator =
+            Self { expr: expr.clone(), params, steps, is_hashed, needs: Vec::new(), ranges: Vec::new() };
         let series_max = params.max_series.clamp(RANGE_SERIES_MAX, AGGREGATED_SERIES_MAX);
-        evaluator.plan(&expr, &Pushdown::None, series_max)?;
+        evaluator.plan(&expr, &pushdown, series_max)?;
         Ok(evaluator)
     }
 
@@ -158,9 +171,9 @@ impl MetricEvaluator {
     /// # Errors
     /// The query is a scalar, vector matching fails, or the budget is exceeded.
     pub fn finish_leaf(self) -> Result<Vec<EncodedSeries>, QueryError> {
-        let Self { expr, steps, ranges, .. } = self;
+        let Self { expr, steps, is_hashed, ranges, .. } = self;
         match evaluate(&expr, &mut Collected(ranges.into_iter()), steps)? {
-            Value::Vector(series) => encode_series(series, steps),
+            Value::Vector(series) => encode_series(series, is_hashed, steps),
             Value::Scalar(_) => Err(QueryError::BadRequest("a number is no part of a sharded query".to_owned())),
         }
     }

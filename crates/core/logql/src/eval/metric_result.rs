@@ -6,7 +6,7 @@ use skald_model::{Labels, Timestamp};
 use super::{metric_params::MetricParams, operators::Value};
 use crate::{
     error::QueryError,
-    metric::{SeriesSet, StepSeries, Steps, TrimmedValues, is_absent},
+    metric::{LabelEncoder, SeriesSet, StepSeries, Steps, TrimmedValues, encoded_pairs, is_absent, with_identity},
     syntax::ast::{MetricExpr, VectorOp},
 };
 
@@ -93,20 +93,28 @@ pub(crate) fn build_result(
     if params.step_ns == 0 { Ok(vector_result(expr, series, steps)) } else { Ok(matrix_result(series, steps)) }
 }
 
-/// Returns the series that have values, in any order and without building their labels.
+/// Returns the series that have values, in any order and without building their labels. If they
+/// `are_hashed`, the hash of each becomes a label.
 ///
 /// # Errors
 /// The budget is exceeded.
-pub(super) fn encode_series(mut input: SeriesSet, steps: Steps) -> Result<Vec<EncodedSeries>, QueryError> {
+pub(super) fn encode_series(
+    mut input: SeriesSet,
+    are_hashed: bool,
+    steps: Steps,
+) -> Result<Vec<EncodedSeries>, QueryError> {
     let (mut all, mut labels, mut ends) = (Vec::new(), Vec::new(), Vec::new());
-    let mut trimmed = TrimmedValues::default();
+    let (mut trimmed, mut encoder) = (TrimmedValues::default(), LabelEncoder::default());
     for series in 0..input.len() {
         if !input.take(series, &mut trimmed) {
             continue;
         }
         let (timestamps_ms, values): (Vec<_>, Vec<_>) =
             trimmed.present().map(|(step, value)| (millis(steps.at(step)), value)).unzip();
-        let encoded = input.labels.get(input.set_of(series));
+        let mut encoded = input.labels.get(input.set_of(series));
+        if let Some(members) = input.members.as_ref().filter(|_| are_hashed) {
+            encoded = with_identity(members.identities[series as usize], encoded_pairs(encoded), &mut encoder);
+        }
         labels.extend_from_slice(encoded);
         ends.push(labels.len());
         let bytes = size_of::<EncodedSeries>() + encoded.len() + values.len() * size_of::<(i64, f64)>();

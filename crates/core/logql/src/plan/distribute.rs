@@ -12,6 +12,7 @@
 //! - The other aggregations need all samples of a series. Without a grouping, two shards rarely have the same series.
 //!   If they do, [`Distribution::merge`] returns `None` and the leaf must run unsharded. With a grouping, it runs
 //!   unsharded from the start.
+//! - Below an aggregation such as `avg by`, a series is sent with the labels in `by` and a hash of all its labels.
 //!
 //! All other vector aggregations (`avg count stddev stdvar topk bottomk approx_topk sort`) and operators work on
 //! complete series above the leaves. Results equal those of one evaluator over all rows, except that floating-point
@@ -20,7 +21,7 @@
 
 use super::merge::{Merge, MergedLeaf};
 use crate::{
-    analysis::with_sums_under_counts,
+    analysis::{Pushdown, with_sums_under_counts},
     error::QueryError,
     eval::{EncodedSeries, MetricParams, MetricResult, Operands, build_result, evaluate, steps_of},
     metric::SeriesSet,
@@ -34,6 +35,8 @@ pub struct Leaf {
     pub expr: MetricExpr,
     /// The way the results are merged.
     pub merge: Merge,
+    /// The labels that the aggregation above it reads, if the others only tell its series apart.
+    pub kept: Option<Vec<String>>,
 }
 
 /// A metric query split into leaves and the expression above them.
@@ -48,13 +51,18 @@ impl Distribution {
     pub fn of(expr: &MetricExpr) -> Self {
         let expr = with_sums_under_counts(expr);
         let mut leaves = Vec::new();
-        collect_leaves(&expr, &mut leaves);
+        collect_leaves(&expr, None, &mut leaves);
         Self { expr, leaves }
     }
 
     /// Returns the query as it is evaluated.
     pub(super) fn expr(&self) -> &MetricExpr {
         &self.expr
+    }
+
+    /// Lets the series of all leaves keep all their labels, for a caller that changes them before the merge.
+    pub fn keep_all_labels(&mut self) {
+        self.leaves.iter_mut().for_each(|leaf| leaf.kept = None);
     }
 
     /// Returns the leaves from left to right. A query of only constants has none.
@@ -84,8 +92,8 @@ impl Distribution {
     ) -> Result<Option<MergedLeaf>, QueryError> {
         let steps = steps_of(params)?;
         let missing = || QueryError::Internal(format!("the query has no part {leaf}"));
-        let merge = self.leaves.get(leaf).ok_or_else(missing)?.merge;
-        Ok(MergedLeaf::of(merge, parts, steps))
+        let Leaf { merge, kept, .. } = self.leaves.get(leaf).ok_or_else(missing)?;
+        Ok(MergedLeaf::of(*merge, kept.as_deref(), parts, steps))
     }
 
     /// Computes the query's result from the results of its leaves.
@@ -112,18 +120,18 @@ impl Operands for Leaves {
     }
 }
 
-fn collect_leaves(expr: &MetricExpr, leaves: &mut Vec<Leaf>) {
+fn collect_leaves(expr: &MetricExpr, kept: Option<&[String]>, leaves: &mut Vec<Leaf>) {
     if let Some(merge) = merge_of(expr) {
-        leaves.push(Leaf { expr: expr.clone(), merge });
+        leaves.push(Leaf { expr: expr.clone(), merge, kept: kept.map(<[String]>::to_vec) });
         return;
     }
     match expr {
-        MetricExpr::Vector(vector) => collect_leaves(&vector.inner, leaves),
+        MetricExpr::Vector(vector) => collect_leaves(&vector.inner, Pushdown::of(vector).kept(), leaves),
         MetricExpr::Binary(binary) => {
-            collect_leaves(&binary.left, leaves);
-            collect_leaves(&binary.right, leaves);
+            collect_leaves(&binary.left, None, leaves);
+            collect_leaves(&binary.right, None, leaves);
         }
-        MetricExpr::LabelReplace(replace) => collect_leaves(&replace.inner, leaves),
+        MetricExpr::LabelReplace(replace) => collect_leaves(&replace.inner, None, leaves),
         MetricExpr::Range(_) | MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => {}
     }
 }
@@ -224,9 +232,19 @@ mod tests {
             expr
         };
         for (query, expect) in table {
-            let expect: Vec<Leaf> =
-                expect.iter().map(|(text, merge)| Leaf { expr: parse(text), merge: *merge }).collect();
-            assert_eq!(Distribution::of(&parse(query)).leaves(), expect, "{query}");
+            let expect: Vec<_> = expect.iter().map(|(text, merge)| (parse(text), *merge)).collect();
+            let leaves = Distribution::of(&parse(query)).leaves.into_iter();
+            assert_eq!(leaves.map(|leaf| (leaf.expr, leaf.merge)).collect::<Vec<_>>(), expect, "{query}");
+        }
+        let kept = [
+            ("avg by (a) (rate(R))", Some(vec!["a".to_owned()])),
+            ("count(last_over_time(U))", Some(Vec::new())),
+            ("avg without (a) (rate(R))", None),
+            ("avg by (a) (rate(R) > 1)", None),
+            ("topk(1, rate(R))", None),
+        ];
+        for (query, expect) in kept {
+            assert_eq!(Distribution::of(&parse(query)).leaves[0].kept, expect, "{query}");
         }
     }
 }

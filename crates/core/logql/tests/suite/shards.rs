@@ -2,7 +2,7 @@
 
 use skald_logql::{
     EncodedSeries, Expr, MetricEvaluator, MetricExpr, MetricParams, MetricResult, QueryError, parse,
-    plan::{Distribution, Merge},
+    plan::{Distribution, Leaf, Merge},
 };
 use skald_model::Timestamp;
 
@@ -35,19 +35,22 @@ fn params(request: &MetricRequest) -> MetricParams {
     }
 }
 
-fn fed(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Result<MetricEvaluator, QueryError> {
-    let mut evaluator = MetricEvaluator::new(&Expr::Metric(expr.clone()), params(request))?;
+/// Evaluates a leaf. A querier of an older release sends all labels, whichever it is asked for.
+fn evaluate_leaf(
+    leaf: &Leaf,
+    is_older: bool,
+    request: &MetricRequest,
+    rows: &[Row],
+) -> Result<Vec<EncodedSeries>, QueryError> {
+    let kept = leaf.kept.as_deref().filter(|_| !is_older);
+    let mut evaluator = MetricEvaluator::of_leaf(&Expr::Metric(leaf.expr.clone()), kept, params(request))?;
     for need in evaluator.needs().to_vec() {
         let rows = selected(rows, &need.selector.matchers, need.needs_lines, need.needs_metadata);
         for batch in batches(&rows, &[]) {
             evaluator.push(need.index, &batch)?;
         }
     }
-    Ok(evaluator)
-}
-
-fn evaluate_leaf(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Result<Vec<EncodedSeries>, QueryError> {
-    fed(expr, request, rows)?.finish_leaf()
+    evaluator.finish_leaf()
 }
 
 /// Evaluates as a frontend does: each leaf per shard, then unsharded if the shards' results overlap.
@@ -65,9 +68,9 @@ fn distributed(
         let shard_of = |row: &Row| labels(&row.stream).hash64() as usize % shards;
         let shard = |shard: usize| {
             let rows: Vec<Row> = rows.iter().filter(|row| shard_of(row) == shard).cloned().collect();
-            evaluate_leaf(&leaf.expr, request, &rows)
+            evaluate_leaf(leaf, shard == 1, request, &rows)
         };
-        let whole = || Ok::<_, QueryError>(vec![evaluate_leaf(&leaf.expr, request, rows)?]);
+        let whole = || Ok::<_, QueryError>(vec![evaluate_leaf(leaf, false, request, rows)?]);
         let parts =
             if leaf.merge == Merge::Unsharded { whole()? } else { (0..shards).map(shard).collect::<Result<_, _>>()? };
         let answer = match distribution.merge(i, &params(request), parts)? {

@@ -90,7 +90,11 @@ impl TryFrom<pb::LeafTask> for LeafTask {
             Some(shard) => shard.try_into()?,
             None => StreamRange::all(),
         };
-        Ok(Self { metric: message.metric.unwrap_or_default().into(), streams })
+        Ok(Self {
+            metric: message.metric.unwrap_or_default().into(),
+            streams,
+            kept: message.kept.map(|kept| kept.names),
+        })
     }
 }
 

@@ -63,7 +63,7 @@ fn metric(task: MetricTask) -> pb::MetricTask {
 
 fn leaf(task: LeafTask) -> pb::LeafTask {
     let streams = (task.streams != StreamRange::all()).then(|| (&task.streams).into());
-    pb::LeafTask { metric: Some(metric(task.metric)), streams }
+    pb::LeafTask { metric: Some(metric(task.metric)), streams, kept: task.kept.map(|names| pb::KeptLabels { names }) }
 }
 
 // The tenant of a selection stays empty, because the enclosing request carries it.

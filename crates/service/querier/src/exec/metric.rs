@@ -52,7 +52,7 @@ pub(crate) async fn metric(attempt: &Arc<Attempt>, task: &MetricTask) -> Result<
         NonZeroUsize::new(attempt.limits.max_query_series as usize)
             .map_or(SeriesLimit::Unlimited, SeriesLimit::FailAbove)
     };
-    let task = LeafTask { metric: task.clone(), streams: StreamRange::all() };
+    let task = LeafTask { metric: task.clone(), streams: StreamRange::all(), kept: None };
     run_phases(attempt, task, move |attempt, task| compile(attempt, task, limit), read, finish).await
 }
 
@@ -63,7 +63,7 @@ pub(crate) async fn leaf(attempt: &Arc<Attempt>, task: &LeafTask) -> Result<pb::
 }
 
 fn compile(attempt: &Attempt, task: LeafTask, limit: SeriesLimit) -> Result<Option<MetricQuery>, Failure> {
-    let LeafTask { metric: task, streams } = task;
+    let LeafTask { metric: task, streams, kept } = task;
     // The frontend has checked the query against the tenant's limits.
     let expr = skald_logql::parse_task(&task.query)?;
     if matches!(expr, Expr::Log(_)) {
@@ -74,7 +74,7 @@ fn compile(attempt: &Attempt, task: LeafTask, limit: SeriesLimit) -> Result<Opti
         SeriesLimit::Unlimited | SeriesLimit::KeepLargest(_) => usize::MAX,
     };
     let params = MetricParams { start: task.start, end: task.end, step_ns: task.step_ns, max_series };
-    let mut evaluator = MetricEvaluator::new(&expr, params)?.with_budget(&attempt.budget);
+    let mut evaluator = MetricEvaluator::of_leaf(&expr, kept.as_deref(), params)?.with_budget(&attempt.budget);
     evaluator.set_now(attempt.now);
     let scans = selectors::scans(attempt, evaluator.needs(), &task, &streams);
     // Even without scans there may be a result, as for `absent_over_time`.

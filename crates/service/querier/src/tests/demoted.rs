@@ -196,7 +196,8 @@ async fn shards_make_up_the_whole() {
         };
         let mut parts = Vec::new();
         for streams in shards.streams {
-            let shard = Task::Leaf(pb::LeafTask { metric: Some(leaf.clone()), streams: Some(streams) });
+            let kept = distribution.leaves()[0].kept.clone().map(|names| pb::KeptLabels { names });
+            let shard = Task::Leaf(pb::LeafTask { metric: Some(leaf.clone()), streams: Some(streams), kept });
             let Outcome::Metric(outcome) = world.run(shard).await else { panic!("{task:?}") };
             let encoded =
                 |pb::MetricSeries { labels, timestamps_ms, values }| EncodedSeries { labels, timestamps_ms, values };

@@ -99,7 +99,8 @@ async fn the_shards_of_a_large_query_keep_variants_together() {
     assert_eq!(shards.len(), 5);
     let mut sum = 0.0;
     for shard in shards {
-        let outcome = world.run(Task::Leaf(pb::LeafTask { metric: Some(task.clone()), streams: Some(shard) })).await;
+        let outcome =
+            world.run(Task::Leaf(pb::LeafTask { metric: Some(task.clone()), streams: Some(shard), kept: None })).await;
         let Outcome::Metric(metric) = outcome else { panic!("{outcome:?}") };
         sum += metric.series[0].values[0];
     }
