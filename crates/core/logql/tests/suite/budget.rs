@@ -113,6 +113,26 @@ fn topk_needs_no_memory_for_all_series() {
 }
 
 #[test]
+fn series_that_are_aggregated_further_may_be_more_than_a_result_can_have() {
+    const COUNT: usize = 200_001;
+    let rows = rows(COUNT, 1);
+    let instant = |query: &str| {
+        let at = Timestamp(COUNT as i64 * SECOND);
+        let params = MetricParams { start: at, end: at, step_ns: 0, max_series: 500 };
+        // Building the labels of each series would take more.
+        let budget = Budget::new(200 * COUNT as u64);
+        let mut evaluator = MetricEvaluator::new(&parse(query).unwrap(), params).unwrap().with_budget(&budget);
+        evaluator.push(0, &rows)?;
+        let series = evaluator.finish()?.into_series();
+        Ok(series.iter().map(|series| format!("{} {}", series.labels, series.points[0].1)).collect::<Vec<_>>())
+    };
+    let sums = "sum by (n) (count_over_time({app=`a0`} | logfmt [100h]))";
+    assert_eq!(instant(sums), Err(QueryError::SeriesLimit { limit: 200_000 }));
+    assert_eq!(instant(&format!("count({sums} > 0)")), Ok(vec![format!("{{}} {COUNT}")]));
+    assert_eq!(instant(&format!("topk(2, {sums})")), Ok(vec![r#"{n="0"} 1"#.to_owned(), r#"{n="1"} 1"#.to_owned()]));
+}
+
+#[test]
 fn errors_suggest_a_fix() {
     let memory = QueryError::Memory { limit: 512 << 20 };
     assert_eq!(

@@ -5,15 +5,21 @@ use std::{cell::Cell, ops::Range, sync::Arc};
 use bytes::Bytes;
 use skald_logql::{
     Expr, FieldPlan, FieldQuery, LineConditions, LogEvaluator, LogExpr, LogParams, MetricEvaluator, MetricParams,
-    Pipeline, QueryError, filters_of, parse,
+    Pipeline, QueryError, RangeNeed, filters_of, parse,
 };
-use skald_model::{CommitVector, Direction, LineCondition, Rows, TenantId, Timestamp};
-use skald_segment::{Columns, Level, ObjectWriter, PageRead, SectionIndex, SectionKey, WriterOptions, plan_read};
+use skald_model::{CommitVector, Direction, GroupedRows, LineCondition, Rows, SegmentFormat, TenantId, Timestamp};
+use skald_segment::{
+    Columns, Level, LineSelection, Need, ObjectWriter, PageRead, SectionIndex, SectionKey, WriterOptions, plan_read,
+};
 
 use crate::{
-    compare::{SECOND, Seed, cases, run},
+    compare::{SECOND, Seed, cases, points, run, same},
     generate::{self, Choices, Coverage, forms},
+    raw_bytes,
+    reference::{self, MetricRequest, Row},
 };
+
+pub(crate) const FORMATS: [SegmentFormat; 2] = [SegmentFormat::V1, SegmentFormat::V2];
 
 /// Rows stored as a folded object.
 pub(crate) struct Stored {
@@ -49,6 +55,35 @@ impl Stored {
         page.ranges.iter().map(|range| cut(&self.object, range)).collect()
     }
 
+    /// Returns the pages for a range selector, with lines only if it needs them.
+    pub(crate) fn pages_of(&self, need: &RangeNeed) -> Vec<PageRead> {
+        let lines = if need.needs_lines { LineSelection::Whole } else { LineSelection::None };
+        plan_read(&self.index, &|_| true, need.from, need.to, &Columns { lines, ..Columns::ALL }).pages
+    }
+
+    /// Groups a page as a querier does, from only the chunks that it asks for. Returns `None` if it has no columns.
+    pub(crate) fn groups(&self, page: &PageRead, need: &RangeNeed, reader: &mut FieldQuery) -> Option<GroupedRows> {
+        let condition = self.condition(&need.selector);
+        let (mut page, mut fetched) = (page.clone(), Vec::new());
+        page.defer();
+        loop {
+            let missing = page.missing(&fetched, Need::Groups(&condition, reader)).unwrap();
+            if missing.is_empty() {
+                break;
+            }
+            let bytes: Vec<Bytes> = missing.iter().map(|range| cut(&self.object, range)).collect();
+            page.supply(&mut fetched, missing.into_iter().zip(bytes).collect());
+        }
+        if !need.needs_lines {
+            let mut metadata = page.open_metadata(&fetched).unwrap()?;
+            metadata.selection.retain(|_, timestamp| need.is_in_window(timestamp));
+            return Some(metadata.groups(reader).unwrap());
+        }
+        let mut columns = page.open(&fetched).unwrap()?;
+        columns.selection.retain(|_, timestamp| need.is_in_window(timestamp));
+        Some(columns.groups(&condition, reader).unwrap())
+    }
+
     pub(crate) fn condition(&self, log: &LogExpr) -> LineCondition {
         let names = || self.index.streams().names().iter().chain(self.index.metadata_keys());
         LineConditions::of(log).given_lines(self.index.is_verbatim(), &|name| names().any(|known| **known == *name))
@@ -59,9 +94,10 @@ impl Stored {
 fn data(seed: &Seed, coverage: &mut Coverage) -> (Rows, Stored, usize) {
     let numbers = seed.rows.concat();
     let mut choices = Choices::new(&numbers, coverage);
-    let (syntax, page_bytes) = (choices.below(3), choices.pick(&[1 << 20, 1 << 20, 8000]));
+    let (syntax, page_bytes) = (choices.below(forms::SYNTAXES), choices.pick(&[1 << 20, 1 << 20, 8000]));
     let rows = forms::rows(&mut choices, syntax);
-    let stored = Stored::new(&rows, WriterOptions { fields: true, page_bytes, ..WriterOptions::default() });
+    let format = choices.pick(&FORMATS);
+    let stored = Stored::new(&rows, WriterOptions { format, fields: true, page_bytes, ..WriterOptions::default() });
     (rows, stored, syntax)
 }
 
@@ -82,15 +118,11 @@ pub(crate) fn push_stored(
     for need in evaluator.needs().to_vec() {
         let condition = stored.condition(&need.selector);
         let mut reader = need.fields.clone().map(|plan| FieldQuery::new(plan).unwrap());
-        for mut page in stored.pages(need.from, need.to) {
-            page.narrow_to_fields(reader.as_mut_slice());
-            let fetched = stored.fetch(&page);
-            let Some((mut columns, reader)) = page.open(&fetched).unwrap().zip(reader.as_mut()) else {
-                evaluator.push(need.index, &page.decode_matching(&fetched, &condition).unwrap().rows)?;
+        for page in stored.pages_of(&need) {
+            let Some(rows) = reader.as_mut().and_then(|reader| stored.groups(&page, &need, reader)) else {
+                evaluator.push(need.index, &page.decode_matching(&stored.fetch(&page), &condition).unwrap().rows)?;
                 continue;
             };
-            columns.selection.retain(|_, timestamp| need.is_in_window(timestamp));
-            let rows = columns.groups(&condition, reader).unwrap();
             saved.set(saved.get() + u32::from(rows.examples.len() * 4 < rows.groups.len()));
             evaluator.push_groups(need.index, &rows)?;
         }
@@ -124,6 +156,51 @@ fn groups_count_as_their_rows_do() {
         difference(&query, &rows, &expect, &answer(&|evaluator| push_stored(&stored, evaluator, &saved)))
     });
     assert!(saved.get() > count / 8, "groups saved work in only {} pages", saved.get());
+}
+
+/// Returns `rows` in the form that the reference takes.
+fn plain_rows(rows: &Rows) -> Vec<Row> {
+    let mut plain = Vec::new();
+    for (labels, range) in rows.streams() {
+        for row in range {
+            let columns = rows.metadata.columns().iter();
+            let metadata =
+                columns.filter_map(|column| Some((column.name.to_string(), raw_bytes::from_bytes(column.get(row)?))));
+            plain.push(Row {
+                stream: labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+                time: rows.timestamps[row],
+                arrival: rows.arrivals[row],
+                line: raw_bytes::from_bytes(rows.lines.get(row)),
+                metadata: metadata.collect(),
+            });
+        }
+    }
+    assert!(rows.metadata.sparse().is_empty(), "few keys all have columns");
+    plain
+}
+
+#[test]
+fn groups_agree_with_the_reference() {
+    let (count, compared) = (cases(400), Cell::new(0));
+    run(count, |seed, coverage| {
+        let (rows, stored, syntax) = data(seed, coverage);
+        let query = forms::metric(&mut Choices::new(&seed.query, coverage), &rows, syntax);
+        let Ok(Expr::Metric(expr)) = parse(&query) else { return Err(format!("{query} does not parse")) };
+        let request = MetricRequest { start: 30 * SECOND, end: 50 * SECOND, step: 20 * SECOND, lenient: false };
+        // Errors are compared with those of the rows, which are compared with the reference.
+        let Ok(expect) = reference::metric(&expr, &request, &plain_rows(&rows)) else { return Ok(()) };
+        compared.set(compared.get() + u32::from(!expect.is_empty()));
+
+        let (start, end) = (Timestamp(request.start), Timestamp(request.end));
+        let params = MetricParams { start, end, step_ns: request.step, max_series: 10_000 };
+        let mut evaluator = MetricEvaluator::new(&Expr::Metric(expr), params).unwrap();
+        let pushed = push_stored(&stored, &mut evaluator, &Cell::new(0));
+        match pushed.and_then(|()| evaluator.finish()).map(|result| points(result, &request)) {
+            Ok(got) if same(&expect, &got) => Ok(()),
+            got => difference(&query, &rows, &format!("{expect:?}"), &format!("{got:?}")),
+        }
+    });
+    assert!(compared.get() > count / 4, "only {} queries had a result", compared.get());
 }
 
 /// Returns the timestamp and line of each row that a log query finds.

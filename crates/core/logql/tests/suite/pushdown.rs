@@ -1,10 +1,13 @@
 //! Checks that common kinds of queries run on columns: with few groups, without whole lines, and with the right result.
 
 use skald_logql::{FieldQuery, MetricEvaluator, MetricParams, parse};
-use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
+use skald_model::{Labels, Rows, RowsBuilder, SegmentFormat, Timestamp};
 use skald_segment::WriterOptions;
 
-use crate::{columns::Stored, compare::SECOND};
+use crate::{
+    columns::{FORMATS, Stored},
+    compare::SECOND,
+};
 
 const ROWS: u64 = 600;
 const LEVELS: [&str; 3] = ["info", "warn", "error"];
@@ -56,6 +59,32 @@ fn access(n: u64) -> String {
     )
 }
 
+fn firewall(n: u64) -> String {
+    let protocol = ["TCP", "UDP"][n as usize % 2];
+    format!(
+        "gate kernel: [{}.{}] [BLOCK] IN=eth0 OUT= SRC=10.0.{}.{} LEN={} PROTO={protocol} DPT={} SYN",
+        n % 99_991,
+        n % 97,
+        n % 7,
+        n % 251,
+        n % 1499,
+        n % 65_521
+    )
+}
+
+fn docker(n: u64) -> String {
+    let (level, user, took) = (LEVELS[n as usize % 3], n % 1013, n % 811);
+    let text =
+        format!("16:{}:{} {level} shop.Orders trace {n:016x} user=u{user} took={took} to book it", n % 59, n % 53);
+    format!(r#"{{"log":"{text}\n","stream":"stdout"}}"#)
+}
+
+/// Has an object whose keys and depth differ from line to line, and one whose key is part of many names.
+fn irregular(n: u64) -> String {
+    let command = format!(r#"{{"k{}":{{"v":{}}},"j{}":[1]}}"#, n % 101, n % 5, n % 89);
+    format!(r#"{{"attr":{{"ns":"db.c{}","command":{command},"s":{command},"millis":{}}}}}"#, n % 53, n % 811)
+}
+
 fn rows(line: fn(u64) -> String) -> Rows {
     let stream = Labels::from_pairs([("app", "a")]);
     let mut rows = RowsBuilder::new();
@@ -72,7 +101,7 @@ fn evaluator(query: &str) -> MetricEvaluator {
 }
 
 /// Compares the results from columns and from rows. Returns the numbers of groups and of whole lines.
-fn check(line: fn(u64) -> String, by: &str, stages: &str) -> (usize, usize) {
+fn check(format: SegmentFormat, line: fn(u64) -> String, by: &str, stages: &str) -> (usize, usize) {
     let function = if stages.contains("unwrap") { "sum" } else { "count" };
     let query = format!(r#"sum by ({by}) ({function}_over_time({{app="a"}} {stages} [1m]))"#);
     let rows = rows(line);
@@ -80,15 +109,11 @@ fn check(line: fn(u64) -> String, by: &str, stages: &str) -> (usize, usize) {
     by_row.push(0, &rows).unwrap();
     assert_ne!(by_row.rows_left(0).pop(), Some(0), "{query} finds nothing");
 
-    let stored = Stored::new(&rows, WriterOptions { fields: true, ..WriterOptions::default() });
+    let stored = Stored::new(&rows, WriterOptions { format, fields: true, ..WriterOptions::default() });
     let mut by_group = evaluator(&query);
     let need = by_group.needs()[0].clone();
-    let mut readers = [FieldQuery::new(need.fields.expect(&query)).unwrap()];
-    let mut page = stored.pages(need.from, need.to).remove(0);
-    page.narrow_to_fields(&mut readers);
-    let fetched = stored.fetch(&page);
-    let mut columns = page.open(&fetched).unwrap().expect(&query);
-    let groups = columns.groups(&stored.condition(&need.selector), &mut readers[0]).unwrap();
+    let mut reader = FieldQuery::new(need.fields.clone().expect(&query)).unwrap();
+    let groups = stored.groups(&stored.pages_of(&need)[0], &need, &mut reader).expect(&query);
     by_group.push_groups(0, &groups).unwrap();
     assert_eq!(format!("{:?}", by_group.finish()), format!("{:?}", by_row.finish()), "{query}");
     (groups.examples.len(), groups.whole_rows)
@@ -121,16 +146,61 @@ fn common_queries_need_few_groups_and_no_whole_lines() {
         (access, "", r#"| pattern `<_> "<_>" <_> "<_>" <took> <_>` | took > 400 | unwrap took"#, 1),
     ];
     for (line, by, stages, groups_max) in cases {
-        let (groups, whole_rows) = check(line, by, stages);
-        assert!(groups <= groups_max && whole_rows == 0, "{stages}: {groups} groups, {whole_rows} whole lines");
+        FORMATS.into_iter().for_each(|format| check_savings(format, line, by, stages, groups_max));
+    }
+}
+
+#[track_caller]
+fn check_savings(format: SegmentFormat, line: fn(u64) -> String, by: &str, stages: &str, groups_max: usize) {
+    let (groups, whole_rows) = check(format, line, by, stages);
+    assert!(groups <= groups_max && whole_rows == 0, "{format:?} {stages}: {groups} groups, {whole_rows} whole lines");
+}
+
+#[test]
+fn values_that_only_name_a_series_need_no_line_each() {
+    let cases: [(fn(u64) -> String, &str, &str, usize); 6] = [
+        (json, "path", "| json", 1),
+        (json, "id, level", "| json | unwrap took", 1),
+        (json, "path, user_id", "| json | path =~ `.*[1-5]`", 2),
+        (logfmt, "took", "| logfmt", 1),
+        (access, "ip, path", r#"| pattern `<ip> - "<_> <path> <_>`"#, 1),
+        (access, "took", r#"| regexp `" (?P<took>\d+) \w+$`"#, 1),
+    ];
+    for (line, by, stages, groups_max) in cases {
+        FORMATS.into_iter().for_each(|format| check_savings(format, line, by, stages, groups_max));
     }
 }
 
 #[test]
+fn parsers_over_text_read_its_columns() {
+    for format in FORMATS {
+        check_savings(format, firewall, "DPT", "| logfmt DPT", 1);
+        check_savings(format, firewall, "PROTO, SRC", "| logfmt | DPT > 1000 | unwrap LEN", 2);
+    }
+    let inner = "| json | line_format `{{.log}}`";
+    check_savings(SegmentFormat::V2, docker, "level", &format!("{inner} | pattern `<_> <level> <_>`"), 3);
+    check_savings(SegmentFormat::V2, docker, "user", &format!("{inner} | logfmt | unwrap took"), 3);
+    check_savings(SegmentFormat::V2, docker, "user", &format!(r"{inner} | regexp `user=(?P<user>\S+)`"), 3);
+    check_savings(SegmentFormat::V2, irregular, "attr_ns", "| json | unwrap attr_millis", 1);
+}
+
+#[test]
 fn labels_within_values_are_found() {
-    check(shuffled, "request_headers_C", "| json");
-    check(shuffled, "c", r#"| json c="request.headers.C""#);
-    check(shuffled, "request", "| json request");
-    check(wrapped, "log", "| json | line_format `{{.log}}` | json | took > 800");
-    check(|n| json(n).replace("?b", " b").replace("\"}", " \"}"), "b", "| json | logfmt");
+    for format in FORMATS {
+        check(format, shuffled, "request_headers_C", "| json");
+        check(format, shuffled, "c", r#"| json c="request.headers.C""#);
+        check(format, shuffled, "request", "| json request");
+        check(format, irregular, "attr_command_k3_v", "| json");
+        check(format, irregular, "v", "| json v=`attr.command.k3.v`");
+        check(format, wrapped, "log", "| json | line_format `{{.log}}` | json | took > 800");
+        check(format, |n| json(n).replace("?b", " b").replace("\"}", " \"}"), "b", "| json | logfmt");
+        // A value can be a key, or hide a pair.
+        check(format, |n| format!("at [{}] a{}=x{} done", n % 1013, n % 3, n % 7), "a1", "| logfmt");
+        check(
+            format,
+            |n| format!(r#"at [{}] "said {}" a=7"#, n % 1013, ["a=1 b", "b", "c a="][n as usize % 3]),
+            "a",
+            "| logfmt",
+        );
+    }
 }

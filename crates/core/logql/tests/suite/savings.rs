@@ -8,31 +8,38 @@ use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
 use skald_segment::WriterOptions;
 
 use crate::{
-    columns::{Stored, push_stored},
+    columns::{FORMATS, Stored, push_stored},
     compare::SECOND,
 };
 
 const STREAMS: usize = 4;
 const ROWS: usize = 1200;
 
-/// Rows of several streams in one page with columns.
+/// Rows of several streams in one page with columns, in each format.
 struct Page {
     rows: Rows,
-    stored: Stored,
+    stored: [Stored; 2],
 }
 
 impl Page {
     fn new(mut line: impl FnMut(&mut Random) -> String) -> Self {
+        Self::with_metadata(|random| (line(random), Vec::new()))
+    }
+
+    fn with_metadata(mut row_of: impl FnMut(&mut Random) -> (String, Vec<(&'static str, String)>)) -> Self {
         let mut random = Random::new(7);
         let mut rows = RowsBuilder::new();
         for pod in 0..STREAMS {
             let stream = Labels::from_pairs([("app", "a"), ("pod", &pod.to_string())]);
             for row in 0..(ROWS / STREAMS) as i64 {
-                rows.push(&stream, Timestamp(SECOND + row), 0, line(&mut random).as_bytes(), []);
+                let (line, metadata) = row_of(&mut random);
+                let metadata = metadata.iter().map(|(key, value)| (*key, value.as_bytes()));
+                rows.push(&stream, Timestamp(SECOND + row), 0, line.as_bytes(), metadata);
             }
         }
         let rows = rows.finish();
-        let stored = Stored::new(&rows, WriterOptions { fields: true, ..WriterOptions::default() });
+        let stored = FORMATS
+            .map(|format| Stored::new(&rows, WriterOptions { format, fields: true, ..WriterOptions::default() }));
         Self { rows, stored }
     }
 
@@ -41,15 +48,27 @@ impl Page {
     fn check(&self, query: &str, groups_max: usize) {
         let expect = answer(query, |evaluator| evaluator.push(0, &self.rows));
         assert!(expect.contains("labels"), "{query} finds nothing: {expect}");
-        assert_eq!(answer(query, |evaluator| push_stored(&self.stored, evaluator, &Cell::new(0))), expect, "{query}");
+        for (stored, format) in self.stored.iter().zip(FORMATS) {
+            let got = answer(query, |evaluator| push_stored(stored, evaluator, &Cell::new(0)));
+            assert_eq!(got, expect, "{format:?} {query}");
 
-        let need = evaluator(query).needs()[0].clone();
-        let mut reader = FieldQuery::new(need.fields.expect(query)).unwrap();
-        let page = self.stored.pages(need.from, need.to).remove(0);
-        let fetched = self.stored.fetch(&page);
-        let mut columns = page.open(&fetched).unwrap().expect("the page has columns");
-        let grouped = columns.groups(&self.stored.condition(&need.selector), &mut reader).unwrap();
-        assert!(grouped.examples.len() <= groups_max, "{query}: {} groups", grouped.examples.len());
+            let need = evaluator(query).needs()[0].clone();
+            let mut reader = FieldQuery::new(need.fields.clone().expect(query)).unwrap();
+            let grouped = stored.groups(&stored.pages_of(&need)[0], &need, &mut reader).expect("the page has columns");
+            assert!(grouped.examples.len() <= groups_max, "{format:?} {query}: {} groups", grouped.examples.len());
+        }
+    }
+
+    /// Checks that a row is in the same series whether it comes from columns or as a line.
+    #[track_caller]
+    fn check_identities(&self, query: &str) {
+        for stored in &self.stored {
+            let twice = answer(query, |evaluator| {
+                push_stored(stored, evaluator, &Cell::new(0))?;
+                evaluator.push(0, &self.rows)
+            });
+            assert_eq!(twice, answer(query, |evaluator| evaluator.push(0, &self.rows)), "{query}");
+        }
     }
 }
 
@@ -138,13 +157,31 @@ fn labels_that_only_tell_series_apart_are_hashed_in_their_columns() {
         let values = format!("{{app=`a`}} | {parser} | unwrap took [1m]");
         // Each stream has two levels, and `logfmt` has a second shape for an empty path.
         page.check(&format!("avg by (level) (max_over_time({values}))"), 2 * 2 * STREAMS);
+        page.check_identities(&format!("count(max_over_time({values}))"));
+        page.check_identities(&format!("count by (id) (max_over_time({values}))"));
+    }
+}
 
-        // A row is in the same series whether it comes from columns or as a line.
-        let series = format!("count(max_over_time({values}))");
-        let twice = answer(&series, |evaluator| {
-            push_stored(&page.stored, evaluator, &Cell::new(0))?;
-            evaluator.push(0, &page.rows)
-        });
-        assert_eq!(twice, answer(&series, |evaluator| evaluator.push(0, &page.rows)), "{parser}");
+#[test]
+fn metadata_is_read_like_a_column() {
+    let page = Page::with_metadata(|random| {
+        let mut metadata =
+            vec![("span", format!("{:016x}", random.below(500))), ("trace", random.below(3).to_string())];
+        if random.below(3) > 0 {
+            metadata.extend([("took", random.below(900).to_string()), ("user", format!("u{}", random.below(400)))]);
+        }
+        metadata.sort();
+        (format!("level={} trace=line", level(random)), metadata)
+    });
+    // Rows with and without a key have an example each.
+    page.check(&count_by("user", ""), 2);
+    page.check(&count_by("trace", "| took > 400 | user =~ `.*7`"), 1);
+    page.check("count(sum by (user, span) (count_over_time({app=`a`} | user != `` [1m])))", 2);
+    page.check("approx_count_distinct(user, {app=`a`} [1m]) by (trace)", 2);
+    for stages in ["", "|= `INFO`", "| logfmt"] {
+        let values = format!("{{app=`a`}} {stages} | user != `` | unwrap took [1m]");
+        page.check(&format!("quantile_over_time(0.9, {values}) by (user)"), 1);
+        page.check(&format!("avg by (trace) (max_over_time({values}))"), STREAMS);
+        page.check_identities(&format!("count by (user) (max_over_time({values}))"));
     }
 }

@@ -10,6 +10,9 @@ use super::{Choices, words::VALUES};
 const KEYS: [&str; 9] = ["n", "level", "dur", "msg", "app", "app_extracted", "a.b", "size", "__error__"];
 const NAMES: [&str; 10] = ["n", "level", "dur", "n", "msg", "app", "app_extracted", "n_extracted", "o_n", "__error__"];
 
+/// The syntaxes of lines: JSON, `logfmt`, text, and text within a JSON string.
+pub(crate) const SYNTAXES: usize = 4;
+
 /// Generates a line form, in which `#` and a digit is a placeholder for a value of the key with that index.
 fn form(choices: &mut Choices<'_>, syntax: usize) -> String {
     const JSON: [&str; 10] = [
@@ -25,7 +28,11 @@ fn form(choices: &mut Choices<'_>, syntax: usize) -> String {
         "0,\"o\":{\"n\":\"#\"}",
     ];
     const LOGFMT: [&str; 6] = ["#", "\"#\"", "\"#\"", "#", "", "\"\""];
-    const TEXT: [&str; 8] = [
+    const TEXT: [&str; 12] = [
+        "kernel: [#2] [BLOCK] IN=eth0 OUT= n=#0 level=TCP dur=#2 #1",
+        "I0614 #2 log.go:7] \"HTTP\" level=\"#1\" n=#0 msg=\"#3\" n=9",
+        "got #3 n#0=#1 #1=#2 then n=#0:#2 done",
+        "#2 [main] level=#1 #3=\"x n=#0\"",
         "#0 [#1]   #3 by ana@#2 in #0 ms",
         "at #2 #1 #1 user #3, n=#0 7 of 9",
         "#2 \"#1 #3 HTTP/1.1\" #0",
@@ -35,6 +42,11 @@ fn form(choices: &mut Choices<'_>, syntax: usize) -> String {
         "I0614 #2  main.go:#0] \"#1\" n=#0",
         "\"#1\"#0 \"#3\"",
     ];
+    if syntax == 3 {
+        let text = choices.pick(&TEXT).replace('"', "\\\"");
+        let (end, other) = (choices.pick(&["\\n", " and #3\\n", ""]), choices.pick(&["stream", "level", "n"]));
+        return format!(r##"{{"msg":"{text} while the request was served{end}","{other}":"#1"}}"##);
+    }
     let mut pairs = Vec::new();
     for _ in 0..2 + choices.below(4) {
         let key = choices.below(KEYS.len()).min(choices.below(KEYS.len()));
@@ -81,10 +93,12 @@ pub(crate) fn rows(choices: &mut Choices<'_>, syntax: usize) -> Rows {
     };
     let types = KEYS.map(|_| choices.below(TYPES));
     let (metadata_key, metadata_type) = (choices.pick(&["trace", "trace", "n", "level", "app"]), choices.below(TYPES));
+    // Further keys, each with the type of its values, and the share of the rows in thirds that have it.
+    let more_metadata = ["dur", "span"].map(|key| (key, choices.below(TYPES), choices.pick(&[0, 0, 2, 3])));
     let (label, is_damaged) = (choices.pick(&["env", "env", "level", "n"]), choices.once_in(3));
     let mut forms = Vec::new();
     for _ in 0..=choices.below(4) {
-        let syntax = if choices.once_in(6) { choices.below(3) } else { syntax };
+        let syntax = if choices.once_in(6) { choices.below(SYNTAXES) } else { syntax };
         forms.push(form(choices, syntax));
     }
     let mut rows = RowsBuilder::new();
@@ -102,8 +116,12 @@ pub(crate) fn rows(choices: &mut Choices<'_>, syntax: usize) -> Rows {
                 (1, at) if is_damaged => line.insert(at, random() as u8),
                 _ => {}
             }
-            let metadata = (random() % 3 == 0).then(|| value(metadata_type, random()));
-            let metadata = metadata.as_ref().map(|value| (metadata_key, value.as_bytes()));
+            let keys = [(metadata_key, metadata_type, 1)].into_iter().chain(more_metadata);
+            let present =
+                keys.filter_map(|(key, kind, share)| (random() % 3 < share).then(|| (key, value(kind, random()))));
+            let mut values: Vec<(&str, String)> = present.collect();
+            values.sort();
+            let metadata = values.iter().map(|(key, value)| (*key, value.as_bytes()));
             rows.push(&stream, Timestamp(row * 250_000_000), row as u64, &line, metadata);
         }
     }
@@ -165,6 +183,22 @@ fn loose_piece(choices: &mut Choices<'_>, rows: &Rows) -> String {
 
 /// Generates a parser, mostly of this `syntax`.
 fn parser(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> String {
+    if syntax == 3 && !choices.once_in(4) {
+        let inner = choices.pick(&[
+            "pattern `<n> <level> <_>`",
+            "pattern `<_> <_> <dur> <_>`",
+            "pattern `<_>n=<n> <msg>`",
+            "pattern `<_>[<level>] <_> by <n>`",
+            "logfmt",
+            "logfmt n, level",
+            r"regexp `n=(?P<n>\S+)`",
+            r"regexp `^(?P<dur>\S+) (?P<level>[^ ]+)`",
+        ]);
+        return format!(" | json {} | line_format `{{{{.msg}}}}` | {inner}", choices.pick(&["", "", "msg"]));
+    }
+    if syntax == 2 && choices.once_in(3) {
+        return choices.pick(&[" | logfmt", " | logfmt n, dur", ""]).to_owned();
+    }
     match if choices.once_in(3) { choices.below(5) } else { syntax } {
         0 => choices
             .pick(&[" | json", " | json", " | json n, level=\"o\", dur=\"n[1]\"", " | json n=\"o.n\", msg"])
@@ -202,7 +236,7 @@ pub(crate) fn log(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> Stri
         query += &match choices.below(14) {
             12 => parser(choices, rows, syntax),
             13 => {
-                let other = choices.below(3);
+                let other = choices.below(SYNTAXES);
                 parser(choices, rows, other)
             }
             9 => format!(" | label_format other=`{{{{ substr 0 1 .{name} }}}}`"),
@@ -231,8 +265,12 @@ pub(crate) fn metric(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> S
     };
     let (range, errors) = (choices.pick(&["20s", "3s"]), choices.pick(&["| __error__=\"\"", ""]));
     let log = log(choices, rows, syntax);
-    let unwrap = format!("| unwrap {} {errors} [{range}]", choices.pick(&["n", "n", "duration(n)", "bytes(level)"]));
-    match choices.below(8) {
+    let unwrap =
+        format!("| unwrap {} {errors} [{range}]", choices.pick(&["n", "n", "dur", "duration(n)", "bytes(level)"]));
+    match choices.below(11) {
+        8 => format!("count(sum {grouping} (count_over_time({log} {errors} [{range}])) > 1)"),
+        9 => format!("max {grouping} (sum_over_time({log} {unwrap}))"),
+        10 => format!("approx_count_distinct({}, {log} {errors} [{range}]) {grouping}", choices.pick(&NAMES[..5])),
         6 => format!("{} {grouping} (count_over_time({log} {errors} [{range}]))", choices.pick(&["count", "max"])),
         7 => format!("count {grouping} (max_over_time({log} {unwrap}))"),
         0 => format!("topk(2, sum {grouping} (rate({log} {errors} [{range}])))"),
