@@ -8,7 +8,7 @@ use skald_model::{Direction, Timestamp};
 use skald_segment::{TextFilters, WriterOptions};
 
 use crate::{
-    columns::{Stored, push_stored, select_stored},
+    columns::{FORMATS, Stored, push_stored, select_stored},
     compare::{SECOND, batches, cases, log_result, metric_result, points, same},
     generate::{Choices, Coverage, panels::Panel, programs},
     reference::{self, LogRequest, MetricRequest, Point, Row},
@@ -21,7 +21,7 @@ const STEPS: MetricRequest = MetricRequest { start: 15 * SECOND, end: 45 * SECON
 /// The same rows in each form.
 struct Data {
     rows: Vec<Row>,
-    stored: [(&'static str, Stored); 2],
+    stored: [(&'static str, Stored); 3],
     /// Number of pages in which grouping saved most of the work.
     saved: Cell<u32>,
 }
@@ -29,8 +29,10 @@ struct Data {
 impl Data {
     fn new(rows: Vec<Row>) -> Self {
         let batch = batches(&rows, &[]).remove(0);
-        let stored = [("text", false), ("columns", true)].map(|(form, fields)| {
-            let options = WriterOptions { fields, text_filters: TextFilters::Full, ..WriterOptions::default() };
+        let [first, second] = FORMATS;
+        let forms = [("text", first, false), ("columns", first, true), ("format 2", second, true)];
+        let stored = forms.map(|(form, format, fields)| {
+            let options = WriterOptions { format, fields, text_filters: TextFilters::Full, ..WriterOptions::default() };
             (form, Stored::new(&batch, options))
         });
         Self { rows, stored, saved: Cell::new(0) }
