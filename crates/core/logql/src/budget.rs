@@ -25,6 +25,8 @@ pub struct Budget(Arc<Usage>);
 #[derive(Debug)]
 struct Usage {
     used: AtomicU64,
+    /// The bytes of all reservations.
+    reserved: AtomicU64,
     max: u64,
     share: Option<Share>,
 }
@@ -32,12 +34,12 @@ struct Usage {
 impl Budget {
     /// Creates a budget of `max` bytes.
     pub fn new(max: u64) -> Self {
-        Self(Arc::new(Usage { used: AtomicU64::new(0), max, share: None }))
+        Self(Arc::new(Usage { used: AtomicU64::new(0), reserved: AtomicU64::new(0), max, share: None }))
     }
 
     /// Creates a budget of `max` bytes whose usage is also charged to `share`.
     pub fn within(share: Share, max: u64) -> Self {
-        Self(Arc::new(Usage { used: AtomicU64::new(0), max, share: Some(share) }))
+        Self(Arc::new(Usage { used: AtomicU64::new(0), reserved: AtomicU64::new(0), max, share: Some(share) }))
     }
 
     /// Returns the query's share of the process's memory, if it has one.
@@ -61,19 +63,71 @@ impl Budget {
     /// [`QueryError::Memory`] if the limit is exceeded, or [`QueryError::Shortage`] if the process is out of memory.
     /// The bytes stay charged in both cases.
     pub fn charge(&self, bytes: usize) -> Result<(), QueryError> {
-        let Usage { used, max, share } = &*self.0;
+        let Usage { used, max, share, .. } = &*self.0;
         let used = used.fetch_add(bytes as u64, Ordering::Relaxed).saturating_add(bytes as u64);
         if used > *max {
             return Err(QueryError::Memory { limit: *max });
         }
-        share.as_ref().map_or(Ok(()), |share| Ok(share.hold(used)?))
+        share.as_ref().map_or(Ok(()), |share| Ok(share.hold(self.held())?))
     }
 
     /// Releases `bytes` that were charged earlier.
     pub fn release(&self, bytes: usize) {
-        let used = self.0.used.fetch_sub(bytes as u64, Ordering::Relaxed).saturating_sub(bytes as u64);
+        self.0.used.fetch_sub(bytes as u64, Ordering::Relaxed);
         if let Some(share) = &self.0.share {
-            share.force_hold(used);
+            share.force_hold(self.held());
+        }
+    }
+
+    /// Returns the bytes in use and those of all reservations.
+    pub fn held(&self) -> u64 {
+        self.used().saturating_add(self.0.reserved.load(Ordering::Relaxed))
+    }
+
+    /// Creates an empty reservation.
+    pub fn reservation(&self) -> Reservation {
+        Reservation { budget: self.clone(), bytes: AtomicU64::new(0) }
+    }
+}
+
+/// Memory that counts against the process, but not against the limit of the query. It is released on drop.
+#[derive(Debug)]
+pub struct Reservation {
+    budget: Budget,
+    bytes: AtomicU64,
+}
+
+impl Reservation {
+    /// Reserves further `bytes`, before they are allocated.
+    ///
+    /// # Errors
+    /// [`QueryError::Shortage`] if the process is out of memory. Nothing is added then.
+    pub fn grow(&self, bytes: u64) -> Result<(), QueryError> {
+        /// More than any machine has, and small enough that sums do not overflow.
+        const BYTES_MAX: u64 = 1 << 48;
+        let Some(share) = self.budget.share() else { return Ok(()) };
+        let bytes = bytes.min(BYTES_MAX);
+        share.hold(self.budget.held().saturating_add(bytes))?;
+        self.budget.0.reserved.fetch_add(bytes, Ordering::Relaxed);
+        self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Grows to `bytes` in total, unless it is larger already.
+    ///
+    /// # Errors
+    /// As [`Reservation::grow`].
+    pub fn grow_to(&self, bytes: u64) -> Result<(), QueryError> {
+        self.grow(bytes.saturating_sub(self.bytes.load(Ordering::Relaxed)))
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        let bytes = *self.bytes.get_mut();
+        if bytes > 0 {
+            self.budget.0.reserved.fetch_sub(bytes, Ordering::Relaxed);
+            self.budget.release(0);
         }
     }
 }

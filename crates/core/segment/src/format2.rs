@@ -3,4 +3,5 @@
 pub(crate) mod group;
 mod lanes;
 pub(crate) mod minutes;
+pub(crate) mod streams;
 pub(crate) mod tables;

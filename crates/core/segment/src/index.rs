@@ -5,8 +5,12 @@
 
 pub(crate) mod blocks;
 mod encode;
+mod size;
 
-use std::sync::{Arc, OnceLock};
+use std::{
+    ops::Range,
+    sync::{Arc, OnceLock},
+};
 
 use bytes::Bytes;
 use skald_model::SegmentFormat;
@@ -22,6 +26,7 @@ use crate::{
     format1::{page_table, streams::decode_streams},
     format2::{
         self,
+        streams::{STREAM_ROOT, StreamIndex, is_part},
         tables::{GROUP, ROOT},
     },
     histogram::Histogram,
@@ -31,6 +36,7 @@ use crate::{
 };
 use blocks::Block;
 pub(crate) use encode::{Tables, encode_index};
+pub use size::IndexSize;
 
 const STREAMS: u64 = 1;
 const PAGES: u64 = 2;
@@ -53,7 +59,9 @@ pub struct SectionIndex {
     /// Offset of the section's pages in the object.
     pub(crate) data_offset: u64,
     pub(crate) streams: Streams,
-    pub(crate) pages: Vec<PageMeta>,
+    /// Only if the blocks of streams are loaded by need.
+    parts: Option<Arc<StreamIndex>>,
+    pub(crate) pages: Arc<[PageMeta]>,
     /// The first row of each columnar page.
     columnar: Vec<u64>,
     pub(crate) keys: Vec<Arc<str>>,
@@ -62,7 +70,7 @@ pub struct SectionIndex {
     pub(crate) filters: Option<Arc<FilterDirectory>>,
     pub(crate) sketches: Option<SketchDirectory>,
     fields: Option<FieldsDirectory>,
-    histogram: Option<LazyHistogram>,
+    histogram: Option<Arc<LazyHistogram>>,
     settings: Option<Bytes>,
     is_verbatim: bool,
     index_offset: u64,
@@ -75,7 +83,45 @@ impl SectionIndex {
     /// # Errors
     /// If the bytes are corrupt, belong to another section, or have an unknown version.
     pub fn decode(entry: &SectionEntry, bytes: &Bytes) -> Result<Self, SegmentError> {
-        let blocks = blocks::decode(bytes).map_err(|fault| fail(entry, fault, "index region"))?;
+        let index = Self::decode_prefix(entry, bytes, bytes.len() as u64)?;
+        let Some(parts) = &index.parts else { return Ok(index) };
+        Self { parts: None, ..index.clone() }.with_streams(parts.whole(bytes)?)
+    }
+
+    /// Decodes the first [`IndexSize::head_len`] bytes of `entry.index`. If the result has [`SectionIndex::parts`], none of
+    /// its streams is loaded.
+    ///
+    /// # Errors
+    /// As [`SectionIndex::decode`].
+    pub fn decode_head(entry: &SectionEntry, bytes: &Bytes) -> Result<Self, SegmentError> {
+        Self::decode_prefix(entry, bytes, entry.index.end - entry.index.start)
+    }
+
+    /// The means to load streams, for an index of format 2 of which only the head was decoded.
+    pub fn parts(&self) -> Option<&Arc<StreamIndex>> {
+        self.parts.as_ref()
+    }
+
+    /// Returns the index with `streams`, which were assembled from its [`SectionIndex::parts`].
+    ///
+    /// # Errors
+    /// If they disagree with its pages.
+    pub fn with_streams(&self, streams: Streams) -> Result<Self, SegmentError> {
+        let index = Self { streams, ..self.clone() };
+        if index.pages_have_streams() {
+            Ok(index)
+        } else {
+            Err(Fault::Malformed("streams and pages disagree").within(&self.key, "index region", self.index_offset))
+        }
+    }
+
+    /// Decodes all blocks but the parts, from the first `bytes` of a region of `len`.
+    fn decode_prefix(entry: &SectionEntry, bytes: &Bytes, len: u64) -> Result<Self, SegmentError> {
+        let headers = blocks::all_headers(bytes, len).map_err(|fault| fail(entry, fault, "index region"))?;
+        let blocks = headers.iter().filter(|header| !is_part(header.tag)).map(|header| header.block(bytes, 0));
+        let blocks: Vec<Block> =
+            blocks.collect::<Result<_, _>>().map_err(|fault| fail(entry, fault, "index region"))?;
+        let mut parts = None;
         let mut streams = None;
         let mut pages = None;
         let mut root = None;
@@ -91,7 +137,7 @@ impl SectionIndex {
         for block in blocks {
             match block.tag {
                 // Only some queries need it, so it is decoded on first use.
-                HISTOGRAM => histogram = Some(LazyHistogram { block, decoded: OnceLock::new() }),
+                HISTOGRAM => histogram = Some(Arc::new(LazyHistogram { block, decoded: OnceLock::new() })),
                 // Not fatal: without its text filters, a section is only slower to search.
                 FILTERS | FILTERS_WITH_MORE_KEYS => {
                     match block.content().and_then(|content| FilterDirectory::decode(&content)) {
@@ -114,6 +160,11 @@ impl SectionIndex {
                     let table = decode_streams(&content(entry, &block)?);
                     streams = Some(table.map_err(|fault| fail(entry, fault, "streams table"))?);
                 }
+                STREAM_ROOT => {
+                    let root = content(entry, &block)?;
+                    let decoded = StreamIndex::decode(&root, &headers, entry.index.start, entry.key.to_string());
+                    parts = Some(Arc::new(decoded.map_err(|fault| fail(entry, fault, "streams table"))?));
+                }
                 FIELDS => {
                     let directory =
                         FieldsDirectory::decode(&content(entry, &block)?).ok_or(Fault::Malformed("shapes of lines"));
@@ -131,6 +182,7 @@ impl SectionIndex {
         if let Some(root) = &root {
             pages = Some(format2::tables::decode(root, &groups).map_err(|fault| fail(entry, fault, "page table"))?);
         }
+        let streams = parts.as_ref().map(|parts| parts.assemble([])).or(streams);
         let Some((streams, (keys, pages))) = streams.zip(pages) else {
             return Err(fail(entry, Fault::Malformed("a table is missing"), "index region"));
         };
@@ -153,7 +205,8 @@ impl SectionIndex {
             data_offset: entry.data.start,
             streams,
             columnar: pages.iter().filter(|page| page.encoding == PAGE_FIELDS).map(|page| page.first_row).collect(),
-            pages,
+            parts,
+            pages: pages.into(),
             keys,
             keys_by_name,
             filters: filters.map(Arc::new),
@@ -178,7 +231,7 @@ impl SectionIndex {
         self.format
     }
 
-    /// The streams, sorted.
+    /// The streams, sorted. See [`SectionIndex::parts`] for an index that has only some of them.
     pub fn streams(&self) -> &Streams {
         &self.streams
     }
@@ -198,10 +251,16 @@ impl SectionIndex {
     /// # Errors
     /// If the histogram is corrupt. The rest of the section is unaffected.
     pub fn histogram(&self) -> Result<Option<Arc<Histogram>>, SegmentError> {
-        let Some(LazyHistogram { block, decoded }) = &self.histogram else { return Ok(None) };
+        let Some(LazyHistogram { block, decoded }) = self.histogram.as_deref() else { return Ok(None) };
         let decoded =
             decoded.get_or_init(|| Ok(Arc::new(Histogram::decode(&block.content()?, &self.streams)?))).clone();
         decoded.map(Some).map_err(|fault: Fault| fault.within(&self.key, "histogram", self.index_offset))
+    }
+
+    /// Estimates the memory that [`SectionIndex::histogram`] would allocate now.
+    pub fn undecoded_histogram_bytes(&self) -> u64 {
+        let undecoded = self.histogram.as_ref().filter(|histogram| histogram.decoded.get().is_none());
+        undecoded.map_or(0, |histogram| histogram.block.raw_len.saturating_mul(CELL_GROWTH as u64))
     }
 
     /// Returns the stored size of the histogram.
@@ -267,6 +326,7 @@ impl SectionIndex {
         let histogram =
             self.histogram.as_ref().map_or(0, |h| h.block.stored.len() + h.block.raw_len as usize * CELL_GROWTH);
         self.streams.heap_bytes()
+            + self.parts.as_ref().map_or(0, |parts| parts.heap_bytes())
             + self.page_table_bytes()
             + filters
             + self.sketches.as_ref().map_or(0, |sketches| size_of_val(&*sketches.batches))
@@ -290,25 +350,29 @@ impl SectionIndex {
 
     /// Returns whether the tables agree with each other and with the directory. All page reads rely on this.
     fn is_consistent(&self, entry: &SectionEntry) -> bool {
-        let stream_rows = self.streams.try_get(self.streams.len().wrapping_sub(1)).map(|s| s.first_row + s.rows);
+        let stream_rows = self.rows_around(self.streams.len().wrapping_sub(1)).map(|rows| rows.end);
         let page_rows = self.pages.last().map(|p| p.first_row + u64::from(p.rows));
         let stored = page::stored_end(&self.pages);
         self.streams.len() as u64 == entry.streams
             && stream_rows == Some(entry.rows)
             && page_rows == Some(entry.rows)
             && self.fills(stored, entry.data.end - entry.data.start)
-            && self.pages.iter().all(|page| {
-                self.stream_has(page.first_stream, page.first_row)
-                    && self.stream_has(page.last_stream, page.first_row + u64::from(page.rows) - 1)
-            })
+            && self.pages_have_streams()
             && self.columnar.len() == self.fields.as_ref().map_or(0, FieldsDirectory::page_count)
     }
 
-    /// Returns whether `stream` exists and `row` is one of its rows.
-    fn stream_has(&self, stream: u32, row: u64) -> bool {
-        self.streams
-            .try_get(stream as usize)
-            .is_some_and(|meta| (meta.first_row..meta.first_row + meta.rows).contains(&row))
+    /// Returns whether the first and the last row of each page are in the streams that it names.
+    fn pages_have_streams(&self) -> bool {
+        let has = |stream: u32, row: u64| self.rows_around(stream as usize).is_some_and(|rows| rows.contains(&row));
+        self.pages.iter().all(|page| {
+            has(page.first_stream, page.first_row) && has(page.last_stream, page.first_row + u64::from(page.rows) - 1)
+        })
+    }
+
+    /// Returns the rows of the stream `number`, or those of its block if that is not loaded.
+    fn rows_around(&self, number: usize) -> Option<Range<u64>> {
+        let own = self.streams.try_get(number).map(|stream| stream.first_row..stream.first_row + stream.rows);
+        own.or_else(|| self.parts.as_ref()?.rows_around(number))
     }
 }
 
@@ -316,7 +380,7 @@ impl SectionIndex {
 const CELL_GROWTH: usize = 5;
 
 /// A histogram that is decoded on first use, because most readers do not need it.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 struct LazyHistogram {
     block: Block,
     decoded: OnceLock<Result<Arc<Histogram>, Fault>>,

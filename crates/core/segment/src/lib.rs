@@ -8,7 +8,7 @@
 //! - [`ObjectWriter`]: writes sorted rows as an object, with one page, or one group of stored pages, in memory at a time.
 //! - [`Directory`], [`SectionEntry`]: the contents of an object, stored in the catalog and pushed by RPC.
 //! - [`SectionIndex`], [`plan_read`], [`PageRead`]: plan the byte ranges of a query and decode rows from them.
-//! - [`Streams`]: selects and groups streams by the codes of their labels.
+//! - [`Streams`]: selects and groups streams by the codes of their labels. [`StreamIndex`] loads only some of them.
 //! - [`ColumnPage`]: searches and groups rows by their fields, without restoring the lines.
 //! - [`FilterPlan`]: finds the pages that can contain a matching line.
 //! - [`SketchPlan`]: the fields of pages with their types and numbers of values, without reading the pages.
@@ -65,12 +65,13 @@ pub use entry::{Level, SectionEntry, SectionKey};
 pub use error::{Fault, Location, SegmentError, WriteError};
 pub use fields::{Selection, ValueSink};
 pub use filter::{FilterPlan, FilterResult, TextFilters};
+pub use format2::streams::{IndexPart, StreamIndex};
 pub use format2::{
     group::{FLUSHED_GROUP_BYTES, GROUP_BYTES},
     tables::{FORMAT_BYTES, format_of},
 };
 pub use histogram::{Histogram, HistogramCell};
-pub use index::SectionIndex;
+pub use index::{IndexSize, SectionIndex};
 pub use label_filter::LabelFilter;
 pub use merge::{Merge, MergeStats, RowSource, merge};
 pub use page::{Chunk, Column, PageMeta};

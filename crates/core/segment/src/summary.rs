@@ -20,9 +20,10 @@ use crate::{
     error::{Fault, SegmentError},
     format,
     format1::streams::decode_streams,
+    format2::streams::{STREAM_ROOT, StreamIndex, is_part},
     histogram::Histogram,
     index::blocks::{self, Block},
-    streams::Streams,
+    streams::{LabelTest, StreamBlock, Streams},
 };
 use header::Header;
 
@@ -32,6 +33,9 @@ const HEADER: u64 = 1;
 const STREAMS: u64 = 2;
 const HOURS: u64 = 3;
 const MINUTES: u64 = 128;
+
+/// Approximate factor by which the content of a block grows when it is decoded.
+const DECODED_GROWTH: u64 = 4;
 
 /// Returns whether a window with this many folded sections and stored bytes gets a summary. Those of small tenants do
 /// not: their few sections are soon merged into one.
@@ -75,9 +79,19 @@ impl Resolution {
 pub struct Summary {
     header: Header,
     streams: Streams,
+    /// Only in the form of segment format 2.
+    parts: Option<Parts>,
     hours: Option<Block>,
     minutes: Option<Block>,
     stored_bytes: usize,
+}
+
+/// The index of a summary's streams, with its stored bytes and its blocks. Their local texts stay compressed.
+#[derive(Debug)]
+struct Parts {
+    index: StreamIndex,
+    region: Bytes,
+    blocks: Vec<StreamBlock>,
 }
 
 impl Summary {
@@ -87,6 +101,13 @@ impl Summary {
     /// If it is damaged or has an unknown version.
     pub fn decode(bytes: &Bytes) -> Result<Self, SegmentError> {
         decode(bytes).map_err(|fault| fault.at("summary", 0))
+    }
+
+    /// Estimates the memory that decoding an object takes, and its histograms.
+    pub fn decoded_bytes(bytes: &[u8]) -> u64 {
+        let region = bytes.get(MAGIC.len()..).unwrap_or_default();
+        let headers = blocks::all_headers(region, region.len() as u64).unwrap_or_default();
+        headers.iter().fold(0u64, |sum, header| sum.saturating_add(header.raw_len.saturating_mul(DECODED_GROWTH)))
     }
 
     /// The sections that it stands for, ascending.
@@ -107,6 +128,20 @@ impl Summary {
     /// The streams of all sections, sorted.
     pub fn streams(&self) -> &Streams {
         &self.streams
+    }
+
+    /// Returns a table that has at least the streams which pass `tests`. Using it does not make the summary grow.
+    ///
+    /// # Errors
+    /// If the lookup is damaged.
+    pub fn streams_for(&self, tests: &[LabelTest<'_>]) -> Result<Streams, SegmentError> {
+        let Some(Parts { index, region, blocks }) = &self.parts else { return Ok(self.streams.clone()) };
+        let mut lookups = Vec::new();
+        for part in index.lookups(tests) {
+            lookups.push((part.number, index.decode_lookup(part.number, &index.cut(region, &part))?));
+        }
+        let needed = index.blocks(tests, &lookups)?;
+        Ok(index.assemble(needed.iter().map(|part| (part.number, blocks[part.number].clone()))))
     }
 
     /// Decodes a histogram. Returns `None` if it was too large to be stored.
@@ -139,10 +174,20 @@ fn decode(bytes: &Bytes) -> Result<Summary, Fault> {
     let mut table = None;
     let mut hours = None;
     let mut minutes = None;
-    for block in blocks::decode(&bytes.slice(MAGIC.len()..))? {
+    let mut parts = None;
+    let region = bytes.slice(MAGIC.len()..);
+    let headers = blocks::all_headers(&region, region.len() as u64)?;
+    for listed in headers.iter().filter(|listed| !is_part(listed.tag)) {
+        let block = listed.block(&region, 0)?;
         match block.tag {
             HEADER => header = Header::decode(&block.content()?),
             STREAMS => table = Some(decode_streams(&block.content()?)?),
+            STREAM_ROOT => {
+                let index = StreamIndex::decode(&block.content()?, &headers, MAGIC.len() as u64, String::new())?;
+                let blocks = index.all_blocks(&region).map_err(|error| error.fault)?;
+                table = Some(index.assemble(blocks.iter().cloned().enumerate()));
+                parts = Some(Parts { index, region: region.clone(), blocks });
+            }
             HOURS => hours = Some(block),
             MINUTES => minutes = Some(block),
             other => format::unknown_block(other)?,
@@ -150,5 +195,5 @@ fn decode(bytes: &Bytes) -> Result<Summary, Fault> {
     }
     let (header, streams) =
         header.zip(table).filter(|_| hours.is_some()).ok_or(Fault::Malformed("a table is missing"))?;
-    Ok(Summary { header, streams, hours, minutes, stored_bytes: bytes.len() })
+    Ok(Summary { header, streams, parts, hours, minutes, stored_bytes: bytes.len() })
 }

@@ -6,7 +6,7 @@
 mod decode;
 mod encode;
 
-use std::num::NonZeroU64;
+use std::{num::NonZeroU64, sync::Arc};
 
 use skald_model::{Direction, Pick, StreamRange, Stretch, Timestamp};
 
@@ -139,6 +139,9 @@ pub enum Listing {
     Streams,
     /// Streams with their sizes, in which each row counts once. Rows that may have copies are read.
     Counts,
+    /// The sizes of [`Listing::Streams`], summed by the labels with these names. A querier of release 0.6.1 returns the
+    /// streams instead.
+    Sums(Vec<String>),
     /// Names of the streams' labels.
     LabelNames,
     /// Values of the label with this name.
@@ -154,9 +157,19 @@ impl Listing {
     /// Inverse of [`Listing::labels`]; `None` for listings of streams.
     pub fn label_name(&self) -> Option<&str> {
         match self {
-            Self::Streams | Self::Counts => None,
+            Self::Streams | Self::Counts | Self::Sums(_) => None,
             Self::LabelNames => Some(""),
             Self::LabelValues(name) => Some(name),
+        }
+    }
+
+    /// Returns the names of the labels whose values are listed, or `None` for all.
+    pub fn labels_used(&self) -> Option<Vec<Arc<str>>> {
+        match self {
+            Self::Streams | Self::Counts => None,
+            Self::Sums(names) => Some(names.iter().map(|name| name.as_str().into()).collect()),
+            Self::LabelNames => Some(Vec::new()),
+            Self::LabelValues(name) => Some(vec![name.as_str().into()]),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::{BlobError, BlobStore};
 use skald_catalog::{Entry, damage_cause};
+use skald_memory::Memory;
 use skald_segment::SectionIndex;
 
 use crate::{
@@ -18,16 +19,22 @@ pub(crate) const INDEXES_MAX: usize = 1000;
 /// Concurrent index reads. Hides the bucket's latency.
 pub(crate) const INDEX_READS_MAX: usize = 16;
 
+/// Fewer indexes are read together if they would have more streams than this.
+const STREAMS_AT_ONCE: u64 = 1 << 16;
+
 /// Reads the index of each section and calls `map` with the entry, its extra value and the index. Returns the results
 /// in order, with `None` for an index that is missing or damaged.
 pub(crate) async fn map_indexes<C, T>(
     store: &Arc<dyn BlobStore>,
+    memory: &Memory,
     sections: &[(&Entry, C)],
     map: impl Fn(&Entry, &C, &SectionIndex) -> Result<T, CompactError>,
 ) -> Result<Vec<Option<T>>, CompactError> {
-    let reader = Reader::direct(store.clone());
+    let reader = Reader::direct(store.clone()).reserving(memory);
+    let streams = sections.iter().map(|(entry, _)| entry.section.streams).max().unwrap_or(0);
+    let at_once = ((STREAMS_AT_ONCE / streams.max(1)) as usize).clamp(1, INDEX_READS_MAX);
     let reads: Vec<_> = sections.iter().map(|(entry, extra)| map_index(&reader, entry, extra, &map)).collect();
-    stream::iter(reads).buffered(INDEX_READS_MAX).try_collect().await
+    stream::iter(reads).buffered(at_once).try_collect().await
 }
 
 async fn map_index<C, T>(

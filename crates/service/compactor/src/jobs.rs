@@ -55,4 +55,4 @@ pub(crate) use self::{
     usage::UsageJob,
 };
 #[cfg(test)]
-pub(crate) use summarise::update_summary;
+pub(crate) use summarise::{Output, update_summary};

@@ -16,6 +16,7 @@
 mod adopt;
 mod copies;
 mod group;
+mod index_memory;
 mod lifetime;
 mod messages;
 mod pack;
@@ -65,9 +66,6 @@ const TASK_BYTES: u64 = 128 << 20;
 
 /// A task fetches at most its memory divided by this in one round trip, unless one slice is larger.
 const FETCHED_DIVISOR: u64 = 4;
-
-/// Timeout for reserving a task's memory.
-const MEMORY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The tasks of one lane together reserve at most the memory limit divided by this. The budget has room for all
 /// three lanes, so none waits for the memory of another.
@@ -140,6 +138,11 @@ impl Rewriter {
         self.task_bytes() / FETCHED_DIVISOR
     }
 
+    /// The memory budget of the process.
+    pub(crate) fn memory(&self) -> &Memory {
+        &self.memory
+    }
+
     /// The memory limit of the process.
     pub(crate) fn memory_limit(&self) -> u64 {
         self.memory.limit()
@@ -148,11 +151,7 @@ impl Rewriter {
     /// Reserves memory for a task. After a timeout it exceeds the budget, because unfolded objects slow every query.
     pub(crate) async fn reserve_memory(&self) -> Share {
         let share = self.memory.share(skald_memory::Part::Folds);
-        let bytes = self.task_bytes();
-        if share.hold(bytes).is_err() && timeout(MEMORY_TIMEOUT, share.wait_for(bytes)).await.is_err() {
-            tracing::info!("memory is scarce, a fold begins all the same");
-            share.force_hold(bytes);
-        }
+        index_memory::hold(&share, self.task_bytes()).await;
         share
     }
 
@@ -202,8 +201,14 @@ impl Rewriter {
         self.settings.format.settle(&self.catalog).await?;
         let turn = self.turns.acquire().await;
         let memory = self.reserve_memory().await;
-        let mut task =
-            Task::new(&self.settings, slice::from_ref(&part.group), self.fetched_bytes_max(), rules, created);
+        let mut task = Task::new(
+            &self.settings,
+            &self.memory,
+            slice::from_ref(&part.group),
+            self.fetched_bytes_max(),
+            rules,
+            created,
+        );
         task.merge_part(part).await?;
         let (written, uploads) = task.finish().await?;
         let _uploading = self.uploading.acquire().await;
@@ -222,7 +227,7 @@ impl Rewriter {
     ) -> Result<(Rewritten, Vec<Part>), CompactError> {
         let _turn = self.turns.acquire().await;
         let _memory = self.reserve_memory().await;
-        let mut task = Task::new(&self.settings, &groups, self.fetched_bytes_max(), rules, created);
+        let mut task = Task::new(&self.settings, &self.memory, &groups, self.fetched_bytes_max(), rules, created);
         let mut parts = Vec::new();
         for group in &groups {
             parts.extend(task.rewrite_group(group, capacity).await?);

@@ -118,6 +118,7 @@ impl Compactor {
             limits: parts.limits.clone(),
             deletions: deletions.clone(),
             sizes: sizes.clone(),
+            memory: parts.memory.clone(),
             retention_enabled,
             cancel_period: delete_cancel_period,
         });

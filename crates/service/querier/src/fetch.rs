@@ -4,6 +4,7 @@ mod comparisons;
 mod filter_blocks;
 mod flights;
 mod from_ingester;
+mod indexes;
 mod pages;
 mod stripes;
 mod summaries;
@@ -18,7 +19,6 @@ use skald_blob::{BlobError, BlobStore, RANGE_JOIN_BYTES_MAX, join_ranges};
 use skald_cache::{Cache, ReadThrough, TieredCache, cache_key};
 use skald_memory::{Memory, Shrinkable};
 use skald_model::TenantId;
-use skald_segment::{SectionEntry, SectionIndex};
 use skald_server::Workers;
 use tokio::sync::{Mutex, Semaphore};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -33,6 +33,8 @@ pub(crate) use comparisons::{Comparisons, SectionId};
 use filter_blocks::FilterBlocks;
 use flights::Flights;
 pub(crate) use from_ingester::Object;
+use indexes::IndexCache;
+pub(crate) use indexes::{CachedPart, Decoded, IndexRead, PartName, first_read};
 pub(crate) use pages::Lookup;
 use summaries::SummaryCache;
 pub(crate) use units::{Units, total_bytes};
@@ -49,22 +51,17 @@ const FILTER_LOCKS: usize = 256;
 /// Concurrent requests of a process for indexes, summaries and stripes of filters. Each takes a connection.
 const SMALL_READS_MAX: usize = 256;
 
-/// Default of [`Fetcher::portion_bytes`]. Decoded, the indexes take about nine times as much.
-const PORTION_BYTES: u64 = 8 << 20;
+/// Bounds of [`Fetcher::portion_bytes`]. Decoded, the indexes take about nine times as much.
+const PORTION_BYTES_MIN: u64 = 1 << 20;
+const PORTION_BYTES_MAX: u64 = 8 << 20;
+/// A portion is at most this fraction of the process's memory.
+const PORTION_PART: u64 = 64;
 
 /// Default of [`Fetcher::staged_bytes_min`]. Fewer bytes arrive in less time than another round trip takes.
 const STAGED_BYTES_MIN: u64 = 2 << 20;
 
 /// Default of [`Fetcher::window_bytes`]. At 30 ms a round trip, it lets a task read 800 MB a second.
 const WINDOW_BYTES: u64 = 24 << 20;
-
-/// Memory limit for decoded indexes, enough for about 15 GB of lines. Most queries use recently used indexes, and
-/// decoding an index takes longer than searching it.
-const DECODED_BYTES_MAX: u64 = 64 << 20;
-/// Decoded indexes take at most this fraction of the process's memory.
-const DECODED_PART: u64 = 16;
-/// Estimated number of decoded indexes, for sizing the cache.
-const DECODED_ESTIMATE: usize = 1024;
 
 /// Reads ranges of immutable objects through the cache.
 pub(crate) struct Fetcher {
@@ -78,8 +75,7 @@ pub(crate) struct Fetcher {
     indexes: ReadThrough<BlobError>,
     /// Deduplicates joined fetches of adjacent index regions. `indexes` caches the regions individually.
     neighbours: Arc<ReadThrough<BlobError>>,
-    decoded: quick_cache::sync::Cache<String, Arc<SectionIndex>, ByMemory>,
-    decoded_bytes_max: u64,
+    pub(crate) decoded: IndexCache,
     pub(crate) comparisons: Comparisons,
     pub(crate) summaries: SummaryCache,
     /// Stored bytes of the indexes that one task loads at a time.
@@ -96,15 +92,6 @@ pub(crate) struct Fetcher {
     filter_locks: [Mutex<()>; FILTER_LOCKS],
 }
 
-#[derive(Clone)]
-struct ByMemory;
-
-impl quick_cache::Weighter<String, Arc<SectionIndex>> for ByMemory {
-    fn weight(&self, key: &String, index: &Arc<SectionIndex>) -> u64 {
-        (key.len() + size_of::<SectionIndex>() + index.heap_bytes()) as u64
-    }
-}
-
 impl Compute for Fetcher {
     fn workers(&self) -> &Workers {
         &self.workers
@@ -113,11 +100,11 @@ impl Compute for Fetcher {
 
 impl Shrinkable for Fetcher {
     fn held_bytes(&self) -> u64 {
-        self.decoded.weight() + self.summaries.held_bytes() + self.comparisons.held_bytes()
+        self.decoded.held_bytes() + self.summaries.held_bytes() + self.comparisons.held_bytes()
     }
 
     fn resize(&self, divisor: u64) {
-        self.decoded.set_capacity(self.decoded_bytes_max / divisor);
+        self.decoded.resize(divisor);
         self.summaries.resize(divisor);
         self.comparisons.resize(divisor);
     }
@@ -132,8 +119,6 @@ impl Shrinkable for Fetcher {
 impl Fetcher {
     /// Creates a fetcher for a process that may use `memory` bytes.
     pub(crate) fn new(store: Arc<dyn BlobStore>, cache: Arc<dyn Cache>, memory: u64, workers: Workers) -> Self {
-        let decoded_max = DECODED_BYTES_MAX.min(memory / DECODED_PART);
-        let decoded = quick_cache::sync::Cache::with_weighter(DECODED_ESTIMATE, decoded_max, ByMemory);
         Self {
             flights: Flights::new(store.clone(), cache.clone()),
             staged_bytes_min: STAGED_BYTES_MIN,
@@ -143,13 +128,12 @@ impl Fetcher {
             workers,
             indexes: ReadThrough::new(cache.clone()),
             neighbours: Arc::new(ReadThrough::new(Arc::new(TieredCache::new(Vec::new())))),
-            decoded,
-            decoded_bytes_max: decoded_max,
+            decoded: IndexCache::new(memory),
             memory_tier: cache.clone().memory_tier().unwrap_or_else(|| Arc::new(TieredCache::new(Vec::new()))),
             cache,
             comparisons: Comparisons::new(memory),
             summaries: SummaryCache::new(memory),
-            portion_bytes: PORTION_BYTES,
+            portion_bytes: (memory / PORTION_PART).clamp(PORTION_BYTES_MIN, PORTION_BYTES_MAX),
             fetch_counts: FetchCounts::new(),
             small_reads: Arc::new(Semaphore::new(SMALL_READS_MAX)),
             filter_locks: [const { Mutex::const_new(()) }; FILTER_LOCKS],
@@ -163,74 +147,8 @@ impl Fetcher {
 
     /// Returns a fetcher that reads everything from the bucket, and replaces the cached bytes with it.
     pub(crate) fn refreshing(&self) -> Self {
-        Self::new(self.store.clone(), Arc::new(WriteOnly(self.cache.clone())), 0, self.workers.clone())
-            .reserving(self.memory.clone())
-    }
-
-    /// Returns the index of a section. Concurrent callers share one fetch and decode. `around` is the range to fetch on
-    /// a miss: the section's index region and adjacent ones that are also needed.
-    pub(crate) async fn index(
-        self: &Arc<Self>,
-        cost: &Arc<TaskCost>,
-        tenant: &TenantId,
-        object: &Object<'_>,
-        entry: &SectionEntry,
-        around: Range<u64>,
-    ) -> Result<Arc<SectionIndex>, Failure> {
-        let key = cache_key("index", tenant.as_str(), object.name, &range_text(&entry.index));
-        let mut was_cached = true;
-        let decode = async {
-            was_cached = false;
-            let bytes = match object.ingester {
-                // Copy, because within one process the slice would keep the whole object alive.
-                Some(_) => self.read_object(cost, object, std::slice::from_ref(&entry.index)).await?.concat().into(),
-                None => self.index_bytes(cost, &key, object.name, entry.index.clone(), around).await?,
-            };
-            let entry = entry.clone();
-            self.compute(move |_, _| Ok(Arc::new(SectionIndex::decode(&entry, &bytes)?))).await
-        };
-        let index = self.decoded.get_or_insert_async(key.as_str(), decode).await?;
-        if was_cached {
-            cost.index_cache.requested(1);
-            cost.found(&cost.index_cache, "memory", entry.index.end - entry.index.start);
-        }
-        Ok(index)
-    }
-
-    async fn index_bytes(
-        &self,
-        cost: &Arc<TaskCost>,
-        key: &str,
-        object: &str,
-        region: Range<u64>,
-        around: Range<u64>,
-    ) -> Result<Bytes, Failure> {
-        let store = self.store.clone();
-        let neighbours = self.neighbours.clone();
-        let small_reads = self.small_reads.clone();
-        let object = object.to_owned();
-        let cost_of_fetch = cost.clone();
-        let read = self.indexes.get_or_fetch(key, async move {
-            let within = (region.start - around.start) as usize..(region.end - around.start) as usize;
-            let joined_key = format!("{object}/{}", range_text(&around));
-            let fetch = async move {
-                let _permit = small_reads.acquire().await;
-                let bytes = store.get_range(&object, around).await?;
-                add(&cost_of_fetch.bucket_bytes, bytes.len() as u64);
-                add(&cost_of_fetch.bucket_requests, 1);
-                Ok(bytes)
-            };
-            let (bytes, _) = neighbours.get_or_fetch(&joined_key, fetch).await?;
-            // Copy, because a cached slice would keep the whole buffer alive.
-            Ok(if within.len() == bytes.len() { bytes } else { Bytes::copy_from_slice(&bytes[within]) })
-        });
-        let (bytes, tier) = read.await?;
-        cost.index_cache.requested(1);
-        match tier {
-            Some(tier) => cost.found(&cost.index_cache, tier, bytes.len() as u64),
-            None => cost.index_cache.stored(bytes.len() as u64),
-        }
-        Ok(bytes)
+        let uncached = Self::new(self.store.clone(), Arc::new(WriteOnly(self.cache.clone())), 0, self.workers.clone());
+        Self { portion_bytes: self.portion_bytes, memory: self.memory.clone(), ..uncached }
     }
 
     /// Returns `ranges` of a section's text filters or sketches, which occupy `area`. Blocks fetched in the gaps are

@@ -45,6 +45,7 @@ mod sample;
 mod scan;
 mod scope;
 mod section;
+mod stream_blocks;
 
 mod summaries;
 mod unread;
@@ -200,7 +201,7 @@ impl<Q: IngesterQuery> Snapshot<Q> {
         // 4. The indexes of the sections.
         let ReadContext { attempt, scope, .. } = &*self.context;
         let listed_count = listed.len();
-        let sections = section::load(attempt, listed, &scope.expr.matchers, &scope.streams()).await?;
+        let sections = section::load(attempt, listed, &self.context.stream_need, &scope.streams()).await?;
         let loaded_count = sections.len();
 
         let drops_copies = self.query.drops_copies();

@@ -34,6 +34,7 @@ mod imports;
 mod laggards;
 mod latest;
 mod live;
+mod many_streams;
 mod memory_sections;
 mod picks;
 mod retries;

@@ -67,7 +67,8 @@ impl Engine {
         if request.limits.max_query_bytes_read.bytes() == 0 {
             return Ok(());
         }
-        if self.size_error(request, selections.clone()).await?.is_none() {
+        let total = |task| StreamsTask { listing: Listing::Sums(Vec::new()), ..task };
+        if self.size_error(request, selections.iter().cloned().map(total).collect()).await?.is_none() {
             return Ok(());
         }
         // The estimate is cheap, but may include copies of rows.

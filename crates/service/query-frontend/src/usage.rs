@@ -207,7 +207,7 @@ impl Engine {
         Err(QueryError { status: 503, message: format!("no index gateway of this version reports usage: {failure}") })
     }
 
-    /// Returns the bytes of all lines and their metadata in `hours`, by stream. Without names there is nothing to divide.
+    /// Returns the bytes of all lines and their metadata in `hours`, by the labels with these `names`. Without names there is nothing to divide.
     async fn volumes(
         &self,
         request: &RequestContext,
@@ -218,7 +218,12 @@ impl Engine {
             return Ok(Vec::new());
         }
         let range = (Timestamp(hours.start * HOUR_NS), Timestamp(hours.end * HOUR_NS));
-        let task = StreamsTask { selector: "{}".into(), range, listing: Listing::Streams, divisible: false };
+        let task = StreamsTask {
+            selector: "{}".into(),
+            range,
+            listing: Listing::Sums(names.iter().cloned().collect()),
+            divisible: false,
+        };
         let streams = self.list(request, task).await?.streams;
         self.work(move || streams.iter().map(|one| Ok((label_set(&one.labels)?, one.bytes as f64))).collect()).await
     }

@@ -40,16 +40,14 @@ pub(crate) fn encode_index(
     codec: Codec,
     compressor: &mut Compressor,
 ) -> Result<Vec<u8>, WriteError> {
-    let streams = block(STREAMS, |out| encode_streams(out, tables.streams));
     let mut blocks = match tables.format {
         SegmentFormat::V1 => {
-            vec![streams, block(PAGES, |out| page_table::encode_pages(out, tables.keys, tables.pages))]
+            vec![
+                block(STREAMS, |out| encode_streams(out, tables.streams)),
+                block(PAGES, |out| page_table::encode_pages(out, tables.keys, tables.pages)),
+            ]
         }
-        SegmentFormat::V2 => {
-            let mut blocks = format2::tables::encode(tables.keys, tables.pages, tables.group_ends);
-            blocks.push(streams);
-            blocks
-        }
+        SegmentFormat::V2 => format2::tables::encode(tables.keys, tables.pages, tables.group_ends),
     };
     if !tables.fields.1.is_empty() {
         blocks.push(block(FIELDS, |out| FieldsDirectory::encode(out, tables.fields.0, tables.fields.1)));
@@ -71,6 +69,10 @@ pub(crate) fn encode_index(
     }
     if tables.is_verbatim {
         blocks.push((VERBATIM, vec![1]));
+    }
+    // The parts that are loaded by need come last, so that the rest is one range.
+    if tables.format == SegmentFormat::V2 {
+        blocks.extend(format2::streams::encode(tables.streams));
     }
     blocks::encode(&blocks, codec, compressor)
 }

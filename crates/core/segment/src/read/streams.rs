@@ -84,6 +84,11 @@ impl PageStreams {
         names
     }
 
+    /// Returns the hashes of the streams' labels, without keeping the labels.
+    pub(crate) fn hashes(&self) -> Vec<u64> {
+        self.streams().map(|stream| stream.labels().hash64()).collect()
+    }
+
     /// True if one of the streams has demoted its label `name`.
     pub(crate) fn has_demoted(&self, name: &str) -> bool {
         self.table.demoted().iter().any(|demoted| **demoted == *name)

@@ -35,7 +35,7 @@ impl PageRead {
         let head = self.fields.as_ref().zip(self.chunk(Column::Fields));
         let (mut shapes, values) = head
             .and_then(|(fields, planned)| fields.page().features(planned.chunk.stored_len as usize))
-            .unwrap_or_else(|| (Vec::new(), self.selection.iter().map(|(labels, _)| labels.hash64()).collect()));
+            .unwrap_or_else(|| (Vec::new(), self.selection.hashes()));
         shapes.extend(self.chunks.iter().filter_map(|planned| Some(xxh3_64(planned.key.as_ref()?.as_bytes()))));
         PageFeatures { shapes, values }
     }

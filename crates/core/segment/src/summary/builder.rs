@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use skald_model::{Labels, Rows, SERVICE_NAME_LABEL, TimeSet, Timestamp};
+use skald_model::{Labels, Rows, SERVICE_NAME_LABEL, SegmentFormat, TimeSet, Timestamp};
 
 use super::{
     HEADER, HOURS, MAGIC, MINUTES, Resolution, STREAMS, Summary,
@@ -15,6 +15,7 @@ use crate::{
     codec::{Codec, Compressor},
     error::{SegmentError, WriteError},
     format1::streams::encode_streams,
+    format2,
     histogram::{Histogram, HistogramCell, encode_groups},
     index::{SectionIndex, blocks},
     streams::{StreamMeta, Streams},
@@ -143,19 +144,31 @@ impl SummaryBuilder {
         self.table_bytes + (self.hour_cells + self.minute_cells) * size_of::<HistogramCell>() * 3 / 2
     }
 
-    /// Encodes the object.
+    /// Returns the number of distinct streams.
+    pub fn streams(&self) -> usize {
+        self.streams.len()
+    }
+
+    /// Encodes the object, with its streams in the form of `format`.
     ///
     /// # Errors
     /// If compression fails.
-    pub fn finish(mut self) -> Result<Vec<u8>, WriteError> {
+    pub fn finish(mut self, format: SegmentFormat) -> Result<Vec<u8>, WriteError> {
         self.sections.sort_unstable();
         let metadata_keys = self.metadata_keys.into_iter().collect();
         let header = Header { sections: self.sections, inexact: self.inexact, metadata_keys };
         let (streams, hours): (Vec<StreamMeta>, Vec<Cells>) = self.streams.into_values().unzip();
-        let mut table = Vec::new();
-        encode_streams(&mut table, &streams);
         let hours = encode_groups(&self.levels, None, hours.into_iter().map(|cells| cells.0.into_iter()));
-        let mut contents = vec![(HEADER, header.encode()), (STREAMS, table), (HOURS, hours)];
+        let mut contents = vec![(HEADER, header.encode())];
+        match format {
+            SegmentFormat::V1 => {
+                let mut table = Vec::new();
+                encode_streams(&mut table, &streams);
+                contents.push((STREAMS, table));
+            }
+            SegmentFormat::V2 => contents.extend(format2::streams::encode(&streams)),
+        }
+        contents.push((HOURS, hours));
         if let Some(mut services) = self.services {
             let groups: Vec<_> = streams.chunk_by(|a, b| service_of(&a.labels) == service_of(&b.labels)).collect();
             let sizes: Vec<u64> = groups.iter().map(|group| group.len() as u64).collect();

@@ -101,6 +101,7 @@ impl TryFrom<pb::LeafTask> for LeafTask {
 impl From<pb::Selection> for StreamsTask {
     fn from(message: pb::Selection) -> Self {
         let streams = if message.counts { Listing::Counts } else { Listing::Streams };
+        let streams = message.sums.map_or(streams, |sums| Listing::Sums(sums.names));
         Self {
             selector: message.matchers,
             range: requested_range(message.from_ns, message.to_ns),

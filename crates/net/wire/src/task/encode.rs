@@ -71,6 +71,7 @@ fn streams(task: StreamsTask) -> pb::Selection {
     let StreamsTask { selector, range: (from, to), listing, divisible } = task;
     let labels = listing.label_name().map(|name| pb::LabelsRequest { name: name.to_owned(), seen_from_ns: 0 });
     let counts = listing == Listing::Counts;
+    let sums = if let Listing::Sums(names) = listing { Some(pb::SumsRequest { names }) } else { None };
     pb::Selection {
         tenant: String::new(),
         matchers: selector,
@@ -78,6 +79,7 @@ fn streams(task: StreamsTask) -> pb::Selection {
         to_ns: to.0,
         labels,
         counts,
+        sums,
         divisible,
         standby: None,
     }

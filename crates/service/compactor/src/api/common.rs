@@ -16,6 +16,7 @@ pub(crate) struct Api {
     pub(crate) deletions: Deletions,
     pub(crate) limits: LimitsOf,
     pub(crate) sizes: Sizes,
+    pub(crate) memory: skald_memory::Memory,
     /// `compactor.retention_enabled`
     pub(crate) retention_enabled: bool,
     /// `compactor.delete_request_cancel_period`

@@ -8,6 +8,7 @@ use axum::{
 };
 use serde::{Deserialize, Serialize};
 use skald_catalog::{Catalog, Content, Cutoffs, Entry, kept_after};
+use skald_memory::Memory;
 use skald_model::{TenantId, Timestamp};
 use skald_server::ApiError;
 
@@ -54,7 +55,7 @@ pub(super) async fn retention(
     let cutoffs = api.sizes.cutoffs(catalog, &content, now).await.map_err(catalog_error)?;
     let disk = api.sizes.disk().await;
     let warning = disk.and_then(|disk| api.sizes.warning(disk, api.retention_enabled)).or_else(|| now.warning());
-    let tenants = preview(catalog, &content, &cutoffs, &api.limits, at).await.map_err(catalog_error)?;
+    let tenants = preview(catalog, &api.memory, &content, &cutoffs, &api.limits, at).await.map_err(catalog_error)?;
     Ok(Json(Preview { enabled: api.retention_enabled, at: Seconds(at), tenants, disk, warning }))
 }
 
@@ -85,6 +86,7 @@ struct TenantPreview {
 /// Sections with streams of several periods are counted per stream, and their bytes in proportion to the lines.
 async fn preview(
     catalog: &Catalog,
+    memory: &Memory,
     content: &Content,
     cutoffs: &Cutoffs,
     limits: &LimitsOf,
@@ -105,7 +107,7 @@ async fn preview(
             Fate::Unclear => unclear.push((entry, rules.clone())),
         }
     }
-    let expired = map_indexes(catalog.store(), &unclear, |_, rules, index| {
+    let expired = map_indexes(catalog.store(), memory, &unclear, |_, rules, index| {
         let expired = index.streams().iter().filter(|stream| stream.tmax < rules.of(&stream.labels()).since(now));
         Ok(expired.map(|stream| stream.rows).sum::<u64>())
     });

@@ -25,6 +25,9 @@ use crate::{
     time::{Now, TrustedClock},
 };
 
+/// A merge takes about 1 kB for each stream, and may take half of the memory for them.
+const MEMORY_PER_MERGED_STREAM: u64 = 2048;
+
 /// State and services that a lane lends to its running job.
 #[derive(Clone)]
 pub(crate) struct Context {
@@ -52,9 +55,10 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    /// Takes the last reading of any lane, and fits the next job to the disk.
+    /// Takes the last reading of any lane, and fits the next job to the memory and the disk.
     pub(crate) async fn begin_job(&mut self) {
         self.bucket_time = self.time.last().trusted;
+        self.config.merge.promote_streams_max = self.rewriter.memory_limit() / MEMORY_PER_MERGED_STREAM;
         if let Some(disk) = self.sizes.disk().await {
             self.fit_jobs_to(disk);
         }

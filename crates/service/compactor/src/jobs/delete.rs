@@ -146,10 +146,11 @@ impl DeleteJob {
         let mut bytes = 0;
         let compiled = context.deletions.compile(rules.due()).await?;
         let compiled: HashMap<u64, Deletion> = rules.due().iter().map(|request| request.number).zip(compiled).collect();
-        let verdicts = map_indexes(context.state.catalog().store(), &affected, |entry, due, index| {
-            Ok(verdict(entry, index, due, &compiled))
-        })
-        .await?;
+        let verdicts =
+            map_indexes(context.state.catalog().store(), context.rewriter.memory(), &affected, |entry, due, index| {
+                Ok(verdict(entry, index, due, &compiled))
+            })
+            .await?;
         drop(compiled);
         for ((entry, _), verdict) in affected.into_iter().zip(verdicts) {
             // The index is damaged. The rewrite fails, and so has the object healed.

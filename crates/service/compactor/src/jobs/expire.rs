@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use skald_catalog::{Catalog, Change, Entry, EntryKey, kept_after};
+use skald_catalog::{Change, Entry, EntryKey, kept_after};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Keep, Retention};
 use skald_segment::Streams;
@@ -106,7 +106,7 @@ impl ExpireJob {
         }
         let damaged = context.state.damaged_objects();
         unclear.retain(|entry| !damaged.contains(&*entry.object));
-        self.update_half_expiries(context.state.catalog(), &unclear, &rules).await?;
+        self.update_half_expiries(context, &unclear, &rules).await?;
         cut.retain(|entry| !damaged.contains(&*entry.object));
         unclear.retain(|entry| self.half_expiries.get(&entry.key()).is_some_and(|(_, expiry)| *expiry < now));
         let mut half_expired = [cut, unclear].concat();
@@ -140,7 +140,7 @@ impl ExpireJob {
     /// Brings the cache up to date for the `unclear` sections, reading the indexes of the uncached ones.
     async fn update_half_expiries(
         &mut self,
-        catalog: &Catalog,
+        context: &Context,
         unclear: &[&Entry],
         rules: &HashMap<TenantId, Retention>,
     ) -> Result<(), CompactError> {
@@ -156,9 +156,12 @@ impl ExpireJob {
             }
         }
         uncached.truncate(INDEXES_MAX);
-        let found = map_indexes(catalog.store(), &uncached, |_, retention, index| {
-            Ok((retention.fingerprint(), half_expiry(index.streams(), retention)))
-        });
+        let found = map_indexes(
+            context.state.catalog().store(),
+            context.rewriter.memory(),
+            &uncached,
+            |_, retention, index| Ok((retention.fingerprint(), half_expiry(index.streams(), retention))),
+        );
         let found = found.await?;
         for ((entry, retention), found) in uncached.iter().zip(found) {
             // A section with an unreadable index is due at once. Its rewrite fails, and so has it healed.

@@ -17,7 +17,7 @@ use skald_catalog::{Catalog, CatalogError, Content, Entry, keys};
 use skald_segment::{SectionKey, SectionSpan, is_worth_summarising};
 
 #[cfg(test)]
-pub(crate) use build::update as update_summary;
+pub(crate) use build::{Output, update as update_summary};
 
 use super::context::Context;
 use crate::{error::CompactError, schedule::Schedule, summary::FoldSummary};
@@ -131,12 +131,14 @@ impl SummariseJob {
         }
         let _memory = context.rewriter.reserve_memory().await;
         let store = context.state.catalog().store();
+        let format = context.config.segment_format.settle(context.state.catalog()).await?;
+        let output = build::Output { store, format, memory: context.rewriter.memory() };
         // A window that has only just become large has no summary to continue.
         let is_new = self.planned.as_ref().is_some_and(|planned| !planned.contains(&window.object));
         let outcome = if is_new {
-            build::extend(store, &window.object, &window.sections, Default::default()).await
+            build::extend(output, &window.object, &window.sections, Default::default()).await
         } else {
-            build::update(store, &window.object, &window.sections).await
+            build::update(output, &window.object, &window.sections).await
         };
         // A window that cannot be read must not hold up the older ones. It is tried again when its sections change.
         let is_final = !outcome.as_ref().is_err_and(|error| error.is_transient() || error.is_full());

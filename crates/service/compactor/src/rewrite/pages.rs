@@ -7,7 +7,9 @@ use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::RANGE_JOIN_BYTES_MAX;
 use skald_model::{Rows, TimeSet};
 use skald_runtime::blocking;
-use skald_segment::{Columns, PageRead, RowSource, SectionEntry, SectionIndex, SegmentError, StreamSet, plan_streams};
+use skald_segment::{
+    Columns, IndexSize, PageRead, RowSource, SectionEntry, SectionIndex, SegmentError, StreamSet, plan_streams,
+};
 
 use super::{
     group::Input,
@@ -45,13 +47,22 @@ pub(crate) async fn read_index(
     section: &SectionEntry,
 ) -> Result<Arc<SectionIndex>, CompactError> {
     let bytes = reader.index(object, &section.index).await?;
+    let mut claim = None;
+    if let Some(memory) = &reader.index_memory {
+        let size = IndexSize::of(section, &bytes).map_err(CompactError::damaged(object))?;
+        claim = Some(memory.claim(size.map_or(0, |size| size.whole_bytes)).await);
+    }
     let decoded = if bytes.len() <= SMALL_INDEX_BYTES {
         SectionIndex::decode(section, &bytes)
     } else {
         let section = section.clone();
         blocking(move || SectionIndex::decode(&section, &bytes)).await.map_err(CompactError::from_blocking)?
     };
-    decoded.map(Arc::new).map_err(CompactError::damaged(object))
+    let index = decoded.map(Arc::new).map_err(CompactError::damaged(object))?;
+    if let Some((memory, claim)) = reader.index_memory.as_ref().zip(claim) {
+        memory.assign(claim, &index).await;
+    }
+    Ok(index)
 }
 
 /// Passes the rows of `pages` to `add`, which runs off the runtime, and returns the `sum`.

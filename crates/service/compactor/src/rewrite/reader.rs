@@ -10,11 +10,13 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use skald_blob::{BlobError, BlobStore, slice_joined};
+use skald_memory::Memory;
 use skald_segment::{Level, SectionEntry, SectionKey, is_worth_adopting};
 use tokio::sync::OnceCell;
 
 use super::{
     group::{Group, Input},
+    index_memory::IndexMemory,
     requests::requests,
 };
 
@@ -32,6 +34,8 @@ pub(crate) struct Reader {
     store: Arc<dyn BlobStore>,
     objects: HashMap<Arc<str>, Object>,
     read_ahead: u64,
+    /// `None` if the caller bounds the indexes that it holds.
+    pub(super) index_memory: Option<IndexMemory>,
 }
 
 /// The two regions of an object, each with the range that the job needs and the bytes last read.
@@ -67,7 +71,12 @@ impl Region {
 impl Reader {
     /// Creates a reader of any object, without read-ahead.
     pub(crate) fn direct(store: Arc<dyn BlobStore>) -> Self {
-        Self { store, objects: HashMap::new(), read_ahead: 0 }
+        Self { store, objects: HashMap::new(), read_ahead: 0, index_memory: None }
+    }
+
+    /// Makes the reader reserve `memory` for the indexes that are decoded through it.
+    pub(crate) fn reserving(self, memory: &Memory) -> Self {
+        Self { index_memory: Some(IndexMemory::new(memory)), ..self }
     }
 
     /// Creates a reader for a rewrite of `groups`. Their flushed objects are read whole if they have at most `bytes_max`.
@@ -126,7 +135,7 @@ impl Reader {
             }
         }
         let read_ahead = (READ_AHEAD_BYTES / (2 * objects.len().max(1) as u64)).min(READ_AHEAD_BYTES_MAX);
-        Self { store, objects, read_ahead }
+        Self { store, objects, read_ahead, index_memory: None }
     }
 
     /// Reads the index at `range`.

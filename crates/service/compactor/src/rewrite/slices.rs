@@ -38,6 +38,7 @@ pub(super) struct StreamSize {
 /// The sorted streams of several sections with their sizes, including their share of the page tables.
 pub(super) fn sizes(indexes: &[Arc<SectionIndex>]) -> Vec<StreamSize> {
     let mut sizes = Vec::new();
+    let mut distinct = 0;
     for index in indexes {
         let rows: u64 = index.streams().iter().map(|stream| stream.rows).sum();
         let table_bytes_per_row = index.page_table_bytes() as u64 / rows.max(1);
@@ -47,7 +48,17 @@ pub(super) fn sizes(indexes: &[Arc<SectionIndex>]) -> Vec<StreamSize> {
             tmin: stream.tmin,
             tmax: stream.tmax,
         }));
+        // Each section builds its own labels, so those of streams that repeat must not pile up.
+        if sizes.len() > 2 * distinct {
+            sizes = added_up(sizes);
+            distinct = sizes.len();
+        }
     }
+    added_up(sizes)
+}
+
+/// Sorts `sizes`, and joins those of each stream.
+fn added_up(mut sizes: Vec<StreamSize>) -> Vec<StreamSize> {
     // Each section's streams are already sorted, and the stable sort merges such runs quickly.
     sizes.sort_by(|a, b| a.labels.cmp(&b.labels));
     sizes.dedup_by(|duplicate, kept| {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use skald_catalog::{Entry, keys};
 use skald_copies::{Identity, Origin};
+use skald_memory::Memory;
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Keep, Retention, Visible};
 use skald_runtime::blocking;
@@ -71,13 +72,14 @@ impl<'a> Task<'a> {
     /// Begins a task that reads `groups`, `fetched_bytes_max` at a time, and writes packs whose keys are dated `created`.
     pub(super) fn new(
         settings: &PackSettings,
+        memory: &Memory,
         groups: &[Group],
         fetched_bytes_max: u64,
         rules: &'a Rules,
         created: Timestamp,
     ) -> Self {
         Self {
-            reader: Reader::of_groups(settings.store.clone(), groups, fetched_bytes_max),
+            reader: Reader::of_groups(settings.store.clone(), groups, fetched_bytes_max).reserving(memory),
             fetched_bytes_max,
             packs: Packs::new(settings.clone(), created, Lifetime::of(groups, created)),
             rules,

@@ -4,14 +4,15 @@ use std::sync::Arc;
 
 use skald_blob::{BlobStore, MemoryStore};
 use skald_catalog::{Change, CommitId, Entry, RootOutcome, keys};
-use skald_model::{CommitVector, TimeSet, Timestamp, Writer, imported};
+use skald_memory::Memory;
+use skald_model::{CommitVector, SegmentFormat, TimeSet, Timestamp, Writer, imported};
 use skald_segment::{Level, ObjectWriter, Resolution, Summary, WriterOptions, sort_rows};
 
 use super::{
     cluster::{Cluster, NOW_MS},
     imported::{PUSHED, key, rows},
 };
-use crate::jobs::update_summary;
+use crate::jobs::{Output, update_summary};
 
 const IMPORTED_RUN: u128 = 77;
 
@@ -86,11 +87,12 @@ async fn only_the_times_of_possible_copies_are_inexact() {
             let store: std::sync::Arc<dyn BlobStore> = std::sync::Arc::new(MemoryStore::new());
             let first = section(&*store, 0, 1, &["a pod=1 1 x -", "a pod=1 5 x -", "a pod=1 9 x -"]).await;
             let second = section(&*store, 1, run, &[text]).await;
+            let output = Output { store: &store, format: SegmentFormat::V1, memory: &Memory::unlimited() };
             if is_continued {
-                assert!(update_summary(&store, "s", &[&first]).await.unwrap());
+                assert!(update_summary(output, "s", &[&first]).await.unwrap());
             }
-            assert!(update_summary(&store, "s", &[&first, &second]).await.unwrap());
-            assert!(!update_summary(&store, "s", &[&second, &first]).await.unwrap());
+            assert!(update_summary(output, "s", &[&first, &second]).await.unwrap());
+            assert!(!update_summary(output, "s", &[&second, &first]).await.unwrap());
             let summary = Summary::decode(&store.get("s").await.unwrap()).unwrap();
             assert_eq!(*summary.inexact(), TimeSet::union(has_copy.then_some((Timestamp(5), Timestamp(6)))), "{text}");
         }

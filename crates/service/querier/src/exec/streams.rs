@@ -1,8 +1,9 @@
 //! Streams tasks: the matching streams with their rows and bytes, or their labels.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
-use skald_model::DEMOTED_VALUE;
+use skald_model::{DEMOTED_VALUE, Labels};
+use skald_planner::Size;
 use skald_server::TimeSlice;
 use skald_wire::{
     labels_to_bytes, pb,
@@ -31,7 +32,8 @@ pub(crate) async fn streams(attempt: &Arc<Attempt>, task: &StreamsTask) -> Resul
 
 fn compile(attempt: &Attempt, task: StreamsTask) -> Result<Option<StreamsQuery>, Failure> {
     let matchers = skald_logql::parse_matchers_allow_empty(&task.selector)?;
-    Ok(Some(StreamsQuery { scope: Scope::of_streams(attempt, matchers, task.range).with_windows(), task }))
+    let scope = Scope::of_streams(attempt, matchers, task.range).using_labels(task.listing.labels_used());
+    Ok(Some(StreamsQuery { scope: scope.with_windows(), task }))
 }
 
 async fn read(attempt: Arc<Attempt>, StreamsQuery { scope, task }: StreamsQuery) -> Result<FoundStreams, Failure> {
@@ -40,19 +42,33 @@ async fn read(attempt: Arc<Attempt>, StreamsQuery { scope, task }: StreamsQuery)
 }
 
 fn finish(_: &Attempt, found: FoundStreams, _: &TimeSlice) -> Result<pb::StreamsOutcome, Failure> {
-    let (uses, chunks) = match found {
+    let (uses, chunks, by) = match found {
         FoundStreams::Labels { name, texts } => {
             let mut labels = texts.into_sorted();
             // Values beyond the limit of a listing arrive as the placeholder.
             labels.retain(|text| name.is_empty() || text != DEMOTED_VALUE);
             return Ok(pb::StreamsOutcome { labels, ..Default::default() });
         }
-        FoundStreams::Sizes { uses, chunks } => (uses, chunks),
+        FoundStreams::Sizes { uses, chunks, by } => (uses, chunks, by),
     };
-    let streams = uses.iter().map(|(labels, usage)| (labels, usage.total())).map(|(labels, size)| pb::StreamUse {
-        labels: labels_to_bytes(labels),
+    let sizes = uses.into_iter().map(|(labels, usage)| (labels, usage.total()));
+    let message = |(labels, size): (Labels, Size)| pb::StreamUse {
+        labels: labels_to_bytes(&labels),
         rows: size.rows,
         bytes: size.bytes,
-    });
-    Ok(pb::StreamsOutcome { streams: streams.collect(), chunks, labels: Vec::new() })
+    };
+    let streams = match by {
+        Some(by) => summed(sizes, &by).into_iter().map(message).collect(),
+        None => sizes.map(message).collect(),
+    };
+    Ok(pb::StreamsOutcome { streams, chunks, labels: Vec::new() })
+}
+
+fn summed(sizes: impl Iterator<Item = (Labels, Size)>, by: &[Arc<str>]) -> BTreeMap<Labels, Size> {
+    let mut sums: BTreeMap<Labels, Size> = BTreeMap::new();
+    for (labels, size) in sizes {
+        let kept = labels.iter().filter(|(name, _)| by.iter().any(|kept| **kept == **name));
+        *sums.entry(Labels::from_pairs(kept)).or_default() += size;
+    }
+    sums
 }

@@ -112,7 +112,7 @@ impl Attempt {
     /// # Errors
     /// If the process is out of memory.
     pub(crate) fn reserve(&self, bytes: u64) -> Result<(), Failure> {
-        let result = self.budget.share().map_or(Ok(()), |share| share.hold(self.budget.used() + bytes));
+        let result = self.budget.share().map_or(Ok(()), |share| share.hold(self.budget.held() + bytes));
         result.map_err(|shortage| Failure::busy(shortage.to_string()))
     }
 

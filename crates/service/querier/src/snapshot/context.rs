@@ -7,13 +7,14 @@ use skald_retention::{Deletion, Visible};
 
 use skald_server::Workers;
 
-use super::{attempt::Attempt, loki_imports::LokiImports, scope::Scope};
+use super::{attempt::Attempt, loki_imports::LokiImports, scope::Scope, stream_blocks::StreamNeed};
 use crate::cpu::Compute;
 
 /// The state of a snapshot that all jobs and fetches of its read share.
 pub(crate) struct ReadContext {
     pub(super) attempt: Arc<Attempt>,
     pub(super) scope: Arc<Scope>,
+    pub(super) stream_need: Arc<StreamNeed>,
     pub(super) imports: LokiImports,
     /// Stored bytes of all sections in the view.
     pub(super) stored_bytes: u64,
@@ -29,7 +30,11 @@ impl ReadContext {
         imports: LokiImports,
         stored_bytes: u64,
     ) -> Self {
-        Self { attempt, scope, imports, stored_bytes, visible: Mutex::new(visible) }
+        // Retention and delete requests test every row that is delivered.
+        let hiding = || visible.names(scope.range).map(Arc::from);
+        let labels = scope.labels.as_ref().map(|used| used.iter().cloned().chain(hiding()).collect());
+        let stream_need = Arc::new(StreamNeed { matchers: scope.expr.matchers.clone(), labels });
+        Self { attempt, scope, stream_need, imports, stored_bytes, visible: Mutex::new(visible) }
     }
 
     /// Returns the filter for expired and deleted rows. Drop it before checking the time slice: the job that gets the

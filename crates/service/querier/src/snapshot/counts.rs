@@ -45,9 +45,8 @@ impl Snapshot<AllRows> {
     /// # Errors
     /// [`Failure::TooLarge`] if the task is `divisible` and has too many sections.
     pub(crate) async fn counts(mut self, divisible: bool) -> Result<StreamCounts, Failure> {
-        let tally = self
-            .count_in_summaries(Tally::new(), |summary, outlet| Ok(tables::count_in_summary(summary, outlet)))
-            .await?;
+        let tally = Tally::new(self.context.attempt.budget.reservation());
+        let tally = self.count_in_summaries(tally, tables::count_in_summary).await?;
         if divisible {
             self.check_listing_size()?;
         }

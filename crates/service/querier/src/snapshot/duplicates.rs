@@ -9,7 +9,7 @@ mod compare;
 use std::sync::Arc;
 
 use skald_copies::{Collision, Comparison, Extent, Overlaps, StreamTimes};
-use skald_model::{Rows, STREAM_SHARD_LABEL, Stretch, TimeSet};
+use skald_model::{Rows, STREAM_SHARD_LABEL, Stretch, TimeSet, common, hull};
 use skald_planner::Slice;
 
 use super::{context::ReadContext, layout::Layout, section::SectionSlice};
@@ -143,21 +143,24 @@ fn altered_times(sections: &[SectionSlice], times: &TimeSet) -> TimeSet {
 }
 
 /// Returns the collisions of the selected streams: first among sections, then with the `received` rows.
-fn collisions(sections: &[SectionSlice], overlapping: &[bool], received: &[Rows]) -> Vec<Collision> {
+fn collisions(sections: &[SectionSlice], overlapping: &[Option<Stretch>], received: &[Rows]) -> Vec<Collision> {
     // Most folded sections overlap nothing, and their streams need not be sorted.
-    let numbered = sections.iter().enumerate().filter(|(source, _)| overlapping[*source]);
-    let sources = numbered
-        .map(|(source, selected)| (source, &selected.section.entry, &*selected.section.index, &selected.slice.streams));
+    let sources = sections.iter().zip(overlapping).enumerate().filter_map(|(source, (selected, overlap))| {
+        let overlap = TimeSet::from((*overlap)?);
+        let index = &*selected.section.index;
+        let streams = selected.slice.streams.filter(|stream| overlap.overlaps(index.streams().get(stream).times()));
+        Some((source, &selected.section.entry, index, streams))
+    });
     let times = StreamTimes::new(sources);
     let mut collisions = times.collisions();
     collisions.extend(received.iter().flat_map(|rows| times.collisions_with(sections.len(), rows)));
     collisions
 }
 
-fn variant_overlaps(sections: &[SectionSlice], overlapping: &[bool], received: &[Rows]) -> Overlaps {
+fn variant_overlaps(sections: &[SectionSlice], overlapping: &[Option<Stretch>], received: &[Rows]) -> Overlaps {
     // A flushed section may have both variants itself.
     let doubtful =
-        sections.iter().zip(overlapping).filter(|(selected, overlaps)| **overlaps || selected.section.unfolded);
+        sections.iter().zip(overlapping).filter(|(selected, overlap)| overlap.is_some() || selected.section.unfolded);
     let mut extents: Vec<Extent> = received.iter().flat_map(Extent::of_rows).collect();
     let is_any_altered = extents.iter().any(Extent::is_altered)
         || doubtful.clone().any(|(selected, _)| Extent::any_altered(&selected.section.index));
@@ -168,18 +171,21 @@ fn variant_overlaps(sections: &[SectionSlice], overlapping: &[bool], received: &
     Overlaps::find(&extents)
 }
 
-/// Returns, for each section, whether it overlaps in time with the ingesters' rows or with a section that may have copies
-/// of its rows.
-fn overlapping(layout: &Layout) -> Vec<bool> {
+/// Returns, for each section, the hull of the times at which it overlaps the ingesters' rows or a section that may have
+/// copies of its rows.
+fn overlapping(layout: &Layout) -> Vec<Option<Stretch>> {
     let entries = layout.sections.iter().map(|selected| &selected.section.entry);
-    let mut found: Vec<bool> = entries.clone().map(|entry| layout.memory_times.overlaps(entry.times())).collect();
+    let in_memory = entries.clone().map(|entry| layout.memory_times.intersection(&entry.times().into()));
+    let mut found: Vec<_> = in_memory.map(|times| (!times.is_empty()).then(|| times.hull())).collect();
     let mut by_start: Vec<_> = entries.enumerate().collect();
     by_start.sort_unstable_by_key(|(_, entry)| entry.tmin);
     for (at, &(a, earlier)) in by_start.iter().enumerate() {
         for &(b, later) in by_start[at + 1..].iter().take_while(|(_, later)| later.tmin <= earlier.tmax) {
             if !earlier.is_disjoint_from(later) {
-                found[a] = true;
-                found[b] = true;
+                let shared = common(earlier.times(), later.times());
+                for side in [a, b] {
+                    found[side] = Some(found[side].map_or(shared, |known| hull([known, shared])));
+                }
             }
         }
     }

@@ -13,7 +13,7 @@ mod restored;
 
 use std::{collections::HashSet, mem::take, sync::Arc};
 
-use skald_logql::demoted::Listing;
+use skald_logql::{Reservation, demoted::Listing};
 use skald_model::{Labels, TimeSet, Timestamp};
 use skald_planner::{Presence, Slice, StreamTable, presence};
 use skald_ring::Instance;
@@ -36,6 +36,9 @@ use crate::{cost::add, cpu::Compute, error::Failure};
 /// so this must stay a fraction of a second.
 pub(super) const OPTIONAL_ROWS_MAX: u64 = 2_000_000;
 
+/// Memory of a listed stream with typical labels: in the result, and in the message that carries it.
+pub(super) const LISTED_STREAM_BYTES: u64 = 800;
+
 /// A listing in progress.
 struct Lister {
     found: FoundStreams,
@@ -45,6 +48,8 @@ struct Lister {
     listing: Listing,
     /// The section whose rows are being read.
     section: Option<Arc<Section>>,
+    /// The memory of `found`.
+    reservation: Reservation,
 }
 
 /// The streams of a section or an ingester.
@@ -64,14 +69,14 @@ impl Snapshot<StreamList> {
     pub(crate) async fn streams(mut self, divisible: bool) -> Result<FoundStreams, Failure> {
         let name = self.query.listing.label_name();
         let mut lister = Lister {
-            found: FoundStreams::new(name),
+            found: FoundStreams::new(&self.query.listing),
             summarised: HashSet::new(),
             listing: Listing::new(name),
             section: None,
+            reservation: self.context.attempt.budget.reservation(),
         };
-        lister = self
-            .count_in_summaries(lister, |valid, outlet| Ok(outlet.consumer.add_summary(outlet.context, valid)))
-            .await?;
+        lister =
+            self.count_in_summaries(lister, |valid, outlet| outlet.consumer.add_summary(outlet.context, valid)).await?;
         self.unloaded.retain(|section| !lister.summarised.contains(&span_of(section).id));
         if divisible {
             self.check_listing_size()?;
@@ -105,7 +110,7 @@ impl Snapshot<StreamList> {
             let job = self.context.compute(move |_, time_slice| {
                 for Source { table, replica, presences } in sources {
                     time_slice.check()?;
-                    listed.found.add_table(&*table, replica.as_deref(), &presences);
+                    listed.found.add_table(table.streams(), replica.as_deref(), &presences, &listed.reservation)?;
                 }
                 Ok(listed)
             });
@@ -119,19 +124,19 @@ impl Snapshot<StreamList> {
 
 impl Lister {
     /// Adds the streams of a summary and returns its times, unless only its sections can tell about one of them.
-    fn add_summary(&mut self, context: &ReadContext, valid: &ValidSummary) -> TimeSet {
+    fn add_summary(&mut self, context: &ReadContext, valid: &ValidSummary) -> Result<TimeSet, Failure> {
         let range = context.scope.range;
         let table = valid.table(context, Resolution::StreamHours);
         let scope = Slice { streams: valid.selected.clone(), times: TimeSet::from(range) };
         let restores = restores(context, self.found.label_name(), valid.demoted_rows(range));
         let presences = presence(&table, &scope, &context.visible(), &restores);
         if presences.iter().any(|stream| stream.is_listed && (!stream.is_certain || stream.needs_labels)) {
-            return TimeSet::new();
+            return Ok(TimeSet::new());
         }
         add(&context.attempt.cost.sections, 1);
-        self.found.add_table(&table, None, &presences);
+        self.found.add_table(&valid.table, None, &presences, &self.reservation)?;
         self.summarised.extend(valid.summary.sections().iter().map(|section| section.id));
-        valid.times.clone()
+        Ok(valid.times.clone())
     }
 }
 

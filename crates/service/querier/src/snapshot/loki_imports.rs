@@ -30,7 +30,7 @@ impl LokiImports {
             return Ok(Self::default());
         }
         // A copy may have other labels, and so belong to another shard of the query.
-        let sections = section::load(attempt, imports, &[], &StreamRange::all()).await?;
+        let sections = section::load(attempt, imports, &Arc::default(), &StreamRange::all()).await?;
         let identity = attempt.compute(|attempt, _| Ok(Identity::new(&attempt.limits))).await?;
         Ok(Self { sections, identity })
     }

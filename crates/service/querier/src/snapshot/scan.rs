@@ -15,7 +15,7 @@ use futures::{StreamExt, stream};
 use skald_logql::RangeNeed;
 use skald_model::TimeSet;
 use skald_planner::{Action, Need};
-use skald_segment::{Columns, LineSelection, MetadataSelection};
+use skald_segment::{Columns, LineSelection, MetadataSelection, Reduction};
 use tokio_util::task::AbortOnDropHandle;
 
 pub(crate) use request::ScanRequest;
@@ -113,7 +113,7 @@ fn count_in_summary<C: Consumer>(
     let mut rows = 0;
     for piece in &pieces {
         if let Action::Count(counter) = &piece.action {
-            rows += outlet.counts(valid.summary.streams(), counter)?;
+            rows += outlet.counts(&valid.table, counter)?;
         }
     }
     outlet.context.attempt.cost.record_pieces(&pieces);
@@ -205,6 +205,15 @@ fn columns_to_read(need: &RangeNeed) -> Columns {
     Columns { lines, metadata, arrivals: false }
 }
 
+/// Gives the streams that the query cannot tell apart one label set, except where rows may be hidden.
+fn reduce_labels(context: &ReadContext, sections: &mut [SectionPages]) {
+    let Some(names) = &context.stream_need.labels else { return };
+    for SectionPages { section, pages, .. } in sections.iter_mut().filter(|section| !section.asks_rows) {
+        let reduction = Reduction::new(section.index.streams(), names);
+        pages.iter_mut().for_each(|page| page.reduce_labels(&reduction));
+    }
+}
+
 /// Returns the pages of `slices` that may have matching rows, narrowed to the parts that the query reads.
 async fn plan_pages(
     context: Arc<ReadContext>,
@@ -213,6 +222,7 @@ async fn plan_pages(
 ) -> Result<Vec<SectionPages>, Failure> {
     let mut sections = prune::pages(&context, slices, &columns_to_read(&request.need)).await?;
     sections.retain(|section| !section.pages.is_empty());
+    reduce_labels(&context, &mut sections);
     let has_lanes = sections.iter().any(|section| section.pages[0].is_in_lanes());
     if sections.is_empty() || !(has_lanes || request.fetches_fields()) {
         return Ok(sections);

@@ -19,6 +19,8 @@ pub(crate) struct Scope {
     pub(super) range: Stretch,
     /// The streams to read, for queries that can be sharded.
     pub(super) shard: Option<StreamRange>,
+    /// The stream labels that the consumer uses, or `None` if any may matter.
+    pub(super) labels: Option<Vec<Arc<str>>>,
     /// Whether the view lists large windows, and may be abridged.
     pub(super) takes_windows: bool,
     /// Times of `range` that an earlier snapshot has answered from summaries.
@@ -48,6 +50,7 @@ impl Scope {
             expr,
             range,
             shard: None,
+            labels: None,
             takes_windows: false,
             summarised: TimeSet::new(),
         }
@@ -69,7 +72,17 @@ impl Scope {
     /// Returns the same scope with only the times `unread`, for a whole view. CPU-bound.
     pub(super) fn rest(&self, unread: &TimeSet) -> Self {
         let summarised = TimeSet::from(self.range).without(unread);
-        Self { shard: self.shard.clone(), summarised, ..Self::new(self.expr.clone(), self.range) }
+        Self {
+            shard: self.shard.clone(),
+            labels: self.labels.clone(),
+            summarised,
+            ..Self::new(self.expr.clone(), self.range)
+        }
+    }
+
+    /// Declares the only stream labels that the consumer uses.
+    pub(crate) fn using_labels(self, labels: Option<Vec<Arc<str>>>) -> Self {
+        Self { labels, ..self }
     }
 
     /// Restricts the scope to the streams in `shard`.

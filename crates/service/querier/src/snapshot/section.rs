@@ -5,25 +5,31 @@ use std::{collections::HashMap, ops::Range, sync::Arc};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
-use skald_logql::{MatchOp, Matcher};
+use skald_logql::{MatchOp, Matcher, Reservation};
 use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, SegmentFormat, StreamRange, Stretch, TimeSet};
 use skald_planner::{Action, Slice, StreamTable};
 use skald_segment::{Histogram, LabelTest, SectionEntry, SectionIndex, Stream, StreamSet, Streams};
 use skald_server::TimeSlice;
 use skald_wire::pb;
 
-use super::attempt::Attempt;
+use super::{
+    attempt::Attempt,
+    stream_blocks::{BlockLoad, StreamNeed},
+};
 use crate::{
     cost::{RowPath, TaskCost, Timer, add},
     error::Failure,
-    fetch::{Lookup, Units},
+    fetch::{CachedPart, Decoded, IndexRead, Lookup, SectionId, Units, first_read},
 };
 
 /// Number of index regions that one task fetches concurrently. Hides the bucket's latency but leaves connections for
 /// other tasks.
 const INDEXES_AT_ONCE: usize = 64;
 
-/// A section with its decoded index.
+/// Memory that the plans of a task take for each selected stream.
+const PLANNED_STREAM_BYTES: u64 = 64;
+
+/// A section with its decoded index, which has at least the streams that the read may select.
 pub(crate) struct Section {
     pub(crate) object: Arc<str>,
     pub(crate) entry: SectionEntry,
@@ -31,6 +37,10 @@ pub(crate) struct Section {
     /// Whether its rows may have duplicates in other sections and in ingesters.
     pub(crate) unfolded: bool,
     is_in_memory: bool,
+    /// The memory of the parts that this task has decoded, and of its plans.
+    reservation: Reservation,
+    /// Lets other tasks find the parts of the index.
+    _parts: Vec<Arc<CachedPart>>,
 }
 
 impl Section {
@@ -78,6 +88,7 @@ impl StreamTable for Section {
     }
 
     fn histogram(&self) -> Option<Arc<Histogram>> {
+        self.reservation.grow(self.index.undecoded_histogram_bytes()).ok()?;
         self.index.histogram().unwrap_or_else(|fault| {
             tracing::warn!(object = %self.object, %fault, "damaged histogram");
             None
@@ -127,7 +138,7 @@ pub(super) fn demoted_rows(streams: &Streams, selected: &StreamSet, range: Stret
 /// [`super::prune`] plans the pages.
 ///
 /// # Errors
-/// If the task is cancelled.
+/// If the task is cancelled, or the process has no memory to plan the streams.
 pub(crate) fn select(
     sections: Vec<Section>,
     matchers: &[Matcher],
@@ -140,6 +151,7 @@ pub(crate) fn select(
         time_slice.check()?;
         let streams = select_streams(section.index.streams(), matchers, range);
         if !streams.is_empty() {
+            section.reservation.grow(streams.len() as u64 * PLANNED_STREAM_BYTES)?;
             let slice = Slice { streams, times: times.clone() };
             selected.push(SectionSlice { section: Arc::new(section), slice, asks_rows: false });
         }
@@ -196,20 +208,25 @@ fn may_match(matcher: &Matcher, first: &str, last: &str) -> bool {
 
 /// Loads the indexes of the `listed` sections in order. Skips sections that certainly have no matching stream in
 /// `range`.
-pub(crate) async fn load(
-    attempt: &Attempt,
+pub(super) async fn load(
+    attempt: &Arc<Attempt>,
     listed: Vec<Listed>,
-    matchers: &[Matcher],
+    need: &Arc<StreamNeed>,
     range: &StreamRange,
 ) -> Result<Vec<Section>, Failure> {
     let _timer = Timer::start(&attempt.cost.times.indexes);
-    let listed: Vec<Listed> = listed.into_iter().filter(|(_, entry)| may_hold(entry, matchers, range)).collect();
+    let listed: Vec<Listed> = listed.into_iter().filter(|(_, entry)| may_hold(entry, &need.matchers, range)).collect();
     let around = neighbours(&listed);
-    let loads = listed.into_iter().zip(around).map(|(listed, around)| load_one(attempt, listed, around));
+    let loads = listed.into_iter().zip(around).map(|(listed, around)| load_one(attempt, listed, around, need));
     stream::iter(loads).buffered(INDEXES_AT_ONCE).try_collect().await
 }
 
-async fn load_one(attempt: &Attempt, (reference, entry): Listed, around: Range<u64>) -> Result<Section, Failure> {
+async fn load_one(
+    attempt: &Arc<Attempt>,
+    (reference, entry): Listed,
+    around: Range<u64>,
+    need: &Arc<StreamNeed>,
+) -> Result<Section, Failure> {
     // Guards against a gateway bug: another tenant's rows must never be exposed.
     if entry.key.tenant != attempt.tenant {
         return Err(Failure::internal("a view held a section of another tenant"));
@@ -223,21 +240,36 @@ async fn load_one(attempt: &Attempt, (reference, entry): Listed, around: Range<u
     if reference.unfolded {
         attempt.unfolded.lock().entry(object.clone()).or_default().push(entry.data.clone());
     }
-    let index = attempt.storage.fetcher.index(&attempt.cost, &attempt.tenant, &located, &entry, around).await?;
-    Ok(Section { object, entry, index, unfolded: reference.unfolded, is_in_memory })
+    let reservation = attempt.budget.reservation();
+    let Attempt { cost, tenant, storage, .. } = &**attempt;
+    let read = IndexRead { cost, tenant, object: &located, entry: &entry, around, reservation: &reservation };
+    let head = storage.fetcher.index_head(read).await?;
+    let Decoded::Head(of_head, loading) = &head.decoded else { unreachable!("parts are cached by their kind") };
+    let (index, mut held) = match of_head.parts() {
+        None => (of_head.clone(), Vec::new()),
+        Some(parts) => {
+            let _turn = loading.lock().await;
+            let section = SectionId::of(&object, &entry);
+            let load = BlockLoad { attempt, object: &object, section, parts, reservation: &reservation };
+            Box::pin(load.run(of_head.clone(), need)).await?
+        }
+    };
+    held.push(head);
+    Ok(Section { object, entry, index, unfolded: reference.unfolded, is_in_memory, reservation, _parts: held })
 }
 
-/// Returns for each section the byte range that covers its index region and nearby regions of other listed sections.
+/// Returns for each section the byte range that covers the first read of its index, and nearby ones of other sections.
 fn neighbours(listed: &[Listed]) -> Vec<Range<u64>> {
     let mut objects: HashMap<&str, Vec<Range<u64>>> = HashMap::new();
     for (reference, entry) in listed {
-        objects.entry(&reference.object).or_default().push(entry.index.clone());
+        objects.entry(&reference.object).or_default().push(first_read(entry));
     }
     for regions in objects.values_mut() {
         *regions = join_ranges(regions, RANGE_JOIN_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
     }
     let mut around = Vec::with_capacity(listed.len());
-    for (reference, SectionEntry { index, .. }) in listed {
+    for (reference, entry) in listed {
+        let index = &first_read(entry);
         let regions = &objects[&*reference.object];
         let covering = regions.iter().find(|region| region.start <= index.start && index.end <= region.end);
         around.push(covering.unwrap_or(index).clone());

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 use skald_blob::BlobError;
 
+use skald_logql::Reservation;
 use skald_model::{Stretch, TimeSet, hull, stretch_ns};
 use skald_planner::{Need, Piece, Slice, StreamTable, plan_counts};
 use skald_segment::{Histogram, Resolution, SectionSpan, SegmentError, Stream, StreamSet, Streams, Summary};
@@ -22,8 +23,6 @@ use crate::{cost::Timer, error::Failure};
 
 /// Number of summaries that are fetched together. They are decoded one at a time.
 const SUMMARIES_AT_ONCE: usize = 32;
-/// Approximate factor by which a summary grows when it is decoded.
-const DECODED_GROWTH: u64 = 16;
 
 /// The large windows of a view.
 #[derive(Default)]
@@ -42,6 +41,8 @@ pub(super) struct Candidate {
     windows: Arc<LargeWindows>,
     number: usize,
     content: Content,
+    /// The memory of the summaries that were fetched together, and of the largest when it is decoded.
+    reservation: Arc<Reservation>,
 }
 
 enum Content {
@@ -53,9 +54,12 @@ enum Content {
 pub(super) struct ValidSummary {
     object: String,
     pub(super) summary: Arc<Summary>,
+    /// At least its selected streams.
+    pub(super) table: Streams,
     pub(super) selected: StreamSet,
     /// The times of the range at which it has all rows of the tenant.
     pub(super) times: TimeSet,
+    _reservation: Arc<Reservation>,
 }
 
 impl LargeWindows {
@@ -105,15 +109,17 @@ impl LargeWindows {
         let _timer = Timer::start(&context.attempt.cost.times.indexes);
         let fetches: Vec<_> = self.windows[group.clone()].iter().map(|window| fetch(context, window)).collect();
         let fetched = join_all(fetches).await;
-        let sizes = fetched.iter().map(|content| match content {
-            Some(Content::Fetched(bytes)) => bytes.len() as u64,
-            _ => 0,
+        let undecoded = fetched.iter().filter_map(|content| match content {
+            Some(Content::Fetched(bytes)) => Some(bytes),
+            _ => None,
         });
-        context.attempt.reserve(sizes.clone().sum::<u64>() + sizes.max().unwrap_or(0) * DECODED_GROWTH)?;
+        let largest = undecoded.clone().map(|bytes| Summary::decoded_bytes(bytes)).max().unwrap_or(0);
+        let reservation = Arc::new(context.attempt.budget.reservation());
+        reservation.grow(undecoded.map(|bytes| bytes.len() as u64).sum::<u64>().saturating_add(largest))?;
+        let candidate =
+            |number, content| Candidate { windows: self.clone(), number, content, reservation: reservation.clone() };
         let found = group.zip(fetched);
-        Ok(found
-            .filter_map(|(number, content)| Some(Candidate { windows: self.clone(), number, content: content? }))
-            .collect())
+        Ok(found.filter_map(|(number, content)| Some(candidate(number, content?))).collect())
     }
 }
 
@@ -158,20 +164,22 @@ impl Candidate {
         foreign.extend(neighbours.map(|(_, times)| *times).filter(|times| times.0 < to && from < times.1));
         let in_range = TimeSet::from((from.max(scope.range.0), to.min(scope.range.1)));
         let times = in_range.without(others).without(&TimeSet::union(foreign));
-        let selected = section::select_streams(summary.streams(), &scope.expr.matchers, &scope.streams());
-        Some(ValidSummary { object, summary, selected, times })
+        let table = section::with_tests(&scope.expr.matchers, |tests| summary.streams_for(tests));
+        let table = table.inspect_err(|error| discard(context, &object, error)).ok()?;
+        let selected = section::select_streams(&table, &scope.expr.matchers, &scope.streams());
+        Some(ValidSummary { object, summary, table, selected, times, _reservation: self.reservation })
     }
 }
 
 impl ValidSummary {
     /// Returns the selected streams.
     pub(super) fn streams(&self) -> impl Iterator<Item = Stream<'_>> {
-        self.summary.streams().of(&self.selected)
+        self.table.of(&self.selected)
     }
 
     /// Returns the number of rows in the selected streams that have demoted labels and overlap `range`.
     pub(super) fn demoted_rows(&self, range: Stretch) -> u64 {
-        section::demoted_rows(self.summary.streams(), &self.selected, range)
+        section::demoted_rows(&self.table, &self.selected, range)
     }
 
     /// Returns the summary as a table with one of its histograms.
@@ -201,7 +209,7 @@ struct SummaryTable<'a> {
 
 impl StreamTable for SummaryTable<'_> {
     fn streams(&self) -> &Streams {
-        self.valid.summary.streams()
+        &self.valid.table
     }
 
     fn metadata_keys(&self) -> &[Arc<str>] {

@@ -17,11 +17,31 @@ pub fn day_of(key: &SectionKey) -> SectionKey {
     SectionKey { window_start: start, window_len: DAY_NS as u64, ..key.clone() }
 }
 
-/// Whether a day with this many windows and stored bytes is promoted to one window at `now`.
-pub(super) fn should_promote(day: Timestamp, windows: usize, bytes: u64, now: Timestamp, policy: &MergePolicy) -> bool {
+/// The size of a day's sections.
+#[derive(Clone, Copy, Default)]
+pub(super) struct DaySize {
+    bytes: u64,
+    streams: u64,
+}
+
+impl DaySize {
+    pub(super) fn with(self, section: &SectionEntry) -> Self {
+        Self { bytes: self.bytes + section.stored_bytes, streams: self.streams.saturating_add(section.streams) }
+    }
+}
+
+/// Whether a day of this many windows and this size is promoted to one window at `now`.
+pub(super) fn should_promote(
+    day: Timestamp,
+    windows: usize,
+    size: DaySize,
+    now: Timestamp,
+    policy: &MergePolicy,
+) -> bool {
     let over = day.saturating_add(DAY_NS).later_by(policy.promote_grace) <= now;
-    let small = bytes < policy.promote_bytes_max.saturating_mul(windows as u64);
-    over && small && windows > 1 && bytes <= policy.job_bytes_max
+    let small = size.bytes < policy.promote_bytes_max.saturating_mul(windows as u64);
+    let fits = size.bytes <= policy.job_bytes_max && size.streams <= policy.promote_streams_max;
+    over && small && windows > 1 && fits
 }
 
 /// Returns the days that a fold of the `flushed` sections writes as one window each, to save the merge that would
@@ -33,13 +53,13 @@ pub fn plan_days<'a>(
     now: Timestamp,
     policy: &MergePolicy,
 ) -> BTreeSet<SectionKey> {
-    let mut days: BTreeMap<SectionKey, (BTreeSet<Timestamp>, u64)> = BTreeMap::new();
+    let mut days: BTreeMap<SectionKey, (BTreeSet<Timestamp>, DaySize)> = BTreeMap::new();
     for section in flushed {
-        let (windows, bytes) = days.entry(day_of(&section.key)).or_default();
+        let (windows, size) = days.entry(day_of(&section.key)).or_default();
         windows.insert(section.key.window_start);
-        *bytes += section.stored_bytes;
+        *size = size.with(section);
     }
-    days.retain(|day, (windows, bytes)| should_promote(day.window_start, windows.len(), *bytes, now, policy));
+    days.retain(|day, (windows, size)| should_promote(day.window_start, windows.len(), *size, now, policy));
     let mut days: BTreeSet<SectionKey> = days.into_keys().collect();
     if !days.is_empty() {
         entries.into_iter().for_each(|entry| _ = days.remove(&day_of(&entry.section.key)));
@@ -51,6 +71,15 @@ pub fn plan_days<'a>(
 mod tests {
     use super::*;
     use crate::samples::{entry, section};
+
+    #[test]
+    fn a_day_with_too_many_streams_stays_in_its_windows() {
+        let policy = MergePolicy { promote_streams_max: 100, ..MergePolicy::default() };
+        for (streams, expect) in [(100, true), (101, false)] {
+            let size = DaySize { bytes: 1, streams };
+            assert_eq!(should_promote(Timestamp(0), 2, size, Timestamp(2 * DAY_NS), &policy), expect);
+        }
+    }
 
     #[test]
     fn folds_write_whole_days_where_a_merge_would_follow() {

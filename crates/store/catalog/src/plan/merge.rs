@@ -23,7 +23,7 @@ use crate::{
     entry::{DAY_NS, Entry},
     keys,
     plan::{
-        days::{day_of, should_promote},
+        days::{DaySize, day_of, should_promote},
         pieces::{Piece, by_piece, is_futile},
         policy::MergePolicy,
     },
@@ -140,8 +140,8 @@ impl Planner<'_> {
             let key = if promoted { day_of(&entry.section.key) } else { key(entry) };
             windows.entry((key.window_start, key.window_len)).or_default().push(entry);
         }
-        let bytes: u64 = sections.iter().map(|entry| entry.section.stored_bytes).sum();
-        if should_promote(start, windows.len(), bytes, self.now, self.policy) {
+        let size = sections.iter().fold(DaySize::default(), |size, entry| size.with(&entry.section));
+        if should_promote(start, windows.len(), size, self.now, self.policy) {
             groups.push((MergeReason::Promote, group(day_of(&sections[0].section.key), sections, &[])));
             return;
         }

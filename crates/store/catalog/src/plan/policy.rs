@@ -13,6 +13,8 @@ pub struct MergePolicy {
     /// A day is merged only if its windows average fewer stored bytes than this. Each level writes every byte once
     /// more, and large windows gain nothing from it.
     pub promote_bytes_max: u64,
+    /// A day is merged only if its sections have at most this many streams in total. A merge holds them all in memory.
+    pub promote_streams_max: u64,
     /// Number of small runs at which those of an open window are merged. Queries for recent rows open them all.
     pub open_runs_max: usize,
     /// Stored bytes below which a run is small.
@@ -39,6 +41,7 @@ impl Default for MergePolicy {
             close_grace: Duration::from_secs(15 * 60),
             promote_grace: Duration::from_secs(2 * 3600),
             promote_bytes_max: 256 << 20,
+            promote_streams_max: u64::MAX,
             open_runs_max: 8,
             open_run_bytes_max: 4 << 20,
             late_age: Duration::from_secs(3600),

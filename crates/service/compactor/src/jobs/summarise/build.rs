@@ -4,7 +4,8 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use skald_blob::{BlobError, BlobStore};
 use skald_catalog::Entry;
-use skald_model::Timestamp;
+use skald_memory::Memory;
+use skald_model::{SegmentFormat, Timestamp};
 use skald_runtime::blocking;
 use skald_segment::{
     Columns, Histogram, LineSelection, MetadataSelection, SectionIndex, SectionSpan, Summary, SummaryBuilder, plan_read,
@@ -19,19 +20,28 @@ use crate::{
 /// Memory of a summary in the making, enough for about 100 000 streams. Further sections stay out of it.
 const BUILDER_BYTES_MAX: usize = 64 << 20;
 
+/// In format 2, a summary of more streams than this is written only if they repeat or are a small part of the window.
+const ALWAYS_WRITTEN_STREAMS_MAX: u64 = 4096;
+/// Streams are a small part if their sections have this many stored bytes for each. A summary then adds about 2 %.
+const STORED_BYTES_PER_STREAM_MIN: u64 = 2048;
+
+/// The place and the form of summaries, and the memory for making them.
+#[derive(Clone, Copy)]
+pub(crate) struct Output<'a> {
+    pub(crate) store: &'a Arc<dyn BlobStore>,
+    pub(crate) format: SegmentFormat,
+    pub(crate) memory: &'a Memory,
+}
+
 /// Makes `object` the summary of `sections`. Returns whether it had to be written.
-pub(crate) async fn update(
-    store: &Arc<dyn BlobStore>,
-    object: &str,
-    sections: &[&Entry],
-) -> Result<bool, CompactError> {
-    let builder = resume(&**store, object, sections).await?;
-    extend(store, object, sections, builder).await
+pub(crate) async fn update(output: Output<'_>, object: &str, sections: &[&Entry]) -> Result<bool, CompactError> {
+    let builder = resume(&**output.store, object, sections).await?;
+    extend(output, object, sections, builder).await
 }
 
 /// Adds the `sections` that `builder` lacks, if any, and writes it to `object`.
 pub(super) async fn extend(
-    store: &Arc<dyn BlobStore>,
+    output: Output<'_>,
     object: &str,
     sections: &[&Entry],
     mut builder: SummaryBuilder,
@@ -39,7 +49,8 @@ pub(super) async fn extend(
     let named: BTreeSet<SectionSpan> = builder.sections().iter().copied().collect();
     let mut sections = sections.to_vec();
     sections.sort_by_cached_key(|entry| (!named.contains(&span(entry)), entry.section.tmin));
-    let reader = Reader::direct(store.clone());
+    let Output { store, format, memory } = output;
+    let reader = Reader::direct(store.clone()).reserving(memory);
     let mut added = named.len();
     while added < sections.len() && builder.heap_bytes() < BUILDER_BYTES_MAX {
         let batch = copies::first_indexes(&reader, &sections[added..]).await?;
@@ -53,10 +64,24 @@ pub(super) async fn extend(
     if added == named.len() {
         return Ok(false);
     }
-    let bytes = compute(move || builder.finish()).await??;
+    if format == SegmentFormat::V2 && is_second_copy(builder.streams() as u64, &sections[..added]) {
+        if !named.is_empty() {
+            store.delete(&[object.to_owned()]).await?;
+        }
+        return Ok(false);
+    }
+    let bytes = compute(move || builder.finish(format)).await??;
     tracing::debug!(object, sections = added, left_out = sections.len() - added, bytes = bytes.len(), "summarised");
     store.put(object, bytes.into()).await?;
     Ok(true)
+}
+
+/// Returns whether a summary with so many `streams` would mostly repeat the indexes of `sections`, at a noticeable cost.
+fn is_second_copy(streams: u64, sections: &[&Entry]) -> bool {
+    let in_sections: u64 = sections.iter().map(|entry| entry.section.streams).sum();
+    let stored_bytes: u64 = sections.iter().map(|entry| entry.section.stored_bytes).sum();
+    let do_repeat = in_sections >= 2 * streams;
+    streams > ALWAYS_WRITTEN_STREAMS_MAX && !do_repeat && stored_bytes < streams * STORED_BYTES_PER_STREAM_MIN
 }
 
 /// Continues the stored summary if it is intact and names only `sections`. A fold then costs only its own indexes.

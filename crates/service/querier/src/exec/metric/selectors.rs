@@ -97,7 +97,7 @@ fn scan(attempt: &Attempt, group: &[&RangeNeed], task: &MetricTask, streams: &St
     need.needs_metadata &= !task.without_metadata;
     let fields = group.iter().map(|need| need.fields.clone()).collect();
     Some(Scan {
-        scope: scope.in_shard(streams.clone()).with_windows(),
+        scope: scope.in_shard(streams.clone()).using_labels(need.labels.clone()).with_windows(),
         request: Arc::new(ScanRequest {
             need,
             fields,

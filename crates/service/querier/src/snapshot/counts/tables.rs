@@ -53,16 +53,17 @@ pub(super) fn plan(context: &ReadContext, layout: Layout, time_slice: &TimeSlice
 }
 
 /// Adds the rows that a summary counts to the tally, each with the mean size of its stream. Returns their times.
-pub(super) fn count_in_summary(valid: &ValidSummary, outlet: &mut Outlet<'_, Tally>) -> TimeSet {
+pub(super) fn count_in_summary(valid: &ValidSummary, outlet: &mut Outlet<'_, Tally>) -> Result<TimeSet, Failure> {
     let context = outlet.context;
     let restores = restores(context, valid.demoted_rows(context.scope.range));
     let (pieces, times) = valid.plan(context, Need::Sizes { exact_bytes: false, restores: &restores });
     let cut = valid.streams().filter(|stream| !times.contains(stream.times()));
     if (1..=EXACT_BYTES_MAX).contains(&cut.map(|stream| stream.raw_bytes).sum::<u64>()) {
-        return TimeSet::new();
+        return Ok(TimeSet::new());
     }
-    add_counted(valid.summary.streams(), &pieces, outlet.consumer);
-    times
+    outlet.consumer.make_room(valid.selected.len())?;
+    add_counted(&valid.table, &pieces, outlet.consumer);
+    Ok(times)
 }
 
 /// Adds the pieces that are counted, and the source itself if it may have visible rows.
@@ -85,6 +86,7 @@ pub(super) fn count_in_indexes(plan: &Plan, outlet: &mut Outlet<'_, Tally>) -> R
     for (selected, pieces) in sections.iter().zip(&plan.pieces) {
         time_slice.check()?;
         let streams = selected.section.index.streams();
+        outlet.consumer.make_room(selected.slice.streams.len())?;
         add_counted(streams, pieces, outlet.consumer);
         let mut found = Vec::new();
         if pieces.iter().any(|piece| piece.action.reads_pages()) {
@@ -99,6 +101,7 @@ pub(super) fn count_in_indexes(plan: &Plan, outlet: &mut Outlet<'_, Tally>) -> R
     let mut uncounted = Uncounted::default();
     for ((selected, pieces), presences) in sections.iter().zip(&plan.pieces).zip(&presences) {
         time_slice.check()?;
+        outlet.consumer.make_room(presences.len())?;
         for piece in pieces.iter().filter(|piece| piece.action.reads_pages()) {
             uncounted.add(&selected.section, piece, presences, span, filters_below, outlet.consumer);
         }

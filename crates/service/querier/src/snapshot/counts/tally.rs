@@ -2,7 +2,10 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use skald_logql::demoted::{self, Listing};
+use skald_logql::{
+    Reservation,
+    demoted::{self, Listing},
+};
 use skald_model::{Labels, Rows};
 use skald_planner::Size;
 use skald_segment::Stream;
@@ -12,6 +15,7 @@ use crate::{
     error::Failure,
     snapshot::{
         delivery::{Batch, Consumer},
+        listing::LISTED_STREAM_BYTES,
         section::Section,
     },
 };
@@ -38,6 +42,7 @@ pub(super) struct Tally {
     pub(super) sections: u64,
     sums: HashMap<Labels, Sum>,
     restored: Listing,
+    reservation: Reservation,
 }
 
 impl Consumer for Tally {
@@ -57,8 +62,13 @@ impl Consumer for Tally {
 }
 
 impl Tally {
-    pub(super) fn new() -> Self {
-        Self { method: Method::Add, sections: 0, sums: HashMap::new(), restored: Listing::new(None) }
+    pub(super) fn new(reservation: Reservation) -> Self {
+        Self { method: Method::Add, sections: 0, sums: HashMap::new(), restored: Listing::new(None), reservation }
+    }
+
+    /// Reserves the memory for so many further `streams`.
+    pub(super) fn make_room(&self, streams: usize) -> Result<(), Failure> {
+        Ok(self.reservation.grow_to((self.sums.len() + streams) as u64 * LISTED_STREAM_BYTES)?)
     }
 
     /// Adds `rows` rows of a stream's mean size.

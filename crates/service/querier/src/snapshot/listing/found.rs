@@ -1,10 +1,15 @@
 //! The result of a listing.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
-use skald_logql::demoted;
+use skald_logql::{Reservation, demoted};
 use skald_model::{LabelTexts, Labels};
-use skald_planner::{Presence, Size, StreamTable};
+use skald_planner::{Presence, Size};
+use skald_segment::{Stream, Streams};
+use skald_wire::task::Listing;
+
+use super::LISTED_STREAM_BYTES;
+use crate::error::Failure;
 
 /// The result of a listing.
 pub(crate) enum FoundStreams {
@@ -14,6 +19,9 @@ pub(crate) enum FoundStreams {
         uses: BTreeMap<Labels, Usage>,
         /// Number of sections and ingesters that have rows of the streams.
         chunks: u64,
+        /// The labels by which sizes are summed, if the streams themselves are not wanted. Rows with duplicates stay by
+        /// stream until the end, because each stream has its own largest replica.
+        by: Option<Vec<Arc<str>>>,
     },
 }
 
@@ -36,11 +44,10 @@ impl Usage {
 }
 
 impl FoundStreams {
-    /// Begins a listing of the label `name`, or else of streams.
-    pub(super) fn new(name: Option<&str>) -> Self {
-        match name {
+    pub(super) fn new(listing: &Listing) -> Self {
+        match listing.label_name() {
             Some(name) => Self::Labels { name: name.to_owned(), texts: LabelTexts::of(name) },
-            None => Self::Sizes { uses: BTreeMap::new(), chunks: 0 },
+            None => Self::Sizes { uses: BTreeMap::new(), chunks: 0, by: listing.labels_used() },
         }
     }
 
@@ -48,21 +55,44 @@ impl FoundStreams {
         if let Self::Labels { name, .. } = self { Some(name) } else { None }
     }
 
-    /// Adds the listed streams of `table`, except those that need labels. `replica` is `None` for rows without duplicates.
-    pub(super) fn add_table(&mut self, table: &dyn StreamTable, replica: Option<&str>, presences: &[Presence]) {
-        let streams = table.streams();
+    /// Adds the listed `streams`, except those that need labels. `replica` is `None` for rows without duplicates.
+    ///
+    /// # Errors
+    /// If the `reservation` of the result cannot grow.
+    pub(super) fn add_table(
+        &mut self,
+        streams: &Streams,
+        replica: Option<&str>,
+        presences: &[Presence],
+        reservation: &Reservation,
+    ) -> Result<(), Failure> {
         let added = presences.iter().filter(|presence| presence.is_listed && !presence.needs_labels);
-        match self {
+        let (listed, by) = match self {
             // Labels shared by many streams are visited once.
             Self::Labels { name, texts } => {
                 let added = added.map(|presence| presence.stream).collect();
                 streams.texts_of(&added, name).into_iter().for_each(|text| texts.add_text(text));
+                return Ok(());
             }
-            Self::Sizes { chunks, .. } => {
+            Self::Sizes { uses, chunks, by } => {
                 *chunks += u64::from(presences.iter().any(|presence| presence.is_listed));
-                added.for_each(|presence| self.add(&streams.get(presence.stream).labels(), replica, presence.size));
+                (uses.len(), by.clone().filter(|_| replica.is_none()))
+            }
+        };
+        let make_room = |more: usize| reservation.grow_to((listed + more) as u64 * LISTED_STREAM_BYTES);
+        let sizes = added.map(|presence| (streams.get(presence.stream), presence.size));
+        match by {
+            Some(by) => {
+                let sums = sums(streams, &by, sizes);
+                make_room(sums.len())?;
+                sums.into_iter().for_each(|(stream, size)| self.add(&stream.labels_among(&by), None, size));
+            }
+            None => {
+                make_room(sizes.clone().count())?;
+                sizes.for_each(|(stream, size)| self.add(&stream.labels(), replica, size));
             }
         }
+        Ok(())
     }
 
     /// Adds rows of one stream.
@@ -85,6 +115,23 @@ impl FoundStreams {
             listed.iter().for_each(|text| texts.add_text(text));
         }
     }
+}
+
+/// Sums `sizes` by the codes of the labels `by`. Returns each sum with one of its streams.
+fn sums<'a>(
+    streams: &Streams,
+    by: &[Arc<str>],
+    sizes: impl Iterator<Item = (Stream<'a>, Size)>,
+) -> Vec<(Stream<'a>, Size)> {
+    let mut grouping = streams.grouping(by.iter().map(|name| &**name));
+    let mut sums: Vec<(Stream<'a>, Size)> = Vec::new();
+    for (stream, size) in sizes {
+        match sums.get_mut(grouping.group(&stream)) {
+            Some((_, sum)) => *sum += size,
+            None => sums.push((stream, size)),
+        }
+    }
+    sums
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use skald_blob::BlobStore;
-use skald_model::TimeSet;
+use skald_model::{SegmentFormat, TimeSet};
 use skald_segment::{SectionIndex, SectionSpan, SummaryBuilder};
 
 use super::{World, gateway::FakeSection};
@@ -26,7 +26,12 @@ impl World {
             );
             builder.add_inexact(inexact);
         }
-        builders.into_iter().map(|(key, builder)| (key, builder.finish().unwrap())).collect()
+        let formats = [SegmentFormat::V1, SegmentFormat::V2].into_iter().cycle();
+        builders
+            .into_iter()
+            .zip(formats)
+            .map(|((key, builder), format)| (key, builder.finish(format).unwrap()))
+            .collect()
     }
 
     pub(crate) fn abridge_views(&self) {

@@ -1,0 +1,150 @@
+//! Fetches and decodes the head of an index: all of it, unless it has many streams in blocks that are loaded by need.
+
+mod cache;
+
+use std::{ops::Range, sync::Arc};
+
+use bytes::Bytes;
+use skald_cache::cache_key;
+use skald_logql::Reservation;
+use skald_model::TenantId;
+use skald_segment::{IndexSize, SectionEntry, SectionIndex};
+
+pub(crate) use cache::{CachedPart, Decoded, IndexCache, PartName};
+
+use super::{Fetcher, Object, SectionId, range_text};
+use crate::{
+    cost::{TaskCost, add},
+    cpu::Compute,
+    error::Failure,
+};
+
+/// An index of up to this many streams is read whole. Their blocks cost less than a further request.
+const WHOLE_STREAMS_MAX: u64 = 4096;
+/// The first read of any other index. It has the list of blocks, and mostly the head.
+const FIRST_READ_BYTES: u64 = 256 << 10;
+
+/// Returns the range that the first read of a section's index needs.
+pub(crate) fn first_read(entry: &SectionEntry) -> Range<u64> {
+    let Range { start, end } = entry.index;
+    if entry.streams <= WHOLE_STREAMS_MAX { start..end } else { start..end.min(start + FIRST_READ_BYTES) }
+}
+
+/// The index of one section, and the task that needs it.
+pub(crate) struct IndexRead<'a> {
+    pub(crate) cost: &'a Arc<TaskCost>,
+    pub(crate) tenant: &'a TenantId,
+    pub(crate) object: &'a Object<'a>,
+    pub(crate) entry: &'a SectionEntry,
+    /// The range to fetch on a miss: its [`first_read`], and adjacent ones that are also needed.
+    pub(crate) around: Range<u64>,
+    /// Grows by the memory of an index that this task decodes, before it does.
+    pub(crate) reservation: &'a Reservation,
+}
+
+impl Fetcher {
+    /// Returns the head of an index. Concurrent callers share one fetch and decode.
+    pub(crate) async fn index_head(self: &Arc<Self>, read: IndexRead<'_>) -> Result<Arc<CachedPart>, Failure> {
+        let mut was_cached = true;
+        let decode = async {
+            was_cached = false;
+            Box::pin(self.decode_head(&read)).await
+        };
+        let head = self.decoded.head(SectionId::of(read.object.name, read.entry), decode).await?;
+        if was_cached {
+            let Range { start, end } = first_read(read.entry);
+            read.cost.index_cache.requested(1);
+            read.cost.found(&read.cost.index_cache, "memory", end - start);
+        }
+        Ok(head)
+    }
+
+    async fn decode_head(self: &Arc<Self>, read: &IndexRead<'_>) -> Result<Arc<CachedPart>, Failure> {
+        let region_len = read.entry.index.end - read.entry.index.start;
+        let mut bytes = self.index_bytes(read, first_read(read.entry), read.around.clone()).await?;
+        let mut len = FIRST_READ_BYTES;
+        let size = loop {
+            if let Some(size) = IndexSize::of(read.entry, &bytes)? {
+                break size;
+            }
+            if len >= region_len {
+                return Err(Failure::internal("the bucket gave fewer bytes of an index than asked"));
+            }
+            len = region_len.min(2 * len);
+            bytes = self.extend(read, bytes, len).await?;
+        };
+        let is_whole = bytes.len() as u64 == region_len;
+        let decoded_bytes = if is_whole { size.whole_bytes } else { size.head_bytes };
+        read.reservation.grow(decoded_bytes.saturating_add(size.head_len))?;
+        if size.head_len > bytes.len() as u64 {
+            bytes = self.extend(read, bytes, size.head_len).await?;
+        }
+        let entry = read.entry.clone();
+        let job = self.compute(move |_, _| {
+            let decode = if is_whole { SectionIndex::decode } else { SectionIndex::decode_head };
+            Ok(CachedPart::new(Decoded::Head(Arc::new(decode(&entry, &bytes)?), Default::default())))
+        });
+        job.await
+    }
+
+    /// Extends a `prefix` of the index region to `len` bytes.
+    async fn extend(&self, read: &IndexRead<'_>, prefix: Bytes, len: u64) -> Result<Bytes, Failure> {
+        let start = read.entry.index.start;
+        let rest = start + prefix.len() as u64..start + len;
+        Ok([prefix, self.index_bytes(read, rest.clone(), rest).await?].concat().into())
+    }
+
+    /// Returns `region`, for which it fetches `around` on a miss.
+    async fn index_bytes(
+        &self,
+        read: &IndexRead<'_>,
+        region: Range<u64>,
+        around: Range<u64>,
+    ) -> Result<Bytes, Failure> {
+        let IndexRead { cost, tenant, object, .. } = *read;
+        match object.ingester {
+            // Copy, because within one process the slice would keep the whole object alive.
+            Some(_) => Ok(self.read_object(cost, object, std::slice::from_ref(&region)).await?.concat().into()),
+            None => {
+                let key = cache_key("index", tenant.as_str(), object.name, &range_text(&region));
+                self.stored_index_bytes(cost, &key, object.name, region, around).await
+            }
+        }
+    }
+
+    async fn stored_index_bytes(
+        &self,
+        cost: &Arc<TaskCost>,
+        key: &str,
+        object: &str,
+        region: Range<u64>,
+        around: Range<u64>,
+    ) -> Result<Bytes, Failure> {
+        let store = self.store.clone();
+        let neighbours = self.neighbours.clone();
+        let small_reads = self.small_reads.clone();
+        let object = object.to_owned();
+        let cost_of_fetch = cost.clone();
+        let read = self.indexes.get_or_fetch(key, async move {
+            let within = (region.start - around.start) as usize..(region.end - around.start) as usize;
+            let joined_key = format!("{object}/{}", range_text(&around));
+            let fetch = async move {
+                let _permit = small_reads.acquire().await;
+                let bytes = store.get_range(&object, around).await?;
+                add(&cost_of_fetch.bucket_bytes, bytes.len() as u64);
+                add(&cost_of_fetch.bucket_requests, 1);
+                Ok(bytes)
+            };
+            let (bytes, _) = neighbours.get_or_fetch(&joined_key, fetch).await?;
+            // Copy, because a cached slice would keep the whole buffer alive.
+            Ok(if within.len() == bytes.len() { bytes } else { Bytes::copy_from_slice(&bytes[within]) })
+        });
+        let (bytes, tier) = read.await?;
+        cost.index_cache.requested(1);
+        match tier {
+            Some(tier) => cost.found(&cost.index_cache, tier, bytes.len() as u64),
+            None => cost.index_cache.stored(bytes.len() as u64),
+        }
+        Ok(bytes)
+    }
+}

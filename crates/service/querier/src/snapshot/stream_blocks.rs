@@ -1,0 +1,163 @@
+//! Loads the blocks of an index that may have selected streams: first the parts of its lookup, then the blocks.
+//!
+//! The task that decodes a part reserves its memory first, and keeps the reservation as long as the section.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use skald_logql::{Matcher, Reservation};
+use skald_segment::{IndexPart, SectionIndex, StreamBlock, StreamIndex};
+
+use super::{attempt::Attempt, section::with_tests};
+use crate::{
+    cpu::Compute,
+    error::Failure,
+    fetch::{CachedPart, Decoded, PartName, SectionId, Units},
+};
+
+/// Number of parts that are fetched and decoded together. Blocks take about 8 MB then.
+const PARTS_AT_ONCE: usize = 256;
+
+/// The streams that a read selects, and the labels whose values it uses.
+#[derive(Default)]
+pub(super) struct StreamNeed {
+    pub(super) matchers: Vec<Matcher>,
+    /// `None` for all labels. Others can still be read, but are neither unpacked nor reserved in advance.
+    pub(super) labels: Option<Vec<Arc<str>>>,
+}
+
+impl StreamNeed {
+    fn uses_local_values(&self, parts: &StreamIndex) -> bool {
+        let Some(labels) = &self.labels else { return parts.has_local(None) };
+        let mut names = labels.iter().map(|name| &**name).chain(self.matchers.iter().map(Matcher::name));
+        names.any(|name| parts.has_local(Some(name)))
+    }
+}
+
+/// The loading of one section's streams.
+pub(super) struct BlockLoad<'a> {
+    pub(super) attempt: &'a Arc<Attempt>,
+    pub(super) object: &'a str,
+    pub(super) section: SectionId,
+    pub(super) parts: &'a Arc<StreamIndex>,
+    pub(super) reservation: &'a Reservation,
+}
+
+/// The kind of the parts to load.
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Lookup,
+    Block,
+    /// A block with its local values.
+    UnpackedBlock,
+}
+
+impl Kind {
+    fn name(self, part: &IndexPart) -> PartName {
+        if self == Self::Lookup { PartName::Lookup(part.number) } else { PartName::Block(part.number) }
+    }
+}
+
+/// Decoded parts with their numbers.
+type Parts = Vec<(usize, Arc<CachedPart>)>;
+
+impl BlockLoad<'_> {
+    /// Returns `head` with the streams that `need` may select, and the parts that it holds.
+    pub(super) async fn run(
+        self,
+        head: Arc<SectionIndex>,
+        need: &Arc<StreamNeed>,
+    ) -> Result<(Arc<SectionIndex>, Vec<Arc<CachedPart>>), Failure> {
+        let lookups = self.load(with_tests(&need.matchers, |tests| self.parts.lookups(tests)), Kind::Lookup).await?;
+        let job = self.attempt.compute({
+            let (parts, need) = (self.parts.clone(), need.clone());
+            move |_, _| {
+                let lookups: Vec<_> =
+                    lookups.iter().filter_map(|(number, part)| Some((*number, lookup(part)?))).collect();
+                Ok(with_tests(&need.matchers, |tests| parts.blocks(tests, &lookups))?)
+            }
+        });
+        let kind = if need.uses_local_values(self.parts) { Kind::UnpackedBlock } else { Kind::Block };
+        let blocks = self.load(job.await?, kind).await?;
+        let parts = self.parts.clone();
+        let job = self.attempt.compute(move |_, _| {
+            let streams = parts.assemble(blocks.iter().filter_map(|(number, part)| Some((*number, block(part)?))));
+            Ok((Arc::new(head.with_streams(streams)?), blocks.into_iter().map(|(_, part)| part).collect()))
+        });
+        job.await
+    }
+
+    async fn load(&self, wanted: Vec<IndexPart>, kind: Kind) -> Result<Parts, Failure> {
+        let cache = &self.attempt.storage.fetcher.decoded;
+        let mut found = Vec::with_capacity(wanted.len());
+        // Each with its block, if only the local values are missing.
+        let mut missing = Vec::new();
+        let mut bytes = 0u64;
+        for part in wanted {
+            let cached = cache.get((self.section, kind.name(&part)));
+            let packed = cached.as_deref().and_then(block).filter(|block| block.is_packed());
+            match cached {
+                Some(cached) if kind != Kind::UnpackedBlock || packed.is_none() => found.push((part.number, cached)),
+                _ => {
+                    bytes = bytes.saturating_add(if packed.is_none() { part.decoded_bytes } else { 0 });
+                    bytes = bytes.saturating_add(if kind == Kind::UnpackedBlock { part.text_bytes } else { 0 });
+                    missing.push((part, packed));
+                }
+            }
+        }
+        self.reservation.grow(bytes)?;
+        for batch in missing.chunks(PARTS_AT_ONCE) {
+            found.extend(self.decode(batch.to_vec(), kind).await?);
+        }
+        Ok(found)
+    }
+
+    async fn decode(&self, batch: Vec<(IndexPart, Option<StreamBlock>)>, kind: Kind) -> Result<Parts, Failure> {
+        let unfetched = batch.iter().filter(|(_, packed)| packed.is_none());
+        let ranges: Vec<_> = unfetched.map(|(part, _)| part.range.clone()).collect();
+        let Attempt { cost, tenant, storage, .. } = &**self.attempt;
+        let read =
+            storage.fetcher.look_up(cost, tenant, self.attempt.locate(self.object), Units::Ranges, &ranges).await;
+        let mut fetched = read.finish().await?.into_iter();
+        let (parts, section) = (self.parts.clone(), self.section);
+        let job = self.attempt.compute(move |attempt, time_slice| {
+            let mut decoded = Vec::with_capacity(batch.len());
+            for (part, packed) in batch {
+                time_slice.check()?;
+                let stored = if packed.is_none() { fetched.next().unwrap_or_default() } else { Bytes::new() };
+                let cached = CachedPart::new(decode(&parts, part.number, kind, packed, &stored)?);
+                attempt.storage.fetcher.decoded.insert((section, kind.name(&part)), &cached);
+                decoded.push((part.number, cached));
+            }
+            Ok(decoded)
+        });
+        job.await
+    }
+}
+
+fn decode(
+    parts: &StreamIndex,
+    number: usize,
+    kind: Kind,
+    packed: Option<StreamBlock>,
+    stored: &Bytes,
+) -> Result<Decoded, Failure> {
+    // Copy, because a cached slice would keep a larger buffer alive.
+    let stored = Bytes::copy_from_slice(stored);
+    if kind == Kind::Lookup {
+        return Ok(Decoded::Lookup(parts.decode_lookup(number, &stored)?));
+    }
+    let mut block = packed.map_or_else(|| parts.decode_block(number, &stored), Ok)?;
+    if kind == Kind::UnpackedBlock {
+        parts.unpack(number, &mut block)?;
+    }
+    Ok(Decoded::Block(block))
+}
+
+fn lookup(part: &CachedPart) -> Option<Bytes> {
+    if let Decoded::Lookup(bytes) = &part.decoded { Some(bytes.clone()) } else { None }
+}
+
+fn block(part: &CachedPart) -> Option<StreamBlock> {
+    if let Decoded::Block(block) = &part.decoded { Some(block.clone()) } else { None }
+}
