@@ -13,6 +13,7 @@ use reqwest::header::{CONTENT_RANGE, CONTENT_TYPE, RANGE};
 use reqwest::{Method, StatusCode, Url};
 use serde::Deserialize;
 
+use crate::hedge::Pace;
 use crate::remote::LIST_PAGE_KEYS_MAX;
 use crate::upload::{self, Body, Mode, response_error};
 use crate::{BlobError, BlobMeta, BlobStore, check_key, check_prefix};
@@ -36,6 +37,7 @@ pub struct GcsStore {
     objects: Url,
     /// URL for uploads.
     uploads: Url,
+    pace: Pace,
 }
 
 impl GcsStore {
@@ -54,7 +56,7 @@ impl GcsStore {
             Url::parse(&text).map_err(|e| fault(format!("{}: {e}", config.endpoint)))
         };
         let (objects, uploads) = (url("storage/v1")?, url("upload/storage/v1")?);
-        Ok(GcsStore { client: Client::new(config)?, objects, uploads })
+        Ok(GcsStore { client: Client::new(config)?, objects, uploads, pace: Pace::default() })
     }
 
     fn object(&self, key: &str) -> Result<Url, BlobError> {
@@ -161,7 +163,8 @@ impl BlobStore for GcsStore {
         if range.start >= range.end {
             return if range.start == range.end { Ok(Bytes::new()) } else { Err(outside()) };
         }
-        let response = self.read(key, Some(format!("bytes={}-{}", range.start, range.end - 1))).await?;
+        let request = || self.read(key, Some(format!("bytes={}-{}", range.start, range.end - 1)));
+        let response = self.pace.repeated(range.end - range.start, request).await?;
         if response.status == StatusCode::RANGE_NOT_SATISFIABLE {
             return Err(outside());
         }

@@ -53,20 +53,42 @@ impl Pace {
     where
         F: Future<Output = Result<T>>,
     {
-        let size = 1.0 + bytes as f64 / LATENCY_BYTES;
+        self.measured(bytes, hedged_from(self.slow(bytes), limit, request)).await
+    }
+
+    /// Runs a read of `bytes` that has timeouts of its own, and a second one if it is slow. Only the first can fail it.
+    pub(crate) async fn repeated<T, E, F>(&self, bytes: u64, request: impl Fn() -> F) -> Result<T, E>
+    where
+        F: Future<Output = Result<T, E>>,
+    {
+        let second = async {
+            self.slow(bytes).await;
+            request().await
+        };
+        let earlier = async {
+            tokio::select! {
+                biased;
+                result = request() => result,
+                Ok(value) = second => Ok(value),
+            }
+        };
+        self.measured(bytes, earlier).await
+    }
+
+    async fn measured<T, E>(&self, bytes: u64, read: impl Future<Output = Result<T, E>>) -> Result<T, E> {
         let started = Instant::now();
-        let result = hedged_from(self.slow(size), limit, request).await;
+        let result = read.await;
         if result.is_ok() {
             let mut recent = self.0.lock();
-            recent.seconds += (started.elapsed().as_secs_f64() / size - recent.seconds) * SMOOTHING;
+            recent.seconds += (started.elapsed().as_secs_f64() / relative_size(bytes) - recent.seconds) * SMOOTHING;
             recent.credit = (recent.credit + 1).min(READS_PER_HEDGE * SAVED_HEDGES_MAX);
         }
         result
     }
 
-    /// Waits until a read of this relative `size` is slow. Never returns if no hedge is left then.
-    async fn slow(&self, size: f64) {
-        let seconds = self.0.lock().seconds * size * SLOW_FACTOR;
+    /// Waits until a read of `bytes` is slow. Never returns if no hedge is left then.
+    async fn slow(&self, bytes: u64) {
+        let seconds = self.0.lock().seconds * relative_size(bytes) * SLOW_FACTOR;
         sleep(Duration::from_secs_f64(seconds.clamp(SLOW_MIN.as_secs_f64(), SLOW_MAX.as_secs_f64()))).await;
         if !self.spend_hedge() {
             pending::<()>().await;
@@ -79,6 +101,11 @@ impl Pace {
         recent.credit = left;
         true
     }
+}
+
+/// Returns the usual duration of a read of `bytes`, as a multiple of that of a small one.
+fn relative_size(bytes: u64) -> f64 {
+    1.0 + bytes as f64 / LATENCY_BYTES
 }
 
 /// The original request or its hedge.
@@ -227,6 +254,19 @@ mod tests {
                 let took = read(bytes, first).await;
                 assert!((ms..ms + 10).contains(&took), "case {i}: {took} ms");
             }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_read_with_its_own_timeouts_is_repeated() {
+        use Behaviour::*;
+        for (second, expected_ms) in [(Responds(10), 410), (Fails(10), 3000)] {
+            let pace = Pace(Mutex::new(Recent { seconds: 0.02, credit: READS_PER_HEDGE }));
+            let attempts = Mutex::new(vec![second, Responds(3000)]);
+            let start = Instant::now();
+            let request = || run(attempts.lock().pop().unwrap(), Attempt::First, Progress::new());
+            pace.repeated(0, request).await.unwrap();
+            assert!((expected_ms..expected_ms + 10).contains(&start.elapsed().as_millis()), "{expected_ms}");
         }
     }
 
