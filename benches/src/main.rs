@@ -8,6 +8,7 @@
 //! - `compare` shows where the responses of two servers differ.
 //! - `cases` shows where a server deviates from the LogQL worked cases.
 //! - `storage` starts its own server and measures the storage engine against its targets.
+//! - `cold` measures queries over lines that lie only in a bucket with a delay.
 //! - `large-tenant` measures listings and counts over the sections of 1 TB a day, without and with summaries.
 //! - `grow` shows how cost scales with the size of a workload.
 //! - `senders` runs many senders in four protocols at once, and checks for errors, lost lines and growing memory.
@@ -15,6 +16,7 @@
 //! These are not tests. Figures depend on the machine, so quote ratios from one run, with the command used.
 
 mod cases;
+mod cold;
 mod compare;
 mod grow;
 mod large_tenant;
@@ -44,6 +46,8 @@ struct Arguments {
 enum Command {
     /// Run the worked cases of LogQL against a server and show the differences.
     Cases(cases::Options),
+    /// Start an object store with a delay and a server, and measure queries with empty caches.
+    Cold(cold::Options),
     /// Push generated logs and report their cost.
     Load(load::Options),
     /// Push the same data to two servers, run the same queries on both, and show the differences.
@@ -74,6 +78,7 @@ async fn main() -> ExitCode {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let outcome = match Arguments::parse().command {
         Command::Cases(options) => cases::run(options).await,
+        Command::Cold(options) => cold::run(options).await,
         Command::Compare(options) => compare::run(options).await,
         Command::Grow(options) => grow::run(options).await,
         Command::Load(options) => load::run(options).await,

@@ -26,6 +26,16 @@ pub(crate) fn resident_mib(pid: u32) -> Result<(f64, f64)> {
     Ok((field("VmRSS:"), field("VmHWM:")))
 }
 
+/// True if a thread of process `pid` runs or waits for a core or a disk, or if that cannot be told.
+pub(crate) fn is_busy(pid: u32) -> bool {
+    let Ok(threads) = fs::read_dir(format!("/proc/{pid}/task")) else { return true };
+    threads.flatten().any(|thread| {
+        let text = fs::read_to_string(thread.path().join("stat")).unwrap_or_default();
+        // The state follows the name in parentheses.
+        !text.rsplit(')').next().unwrap_or_default().trim_start().starts_with('S')
+    })
+}
+
 /// Resets the peak resident memory of process `pid`.
 pub(crate) fn reset_peak(pid: u32) -> Result<()> {
     let path = format!("/proc/{pid}/clear_refs");
