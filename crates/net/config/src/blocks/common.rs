@@ -11,8 +11,8 @@ use super::KvStoreConfig;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CommonConfig {
-    /// Default `data`. This directory holds all data without a configured path: the write-ahead log in `wal`, and the
-    /// filesystem object store in `objects`.
+    /// Default `data`. This directory holds all data without a configured path: the write-ahead log in `wal`, the
+    /// filesystem object store in `objects`, and the disk cache of a single process in `cache`.
     pub path_prefix: PathBuf,
     /// Default `3`. Each line is written to this many ingesters: 1, 3 or 5. With 3, one ingester may be lost, and with
     /// 5, two. The default is `1` if there is no configuration file, or neither `memberlist.join_members` nor a ring

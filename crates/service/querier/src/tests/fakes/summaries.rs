@@ -1,6 +1,6 @@
 //! Summaries of a world's windows, and the settings of a large tenant.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use skald_blob::BlobStore;
 use skald_model::{SegmentFormat, TimeSet};
