@@ -42,8 +42,8 @@ const QUEUE_BYTES_MAX: u64 = 32 << 20;
 /// Allocation unit of file systems.
 const BLOCK_BYTES: u64 = 4096;
 
-/// Maximum time between two looks at the room on the disk.
-const ROOM_INTERVAL: Duration = Duration::from_millis(500);
+/// Maximum time between two looks at the room on the disk. Each write looks too.
+const ROOM_INTERVAL: Duration = Duration::from_secs(5);
 /// Significant bits of a reduced size. Rounding keeps every write to the disk from resizing the table.
 const SIZE_BITS: u32 = 5;
 /// Smallest step of a reduced size.
