@@ -66,7 +66,7 @@ impl Engine {
         let combine = move || {
             let mut merged = Vec::with_capacity(leaves.len());
             for (leaf, (pieces, outcomes)) in leaves.iter().zip(results).enumerate() {
-                let samples = pieces.gather(outcomes, time.as_millis())?;
+                let samples = pieces.gather(outcomes, time.as_millis());
                 merged.push(distribution.merge(leaf, &params, vec![samples])?.ok_or_else(unexpected_outcome)?);
             }
             Ok(Some(shards::outcome(distribution.combine(&params, merged)?)))

@@ -6,17 +6,13 @@
 use std::collections::BTreeMap;
 
 use skald_logql::{
-    MetricExpr, MetricResult, Series,
+    EncodedSeries, MetricExpr,
     plan::{Leaf, Merge},
     syntax::ast::{RangeAggregation, RangeOp},
 };
 use skald_wire::{pb, task::MetricTask};
 
-use crate::{
-    error::QueryError,
-    merge::label_set,
-    split::{self, DAY_NS},
-};
+use crate::split::{self, DAY_NS};
 
 /// A range with fewer whole intervals gains too little for the further tasks.
 const INTERVALS_MIN: i64 = 3;
@@ -72,20 +68,22 @@ impl Pieces {
     }
 
     /// Moves all samples of the pieces' `outcomes` to the query's instant, where the leaf's merge joins them.
-    pub(super) fn gather(&self, outcomes: Vec<pb::MetricOutcome>, time_ms: i64) -> Result<MetricResult, QueryError> {
+    pub(super) fn gather(&self, outcomes: Vec<pb::MetricOutcome>, time_ms: i64) -> Vec<EncodedSeries> {
         let mut samples: BTreeMap<_, Vec<f64>> = BTreeMap::new();
         for series in outcomes.into_iter().flat_map(|outcome| outcome.series) {
-            samples.entry(label_set(&series.labels)?).or_default().extend(series.values);
+            samples.entry(series.labels).or_default().extend(series.values);
         }
-        let series = samples.into_iter().map(|(labels, values)| {
-            let points = match self.rate_seconds {
+        let mut gathered = Vec::new();
+        for (labels, mut values) in samples {
+            if let Some(seconds) = self.rate_seconds {
                 // One division rounds as the undivided query does.
-                Some(seconds) => vec![(time_ms, values.iter().sum::<f64>() / seconds)],
-                None => values.into_iter().map(|value| (time_ms, value)).collect(),
-            };
-            Series { labels, points }
-        });
-        Ok(MetricResult::Matrix(series.collect()))
+                values = vec![values.iter().sum::<f64>() / seconds];
+            }
+            let sample =
+                |value| EncodedSeries { labels: labels.clone(), timestamps_ms: vec![time_ms], values: vec![value] };
+            gathered.extend(values.into_iter().map(sample));
+        }
+        gathered
     }
 }
 
