@@ -36,7 +36,8 @@ pub(crate) async fn run(api: &Api, tool: &Tool, arguments: &Value) -> Result<Ans
     let arguments = Arguments::parse(tool, arguments)?;
     let mut call = Call { api, range: arguments.range(api.parts.clock.now_ns())?, limit: arguments.limit(), arguments };
     let is_search = !matches!(tool.kind, Kind::Labels | Kind::Context);
-    let notes = if is_search { call.translate().await? } else { Vec::new() };
+    let is_log = is_search && !matches!(tool.kind, Kind::Metrics);
+    let notes = if is_log { call.translate().await? } else { Vec::new() };
     let mut answer = match tool.kind {
         Kind::Labels => call.labels().await,
         Kind::Search => call.search().await,

@@ -119,7 +119,7 @@ async fn examine(
             return Ok(section);
         }
         let ranges: Vec<_> = reads.iter().flat_map(|(_, read)| read.ranges.iter().cloned()).collect();
-        let fetched = context.attempt.fetch_pages(&section.pruned.section.object, &ranges).await?;
+        let fetched = section.pruned.section.fetch(&context.attempt, &ranges).await?;
         let search = search.clone();
         let job = context.compute(move |_, time_slice| {
             let mut rest = &fetched[..];
