@@ -3,7 +3,7 @@
 use skald_model::LineCondition;
 
 use super::{
-    parser::{Input, Parser},
+    parser::Input,
     plan::{FieldPlan, Sample},
 };
 use crate::{

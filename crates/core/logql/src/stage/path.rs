@@ -147,7 +147,7 @@ fn word_len(text: &str) -> usize {
 ///
 /// # Errors
 /// The first syntax error.
-pub(super) fn parse_key(text: &str) -> Result<String, String> {
+pub(crate) fn parse_key(text: &str) -> Result<String, String> {
     let mut rest = text;
     let key = match token(&mut rest) {
         Token::Field(key) | Token::Text(key) => key,
