@@ -18,7 +18,7 @@ use skald_logql::{
     LogExpr, MatchOp, Matcher,
     label_names::ERROR_NAME,
     syntax::{
-        ast::{LabelFilter, Stage},
+        ast::{LabelFilter, SearchTerm, Stage},
         quote,
     },
 };
@@ -260,11 +260,24 @@ fn tested_labels(condition: &LogExpr) -> Result<Vec<String>, QueryError> {
         if !stage.is_filter() {
             return Err(QueryError::bad_request(format!("where takes only filters; put {stage} into the query")));
         }
-        if let Stage::LabelFilter(filter) = stage {
-            labels.extend(filter.names().into_iter().map(str::to_owned));
+        match stage {
+            Stage::LabelFilter(filter) => labels.extend(filter.names().into_iter().map(str::to_owned)),
+            Stage::Search(search) => add_searched_fields(&search.term, &mut labels),
+            _ => {}
         }
     }
     Ok(labels)
+}
+
+fn add_searched_fields(term: &SearchTerm, fields: &mut Vec<String>) {
+    match term {
+        SearchTerm::Text(_) => {}
+        SearchTerm::Field { name, .. } => fields.push(name.clone()),
+        SearchTerm::Not(term) => add_searched_fields(term, fields),
+        SearchTerm::All(terms) | SearchTerm::Any(terms) => {
+            terms.iter().for_each(|term| add_searched_fields(term, fields));
+        }
+    }
 }
 
 /// Returns the fields to compare, and notes those that are skipped.
