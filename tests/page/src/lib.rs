@@ -5,6 +5,7 @@
 //! - [`tools`]: the type checker and the linter of the page's files.
 
 mod browser;
+mod page;
 mod server;
 pub mod tools;
 

@@ -3,6 +3,7 @@
 use std::{net::Ipv4Addr, process::Stdio, time::Duration};
 
 use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
 use skald_testkit::{Binaries, Client, Line, cluster::own_address};
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
@@ -63,6 +64,18 @@ impl Skald {
         let line = |&(age_ms, text): &(i64, &str)| Line { timestamp: time - age_ms * 1_000_000, text: text.to_owned() };
         let lines: Vec<_> = lines.iter().map(line).collect();
         let (status, text) = client.push_once(labels, &lines).await?;
+        ensure!(status == 204, "{status} {text}");
+        Ok(())
+    }
+
+    /// Pushes one line of `app` with an object of structured `metadata`.
+    ///
+    /// # Errors
+    /// If the push is not acknowledged.
+    pub async fn push_with_metadata(&self, app: &str, line: &str, metadata: &Value) -> Result<()> {
+        let body = json!({"streams": [{"stream": {"app": app}, "values": [[now().to_string(), line, metadata]]}]});
+        let client = Client::new(vec![self.url()], vec![self.url()], "ignored")?;
+        let (status, text) = client.push_body(body.to_string().into_bytes(), "application/json").await?;
         ensure!(status == 204, "{status} {text}");
         Ok(())
     }

@@ -2,8 +2,7 @@
 
 use anyhow::{Result, ensure};
 use serde_json::json;
-use skald_page_tests::{Browser, Key, Skald};
-use skald_testkit::{Client, load::now};
+use skald_page_tests::{Browser, Skald};
 
 const TRACE: &str = "4bf92f3577b34da6";
 
@@ -24,39 +23,30 @@ async fn site() -> Result<(Skald, Browser)> {
     Ok((server, browser))
 }
 
-async fn search(browser: &Browser, text: &str) -> Result<()> {
-    browser.run("const query = document.getElementById('query'); query.focus(); query.select();").await?;
-    browser.devtools("Input.insertText", json!({"text": text})).await?;
-    browser.press(Key::Enter).await
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn words_and_identifiers_become_logql() -> Result<()> {
     let (server, browser) = site().await?;
-    let traced =
-        json!({"streams": [{"stream": {"app": "pay"}, "values": [[now().to_string(), "paid", {"trace_id": TRACE}]]}]});
-    let client = Client::new(vec![server.url()], vec![server.url()], "ignored")?;
-    ensure!(client.push_body(traced.to_string().into_bytes(), "application/json").await?.0 == 204);
+    server.push_with_metadata("pay", "paid", &json!({"trace_id": TRACE})).await?;
     for (words, stages, element, text) in [
-        ("authentication (pam", r#"|~ "(?i)authentication" |~ "(?i)\\(pam""#, "#lines mark", "Authentication"),
-        ("10.0.0.2", r#"|= "10.0.0.2""#, "#summary", "1 line "),
-        ("\"served zone=z0\"", r#"|= "served zone=z0""#, "#summary", "100 lines"),
-        (TRACE, r#"| trace_id="4bf92f3577b34da6""#, "#lines .text", "paid"),
+        ("authentication (pam", r#"| search "authentication (pam""#, "#lines mark", "Authentication"),
+        ("10.0.0.2", r#"| search "10.0.0.2""#, "#summary", "1 line "),
+        ("\"served zone=z0\"", r#"| search `"served zone=z0"`"#, "#summary", "100 lines"),
+        (TRACE, r#"| search "4bf92f3577b34da6""#, "#lines .text", "paid"),
     ] {
-        search(&browser, words).await?;
-        browser.shows("#painted", &format!(r#"{{service_name=~".+"}} {stages}"#)).await?;
+        browser.search(words).await?;
+        browser.shows("#became", &format!(r#"{{service_name=~".+"}} {stages}"#)).await?;
         browser.shows(element, text).await?;
     }
     browser.click("#lines .line", "paid").await?;
     browser.shows(".details th", "Structured metadata").await?;
     server.push(&[("app", "mail")], &[(0, &format!("sent for {TRACE}"))]).await?;
-    search(&browser, TRACE).await?;
+    browser.search(TRACE).await?;
     browser.shows("#summary", "2 lines").await?;
 
-    search(&browser, "{app=`web`} | logfmt | top 3 by took").await?;
+    browser.search("{app=`web`} | logfmt | top 3 by took").await?;
     browser.shows("#summary", "Top 3 of 600 lines").await?;
     browser.shows("#lines li:first-child", "took=599ms").await?;
-    search(&browser, "{app=`sshd`} |= `0.2` | context 1").await?;
+    browser.search("{app=`sshd`} |= `0.2` | context 1").await?;
     browser.shows("#lines .context", "10.0.0.1").await?;
     browser.shows("#summary", "1 line ").await
 }
@@ -70,8 +60,7 @@ async fn patterns_fields_downloads_and_usage_cover_all_lines() -> Result<()> {
                     bar.getBoundingClientRect().top > document.querySelector('.most').getBoundingClientRect().bottom)";
     ensure!(browser.value(is_above).await? == true, "the label of the scale lies on a bar");
 
-    // Keeps the file, instead of saving it.
-    browser.run("URL.createObjectURL = (blob) => { blob.text().then((text) => { window.saved = text; }); }; HTMLAnchorElement.prototype.click = () => {};").await?;
+    browser.keep_downloads().await?;
     browser.click("#download", "Download").await?;
     browser.click(".panel button", "Download all as text").await?;
     browser.until("window.saved?.trim().split('\\n').length === 602").await?;

@@ -16,9 +16,9 @@ async fn new_lines_appear_and_wait_while_the_tail_pauses() -> Result<()> {
         let browser = Browser::start(1280, 900).await?;
         browser.open(&format!("{}/?query={{app%3D\"a\"}}", server.url())).await?;
         if let Some(tenant) = tenant {
-            browser.shows("#notice", "Whose logs?").await?;
+            browser.shows("#notice", "Enter a tenant").await?;
             browser.write(tenant).await?;
-            browser.click("#notice button", "Show them").await?;
+            browser.click("#notice button", "Apply").await?;
         }
         browser.shows("#lines .text", "the first").await?;
         browser.click("#live", "Live").await?;
@@ -32,7 +32,7 @@ async fn new_lines_appear_and_wait_while_the_tail_pauses() -> Result<()> {
         browser.shows(PAUSED, "1 line waiting").await?;
         let shown = browser.value("document.getElementById('lines').innerText.includes('the third')").await?;
         ensure!(shown == false, "a line came in spite of the pause");
-        browser.click("#paused button", "Go on").await?;
+        browser.click("#paused button", "Resume").await?;
         browser.shows("#lines .text", "the third").await?;
         let twice = "[...document.querySelectorAll('#lines .text')].map((e) => e.innerText).sort().join()";
         let lines = browser.value(twice).await?;
@@ -72,9 +72,9 @@ async fn a_burst_while_the_connection_is_lost_appears_once() -> Result<()> {
         push(&[(5_000, "stored")]).await?;
         browser.open(&format!("{}/?query={{app%3D\"{app}\"}}&live=1", server.url())).await?;
         if has_tenant {
-            browser.shows("#notice", "Whose logs?").await?;
+            browser.shows("#notice", "Enter a tenant").await?;
             browser.write("team").await?;
-            browser.click("#notice button", "Show them").await?;
+            browser.click("#notice button", "Apply").await?;
         }
         browser.shows("#summary", "Live · 1 line").await?;
         push(&[(0, "live")]).await?;

@@ -78,11 +78,8 @@ async fn a_small_window_and_a_keyboard_are_enough() -> Result<()> {
     browser.value("document.activeElement.blur()").await?;
     browser.write("/").await?;
     browser.write("{app=\"a\"}").await?;
-    browser.press(Key::Escape).await?;
     browser.press(Key::Enter).await?;
     browser.shows("#summary", "2 lines").await?;
-    browser.value("document.activeElement.blur()").await?;
-    browser.write("j").await?;
     browser.until("document.activeElement.classList.contains('line')").await?;
     browser.write("j").await?;
     browser.press(Key::Enter).await?;
@@ -113,6 +110,7 @@ async fn pages_pass_the_accessibility_checks() -> Result<()> {
         for (address, element, text) in [
             (server.url(), ".volumes button", "a"),
             (format!("{}/?query={lines}", server.url()), "#levels button", "error"),
+            (format!("{}/?query=first&columns=msg,line&split=msg", server.url()), "#levels button", "first"),
             (format!("{}/?query={numbers}", server.url()), ".legend button", "app"),
             (format!("{}/?query={numbers}&view=table", server.url()), "#metric td", "app"),
             (format!("{}/?query={lines}&view=patterns", server.url()), "#patterns td", "second"),

@@ -19,17 +19,17 @@ async fn a_first_file_and_lokis_data_are_explained() -> Result<()> {
     browser.shows("#notice", "belong to the tenant fake").await?;
     browser.shows("#notice code", "auth_enabled: false").await?;
     browser.write("fake").await?;
-    browser.click("#notice button", "Show them").await?;
+    browser.click("#notice button", "Apply").await?;
     let command = format!("skaldctl import loki --config {0} --config.file {0}", file.display());
     browser.shows(".finding pre", &command).await?;
 
     // New lines do not hide the notice, and the removal of the files ends it.
     server.push_as("fake", &[("app", "a")], &[(0, "new")]).await?;
-    browser.shows("h2", "Where to look").await?;
+    browser.shows("h2", "Browse by label").await?;
     browser.shows(".finding pre", &command).await?;
     std::fs::remove_file(index)?;
     browser.open(&server.url()).await?;
-    browser.shows("h2", "Where to look").await?;
+    browser.shows("h2", "Browse by label").await?;
     ensure!(browser.value("document.querySelectorAll('.finding').length").await? == 0, "the notice stays");
     Ok(())
 }

@@ -10,11 +10,21 @@ async fn lines_are_counted_by_a_field_and_shown_as_curves_bars_and_a_table() -> 
     server.push(&[("app", "a")], &lines).await?;
     let browser = Browser::start(1280, 900).await?;
     browser.open(&format!("{}/?query={{app%3D\"a\"}}", server.url())).await?;
-    browser.click("#lines .line", "status=200").await?;
-    browser.click(".details button[aria-label='Count by status']", "Count by").await?;
+    browser.shows("#lines .line", "status=200").await?;
+    browser.search("sum by (status) (count_over_time({app=`a`} | logfmt [$__auto]))").await?;
     browser.shows(".legend button", "status=\"500\"").await?;
     browser.shows("#summary", "2 series").await?;
     browser.until("document.querySelectorAll('#metric .curve').length === 2").await?;
+    // A step without lines counts 0, so each curve is in one piece.
+    browser
+        .until(
+            "[...document.querySelectorAll('#metric .curve')].every((c) => c.getAttribute('d').lastIndexOf('M') === 0)",
+        )
+        .await?;
+    browser.keep_downloads().await?;
+    browser.click("#download", "Download").await?;
+    browser.click(".panel button", "series as CSV").await?;
+    browser.until(r#"window.saved?.startsWith('timestamp,"status=""200""","status=""500"""\r\n') ?? false"#).await?;
     browser.click("#metric .choice button", "Bars").await?;
     browser.until("document.querySelectorAll('#metric rect').length >= 30").await?;
     browser.click("#metric .choice button", "Table").await?;

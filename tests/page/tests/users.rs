@@ -23,7 +23,7 @@ async fn a_user_chooses_among_own_tenants() -> Result<()> {
     browser.open(&format!("{}/loki/api/v1/whoami", server.url().replace("://", "://%3Cb%3Eal:secret@"))).await?;
     browser.value("localStorage.setItem('skald.tenant', 'bank')").await?;
     browser.open(&format!("{}/?query={{app%3D\"a\"}}", server.url())).await?;
-    browser.shows("#notice", "Whose logs?").await?;
+    browser.shows("#notice", "Select a tenant").await?;
     let texts = |css: &str| format!("[...document.querySelectorAll('{css}')].map((e) => e.textContent).join()");
     ensure!(browser.value(&texts("#notice button")).await? == "mail,shop", "other tenants are offered");
     browser.click("#notice button", "shop").await?;
@@ -33,6 +33,6 @@ async fn a_user_chooses_among_own_tenants() -> Result<()> {
     browser.shows("#user", "Logged in as <b>al").await?;
     ensure!(browser.value(&texts("#org option")).await? == "mail,shop", "other tenants are offered");
     browser.value("document.getElementById('org').value = 'mail'").await?;
-    browser.click(".ends button", "Show them").await?;
+    browser.click(".ends button", "Apply").await?;
     browser.shows("#lines .text", "of mail").await
 }

@@ -1,7 +1,7 @@
-// Stacked chart of line counts by level. A click narrows the time range to one bar, a drag to several.
+// Stacked chart of line counts, by level or by the values of a field.
+// A click narrows the time range to one bar, a drag to several.
 
 import { announce, el, show, svg } from './dom.js';
-import { LEVELS } from './levels.js';
 import { count, short } from './numbers.js';
 import { duration, ticks, writeTime } from './time.js';
 
@@ -20,6 +20,8 @@ export class Chart {
     this.narrow = narrow;
     /** @type {Bar[]} */
     this.bars = [];
+    /** @type {import('./counts.js').Part[]} */
+    this.parts = [];
     /** The bar where a drag began. @type {number | null} */
     this.begun = null;
     this.at = -1;
@@ -46,9 +48,10 @@ export class Chart {
     }).observe(root);
   }
 
-  /** @param {Bar[]} bars */
-  set(bars) {
+  /** @param {import('./counts.js').Counts} counts */
+  set({ bars, parts }) {
     this.bars = bars;
+    this.parts = parts;
     this.at = -1;
     this.draw();
   }
@@ -63,14 +66,14 @@ export class Chart {
     const gap = each > 5 ? 1 : 0;
     const rects = bars.flatMap((bar, index) => {
       let bottom = HEIGHT;
-      return [...LEVELS].reverse().map((level) => {
-        const lines = bar.levels.get(level);
+      return this.parts.toReversed().map(({ key, colour }) => {
+        const lines = bar.parts.get(key);
         if (!lines) return null;
         // A minimum height keeps a few errors visible among many lines.
         const height = Math.max(1.5, (lines / most) * (HEIGHT - TOP));
         bottom -= height;
         return svg('rect', {
-          class: level,
+          class: colour,
           x: (index * each).toFixed(2),
           y: bottom.toFixed(2),
           width: Math.max(0.5, each - gap).toFixed(2),
@@ -120,22 +123,22 @@ export class Chart {
     const each = this.width / this.bars.length;
     this.band?.setAttribute('x', String(first * each));
     this.band?.setAttribute('width', String(bars.length * each));
-    const levels = LEVELS.map((level) => ({
-      level,
-      lines: bars.reduce((sum, bar) => sum + (bar.levels.get(level) ?? 0), 0),
+    const parts = this.parts.map((part) => ({
+      ...part,
+      lines: bars.reduce((sum, bar) => sum + (bar.parts.get(part.key) ?? 0), 0),
     }));
-    const shown = levels.filter(({ lines }) => lines > 0);
+    const shown = parts.filter(({ lines }) => lines > 0);
     const when = `${writeTime(bars[0].from)} – ${writeTime(bars[bars.length - 1].to).slice(11)}`;
     show(
       this.tip,
       el('b', null, when),
-      ...shown.map(({ level, lines }) => el('span', { class: level }, `${level} ${count(lines)}`)),
+      ...shown.map(({ name, colour, lines }) => el('span', { class: colour }, `${name} ${count(lines)}`)),
       !shown.length && el('span', null, 'no lines'),
     );
     this.tip.hidden = false;
     const middle = (first + bars.length / 2) * each;
     this.tip.style.left = `${Math.max(0, Math.min(this.width - this.tip.offsetWidth, middle - this.tip.offsetWidth / 2))}px`;
-    return `${when}: ${shown.map(({ level, lines }) => `${count(lines)} ${level}`).join(', ') || 'no lines'}`;
+    return `${when}: ${shown.map(({ name, lines }) => `${count(lines)} ${name}`).join(', ') || 'no lines'}`;
   }
 
   leave() {

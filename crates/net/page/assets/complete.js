@@ -21,11 +21,13 @@ const FILTERS = [
   ['|~ "¦"', 'lines that match an expression'],
   ['!~ "¦"', 'lines that match none'],
   ['|> "¦"', 'lines like a pattern, with <_> for what differs'],
+  ['| search "¦"', 'words in lines, labels and metadata'],
   ['| json', 'fields of JSON'],
   ['| logfmt', 'fields of key=value'],
 ];
 
 const STAGES = [
+  ['search "¦"', 'words in lines, labels and metadata'],
   ['json', 'fields of JSON'],
   ['logfmt', 'fields of key=value'],
   ['pattern "¦"', 'fields at places: <ip> - <user>'],
@@ -38,6 +40,9 @@ const STAGES = [
   ['decolorize', 'without colours'],
   ['context 5', 'lines around each match'],
   ['top 20 by ', 'lines with the largest values of a field'],
+  ['bottom 20 by ', 'lines with the smallest values of a field'],
+  ['last 1 per ', 'the newest line for each value of a field'],
+  ['first 1 per ', 'the oldest line for each value of a field'],
   ['unwrap ', 'the number to calculate with'],
 ];
 

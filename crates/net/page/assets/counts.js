@@ -1,37 +1,42 @@
-// Line counts by level over time, for the chart and the level filters.
+// Line counts for the chart, by level or by the values of a field, and for the lists of values.
 
-import { ask, nanos } from './api.js';
+import { ApiError, ask, nanos } from './api.js';
 import { LEVELS, levelOf } from './levels.js';
 import { quote, tokens, withStage } from './logql.js';
 import { duration, stepFor } from './time.js';
 
-/** @typedef {import('./levels.js').Level} Level */
 /** @typedef {import('./time.js').Span} Span */
-/** @typedef {{ from: number, to: number, total: number, levels: Map<Level, number> }} Bar */
+/** @typedef {{ from: number, to: number, total: number, parts: Map<string, number> }} Bar */
 /**
- * `stage` filters for the lines of this level. It is empty if no stage can.
+ * A part of the bars.
  *
- * @typedef {{ level: Level, lines: number, stage: string }} LevelCount
+ * @typedef {object} Part
+ * @property {string} key
+ * @property {string} name
+ * @property {string} colour a class
+ * @property {number} lines
+ * @property {string[]} values the values of the field that it stands for; empty if no filter can select it
  */
-/** @typedef {{ bars: Bar[], total: number, levels: LevelCount[] }} Counts */
+/** @typedef {{ bars: Bar[], total: number, parts: Part[] }} Counts the last part is at the bottom of a bar */
 
-const BY_LEVEL = 'level, detected_level';
+/** Number of a field's values that the chart tells apart. */
+const SPLIT_MAX = 8;
 
 /**
- * @param {string} query
- * @param {Span} span
- * @param {number} width of the chart
- * @param {AbortSignal} signal
- * @returns {Promise<Counts>}
+ * Counts the lines in each bar. `keyOf` assigns each series to a part.
+ *
+ * @param {string} query @param {string} by @param {Span} span @param {number} width of the chart
+ * @param {AbortSignal} signal @param {(labels: Record<string, string>) => string} keyOf
+ * @returns {Promise<Bar[]>}
  */
-export async function countLevels(query, span, width, signal) {
+async function countBars(query, by, span, width, signal, keyOf) {
   const step = stepFor(span, Math.max(20, Math.min(120, width / 9)));
   // Align bars to round times, so that they stay stable when the range moves.
   const first = Math.floor(span.from / step) * step;
   const length = Math.ceil((span.to - first) / step);
   const inner = { from: Math.min(first + step, span.to), to: first + (length - 1) * step };
   const parameters = {
-    query: counting(query, BY_LEVEL, duration(step)),
+    query: counting(query, by, duration(step)),
     start: nanos(inner.from + step),
     end: nanos(inner.to),
     step: step / 1000,
@@ -46,11 +51,7 @@ export async function countLevels(query, span, width, signal) {
       : [span];
   const answers = await Promise.all([
     ...edges.map(({ from, to }) =>
-      ask(
-        'loki/api/v1/query',
-        { query: counting(query, BY_LEVEL, `${Math.ceil(to - from)}ms`), time: nanos(to) },
-        signal,
-      ),
+      ask('loki/api/v1/query', { query: counting(query, by, `${Math.ceil(to - from)}ms`), time: nanos(to) }, signal),
     ),
     ...(length > 2 ? [ask('loki/api/v1/query_range', parameters, signal)] : []),
   ]);
@@ -59,32 +60,67 @@ export async function countLevels(query, span, width, signal) {
     from: first + at * step,
     to: first + (at + 1) * step,
     total: 0,
-    levels: new Map(),
+    parts: new Map(),
   }));
-  /** @type {Map<Level, { lines: number, values: Set<string | undefined> }>} */
-  const levels = new Map();
   for (const { metric, value: only, values = [only] } of answers.flatMap((answer) => answer.data.result)) {
-    const level = levelOf(metric);
-    const count = levels.get(level) ?? { lines: 0, values: new Set() };
-    levels.set(level, count);
-    count.values.add(metric.detected_level);
+    const key = keyOf(metric);
     for (const [time, value] of values) {
       // A point counts the step that ends at its time.
       const bar = bars[Math.ceil((Math.round(time * 1000) - first) / step) - 1];
       if (!bar) continue;
-      count.lines += Number(value);
       bar.total += Number(value);
-      bar.levels.set(level, (bar.levels.get(level) ?? 0) + Number(value));
+      bar.parts.set(key, (bar.parts.get(key) ?? 0) + Number(value));
     }
   }
-  return {
-    bars,
-    total: bars.reduce((sum, bar) => sum + bar.total, 0),
-    levels: LEVELS.flatMap((level) => {
-      const count = levels.get(level);
-      return count?.lines ? [{ level, lines: count.lines, stage: stageOf([...count.values]) }] : [];
-    }),
-  };
+  return bars;
+}
+
+/** @param {Bar[]} bars @param {Omit<Part, 'lines'>[]} parts @returns {Counts} */
+function addUp(bars, parts) {
+  const lines = (/** @type {string} */ key) => bars.reduce((sum, bar) => sum + (bar.parts.get(key) ?? 0), 0);
+  const counted = parts.map((part) => ({ ...part, lines: lines(part.key) }));
+  return { bars, total: bars.reduce((sum, bar) => sum + bar.total, 0), parts: counted.filter((part) => part.lines) };
+}
+
+/** @param {string} query @param {Span} span @param {number} width @param {AbortSignal} signal @returns {Promise<Counts>} */
+export async function countLevels(query, span, width, signal) {
+  const detected = new Map(LEVELS.map((level) => [level, new Set(/** @type {string[]} */ ([]))]));
+  const bars = await countBars(query, 'level, detected_level', span, width, signal, (labels) => {
+    detected.get(levelOf(labels))?.add(labels.detected_level ?? '');
+    return levelOf(labels);
+  });
+  const parts = [...detected].map(([level, [...names]]) => {
+    const values = names.every((name) => /^\w+$/.test(name)) ? names : [];
+    return { key: level, name: level, colour: level, values };
+  });
+  return addUp(bars, parts);
+}
+
+/**
+ * Splits the bars of `all` by the most frequent values of a field. Only those are counted over time, so the number of
+ * values does not matter.
+ *
+ * @param {string} query @param {string} name @param {string[]} seen the values in the loaded lines, most frequent first
+ * @param {Counts} all @param {Span} span @param {number} width @param {AbortSignal} signal @returns {Promise<Counts>}
+ */
+export async function countValues(query, name, seen, all, span, width, signal) {
+  const top = await countLines(withStage(query, `| ${name}!=""`), span, signal, name, SPLIT_MAX).then(
+    (groups) => groups.map(({ value }) => value),
+    (error) => {
+      // The range has more values than a query may have series.
+      if (error instanceof ApiError && error.message.includes('series')) return seen.slice(0, SPLIT_MAX);
+      throw error;
+    },
+  );
+  const kept = withStage(query, `| ${top.map((value) => `${name}=${quote(value)}`).join(' or ')}`);
+  const counted = top.length ? await countBars(kept, name, span, width, signal, (labels) => labels[name]) : [];
+  const bars = all.bars.map(({ from, to, total }, at) => {
+    const rest = Math.max(0, total - (counted[at]?.total ?? 0));
+    return { from, to, total: rest + (counted[at]?.total ?? 0), parts: new Map(counted[at]?.parts).set('', rest) };
+  });
+  const parts = top.map((value, at) => ({ key: value, name: value, colour: `c${at}`, values: [value] }));
+  const rest = top.length < SPLIT_MAX ? `no ${name}` : 'other';
+  return addUp(bars, [...parts, { key: '', name: rest, colour: 'unknown', values: [] }]);
 }
 
 /**
@@ -104,17 +140,9 @@ export async function countLines(query, span, signal, by = '', most = 1) {
 }
 
 /** Returns the query that counts the lines of `query`. @param {string} query @param {string} by @param {string} range */
-function counting(query, by, range) {
+export function counting(query, by, range) {
   // Also count lines on which a stage failed.
   const takesApart = tokens(query).some((token, at, all) => token.kind === 'word' && all[at - 1]?.text === '|');
   const whole = takesApart ? withStage(query, '| drop __error__, __error_details__') : query;
   return `sum by (${by}) (count_over_time(${whole}\n[${range}]))`;
-}
-
-/** Returns a stage that keeps lines with these `detected_level` values. @param {(string | undefined)[]} names */
-function stageOf(names) {
-  if (names.some((name) => !name || !/^\w+$/.test(name))) return '';
-  return names.length === 1
-    ? `| detected_level=${quote(names[0] ?? '')}`
-    : `| detected_level=~${quote(names.join('|'))}`;
 }

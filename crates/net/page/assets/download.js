@@ -1,30 +1,80 @@
-// Downloads lines as a file, oldest first as in a log file.
+// Downloads a result as a file. Lines are oldest first, as in a log file.
 
 import { ApiError, send, within } from './api.js';
 import { asObject } from './details.js';
 import { el } from './dom.js';
 import { notify } from './frame.js';
-import { bytes } from './numbers.js';
+import { newestFirst } from './lines.js';
+import { bytes, several } from './numbers.js';
 import { plain } from './paint.js';
 
-/** @param {import('./lines.js').Line[]} lines @param {'text' | 'json'} form */
-export function download(lines, form) {
-  const write =
-    form === 'json'
-      ? (/** @type {import('./lines.js').Line} */ line) => JSON.stringify(asObject(line))
-      : (/** @type {import('./lines.js').Line} */ line) => plain(line.text);
-  const text = lines.map(write).reverse().join('\n');
-  const blob = new Blob([text, '\n'], { type: form === 'json' ? 'application/x-ndjson' : 'text/plain' });
-  save(blob, lines[0]?.ms ?? Date.now(), form === 'json' ? 'jsonl' : 'txt');
+/** @typedef {import('./lines.js').Line} Line */
+
+/**
+ * Returns the content of the panel for a log query.
+ *
+ * @param {{ query: string, span: import('./time.js').Span, lines: Line[], columns: string[] }} result @param {() => void} close
+ */
+export function lineDownloads({ query, span, lines, columns }, close) {
+  const size = bytes(lines.reduce((sum, line) => sum + line.text.length + 1, 0));
+  const all = Object.entries({ raw: 'text', jsonl: 'JSON lines', csv: 'CSV' });
+  const table = () => downloadAll(query, span, 'csv', columns.join(','));
+  return [
+    el('p', { class: 'quiet' }, 'Every matching line of the time range'),
+    columns.length > 0 && choice('Download the columns as CSV', table, close),
+    ...all.map(([format, name]) => choice(`Download all as ${name}`, () => downloadAll(query, span, format), close)),
+    el('p', { class: 'quiet' }, `Only the ${several(lines.length, 'line')} of the list, ${size}`),
+    choice('As text', () => download(lines, 'text'), close),
+    choice('As JSON lines, with labels', () => download(lines, 'json'), close),
+  ];
+}
+
+/**
+ * Returns the content of the panel for a metric query. Its CSV has a row for each step and a column for each series.
+ *
+ * @param {import('./metric.js').Series[]} series @param {() => void} close
+ */
+export function metricDownloads(series, close) {
+  const write = () => {
+    const times = [...new Set(series.flatMap(({ points }) => [...points.keys()]))].sort((a, b) => a - b);
+    // A name begins with that of a label, so no spreadsheet takes it for a formula.
+    const head = ['timestamp', ...series.map(({ name }) => `"${name.replaceAll('"', '""')}"`)];
+    const rows = times.map((time) => [
+      new Date(time).toISOString(),
+      ...series.map(({ points }) => points.get(time) ?? ''),
+    ]);
+    const text = [head, ...rows].map((cells) => `${cells.join(',')}\r\n`).join('');
+    save(new Blob([text], { type: 'text/csv' }), times.at(-1) ?? Date.now(), 'csv');
+  };
+  return [choice('Download the series as CSV', write, close)];
+}
+
+/** @param {string} title @param {() => void} act @param {() => void} close */
+function choice(title, act, close) {
+  const onclick = () => {
+    close();
+    act();
+  };
+  return el('button', { onclick }, title);
+}
+
+/** @param {Line[]} lines @param {'text' | 'json'} form */
+function download(lines, form) {
+  const write = (/** @type {Line} */ line) => (form === 'json' ? JSON.stringify(asObject(line)) : plain(line.text));
+  const ordered = lines.length && newestFirst(lines[0], lines[lines.length - 1]) > 0 ? lines : lines.toReversed();
+  const blob = new Blob([ordered.map(write).join('\n'), '\n'], {
+    type: form === 'json' ? 'application/x-ndjson' : 'text/plain',
+  });
+  save(blob, ordered.at(-1)?.ms ?? Date.now(), form === 'json' ? 'jsonl' : 'txt');
 }
 
 /**
  * Downloads every line of a query. A link could not send the tenant's header, and would leave a partial file if the
  * export fails.
  *
- * @param {string} query @param {import('./time.js').Span} span @param {string} format
+ * @param {string} query @param {import('./time.js').Span} span @param {string} format @param {string} [columns]
  */
-export async function downloadAll(query, span, format) {
+async function downloadAll(query, span, format, columns) {
   const running = new AbortController();
   const progress = el('span', { 'aria-hidden': true });
   notify('Downloading … ', progress, el('button', { onclick: () => running.abort() }, 'Cancel'));
@@ -39,7 +89,7 @@ export async function downloadAll(query, span, format) {
     },
   });
   try {
-    const answer = await send('loki/api/v1/export', { query, ...within(span), format }, running.signal);
+    const answer = await send('loki/api/v1/export', { query, ...within(span), format, columns }, running.signal);
     save(await new Response(answer.body?.pipeThrough(counting)).blob(), span.to, format === 'raw' ? 'txt' : format);
     notify(`Downloaded all lines, ${bytes(size)}.`);
   } catch (error) {

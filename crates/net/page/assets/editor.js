@@ -4,13 +4,15 @@
 import { complete, matching } from './complete.js';
 import { announce, byId, el, show } from './dom.js';
 import { tokens } from './logql.js';
+import { isPlain } from './words.js';
 
 /** Debounce delay before requesting completions. */
 const PAUSE_MS = 90;
 
 export class Editor {
-  /** @param {() => import('./time.js').Span} span @param {() => void} run @param {() => void} changed */
-  constructor(span, run, changed) {
+  /** @param {() => import('./time.js').Span} span @param {() => void} run @param {() => void} changed @param {() => void} leave */
+  constructor(span, run, changed, leave) {
+    this.leave = leave;
     this.span = span;
     this.run = run;
     this.changed = changed;
@@ -56,7 +58,7 @@ export class Editor {
     /** @type {(Node | string)[]} */
     const out = [];
     let last = 0;
-    for (const token of tokens(text)) {
+    for (const token of isPlain(text) ? [] : tokens(text)) {
       out.push(text.slice(last, token.start));
       const isWrong = wrong >= token.start && wrong < token.end;
       out.push(el('span', { class: `${token.kind}${isWrong ? ' wrong' : ''}` }, token.text));
@@ -192,6 +194,7 @@ export class Editor {
       }
     } else if (event.key === 'Tab' && isOpen && !event.shiftKey) this.take(this.choices[this.at]);
     else if (event.key === 'Escape' && isOpen) this.close();
+    else if (event.key === 'Escape') this.leave();
     else if (event.key === ' ' && event.ctrlKey) this.look();
     else if (isOpen && (event.key === 'ArrowDown' || event.key === 'ArrowUp')) {
       const by = event.key === 'ArrowDown' ? (this.hasChosen ? 1 : 0) : -1;

@@ -5,6 +5,7 @@ import { labelNames, labelValues } from './api.js';
 import { byId, el, show } from './dom.js';
 import { findsLines, parts, withMatcher, withoutMatcher, withText } from './logql.js';
 import { chooser, popup } from './popup.js';
+import { isPlain } from './words.js';
 
 const WORDS = { '=': 'is', '!=': 'is not', '=~': 'matches', '!~': 'does not match' };
 
@@ -30,8 +31,8 @@ export class Filters {
     const query = this.query();
     const found = parts(query);
     const isEmpty = !query.trim();
-    this.root.hidden = !found && !isEmpty && !findsLines(query);
-    this.text.parentElement?.toggleAttribute('hidden', !found);
+    this.root.hidden = !found && !isEmpty && !findsLines(query) && !isPlain(query);
+    this.text.parentElement?.toggleAttribute('hidden', !found || isPlain(query));
     if (document.activeElement !== this.text) this.text.value = found?.contains?.text ?? '';
     const chips = (found?.matchers ?? []).map(({ name, op, value }, index) => {
       const word = WORDS[/** @type {keyof typeof WORDS} */ (op)] ?? op;
@@ -69,7 +70,7 @@ export class Filters {
         ),
       );
     });
-    const add = el('button', { class: 'add' }, chips.length ? '+ Label' : 'Pick a label');
+    const add = el('button', { class: 'add' }, chips.length || !isEmpty ? '+ Label' : 'Pick a label');
     const selector = found ? query.slice(found.open, found.close + 1) : undefined;
     popup(add, 'One more label', (close) => [
       chooser('Label', labelNames(this.span(), selector), (name) => {

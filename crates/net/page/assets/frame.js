@@ -1,7 +1,7 @@
 // The page's fixed elements and their visibility.
 
 import { byId, el, show } from './dom.js';
-import { settings } from './settings.js';
+import { choose, settings } from './settings.js';
 
 /** @param {string} id */
 const part = (id) => byId(id, HTMLElement);
@@ -12,7 +12,12 @@ export const parts = {
   start: part('start'),
   found: part('found'),
   chart: part('chart'),
+  legend: part('legend'),
   levels: part('levels'),
+  contrast: part('contrast'),
+  became: part('became'),
+  why: part('why'),
+  heads: part('heads'),
   lines: part('lines'),
   metric: part('metric'),
   usage: part('usage'),
@@ -41,20 +46,47 @@ export const buttons = {
   logs: button('show-logs'),
   patterns: button('show-patterns'),
   fields: button('show-fields'),
+  table: button('show-table'),
+  addColumn: button('add-column'),
+  order: button('order'),
+  split: button('split'),
+  recent: button('recent'),
 };
 
-/** Shows the elements of one kind of result. @param {'start' | 'usage' | 'rules' | 'lines' | 'patterns' | 'metric'} name @param {boolean} [hasChart] */
-export function reveal(name, hasChart = false) {
+export const refresh = byId('refresh', HTMLSelectElement);
+
+/** In a window this narrow, the side list would push the lines down. It opens only on request there. */
+const narrow = matchMedia('(max-width: 760px)');
+let isAskedFor = false;
+
+// The head of the table and the side list stick below the header, whose height follows the query.
+new ResizeObserver(([{ target }]) => {
+  document.documentElement.style.setProperty('--header', `${target.getBoundingClientRect().height}px`);
+}).observe(part('top'));
+
+export function toggleFields() {
+  if (narrow.matches) isAskedFor = !isAskedFor;
+  else choose('fields', settings.fields ? '' : 'hidden');
+}
+
+/**
+ * Shows the elements of one kind of result.
+ *
+ * @param {'start' | 'usage' | 'rules' | 'lines' | 'live' | 'patterns' | 'metric' | 'nothing'} kind @param {boolean} [hasChart]
+ */
+export function reveal(kind, hasChart = false) {
+  const name = kind === 'live' ? 'lines' : kind;
   for (const part of /** @type {const} */ (['start', 'usage', 'rules', 'lines', 'patterns', 'metric']))
     parts[part].hidden = name !== part;
-  parts.found.hidden = name === 'start' || name === 'usage' || name === 'rules';
-  for (const element of [parts.chart, parts.levels, buttons.fields]) element.hidden = !hasChart;
-  for (const element of [parts.end, buttons.wrap]) element.hidden = name !== 'lines';
-  for (const element of [parts.views, buttons.download]) element.hidden = name === 'metric';
-  parts.fields.hidden = !hasChart || settings.fields === 'hidden';
+  parts.found.hidden = name !== 'lines' && name !== 'patterns' && name !== 'metric';
+  for (const element of [parts.chart, parts.legend, buttons.fields]) element.hidden = !hasChart;
+  for (const element of [parts.end, parts.heads, buttons.wrap]) element.hidden = name !== 'lines';
+  parts.views.hidden = name === 'metric';
+  parts.why.hidden = name !== 'metric';
+  buttons.order.hidden = kind !== 'lines';
+  refresh.hidden = kind === 'live';
+  parts.fields.hidden = !hasChart || (narrow.matches ? !isAskedFor : settings.fields === 'hidden');
   buttons.fields.setAttribute('aria-pressed', String(!parts.fields.hidden));
-  buttons.logs.setAttribute('aria-pressed', String(name === 'lines'));
-  buttons.patterns.setAttribute('aria-pressed', String(name === 'patterns'));
 }
 
 /** Shows a notice above the result. An empty message hides it. @param {...import('./dom.js').Child} message */
@@ -75,8 +107,6 @@ export function inquire(question, known, answered) {
     answered(input.value.trim());
   };
   const label = el('label', { for: 'answer' }, question);
-  notify(
-    el('form', { class: 'inquiry', onsubmit: submit }, label, input, el('button', { class: 'main' }, 'Show them')),
-  );
+  notify(el('form', { class: 'inquiry', onsubmit: submit }, label, input, el('button', { class: 'main' }, 'Apply')));
   input.focus();
 }

@@ -20,15 +20,16 @@ import { levelOf } from './levels.js';
 
 const NOTHING = Object.freeze({});
 
-/** Returns the lines of a response, newest first unless they are ranked. @param {Stream[]} streams @returns {Line[]} */
-export function linesOf(streams, isRanked = false) {
+/** Returns the lines of a response. @param {Stream[]} streams @param {'backward' | 'forward' | 'ranked'} order @returns {Line[]} */
+export function linesOf(streams, order = 'backward') {
   const lines = streams.flatMap(({ stream, values }) =>
     values.map(([ns, text, extra]) => {
       const metadata = extra?.structuredMetadata ?? NOTHING;
       const parsed = extra?.parsed ?? NOTHING;
       return {
         ns,
-        ms: Number(ns) / 1e6,
+        // A float cannot hold the nanoseconds, and might round them into another millisecond.
+        ms: Number(ns.slice(0, -6)),
         text,
         stream,
         metadata,
@@ -37,7 +38,8 @@ export function linesOf(streams, isRanked = false) {
       };
     }),
   );
-  return isRanked ? lines : lines.sort(newestFirst);
+  if (order === 'ranked') return lines;
+  return lines.sort(order === 'forward' ? (a, b) => newestFirst(b, a) : newestFirst);
 }
 
 /** Returns false for a line that `| context` has added. @param {Line} line */
@@ -56,10 +58,17 @@ export function keyOf(line) {
   return `${line.ns}\n${JSON.stringify(line.stream)}\n${line.text}`;
 }
 
+/** Returns a short key for the link to a line: its time, and a hash of its text. @param {Line} line */
+export function idOf({ ns, text }) {
+  let hash = 0;
+  for (let at = 0; at < text.length; at += 1) hash = (Math.imul(hash, 31) + text.charCodeAt(at)) >>> 0;
+  return `${ns}-${hash.toString(36)}`;
+}
+
 /** Returns the lines of `more` that are not in `known`. @param {Line[]} more @param {Line[]} known */
 export function onlyNew(more, known) {
-  if (!more.length) return more;
-  const edge = new Set(known.filter((line) => line.ns >= more[more.length - 1].ns && line.ns <= more[0].ns).map(keyOf));
+  const times = new Set(more.map((line) => line.ns));
+  const edge = new Set(known.filter((line) => times.has(line.ns)).map(keyOf));
   return edge.size ? more.filter((line) => !edge.has(keyOf(line))) : more;
 }
 

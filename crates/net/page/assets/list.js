@@ -1,10 +1,11 @@
 // Virtualized list of lines: only the visible rows are in the document. Rows have a default height or a measured one,
 // and are positioned by the sum of the heights above them. The list scrolls with the window.
 
-import { announce, el } from './dom.js';
+import { announce, el, show } from './dom.js';
 import { isMatch, telling } from './lines.js';
 import { painted, plain } from './paint.js';
 import { settings } from './settings.js';
+import { cells, heads, measured, oneLine } from './table.js';
 import { clock } from './time.js';
 
 /** @typedef {import('./lines.js').Line} Line */
@@ -15,11 +16,19 @@ const SPARE = 12;
 export class List {
   /**
    * @param {HTMLElement} root
+   * @param {HTMLElement} head receives the names of the columns
    * @param {(line: Line, index: number) => Node} details renders the details of an expanded line
    * @param {() => void} atEnd called when the last lines become visible
+   * @param {(name: string) => void} removeColumn
    */
-  constructor(root, details, atEnd) {
+  constructor(root, head, details, atEnd, removeColumn) {
     this.root = root;
+    this.head = head;
+    this.removeColumn = removeColumn;
+    /** The fields of the table. Without any, whole lines are shown. @type {string[]} */
+    this.names = [];
+    /** @type {import('./table.js').Column[]} */
+    this.columns = [];
     this.details = details;
     this.atEnd = atEnd;
     /** @type {Line[]} */
@@ -61,7 +70,14 @@ export class List {
     this.relayout();
   }
 
-  /** Adds older lines at the end. @param {Line[]} lines */
+  /** @param {string[]} names */
+  setColumns(names) {
+    if (String(names) === String(this.names)) return;
+    this.names = names;
+    this.relayout();
+  }
+
+  /** Adds further lines at the end. @param {Line[]} lines */
   append(lines) {
     this.lines = this.lines.concat(lines);
     this.layout();
@@ -76,18 +92,21 @@ export class List {
   prepend(lines, most) {
     const above = this.root.getBoundingClientRect().top < 0;
     const before = this.root.offsetHeight;
-    const all = lines.concat(this.lines);
-    this.lines = all.slice(0, most);
+    const wasEmpty = !this.lines.length;
+    this.lines = lines.concat(this.lines).slice(0, most);
+    if (wasEmpty) return this.relayout();
     this.layout();
     if (above) scrollBy(0, this.tops[Math.min(lines.length, this.lines.length)] || this.root.offsetHeight - before);
     this.draw();
   }
 
-  /** Discards all measurements, after a change of width or wrapping. */
+  /** Discards all measurements, after a change of width, wrapping or columns. */
   relayout() {
     this.heights = new WeakMap();
     this.forget();
     this.root.classList.toggle('wrap', settings.wrap === 'wrap');
+    this.columns = measured(this.names, this.lines);
+    show(this.head, ...(this.columns.length && this.lines.length ? heads(this.columns, this.removeColumn) : []));
     const probe = el(
       'div',
       { class: 'row' },
@@ -106,7 +125,10 @@ export class List {
     for (let at = 0; at < lines.length; at += 1)
       this.tops[at + 1] = this.tops[at] + (heights.get(lines[at]) ?? rowHeight);
     this.root.style.height = `${this.tops[lines.length]}px`;
-    const source = telling(lines);
+    // Only the times of other days have a date. The table needs one width for all.
+    const times = [lines[0], lines.at(-1)].map((line) => (line ? clock(line.ms).length : 0));
+    this.root.parentElement?.style.setProperty('--time', this.columns.length ? `${Math.max(...times)}ch` : 'auto');
+    const source = this.columns.length ? null : telling(lines);
     if (source !== this.source) {
       this.source = source;
       this.forget();
@@ -192,7 +214,7 @@ export class List {
   row(line, index) {
     const isOpen = this.open.has(line);
     const source = this.source && el('span', { class: 'source', title: this.source }, line.stream[this.source] ?? '');
-    const text = settings.wrap || isOpen ? line.text : line.text.replace(/\s*[\r\n]+\s*/g, ' ↵ ');
+    const isWhole = Boolean(settings.wrap) || isOpen;
     const isCurrent = this.current ? this.current === line : index === 0;
     const head = el(
       'div',
@@ -207,10 +229,27 @@ export class List {
       el('time', null, clock(line.ms)),
       el('span', { class: 'level' }, line.level === 'unknown' ? '' : line.level),
       source,
-      el('span', { class: 'text' }, ...painted(text, this.marked, isOpen)),
+      ...(this.columns.length ? cells(line, this.columns, this.marked, isWhole) : [this.text(line, isWhole, isOpen)]),
     );
     const classes = `row ${line.level}${isOpen ? ' open' : ''}${isMatch(line) ? '' : ' context'}`;
     return el('li', { class: classes }, head, isOpen && this.details(line, index));
+  }
+
+  /**
+   * Renders a whole line. Its metadata follows it, since the line of a document may be no more than a title.
+   *
+   * @param {Line} line @param {boolean} hasBreaks @param {boolean} isOpen
+   */
+  text(line, hasBreaks, isOpen) {
+    const own = Object.entries(line.metadata).filter(([name]) => name !== 'detected_level' && !name.startsWith('__'));
+    const metadata = oneLine(own.map(([name, value]) => ` ${name}=${value}`).join(''));
+    const after = metadata && !isOpen && el('span', { class: 'quiet' }, ...painted(metadata, this.marked));
+    return el(
+      'span',
+      { class: 'text' },
+      ...painted(hasBreaks ? line.text : oneLine(line.text), this.marked, isOpen),
+      after,
+    );
   }
 
   /** @param {Line} line */
@@ -250,7 +289,8 @@ export class List {
     this.current = line;
     const top = this.root.getBoundingClientRect().top;
     const [begin, end] = [this.tops[to] + top, this.tops[to + 1] + top];
-    const covered = document.querySelector('header')?.getBoundingClientRect().bottom ?? 0;
+    const covered =
+      Math.max(0, document.querySelector('header')?.getBoundingClientRect().bottom ?? 0) + this.head.offsetHeight;
     if (begin < covered) scrollBy(0, begin - covered - 8);
     else if (end > innerHeight) scrollBy(0, Math.min(end - innerHeight + 8, begin - covered));
     this.draw();

@@ -4,7 +4,7 @@ import { nanos, within } from './api.js';
 import { el, show } from './dom.js';
 import { notify, parts, reveal } from './frame.js';
 import { linesOf } from './lines.js';
-import { searched } from './logql.js';
+import { searched } from './marks.js';
 import { now } from './now.js';
 import { count, several } from './numbers.js';
 import { query, sent } from './query.js';
@@ -48,7 +48,7 @@ export class Live {
     const first = { ...within(span), limit: FIRST, direction: 'backward' };
     const { result, isFull } = await query(text, span, first, signal);
     const lines = linesOf(result);
-    reveal('lines');
+    reveal('live');
     this.list.set(lines, searched(text));
     this.draw();
     shown();
@@ -89,7 +89,7 @@ export class Live {
     parts.summary.textContent = `Live · ${several(this.list.lines.length, 'line')}`;
     parts.end.textContent = '';
     parts.paused.hidden = false;
-    const label = this.isPaused ? 'Go on' : 'Pause';
+    const label = this.isPaused ? 'Resume' : 'Pause';
     if (this.button.textContent !== label) this.button.textContent = label;
     const waiting = this.isPaused && ` ${several(this.waiting.length, 'line')} waiting`;
     const dropped = this.dropped > 0 && ` · ${count(this.dropped)} dropped`;

@@ -100,7 +100,7 @@ export function parts(query) {
 export function withMatcher(query, name, op, value) {
   const found = parts(query);
   const matcher = `${name}${op}${quote(value)}`;
-  if (!found) return query.trim() ? query : `{${matcher}}`;
+  if (!found) return findsLines(query) && !/^\s*\{\s*"/.test(query) ? query : `{${matcher}} ${query}`.trim();
   const same = found.matchers.find((m) => m.name === name && m.op === '=' && op === '=');
   if (same) return query.slice(0, same.start) + matcher + query.slice(same.end);
   const others = query
@@ -115,8 +115,10 @@ export function withoutMatcher(query, index) {
   const found = parts(query);
   if (!found) return query;
   const left = found.matchers.filter((_, at) => at !== index).map((m) => query.slice(m.start, m.end));
-  // Without a selector there is nothing to filter.
-  return left.length ? `{${left.join(', ')}${query.slice(found.close)}` : '';
+  if (left.length) return `{${left.join(', ')}${query.slice(found.close)}`;
+  // Stages need a selector, but plain words do not.
+  const rest = query.slice(found.close + 1).trim();
+  return /^[|!#]/.test(rest) ? '' : rest;
 }
 
 /** Sets the first line filter to `text`. @param {string} query @param {string} text */
@@ -135,31 +137,40 @@ export function withStage(query, stage) {
   return `${query.trimEnd()}${last?.kind === 'comment' ? '\n' : ' '}${stage}`;
 }
 
-/** Returns whether the query has a stage with this name. @param {string} query @param {string} name */
-export function hasStage(query, name) {
-  const all = tokens(query);
-  return all.some((token, at) => token.text === name && all[at - 1]?.text === '|');
+/** Appends a stage, unless the query has it. @param {string} query @param {string} stage */
+export function withStageOnce(query, stage) {
+  const code = (/** @type {string} */ text) =>
+    ` ${tokens(text)
+      .map((token) => token.text)
+      .join(' ')} `;
+  return !stage || code(query).includes(code(stage)) ? query : withStage(query, stage);
 }
 
-/** Returns whether the query orders its lines with `| top N`. @param {string} query */
-export function isRanked(query) {
-  return tokens(query).some(
-    (token, at, all) => token.text === 'top' && all[at - 1]?.text === '|' && all[at + 1]?.kind === 'number',
-  );
-}
-
-/** Returns regular expressions for the literal texts of the line filters, for highlighting. @param {string} query */
-export function searched(query) {
-  return tokens(query).flatMap((token, at, all) => {
-    const text = token.kind === 'string' && unquote(token.text);
-    const operator = all[at - 1]?.text;
-    if (!text) return [];
-    if (operator === '|=' || (operator === 'or' && all[at - 2]?.kind === 'string')) return [escaped(text)];
-    // Other expressions could keep the browser's backtracking engine busy.
-    const word = text.slice('(?i)'.length).replace(/\\(.)/g, '$1');
-    if (operator !== '|~' || !word || text !== `(?i)${escaped(word)}`) return [];
-    return [escaped(word).replace(/\p{LC}/gu, (letter) => `[${letter.toLowerCase()}${letter.toUpperCase()}]`)];
+/** Returns the stage that picks some of all matching lines: `top`, `bottom`, `first` or `last`. @param {string} query */
+export function picker(query) {
+  let depth = 0;
+  const found = tokens(query).find(({ text }, at, all) => {
+    // Inner queries are in parentheses.
+    depth += Number(text === '(') - Number(text === ')');
+    const isStage = all[at - 1]?.text === '|' && (all[at + 1]?.kind === 'number' || all[at + 1]?.text === 'per');
+    return depth === 0 && isStage && ['top', 'bottom', 'first', 'last'].includes(text);
   });
+  return found?.text ?? '';
+}
+
+/** Returns the labels after each `by` of a metric query. @param {string} query */
+export function groupedBy(query) {
+  const code = tokens(query).map(({ kind, text }) => (kind === 'string' || kind === 'comment' ? '' : text));
+  return [...code.join(' ').matchAll(/\bby \(([^)]*)\)/g)].flatMap(([, names]) => names.match(/\w+/g) ?? []);
+}
+
+/** Returns whether a metric query only counts lines or bytes, so that a missing value means 0. @param {string} query */
+export function isCount(query) {
+  const code = tokens(query)
+    .map(({ kind, text }) => (kind === 'string' || kind === 'comment' ? '' : text))
+    .join('');
+  const start = /^(sum((by|without)\([\w,]*\))?\()?(count_over_time|bytes_over_time|rate|bytes_rate)\(/;
+  return start.test(code) && /^[^[]*\[[^\]]*\]\)+((by|without)\([\w,]*\))?$/.test(code) && !code.includes('unwrap');
 }
 
 /**

@@ -1,38 +1,46 @@
 // Entry point of the page. It holds the state, runs queries and passes results to the views, each in its own module.
 //
-// `state` maps the state to the URL, and `query` sends a query. `search`, `patterns`, `live`, `metric`, `usage`,
-// `rules` and `start` show results. `frame` has the fixed elements. `editor`, `words`, `filters`, `sidebar` and `details`
-// edit the query with the help of `logql`.
+// `state` maps the state to the URL, and `query` sends a query. `search`, `table`, `contrast`, `patterns`, `live`,
+// `metric`, `usage`, `rules` and `start` show results. `frame` has the fixed elements. `editor`, `filters`, `sidebar` and
+// `details` edit the query with the help of `refine`, `words` and `logql`.
 
 import { ApiError, nanos } from './api.js';
 import { Chart } from './chart.js';
+import { contrast } from './contrast.js';
 import { details } from './details.js';
 import { announce, copy, el, show } from './dom.js';
-import { download, downloadAll } from './download.js';
+import { lineDownloads, metricDownloads } from './download.js';
 import { Editor } from './editor.js';
+import { namesIn } from './fields.js';
 import { Filters } from './filters.js';
-import { buttons, notify, parts, reveal } from './frame.js';
+import { buttons, notify, parts, refresh, reveal, toggleFields } from './frame.js';
+import { idOf } from './lines.js';
 import { List } from './list.js';
 import { Live } from './live.js';
-import { findsLines } from './logql.js';
+import { findsLines, groupedBy, isCount } from './logql.js';
 import { Metric } from './metric.js';
 import { more } from './more.js';
 import { now } from './now.js';
-import { bytes, count, several } from './numbers.js';
+import { count } from './numbers.js';
 import { patterns } from './patterns.js';
-import { popup } from './popup.js';
+import { chooser, popup } from './popup.js';
 import { POINTS_MAX, query, sent } from './query.js';
-import { rangePanel } from './range.js';
+import { learnLimit, rangePanel } from './range.js';
+import { reasons } from './reasons.js';
+import { recent, record } from './recent.js';
 import { rules } from './rules.js';
 import { Search } from './search.js';
 import { choose, settings } from './settings.js';
 import { start } from './start.js';
-import { read, write } from './state.js';
-import { surround } from './surround.js';
+import { columnsOf, REFRESH_SECONDS, read, write } from './state.js';
+import { columnChooser, suggested } from './table.js';
 import { askForTenant, isAboutTenant } from './tenants.js';
-import { describe, resolve, stepFor } from './time.js';
+import { describe, duration, resolve, stepFor } from './time.js';
 import { usage } from './usage.js';
 import { isPlain, toLogQL } from './words.js';
+
+/** @typedef {import('./state.js').State} State */
+/** @typedef {import('./time.js').Span} Span */
 
 /** Retry interval while the server is unavailable. */
 const AGAIN_MS = 3000;
@@ -47,55 +55,104 @@ if (linkedTenant && /^[!-~]+$/.test(linkedTenant)) {
 /** The time range shown, resolved when a query runs. */
 let span = resolve(state);
 let running = new AbortController();
-/** Explanation of the last query: its execution and cost. */
+/** The last query as LogQL, and its explanation: its execution and cost. */
+let logql = '';
 let account = '';
+/** The search whose result is in view, from `searchKey`. */
+let shownKey = '';
+let refreshTimer = 0;
+/** The columns to which *Table* returns after *Logs*. @type {string[]} */
+let lastColumns = [];
 
+const searchKey = () => JSON.stringify([settings.tenant, state.query, state.from, state.to, state.order, state.view]);
 const ask = (/** @type {string} */ text) => go({ query: text, view: state.view === 'rules' ? 'lines' : state.view });
 const times = () => resolve(state);
+const leaveEditor = () => {
+  editor.area.blur();
+  if (parts.lines.checkVisibility()) list.move(0);
+};
 const editor = new Editor(
   times,
   () => ask(editor.value),
   () => filters.draw(),
+  leaveEditor,
 );
 const filters = new Filters(() => editor.value, ask, times);
+/** @type {import('./refine.js').Actions} */
+const actions = {
+  edit: (change) => ask(change(state.query)),
+  split: (name) => go({ split: name, baseline: state.baseline }),
+  columns: () => columnsOf(state),
+  toggleColumn: (name) => {
+    const names = columnsOf(state);
+    if (names.includes(name)) return setColumns(names.filter((other) => other !== name));
+    // The text of the line stays the last column, which has the most room.
+    const rest = names.length ? names : ['line'];
+    setColumns(rest.at(-1) === 'line' ? [...rest.slice(0, -1), name, 'line'] : [...rest, name]);
+  },
+};
 const list = new List(
   parts.lines,
-  (line) => details(line, { query: () => state.query, run: ask, surround }),
+  parts.heads,
+  // The range ends just after the line, so that it is among the first.
+  (line) => details(line, actions, () => link({ to: String(line.ms + 1), order: '', baseline: '', line: idOf(line) })),
   () => search.more(),
+  actions.toggleColumn,
 );
-const narrow = (/** @type {import('./time.js').Span} */ { from, to }) => {
+const narrow = (/** @type {Span} */ { from, to }, baseline = '') => {
   const wider = history.state?.wider ?? { from: state.from, to: state.to };
-  go({ from: String(from), to: String(to) }, wider);
+  go({ from: String(from), to: String(to), baseline }, wider);
 };
-const chart = new Chart(parts.chart, narrow);
-const search = new Search(list, chart, ask);
+const chart = new Chart(parts.chart, (part) => narrow(part, `${Math.floor(span.from)}-${Math.ceil(span.to)}`));
+const search = new Search(list, chart, actions);
 const live = new Live(list);
-const remember = (/** @type {import('./metric.js').View} */ view) => {
-  state = { ...state, view };
-  history.replaceState(history.state, '', write(state));
-};
-const metric = new Metric(parts.metric, remember, narrow);
+const metric = new Metric(parts.metric, (view) => remember({ view }), narrow);
 
 /**
  * Changes the state, adds a history entry and runs the query.
  *
- * @param {Partial<import('./state.js').State>} change
+ * @param {Partial<State>} change
  * @param {import('./time.js').Range | null} [wider] the time range before it was narrowed in the chart
  */
 function go(change, wider = change.from ? null : (history.state?.wider ?? null)) {
-  state = { ...state, live: false, ...change };
+  if (change.query !== undefined) lastColumns = [];
+  state = { ...state, live: false, baseline: '', line: '', ...change };
   const address = write(state);
   if (address !== location.pathname + location.search) history.pushState({ wider }, '', address);
   run();
 }
 
-async function run() {
+/** Changes a part of the state that needs no new query. @param {Partial<State>} change */
+function remember(change) {
+  state = { ...state, ...change };
+  history.replaceState(history.state, '', write(state));
+  drawTools();
+}
+
+/** @param {string[]} names */
+function setColumns(names) {
+  if (state.view === 'patterns') return go({ columns: names.join(','), view: 'lines' });
+  remember({ columns: names.join(',') });
+  list.setColumns(names);
+  record(state);
+}
+
+/** Returns a link to the result, with fixed times. @param {Partial<State>} [change] */
+function link(change) {
+  const times = { from: String(Math.floor(span.from)), to: String(Math.ceil(span.to)) };
+  return location.origin + write({ ...state, live: false, refresh: '', ...times, ...change });
+}
+
+/** @param {boolean} [isRefresh] whether a timer runs it, which must leave the focus and the scroll position alone */
+async function run(isRefresh = false) {
   running.abort();
   running = new AbortController();
   const { signal } = running;
-  const text = state.query.trim();
+  clearTimeout(refreshTimer);
   span = times();
   const ahead = now() - Date.now();
+  const text = state.query.trim();
+  if (isPlain(text) && state.view === 'usage') remember({ view: 'lines' });
   editor.value = state.query;
   filters.draw();
   drawTools();
@@ -106,60 +163,104 @@ async function run() {
   const shown = () => {
     if (!signal.aborted) parts.progress.hidden = true;
   };
+  const found = () => {
+    shown();
+    shownKey = searchKey();
+    if (isRefresh) return;
+    record(state);
+    scrollTo(0, 0);
+    // Whoever has gone on typing keeps the focus.
+    const isIdle = document.activeElement === editor.area && editor.value === state.query;
+    if (isIdle && parts.lines.checkVisibility() && list.lines.length) leaveEditor();
+  };
   try {
-    if (state.view === 'rules') await rules(parts.rules, run, signal);
-    else if (isPlain(text)) await translate(text, signal);
-    else if (state.view === 'usage') await usage(parts.usage, state, span, go, signal);
-    else if (!text) await start(parts.start, span, { run: ask, widen: go, again: run, shown }, signal);
-    else if (!findsLines(text)) await calculate(text, signal);
-    else if (state.live) await live.start(text, span, signal, shown);
-    else await find(text, signal, shown);
+    await present(text, signal, shown, found);
+    learnLimit();
   } catch (error) {
     if (!signal.aborted) fail(/** @type {Error} */ (error), signal);
   }
   shown();
+  if (signal.aborted) return;
   // The response showed that the local clock is wrong, so the requested time range was wrong too.
-  if (!signal.aborted && Math.abs(now() - Date.now() - ahead) > 1000) run();
+  if (Math.abs(now() - Date.now() - ahead) > 1000) run();
+  else planRefresh();
 }
 
-/** Replaces plain words with their query, and runs it. @param {string} words @param {AbortSignal} signal */
-async function translate(words, signal) {
-  const text = await toLogQL(words, span, signal);
-  state = { ...state, query: text, view: state.view === 'usage' ? 'lines' : state.view };
-  history.replaceState(history.state, '', write(state));
-  run();
-  notify('Searched all streams for ', el('b', null, words), ' with the LogQL above.');
-}
-
-/** @param {string} text @param {AbortSignal} signal @param {() => void} shown */
-async function find(text, signal, shown) {
-  const view = state.view === 'patterns' ? 'patterns' : 'lines';
+/** @param {string} text @param {AbortSignal} signal @param {() => void} shown @param {() => void} found called when a result is in view */
+async function present(text, signal, shown, found) {
+  parts.contrast.hidden = !state.baseline;
+  parts.became.hidden ||= !isPlain(text) || state.view === 'rules';
+  if (state.view === 'rules') return rules(parts.rules, () => run(), signal);
+  if (state.view === 'usage') return usage(parts.usage, state, span, go, signal);
+  if (!text) return start(parts.start, span, { run: ask, widen: go, again: run, shown }, signal);
+  logql = isPlain(text) ? await translate(text, signal) : text;
+  list.setColumns(columnsOf(state));
+  if (!findsLines(logql)) return calculate(logql, signal).then(found);
+  if (state.live) return live.start(logql, span, signal, found);
   show(parts.patterns, el('p', { class: 'quiet' }, 'Looking for patterns …'));
-  account = await search.start(text, span, signal, shown, view);
-  if (view === 'patterns') await patterns(parts.patterns, text, span, go, signal);
+  if (state.baseline) compare(signal);
+  account = await search.start(logql, state, span, signal, found);
+  if (state.view === 'patterns') await patterns(parts.patterns, logql, span, go, signal);
+}
+
+/** Returns the LogQL of plain words, and shows it below them. @param {string} words @param {AbortSignal} signal */
+async function translate(words, signal) {
+  parts.became.hidden ||= shownKey !== searchKey();
+  const { query: text, warnings } = await toLogQL(words, span, signal);
+  const edit = el('button', { onclick: () => ask(text) }, 'Edit as LogQL');
+  show(parts.became, el('code', null, text), edit);
+  parts.became.hidden = false;
+  notify(...warnings);
+  return text;
+}
+
+/** Shows the contrast between the range and the chart from which it was dragged. @param {AbortSignal} signal */
+function compare(signal) {
+  const [from, to] = state.baseline.split('-').map(Number);
+  const close = () => {
+    parts.contrast.hidden = true;
+    remember({ baseline: '' });
+    list.draw();
+  };
+  contrast(parts.contrast, logql, span, { from, to }, actions, close, signal);
 }
 
 /** @param {string} text @param {AbortSignal} signal */
 async function calculate(text, signal) {
+  const begun = performance.now();
   const step = stepFor(span, POINTS_MAX);
   // Align steps to the end of the range. A last point that covers less time would look like a drop.
   const from = span.to - Math.max(1, Math.floor((span.to - span.from) / step)) * step;
   const parameters = { start: nanos(from + step), end: nanos(span.to), step: step / 1000, explain: true };
-  const answer = await query(text, span, parameters, signal);
-  account = answer.account;
+  const { result, took, account: explanation } = await query(text, span, parameters, signal);
+  account = explanation;
   reveal('metric');
-  metric.set(
-    answer.result,
-    { from, to: span.to },
-    step,
-    state.view === 'bars' || state.view === 'table' ? state.view : 'lines',
-  );
-  parts.summary.textContent = `${count(answer.result.length)} series · ${answer.took}`;
+  const view = state.view === 'bars' || state.view === 'table' ? state.view : 'lines';
+  metric.set(result, { from, to: span.to }, step, view, isCount(text));
+  const isAbsent = (/** @type {string} */ name) => result.every((series) => !series.metric[name]);
+  const isOdd = !result.length || groupedBy(text).some(isAbsent);
+  show(parts.why, isOdd && reasons(text, span, performance.now() - begun, signal));
+  parts.summary.textContent = `${count(result.length)} series · ${took}`;
   announce(parts.summary.textContent);
+}
+
+/** Runs the query again after the chosen time, unless that would take away what the user is reading or typing. */
+function planRefresh() {
+  clearTimeout(refreshTimer);
+  if (!state.refresh || !refresh.checkVisibility()) return;
+  refreshTimer = setTimeout(() => {
+    const isReading = parts.lines.checkVisibility() && list.open.size > 0;
+    const isBusy =
+      isReading || scrollY > 0 || editor.value !== state.query || document.querySelector(':popover-open, dialog');
+    if (isBusy || document.hidden) planRefresh();
+    else run(true);
+  }, 1000 * Number(state.refresh));
 }
 
 /** @param {Error} error @param {AbortSignal} signal */
 function fail(error, signal) {
+  // The result of another search would pass for that of this one.
+  if (shownKey !== searchKey()) reveal('nothing');
   const status = error instanceof ApiError ? error.status : -1;
   if (isAboutTenant(status, error.message)) {
     askForTenant(run, signal);
@@ -167,22 +268,35 @@ function fail(error, signal) {
     notify(el('b', null, error.message), ' Trying again every few seconds.');
     setTimeout(() => !signal.aborted && run(), AGAIN_MS);
   } else if (status === 400 && error instanceof ApiError) {
-    editor.complain(error.reason, error.place);
+    editor.complain(error.reason, isPlain(state.query) ? null : error.place);
   } else {
-    notify(el('b', null, error.message), ' ', el('button', { onclick: run }, 'Try again'));
+    notify(el('b', null, error.message), ' ', el('button', { onclick: () => run() }, 'Try again'));
   }
 }
 
 function drawTools() {
   const wider = history.state?.wider;
+  const isLog = (/** @type {string} */ text) => findsLines(text) || isPlain(text);
+  const isTable = state.columns !== '' && state.view !== 'patterns';
+  const pressed = {
+    live: state.live,
+    wrap: settings.wrap === 'wrap',
+    order: state.order === 'oldest',
+    logs: !isTable && state.view !== 'patterns',
+    table: isTable,
+    patterns: state.view === 'patterns',
+  };
+  for (const [name, isPressed] of Object.entries(pressed))
+    buttons[/** @type {keyof typeof pressed} */ (name)].setAttribute('aria-pressed', String(isPressed));
   buttons.range.textContent = describe(state);
-  buttons.live.setAttribute('aria-pressed', String(state.live));
-  buttons.live.disabled = !state.live && !findsLines(editor.value);
-  buttons.wrap.setAttribute('aria-pressed', String(settings.wrap === 'wrap'));
+  buttons.split.textContent = `By ${state.split || 'level'}`;
+  buttons.live.disabled = !state.live && !isLog(editor.value);
+  buttons.addColumn.hidden = !isTable || !isLog(state.query);
   buttons.cost.hidden = state.live;
   buttons.wider.hidden = !wider || state.live;
   if (wider) buttons.wider.textContent = `Back to ${describe(wider)}`;
   parts.paused.hidden = !state.live;
+  refresh.value = state.refresh;
 }
 
 rangePanel(
@@ -191,36 +305,50 @@ rangePanel(
   (range) => go(range),
 );
 more(buttons.more, run);
-popup(buttons.cost, 'What the query cost', () => [
-  el('pre', { class: 'account', tabindex: 0 }, account || 'Nothing is known of it.'),
+popup(buttons.recent, 'History', (close) => recent((entry) => go({ ...entry, view: 'lines' }), close));
+popup(buttons.cost, 'Cost of the query', () => [
+  el('pre', { class: 'account', tabindex: 0 }, account || 'No details are available.'),
 ]);
 popup(buttons.download, 'Download', (close) => {
-  const size = bytes(list.lines.reduce((sum, line) => sum + line.text.length + 1, 0));
-  const take = (/** @type {'text' | 'json'} */ form) => () => {
+  if (!parts.metric.hidden) return metricDownloads(metric.series, close);
+  return lineDownloads({ query: sent(logql, span).text, span, lines: list.lines, columns: columnsOf(state) }, close);
+});
+popup(buttons.addColumn, 'Add a column', (close) => [
+  columnChooser(list.lines, columnsOf(state), (name) => {
     close();
-    download(list.lines, form);
+    actions.toggleColumn(name);
+  }),
+]);
+popup(buttons.split, 'Split the chart', (close) => {
+  const names = ['level', ...namesIn(list.lines).filter((name) => name !== 'level' && name !== 'detected_level')];
+  const split = (/** @type {string} */ name) => {
+    close();
+    actions.split(name === 'level' ? '' : name);
   };
-  const all = Object.entries({ raw: 'text', jsonl: 'JSON lines', csv: 'CSV' }).map(([format, name]) => {
-    const onclick = () => {
-      close();
-      downloadAll(sent(state.query, span).text, span, format);
-    };
-    return el('button', { onclick }, `Download all as ${name}`);
-  });
-  return [
-    el('p', { class: 'quiet' }, 'Every matching line of the time range'),
-    ...all,
-    el('p', { class: 'quiet' }, `Only the ${several(list.lines.length, 'line')} of the list, ${size}`),
-    el('button', { onclick: take('text') }, 'As text'),
-    el('button', { onclick: take('json') }, 'As JSON lines, with labels'),
-  ];
+  return [chooser('Field', Promise.resolve(names), split, true)];
+});
+const intervals = REFRESH_SECONDS.map((value) =>
+  el('option', { value }, `Refresh every ${duration(1000 * Number(value))}`),
+);
+show(refresh, el('option', { value: '' }, 'No refresh'), ...intervals);
+refresh.addEventListener('change', () => {
+  remember({ refresh: refresh.value });
+  planRefresh();
 });
 buttons.run.addEventListener('click', () => ask(editor.value));
-buttons.home.addEventListener('click', () => go({ query: '', view: 'lines' }));
-buttons.logs.addEventListener('click', () => go({ view: 'lines' }));
+buttons.home.addEventListener('click', () => go({ query: '', view: 'lines', columns: '', split: '' }));
+buttons.logs.addEventListener('click', () => {
+  if (state.columns) lastColumns = columnsOf(state);
+  setColumns([]);
+});
+buttons.table.addEventListener('click', () => {
+  const known = state.columns ? columnsOf(state) : lastColumns;
+  setColumns(known.length ? known : suggested(list.lines));
+});
 buttons.patterns.addEventListener('click', () => go({ view: 'patterns' }));
+buttons.order.addEventListener('click', () => go({ order: state.order ? '' : 'oldest', baseline: state.baseline }));
 buttons.fields.addEventListener('click', () => {
-  choose('fields', settings.fields ? '' : 'hidden');
+  toggleFields();
   run();
 });
 buttons.live.addEventListener('click', () => go({ query: editor.value, view: 'lines', live: !state.live }));
@@ -230,23 +358,23 @@ buttons.wrap.addEventListener('click', () => {
   drawTools();
   list.relayout();
 });
-buttons.link.addEventListener('click', () => {
-  const fixed = { ...state, live: false, from: String(Math.floor(span.from)), to: String(Math.ceil(span.to)) };
-  copy(buttons.link, location.origin + write(fixed));
-});
+buttons.link.addEventListener('click', () => copy(buttons.link, link()));
 addEventListener('popstate', () => {
   state = read(location.search);
   run();
 });
 addEventListener('keydown', (event) => {
   const target = /** @type {HTMLElement} */ (event.target);
-  if (event.ctrlKey || event.metaKey || event.altKey || target.closest('input, textarea, dialog, [popover]')) return;
+  const isTaken = event.defaultPrevented || target.closest('input, textarea, select, dialog, [popover]');
+  if (event.ctrlKey || event.metaKey || event.altKey || isTaken) return;
   const keys = {
     '/': () => editor.area.focus(),
     t: () => buttons.range.click(),
     l: () => buttons.live.click(),
-    r: run,
+    h: () => buttons.recent.click(),
+    r: () => run(),
     j: () => list.move(list.current ? 1 : 0),
+    k: () => list.move(-1),
     '?': () => buttons.more.click(),
   };
   const act = keys[/** @type {keyof typeof keys} */ (event.key)];

@@ -39,6 +39,21 @@ function seriesOf(result) {
   return series.map((one, at) => ({ ...one, colour: `c${at % COLOURS}` }));
 }
 
+/** Gives each series a value at every step. @param {Series[]} series @param {import('./time.js').Span} span @param {number} step */
+function withZeros(series, span, step) {
+  // The server may have aligned the steps.
+  const [known = span.to] = series[0]?.points.keys() ?? [];
+  const first = known - Math.max(0, Math.ceil((known - span.from) / step) - 1) * step;
+  const times = Array.from(
+    { length: Math.floor((Math.max(span.to, known) - first) / step) + 1 },
+    (_, at) => first + at * step,
+  );
+  return series.map((one) => ({
+    ...one,
+    points: new Map([...times.map((time) => /** @type {const} */ ([time, 0])), ...one.points]),
+  }));
+}
+
 export class Metric {
   /** @param {HTMLElement} root @param {(view: View) => void} changed @param {(span: import('./time.js').Span) => void} narrow */
   constructor(root, changed, narrow) {
@@ -54,15 +69,19 @@ export class Metric {
     this.sort = { by: /** @type {'name' | 'last' | 'mean' | 'least' | 'most'} */ ('mean'), up: false };
     this.span = { from: 0, to: 1 };
     this.step = 1;
+    this.isCount = false;
     this.width = 0;
     new ResizeObserver(() => {
       if (!root.hidden && Math.abs(root.clientWidth - this.width) > 1) this.draw();
     }).observe(root);
   }
 
-  /** @param {Matrix[]} result @param {import('./time.js').Span} span @param {number} step @param {View} view */
-  set(result, span, step, view) {
-    Object.assign(this, { series: seriesOf(result), span, step, view });
+  /**
+   * @param {Matrix[]} result @param {import('./time.js').Span} span @param {number} step @param {View} view
+   * @param {boolean} isCount whether a step without a value has no lines, which is drawn as 0
+   */
+  set(result, span, step, view, isCount) {
+    Object.assign(this, { series: seriesOf(result), span, step, view, isCount });
     this.hidden.clear();
     this.draw();
   }
@@ -77,7 +96,7 @@ export class Metric {
       ),
     );
     const body = !this.series.length
-      ? el('p', { class: 'notice' }, 'No values in this time.')
+      ? el('p', { class: 'notice' }, 'No values in this time range.')
       : this.view === 'table'
         ? this.table()
         : el('div', null, this.picture(), this.legend());
@@ -99,7 +118,11 @@ export class Metric {
   picture() {
     const drawn = this.series.filter((one) => !this.hidden.has(one.name)).slice(0, DRAWN_MAX);
     const { span, step } = this;
-    return plot(drawn, { span, step, width: Math.max(200, this.width), isStacked: this.view === 'bars' }, this.narrow);
+    return plot(
+      this.isCount && this.view === 'lines' ? withZeros(drawn, span, step) : drawn,
+      { span, step, width: Math.max(200, this.width), isStacked: this.view === 'bars' },
+      this.narrow,
+    );
   }
 
   legend() {

@@ -8,14 +8,16 @@ import { whoami } from './tenants.js';
 import { usageLink } from './usage.js';
 
 const KEYS = [
-  ['/', 'to the query'],
+  ['/', 'focus the query'],
   ['Enter', 'run it'],
+  ['Esc', 'leave it'],
+  ['H', 'history'],
   ['Ctrl Space', 'complete'],
   ['T', 'time range'],
   ['L', 'live'],
   ['R', 'run again'],
-  ['J K', 'next line, line before'],
-  ['Enter', 'unfold the line'],
+  ['J K', 'next line, previous line'],
+  ['Enter', 'expand the line'],
   ['C', 'copy the line'],
 ];
 
@@ -73,9 +75,9 @@ export function more(button, run) {
       el(
         'form',
         { class: 'ends', onsubmit: submit },
-        el('label', { for: 'org' }, 'Whose logs (tenant)'),
+        el('label', { for: 'org' }, 'Tenant'),
         tenant,
-        el('button', null, 'Show them'),
+        el('button', null, 'Apply'),
       ),
       who,
       el('p', null, rulesLink()),

@@ -3,9 +3,11 @@
 import { ask, within } from './api.js';
 import { countLines } from './counts.js';
 import { el, show, svg, table } from './dom.js';
+import { mostFrequent } from './fields.js';
 import { levelOf } from './levels.js';
 import { quote, withStage } from './logql.js';
 import { count, several } from './numbers.js';
+import { plain } from './paint.js';
 import { sent } from './query.js';
 import { stepFor } from './time.js';
 
@@ -20,6 +22,9 @@ const HEIGHT = 16;
 /** Number of patterns that are counted in the range before without a click. Each takes a query. */
 const COUNTED_MAX = 30;
 
+/** Number of a pattern's newest lines whose services are named. */
+const SAMPLE_LINES = 20;
+
 /** Factor from which growth is highlighted. */
 const GROWN = 1.5;
 
@@ -30,8 +35,9 @@ const GROWN = 1.5;
 export async function patterns(root, written, span, go, signal) {
   const query = sent(written, span).text;
   const { found, warnings } = await load(query, span, signal);
-  if (!found.length) return show(root, el('p', { class: 'quiet' }, 'No patterns in this time.'));
+  if (!found.length) return show(root, el('p', { class: 'quiet' }, 'No patterns in this time range.'));
   const changes = found.map(() => el('span', { class: 'quiet' }));
+  const services = found.map(() => el('span', { class: 'quiet' }));
   const rows = found.map((one, at) => {
     const include = () => go({ query: withStage(written, `|> ${quote(one.pattern)}`), view: 'lines' });
     const exclude = () => go({ query: withStage(written, `!> ${quote(one.pattern)}`) });
@@ -41,16 +47,17 @@ export async function patterns(root, written, span, go, signal) {
       el('button', { onclick: include }, 'Include'),
       el('button', { onclick: exclude }, 'Exclude'),
     );
-    return [count(linesOf(one)), changes[at], sparkline(one, span), paintedPattern(one.pattern), actions];
+    return [count(linesOf(one)), changes[at], sparkline(one, span), services[at], paintedPattern(one.pattern), actions];
   });
   const note = el('p', { class: 'quiet' }, `${several(found.length, 'pattern')}. `);
   show(
     root,
-    table(['Lines', 'Change', 'Over time', 'Pattern', 'Filter'], rows),
+    table(['Lines', 'Change', 'Over time', 'Service', 'Pattern', 'Filter'], rows),
     note,
     ...warnings.map((text) => el('p', { class: 'quiet' }, text)),
   );
 
+  nameServices(found, services, query, span, signal);
   const before = { from: 2 * span.from - span.to, to: span.from };
   const earlier = new Map((await load(query, before, signal)).found.map((one) => [one.pattern, linesOf(one)]));
   if (!earlier.size) return note.append('The range before this one has no lines to compare with.');
@@ -72,9 +79,35 @@ export async function patterns(root, written, span, go, signal) {
   }
 }
 
-/** Renders a pattern with faint gaps. @param {string} pattern */
+/**
+ * Fills each cell with the services of its pattern's newest lines, one query at a time.
+ *
+ * @param {Pattern[]} found @param {HTMLElement[]} cells @param {string} query @param {Span} span @param {AbortSignal} signal
+ */
+async function nameServices(found, cells, query, span, signal) {
+  for (const [at, { pattern }] of found.entries()) {
+    const name = async () => {
+      const parameters = { query: withStage(query, `|> ${quote(pattern)}`), ...within(span), limit: SAMPLE_LINES };
+      /** @type {import('./lines.js').Stream[]} */
+      const streams = await ask('loki/api/v1/query_range', parameters, signal).then(
+        ({ data }) => data.result,
+        () => [],
+      );
+      const names = mostFrequent(streams.map(({ stream }) => stream.service_name).filter(Boolean));
+      cells[at].title = names.join(', ');
+      show(cells[at], names.slice(0, 2).join(', '), names.length > 2 && ` +${names.length - 2}`);
+    };
+    if (at < COUNTED_MAX) await name();
+    else show(cells[at], el('button', { onclick: name }, 'Look up'));
+  }
+}
+
+/** Renders a pattern with faint gaps, and without colour codes. @param {string} pattern */
 export function paintedPattern(pattern) {
-  const pieces = pattern.split(/(<_>)/).map((piece) => (piece === '<_>' ? el('span', { class: 'gap' }, piece) : piece));
+  // A gap may have taken the rest of a code.
+  const [first, ...cut] = plain(pattern).split('\x1b');
+  const text = first + cut.map((piece) => piece.replace(/^\[?[\d;]*/, '')).join('');
+  const pieces = text.split(/(<_>)/).map((piece) => (piece === '<_>' ? el('span', { class: 'gap' }, piece) : piece));
   return el('code', null, ...pieces);
 }
 

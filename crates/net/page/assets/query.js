@@ -13,6 +13,7 @@ export const POINTS_MAX = 160;
  * @typedef {object} Answer
  * @property {any[]} result
  * @property {boolean} isFull whether the limit was reached, so that there may be more lines
+ * @property {string} cursor position of the next page, if the request had a `cursor` and there is one
  * @property {string} took
  * @property {string} account explanation of the query's execution and cost
  */
@@ -41,7 +42,8 @@ export async function query(written, span, parameters, signal) {
     const lines = result
       .flatMap(({ values }) => values)
       .filter((value) => !value[2]?.structuredMetadata?.__context__).length;
-    return { result, isFull: lines >= Number(parameters.limit), took, account: answer.data.stats?.explanation ?? '' };
+    const { cursor = '', stats } = answer.data;
+    return { result, isFull: lines >= Number(parameters.limit), cursor, took, account: stats?.explanation ?? '' };
   } catch (error) {
     // Retry with the tenant's lower limit. The remaining lines load on scroll.
     const most = /max entries limit.* \(\d+ > (\d+)\)/.exec(/** @type {Error} */ (error).message)?.[1];

@@ -1,12 +1,31 @@
 // The time range picker.
 
+import { ask } from './api.js';
 import { el } from './dom.js';
 import { now } from './now.js';
 import { popup } from './popup.js';
 import { choose, settings } from './settings.js';
-import { describe, parseTime, QUICK, resolve, writeTime } from './time.js';
+import { CLOCK, describe, lengthOf, parseTime, QUICK, resolve, writeTime } from './time.js';
 
 /** @typedef {import('./time.js').Range} Range */
+
+const DAY_MS = 86400e3;
+
+/** The longest range that a query may have, and the tenant whose limit that is. It begins with the server's default. */
+const longest = { ms: 30 * DAY_MS, tenant: /** @type {string | null} */ (null) };
+
+/** Learns the tenant's limit, so that the panel offers no range that the server refuses. */
+export async function learnLimit() {
+  if (longest.tenant === settings.tenant) return;
+  const answer = await ask('loki/api/v1/drilldown-limits', {}).catch(() => null);
+  if (!answer?.limits) return;
+  const [length, lookback] = [answer.limits.max_query_length, answer.limits.max_query_lookback].map(lengthOf);
+  // The server first shortens a range to its lookback.
+  Object.assign(longest, {
+    ms: !length || (lookback && lookback <= length) ? Infinity : length,
+    tenant: settings.tenant,
+  });
+}
 
 /** @param {HTMLElement} button @param {() => Range} current @param {(range: Range) => void} chosen */
 export function rangePanel(button, current, chosen) {
@@ -15,7 +34,10 @@ export function rangePanel(button, current, chosen) {
       close();
       chosen(range);
     };
-    const quick = QUICK.map((length) => ({ from: `now-${length}`, to: 'now' })).concat({ from: 'now/d', to: 'now/d' });
+    const allowed = QUICK.filter((length) => lengthOf(length) <= longest.ms);
+    const quick = allowed
+      .map((length) => ({ from: `now-${length}`, to: 'now' }))
+      .concat({ from: 'now/d', to: 'now/d' });
     const isNow = (/** @type {Range} */ range) => range.from === current().from && range.to === current().to;
     const list = quick.map((range) =>
       el(
@@ -45,11 +67,14 @@ export function rangePanel(button, current, chosen) {
     const submit = (/** @type {Event} */ event) => {
       event.preventDefault();
       const moment = now();
-      const [begin, end] = [parseTime(from.value, moment), parseTime(to.value, moment, true)];
+      const begin = parseTime(from.value, moment);
+      // A time of day ends the range when it first comes after the start.
+      const end = parseTime(to.value, begin !== null && CLOCK.test(to.value.trim()) ? begin + DAY_MS : moment, true);
       const wrong = begin === null ? from : end === null ? to : null;
-      if (wrong) problem.textContent = `“${wrong.value}” is no time. Write 2026-03-01 12:00 or now-2h.`;
+      if (wrong)
+        problem.textContent = `“${wrong.value}” is not a time. Write 23:50, yesterday, now-2h or 2026-03-01 12:00.`;
       else if (/** @type {number} */ (begin) >= /** @type {number} */ (end))
-        problem.textContent = 'It ends before it begins.';
+        problem.textContent = 'The end must be after the start.';
       else take({ from: stored(from.value, begin), to: stored(to.value, end) });
       wrong?.focus();
     };
@@ -77,7 +102,7 @@ export function rangePanel(button, current, chosen) {
         el('label', { for: 'to' }, 'To'),
         to,
         problem,
-        el('button', { class: 'main' }, 'Show this time'),
+        el('button', { class: 'main' }, 'Apply time range'),
         here !== 'UTC' &&
           el('div', { class: 'choice', role: 'group', 'aria-label': 'Times in' }, zone('', here), zone('utc', 'UTC')),
       ),

@@ -1,15 +1,22 @@
-// Shows the result of a log query: lines newest first, with counts by level. Older lines load on scroll.
+// Shows the result of a log query: its lines, with counts by level or by a field. More lines load on scroll.
 
-import { nanos, within } from './api.js';
-import { countLevels } from './counts.js';
+import { within } from './api.js';
+import { counting, countLevels, countValues } from './counts.js';
 import { announce, el, show } from './dom.js';
+import { fieldValue, labelName, mostFrequent, stagesFor } from './fields.js';
 import { parts, reveal } from './frame.js';
-import { isMatch, linesOf, onlyNew } from './lines.js';
-import { isRanked, searched, withStage } from './logql.js';
+import { idOf, isMatch, linesOf, onlyNew } from './lines.js';
+import { picker, withStageOnce } from './logql.js';
+import { searched } from './marks.js';
 import { count, several, short } from './numbers.js';
 import { query, sent } from './query.js';
+import { reasons } from './reasons.js';
+import { filterFor, levelCondition, toggled } from './refine.js';
 import { sidebar } from './sidebar.js';
 import { reach } from './usage.js';
+
+/** @typedef {import('./counts.js').Counts} Counts */
+/** @typedef {import('./state.js').State} State */
 
 /** Limit of the first request: enough for several screens, and still fast. */
 const FIRST = 500;
@@ -17,133 +24,177 @@ const FIRST = 500;
 /** Limit of each further request, which is sent when the last lines become visible. */
 const NEXT = 1000;
 
-/** Limit used if more than `NEXT` lines share a timestamp, as when an agent has only second precision. */
-const MOST = 5000;
-
 /** A query that takes less than this may be repeated to count the values of fields. */
 const CHEAP_MS = 2000;
 
 export class Search {
-  /** @param {import('./list.js').List} list @param {import('./chart.js').Chart} chart @param {(query: string) => void} run */
-  constructor(list, chart, run) {
+  /** @param {import('./list.js').List} list @param {import('./chart.js').Chart} chart @param {import('./refine.js').Actions} actions */
+  constructor(list, chart, actions) {
     this.list = list;
     this.chart = chart;
-    this.run = run;
+    this.actions = actions;
+    /** The text in the editor, and its LogQL. */
+    this.typed = '';
     this.query = '';
     this.span = { from: 0, to: 0 };
     this.signal = new AbortController().signal;
+    /** @type {'backward' | 'forward'} */
+    this.direction = 'backward';
     /** Total number of lines counted for the chart, or null while pending. @type {number | null} */
     this.total = null;
     this.took = '';
-    /** Whether there are older lines, and whether a request for them is in flight. */
-    this.older = { isThere: false, isAsked: false };
+    /** The position of further lines, empty if there are none, and whether a request for them is in flight. */
+    this.further = { cursor: '', isAsked: false };
   }
 
   /**
    * Runs the query and returns its explanation.
    *
-   * @param {string} text @param {import('./time.js').Span} span @param {AbortSignal} signal
+   * @param {string} text LogQL @param {State} state @param {import('./time.js').Span} span @param {AbortSignal} signal
    * @param {() => void} shown called once the lines are displayed
-   * @param {'lines' | 'patterns'} view
    */
-  async start(text, span, signal, shown, view) {
+  async start(text, state, span, signal, shown) {
     const begun = performance.now();
-    Object.assign(this, { query: text, span, signal, total: null });
+    const direction = state.order === 'oldest' ? 'forward' : 'backward';
+    Object.assign(this, { typed: state.query, query: text, span, signal, direction, total: null });
+    // The old lines stay in view for a moment, and must not ask for more.
+    this.further = { cursor: '', isAsked: false };
     // Count concurrently, so that the lines do not wait for the chart.
-    const counting = countLevels(sent(text, span).text, span, document.body.clientWidth, signal);
+    const levels = countLevels(sent(text, span).text, span, document.body.clientWidth, signal);
     // If both requests fail, one message is enough.
-    counting.catch(() => {});
-    const parameters = { ...within(span), limit: FIRST, direction: 'backward', explain: true };
-    const { result, isFull, took, account } = await query(text, span, parameters, signal);
-    const lines = linesOf(result, isRanked(text));
+    levels.catch(() => {});
+    const parameters = { ...within(span), limit: FIRST, direction, cursor: 'new', explain: true };
+    const { result, cursor, took, account } = await query(text, span, parameters, signal);
+    const lines = linesOf(result, ['top', 'bottom'].includes(picker(text)) ? 'ranked' : direction);
     this.took = took;
-    this.older = { isThere: isFull && !isRanked(text), isAsked: false };
+    this.further = { cursor, isAsked: false };
     // Reserve the chart's space while the counts are pending.
-    reveal(view, lines.length > 0);
+    reveal(state.view === 'patterns' ? 'patterns' : 'lines', lines.length > 0);
     show(parts.fields);
     this.list.set(lines, searched(text));
     this.summarize();
     announce(parts.summary.textContent ?? '');
     shown();
-    try {
-      const { bars, levels, total } = await counting;
-      this.total = total;
-      parts.chart.hidden = total === 0;
-      this.chart.set(bars);
-      this.drawLevels(levels);
-      this.summarize();
-    } catch {
-      // The lines are useful without the chart.
-      if (!signal.aborted) parts.chart.hidden = true;
-    }
-    if (signal.aborted) return account;
-    if (!parts.fields.hidden) {
-      const search = { query: text, span, signal, run: this.run };
+    const linked = state.line && lines.find((line) => idOf(line) === state.line);
+    if (linked) this.list.toggle(linked);
+    if (!lines.length) return this.explain(performance.now() - begun).then(() => account);
+    await this.drawChart(levels, labelName(state.split));
+    if (!signal.aborted && !parts.fields.hidden) {
+      const search = { query: text, span, signal, actions: this.actions };
       sidebar(parts.fields, search, lines, performance.now() - begun < CHEAP_MS).catch((error) => {
         if (!signal.aborted) show(parts.fields, el('p', { class: 'problem' }, error.message));
       });
     }
-    // Retention may be the reason for an empty result.
-    if (!lines.length) parts.end.append(' ', await reach(span, signal).catch(() => ''));
     return account;
   }
 
-  /** Loads older lines. Called when the last ones are visible. */
-  async more() {
-    const { list, query: text, signal, span } = this;
-    const last = list.lines.findLast(isMatch);
-    if (!this.older.isThere || this.older.isAsked || !last || signal.aborted) return;
-    this.older.isAsked = true;
-    parts.end.textContent = 'Looking for older lines …';
+  /** Tells why there are no lines. @param {number} tookMs */
+  async explain(tookMs) {
+    const { query: text, span, signal } = this;
+    const retention = el('span');
+    parts.end.append(' ', reasons(text, span, tookMs, signal), ' ', retention);
+    retention.textContent = await reach(span, signal).catch(() => '');
+  }
+
+  /** @param {Promise<Counts>} levels @param {string} split the field that splits the bars, in place of the level */
+  async drawChart(levels, split) {
+    const { signal } = this;
     try {
-      // Include the last line's timestamp, which other lines may share. If even `MOST` lines bring nothing new, skip to
-      // earlier timestamps.
-      const [upTo, before] = [String(BigInt(last.ns) + 1n), last.ns];
-      const older = async (/** @type {string} */ end, /** @type {number} */ limit) => {
-        const parameters = { start: nanos(span.from), end, limit, direction: 'backward' };
-        const { result, isFull } = await query(text, span, parameters, signal);
-        return { isFull, fresh: onlyNew(linesOf(result), list.lines.slice(-MOST)) };
-      };
-      let found = await older(upTo, NEXT);
-      if (found.isFull && !found.fresh.length) found = await older(upTo, MOST);
-      if (found.isFull && !found.fresh.length) found = await older(before, NEXT);
-      this.older = { isThere: found.isFull && found.fresh.length > 0, isAsked: false };
-      list.append(found.fresh);
+      const counts = await levels;
+      if (signal.aborted) return;
+      this.total = counts.total;
+      parts.chart.hidden = counts.total === 0;
+      this.summarize();
+      if (split) return await this.drawValues(counts, split);
+      this.chart.set(counts);
+      this.drawLevels(counts);
+    } catch (error) {
+      if (signal.aborted) return;
+      // The lines are useful without the chart.
+      parts.chart.hidden = true;
+      show(parts.levels, split && el('span', { class: 'problem' }, /** @type {Error} */ (error).message));
+    }
+  }
+
+  /** Draws a button with the line count of each level. A click toggles a filter for that level. @param {Counts} counts */
+  drawLevels(counts) {
+    const buttons = counts.parts.map(({ name, colour, lines, values }) => {
+      const condition = values.length > 0 && levelCondition(this.typed, values);
+      const onclick = () => condition && this.actions.edit((text) => toggled(text, condition));
+      const isAlone = condition && this.typed.includes(condition);
+      return el(
+        'button',
+        { class: colour, 'aria-pressed': isAlone, disabled: !condition, onclick },
+        `${name} ${short(lines)}`,
+      );
+    });
+    show(parts.levels, ...buttons);
+  }
+
+  /** Splits the chart by a field, and draws a button for each value. @param {Counts} all @param {string} name */
+  async drawValues(all, name) {
+    const { list, span, signal } = this;
+    const begun = performance.now();
+    // Older lines than the loaded ones may have the field.
+    const stages = stagesFor(list.lines, name) ?? ['| json', '| logfmt'];
+    const parsed = sent(stages.reduce(withStageOnce, this.query), span).text;
+    const seen = mostFrequent(list.lines.map((line) => fieldValue(line, name)).filter(Boolean));
+    const counts = await countValues(parsed, name, seen, all, span, document.body.clientWidth, signal);
+    this.chart.set(counts);
+    const buttons = counts.parts.map(({ name: title, colour, lines, values: [value] }) => {
+      const onclick = () =>
+        this.actions.edit(filterFor({ name, value, origin: 'line', stage: stages.join(' ').trim() }));
+      const text = [el('span', null, title), ` ${short(lines)}`];
+      return el('button', { class: colour, title, disabled: value === undefined, onclick }, ...text);
+    });
+    const isAbsent = counts.parts.every(({ values }) => !values.length);
+    const whole = counting(parsed, name, `${Math.ceil(span.to - span.from)}ms`);
+    const why = isAbsent && reasons(whole, { from: span.to, to: span.to }, performance.now() - begun, signal);
+    show(parts.levels, ...buttons, why);
+  }
+
+  /** Loads further lines. Called when the last ones are visible. */
+  async more() {
+    const { list, query: text, signal, span, direction } = this;
+    if (!this.further.cursor || this.further.isAsked || signal.aborted) return;
+    this.further.isAsked = true;
+    parts.end.textContent = `Looking for ${this.beyond()} lines …`;
+    try {
+      const parameters = { ...within(span), limit: NEXT, direction, cursor: this.further.cursor };
+      const { result, cursor } = await query(text, span, parameters, signal);
+      this.further = { cursor, isAsked: false };
+      // The context of two pages may overlap.
+      list.append(onlyNew(linesOf(result, direction), list.lines));
       this.summarize();
     } catch (error) {
       if (signal.aborted) return;
       const again = () => {
-        this.older.isAsked = false;
+        this.further.isAsked = false;
         this.more();
       };
       show(parts.end, `${/** @type {Error} */ (error).message} `, el('button', { onclick: again }, 'Try again'));
     }
   }
 
-  /**
-   * Draws a button with the line count of each level. A click toggles a filter for that level.
-   *
-   * @param {import('./counts.js').LevelCount[]} levels
-   */
-  drawLevels(levels) {
-    const buttons = levels.map(({ level, lines, stage }) => {
-      const isAlone = stage !== '' && this.query.includes(stage);
-      const change = () => this.run(isAlone ? this.query.replace(stage, '').trim() : withStage(this.query, stage));
-      const attributes = { class: level, 'aria-pressed': isAlone, disabled: !stage, onclick: change };
-      return el('button', attributes, `${level} ${short(lines)}`);
-    });
-    show(parts.levels, ...buttons);
+  /** Names the lines after the end of the list. */
+  beyond() {
+    return this.direction === 'forward' ? 'newer' : 'older';
   }
 
   summarize() {
     const shown = this.list.lines.filter(isMatch).length;
-    const isTop = isRanked(this.query);
-    const isAll = !this.older.isThere && !isTop;
+    const picked = picker(this.query);
+    const isAll = !this.further.cursor && !picked;
     const total = isAll || this.total === null ? shown : Math.max(shown, this.total);
     const isPart = !isAll && (!parts.lines.hidden || this.total === null);
-    const part = isPart ? `${isTop ? 'Top' : 'Newest'} ${total > shown ? `${count(shown)} of ` : ''}` : '';
+    const which = picked
+      ? picked[0].toUpperCase() + picked.slice(1)
+      : this.direction === 'forward'
+        ? 'Oldest'
+        : 'Newest';
+    const part = isPart ? `${which} ${total > shown ? `${count(shown)} of ` : ''}` : '';
     parts.summary.textContent = `${shown ? part + several(total, 'line') : 'No lines'} · ${this.took}`;
-    const last = isAll ? 'No older lines in this time.' : '';
-    parts.end.textContent = shown ? last : 'No line of this time fits the query.';
+    const last = isAll ? `No ${this.beyond()} lines in this time range.` : '';
+    parts.end.textContent = shown ? last : 'No lines match.';
   }
 }

@@ -2,15 +2,20 @@
 
 import { detectedFields } from './api.js';
 import { countLines } from './counts.js';
-import { countBy, filterFor, filterOut, finding } from './details.js';
 import { el, show } from './dom.js';
+import { ACCESS_STAGE, fieldsOf, isColored, namesIn, stagesFor } from './fields.js';
+import { withStageOnce } from './logql.js';
 import { count, several, short } from './numbers.js';
 import { sent } from './query.js';
+import { filterFor, filterOut } from './refine.js';
 
-/** @typedef {{ name: string, origin: import('./details.js').Row['origin'], values?: number }} Field */
-/** @typedef {{ query: string, span: import('./time.js').Span, signal: AbortSignal, run: (query: string) => void }} Search */
+/** @typedef {import('./lines.js').Line} Line */
+/** @typedef {Omit<import('./refine.js').Field, 'value'> & { values?: number }} Field */
+/** @typedef {{ query: string, span: import('./time.js').Span, signal: AbortSignal, actions: import('./refine.js').Actions }} Search */
 
+/** Number of values that a field shows at first, and on request. */
 const VALUES_MAX = 5;
+const MORE_VALUES_MAX = 100;
 
 /** Number of lines whose fields count as common. */
 const NEWEST = 50;
@@ -23,23 +28,18 @@ const FEW = 20;
 const chosen = new Map();
 
 /**
- * @param {HTMLElement} root @param {Search} search @param {import('./lines.js').Line[]} lines
+ * @param {HTMLElement} root @param {Search} search @param {Line[]} lines
  * @param {boolean} isCheap whether fields may unfold by themselves, which runs the query again for each
  */
 export async function sidebar(root, search, lines, isCheap) {
   const streams = [...new Set(lines.map((line) => line.stream))];
   /** @type {Field[]} */
-  const labels = [...new Set(streams.flatMap(Object.keys))].sort().map((name) => ({ name, origin: 'stream' }));
-  const detected = await detectedFields(sent(search.query, search.span).text, search.span, search.signal);
-  /** @type {Field[]} */
-  const fields = detected
-    .filter(({ label }) => !label.startsWith('__'))
-    .map(({ label, parsers, cardinality }) => ({
-      name: label,
-      origin: parsers?.[0] ?? 'metadata',
-      values: cardinality,
-    }));
-  const common = commonNames(lines);
+  const labels = [...new Set(streams.flatMap(Object.keys))]
+    .sort()
+    .map((name) => ({ name, origin: 'stream', stage: '' }));
+  const fields = await fieldsIn(search, lines);
+  // The fields of the first lines go first, because prose with a `=` yields many rare ones.
+  const common = new Set(namesIn(lines.slice(0, NEWEST)));
   fields.sort((a, b) => Number(common.has(b.name)) - Number(common.has(a.name)) || a.name.localeCompare(b.name));
   const telling = [
     ...labels.filter(({ name }) => name === 'service_name' && new Set(streams.map((stream) => stream[name])).size > 1),
@@ -58,66 +58,65 @@ export async function sidebar(root, search, lines, isCheap) {
   );
 }
 
-/**
- * Returns the keys in the newest lines. They go first, because prose with a `=` yields many rare fields.
- *
- * @param {import('./lines.js').Line[]} lines
- */
-function commonNames(lines) {
-  return new Set(
-    lines
-      .slice(0, NEWEST)
-      .flatMap(({ text, metadata, parsed }) => [
-        ...Object.keys({ ...metadata, ...parsed }),
-        ...(text.match(/\b\w+(?==|":)/g) ?? []),
-      ]),
-  );
+/** Returns the fields that the server detects in the range, and those of access logs. @param {Search} search @param {Line[]} lines */
+async function fieldsIn({ query, span, signal }, lines) {
+  const first = lines.some(isColored) ? '| decolorize' : '';
+  const detected = await detectedFields(sent(withStageOnce(query, first), span).text, span, signal);
+  /** @type {Map<string, Field>} */
+  const fields = new Map();
+  for (const { label: name, parsers, cardinality: values } of detected.filter(({ label }) => !label.startsWith('__'))) {
+    const stage = parsers ? [first, ...parsers.map((parser) => `| ${parser}`)].join(' ').trim() : '';
+    fields.set(name, { name, origin: parsers ? 'line' : 'metadata', stage, values });
+  }
+  const requests = lines.flatMap(fieldsOf).filter(({ stage }) => stage.endsWith(ACCESS_STAGE));
+  for (const name of new Set(requests.map(({ name }) => name))) {
+    fields.set(name, { name, origin: 'line', stage: (stagesFor(lines, name) ?? []).join(' ').trim() });
+  }
+  return [...fields.values()];
 }
 
 /** @param {Field} field @param {Search} search @param {boolean} open */
 function entry(field, search, open) {
+  const { name, values } = field;
   const body = el('div', null, el('small', null, 'Counting …'));
-  const number =
-    field.values !== undefined && el('small', { title: several(field.values, 'value') }, short(field.values));
-  const summary = el(
-    'summary',
-    { title: field.name, onclick: () => chosen.set(field.name, !details.open) },
-    number,
-    field.name,
+  const number = values !== undefined && el('small', { title: several(values, 'value') }, short(values));
+  const summary = el('summary', { title: name, onclick: () => chosen.set(name, !details.open) }, number, name);
+  const uses = el(
+    'div',
+    { class: 'do' },
+    el('button', { 'aria-label': `Count by ${name}`, onclick: () => search.actions.split(name) }, 'Count by'),
+    el('button', { 'aria-label': `Column ${name}`, onclick: () => search.actions.toggleColumn(name) }, 'Column'),
   );
-  const details = el('details', { open }, summary, body);
-  const fill = () =>
-    topValues(field, search).then(
+  const details = el('details', { open }, summary, body, uses);
+  /** @param {number} most */
+  const fill = (most) =>
+    topValues(field, search, most, () => fill(MORE_VALUES_MAX)).then(
       (rows) => show(body, ...rows),
       (error) => show(body, el('p', { class: 'problem' }, error.message)),
     );
-  details.addEventListener('toggle', fill, { once: true });
+  details.addEventListener('toggle', () => fill(VALUES_MAX), { once: true });
   return details;
 }
 
-/** @param {Field} field @param {Search} search */
-async function topValues({ name, origin }, { query, span, signal, run }) {
+/** @param {Field} field @param {Search} search @param {number} most @param {() => void} showMore */
+async function topValues(field, { query, span, signal, actions }, most, showMore) {
+  const { name, stage } = field;
   // The lines without the field are a group too, and one more value tells whether these are all.
-  const groups = await countLines(sent(finding(query, { origin }), span).text, span, signal, name, VALUES_MAX + 2);
+  const groups = await countLines(sent(withStageOnce(query, stage), span).text, span, signal, name, most + 2);
   const top = groups.filter(({ value }) => value);
   if (!top.length) return [el('small', null, 'No values')];
-  const rows = top.slice(0, VALUES_MAX).map(({ value, lines }) => {
-    const row = { name, value, origin, canFilter: true };
+  const rows = top.slice(0, most).map(({ value, lines }) => {
     const include = el(
       'button',
-      { title: `Filter for ${name} ${value}`, onclick: () => run(filterFor(query, row)) },
+      { title: `Filter for ${name} ${value}`, onclick: () => actions.edit(filterFor({ ...field, value })) },
       el('span', null, value),
       el('small', null, count(lines)),
     );
     include.style.setProperty('--share', `${(100 * lines) / top[0].lines}%`);
     const title = `Filter out ${name} ${value}`;
-    return el(
-      'div',
-      { class: 'top' },
-      include,
-      el('button', { title, 'aria-label': title, onclick: () => run(filterOut(query, row)) }, '−'),
-    );
+    const exclude = () => actions.edit(filterOut({ ...field, value }));
+    return el('div', { class: 'top' }, include, el('button', { title, 'aria-label': title, onclick: exclude }, '−'));
   });
-  const all = el('button', { onclick: () => run(countBy(query, { name, origin })) }, 'Count all values');
-  return [...rows, top.length > VALUES_MAX && el('div', { class: 'top quiet' }, all)];
+  const more = most < MORE_VALUES_MAX ? el('button', { onclick: showMore }, 'More values') : `Top ${most} values`;
+  return [...rows, top.length > most && el('div', { class: 'top quiet' }, more)];
 }

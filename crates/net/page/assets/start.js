@@ -82,7 +82,7 @@ export async function start(root, span, actions, signal) {
       el(
         'p',
         { class: 'quiet' },
-        `${several(found.length, 'value')} of ${name}, by the size of their lines in this time`,
+        `${several(found.length, 'value')} of ${name}, by the size of their lines in this time range`,
       ),
     );
   }
@@ -95,7 +95,7 @@ export async function start(root, span, actions, signal) {
   );
   show(
     root,
-    el('h2', null, 'Where to look'),
+    el('h2', null, 'Browse by label'),
     el('div', { class: 'choice tabs', role: 'group', 'aria-label': 'By label' }, ...tabs),
     list,
     all,
@@ -112,11 +112,11 @@ async function nothing(root, findings, actions, signal) {
     const widen = el(
       'button',
       { class: 'main', onclick: () => actions.widen({ from: 'now-30d', to: 'now' }) },
-      'Look at the last 30 days',
+      'Show the last 30 days',
     );
     return show(
       root,
-      el('h2', null, 'No lines in this time'),
+      el('h2', null, 'No lines in this time range'),
       el('p', null, 'There are older ones.'),
       widen,
       ...findings,

@@ -1,4 +1,4 @@
-// The context of a line: the unfiltered lines of its stream before and after it.
+// The context of a line: the unfiltered lines before and after it, of its stream or of all that share some of its labels.
 
 import { ask, nanos } from './api.js';
 import { el, show } from './dom.js';
@@ -16,19 +16,51 @@ const REACH_MS = 86400e3;
 
 /** @param {Line} line */
 export function surround(line) {
-  const query = selectorOf(line.stream);
-  const rows = el('ol', { class: 'around', 'aria-label': 'Lines of the same stream' }, row(line, true));
-  const newer = el('button', { onclick: () => more('forward') }, 'Newer lines');
-  const older = el('button', { onclick: () => more('backward') }, 'Older lines');
+  const names = Object.keys(line.stream);
+  const kept = new Set(names);
+  const body = el('div');
+  const draw = () => {
+    for (const [at, button] of buttons.entries()) button.setAttribute('aria-pressed', String(kept.has(names[at])));
+    const labels = Object.fromEntries([...kept].map((name) => [name, line.stream[name]]));
+    const all = `{${names.includes('service_name') ? 'service_name' : names[0]}=~".+"}`;
+    fill(body, line, kept.size ? selectorOf(labels) : all, kept.size < names.length);
+  };
+  const toggle = (/** @type {string} */ name) => {
+    if (!kept.delete(name)) kept.add(name);
+    draw();
+  };
+  const widen = () => {
+    kept.clear();
+    draw();
+  };
+  const title = 'Turn off a label to include the streams that differ in it';
+  const buttons = names.map((name) =>
+    el('button', { title, onclick: () => toggle(name) }, `${name} ${line.stream[name]}`),
+  );
+  const all = el('button', { onclick: widen }, 'All streams');
+  const labels = el(
+    'div',
+    { class: 'choice', role: 'group', 'aria-label': 'Labels that the lines share' },
+    ...buttons,
+    all,
+  );
   const close = el('button', { class: 'close', 'aria-label': 'Close', onclick: () => dialog.close() }, '×');
   const dialog = el(
     'dialog',
     { class: 'wide', 'aria-label': 'Log context', onclose: () => dialog.remove() },
-    el('header', null, el('h2', null, 'Log context'), el('code', null, query), close),
-    newer,
-    rows,
-    older,
+    el('header', null, el('h2', null, 'Log context'), labels, close),
+    body,
   );
+  document.body.append(dialog);
+  dialog.showModal();
+  draw();
+}
+
+/** Shows the lines of `query` around `line`. @param {HTMLElement} root @param {Line} line @param {string} query @param {boolean} isWide */
+function fill(root, line, query, isWide) {
+  const rows = el('ol', { class: 'around', 'aria-label': 'Lines before and after' }, row(line, line, isWide));
+  const newer = el('button', { onclick: () => more('forward') }, 'Newer lines');
+  const older = el('button', { onclick: () => more('backward') }, 'Older lines');
   const edges = { forward: line, backward: line };
   /** Keys of the lines shown, to deduplicate lines with the same timestamp. */
   const known = new Set([keyOf(line)]);
@@ -46,8 +78,9 @@ export function surround(line) {
       const answer = await ask('loki/api/v1/query_range', { query, ...times, direction, limit: STEP + 1 });
       const found = linesOf(answer.data.result).filter((each) => !known.has(keyOf(each)));
       for (const each of found) known.add(keyOf(each));
-      if (direction === 'forward') rows.prepend(...found.map((each) => row(each, false)));
-      else rows.append(...found.map((each) => row(each, false)));
+      const added = found.map((each) => row(each, line, isWide));
+      if (direction === 'forward') rows.prepend(...added);
+      else rows.append(...added);
       edges[direction] = (direction === 'forward' ? found[0] : found.at(-1)) ?? edge;
       button.disabled = found.length === 0;
       if (!found.length) button.textContent = direction === 'forward' ? 'No newer lines' : 'No older lines';
@@ -57,8 +90,7 @@ export function surround(line) {
     }
   }
 
-  document.body.append(dialog);
-  dialog.showModal();
+  show(root, newer, rows, older);
   const it = /** @type {HTMLElement} */ (rows.firstElementChild);
   Promise.all([more('forward'), more('backward')]).then(() => {
     it.scrollIntoView({ block: 'center' });
@@ -66,12 +98,16 @@ export function surround(line) {
   });
 }
 
-/** @param {Line} line @param {boolean} isIt */
-function row(line, isIt) {
+/** @param {Line} line @param {Line} centre @param {boolean} isWide whether lines name their stream */
+function row(line, centre, isWide) {
+  const isIt = line === centre;
+  const { stream } = line;
+  const differing = ['service_name', ...Object.keys(stream)].find((name) => stream[name] !== centre.stream[name]);
   return el(
     'li',
     { class: line.level, 'aria-current': isIt || null, tabindex: isIt && -1 },
     el('time', null, clock(line.ms)),
+    isWide && el('small', { class: 'source', title: selectorOf(stream) }, stream[differing ?? 'service_name'] ?? ''),
     el('span', null, ...painted(line.text, [])),
   );
 }

@@ -33,7 +33,7 @@ export async function askForTenant(run, signal) {
     run();
   };
   if (tenants.length === 0) {
-    inquire('Whose logs? This server keeps those of each tenant apart. Its name:', settings.tenant, take);
+    inquire('This server has several tenants. Enter a tenant:', settings.tenant, take);
     for (const { text, remedy } of found.filter(({ kind }) => kind === 'tenants')) {
       const line = el('code', null, remedy);
       parts.notice.append(el('p', null, text, ' To work without tenants, add the line ', line, ' to that file.'));
@@ -43,6 +43,6 @@ export async function askForTenant(run, signal) {
     take('');
   } else {
     const offers = tenants.map((tenant) => el('button', { onclick: () => take(tenant) }, tenant));
-    notify(el('div', { class: 'inquiry', role: 'group', 'aria-label': 'Tenants' }, 'Whose logs?', ...offers));
+    notify(el('div', { class: 'inquiry', role: 'group', 'aria-label': 'Tenants' }, 'Select a tenant:', ...offers));
   }
 }

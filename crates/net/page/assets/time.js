@@ -12,6 +12,9 @@ const NAMES = { s: 'second', m: 'minute', h: 'hour', d: 'day', w: 'week', M: 'mo
 /** The preset time ranges. */
 export const QUICK = ['5m', '15m', '30m', '1h', '3h', '6h', '12h', '24h', '2d', '7d', '30d', '90d'];
 
+/** A time of day. */
+export const CLOCK = /^\d\d?:\d\d(:\d\d([.,]\d+)?)?$/;
+
 /** Steps between the points of a chart, in milliseconds. */
 const STEPS = [
   1e3, 2e3, 5e3, 10e3, 15e3, 30e3, 60e3, 120e3, 300e3, 600e3, 900e3, 1800e3, 3600e3, 7200e3, 10800e3, 21600e3, 43200e3,
@@ -29,6 +32,15 @@ const STEPS = [
 export function parseTime(text, moment, isEnd = false) {
   const written = text.trim();
   if (written.startsWith('now')) return relative(written.slice(3), moment, isEnd);
+  const [, word, time] = /^(today|yesterday)?\s*(.*)$/is.exec(written) ?? [];
+  const daysAgo = Number(word?.toLowerCase() === 'yesterday');
+  if (word && !time) return relative(`-${daysAgo}d/d`, moment, isEnd);
+  if (CLOCK.test(time)) {
+    const on = (/** @type {number} */ ago) =>
+      parseTime(`${writeTime(moment - ago * UNITS.d).slice(0, 10)} ${time}`, moment);
+    // Without a day, it is the last time that the clock showed this.
+    return on(word ? daysAgo : Number((on(0) ?? 0) > moment));
+  }
   if (/^\d{9,10}$/.test(written)) return Number(written) * 1e3;
   if (/^\d{13}$/.test(written)) return Number(written);
   if (/^\d{19}$/.test(written)) return Number(written.slice(0, 13));
@@ -165,6 +177,16 @@ export function ticks({ from, to }, most) {
 /** Returns the step that gives a chart up to `most` points. @param {Span} span @param {number} most */
 export function stepFor({ from, to }, most) {
   return STEPS.find((step) => (to - from) / step <= most) ?? Math.ceil((to - from) / most / UNITS.d) * UNITS.d;
+}
+
+/** Returns the milliseconds of a duration such as `30d1h`. @param {string} text */
+export function lengthOf(text) {
+  const units = { ...UNITS, ms: 1, y: 365 * UNITS.d };
+  const parts = [...String(text).matchAll(/(\d+)(ms|[smhdwy])/g)];
+  return parts.reduce(
+    (sum, [, count, unit]) => sum + Number(count) * units[/** @type {keyof typeof units} */ (unit)],
+    0,
+  );
 }
 
 /** Formats a LogQL duration. @param {number} ms */

@@ -1,62 +1,44 @@
-// Turns plain words, or a pasted identifier, into a LogQL query over all streams.
+// Plain search. The server turns it into LogQL; the page only recognizes it and adds terms to it.
 
-import { ask, detectedFields, labelNames, within } from './api.js';
-import { escaped, quote } from './logql.js';
-
-/** @typedef {import('./time.js').Span} Span */
+import { ask, within } from './api.js';
+import { parts } from './logql.js';
 
 /** The start of a selector, or of an unfinished metric query. Their mistakes are for the server to explain. */
-const SELECTOR = /^[\s(]*\{(?!\s*")|\(\s*\{\s*\w+\s*[=!]/;
-const FUNCTION = /^[\s(]*(\w+_over_time|\w*rate|sum|avg|min|max|count|topk|bottomk|vector)\s*(by|without)?\s*\(/;
+const SELECTOR = /^[\s(]*\{(?!\s*")|\(\s*\{\s*\w+\s*[=!]|vector\(/;
+const FUNCTION = /^[\s(]*(\w+_over_time|(bytes_)?rate|sum|avg|min|max|count|topk|bottomk)\s*(by|without)?\s*\(/;
 
-/** Number of metadata keys in which an identifier is looked for: those with the most values. */
-const KEYS_MAX = 8;
+/** Splits a plain search into its selector, if it has one, and its words. @param {string} text */
+function split(text) {
+  const end = (parts(text)?.close ?? -1) + 1;
+  return { selector: text.slice(0, end).trim(), words: text.slice(end).trim() };
+}
 
 /** Returns whether `text` is meant as words rather than as LogQL. @param {string} text */
 export function isPlain(text) {
+  const { selector, words } = split(text);
+  if (selector) return words !== '' && !/^([|!#[=~}]|\/[/*])/.test(words);
   const code = text.replace(/^\s*#.*\n/gm, '');
-  return text.trim() !== '' && !SELECTOR.test(code) && !FUNCTION.test(code);
-}
-
-/** @param {string} text @param {Span} span @param {AbortSignal} signal */
-export async function toLogQL(text, span, signal) {
-  const labels = (await labelNames(span, undefined, signal)).filter((name) => !name.startsWith('__'));
-  // LogQL needs a matcher, and every stream gets this label unless that is turned off.
-  const all = `{${labels.length && !labels.includes('service_name') ? labels[0] : 'service_name'}=~".+"}`;
-  if (/^(?=.*\d)[^\s"]{8,}$/.test(text)) return `${all} ${await identifier(text, all, labels, span, signal)}`;
-  const words = [...text.matchAll(/"([^"]+)"(?!\S)|\S+/g)];
-  const filters = words.map(([word, phrase]) =>
-    phrase ? `|= ${quote(phrase)}` : `|~ ${quote(`(?i)${escaped(word)}`)}`,
-  );
-  return [all, ...filters].join(' ');
+  return words !== '' && !SELECTOR.test(code) && !FUNCTION.test(code);
 }
 
 /**
- * Returns the stages that find an identifier. A line filter misses it in labels and in structured metadata, where
- * OpenTelemetry puts trace IDs.
- *
- * @param {string} id @param {string} all @param {string[]} labels @param {Span} span @param {AbortSignal} signal
+ * @param {string} text @param {import('./time.js').Span} span @param {AbortSignal} signal
+ * @returns {Promise<{ query: string, warnings: string[] }>}
  */
-async function identifier(id, all, labels, span, signal) {
-  const fields = await detectedFields(all, span, signal);
-  const keys = fields.filter((field) => !field.parsers).sort((a, b) => b.cardinality - a.cardinality);
-  const places = [
-    ...labels.map((name) => ({ name, query: `{${name}=${quote(id)}}` })),
-    ...keys.slice(0, KEYS_MAX).map(({ label }) => ({ name: label, query: `${all} | ${label}=${quote(id)}` })),
-  ];
-  const hits = await Promise.all(places.map(({ query }) => hasLines(query, span, signal)));
-  const equal = places
-    .filter((_, at) => hits[at])
-    .map(({ name }) => `${name}=${quote(id)}`)
-    .join(' or ');
-  const inText = `|= ${quote(id)}`;
-  if (!equal) return inText;
-  if (!(await hasLines(`${all} ${inText}`, span, signal))) return `| ${equal}`;
-  return `| regexp ${quote(`(?P<in_text>${escaped(id)})`)} | in_text!="" or ${equal}`;
+export async function toLogQL(text, span, signal) {
+  const { data, warnings } = await ask('loki/api/v1/search/query', { query: text, ...within(span) }, signal);
+  return { query: data.query, warnings: warnings ?? [] };
 }
 
-/** @param {string} query @param {Span} span @param {AbortSignal} signal */
-async function hasLines(query, span, signal) {
-  const answer = await ask('loki/api/v1/query_range', { query, ...within(span), limit: 1 }, signal);
-  return answer.data.result.length > 0;
+/** Returns the term for a field with exactly this value. @param {string} name @param {string} value */
+export function term(name, value) {
+  if (!value) return `-${name}:*`;
+  return `${name}:=${/^[\w./@-]+$/.test(value) ? value : `"${value.replace(/["\\]/g, '\\$&')}"`}`;
+}
+
+/** Adds a term that every line must meet. @param {string} text @param {string} added */
+export function withTerm(text, added) {
+  const { selector, words } = split(text);
+  const outside = words.replace(/"(?:[^"\\]|\\.)*"|\([^()]*\)/g, 'x');
+  return [selector, /\sOR\s/.test(outside) ? `(${words})` : words, added].filter(Boolean).join(' ');
 }

@@ -1,0 +1,27 @@
+// Tells why a query has found nothing, or groups by a field that no line has.
+
+import { ask, within } from './api.js';
+import { el, show } from './dom.js';
+import { sent } from './query.js';
+
+/** Finding the reasons runs parts of the query again. After a slower query than this, it takes a click. */
+const CHEAP_MS = 3000;
+
+/**
+ * Returns an element that receives the reasons.
+ *
+ * @param {string} query @param {import('./time.js').Span} span @param {number} tookMs @param {AbortSignal} signal
+ */
+export function reasons(query, span, tookMs, signal) {
+  const root = el('span', { class: 'reasons', role: 'status' });
+  const load = async () => {
+    show(root);
+    const parameters = { query: sent(query, span).text, ...within(span) };
+    // The result is right without them.
+    const { data } = await ask('loki/api/v1/search/reasons', parameters, signal).catch(() => ({ data: [] }));
+    show(root, data.map((/** @type {{ message: string }} */ { message }) => message).join(' '));
+  };
+  if (tookMs < CHEAP_MS) load();
+  else show(root, el('button', { onclick: load }, 'Find out why'));
+  return root;
+}

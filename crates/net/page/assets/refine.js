@@ -1,0 +1,47 @@
+// Adds a condition on a field to the text in the editor: a term to a plain search, and a stage to LogQL.
+
+import { quote, withMatcher, withStage, withStageOnce } from './logql.js';
+import { isPlain, term, withTerm } from './words.js';
+
+/** @typedef {Pick<import('./fields.js').Field, 'name' | 'value' | 'origin' | 'stage'>} Field */
+
+/**
+ * The changes that views can make to the search.
+ *
+ * @typedef {object} Actions
+ * @property {(change: (text: string) => string) => void} edit changes the text in the editor, and runs it
+ * @property {(name: string) => void} split splits the chart by a field, or by level if the name is empty
+ * @property {(name: string) => void} toggleColumn
+ * @property {() => string[]} columns
+ */
+
+/** @param {Field} field @returns {(text: string) => string} */
+export function filterFor({ name, value, origin, stage }) {
+  return (text) => {
+    if (origin === 'stream') return withMatcher(text, name, '=', value);
+    if (isPlain(text)) return withTerm(text, term(name, value));
+    return withStage(withStageOnce(text, stage), `| ${name}=${quote(value)}`);
+  };
+}
+
+/** @param {Field} field @returns {(text: string) => string} */
+export function filterOut({ name, value, origin, stage }) {
+  return (text) => {
+    if (isPlain(text)) return withTerm(text, value ? `-${term(name, value)}` : `${name}:*`);
+    if (origin === 'stream') return withMatcher(text, name, '!=', value);
+    return withStage(withStageOnce(text, stage), `| ${name}!=${quote(value)}`);
+  };
+}
+
+/** Returns the condition that keeps the lines with these detected levels. @param {string} text @param {string[]} names */
+export function levelCondition(text, names) {
+  const terms = names.map((name) => term('detected_level', name));
+  if (isPlain(text)) return names.length === 1 ? terms[0] : `(${terms.join(' OR ')})`;
+  return `| detected_level${names.length === 1 ? '=' : '=~'}${quote(names.join('|'))}`;
+}
+
+/** Adds `condition`, or removes it if the text has it. @param {string} text @param {string} condition */
+export function toggled(text, condition) {
+  if (text.includes(condition)) return text.replace(condition, '').trim() || '*';
+  return isPlain(text) ? withTerm(text, condition) : withStage(text, condition);
+}

@@ -1,0 +1,47 @@
+//! Steps on the search page that many tests take.
+
+use anyhow::{Result, ensure};
+use serde_json::json;
+
+use crate::{Browser, Key};
+
+impl Browser {
+    /// Replaces the query with `text`, and runs it.
+    ///
+    /// # Errors
+    /// If the browser rejects the input.
+    pub async fn search(&self, text: &str) -> Result<()> {
+        self.run("const query = document.getElementById('query'); query.focus(); query.select();").await?;
+        self.devtools("Input.insertText", json!({"text": text})).await?;
+        self.press(Key::Enter).await
+    }
+
+    /// Waits until the editor has `text`.
+    ///
+    /// # Errors
+    /// On timeout.
+    pub async fn has_query(&self, text: &str) -> Result<()> {
+        self.until(&format!("document.getElementById('query').value === {}", json!(text))).await.map(drop)
+    }
+
+    /// Makes the page put the text of a download into `window.saved`, and copied text into `window.copied`.
+    ///
+    /// # Errors
+    /// If the script throws.
+    pub async fn keep_downloads(&self) -> Result<()> {
+        let script = "URL.createObjectURL = (blob) => { blob.text().then((text) => { window.saved = text; }); };
+                      HTMLAnchorElement.prototype.click = () => {};
+                      navigator.clipboard.writeText = async (text) => { window.copied = text; };";
+        self.run(script).await.map(drop)
+    }
+
+    /// Checks that the console is empty.
+    ///
+    /// # Errors
+    /// Its messages.
+    pub async fn has_no_problems(&self) -> Result<()> {
+        let problems = self.problems().await?;
+        ensure!(problems.is_empty(), "{problems:?}");
+        Ok(())
+    }
+}
