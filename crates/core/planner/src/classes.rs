@@ -23,7 +23,11 @@ pub(crate) struct Class {
 
 /// Returns classes that have each stream of `scope` once.
 pub(crate) fn classes(table: &dyn StreamTable, scope: &Slice, visible: &Visible) -> Vec<Class> {
-    let times = common(scope.times.hull(), scope.extent(table));
+    let mut times = scope.times.hull();
+    // Finding the extent takes a pass over the streams, which most queries can spare.
+    if !visible.shows_all(times) {
+        times = common(times, scope.extent(table));
+    }
     if visible.shows_all(times) {
         return vec![Class { slice: scope.clone(), hiding: Some(Hiding::default()) }];
     }

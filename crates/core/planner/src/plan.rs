@@ -2,6 +2,7 @@
 
 use skald_model::TimeSet;
 use skald_retention::{Hiding, Visible};
+use skald_segment::StreamSet;
 
 use crate::{
     classes::{Class, classes},
@@ -86,8 +87,10 @@ impl Planner<'_> {
             return self.add(slice, Action::Columns(Reason::Query));
         }
         let streams = table.streams();
-        let may_restore = !streams.demoted().is_empty();
-        let restored = slice.with_streams(|stream| may_restore && need.restores(table, &streams.get(stream)));
+        let mut restored = slice.of(StreamSet::default());
+        if !streams.demoted().is_empty() {
+            restored.streams = slice.streams.filter(|stream| need.restores(table, &streams.get(stream)));
+        }
         let countable = slice.of(slice.streams.without(&restored.streams));
         self.add(restored, Action::Columns(Reason::DemotedLabel));
         for (slice, counter) in counter::divide(table, &countable, need) {
