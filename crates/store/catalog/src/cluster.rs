@@ -31,7 +31,7 @@ impl ClusterId {
     pub(crate) fn encode(self, default: SegmentFormat) -> Bytes {
         let sealed = ENVELOPE.seal(|out| {
             out.extend_from_slice(&self.0.to_le_bytes());
-            out.extend((default != SegmentFormat::V1).then_some(default as u8));
+            put_default(out, default);
         });
         sealed.into()
     }
@@ -39,14 +39,22 @@ impl ClusterId {
     fn decode(bytes: &[u8]) -> Result<(Self, SegmentFormat), FormatError> {
         let mut reader = ENVELOPE.open(bytes)?;
         let id = Self::read(&mut reader).ok_or_else(|| ENVELOPE.malformed("id"))?;
-        // Every release reads format 1, so it also stands in for a default that only later ones know.
-        let default = reader.u64().and_then(SegmentFormat::from_number).unwrap_or(SegmentFormat::V1);
-        Ok((id, default))
+        Ok((id, take_default(&mut reader)))
     }
 
     pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {
         Some(Self(u128::from_le_bytes(reader.take(size_of::<u128>())?.try_into().ok()?)))
     }
+}
+
+/// Appends the default format of a store to a record. Format 1 takes no byte.
+pub(crate) fn put_default(out: &mut Vec<u8>, default: SegmentFormat) {
+    out.extend((default != SegmentFormat::V1).then_some(default as u8));
+}
+
+/// Reads the output of [`put_default`]. Every release reads format 1, so it stands in for one that only later releases know.
+pub(crate) fn take_default(reader: &mut Reader<'_>) -> SegmentFormat {
+    reader.u64().and_then(SegmentFormat::from_number).unwrap_or(SegmentFormat::V1)
 }
 
 impl Catalog {
@@ -58,12 +66,8 @@ impl Catalog {
         Ok(self.read_cluster().await?.map(|(id, _)| id))
     }
 
-    /// Reads the default segment format of the store. Returns `None` if it has no readable cluster id.
-    pub(crate) async fn default_format(&self) -> Result<Option<SegmentFormat>, CatalogError> {
-        Ok(self.read_cluster().await?.map(|(_, default)| default))
-    }
-
-    async fn read_cluster(&self) -> Result<Option<(ClusterId, SegmentFormat)>, CatalogError> {
+    /// Like [`Catalog::cluster_id`], with the default segment format of the store.
+    pub(crate) async fn read_cluster(&self) -> Result<Option<(ClusterId, SegmentFormat)>, CatalogError> {
         let bytes = match self.store().get(CLUSTER_KEY).await {
             Ok(bytes) => bytes,
             Err(BlobError::NotFound { .. }) => return Ok(None),
@@ -75,19 +79,23 @@ impl Catalog {
         }
     }
 
-    /// Gives the bucket `id` and a `default` format, unless it has a readable id. Returns the id that it has then.
-    pub(crate) async fn name_cluster(&self, id: ClusterId, default: SegmentFormat) -> Result<ClusterId, CatalogError> {
+    /// Gives the bucket `id` and a `default` format, unless it has a readable id. Returns those that it has then.
+    pub(crate) async fn name_cluster(
+        &self,
+        id: ClusterId,
+        default: SegmentFormat,
+    ) -> Result<(ClusterId, SegmentFormat), CatalogError> {
         match self.store().create(CLUSTER_KEY, id.encode(default)).await {
-            Ok(()) => return Ok(id),
+            Ok(()) => return Ok((id, default)),
             Err(BlobError::AlreadyExists { .. } | BlobError::Ambiguous { .. }) => {}
             Err(error) => return Err(error.into()),
         }
-        if let Some(found) = self.cluster_id().await? {
+        if let Some(found) = self.read_cluster().await? {
             return Ok(found);
         }
         // The loser of a race for this write is still known by its registration, and takes the winner's id.
         self.store().put(CLUSTER_KEY, id.encode(default)).await?;
-        Ok(id)
+        Ok((id, default))
     }
 }
 

@@ -55,6 +55,8 @@ pub struct LogWriter {
     proposed: ClusterId,
     /// See [`Self::with_format`].
     format: WrittenFormat,
+    /// The default of the store as last read. The watermark record keeps a copy.
+    default_format: SegmentFormat,
     agreement: Option<Agreement>,
     registration: Option<Registration>,
     /// See [`Self::with_directory_created_at`].
@@ -91,6 +93,7 @@ impl LogWriter {
             grace,
             proposed,
             format: WrittenFormat::default(),
+            default_format: SegmentFormat::V1,
             agreement: None,
             registration: None,
             directory_created_ms: 0,
@@ -220,7 +223,8 @@ impl LogWriter {
     /// Makes the watermark record of the agreed log reach both positions. Returns whether that took a write.
     async fn raise_watermark(&mut self, seq: u64, wal_position: u64) -> Result<bool, CatalogError> {
         let Some(agreement) = &mut self.agreement else { return Ok(false) };
-        let mut watermark = WatermarkRecord { cluster: agreement.cluster, seq, wal_position };
+        let mut watermark =
+            WatermarkRecord { cluster: agreement.cluster, seq, wal_position, default_format: self.default_format };
         if let Some(stored) = agreement.watermark {
             watermark.seq = seq.max(stored.seq);
             watermark.wal_position = wal_position.max(stored.wal_position);
@@ -258,7 +262,8 @@ impl LogWriter {
     /// As for [`Self::check`].
     pub async fn join_cluster(&mut self, volume: &Volume) -> Result<ClusterId, CatalogError> {
         let own = volume.bucket.map(|bucket| bucket.cluster);
-        let bucket = self.catalog.cluster_id().await?;
+        let stored = self.catalog.read_cluster().await?;
+        let bucket = stored.map(|(id, _)| id);
         // A registration identifies the bucket as well, so a lost or damaged id locks nobody out.
         let is_registered = self.metadata(&keys::writer_key(&volume.writer)).await?.is_some();
         if let Some(own) = own
@@ -272,15 +277,19 @@ impl LogWriter {
             self.lacked_registration |= volume.committed > 0;
             self.catalog.register_writer(&volume.writer).await?;
         }
-        let id = match (bucket, own) {
-            (Some(id), _) => id,
-            (None, Some(own)) => self.catalog.name_cluster(own, SegmentFormat::V1).await?,
+        let (id, default_format) = match (stored, own) {
+            (Some(stored), _) => stored,
+            (None, Some(own)) => {
+                let copy = self.catalog.watermark_record(&volume.writer).await?;
+                self.catalog.name_cluster(own, copy.map_or(self.default_format, |copy| copy.default_format)).await?
+            }
             (None, None) => {
-                let default = self.format.propose(&self.catalog).await?;
-                self.catalog.name_cluster(self.proposed, default).await?
+                let default_format = self.format.propose(&self.catalog).await?;
+                self.catalog.name_cluster(self.proposed, default_format).await?
             }
         };
-        self.format.settle(&self.catalog).await?;
+        self.default_format = default_format;
+        self.format.learn(default_format);
         Ok(id)
     }
 

@@ -7,11 +7,11 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_model::{CommitVector, Timestamp, Writer, varint};
+use skald_model::{CommitVector, SegmentFormat, Timestamp, Writer, varint};
 
 use crate::{
     client::{Catalog, READS_MAX},
-    cluster::ClusterId,
+    cluster::{self, ClusterId},
     envelope::{Envelope, FormatError},
     error::CatalogError,
     keys,
@@ -29,6 +29,8 @@ pub struct WatermarkRecord {
     pub seq: u64,
     /// A position that the writer's WAL has reached.
     pub wal_position: u64,
+    /// A copy of the store's default segment format.
+    pub default_format: SegmentFormat,
 }
 
 impl WatermarkRecord {
@@ -38,6 +40,7 @@ impl WatermarkRecord {
             out.extend_from_slice(&self.cluster.0.to_le_bytes());
             varint::put_u64(out, self.seq);
             varint::put_u64(out, self.wal_position);
+            cluster::put_default(out, self.default_format);
         });
         sealed.into()
     }
@@ -52,6 +55,7 @@ impl WatermarkRecord {
             cluster: ClusterId::read(&mut reader).ok_or_else(|| ENVELOPE.malformed("cluster"))?,
             seq: reader.u64().ok_or_else(|| ENVELOPE.malformed("seq"))?,
             wal_position: reader.u64().ok_or_else(|| ENVELOPE.malformed("WAL position"))?,
+            default_format: cluster::take_default(&mut reader),
         })
     }
 }
@@ -121,7 +125,13 @@ mod tests {
     #[test]
     fn the_stored_sample_is_read_and_written() {
         let sample = b"SKALDHED\x01\x02\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x04\x09\x33\xea\x80\x89";
-        let record = WatermarkRecord { cluster: ClusterId(0x0102), seq: 4, wal_position: 9 };
+        let record =
+            WatermarkRecord { cluster: ClusterId(0x0102), seq: 4, wal_position: 9, default_format: SegmentFormat::V1 };
+        assert_eq!(WatermarkRecord::decode(sample), Ok(record));
+        assert_eq!(record.encode(), sample[..]);
+
+        let sample = b"SKALDHED\x01\x02\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x04\x09\x02\x5d\x6f\x55\x83";
+        let record = WatermarkRecord { default_format: SegmentFormat::V2, ..record };
         assert_eq!(WatermarkRecord::decode(sample), Ok(record));
         assert_eq!(record.encode(), sample[..]);
     }

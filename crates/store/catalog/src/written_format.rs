@@ -50,11 +50,16 @@ impl WrittenFormat {
     /// If the bucket fails.
     pub async fn settle(&self, catalog: &Catalog) -> Result<SegmentFormat, CatalogError> {
         if self.settled.get().is_none()
-            && let Some(default) = catalog.default_format().await?
+            && let Some((_, default)) = catalog.read_cluster().await?
         {
-            self.settled.get_or_init(|| default.min(self.newest));
+            self.learn(default);
         }
         Ok(self.get())
+    }
+
+    /// Takes the `default` of the store, unless the format is known.
+    pub(crate) fn learn(&self, default: SegmentFormat) {
+        self.settled.get_or_init(|| default.min(self.newest));
     }
 
     /// Returns the newer format to suggest, if none is configured and the store has an older default.

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use skald_blob::{BlobStore, MemoryStore};
-use skald_model::Timestamp;
+use skald_model::{SegmentFormat, Timestamp};
 
 use super::*;
 use crate::{
@@ -106,10 +106,11 @@ async fn missing_objects_are_reported() {
 /// A bucket with a cluster id, a loss record, and the first object of a log whose watermark record is at `seq`.
 async fn with_records(seq: u64) -> (Catalog, LossRecord) {
     let catalog = Catalog::new(Arc::new(MemoryStore::new()), 0);
-    let cluster = catalog.name_cluster(ClusterId(7)).await.unwrap();
+    let (cluster, default_format) = catalog.name_cluster(ClusterId(7), SegmentFormat::V2).await.unwrap();
     catalog.register_writer(&writer("a")).await.unwrap();
     catalog.store().put(&keys::log_key(&writer("a"), 1), "rows".into()).await.unwrap();
-    catalog.store().put("heads/a", WatermarkRecord { cluster, seq, wal_position: 0 }.encode()).await.unwrap();
+    let watermark = WatermarkRecord { cluster, seq, wal_position: 0, default_format };
+    catalog.store().put("heads/a", watermark.encode()).await.unwrap();
     let loss = LossRecord::new(LossSubject::Object("x".into()), "gone", LossState::Healed, Vec::new(), Timestamp(0));
     catalog.report_loss(&loss, CommitId(1)).await.unwrap();
     (catalog, loss)

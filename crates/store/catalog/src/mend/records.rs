@@ -6,7 +6,6 @@ use futures::{StreamExt, TryStreamExt, stream};
 use super::{Flaw, FlawKind};
 use crate::{
     client::{Catalog, READS_MAX},
-    cluster::ClusterId,
     envelope,
     error::CatalogError,
     keys,
@@ -21,10 +20,13 @@ impl Catalog {
         listed.retain(|meta| keys::parse_watermark_key(&meta.key).is_some());
         let newest_watermark = listed.iter().max_by_key(|meta| meta.modified_ms);
         let id_copy = match newest_watermark.and_then(|meta| keys::parse_watermark_key(&meta.key)) {
-            Some(writer) => self.watermark_record(&writer).await?.map(|watermark| watermark.cluster),
+            Some(writer) => self
+                .watermark_record(&writer)
+                .await?
+                .map(|watermark| watermark.cluster.encode(watermark.default_format)),
             None => None,
         };
-        let mut records = vec![(keys::CLUSTER_KEY.to_owned(), id_copy.map(ClusterId::encode))];
+        let mut records = vec![(keys::CLUSTER_KEY.to_owned(), id_copy)];
         records.extend(listed.into_iter().map(|meta| (meta.key, None)));
         for meta in self.list_all(keys::LOSSES_PREFIX).await? {
             if keys::is_loss_key(&meta.key) {

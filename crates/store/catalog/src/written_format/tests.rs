@@ -15,13 +15,16 @@ fn catalog() -> Catalog {
     Catalog::new(Arc::new(MemoryStore::new()), 0)
 }
 
+fn new_volume(number: u128) -> Volume {
+    let writer = Writer::new(&format!("w{number}")).unwrap();
+    Volume { bucket: None, writer, committed: 0, pending: None, former: Vec::new() }
+}
+
 /// Starts an ingester with a new volume, and returns the format that it then writes.
 async fn start(catalog: &Catalog, number: u128, format: WrittenFormat) -> SegmentFormat {
     let clock = MonotonicClock::new(|| Duration::ZERO);
     let mut log = LogWriter::new(catalog.clone(), clock, GRACE, ClusterId(number)).with_format(format.clone());
-    let writer = Writer::new(&format!("w{number}")).unwrap();
-    let volume = Volume { bucket: None, writer, committed: 0, pending: None, former: Vec::new() };
-    log.join_cluster(&volume).await.unwrap();
+    log.join_cluster(&new_volume(number)).await.unwrap();
     format.get()
 }
 
@@ -90,4 +93,22 @@ async fn only_a_complete_format_becomes_a_default() {
         let stored = catalog.store().get(keys::CLUSTER_KEY).await.unwrap();
         assert_eq!(stored, ClusterId(1).encode(SegmentFormat::NEWEST_COMPLETE));
     }
+}
+
+#[tokio::test]
+async fn the_default_outlasts_the_loss_of_the_cluster_id() {
+    let catalog = catalog();
+    let log = |format| {
+        LogWriter::new(catalog.clone(), MonotonicClock::new(|| Duration::ZERO), GRACE, ClusterId(1)).with_format(format)
+    };
+    let mut first = log(WrittenFormat::of_store(V2));
+    let mut volume = new_volume(1);
+    volume.bucket = Some(first.check(&volume).await.unwrap().bucket);
+    first.check(&volume).await.unwrap();
+    first.note_progress(&volume, 5).await.unwrap();
+    catalog.store().delete(&[keys::CLUSTER_KEY.to_owned()]).await.unwrap();
+
+    let format = WrittenFormat::of_store(V2);
+    log(format.clone()).join_cluster(&volume).await.unwrap();
+    assert_eq!((format.get(), catalog.read_cluster().await.unwrap()), (V2, Some((ClusterId(1), V2))));
 }
