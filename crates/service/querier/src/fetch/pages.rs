@@ -40,8 +40,9 @@ impl Fetcher {
         ranges: &'a [Range<u64>],
     ) -> Lookup<'a> {
         let units = kind.covering(ranges);
+        let key_kind = if matches!(kind, Units::IndexParts) { "index" } else { PAGE_KIND };
         let keys: Vec<String> =
-            units.iter().map(|unit| cache_key(PAGE_KIND, tenant.as_str(), object.name, &range_text(unit))).collect();
+            units.iter().map(|unit| cache_key(key_kind, tenant.as_str(), object.name, &range_text(unit))).collect();
         cost.page_cache.requested(keys.len() as u64);
         let cached = self.cache_for(&object).get_many(&keys).await;
         let mut found = Vec::with_capacity(units.len());

@@ -16,6 +16,8 @@ const BYTES_PER_GAP_BYTE: u64 = 2;
 pub(crate) enum Units {
     /// Each range by itself. For pages that lie one after the other, of which queries ask for the same few ranges.
     Ranges,
+    /// Like `Ranges`, for the parts of an index. Pages cannot push them out of the cache.
+    IndexParts,
     /// Equal blocks of this area of the object. For lanes, in which a page's part of a column may have a few bytes.
     Blocks(Range<u64>),
 }
@@ -33,7 +35,7 @@ impl Units {
     /// Returns the ascending requests that fetch `units` from the bucket. No unit is divided.
     pub(super) fn requests(&self, units: &[Range<u64>]) -> Vec<Range<u64>> {
         let gap = match self {
-            Self::Ranges => RANGE_JOIN_GAP_BYTES,
+            Self::Ranges | Self::IndexParts => RANGE_JOIN_GAP_BYTES,
             Self::Blocks(_) => widest_affordable_gap(units),
         };
         join_ranges(units, gap, RANGE_JOIN_BYTES_MAX)
@@ -42,7 +44,7 @@ impl Units {
     /// Returns the bytes of `ranges`, from the `units` that cover them and their `values`. A range that leaves the area
     /// is cut short, which its decoder reports.
     pub(super) fn cut(&self, ranges: &[Range<u64>], units: &[Range<u64>], values: Vec<Bytes>) -> Vec<Bytes> {
-        if matches!(self, Self::Ranges) {
+        if !matches!(self, Self::Blocks(_)) {
             return values;
         }
         ranges.iter().map(|range| cut_from_blocks(range, units, &values)).collect()

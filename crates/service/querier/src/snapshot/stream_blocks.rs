@@ -117,7 +117,7 @@ impl BlockLoad<'_> {
         let ranges: Vec<_> = unfetched.map(|(part, _)| part.range.clone()).collect();
         let Attempt { cost, tenant, storage, .. } = &**self.attempt;
         let read =
-            storage.fetcher.look_up(cost, tenant, self.attempt.locate(self.object), Units::Ranges, &ranges).await;
+            storage.fetcher.look_up(cost, tenant, self.attempt.locate(self.object), Units::IndexParts, &ranges).await;
         let mut fetched = read.finish().await?.into_iter();
         let (parts, section) = (self.parts.clone(), self.section);
         let job = self.attempt.compute(move |attempt, time_slice| {
