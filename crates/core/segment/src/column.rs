@@ -12,13 +12,13 @@ pub(crate) mod typed;
 
 use bytes::Bytes;
 use skald_model::{
-    ColumnBuilder, LineColumn,
+    ColumnBuilder, LineColumn, SegmentFormat,
     varint::{self, Reader},
 };
 
 use crate::{error::Fault, format::EXPANDED_BYTES_MAX};
 
-pub(crate) use distinct::Distinct;
+pub(crate) use distinct::{Distinct, ManyDistinct};
 pub(crate) use metadata::{Dictionary, MetadataValues};
 use numbers::CONSTANT;
 use range::ValueRange;
@@ -39,6 +39,10 @@ pub(crate) const NUMBERS_EXTRACTED: u8 = 12;
 /// Payloads of the field columns, each with its own codec. See `fields`.
 pub(crate) const FIELDS: u8 = 13;
 
+/// A dictionary of metadata with two bytes per code, in format 2: the number of distinct values, their encoding and
+/// their encoded bytes, then the lower bytes of all codes, then the upper bytes.
+pub(crate) const LARGE_DICTIONARY: u8 = 14;
+
 /// Returns the name of an encoding tag, as shown to users.
 pub(crate) fn name(tag: u8) -> &'static str {
     match tag {
@@ -48,6 +52,7 @@ pub(crate) fn name(tag: u8) -> &'static str {
         VARINTS => "varints",
         PLAIN => "plain",
         DICTIONARY => "dictionary",
+        LARGE_DICTIONARY => "large dictionary",
         numbers::PACKED => "packed",
         typed::INTEGERS => "integers",
         typed::HEX => "hexadecimal",
@@ -112,13 +117,22 @@ fn take_ends(reader: &mut Reader<'_>, rows: usize, constant: Option<u32>) -> Res
 
 /// Encodes byte strings: as a dictionary if few are distinct, otherwise by their type if they have one. Returns the
 /// encoding and the range of the values.
-pub(crate) fn put_values(out: &mut Vec<u8>, values: &ColumnBuilder) -> (u8, Option<ValueRange>) {
+pub(crate) fn put_values(out: &mut Vec<u8>, values: &ColumnBuilder, format: SegmentFormat) -> (u8, Option<ValueRange>) {
     if let Some(distinct) = put_dictionary(out, values) {
         return (DICTIONARY, ValueRange::of(distinct.into_iter()));
     }
-    let range = ValueRange::of(each_value(values));
+    if format == SegmentFormat::V2
+        && let Some(distinct) = put_large_dictionary(out, values)
+    {
+        return (LARGE_DICTIONARY, ValueRange::of(distinct.into_iter()));
+    }
+    (put_each(out, values), ValueRange::of(each_value(values)))
+}
+
+/// Encodes each of the values into the empty `out`, by their type if they have one. Returns the encoding.
+fn put_each(out: &mut Vec<u8>, values: &ColumnBuilder) -> u8 {
     if let Some(encoding) = typed::put(out, values) {
-        return (encoding, range);
+        return encoding;
     }
     out.clear();
     // The lengths are prefixed with their encoded size, so they need a buffer of their own.
@@ -126,7 +140,41 @@ pub(crate) fn put_values(out: &mut Vec<u8>, values: &ColumnBuilder) -> (u8, Opti
     put_differences(&mut lengths, &values.ends);
     varint::put_bytes(out, &lengths);
     out.extend_from_slice(&values.bytes);
-    (PLAIN, range)
+    PLAIN
+}
+
+/// Like [`put_dictionary`], for more values than one byte can number.
+fn put_large_dictionary<'a>(out: &mut Vec<u8>, values: &'a ColumnBuilder) -> Option<Vec<&'a [u8]>> {
+    let rows = values.ends.len();
+    if values.bytes.len() > EXPANDED_BYTES_MAX {
+        return None;
+    }
+    let ManyDistinct { values: distinct, codes } = ManyDistinct::of(each_value(values), rows / 2)?;
+    let mut entries = ColumnBuilder::default();
+    for value in &distinct {
+        entries.bytes.extend_from_slice(value);
+        entries.ends.push(entries.bytes.len() as u32);
+    }
+    let mut encoded = Vec::new();
+    let encoding = put_each(&mut encoded, &entries);
+    varint::put_u64(out, distinct.len() as u64);
+    out.push(encoding);
+    varint::put_bytes(out, &encoded);
+    // A first use is 0 and any other the code plus 1, so that values that occur once cost hardly more than their bytes.
+    let stored: Vec<u16> = first_uses(&codes).collect();
+    out.extend(stored.iter().map(|&code| code as u8));
+    out.extend(stored.iter().map(|&code| (code >> 8) as u8));
+    Some(distinct)
+}
+
+/// Returns 0 for the first use of each of the `codes`, which must be numbered in that order, and later the code plus 1.
+pub(crate) fn first_uses(codes: &[u16]) -> impl Iterator<Item = u16> {
+    let mut next = 0;
+    codes.iter().map(move |&code| {
+        let is_first = code == next;
+        next += u16::from(is_first);
+        if is_first { 0 } else { code + 1 }
+    })
 }
 
 fn each_value(values: &ColumnBuilder) -> impl Iterator<Item = &[u8]> {
@@ -170,6 +218,7 @@ pub(crate) fn take_values(encoding: u8, bytes: &Bytes, rows: usize) -> Result<Li
             lines(bytes.slice(reader.position()..), ends)
         }
         DICTIONARY => Dictionary::take(bytes, rows)?.expand(0..rows),
+        LARGE_DICTIONARY => Dictionary::take_large(bytes, rows)?.expand(0..rows),
         typed => typed::take(typed, bytes, rows),
     }
 }
@@ -197,16 +246,24 @@ mod tests {
         let few: Vec<&str> = (0..500).map(|i| ["info", "warn", ""][i % 3]).collect();
         let owned: Vec<String> = (0..500).map(|i| format!("{i:032x}")).collect();
         let many: Vec<&str> = owned.iter().map(String::as_str).collect();
-        for (texts, encoding) in
-            [(few, DICTIONARY), (vec!["one"; 9], DICTIONARY), (many, typed::HEX), (vec!["a", "b"], PLAIN)]
-        {
+        let words: Vec<String> = (0..500).map(|i| format!("user {i}")).collect();
+        let words: Vec<&str> = words.iter().map(String::as_str).chain([""]).collect();
+        for (texts, format, encoding) in [
+            (few, SegmentFormat::V1, DICTIONARY),
+            (vec!["one"; 9], SegmentFormat::V1, DICTIONARY),
+            (vec!["a", "b"], SegmentFormat::V1, PLAIN),
+            (many.repeat(3), SegmentFormat::V1, typed::HEX),
+            (many.repeat(3), SegmentFormat::V2, LARGE_DICTIONARY),
+            (words.repeat(2), SegmentFormat::V2, LARGE_DICTIONARY),
+            (many, SegmentFormat::V2, typed::HEX),
+        ] {
             let mut values = ColumnBuilder::default();
             for text in &texts {
                 values.bytes.extend_from_slice(text.as_bytes());
                 values.ends.push(values.bytes.len() as u32);
             }
             let mut out = Vec::new();
-            assert_eq!(put_values(&mut out, &values).0, encoding);
+            assert_eq!(put_values(&mut out, &values, format).0, encoding);
             let again = take_values(encoding, &out.into(), texts.len()).unwrap();
             assert!(again.iter().eq(texts.iter().map(|t| t.as_bytes())));
         }

@@ -2,6 +2,7 @@
 
 pub(crate) mod group;
 mod lanes;
+pub(crate) mod lines;
 pub(crate) mod minutes;
 pub(crate) mod streams;
 pub(crate) mod tables;

@@ -9,6 +9,7 @@ use skald_model::{Labels, SegmentFormat, TimeSet, Timestamp};
 
 use crate::{
     entry::is_before,
+    fields::description::PlannedShapes,
     index::SectionIndex,
     page::{Chunk, Column, PageMeta},
     read::{PageRead, PageStreams, PlannedChunk, joined_ranges},
@@ -113,6 +114,8 @@ pub fn plan_streams(index: &SectionIndex, selected: &StreamSet, times: &TimeSet,
             section: index.key.clone(),
             encoding: page.encoding,
             fields: index.fields_of(page),
+            shapes: PlannedShapes::new(&page.head),
+            reads_lines: columns.lines != LineSelection::None,
             rows: page.rows as usize,
             line_bytes: page.line_bytes,
             span,

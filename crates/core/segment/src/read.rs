@@ -9,6 +9,7 @@ mod groups;
 mod minutes;
 mod narrow;
 mod needs;
+mod shapes;
 mod streams;
 mod summary;
 mod text;
@@ -23,8 +24,8 @@ use crate::{
     column::{MetadataValues, numbers},
     entry::{SectionKey, is_before},
     error::{Fault, SegmentError},
-    fields::PlannedFields,
-    page::{Chunk, Column, PAGE_FIELDS, PAGE_PLAIN},
+    fields::{PlannedFields, description::PlannedShapes},
+    page::{Chunk, Column, PAGE_FIELDS, PAGE_PLAIN, PAGE_SHAPES},
 };
 
 pub use columns::ColumnPage;
@@ -49,8 +50,12 @@ pub struct PageRead {
     pub ranges: Vec<Range<u64>>,
     pub(crate) section: SectionKey,
     pub(crate) encoding: u8,
-    /// The shapes and head of a columnar page.
+    /// The shapes and head of a columnar page of format 1.
     pub(crate) fields: Option<PlannedFields>,
+    /// The head of a page of format 2 that has shapes.
+    pub(crate) shapes: Option<PlannedShapes>,
+    /// Whether lines or their lengths are read.
+    pub(crate) reads_lines: bool,
     pub(crate) rows: usize,
     /// Bytes of the lines of all rows in the page.
     pub(crate) line_bytes: u64,
@@ -104,7 +109,7 @@ impl PageRead {
 
     /// Returns whether the lines are stored as columns of their fields.
     pub fn has_columns(&self) -> bool {
-        self.fields.is_some()
+        self.fields.is_some() || self.shapes.is_some()
     }
 
     /// Returns the size of the planned chunks before any narrowing. A request that joins the ranges of adjacent pages
@@ -145,16 +150,19 @@ impl PageRead {
         self.chunks.iter().find(|planned| planned.chunk.column == column)
     }
 
+    /// Returns the bytes of a chunk if they were fetched.
+    fn stored(&self, planned: &PlannedChunk, fetched: &[Bytes]) -> Option<Bytes> {
+        let number = self.ranges.partition_point(|range| range.start <= planned.offset).checked_sub(1)?;
+        let bytes = fetched.get(number)?;
+        let start = planned.offset.checked_sub(self.ranges[number].start)? as usize;
+        let end = start + planned.chunk.stored_len as usize;
+        (end <= bytes.len()).then(|| bytes.slice(start..end))
+    }
+
     /// Returns the verified and decompressed bytes of a chunk.
     fn raw(&self, planned: &PlannedChunk, fetched: &[Bytes]) -> Result<Bytes, SegmentError> {
         let chunk = &planned.chunk;
-        let range = self.ranges.partition_point(|range| range.start <= planned.offset).saturating_sub(1);
-        let stored = self.ranges.get(range).zip(fetched.get(range)).and_then(|(range, bytes)| {
-            let start = planned.offset.checked_sub(range.start)? as usize;
-            let end = start + chunk.stored_len as usize;
-            (end <= bytes.len()).then(|| bytes.slice(start..end))
-        });
-        let raw = match stored {
+        let raw = match self.stored(planned, fetched) {
             None => Err(Fault::Malformed("fewer bytes than planned")),
             Some(stored) if crc32fast::hash(&stored) != chunk.crc => Err(Fault::Checksum),
             Some(stored) => codec::decompress(chunk.codec, &stored, chunk.raw_len),
@@ -180,7 +188,7 @@ impl PageRead {
 
     fn check_encoding(&self) -> Result<(), SegmentError> {
         match self.encoding {
-            PAGE_PLAIN | PAGE_FIELDS => Ok(()),
+            PAGE_PLAIN | PAGE_FIELDS | PAGE_SHAPES => Ok(()),
             encoding => Err(self.fail_whole(Fault::UnknownEncoding(encoding.into()))),
         }
     }

@@ -20,9 +20,9 @@ use crate::{
     entry::{Level, SectionEntry, SectionKey},
     error::WriteError,
     extract::Extractor,
-    fields::{Encoder, formats_clash},
     filter::FilterWriter,
     format::{HEADER, PAGE_ROWS_MAX, VALUE_BYTES_MAX},
+    format1::columns::{Encoder, formats_clash},
     format2::{
         group::{GroupWriter, Policy},
         tables::format_of,

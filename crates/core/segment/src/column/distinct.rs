@@ -1,6 +1,7 @@
 //! Assigns codes to the distinct values of a column. Hot path: it sees every value of every folded line.
 
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashTable};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::DICTIONARY_VALUES_MAX;
 use crate::hasher::BuildSliceHasher;
@@ -74,6 +75,42 @@ impl<'a> Distinct<'a> {
         };
         self.cache[fingerprint.slot()] = code;
         Some(code)
+    }
+}
+
+/// Values that are counted before [`ManyDistinct`] gives up on those that hardly repeat.
+const TRIAL_VALUES: usize = 1024;
+
+/// Up to 65 535 values, numbered in order of first appearance, and the code of each occurrence.
+pub(crate) struct ManyDistinct<'a> {
+    pub(crate) values: Vec<&'a [u8]>,
+    pub(crate) codes: Vec<u16>,
+}
+
+impl<'a> ManyDistinct<'a> {
+    /// Returns `None` if `all` has more than `distinct_max` distinct values, or if its first ones hardly repeat.
+    pub(crate) fn of(all: impl Iterator<Item = &'a [u8]>, distinct_max: usize) -> Option<Self> {
+        let distinct_max = distinct_max.min(u16::MAX.into());
+        let mut values: Vec<&[u8]> = Vec::new();
+        let mut codes: Vec<u16> = Vec::with_capacity(all.size_hint().0);
+        let mut table: HashTable<(u32, u16)> = HashTable::with_capacity(distinct_max.min(TRIAL_VALUES));
+        // The table keeps half of each hash, so that it grows without hashing values again.
+        let spread = |hash: u32| u64::from(hash) << 32 | u64::from(hash);
+        for value in all {
+            let hash = xxh3_64(value) as u32;
+            let known = table.find(spread(hash), |&(other, code)| other == hash && values[usize::from(code)] == value);
+            let code = known.map_or(values.len() as u16, |&(_, code)| code);
+            if known.is_none() {
+                let is_unique = codes.len() >= TRIAL_VALUES && values.len() * 32 > codes.len() * 31;
+                if is_unique || values.len() == distinct_max {
+                    return None;
+                }
+                table.insert_unique(spread(hash), (hash, code), |&(hash, _)| spread(hash));
+                values.push(value);
+            }
+            codes.push(code);
+        }
+        Some(Self { values, codes })
     }
 }
 

@@ -18,7 +18,7 @@ pub(crate) struct Dictionary {
     /// The position of each value in `texts`.
     values: Vec<Range<usize>>,
     /// Empty if there is only one value.
-    codes: Bytes,
+    codes: Vec<u16>,
 }
 
 impl Dictionary {
@@ -32,11 +32,33 @@ impl Dictionary {
             values.push(reader.position() - len..reader.position());
         }
         let texts = [&bytes[..reader.position()], &[0; SHORT]].concat();
-        let codes = bytes.slice_ref(reader.take(if count > 1 { rows } else { 0 }).ok_or(TRUNCATED)?);
+        let codes = reader.take(if count > 1 { rows } else { 0 }).ok_or(TRUNCATED)?;
+        Self::checked(texts, values, codes.iter().map(|&code| code.into()).collect(), &reader)
+    }
+
+    /// Reads the large dictionary of a column with `rows` rows.
+    pub(crate) fn take_large(bytes: &Bytes, rows: usize) -> Result<Self, Fault> {
+        let mut reader = Reader::new(bytes);
+        let count = reader.usize().filter(|count| (1..=rows.min(u16::MAX.into())).contains(count)).ok_or(TRUNCATED)?;
+        let encoding = reader.u8().filter(|&encoding| encoding != column::LARGE_DICTIONARY).ok_or(TRUNCATED)?;
+        let entries = column::take_values(encoding, &bytes.slice_ref(reader.bytes().ok_or(TRUNCATED)?), count)?;
+        let values = entries.ends().iter().enumerate().map(|(at, &end)| entries.start(at)..end as usize).collect();
+        let (lower, upper) = reader.take(2 * rows).ok_or(TRUNCATED)?.split_at(rows);
+        let mut next = 0u16;
+        let codes = lower.iter().zip(upper).map(|(&lower, &upper)| {
+            let stored = u16::from_le_bytes([lower, upper]);
+            let code = stored.checked_sub(1).unwrap_or(next);
+            next = next.saturating_add((stored == 0).into());
+            code
+        });
+        Self::checked([entries.buffer(), &[0; SHORT][..]].concat(), values, codes.collect(), &reader)
+    }
+
+    fn checked(texts: Vec<u8>, values: Vec<Range<usize>>, codes: Vec<u16>, reader: &Reader<'_>) -> Result<Self, Fault> {
         if reader.remaining() > 0 {
             return Err(TRAILING_BYTES);
         }
-        if usize::from(codes.iter().fold(0, |greatest, &code| code.max(greatest))) >= count {
+        if usize::from(codes.iter().fold(0, |greatest, &code| code.max(greatest))) >= values.len() {
             return Err(Fault::Malformed("code beyond the dictionary"));
         }
         Ok(Self { texts, values, codes })
@@ -53,7 +75,7 @@ impl Dictionary {
     }
 
     #[inline]
-    pub(crate) fn code(&self, row: usize) -> u8 {
+    pub(crate) fn code(&self, row: usize) -> u16 {
         self.codes.get(row).copied().unwrap_or(0)
     }
 
@@ -92,6 +114,7 @@ impl MetadataValues {
     pub(crate) fn take(encoding: u8, raw: &Bytes, rows: usize) -> Result<Self, Fault> {
         match encoding {
             column::DICTIONARY => Dictionary::take(raw, rows).map(Self::Coded),
+            column::LARGE_DICTIONARY => Dictionary::take_large(raw, rows).map(Self::Coded),
             encoding => column::take_values(encoding, raw, rows).map(Self::Plain),
         }
     }

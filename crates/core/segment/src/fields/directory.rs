@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use skald_model::varint::{self, Reader};
+use skald_model::{
+    SegmentFormat,
+    varint::{self, Reader},
+};
 
 use super::{encoding::DictionaryLengths, shapes::SectionShapes};
 
@@ -32,25 +35,28 @@ pub(crate) struct PlannedFields {
     head: Arc<Head>,
 }
 
-/// The parts of the index that describe a columnar page.
+/// The shapes and the heads that describe a columnar page.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PageFields<'a> {
-    /// The shapes of the section.
+    /// The shapes of the section, or in format 2 those of the page.
     pub(crate) shapes: &'a SectionShapes,
     pub(crate) head: &'a [u8],
     pub(super) dictionaries: Option<&'a DictionaryLengths>,
+    pub(super) format: SegmentFormat,
+    /// The flags of a [description](super::description).
+    pub(super) flags: u8,
 }
 
 impl<'a> PageFields<'a> {
     /// Describes a page that is in no index.
     pub(crate) fn new(shapes: &'a SectionShapes, head: &'a [u8]) -> Self {
-        Self { shapes, head, dictionaries: None }
+        Self { shapes, head, dictionaries: None, format: SegmentFormat::V1, flags: 0 }
     }
 }
 
 impl PlannedFields {
     pub(crate) fn page(&self) -> PageFields<'_> {
-        PageFields { shapes: &self.shapes, head: &self.head.bytes, dictionaries: Some(&self.head.dictionaries) }
+        PageFields { dictionaries: Some(&self.head.dictionaries), ..PageFields::new(&self.shapes, &self.head.bytes) }
     }
 }
 

@@ -1,38 +1,49 @@
-//! The encodings of one column, in both directions. Shapes and queries are unknown here.
+//! The encodings of one column. Shapes and queries are unknown here.
 //!
-//! - `encode`: chooses an encoding, and writes the column's head and payloads.
 //! - `column_head`: reads the head, and loads the payloads that it locates.
 //! - `column`: a loaded column, which prints the value at any position.
 //! - `payload`: the stored bytes, with their codecs and checksums.
-//! - `dictionary`, `typed`, `instant`, `decimal`, `packed`: conversions for particular types of values.
+//! - `integers`: the layouts of a sequence of integers.
+//! - `alphabet`, `entries`: the bytes of texts, and the values of a dictionary, as a head lists them.
+//! - `typed`, `instant`, `decimal`, `packed`: conversions for particular types of values.
 
+mod alphabet;
 mod column;
 mod column_head;
 mod decimal;
-mod dictionary;
-mod encode;
 mod entries;
 mod instant;
-mod packed;
+pub(crate) mod integers;
+pub(crate) mod packed;
 mod payload;
-mod typed;
+pub(crate) mod typed;
 
-pub(super) use column::LoadedColumn;
-pub(super) use column_head::ColumnHead;
-pub(super) use encode::Values;
-pub(super) use payload::{DictionaryLengths, HeadReader, HeadText, PageOutput, Payload, Payloads};
+pub(crate) use alphabet::Alphabet;
+pub(crate) use column::LoadedColumn;
+pub(crate) use column_head::ColumnHead;
+pub(crate) use instant::TimeFormat;
+pub(crate) use payload::{DictionaryLengths, HeadReader, HeadText, INLINE, INLINE_MAX, Payload, Payloads, STORED};
+
+/// Maximum values of a dictionary in a head.
+pub(crate) const DICTIONARY_VALUES_MAX: usize = 256;
+/// Maximum values of a dictionary in a payload.
+pub(crate) const ENTRIES_MAX: usize = 1 << 16;
 
 /// All rows have the same value.
-pub(super) const CONSTANT: u8 = 0;
+pub(crate) const CONSTANT: u8 = 0;
 /// The distinct values, and one code per row.
-pub(super) const DICTIONARY: u8 = 1;
+pub(crate) const DICTIONARY: u8 = 1;
 /// Decimals with a common prefix and suffix.
-pub(super) const NUMBERS: u8 = 2;
+pub(crate) const NUMBERS: u8 = 2;
 /// Differences from the timestamps of the rows.
-pub(super) const INSTANTS: u8 = 3;
+pub(crate) const INSTANTS: u8 = 3;
 /// IPv4 addresses.
-pub(super) const ADDRESSES: u8 = 4;
+pub(crate) const ADDRESSES: u8 = 4;
 /// Hexadecimal digits of one length, with a common prefix.
-pub(super) const IDENTIFIERS: u8 = 5;
+pub(crate) const IDENTIFIERS: u8 = 5;
 /// Any other values: their lengths, then their concatenated bytes.
-pub(super) const TEXTS: u8 = 6;
+pub(crate) const TEXTS: u8 = 6;
+/// The distinct values as identifiers or texts, and one code per row. Only in format 2.
+pub(crate) const CODED: u8 = 7;
+/// Texts in the page's pool, which the columns with few values share. Only in format 2.
+pub(crate) const POOLED: u8 = 8;

@@ -5,7 +5,7 @@
 
 mod nested;
 
-pub(super) use nested::member_end;
+pub(crate) use nested::member_end;
 use skald_model::{
     LineKind, json,
     swar::{self, below, equal},
@@ -13,7 +13,7 @@ use skald_model::{
 
 /// The rule that ends a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ending {
+pub(crate) enum Ending {
     /// Ends at an unescaped quote.
     Quoted,
     /// Like `Quoted`, but the value is not empty. In `logfmt`, an empty value yields no label.
@@ -34,6 +34,16 @@ pub(super) enum Ending {
     Nested,
     /// A whole JSON object without further objects in it.
     Object,
+    /// A whole JSON object of any depth. Only format 2 has this and the following endings.
+    Tree,
+    /// A whole JSON array.
+    Array,
+    /// A word within a JSON string, which ends like `Digits` or at a backslash.
+    Part,
+    /// The end of a JSON string, after a space. It is not empty, and its escapes are valid.
+    QuotedRest,
+    /// The end of a line of plain text, after a space. It is not empty.
+    Rest,
 }
 
 /// Class of bytes that separate words of plain text.
@@ -71,18 +81,23 @@ fn class(byte: u8) -> u8 {
 }
 
 /// Returns whether `byte` separates words of plain text.
-pub(super) fn is_between(byte: u8) -> bool {
+pub(crate) fn is_between(byte: u8) -> bool {
     class(byte) & BETWEEN != 0
 }
 
+/// Returns whether `byte` separates words within a JSON string.
+pub(crate) fn ends_part(byte: u8) -> bool {
+    class(byte) & (BETWEEN | BACKSLASH) != 0
+}
+
 /// Returns whether `byte` is a space or a control character.
-pub(super) fn is_control(byte: u8) -> bool {
+pub(crate) fn is_control(byte: u8) -> bool {
     class(byte) & CONTROL != 0
 }
 
 /// The kind of a word of plain text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum WordKind {
+pub(crate) enum WordKind {
     Digits,
     /// It has no digit, and is a valid [`Ending::Token`].
     Plain,
@@ -92,7 +107,7 @@ pub(super) enum WordKind {
 
 /// Returns the end and the kind of the word of plain text that begins at `start`.
 #[inline(always)]
-pub(super) fn word(line: &[u8], start: usize) -> (usize, WordKind) {
+pub(crate) fn word(line: &[u8], start: usize) -> (usize, WordKind) {
     let (end, seen) = until(line, start, BETWEEN);
     let kind = match seen {
         _ if seen & DIGIT != 0 => WordKind::Digits,
@@ -104,18 +119,22 @@ pub(super) fn word(line: &[u8], start: usize) -> (usize, WordKind) {
 
 impl Ending {
     /// Returns the byte that a shape stores. Its meaning depends on the kind of the shape.
-    pub(super) fn to_byte(self) -> u8 {
+    pub(crate) fn to_byte(self) -> u8 {
         match self {
             Self::Quoted | Self::Phrase => 1,
             Self::Filled | Self::OddPhrase => 2,
             Self::Bare | Self::Token => 3,
             Self::Word | Self::Object => 4,
             Self::Digits | Self::Nested => 5,
+            Self::Tree | Self::Rest => 6,
+            Self::Array => 7,
+            Self::Part => 8,
+            Self::QuotedRest => 9,
         }
     }
 
     /// Decodes the byte that a shape of `kind` stores.
-    pub(super) fn from_byte(byte: u8, kind: LineKind) -> Option<Self> {
+    pub(crate) fn from_byte(byte: u8, kind: LineKind) -> Option<Self> {
         Some(match (byte, kind) {
             (1, LineKind::Text) => Self::Phrase,
             (1, _) => Self::Quoted,
@@ -127,14 +146,25 @@ impl Ending {
             (4, _) => Self::Word,
             (5, LineKind::Json) => Self::Nested,
             (5, _) => Self::Digits,
+            (6, LineKind::Json) => Self::Tree,
+            (6, LineKind::Text) => Self::Rest,
+            (7, LineKind::Json) => Self::Array,
+            (8, LineKind::Json) => Self::Part,
+            (9, LineKind::Json) => Self::QuotedRest,
             _ => return None,
         })
     }
 
+    /// Returns whether the values are whole JSON objects or arrays.
+    pub(crate) fn is_container(self) -> bool {
+        matches!(self, Self::Object | Self::Tree | Self::Array)
+    }
+
     /// Returns whether a value may contain `part`, which may have to be at its start or at its end.
-    pub(super) fn allows(self, part: &[u8], at_start: bool, at_end: bool) -> bool {
+    pub(crate) fn allows(self, part: &[u8], at_start: bool, at_end: bool) -> bool {
         match self {
             Self::Quoted | Self::Filled | Self::OddPhrase | Self::Nested | Self::Object => true,
+            Self::Tree | Self::Array | Self::QuotedRest | Self::Rest => true,
             _ if part.is_empty() => false,
             Self::Bare => {
                 part.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'+' | b'-' | b'.' | b'e' | b'E'))
@@ -142,6 +172,7 @@ impl Ending {
             }
             Self::Word => !part.iter().any(|byte| matches!(byte, 0..=b' ' | b'"' | b'=')),
             Self::Digits => !part.iter().copied().any(is_between),
+            Self::Part => !part.iter().any(|&byte| ends_part(byte)),
             Self::Token => !part.iter().any(|byte| matches!(byte, 0..=b' ' | b'"' | b'\\')),
             Self::Phrase => {
                 let has_outer_space = at_start && part.starts_with(b" ") || at_end && part.ends_with(b" ");
@@ -152,7 +183,7 @@ impl Ending {
 
     /// Returns the end of the value that begins at `start`, or `None` if there is no value of this kind.
     #[inline(always)]
-    pub(super) fn find(self, line: &[u8], start: usize) -> Option<usize> {
+    pub(crate) fn find(self, line: &[u8], start: usize) -> Option<usize> {
         match self {
             Self::Quoted => quote(line, start),
             Self::Filled => quote(line, start).filter(|&end| end > start),
@@ -176,6 +207,11 @@ impl Ending {
             }
             Self::Nested => nested::string_end(line, start),
             Self::Object => nested::object_end(line, start),
+            Self::Tree => nested::tree_end(line, start, b'{'),
+            Self::Array => nested::tree_end(line, start, b'['),
+            Self::Part => Some(until(line, start, BETWEEN | BACKSLASH).0).filter(|&end| end > start),
+            Self::QuotedRest => quote(line, start).filter(|&end| end > start),
+            Self::Rest => (line.len() > start).then_some(line.len()),
         }
     }
 }
@@ -183,7 +219,7 @@ impl Ending {
 /// Returns the ending and the end of a quoted part of plain text, unless it is empty. [`Ending::Token`] means that it
 /// is an HTTP request line of three tokens.
 #[inline]
-pub(super) fn phrase(line: &[u8], start: usize) -> Option<(Ending, usize)> {
+pub(crate) fn phrase(line: &[u8], start: usize) -> Option<(Ending, usize)> {
     let end = json::string_end(line, start)?;
     let ending = match &line[start..end.quote] {
         [] => return None,
@@ -205,7 +241,7 @@ fn is_method_and_target(text: &[u8]) -> bool {
 
 /// Returns whether the JSON string whose content begins at `start` appears to hold a JSON object.
 #[inline(always)]
-pub(super) fn begins_nested(line: &[u8], start: usize) -> bool {
+pub(crate) fn begins_nested(line: &[u8], start: usize) -> bool {
     matches!(line.get(start..), Some([b'{', b'\\', b'"', ..]))
 }
 

@@ -5,6 +5,7 @@
 //! - `page_head`: the shapes of the page, and the column of each slot.
 //! - `template`, `literal`: the fixed texts of a shape's lines, and the values that a searched text can touch.
 //! - `projection`: the slots that a query reads, and thus the payloads to fetch.
+//! - `needs`: the same for format 2, and the shapes that filters rule out.
 //! - `listed`: the values that the head lists.
 //!
 //! An [`OpenPage`] loads columns on demand. Each of its operations takes a [`Selection`] of rows:
@@ -27,6 +28,7 @@ mod keyed;
 mod listed;
 mod literal;
 mod members;
+mod needs;
 mod open;
 mod outcomes;
 mod page_head;
@@ -41,6 +43,7 @@ mod template;
 
 pub(crate) use keyed::{Grouping, KeyedGroups};
 pub(crate) use listed::{Destination, HeadSummary};
+pub(crate) use needs::NeededColumns;
 pub(crate) use open::OpenPage;
 pub(crate) use outcomes::Outcomes;
 pub(crate) use partition::Partition;

@@ -14,20 +14,20 @@ use skald_model::{
 };
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::ending::Ending;
+use super::{SHAPES_MAX, ending::Ending};
 use crate::hasher::BuildSliceHasher;
 
 /// Marks a value. This byte never occurs in UTF-8.
-pub(super) const MARK: u8 = 0xff;
+pub(crate) const MARK: u8 = 0xff;
 /// Size limit of a section's shapes. Lines of further shapes are kept whole.
 const TEXT_BYTES_MAX: usize = 16 << 20;
 
 /// A value's slot: the range of the text before it (in the text of all shapes), and its ending.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Slot {
-    pub(super) start: u32,
-    pub(super) end: u32,
-    pub(super) ending: Ending,
+pub(crate) struct Slot {
+    pub(crate) start: u32,
+    pub(crate) end: u32,
+    pub(crate) ending: Ending,
 }
 
 /// The location of one shape in [`Shapes`].
@@ -50,45 +50,47 @@ impl Entry {
 
 /// One shape.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Shape<'a> {
-    pub(super) kind: LineKind,
+pub(crate) struct Shape<'a> {
+    pub(crate) kind: LineKind,
     /// The text of all shapes.
-    pub(super) text: &'a [u8],
-    pub(super) slots: &'a [Slot],
-    pub(super) trailer: (u32, u32),
+    pub(crate) text: &'a [u8],
+    pub(crate) slots: &'a [Slot],
+    pub(crate) trailer: (u32, u32),
 }
 
 impl<'a> Shape<'a> {
     /// Returns the text before value `slot`.
-    pub(super) fn before(&self, slot: usize) -> &'a [u8] {
+    pub(crate) fn before(&self, slot: usize) -> &'a [u8] {
         let slot = self.slots[slot];
         &self.text[slot.start as usize..slot.end as usize]
     }
 
     /// Returns whether value `slot` is in quotes, so that parsers resolve its escapes.
-    pub(super) fn is_quoted(&self, slot: usize) -> bool {
-        matches!(self.slots[slot].ending, Ending::Quoted | Ending::Filled | Ending::Phrase | Ending::OddPhrase)
+    pub(crate) fn is_quoted(&self, slot: usize) -> bool {
+        use Ending::{Filled, OddPhrase, Part, Phrase, Quoted, QuotedRest};
+        matches!(self.slots[slot].ending, Quoted | Filled | Phrase | OddPhrase | Part | QuotedRest)
     }
 
-    /// Returns whether a slot holds whole JSON objects, so that the shape does not show all keys.
-    pub(super) fn has_objects(&self) -> bool {
-        self.slots.iter().any(|slot| slot.ending == Ending::Object)
+    /// Returns whether each field of the lines is exactly one slot. Otherwise a slot may hold keys, or part of a value.
+    pub(crate) fn shows_fields(&self) -> bool {
+        use Ending::{Object, Part, QuotedRest, Rest, Tree};
+        !self.slots.iter().any(|slot| matches!(slot.ending, Object | Tree | Part | QuotedRest | Rest))
     }
 
     /// Returns whether the lines quote an HTTP request.
-    pub(super) fn has_request_line(&self) -> bool {
+    pub(crate) fn has_request_line(&self) -> bool {
         (0..self.slots.len()).any(|slot| self.slots[slot].ending == Ending::Token && self.before(slot).ends_with(b"\""))
     }
 
     /// Returns the text after the last value.
-    pub(super) fn after(&self) -> &'a [u8] {
+    pub(crate) fn after(&self) -> &'a [u8] {
         &self.text[self.trailer.0 as usize..self.trailer.1 as usize]
     }
 }
 
 /// A set of numbered shapes.
 #[derive(Debug, Default)]
-pub(super) struct Shapes {
+pub(crate) struct Shapes {
     text: Vec<u8>,
     slots: Vec<Slot>,
     entries: Vec<Entry>,
@@ -96,18 +98,18 @@ pub(super) struct Shapes {
 }
 
 impl Shapes {
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.entries.len()
     }
 
-    pub(super) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.text.clear();
         self.slots.clear();
         self.entries.clear();
         self.numbers.clear();
     }
 
-    pub(super) fn get(&self, number: usize) -> Option<Shape<'_>> {
+    pub(crate) fn get(&self, number: usize) -> Option<Shape<'_>> {
         let entry = self.entries.get(number)?;
         Some(Shape {
             kind: entry.kind,
@@ -118,13 +120,13 @@ impl Shapes {
     }
 
     /// Returns the encoded shape.
-    pub(super) fn written(&self, number: usize) -> &[u8] {
+    pub(crate) fn written(&self, number: usize) -> &[u8] {
         self.entries[number].written(&self.text)
     }
 
     /// Interns an encoded shape. Returns its number and whether it is new, or `None` if it is invalid or the set is
     /// full.
-    pub(super) fn number(&mut self, written: &[u8]) -> Option<(usize, bool)> {
+    pub(crate) fn number(&mut self, written: &[u8]) -> Option<(usize, bool)> {
         let hash = xxh3_64(written);
         if let Some(existing) = self.numbers.find(hash, |&number| self.written(number as usize) == written) {
             return Some((*existing as usize, false));
@@ -143,6 +145,12 @@ impl Shapes {
             LineKind::Text if rest.windows(2).any(|slot| slot == [MARK, Ending::Object.to_byte()]) => LineKind::Json,
             kind => kind,
         };
+        self.push(kind, written)
+    }
+
+    /// Appends an encoded shape of `kind`, which [`Shapes::number`] will not find.
+    fn push(&mut self, kind: LineKind, written: &[u8]) -> Option<()> {
+        let rest = written.get(1..)?;
         if self.text.len() + written.len() > TEXT_BYTES_MAX {
             return None;
         }
@@ -170,7 +178,7 @@ impl Shapes {
 /// column.
 #[derive(Debug, Default)]
 pub(crate) struct SectionShapes {
-    pub(super) shapes: Shapes,
+    pub(crate) shapes: Shapes,
     /// The key of each slot of each shape.
     keys: Vec<u32>,
     numbers: HashMap<Vec<u8>, u32, BuildSliceHasher>,
@@ -178,13 +186,13 @@ pub(crate) struct SectionShapes {
 
 impl SectionShapes {
     /// Returns the key numbers of a shape's values.
-    pub(super) fn keys(&self, shape: usize) -> &[u32] {
+    pub(crate) fn keys(&self, shape: usize) -> &[u32] {
         let slots = &self.shapes.entries[shape].slots;
         &self.keys[slots.start as usize..slots.end as usize]
     }
 
     /// Returns the length of a shape's text, without its kind and the two bytes for each value.
-    pub(super) fn text_len(&self, shape: usize) -> usize {
+    pub(crate) fn text_len(&self, shape: usize) -> usize {
         self.shapes.written(shape).len().saturating_sub(1 + 2 * self.keys(shape).len())
     }
 
@@ -192,7 +200,7 @@ impl SectionShapes {
         self.shapes.len()
     }
 
-    pub(super) fn get(&self, number: usize) -> Option<Shape<'_>> {
+    pub(crate) fn get(&self, number: usize) -> Option<Shape<'_>> {
         self.shapes.get(number)
     }
 
@@ -204,7 +212,7 @@ impl SectionShapes {
 
     /// Adds shape `number` of a page. Returns its number in the section, or `None` if the section is full. Only
     /// shapes of the same `family` share columns.
-    pub(super) fn intern(&mut self, page: &Shapes, number: usize, family: u64) -> Option<usize> {
+    pub(crate) fn intern(&mut self, page: &Shapes, number: usize, family: u64) -> Option<usize> {
         let (interned, is_new) = self.shapes.number(page.written(number))?;
         if is_new {
             for key in keys(&self.shapes.get(interned)?, family) {
@@ -223,6 +231,37 @@ impl SectionShapes {
             varint::put_bytes(out, self.shapes.written(number));
             self.keys(number).iter().for_each(|&key| varint::put_u64(out, key.into()));
         }
+    }
+
+    /// Decodes the shapes of one page of format 2. The key of a slot is the number of its column.
+    pub(super) fn decode_page(reader: &mut Reader<'_>, has_whole_lines: bool) -> Option<Self> {
+        let mut all = Self::default();
+        let count = reader.count().filter(|&count| count <= SHAPES_MAX)?;
+        all.shapes.text.reserve(reader.remaining());
+        for _ in 0..count {
+            let written = reader.bytes()?;
+            all.shapes.push(LineKind::from_code(*written.first()?)?, written)?;
+        }
+        // By column, the last shape that has it. No shape may have the column of whole lines, or any other twice.
+        let mut users = vec![0; usize::from(has_whole_lines)];
+        all.keys.reserve(all.shapes.slots.len());
+        for (entry, shape) in all.shapes.entries.iter().zip(1..) {
+            for _ in entry.slots.clone() {
+                let column = match reader.u32()?.checked_sub(1) {
+                    None => {
+                        users.push(shape);
+                        users.len() as u32 - 1
+                    }
+                    Some(column) => {
+                        let user = users.get_mut(column as usize).filter(|user| (1..shape).contains(*user))?;
+                        *user = shape;
+                        column
+                    }
+                };
+                all.keys.push(column);
+            }
+        }
+        Some(all)
     }
 
     /// Decodes the output of [`SectionShapes::encode`].

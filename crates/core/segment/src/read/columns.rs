@@ -15,8 +15,8 @@ use crate::{
 pub struct ColumnPage<'a> {
     pub(super) read: &'a PageRead,
     pub(super) fetched: &'a [Bytes],
-    /// The chunk of the fields.
-    chunk: &'a PlannedChunk,
+    /// The chunk of the fields, in format 1.
+    chunk: Option<&'a PlannedChunk>,
     pub(super) fields: OpenPage<'a>,
     /// The currently selected rows.
     pub selection: Selection,
@@ -38,7 +38,7 @@ impl PageRead {
     /// As [`PageRead::decode`].
     pub fn select(&self, fetched: &[Bytes]) -> Result<Option<Selection>, SegmentError> {
         self.check_encoding()?;
-        if self.chunk(Column::Fields).is_none() {
+        if self.chunk(Column::Fields).is_none() && self.read_shapes().is_none() {
             return Ok(None);
         }
         self.selected_rows(fetched).map(Some)
@@ -57,6 +57,12 @@ impl PageRead {
     /// # Errors
     /// As [`PageRead::decode`].
     pub fn reopen<'a>(&'a self, fetched: &'a [Bytes], selection: Selection) -> Result<ColumnPage<'a>, SegmentError> {
+        if let Some(shapes) = self.read_shapes() {
+            let fields = self.open_shapes(shapes, fetched)?;
+            let mut page = ColumnPage { read: self, fetched, chunk: None, fields, selection };
+            page.use_exact_times()?;
+            return Ok(page);
+        }
         let Some((chunk, fields)) = self.chunk(Column::Fields).zip(self.fields.as_ref()) else {
             return Err(self.fail_whole(Fault::Malformed("fields that the index does not know")));
         };
@@ -74,10 +80,15 @@ impl PageRead {
         Ok(ColumnPage {
             read: self,
             fetched,
-            chunk,
+            chunk: Some(chunk),
             fields: fields.map_err(|fault| self.fail(fault, chunk))?,
             selection,
         })
+    }
+
+    /// Builds an error in the columns of lines, which in format 1 lie in one `chunk`.
+    fn fail_lines(&self, fault: Fault, chunk: Option<&PlannedChunk>) -> SegmentError {
+        chunk.map_or_else(|| self.fail_whole(fault), |chunk| self.fail(fault, chunk))
     }
 }
 
@@ -87,6 +98,7 @@ impl ColumnPage<'_> {
     /// # Errors
     /// As [`PageRead::decode`].
     pub fn search(&mut self, condition: &LineCondition) -> Result<(), SegmentError> {
+        self.locate_rows()?;
         self.fields.search(&mut self.selection, condition).map_err(|fault| self.fail(fault))
     }
 
@@ -103,6 +115,10 @@ impl ColumnPage<'_> {
         // The page's labels and metadata keys can rename fields, and so change the slots that the query reads.
         let names = self.read.names();
         reader.begin_page(&names);
+        self.fields.drop_by_head(&mut self.selection, reader).map_err(|fault| self.fail(fault))?;
+        if self.selection.is_empty() {
+            return Ok(GroupedRows::default());
+        }
         let mut labels = LabelColumns::new(self.read, self.fetched, names, reader);
         labels.test(&mut self.selection, reader)?;
         // Filtering first leaves fewer rows to group, and often none. Dictionaries are cheaper to test than lines.
@@ -134,7 +150,7 @@ impl ColumnPage<'_> {
 
         // Stages see labels and metadata as well as the line, so the rows of a group must agree in all three.
         let Self { read, chunk, fields, selection, .. } = self;
-        let fail = |fault| read.fail(fault, chunk);
+        let fail = |fault| read.fail_lines(fault, *chunk);
         let mut rows = GroupedRows { whole_rows, ..GroupedRows::default() };
         let mut partition = labels.split(selection, reader, &mut rows.samples)?;
         let mut cut = fields.cut_objects(selection, &projection).map_err(fail)?;
@@ -169,6 +185,7 @@ impl ColumnPage<'_> {
         if self.selection.is_empty() {
             return Ok(Rows::default());
         }
+        self.locate_rows()?;
         let lines = if self.read.blank_lines {
             self.fields.blank_lines(&self.selection)
         } else {
@@ -178,7 +195,24 @@ impl ColumnPage<'_> {
         self.read.whole_rows(self.fetched, &self.selection, lines)
     }
 
+    pub(super) fn locate_rows(&mut self) -> Result<(), SegmentError> {
+        self.fields.locate_rows().map_err(|fault| self.fail(fault))
+    }
+
+    /// Gives the selection its true timestamps if a column needs them. Without them, that column cannot be read.
+    fn use_exact_times(&mut self) -> Result<(), SegmentError> {
+        let Self { read, fetched, .. } = *self;
+        if !(read.counts_by_minutes() && self.fields.reads_timestamps()) {
+            return Ok(());
+        }
+        match read.exact_time_chunk().and_then(|planned| read.stored(planned, fetched)) {
+            Some(_) => self.selection.set_timestamps(&read.exact_timestamps(fetched)?),
+            None => self.fields.distrust_timestamps(),
+        }
+        Ok(())
+    }
+
     pub(super) fn fail(&self, fault: Fault) -> SegmentError {
-        self.read.fail(fault, self.chunk)
+        self.read.fail_lines(fault, self.chunk)
     }
 }

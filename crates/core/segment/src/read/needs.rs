@@ -24,9 +24,16 @@ impl PageRead {
     ///
     /// # Errors
     /// As [`PageRead::decode`].
-    pub fn missing(&self, _fetched: &[Bytes], need: Need<'_>) -> Result<Vec<Range<u64>>, SegmentError> {
+    pub fn missing(&self, fetched: &[Bytes], mut need: Need<'_>) -> Result<Vec<Range<u64>>, SegmentError> {
         self.check_encoding()?;
-        let mut needed = self.needed_fields(need).unwrap_or_else(|| self.chunks.iter().map(place).collect());
+        let mut needed = match self.read_shapes() {
+            Some(shapes) => {
+                let payloads = self.needed_payloads(shapes, fetched, &mut need)?;
+                let others = self.chunks.iter().filter(|planned| self.needs_beside_lines(planned, &need));
+                others.chain(payloads).map(place).collect()
+            }
+            None => self.needed_fields(need).unwrap_or_else(|| self.chunks.iter().map(place).collect()),
+        };
         needed.retain(|range| !range.is_empty() && !self.has(range));
         needed.sort_unstable_by_key(|range| (range.start, range.end));
         needed.dedup();
@@ -43,6 +50,16 @@ impl PageRead {
         let payloads = payloads.iter().map(|range| chunk.offset + range.start as u64..chunk.offset + range.end as u64);
         let others = self.chunks.iter().filter(|planned| self.is_grouped_by(planned, reader));
         Some(others.map(place).chain(payloads).collect())
+    }
+
+    /// Returns whether `need` reads a chunk that is no part of the lines of a page of format 2.
+    fn needs_beside_lines(&self, planned: &PlannedChunk, need: &Need<'_>) -> bool {
+        match (planned.chunk.column, need) {
+            (Column::Payload(_), _) | (Column::Arrivals, Need::Search(_)) => false,
+            (_, Need::Lines) => true,
+            (_, Need::Search(_)) => planned.key.as_deref().is_none_or(|key| self.is_tested(key)),
+            (_, Need::Groups(_, reader)) => self.is_grouped_by(planned, *reader),
+        }
     }
 
     /// Returns whether grouping reads a chunk that is no part of the lines.

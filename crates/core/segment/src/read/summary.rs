@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use skald_model::{DEMOTED_VALUE, Labels};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{ColumnPage, PageRead, PlannedChunk};
+use super::{ColumnPage, PageRead, PlannedChunk, joined_ranges};
 use crate::{
     column::MetadataValues,
     error::SegmentError,
-    fields::{Destination, HeadSummary, ValueSink},
+    fields::{Destination, HeadSummary, PageFields, ValueSink},
     page::Column,
     sketch::SketchKey,
 };
@@ -32,21 +32,27 @@ impl PageRead {
 
     /// Returns the features of the page. Needs no fetch.
     pub fn features(&self) -> PageFeatures {
-        let head = self.fields.as_ref().zip(self.chunk(Column::Fields));
-        let (mut shapes, values) = head
-            .and_then(|(fields, planned)| fields.page().features(planned.chunk.stored_len as usize))
-            .unwrap_or_else(|| (Vec::new(), self.selection.hashes()));
+        let features = self.with_head(|fields, data_len| fields.features(data_len));
+        let (mut shapes, values) = features.unwrap_or_else(|| (Vec::new(), self.selection.hashes()));
         shapes.extend(self.chunks.iter().filter_map(|planned| Some(xxh3_64(planned.key.as_ref()?.as_bytes()))));
         PageFeatures { shapes, values }
     }
 
     /// Feeds `sink` the values that the page's head lists, if all its rows are selected. Needs no fetch.
     pub fn listed_values(&self, sink: &mut dyn ValueSink) {
-        if self.selects_every_row()
-            && let Some((fields, planned)) = self.fields.as_ref().zip(self.chunk(Column::Fields))
-        {
-            self.begin_page(sink);
-            fields.page().summarise(planned.chunk.stored_len as usize, &self.streams_by_names(), sink);
+        if self.selects_every_row() {
+            self.with_head(|fields, data_len| {
+                self.begin_page(sink);
+                fields.summarise(data_len, &self.streams_by_names(), sink)
+            });
+        }
+    }
+
+    /// Calls `read` with the shapes and heads, and the length of the chunk of format 1, if the index has them.
+    fn with_head<T>(&self, read: impl FnOnce(PageFields<'_>, usize) -> Option<T>) -> Option<T> {
+        match self.read_shapes() {
+            Some(shapes) => read(shapes.in_head()?.page(), 0),
+            None => read(self.fields.as_ref()?.page(), self.chunk(Column::Fields)?.chunk.stored_len as usize),
         }
     }
 
@@ -59,10 +65,8 @@ impl PageRead {
     pub(crate) fn summarise_head(&self, sink: &mut dyn ValueSink) -> HeadSummary {
         self.begin_page(sink);
         let streams = self.streams_by_names();
-        let head = self.fields.as_ref().zip(self.chunk(Column::Fields));
-        let mut summary = head
-            .and_then(|(fields, planned)| fields.page().summarise(planned.chunk.stored_len as usize, &streams, sink))
-            .unwrap_or_default();
+        let mut summary =
+            self.with_head(|fields, data_len| fields.summarise(data_len, &streams, sink)).unwrap_or_default();
         for planned in &self.chunks {
             let Column::Metadata(number) = planned.chunk.column else { continue };
             let Some(key) = &planned.key else { continue };
@@ -83,6 +87,12 @@ impl PageRead {
 
     /// Drops the payloads of fields from `end` on.
     pub(crate) fn narrow_to_whole_lines(&mut self, end: usize) {
+        if self.shapes.is_some() {
+            self.chunks
+                .retain(|planned| !matches!(planned.chunk.column, Column::Payload(number) if number as usize >= end));
+            self.ranges = joined_ranges(&self.chunks, 0);
+            self.is_summarised = true;
+        }
         let Some(planned) = self.chunk(Column::Fields) else { return };
         let end = planned.offset + end as u64;
         let chunk_end = planned.offset + planned.chunk.stored_len;
@@ -119,6 +129,7 @@ impl ColumnPage<'_> {
     /// # Errors
     /// As [`PageRead::decode`].
     pub fn subsample(&mut self, stride: u64, is_new: &mut dyn FnMut(u64) -> bool) -> Result<(), SegmentError> {
+        self.locate_rows()?;
         let novel = self.fields.novel(&self.selection, is_new).map_err(|fault| self.fail(fault))?;
         // Sample by hash, because programs write their lines in cycles.
         let bound = u64::MAX / stride.max(1);
@@ -132,6 +143,7 @@ impl ColumnPage<'_> {
     /// # Errors
     /// As [`PageRead::decode`].
     pub fn values(&mut self, sink: &mut dyn ValueSink) -> Result<(), SegmentError> {
+        self.locate_rows()?;
         let rows = self.selection.rows().to_vec();
         // The sink already has the rest from the head and the sketches.
         if self.read.is_summarised {
@@ -164,7 +176,7 @@ impl ColumnPage<'_> {
                     MetadataValues::Plain(values) => rows.for_each(|row| feed.emit(row, values.get(row))),
                     MetadataValues::Coded(coded) => {
                         // Repeats tell the sink nothing new.
-                        let mut seen = [false; 256];
+                        let mut seen = vec![false; coded.len()];
                         let firsts: Vec<usize> = rows
                             .filter(|&row| !std::mem::replace(&mut seen[usize::from(coded.code(row))], true))
                             .collect();

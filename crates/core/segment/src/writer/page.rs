@@ -13,10 +13,11 @@ use crate::{
     column,
     error::WriteError,
     extract::{Extracted, Extractor},
-    fields::{Encoder, OpenPage, PageFields, SectionShapes, Selection, is_structured},
+    fields::{OpenPage, PageFields, SectionShapes, Selection},
     filter::FilterWriter,
-    format2::{group::GroupWriter, minutes},
-    page::{Column, PAGE_FIELDS, PAGE_PLAIN, PageMeta},
+    format1::columns::{Encoder, is_structured},
+    format2::{group::GroupWriter, lines, minutes},
+    page::{Column, PAGE_FIELDS, PAGE_PLAIN, PAGE_SHAPES, PageMeta},
 };
 
 /// Bytes of lines in a draft's page that follows one of structured lines. Such a page stays in a core's cache while it is
@@ -64,7 +65,14 @@ impl<W: Write> ObjectWriter<W> {
         }
         // Columns are tried before the other chunks are written, because they also replace the line lengths.
         let uses_fields = self.options.fields && !section.is_draft;
-        let has_fields = uses_fields && {
+        let format = self.options.format;
+        let shaped = if uses_fields && format == SegmentFormat::V2 {
+            let tools = lines::Tools { codec, compressor: chunks.compressor, extractor: &mut self.extractor };
+            lines::encode(&page.lines, &page.timestamps, tools, &mut section.sketches)?
+        } else {
+            None
+        };
+        let has_fields = uses_fields && format == SegmentFormat::V1 && {
             let encoded = self.fields.encode(
                 &page.lines,
                 &page.timestamps,
@@ -75,7 +83,7 @@ impl<W: Write> ObjectWriter<W> {
             )?;
             encoded && round_trips(&self.fields, &section.shapes, page)
         };
-        if !has_fields {
+        if !has_fields && shaped.is_none() {
             scratch.clear();
             let encoding = column::put_lengths(scratch, &page.lines.ends);
             chunks.put(Column::LineLengths, encoding, numbers, scratch)?;
@@ -87,7 +95,7 @@ impl<W: Write> ObjectWriter<W> {
         // Filters and sketches get the encoded column too, because a dictionary has each value only once.
         for (name, values) in page.metadata.columns() {
             scratch.clear();
-            let encoded = column::put_values(scratch, values);
+            let encoded = column::put_values(scratch, values, format);
             let number = section.key_number(name);
             if let Some(keys) = filters.as_deref_mut().and_then(FilterWriter::value_keys) {
                 keys.add((number, name), values, encoded, scratch);
@@ -98,7 +106,9 @@ impl<W: Write> ObjectWriter<W> {
             chunks.put_values(Column::Metadata(number), encoded, codec, scratch)?;
         }
         // The lines come last, so that a query that does not need them fetches one short range.
-        if has_fields {
+        if let Some(shaped) = &shaped {
+            shaped.payloads.iter().zip(0..).try_for_each(|(payload, number)| chunks.put_payload(number, payload))?;
+        } else if has_fields {
             chunks.put(Column::Fields, column::FIELDS, Codec::None, &self.fields.data)?;
             section.heads.push(self.fields.head.clone());
             self.fields.sketch(&page.lines, &mut section.sketches);
@@ -120,9 +130,13 @@ impl<W: Write> ObjectWriter<W> {
             tmax: Timestamp(page.timestamps.iter().copied().max().unwrap_or_default()),
             first_stream: section.first_stream,
             last_stream: section.first_stream + page.runs.len() as u32 - 1,
-            encoding: if has_fields { PAGE_FIELDS } else { PAGE_PLAIN },
+            encoding: match format {
+                SegmentFormat::V1 if has_fields => PAGE_FIELDS,
+                SegmentFormat::V1 => PAGE_PLAIN,
+                SegmentFormat::V2 => PAGE_SHAPES,
+            },
             line_bytes: page.lines.bytes.len() as u64,
-            head: Bytes::new(),
+            head: shaped.map(|shaped| shaped.head).unwrap_or_default(),
             chunks,
         });
         // Rows with equal timestamps may continue in the next page, which must then keep their arrivals.

@@ -1,10 +1,9 @@
 //! A decoded column, with access to values by position.
 
 use bytes::Bytes;
-use skald_model::varint::unzigzag;
 
 use super::{
-    decimal::{decimal, decimal_len},
+    decimal::{decimal, decimal_len, last_digits},
     instant::TimeFormat,
     payload::HeadText,
 };
@@ -22,6 +21,11 @@ pub(crate) enum LoadedColumn {
         fraction: u8,
         numbers: Vec<u64>,
     },
+    /// Numbers that are printed with leading zeros.
+    Padded {
+        width: u8,
+        numbers: Vec<u64>,
+    },
     /// If `differences` is empty, every instant equals its row's timestamp.
     Instants {
         format: TimeFormat,
@@ -36,16 +40,34 @@ pub(crate) enum LoadedColumn {
         ends: Vec<u32>,
         texts: Bytes,
     },
+    /// A dictionary of `len` distinct identifiers or texts. Every code is less than `len`.
+    Coded {
+        entries: Box<Self>,
+        len: usize,
+        codes: Vec<u16>,
+    },
 }
 
 impl LoadedColumn {
+    /// Returns the number of values in the column's dictionary, if [`LoadedColumn::number`] gives codes.
+    pub(crate) fn dictionary_len(&self) -> Option<usize> {
+        match self {
+            Self::Dictionary { texts, .. } => Some(texts.len()),
+            Self::Coded { len, .. } => Some(*len),
+            _ => None,
+        }
+    }
+
     /// Returns a number that uniquely identifies value `at`, or `None` for identifiers and texts.
     #[inline(always)]
     pub(crate) fn number(&self, at: usize, timestamp: i64) -> Option<u64> {
         match self {
             Self::Constant => Some(0),
             Self::Dictionary { codes, .. } => codes.get(at).map(|&code| code.into()),
-            Self::Numbers { numbers, .. } | Self::Addresses(numbers) => numbers.get(at).copied(),
+            Self::Coded { codes, .. } => codes.get(at).map(|&code| code.into()),
+            Self::Numbers { numbers, .. } | Self::Padded { numbers, .. } | Self::Addresses(numbers) => {
+                numbers.get(at).copied()
+            }
             Self::Instants { format, differences } => Some(instant(*format, differences, at, timestamp)? as u64),
             Self::Identifiers { .. } | Self::Texts { .. } => None,
         }
@@ -66,9 +88,9 @@ impl LoadedColumn {
         }
     }
 
-    /// Returns the length of value `at`, or `None` if the head gives a fixed length for all values.
+    /// Returns the length of value `at`. The head must give no fixed length for all values.
     #[inline(always)]
-    pub(crate) fn len(&self, at: usize) -> Option<usize> {
+    pub(crate) fn len(&self, at: usize, timestamp: i64) -> Option<usize> {
         match self {
             Self::Dictionary { texts, codes } => Some(texts.get(usize::from(*codes.get(at)?))?.len()),
             Self::Numbers { fraction, numbers } => Some(decimal_len(*numbers.get(at)?, *fraction)),
@@ -77,7 +99,11 @@ impl LoadedColumn {
                 Some(7 + parts.iter().map(|&part| usize::from(part > 9) + usize::from(part > 99)).sum::<usize>())
             }
             Self::Texts { .. } => self.bytes(at).map(<[u8]>::len),
-            Self::Constant | Self::Instants { .. } | Self::Identifiers { .. } => None,
+            Self::Coded { entries, codes, .. } => entries.bytes(usize::from(*codes.get(at)?)).map(<[u8]>::len),
+            Self::Instants { format, differences } => {
+                Some(format.len_of(instant(*format, differences, at, timestamp)?))
+            }
+            Self::Constant | Self::Padded { .. } | Self::Identifiers { .. } => None,
         }
     }
 
@@ -95,6 +121,19 @@ impl LoadedColumn {
                 format.write(instant(*format, differences, at, timestamp)?, out)
             }
             Self::Addresses(addresses) => address(*addresses.get(at)?, out),
+            Self::Padded { width, numbers } => out.put_with(|room| {
+                last_digits(*numbers.get(at)?, room.get_mut(..usize::from(*width))?);
+                Some(usize::from(*width))
+            }),
+            Self::Identifiers { .. } | Self::Texts { .. } => self.write_bytes(at, out),
+            Self::Coded { entries, codes, .. } => entries.write_bytes(usize::from(*codes.get(at)?), out),
+        }
+    }
+
+    /// Appends value `at` of a column of identifiers or texts.
+    #[inline(always)]
+    fn write_bytes(&self, at: usize, out: &mut OutputBuffer) -> Option<()> {
+        match self {
             Self::Identifiers { kind, digits, .. } => {
                 let len = ids::packed_len(*kind);
                 let packed = digits.get(at * len..(at + 1) * len)?;
@@ -104,7 +143,17 @@ impl LoadedColumn {
                 let start = if at == 0 { 0 } else { *ends.get(at - 1)? };
                 out.put(texts, start as usize, *ends.get(at)? as usize)
             }
+            _ => None,
         }
+    }
+
+    /// Returns the `count` texts from position `first` on.
+    pub(crate) fn part_of_texts(&self, first: usize, count: usize) -> Option<Self> {
+        let Self::Texts { ends, texts } = self else { return None };
+        let start = if first == 0 { 0 } else { *ends.get(first - 1)? };
+        let ends: Vec<u32> = ends.get(first..first + count)?.iter().map(|end| end - start).collect();
+        let len = ends.last().copied().unwrap_or(0);
+        Some(Self::Texts { ends, texts: texts.slice(start as usize..(start + len) as usize) })
     }
 }
 
@@ -142,5 +191,5 @@ fn address(address: u64, out: &mut OutputBuffer) -> Option<()> {
 #[inline(always)]
 fn instant(format: TimeFormat, differences: &[u64], at: usize, timestamp: i64) -> Option<i64> {
     let difference = if differences.is_empty() { 0 } else { *differences.get(at)? };
-    Some(format.to_units(timestamp).wrapping_add(unzigzag(difference)))
+    Some(format.to_instant(difference, timestamp))
 }

@@ -1,13 +1,16 @@
 //! The head of a column: its encoding, its dictionary or common texts, and its payloads.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
+
+use skald_model::SegmentFormat;
 
 use super::{
-    ADDRESSES, CONSTANT, DICTIONARY, IDENTIFIERS, INSTANTS, NUMBERS, TEXTS,
+    ADDRESSES, CODED, CONSTANT, DICTIONARY, ENTRIES_MAX, IDENTIFIERS, INSTANTS, NUMBERS, POOLED, TEXTS,
+    alphabet::Alphabet,
     column::LoadedColumn,
     entries::Entries,
     instant::TimeFormat,
-    packed,
+    integers::Integers,
     payload::{HeadReader, HeadText, Payload, Payloads},
 };
 use crate::{
@@ -17,42 +20,102 @@ use crate::{
 };
 
 const MALFORMED: Fault = Fault::Malformed("a column of fields");
+/// Maximum digits of a number, or of its fraction.
+const DIGITS_MAX: u8 = 18;
 
 /// The head of a column.
 #[derive(Clone, Debug)]
 pub(crate) enum ColumnHead<'a> {
     Constant(HeadText),
-    Dictionary { texts: Entries<'a>, codes: Payload<'a> },
-    Numbers { prefix: HeadText, suffix: HeadText, fraction: u8, numbers: Payload<'a> },
-    Instants { format: TimeFormat, suffix: HeadText, differences: Payload<'a> },
-    Addresses(Payload<'a>),
-    Identifiers { prefix: HeadText, kind: u8, digits: Payload<'a> },
-    Texts { lengths: Payload<'a>, encoding: u8, parts: Vec<Payload<'a>> },
+    Dictionary {
+        texts: Entries<'a>,
+        codes: Payload<'a>,
+    },
+    /// A `width` other than 0 is that of numbers with leading zeros. All numbers lie in `bounds`.
+    Numbers {
+        prefix: HeadText,
+        suffix: HeadText,
+        fraction: u8,
+        width: u8,
+        bounds: (u64, u64),
+        numbers: Integers<'a>,
+    },
+    Instants {
+        format: TimeFormat,
+        suffix: HeadText,
+        differences: Integers<'a>,
+    },
+    Addresses(Integers<'a>),
+    Identifiers {
+        prefix: HeadText,
+        kind: u8,
+        digits: Payload<'a>,
+    },
+    Texts {
+        alphabet: Alphabet,
+        lengths: Integers<'a>,
+        encoding: u8,
+        parts: Vec<Payload<'a>>,
+    },
+    /// The `len` distinct values are a column of identifiers or texts.
+    Coded {
+        len: usize,
+        entries: Box<Self>,
+        codes: Integers<'a>,
+    },
+    /// Texts that lie in the page's pool, and the alphabet of that.
+    Pooled(Alphabet),
 }
 
 impl<'a> ColumnHead<'a> {
     pub(crate) fn take(head: &mut HeadReader<'a>) -> Option<Self> {
-        Some(match head.reader.u8()? {
-            CONSTANT => Self::Constant(head.text()?),
-            DICTIONARY => Self::Dictionary { texts: Entries::take(head)?, codes: head.payload()? },
-            NUMBERS => {
-                let prefix = head.text()?;
-                let suffix = head.text()?;
-                let fraction = head.reader.u8().filter(|&digits| digits <= 18)?;
-                Self::Numbers { prefix, suffix, fraction, numbers: head.payload()? }
-            }
-            INSTANTS => {
+        Some(match (head.reader.u8()?, head.format) {
+            (CONSTANT, _) => Self::Constant(head.text()?),
+            (DICTIONARY, _) => Self::Dictionary { texts: Entries::take(head)?, codes: head.payload()? },
+            (NUMBERS, _) => Self::take_numbers(head)?,
+            (INSTANTS, _) => {
                 let format = TimeFormat::decode(&mut head.reader)?;
-                Self::Instants { format, suffix: head.text()?, differences: head.payload()? }
+                Self::Instants { format, suffix: head.text()?, differences: Integers::take(head)? }
             }
-            ADDRESSES => Self::Addresses(head.payload()?),
+            (ADDRESSES, _) => Self::Addresses(Integers::take(head)?),
+            (CODED, SegmentFormat::V2) => {
+                let len = head.reader.usize().filter(|len| (1..=ENTRIES_MAX).contains(len))?;
+                let entries = Box::new(Self::take_bytes(head.reader.u8()?, head)?);
+                Self::Coded { len, entries, codes: Integers::take(head)? }
+            }
+            (POOLED, SegmentFormat::V2) => Self::Pooled(Alphabet::ANY),
+            (tag, _) => Self::take_bytes(tag, head)?,
+        })
+    }
+
+    fn take_numbers(head: &mut HeadReader<'a>) -> Option<Self> {
+        let prefix = head.text()?;
+        let suffix = head.text()?;
+        let fraction = head.reader.u8().filter(|&digits| digits <= DIGITS_MAX)?;
+        let mut width = 0;
+        let mut bounds = (0, u64::MAX);
+        if head.format == SegmentFormat::V2 {
+            width = head.reader.u8().filter(|&width| width == 0 || width <= DIGITS_MAX && fraction == 0)?;
+            let least = head.reader.u64()?;
+            bounds = (least, least.checked_add(head.reader.u64()?)?);
+        }
+        Some(Self::Numbers { prefix, suffix, fraction, width, bounds, numbers: Integers::take(head)? })
+    }
+
+    /// Reads the head of identifiers or texts, after its `tag`.
+    fn take_bytes(tag: u8, head: &mut HeadReader<'a>) -> Option<Self> {
+        match tag {
             IDENTIFIERS => {
                 let prefix = head.text()?;
                 let kind = head.reader.u8()?;
-                Self::Identifiers { prefix, kind, digits: head.payload()? }
+                Some(Self::Identifiers { prefix, kind, digits: head.payload()? })
             }
             TEXTS => {
-                let lengths = head.payload()?;
+                let alphabet = match head.format {
+                    SegmentFormat::V1 => Alphabet::ANY,
+                    SegmentFormat::V2 => Alphabet::decode(&mut head.reader)?,
+                };
+                let lengths = Integers::take(head)?;
                 let encoding = head.reader.u8()?;
                 let parts = match encoding {
                     RAW => 1,
@@ -60,20 +123,42 @@ impl<'a> ColumnHead<'a> {
                     NUMBERS_EXTRACTED => 3,
                     _ => return None,
                 };
-                Self::Texts { lengths, encoding, parts: (0..parts).map(|_| head.payload()).collect::<Option<_>>()? }
+                let parts = (0..parts).map(|_| head.payload()).collect::<Option<_>>()?;
+                Some(Self::Texts { alphabet, lengths, encoding, parts })
             }
-            _ => return None,
-        })
+            _ => None,
+        }
+    }
+
+    /// Returns the column of the entries of a large dictionary, or else this one.
+    #[inline]
+    pub(crate) fn values(&self) -> &Self {
+        if let Self::Coded { entries, .. } = self { entries } else { self }
+    }
+
+    /// Returns the alphabet of a column whose values are texts without a type, and are not in the head.
+    #[inline]
+    pub(crate) fn alphabet(&self) -> Option<Alphabet> {
+        match self.values() {
+            Self::Texts { alphabet, .. } | Self::Pooled(alphabet) => Some(*alphabet),
+            _ => None,
+        }
+    }
+
+    /// Returns whether such a column may have an empty text.
+    #[inline]
+    pub(crate) fn may_have_empty_texts(&self) -> bool {
+        self.alphabet().is_some_and(|alphabet| alphabet.has_empty)
     }
 
     /// Returns the prefix and suffix that all values share.
     pub(crate) fn affixes(&self) -> (HeadText, HeadText) {
-        match self {
+        match self.values() {
             Self::Constant(text) => (*text, HeadText::EMPTY),
             Self::Numbers { prefix, suffix, .. } => (*prefix, *suffix),
             Self::Instants { suffix, .. } => (HeadText::EMPTY, *suffix),
             Self::Identifiers { prefix, .. } => (*prefix, HeadText::EMPTY),
-            Self::Dictionary { .. } | Self::Addresses(_) | Self::Texts { .. } => (HeadText::EMPTY, HeadText::EMPTY),
+            _ => (HeadText::EMPTY, HeadText::EMPTY),
         }
     }
 
@@ -88,11 +173,25 @@ impl<'a> ColumnHead<'a> {
         matches!(self, Self::Constant(_))
     }
 
+    /// Returns whether the values are stored as differences from the timestamps of their rows.
+    pub(crate) fn reads_timestamps(&self) -> bool {
+        matches!(self, Self::Instants { format, .. } if !format.is_absolute())
+    }
+
+    /// Returns bounds on the values, if they are plain decimals that floats represent exactly as a parser rounds them.
+    pub(crate) fn number_range(&self) -> Option<RangeInclusive<f64>> {
+        let Self::Numbers { fraction, width: 0, bounds: (least, greatest), .. } = *self else { return None };
+        let scale = 10u64.pow(fraction.into()) as f64;
+        (self.text_len() == 0 && greatest < 1 << f64::MANTISSA_DIGITS)
+            .then(|| least as f64 / scale..=greatest as f64 / scale)
+    }
+
     /// Returns the length between prefix and suffix, if it is the same for all values.
     pub(crate) fn fixed_len(&self) -> Option<usize> {
-        match self {
+        match self.values() {
             Self::Constant(_) => Some(0),
-            Self::Instants { format, .. } => Some(format.len()),
+            Self::Numbers { width: width @ 1.., .. } => Some(usize::from(*width)),
+            Self::Instants { format, .. } => format.fixed_len(),
             Self::Identifiers { kind: ids::UUID, .. } => Some(ids::UUID_LEN),
             Self::Identifiers { kind, .. } => Some(ids::packed_len(*kind) * 2),
             _ => None,
@@ -102,12 +201,13 @@ impl<'a> ColumnHead<'a> {
     /// Returns false if the column's type rules out that a value has `part` between its prefix and suffix.
     #[inline]
     pub(crate) fn may_print(&self, part: &[u8]) -> bool {
-        match self {
+        match self.values() {
             Self::Numbers { fraction: 0, .. } => part.iter().all(u8::is_ascii_digit),
             Self::Numbers { .. } | Self::Addresses(_) => part.iter().all(|&byte| byte.is_ascii_digit() || byte == b'.'),
             Self::Identifiers { .. } => part.iter().all(|&byte| byte.is_ascii_hexdigit() || byte == b'-'),
             Self::Instants { format, .. } => format.may_write(part),
-            Self::Constant(_) | Self::Dictionary { .. } | Self::Texts { .. } => true,
+            Self::Texts { alphabet, .. } | Self::Pooled(alphabet) => part.iter().all(|&byte| alphabet.may_have(byte)),
+            Self::Constant(_) | Self::Dictionary { .. } | Self::Coded { .. } => true,
         }
     }
 
@@ -122,24 +222,23 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
-    /// Returns the byte range of the column's payloads in the page's chunk.
+    /// Returns the byte range of the column's payloads in the chunk of a page of format 1.
     pub(crate) fn range(&self) -> Option<Range<usize>> {
         match self {
-            Self::Constant(_) => None,
-            Self::Dictionary { codes: payload, .. }
-            | Self::Numbers { numbers: payload, .. }
-            | Self::Instants { differences: payload, .. }
-            | Self::Addresses(payload)
-            | Self::Identifiers { digits: payload, .. } => payload.range(),
-            Self::Texts { lengths, parts, .. } => [lengths]
-                .into_iter()
-                .chain(parts)
-                .filter_map(Payload::range)
-                .reduce(|first, next| first.start..next.end),
+            Self::Constant(_) | Self::Coded { .. } | Self::Pooled(_) => None,
+            Self::Dictionary { codes: payload, .. } | Self::Identifiers { digits: payload, .. } => payload.range(),
+            Self::Numbers { numbers, .. } | Self::Instants { differences: numbers, .. } | Self::Addresses(numbers) => {
+                numbers.range()
+            }
+            Self::Texts { lengths, parts, .. } => {
+                let ranges = lengths.range().into_iter().chain(parts.iter().filter_map(Payload::range));
+                ranges.reduce(|first, next| first.start..next.end)
+            }
         }
     }
 
-    /// Decodes the `count` values of the column. Given ascending `positions`, the values at all others may be wrong.
+    /// Decodes the `count` values of a column that is not pooled. Given ascending `positions`, the values at all others
+    /// may be wrong.
     pub(crate) fn load(
         &self,
         payloads: &mut Payloads,
@@ -157,18 +256,22 @@ impl<'a> ColumnHead<'a> {
                 }
                 LoadedColumn::Dictionary { texts: texts.to_vec(), codes }
             }
-            Self::Numbers { fraction, numbers: all, .. } => {
-                LoadedColumn::Numbers { fraction: *fraction, numbers: load_numbers(payloads, all, count, positions)? }
+            Self::Numbers { fraction, width: 0, numbers, .. } => {
+                LoadedColumn::Numbers { fraction: *fraction, numbers: numbers.load(payloads, count, positions)? }
             }
-            // An empty payload means that every instant equals the timestamp of its row.
-            Self::Instants { format, differences: Payload::Inline([]), .. } => {
+            Self::Numbers { width, numbers, .. } => {
+                LoadedColumn::Padded { width: *width, numbers: numbers.load(payloads, count, positions)? }
+            }
+            Self::Instants { .. } if self.reads_timestamps() && !payloads.has_exact_times => {
+                return Err(Fault::Malformed("instants without the timestamps of their rows"));
+            }
+            Self::Instants { format, differences, .. } if differences.are_zero() => {
                 LoadedColumn::Instants { format: *format, differences: Vec::new() }
             }
-            Self::Instants { format, differences, .. } => LoadedColumn::Instants {
-                format: *format,
-                differences: load_numbers(payloads, differences, count, positions)?,
-            },
-            Self::Addresses(all) => LoadedColumn::Addresses(load_numbers(payloads, all, count, positions)?),
+            Self::Instants { format, differences, .. } => {
+                LoadedColumn::Instants { format: *format, differences: differences.load(payloads, count, positions)? }
+            }
+            Self::Addresses(all) => LoadedColumn::Addresses(all.load(payloads, count, positions)?),
             Self::Identifiers { kind, digits, .. } => {
                 let digits = payloads.load(digits)?;
                 if digits.len() != count * ids::packed_len(*kind) {
@@ -176,29 +279,24 @@ impl<'a> ColumnHead<'a> {
                 }
                 LoadedColumn::Identifiers { kind: *kind, digits }
             }
-            Self::Texts { lengths, encoding, parts } => load_texts(payloads, lengths, *encoding, parts, count)?,
+            Self::Texts { lengths, encoding, parts, .. } => load_texts(payloads, lengths, *encoding, parts, count)?,
+            Self::Coded { len, entries, codes } => {
+                let codes = codes.load(payloads, count, None)?;
+                if *len > count || codes.iter().fold(0, |greatest, &code| code.max(greatest)) >= *len as u64 {
+                    return Err(MALFORMED);
+                }
+                let entries = Box::new(entries.load(payloads, *len, None)?);
+                LoadedColumn::Coded { entries, len: *len, codes: codes.into_iter().map(|code| code as u16).collect() }
+            }
+            Self::Pooled(_) => return Err(MALFORMED),
         })
-    }
-}
-
-/// Decodes `count` packed numbers, or only those around the ascending `positions`.
-fn load_numbers(
-    payloads: &mut Payloads,
-    payload: &Payload<'_>,
-    count: usize,
-    positions: Option<&[u32]>,
-) -> Result<Vec<u64>, Fault> {
-    let bytes = payloads.load(payload)?;
-    match positions {
-        Some(positions) => packed::take_at(&bytes, count, positions).ok_or(MALFORMED),
-        None => packed::take(&bytes, count).ok_or(MALFORMED),
     }
 }
 
 /// Decodes `count` texts. `parts` are their bytes, and the identifiers and numbers that `encoding` extracts from them.
 fn load_texts(
     payloads: &mut Payloads,
-    lengths: &Payload<'_>,
+    lengths: &Integers<'_>,
     encoding: u8,
     parts: &[Payload<'_>],
     count: usize,
@@ -206,7 +304,7 @@ fn load_texts(
     // Lengths are smaller to store, but ends give access by position.
     let mut end = 0u32;
     let mut ends = Vec::with_capacity(count);
-    for length in packed::take(&payloads.load(lengths)?, count).ok_or(MALFORMED)? {
+    for length in lengths.load(payloads, count, None)? {
         end = u32::try_from(length).ok().and_then(|length| end.checked_add(length)).ok_or(MALFORMED)?;
         ends.push(end);
     }

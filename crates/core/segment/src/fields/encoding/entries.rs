@@ -3,7 +3,7 @@
 use std::{cell::OnceCell, ops::Deref};
 
 use super::{
-    dictionary::DICTIONARY_VALUES_MAX,
+    DICTIONARY_VALUES_MAX,
     payload::{HeadReader, HeadText},
 };
 

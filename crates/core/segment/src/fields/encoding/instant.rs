@@ -2,7 +2,7 @@
 
 use skald_model::{
     calendar::{checked_days_from_civil, civil_from_days},
-    varint::Reader,
+    varint::{Reader, unzigzag, zigzag},
 };
 
 use super::decimal::{decimal, last_digits, parse_digits};
@@ -29,7 +29,11 @@ enum Date {
     Log = 3,
 }
 
-/// Format of the instants in a column. All of them have the same length.
+/// Flags in the stored number of digits, which only format 2 sets.
+const TRIMS: u8 = 0x40;
+const ABSOLUTE: u8 = 0x80;
+
+/// Format of the instants in a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TimeFormat {
     date: Date,
@@ -39,6 +43,10 @@ pub(crate) struct TimeFormat {
     point: u8,
     /// Digits of the fraction, at most 9.
     digits: u8,
+    /// Whether the fraction is printed without its trailing zeros, and without the point if it is zero.
+    trims: bool,
+    /// Whether the instants are stored as they are, and not as differences from the timestamps of their rows.
+    is_absolute: bool,
 }
 
 impl TimeFormat {
@@ -48,7 +56,14 @@ impl TimeFormat {
         let numeric = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
         // Seconds, milliseconds, microseconds or nanoseconds since the epoch.
         if numeric == text.len() && matches!(numeric, 10 | 13 | 16 | 19) {
-            let format = Self { date: Date::Epoch, between: 0, point: 0, digits: numeric as u8 - 10 };
+            let format = Self {
+                date: Date::Epoch,
+                between: 0,
+                point: 0,
+                digits: numeric as u8 - 10,
+                trims: false,
+                is_absolute: false,
+            };
             let distance = format.read(text)?.checked_sub(format.to_units(timestamp))?;
             return (distance.unsigned_abs() < (FAR_SECONDS * format.units()) as u64).then_some((format, numeric));
         }
@@ -58,7 +73,7 @@ impl TimeFormat {
             [_, _, b'/', _, _, _, b'/', _, _, _, _, between, ..] => (Date::Log, *between, 12),
             _ => (Date::Missing, 0, 0),
         };
-        let mut format = Self { date, between, point: 0, digits: 0 };
+        let mut format = Self { date, between, point: 0, digits: 0, trims: false, is_absolute: false };
         let mut len = len + 8;
         if let Some([point @ (b'.' | b','), fraction @ ..]) = text.get(len..) {
             let digits = fraction.iter().take_while(|byte| byte.is_ascii_digit()).count();
@@ -69,6 +84,37 @@ impl TimeFormat {
             }
         }
         format.read(text.get(..len)?).map(|_| (format, len))
+    }
+
+    /// Returns the format that leaves out the trailing zeros of fractions, if this one has a fraction.
+    pub(crate) fn trimmed(self) -> Option<Self> {
+        (!self.is_number() && self.digits > 0).then_some(Self { trims: true, ..self })
+    }
+
+    /// Returns the format that stores instants without regard to the timestamps of their rows.
+    pub(crate) fn absolute(self) -> Self {
+        Self { is_absolute: true, ..self }
+    }
+
+    pub(crate) fn is_absolute(self) -> bool {
+        self.is_absolute
+    }
+
+    /// Returns whether the instants are printed as plain numbers.
+    pub(crate) fn is_number(self) -> bool {
+        self.date == Date::Epoch
+    }
+
+    /// Returns the number that is stored for `instant` in a row with `timestamp`.
+    #[inline]
+    pub(crate) fn to_stored(self, instant: i64, timestamp: i64) -> u64 {
+        if self.is_absolute { instant as u64 } else { zigzag(instant.wrapping_sub(self.to_units(timestamp))) }
+    }
+
+    /// The inverse of [`TimeFormat::to_stored`].
+    #[inline(always)]
+    pub(crate) fn to_instant(self, stored: u64, timestamp: i64) -> i64 {
+        if self.is_absolute { stored as i64 } else { self.to_units(timestamp).wrapping_add(unzigzag(stored)) }
     }
 
     /// Returns the number of units per second.
@@ -111,6 +157,12 @@ impl TimeFormat {
         let second = two_digits([h1, h2], 23)? * 3600 + two_digits([m1, m2], 59)? * 60 + two_digits([s1, s2], 59)?;
         let seconds = days * DAY + second;
         match fraction {
+            [] if self.trims => seconds.checked_mul(self.units()),
+            [point, digits @ .., b'1'..=b'9'] if self.trims && *point == self.point => {
+                let zeros = usize::from(self.digits).checked_sub(digits.len() + 1)?;
+                seconds.checked_mul(self.units())?.checked_add(number(&fraction[1..])? * 10i64.pow(zeros as u32))
+            }
+            _ if self.trims => None,
             [] if self.digits == 0 => Some(seconds),
             [point, digits @ ..] if *point == self.point && digits.len() == usize::from(self.digits) => {
                 seconds.checked_mul(self.units())?.checked_add(number(digits)?)
@@ -150,11 +202,33 @@ impl TimeFormat {
         if self.digits > 0 {
             text.byte(self.point).digits(fraction, self.digits.into());
         }
-        out.put(&text.bytes, 0, text.len)
+        out.put(&text.bytes, 0, text.len - self.trimmed_len(fraction))
     }
 
-    /// Returns the length of a printed instant.
-    pub(crate) fn len(self) -> usize {
+    /// Returns the number of bytes that are left out at the end of a `fraction`.
+    #[inline(always)]
+    fn trimmed_len(self, fraction: i64) -> usize {
+        match (self.trims, fraction) {
+            (false, _) => 0,
+            (true, 0) => usize::from(self.digits > 0) + usize::from(self.digits),
+            (true, _) => {
+                std::iter::successors(Some(fraction), |rest| Some(rest / 10)).take_while(|rest| rest % 10 == 0).count()
+            }
+        }
+    }
+
+    /// Returns the length of a printed instant, if it is the same for all.
+    pub(crate) fn fixed_len(self) -> Option<usize> {
+        (!self.trims).then(|| self.len())
+    }
+
+    /// Returns the length of `instant` when it is printed.
+    pub(crate) fn len_of(self, instant: i64) -> usize {
+        self.len() - self.trimmed_len(instant.rem_euclid(self.units()))
+    }
+
+    /// Returns the length of a printed instant with all its digits.
+    fn len(self) -> usize {
         let digits = usize::from(self.digits);
         let time = 8 + usize::from(digits > 0) + digits;
         match self.date {
@@ -179,7 +253,8 @@ impl TimeFormat {
     }
 
     pub(crate) fn encode(self, out: &mut Vec<u8>) {
-        out.extend([self.date as u8, self.between, self.point, self.digits]);
+        let flags = u8::from(self.trims) * TRIMS + u8::from(self.is_absolute) * ABSOLUTE;
+        out.extend([self.date as u8, self.between, self.point, self.digits | flags]);
     }
 
     pub(crate) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
@@ -192,8 +267,9 @@ impl TimeFormat {
         };
         let between = reader.u8()?;
         let point = reader.u8()?;
-        let digits = reader.u8().filter(|&digits| digits <= 9)?;
-        Some(Self { date, between, point, digits })
+        let flagged = reader.u8()?;
+        let digits = Some(flagged & !(TRIMS | ABSOLUTE)).filter(|&digits| digits <= 9)?;
+        Some(Self { date, between, point, digits, trims: flagged & TRIMS != 0, is_absolute: flagged & ABSOLUTE != 0 })
     }
 }
 

@@ -14,7 +14,7 @@ fn width(block: &[u64]) -> (u64, u32) {
 }
 
 /// Estimates the encoded size of `numbers` in bytes.
-pub(super) fn size(numbers: &[u64]) -> usize {
+pub(crate) fn size(numbers: &[u64]) -> usize {
     numbers.chunks(BLOCK).map(block_size).sum()
 }
 
@@ -24,7 +24,7 @@ fn block_size(block: &[u64]) -> usize {
 }
 
 /// Appends `numbers`.
-pub(super) fn put(out: &mut Vec<u8>, numbers: &[u64]) {
+pub(crate) fn put(out: &mut Vec<u8>, numbers: &[u64]) {
     for block in numbers.chunks(BLOCK) {
         let (least, width) = width(block);
         varint::put_u64(out, least);
@@ -34,12 +34,12 @@ pub(super) fn put(out: &mut Vec<u8>, numbers: &[u64]) {
 }
 
 /// Decodes `count` numbers, which must fill `bytes` exactly.
-pub(super) fn take(bytes: &[u8], count: usize) -> Option<Vec<u64>> {
+pub(crate) fn take(bytes: &[u8], count: usize) -> Option<Vec<u64>> {
     take_blocks(bytes, count, |_| true)
 }
 
 /// Like [`take`], but only the numbers at the ascending `positions` are sure to be decoded. The others may be 0.
-pub(super) fn take_at(bytes: &[u8], count: usize, mut positions: &[u32]) -> Option<Vec<u64>> {
+pub(crate) fn take_at(bytes: &[u8], count: usize, mut positions: &[u32]) -> Option<Vec<u64>> {
     debug_assert!(positions.is_sorted());
     take_blocks(bytes, count, |end| {
         let within = positions.iter().take_while(|&&position| (position as usize) < end).count();

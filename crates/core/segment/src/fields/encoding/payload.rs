@@ -1,75 +1,50 @@
 //! Payloads: the stored bytes of columns.
 //!
 //! The head of a page locates each payload in the page's chunk, so payloads can be read individually. Short ones are
-//! inlined in the head.
+//! inlined in the head. In format 2, all those of a column lie in one of several chunks, which has the checksum.
 
 use std::{collections::BTreeMap, ops::Range, sync::OnceLock};
 
 use bytes::Bytes;
-use skald_model::varint::{self, Reader};
+use skald_model::{SegmentFormat, varint::Reader};
 
 use crate::{
-    codec::{self, Codec, Compressor},
-    error::{Fault, WriteError},
+    codec,
+    error::Fault,
     format::{self, EXPANDED_BYTES_MAX},
 };
 
 /// Maximum size of an inline payload. Longer ones are stored in the chunk.
-const INLINE_MAX: usize = 64;
+pub(crate) const INLINE_MAX: usize = 64;
 /// Tag of an inline payload. Other payloads are tagged with `STORED` plus their codec.
-const INLINE: u8 = 0;
-const STORED: u8 = 1;
+pub(crate) const INLINE: u8 = 0;
+pub(crate) const STORED: u8 = 1;
 
-/// Output buffers for the head and payloads of a page.
-pub(crate) struct PageOutput<'a> {
-    pub(crate) head: &'a mut Vec<u8>,
-    pub(crate) data: &'a mut Vec<u8>,
-    pub(crate) compressor: &'a mut Compressor,
-    /// Codec for texts.
-    pub(crate) codec: Codec,
-}
-
-impl PageOutput<'_> {
-    /// Adds a payload, compressed with `codec`.
-    pub(crate) fn put(&mut self, raw: &[u8], codec: Codec) -> Result<(), WriteError> {
-        if raw.len() <= INLINE_MAX {
-            self.head.push(INLINE);
-            varint::put_bytes(self.head, raw);
-            return Ok(());
-        }
-        put_stored(self.head, self.data, self.compressor.compress(codec, raw)?, raw.len());
-        Ok(())
-    }
-
-    /// Adds a payload of one-byte codes.
-    pub(crate) fn put_codes(&mut self, raw: &[u8]) -> Result<(), WriteError> {
-        if raw.len() <= INLINE_MAX || self.codec == Codec::None {
-            return self.put(raw, Codec::None);
-        }
-        put_stored(self.head, self.data, self.compressor.compress_codes(raw)?, raw.len());
-        Ok(())
-    }
-
-    /// Adds a payload of numbers, compressed with the codec for numbers.
-    pub(crate) fn put_numbers(&mut self, raw: &[u8]) -> Result<(), WriteError> {
-        self.put(raw, self.codec.for_numbers())
-    }
-}
-
-fn put_stored(head: &mut Vec<u8>, data: &mut Vec<u8>, (tag, stored): (u8, &[u8]), raw_len: usize) {
-    assert!(raw_len > INLINE_MAX, "short payloads are inline");
-    head.push(STORED + tag);
-    varint::put_u64(head, raw_len as u64);
-    varint::put_u64(head, stored.len() as u64);
-    head.extend_from_slice(&crc32fast::hash(stored).to_le_bytes());
-    data.extend_from_slice(stored);
-}
+const ENDS_EARLY: Fault = Fault::Malformed("fields end early");
 
 /// The location of a payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Payload<'a> {
     Inline(&'a [u8]),
-    Stored { codec: u8, raw_len: u64, range: Range<usize>, crc: u32 },
+    Stored { codec: u8, raw_len: u64, range: Range<usize>, chunk: ChunkOf },
+}
+
+/// The chunk in which a payload lies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ChunkOf {
+    /// The only one of a page of format 1, in which each payload has its own checksum.
+    Fields { crc: u32 },
+    /// The one with this number in a page of format 2.
+    Numbered(usize),
+}
+
+impl ChunkOf {
+    fn number(self) -> usize {
+        match self {
+            Self::Fields { .. } => 0,
+            Self::Numbered(number) => number,
+        }
+    }
 }
 
 impl Payload<'_> {
@@ -117,13 +92,45 @@ pub(crate) struct HeadReader<'a> {
     known_lengths: &'a [u32],
     /// Otherwise those of the dictionaries so far.
     found_lengths: Vec<u32>,
+    /// In format 2, the bytes of each chunk that earlier payloads take, and the chunk of the current column.
+    chunk_ends: Vec<usize>,
+    chunk: Option<usize>,
+    pub(super) format: SegmentFormat,
 }
 
 impl<'a> HeadReader<'a> {
     /// Creates a reader. `shared` must only ever be used with these `bytes`.
     pub(crate) fn new(bytes: &'a [u8], shared: Option<&'a DictionaryLengths>) -> Self {
         let known_lengths = shared.and_then(|shared| shared.0.get()).map_or(&[][..], |lengths| lengths);
-        Self { bytes, reader: Reader::new(bytes), at: 0, shared, known_lengths, found_lengths: Vec::new() }
+        Self {
+            bytes,
+            reader: Reader::new(bytes),
+            at: 0,
+            shared,
+            known_lengths,
+            found_lengths: Vec::new(),
+            chunk_ends: Vec::new(),
+            chunk: None,
+            format: SegmentFormat::V1,
+        }
+    }
+
+    /// Creates a reader for format 2.
+    pub(crate) fn of_description(bytes: &'a [u8], shared: Option<&'a DictionaryLengths>) -> Self {
+        Self { format: SegmentFormat::V2, ..Self::new(bytes, shared) }
+    }
+
+    /// Reads the number of the chunk that has the payloads of the next column, if it has any.
+    pub(crate) fn begin_column(&mut self) -> Option<Option<usize>> {
+        self.chunk = match self.reader.usize()? {
+            0 => None,
+            1 => {
+                self.chunk_ends.push(0);
+                Some(self.chunk_ends.len() - 1)
+            }
+            known => Some(Some(known - 2).filter(|&number| number < self.chunk_ends.len())?),
+        };
+        Some(self.chunk)
     }
 
     /// Skips the `count` values of a dictionary.
@@ -153,10 +160,13 @@ impl<'a> HeadReader<'a> {
         }
         let raw_len = self.reader.u64()?;
         let len = self.reader.usize()?;
-        let crc = format::take_fixed_u32(&mut self.reader)?;
-        let range = self.at..self.at.checked_add(len)?;
-        self.at = range.end;
-        Some(Payload::Stored { codec: tag - STORED, raw_len, range, crc })
+        let (chunk, end) = match self.format {
+            SegmentFormat::V1 => (ChunkOf::Fields { crc: format::take_fixed_u32(&mut self.reader)? }, &mut self.at),
+            SegmentFormat::V2 => (ChunkOf::Numbered(self.chunk?), &mut self.chunk_ends[self.chunk?]),
+        };
+        let range = *end..end.checked_add(len)?;
+        *end = range.end;
+        Some(Payload::Stored { codec: tag - STORED, raw_len, range, chunk })
     }
 
     /// Returns the total size of the payloads, or `None` if the head has unread bytes.
@@ -168,45 +178,84 @@ impl<'a> HeadReader<'a> {
     }
 }
 
+/// A fetched chunk of format 2.
+struct FetchedChunk {
+    bytes: Bytes,
+    /// Its checksum, until that has been verified.
+    crc: Option<u32>,
+}
+
 /// The fetched payloads of a page, and the remaining budget for their decompressed size.
 pub(crate) struct Payloads {
-    /// The fetched parts of the chunk, each with its offset.
+    /// The fetched parts of the chunk of format 1, each with its offset.
     parts: Vec<(usize, Bytes)>,
-    /// Payloads that were decompressed ahead of their columns, by offset.
-    peeked: BTreeMap<usize, Bytes>,
+    /// The chunks of format 2, by number.
+    chunks: Vec<Option<FetchedChunk>>,
+    /// Payloads that were decompressed ahead of their columns, by chunk and offset.
+    peeked: BTreeMap<(usize, usize), Bytes>,
     pub(crate) budget: u64,
+    /// False if the rows come with timestamps that are right only to the minute.
+    pub(crate) has_exact_times: bool,
 }
 
 impl Payloads {
+    /// Takes the fetched `parts` of the chunk of a page of format 1, each with its offset.
     pub(crate) fn new(parts: Vec<(usize, Bytes)>) -> Self {
-        Self { parts, peeked: BTreeMap::new(), budget: EXPANDED_BYTES_MAX as u64 }
+        let budget = EXPANDED_BYTES_MAX as u64;
+        Self { parts, chunks: Vec::new(), peeked: BTreeMap::new(), budget, has_exact_times: true }
+    }
+
+    /// Takes the chunks of a page of format 2 in the order of their numbers: the fetched ones with their checksums.
+    pub(crate) fn numbered(chunks: impl Iterator<Item = Option<(Bytes, u32)>>) -> Self {
+        let chunks = chunks.map(|chunk| chunk.map(|(bytes, crc)| FetchedChunk { bytes, crc: Some(crc) })).collect();
+        Self { chunks, ..Self::new(Vec::new()) }
+    }
+
+    /// Returns whether every chunk of a page of format 2 was fetched.
+    pub(crate) fn has_all_chunks(&self) -> bool {
+        self.has_exact_times && self.chunks.iter().all(Option::is_some)
     }
 
     /// Like [`Payloads::load`], but keeps the bytes for the next call.
     pub(crate) fn peek(&mut self, payload: &Payload<'_>) -> Result<Bytes, Fault> {
         let bytes = self.load(payload)?;
-        self.peeked.extend(payload.range().map(|range| (range.start, bytes.clone())));
+        if let Payload::Stored { range, chunk, .. } = payload {
+            self.peeked.insert((chunk.number(), range.start), bytes.clone());
+        }
         Ok(bytes)
     }
 
     pub(crate) fn load(&mut self, payload: &Payload<'_>) -> Result<Bytes, Fault> {
         match payload {
             Payload::Inline(bytes) => Ok(Bytes::copy_from_slice(bytes)),
-            Payload::Stored { codec, raw_len, range, crc } => {
-                if let Some(bytes) = self.peeked.remove(&range.start) {
+            Payload::Stored { codec, raw_len, range, chunk } => {
+                if let Some(bytes) = self.peeked.remove(&(chunk.number(), range.start)) {
                     return Ok(bytes);
                 }
                 // Charged first, so that a corrupt length cannot cause a large allocation.
                 self.budget = self.budget.checked_sub(*raw_len).ok_or(Fault::Malformed("fields expand too far"))?;
-                let part =
-                    self.parts.iter().find(|(start, part)| *start <= range.start && range.end <= start + part.len());
-                let (start, part) = part.ok_or(Fault::Malformed("fields end early"))?;
-                let stored = part.slice(range.start - start..range.end - start);
-                if crc32fast::hash(&stored) != *crc {
-                    return Err(Fault::Checksum);
-                }
+                let stored = match *chunk {
+                    ChunkOf::Fields { crc } => self.in_fields(range, crc)?,
+                    ChunkOf::Numbered(number) => self.in_chunk(number, range)?,
+                };
                 codec::decompress(*codec, &stored, *raw_len)
             }
         }
+    }
+
+    fn in_fields(&self, range: &Range<usize>, crc: u32) -> Result<Bytes, Fault> {
+        let part = self.parts.iter().find(|(start, part)| *start <= range.start && range.end <= start + part.len());
+        let (start, part) = part.ok_or(ENDS_EARLY)?;
+        let stored = part.slice(range.start - start..range.end - start);
+        if crc32fast::hash(&stored) == crc { Ok(stored) } else { Err(Fault::Checksum) }
+    }
+
+    fn in_chunk(&mut self, number: usize, range: &Range<usize>) -> Result<Bytes, Fault> {
+        let chunk = self.chunks.get_mut(number).and_then(Option::as_mut).ok_or(ENDS_EARLY)?;
+        if chunk.crc.is_some_and(|crc| crc32fast::hash(&chunk.bytes) != crc) {
+            return Err(Fault::Checksum);
+        }
+        chunk.crc = None;
+        if range.end <= chunk.bytes.len() { Ok(chunk.bytes.slice(range.clone())) } else { Err(ENDS_EARLY) }
     }
 }

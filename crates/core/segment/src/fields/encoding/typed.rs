@@ -7,7 +7,7 @@ const DIGITS_MAX: usize = 18;
 
 /// Parses a decimal. Returns its digits as an integer, and the number of digits after the point.
 #[inline]
-pub(super) fn number(text: &[u8]) -> Option<(u64, u8)> {
+pub(crate) fn number(text: &[u8]) -> Option<(u64, u8)> {
     if text.is_empty() || text.len() > DIGITS_MAX || text[0] == b'0' && text.len() > 1 && text[1] != b'.' {
         return None;
     }
@@ -28,7 +28,7 @@ pub(super) fn number(text: &[u8]) -> Option<(u64, u8)> {
 
 /// Parses an IPv4 address.
 #[inline]
-pub(super) fn ipv4(text: &[u8]) -> Option<u64> {
+pub(crate) fn ipv4(text: &[u8]) -> Option<u64> {
     let mut address = 0;
     let mut rest = text;
     for part in 0..4 {
@@ -62,7 +62,7 @@ fn digit(byte: &u8) -> u16 {
 const HEX_BYTES_MIN: usize = 2;
 
 /// Returns the kind of identifier that `text` is. See [`ids::packed_len`].
-pub(super) fn identifier_kind(text: &[u8]) -> Option<u8> {
+pub(crate) fn identifier_kind(text: &[u8]) -> Option<u8> {
     if text.len() == UUID_LEN && ids::is_uuid(text) {
         return Some(UUID);
     }
@@ -75,7 +75,7 @@ pub(super) fn identifier_kind(text: &[u8]) -> Option<u8> {
 
 /// Returns the lengths of the common prefix and suffix of `values`, excluding adjacent bytes that `belongs` assigns to
 /// the varying part. In short values, prefix and suffix may overlap.
-pub(super) fn affix_lens(values: &[&[u8]], belongs: fn(u8) -> bool) -> (usize, usize) {
+pub(crate) fn affix_lens(values: &[&[u8]], belongs: fn(u8) -> bool) -> (usize, usize) {
     let first = values.first().copied().unwrap_or_default();
     let mut before = first.len();
     let mut after = first.len();

@@ -5,6 +5,9 @@ use skald_model::{
     swar::{self, equal},
 };
 
+/// Maximum nesting within one value.
+const TREE_DEPTH_MAX: u32 = 32;
+
 /// Returns the offset of the `\"` that ends a string of JSON within a JSON string.
 ///
 /// Only escapes that cannot change the structure of the inner JSON are accepted.
@@ -28,6 +31,33 @@ pub(super) fn object_end(line: &[u8], start: usize) -> Option<usize> {
     list_end(line, start, *b"{}", member_end)
 }
 
+/// Returns the end of an object or array of any depth that begins with `open`. Its keys have no escapes.
+pub(super) fn tree_end(line: &[u8], start: usize, open: u8) -> Option<usize> {
+    after(line, start, open)?;
+    value_end(line, start, TREE_DEPTH_MAX)
+}
+
+fn value_end(line: &[u8], start: usize, depth_max: u32) -> Option<usize> {
+    match line.get(start)? {
+        b'{' => {
+            let depth_max = depth_max.checked_sub(1)?;
+            list_end(line, start, *b"{}", |line, key| value_end(line, value_start(line, key)?, depth_max))
+        }
+        b'[' => {
+            let depth_max = depth_max.checked_sub(1)?;
+            list_end(line, start, *b"[]", |line, item| value_end(line, item, depth_max))
+        }
+        _ => scalar_end(line, start),
+    }
+}
+
+/// Returns the start of the value whose key, which must have no escapes, begins at `start`.
+#[inline(always)]
+fn value_start(line: &[u8], start: usize) -> Option<usize> {
+    let key = json::string_end(line, after(line, start, b'"')?).filter(|key| !key.has_escapes)?;
+    Some(whitespace_end(line, after(line, key.quote + 1, b':')?))
+}
+
 /// Returns the end of a list of items between `brackets`.
 fn list_end(
     line: &[u8],
@@ -48,9 +78,8 @@ fn list_end(
 }
 
 /// Returns the end of the member of such an object whose key begins at `start`.
-pub(in crate::fields) fn member_end(line: &[u8], start: usize) -> Option<usize> {
-    let key = json::string_end(line, after(line, start, b'"')?).filter(|key| !key.has_escapes)?;
-    let value = whitespace_end(line, after(line, key.quote + 1, b':')?);
+pub(crate) fn member_end(line: &[u8], start: usize) -> Option<usize> {
+    let value = value_start(line, start)?;
     list_end(line, value, *b"[]", scalar_end).or_else(|| scalar_end(line, value))
 }
 

@@ -40,7 +40,8 @@ pub(crate) struct HeadSummary {
     pub(crate) is_complete: bool,
     /// The columns whose values the head does not list.
     pub(crate) unlisted: Vec<(SketchKey, Destination)>,
-    /// If the page has whole lines, the length of the payloads that restore them. These come first in its chunk.
+    /// If the page has whole lines, the length of the payloads that restore them, which come first. In format 2 it is
+    /// their number.
     pub(crate) whole_lines_end: Option<usize>,
 }
 
@@ -53,8 +54,10 @@ impl PageFields<'_> {
         sink: &mut dyn ValueSink,
     ) -> Option<HeadSummary> {
         let head = PageHead::read(self, data_len)?;
+        // The keys of a page without sketches could be those of other pages in its batch.
+        let has_sketches = !head.is_described() || !head.sketch_keys.is_empty() || head.columns.is_empty();
         let mut summary =
-            HeadSummary { is_complete: true, unlisted: Vec::new(), whole_lines_end: head.whole_lines_end() };
+            HeadSummary { is_complete: has_sketches, unlisted: Vec::new(), whole_lines_end: head.whole_lines_end() };
 
         // The head does not say which row has which value. A column is therefore usable only if it is the same field
         // in every shape and every stream.
@@ -70,7 +73,7 @@ impl PageFields<'_> {
                     let destination = field.map_or(Destination::Varies, Destination::from);
                     let is_quoted = shape.is_quoted(slot);
                     let known = columns[column].get_or_insert(ColumnUse {
-                        key,
+                        key: head.sketch_keys.get(column).copied().unwrap_or(key),
                         destination,
                         all_quoted: true,
                         any_quoted: false,
@@ -124,7 +127,11 @@ impl ColumnUse {
 
 impl PageHead<'_> {
     fn whole_lines_end(&self) -> Option<usize> {
-        let lines = self.columns[*self.slot_columns[WHOLE_LINE].first()?].range();
+        let column = *self.slot_columns[WHOLE_LINE].first()?;
+        if self.is_described() {
+            return Some(self.codes_chunk.max(self.chunk_of(column)).map_or(0, |last| last + 1));
+        }
+        let lines = self.columns[column].range();
         Some(self.codes.iter().filter_map(|codes| codes.range()).chain(lines).map(|range| range.end).max().unwrap_or(0))
     }
 }

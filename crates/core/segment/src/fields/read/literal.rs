@@ -79,6 +79,15 @@ impl Literal {
         Some(Self { finder: Finder::new(&bytes).into_owned(), case_insensitive, has_byte })
     }
 
+    /// Returns whether a search of `column` may leave rows undecided, because the case of its texts cannot be folded.
+    pub(super) fn may_not_fold(&self, column: &ColumnHead<'_>, head: &[u8]) -> bool {
+        self.case_insensitive
+            && match column {
+                ColumnHead::Dictionary { texts, .. } => self.touched_entries(texts, head, Cuts::default()).is_none(),
+                _ => column.alphabet().is_some_and(|alphabet| alphabet.may_have(u8::MAX)),
+            }
+    }
+
     /// Lowercases `text` if the search ignores case. Returns `None` if case folding would change its length.
     pub(super) fn fold<'t>(&self, text: &'t [u8]) -> Option<Cow<'t, [u8]>> {
         if self.case_insensitive { fold_case(text).map(Cow::Owned) } else { Some(text.into()) }
@@ -223,8 +232,9 @@ impl Literal {
 
     /// Returns false if the slot of `step` holds texts whose ending rules out that the literal touches them.
     pub(super) fn fits_slot(&self, head: &PageHead<'_>, code: usize, step: &Step, cuts: Cuts) -> bool {
-        let ColumnHead::Texts { .. } = head.columns[step.column] else { return true };
-        let Some(shape) = head.shape(code) else { return true };
+        let Some(shape) = head.shape(code).filter(|_| head.columns[step.column].alphabet().is_some()) else {
+            return true;
+        };
         let ending = shape.slots[step.slot].ending;
         let literal = self.finder.needle();
         positions(cuts.starts | 1).any(|start| {
@@ -240,6 +250,7 @@ impl Literal {
             ColumnHead::Dictionary { texts, .. } => {
                 self.touched_entries(texts, head, cuts).is_none_or(|touched| touched.contains(&true))
             }
+            _ if column.may_have_empty_texts() && !cuts.is_empty() => true,
             _ => self.has_part(cuts, |part| column.may_print(part)),
         }
     }

@@ -9,7 +9,7 @@ use crate::{
     error::Fault,
     fields::{
         encoding::{ColumnHead, LoadedColumn},
-        ending::member_end,
+        ending::{Ending, member_end},
     },
 };
 
@@ -31,6 +31,10 @@ impl OpenPage<'_> {
                 if projection.reads(code, slot) {
                     let mut members = projection.0[code].iter().flat_map(|used| &used.members);
                     let keys = members.find(|members| members.slot == slot).map(|members| &members.keys[..]);
+                    // A search for their keys would also find the members of inner objects.
+                    let keys = keys.filter(|_| {
+                        self.head.shape(code).is_some_and(|shape| shape.slots[slot].ending == Ending::Object)
+                    });
                     needs[column] = Some(keys.filter(|_| needs[column].is_none_or(|known| known == keys)));
                 }
             }

@@ -38,6 +38,13 @@ pub(crate) struct OpenPage<'a> {
     pub(super) column_rows: Vec<usize>,
     payloads: Payloads,
     pub(super) columns: Vec<Option<LoadedColumn>>,
+    pool: Option<LoadedPool>,
+}
+
+/// The values of all pooled columns, and the position of the first of each column.
+struct LoadedPool {
+    texts: LoadedColumn,
+    firsts: Vec<usize>,
 }
 
 /// The columns to read in the rows of one code.
@@ -81,12 +88,38 @@ impl<'a> OpenPage<'a> {
         rows: usize,
         line_bytes: u64,
     ) -> Result<Self, Fault> {
+        let mut page = Self::of(PageHead::read(fields, data_len), Payloads::new(parts), rows, line_bytes)?;
+        page.locate_rows()?;
+        Ok(page)
+    }
+
+    /// Opens a page of format 2 without reading a payload. [`OpenPage::locate_rows`] must precede any use of its rows.
+    pub(crate) fn described(
+        fields: PageFields<'a>,
+        payloads: Payloads,
+        rows: usize,
+        line_bytes: u64,
+    ) -> Result<Self, Fault> {
+        Self::of(PageHead::read(fields, 0), payloads, rows, line_bytes)
+    }
+
+    fn of(head: Option<PageHead<'a>>, payloads: Payloads, rows: usize, line_bytes: u64) -> Result<Self, Fault> {
         let line_bytes = usize::try_from(line_bytes).ok().filter(|&len| len <= EXPANDED_BYTES_MAX).ok_or(MALFORMED)?;
-        let head = PageHead::read(fields, data_len).ok_or(MALFORMED)?;
-        let mut payloads = Payloads::new(parts);
+        let head = head.ok_or(MALFORMED)?;
+        let columns = head.columns.iter().map(|_| None).collect();
+        let (codes, code_rows, column_rows) = Default::default();
+        Ok(Self { head, rows, line_bytes, codes, code_rows, column_rows, payloads, columns, pool: None })
+    }
+
+    /// Loads the codes of the rows if they are not loaded yet.
+    pub(crate) fn locate_rows(&mut self) -> Result<(), Fault> {
+        if !self.code_rows.is_empty() {
+            return Ok(());
+        }
+        let (head, rows) = (&self.head, self.rows);
 
         // Counting the rows of each code also checks the codes, which are used as indexes from here on.
-        let codes = head.codes(rows, &mut payloads)?.unwrap_or_default();
+        let codes = head.codes(rows, &mut self.payloads)?.unwrap_or_default();
         let mut code_rows = vec![0; head.shapes.len()];
         code_rows[head.only_code()] = rows - codes.len();
         for &code in &codes {
@@ -105,8 +138,23 @@ impl<'a> OpenPage<'a> {
         if column_rows.iter().sum::<usize>() > CELLS_MAX {
             return Err(Fault::Malformed("more fields than a page may have"));
         }
-        let columns = head.columns.iter().map(|_| None).collect();
-        Ok(Self { head, rows, line_bytes, codes, code_rows, column_rows, payloads, columns })
+        (self.codes, self.code_rows, self.column_rows) = (codes, code_rows, column_rows);
+        Ok(())
+    }
+
+    /// Returns whether a column is stored relative to the timestamps of its rows.
+    pub(crate) fn reads_timestamps(&self) -> bool {
+        self.head.columns.iter().any(ColumnHead::reads_timestamps)
+    }
+
+    /// Refuses to load such columns from now on, because the timestamps of selections are only approximate.
+    pub(crate) fn distrust_timestamps(&mut self) {
+        self.payloads.has_exact_times = false;
+    }
+
+    /// Returns whether every column of a page of format 2 can be loaded.
+    pub(super) fn is_complete(&self) -> bool {
+        self.payloads.has_all_chunks()
     }
 
     /// Opens a page from its whole chunk.
@@ -136,9 +184,29 @@ impl<'a> OpenPage<'a> {
     pub(super) fn load(&mut self, column: usize) -> Result<(), Fault> {
         if self.columns[column].is_none() {
             let count = self.column_rows[column];
-            self.columns[column] = Some(self.head.columns[column].load(&mut self.payloads, count, None)?);
+            self.columns[column] = Some(match &self.head.columns[column] {
+                ColumnHead::Pooled(_) => {
+                    let LoadedPool { texts, firsts } = self.pool()?;
+                    texts.part_of_texts(firsts[column], count).ok_or(MALFORMED)?
+                }
+                own => own.load(&mut self.payloads, count, None)?,
+            });
         }
         Ok(())
+    }
+
+    fn pool(&mut self) -> Result<&LoadedPool, Fault> {
+        if self.pool.is_none() {
+            let mut count = 0;
+            let mut firsts = Vec::with_capacity(self.columns.len());
+            for (column, rows) in self.head.columns.iter().zip(&self.column_rows) {
+                firsts.push(count);
+                count += if matches!(column, ColumnHead::Pooled(_)) { *rows } else { 0 };
+            }
+            let texts = self.head.pool.as_ref().ok_or(MALFORMED)?.texts.load(&mut self.payloads, count, None)?;
+            self.pool = Some(LoadedPool { texts, firsts });
+        }
+        self.pool.as_ref().ok_or(MALFORMED)
     }
 
     /// Runs `read`, which may read only the rows of `selection`. The columns that every row has and that are not
@@ -148,8 +216,9 @@ impl<'a> OpenPage<'a> {
         selection: &Selection,
         read: impl FnOnce(&mut Self) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
-        let partial: Vec<usize> =
-            (0..self.columns.len()).filter(|&column| self.columns[column].is_none() && self.is_dense(column)).collect();
+        let is_own = |column: usize| !matches!(self.head.columns[column], ColumnHead::Pooled(_));
+        let unloaded = (0..self.columns.len()).filter(|&column| self.columns[column].is_none());
+        let partial: Vec<usize> = unloaded.filter(|&column| self.is_dense(column) && is_own(column)).collect();
         let budget = self.payloads.budget;
         let loaded = partial.iter().try_for_each(|&column| {
             let values = self.head.columns[column].load(&mut self.payloads, self.rows, Some(selection.rows()))?;
@@ -166,7 +235,7 @@ impl<'a> OpenPage<'a> {
 
     /// Returns the joined values of a column of texts that is not loaded. They may lack their identifiers and numbers.
     pub(super) fn peek_texts(&mut self, column: usize) -> Result<Option<Bytes>, Fault> {
-        match (&self.head.columns[column], &self.columns[column]) {
+        match (self.head.columns[column].values(), &self.columns[column]) {
             (ColumnHead::Texts { parts, .. }, None) => parts.first().map(|text| self.payloads.peek(text)).transpose(),
             _ => Ok(None),
         }

@@ -1,9 +1,12 @@
 //! The head of a page: its shapes, and the columns that hold their values.
 
+use skald_model::SegmentFormat;
+
 use crate::{
     error::Fault,
     fields::{
         CELLS_MAX, ColumnNumbers, ONE_BYTE_SHAPES_MAX, SHAPES_MAX, WHOLE_LINE,
+        description::{HAS_SKETCHES, HAS_WHOLE_LINES},
         directory::PageFields,
         encoding::{ColumnHead, HeadReader, Payload, Payloads},
         shapes::Shape,
@@ -22,11 +25,87 @@ pub(super) struct PageHead<'a> {
     pub(super) slot_columns: Vec<Vec<usize>>,
     pub(super) codes: Vec<Payload<'a>>,
     pub(super) columns: Vec<ColumnHead<'a>>,
+    /// In format 2, the numbers of the payloads that have the codes and each column.
+    pub(super) codes_chunk: Option<usize>,
+    pub(super) chunks: Vec<Option<usize>>,
+    /// In format 2, the key of each column's sketch, if the page has sketches.
+    pub(super) sketch_keys: Vec<u32>,
+    pub(super) pool: Option<Pool<'a>>,
+}
+
+/// The values of all pooled columns, one column after the other.
+pub(super) struct Pool<'a> {
+    pub(super) texts: ColumnHead<'a>,
+    pub(super) chunk: Option<usize>,
 }
 
 impl<'a> PageHead<'a> {
-    /// Decodes the head of a page whose payloads take `data_len` bytes.
+    /// Decodes the head of a page. In format 1, its payloads take `data_len` bytes.
     pub(super) fn read(fields: PageFields<'a>, data_len: usize) -> Option<Self> {
+        let head = match fields.format {
+            SegmentFormat::V1 => Self::read_in_index(fields, data_len)?,
+            SegmentFormat::V2 => Self::read_described(fields)?,
+        };
+        let text_lens: Vec<usize> = head.columns.iter().map(ColumnHead::text_len).collect();
+        // Every code has at least one line, so the texts of all codes cannot exceed the line bytes of a page.
+        let mut budget = EXPANDED_BYTES_MAX;
+        for (shape, slot_columns) in head.shapes.iter().zip(&head.slot_columns) {
+            let own = shape.map_or(0, |shape| fields.shapes.text_len(shape));
+            let affixes: usize = slot_columns.iter().map(|&column| text_lens[column]).sum();
+            budget = budget.checked_sub(own + affixes)?;
+        }
+        Some(head)
+    }
+
+    fn empty(fields: PageFields<'a>) -> Self {
+        Self {
+            fields,
+            shapes: vec![None],
+            slot_columns: vec![Vec::new()],
+            codes: Vec::new(),
+            columns: Vec::new(),
+            codes_chunk: None,
+            chunks: Vec::new(),
+            sketch_keys: Vec::new(),
+            pool: None,
+        }
+    }
+
+    fn read_described(fields: PageFields<'a>) -> Option<Self> {
+        let mut page = Self::empty(fields);
+        let count = fields.shapes.len();
+        let has_whole = fields.flags & HAS_WHOLE_LINES != 0;
+        page.slot_columns[WHOLE_LINE].extend(has_whole.then_some(0));
+        page.shapes.extend((0..count).map(Some));
+        let columns_of = |shape| fields.shapes.keys(shape).iter().map(|&column| column as usize).collect();
+        page.slot_columns.extend((0..count).map(columns_of));
+
+        let mut head = HeadReader::of_description(fields.head, fields.dictionaries);
+        page.codes_chunk = head.begin_column()?;
+        page.codes = take_codes(&mut head, count, has_whole)?;
+        let column_count = page.slot_columns.iter().flatten().max().map_or(0, |last| last + 1);
+        page.columns.reserve(column_count.min(fields.head.len()));
+        for _ in 0..column_count {
+            page.chunks.push(head.begin_column()?);
+            let column = ColumnHead::take(&mut head)?;
+            if fields.flags & HAS_SKETCHES != 0 {
+                let is_listed = matches!(column, ColumnHead::Constant(_) | ColumnHead::Dictionary { .. });
+                page.sketch_keys.push(if is_listed { 0 } else { head.reader.u32()? });
+            }
+            page.columns.push(column);
+        }
+        if page.columns.iter().any(|column| matches!(column, ColumnHead::Pooled(_))) {
+            let chunk = head.begin_column()?;
+            let texts = ColumnHead::take(&mut head)?;
+            let ColumnHead::Texts { alphabet, .. } = texts else { return None };
+            let pooled = page.columns.iter_mut().filter(|column| matches!(column, ColumnHead::Pooled(_)));
+            pooled.for_each(|column| *column = ColumnHead::Pooled(alphabet));
+            page.pool = Some(Pool { texts, chunk });
+        }
+        head.finish().map(|_| page)
+    }
+
+    fn read_in_index(fields: PageFields<'a>, data_len: usize) -> Option<Self> {
         let mut head = HeadReader::new(fields.head, fields.dictionaries);
         let count = head.reader.count().filter(|&count| count <= SHAPES_MAX)?;
         // The head does not name its columns. They are numbered by the keys of its shapes, as the writer did.
@@ -42,14 +121,7 @@ impl<'a> PageHead<'a> {
             slot_columns.push(fields.shapes.keys(shape).iter().map(|&key| numbers.number(key)).collect());
         }
         let has_whole = head.reader.u8().filter(|&flag| flag <= 1)? == 1;
-        // Codes are stored only if rows can differ in them.
-        let mut codes = Vec::new();
-        if count + usize::from(has_whole) > 1 {
-            codes.push(head.payload()?);
-            if count > ONE_BYTE_SHAPES_MAX {
-                codes.push(head.payload()?);
-            }
-        }
+        let codes = take_codes(&mut head, count, has_whole)?;
         // Whole lines are the first column.
         if has_whole {
             slot_columns.iter_mut().flatten().for_each(|column| *column += 1);
@@ -60,16 +132,13 @@ impl<'a> PageHead<'a> {
         for _ in 0..column_count {
             columns.push(ColumnHead::take(&mut head)?);
         }
-        let text_lens: Vec<usize> = columns.iter().map(ColumnHead::text_len).collect();
-        // Every code has at least one line, so the texts of all codes cannot exceed the line bytes of a page.
-        let mut budget = EXPANDED_BYTES_MAX;
-        for (shape, slot_columns) in shapes.iter().zip(&slot_columns) {
-            let own = shape.map_or(0, |shape| fields.shapes.text_len(shape));
-            let affixes: usize = slot_columns.iter().map(|&column| text_lens[column]).sum();
-            budget = budget.checked_sub(own + affixes)?;
-        }
         // The offset of a payload is the sum of the lengths before it, so the lengths must add up to the chunk.
-        (head.finish()? == data_len).then_some(Self { fields, shapes, slot_columns, codes, columns })
+        (head.finish()? == data_len).then(|| Self { shapes, slot_columns, codes, columns, ..Self::empty(fields) })
+    }
+
+    /// Returns whether the page is of format 2.
+    pub(super) fn is_described(&self) -> bool {
+        self.fields.format == SegmentFormat::V2
     }
 
     /// Returns the code of each row, or `None` if all have the same. The codes are not checked against the shapes.
@@ -99,11 +168,18 @@ impl<'a> PageHead<'a> {
     /// Returns false if the ending or the type of a slot rules out that its value has `byte`, or is empty.
     pub(super) fn may_hold(&self, code: usize, slot: usize, byte: u8) -> bool {
         let fits_ending = self.shape(code).is_none_or(|shape| shape.slots[slot].ending.allows(&[byte], false, false));
-        fits_ending && self.columns[self.slot_columns[code][slot]].may_print(&[byte])
+        let column = &self.columns[self.slot_columns[code][slot]];
+        fits_ending && (column.may_have_empty_texts() || column.may_print(&[byte]))
     }
 
     /// Returns the shape of rows with this code, or `None` for whole lines.
     pub(super) fn shape(&self, code: usize) -> Option<Shape<'a>> {
         self.fields.shapes.get(self.shapes[code]?)
     }
+}
+
+/// Reads the payloads of the codes of a page with `count` shapes. They are stored only if rows can differ in them.
+fn take_codes<'a>(head: &mut HeadReader<'a>, count: usize, has_whole: bool) -> Option<Vec<Payload<'a>>> {
+    let planes = usize::from(count + usize::from(has_whole) > 1) + usize::from(count > ONE_BYTE_SHAPES_MAX);
+    (0..planes).map(|_| head.payload()).collect()
 }

@@ -32,19 +32,38 @@ pub(crate) struct Projection(pub(super) Vec<Option<Arc<ShapeUse>>>);
 
 impl Projection {
     /// Calls `use_of` with the shapes of the ascending `codes`. All others count as read whole.
-    fn new(
+    pub(super) fn new(
         head: &PageHead<'_>,
         codes: impl IntoIterator<Item = usize>,
         mut use_of: impl FnMut(&dyn LineShape) -> Option<Arc<ShapeUse>>,
     ) -> Self {
         let searched = RefCell::default();
+        let alphabets = RefCell::default();
         let mut uses = vec![None; head.shapes.len()];
         for code in codes {
             let Some(shape) = head.shape(code) else { continue };
-            uses[code] = use_of(&PageShape { head, code, shape, template: OnceCell::new(), searched: &searched });
+            uses[code] = use_of(&PageShape {
+                head,
+                code,
+                shape,
+                template: OnceCell::new(),
+                searched: &searched,
+                alphabets: &alphabets,
+            });
         }
         debug_assert!(uses.iter().flatten().all(|used| used.compared.is_sorted()), "`reads` searches these slots");
         Self(uses)
+    }
+
+    /// Returns the slots that the line filters of `reader` read in the shapes of the ascending `codes`.
+    pub(super) fn of_filters(
+        head: &PageHead<'_>,
+        codes: impl IntoIterator<Item = usize>,
+        reader: &dyn FieldReader,
+    ) -> Self {
+        Self::new(head, codes, |shape| {
+            Some(Arc::new(ShapeUse { compared: reader.filtered_slots(shape)?, ..ShapeUse::default() }))
+        })
     }
 
     pub(super) fn reads(&self, code: usize, slot: usize) -> bool {
@@ -77,9 +96,7 @@ impl OpenPage<'_> {
 
     /// Returns the slots that the line filters of `reader` read in the selected rows, or `None` if that is all.
     pub(super) fn project_filters(&self, selection: &Selection, reader: &dyn FieldReader) -> Option<Projection> {
-        let projection = Projection::new(&self.head, self.codes_of(selection), |shape| {
-            Some(Arc::new(ShapeUse { compared: reader.filtered_slots(shape)?, ..ShapeUse::default() }))
-        });
+        let projection = Projection::of_filters(&self.head, self.codes_of(selection), reader);
         projection.0.iter().any(Option::is_some).then_some(projection)
     }
 }
@@ -125,11 +142,25 @@ struct PageShape<'p> {
     shape: Shape<'p>,
     template: OnceCell<Template>,
     searched: &'p RefCell<Vec<LiteralCache>>,
+    /// By column, the last ending of a slot that was asked for its alphabet, and the answer.
+    alphabets: &'p RefCell<Vec<Option<Box<(Ending, [bool; 256])>>>>,
 }
 
 impl PageShape<'_> {
     fn template(&self) -> &Template {
         self.template.get_or_init(|| Template::new(self.head, self.code, |_| true))
+    }
+
+    fn find_alphabet(&self, slot: usize) -> [bool; 256] {
+        if let Some(values) = self.head.listed(self.head.slot_columns[self.code][slot]) {
+            let mut alphabet = [false; 256];
+            values.flatten().for_each(|&byte| alphabet[usize::from(byte)] = true);
+            return alphabet;
+        }
+        // No ending or type tells the bytes beyond ASCII apart.
+        let mut alphabet = [self.head.may_hold(self.code, slot, u8::MAX); 256];
+        (0..=0x7f).for_each(|byte| alphabet[usize::from(byte)] = self.head.may_hold(self.code, slot, byte));
+        alphabet
     }
 }
 
@@ -151,7 +182,7 @@ impl LineShape for PageShape<'_> {
     }
 
     fn is_object(&self, slot: usize) -> bool {
-        self.shape.slots[slot].ending == Ending::Object
+        self.shape.slots[slot].ending.is_container()
     }
 
     fn line(&self, write: &mut dyn FnMut(usize, &mut Vec<u8>)) -> Vec<u8> {
@@ -225,22 +256,23 @@ impl LineShape for PageShape<'_> {
     }
 
     fn alphabet(&self, slot: usize) -> [bool; 256] {
-        if let Some(values) = self.listed(slot) {
-            let mut alphabet = [false; 256];
-            values.into_iter().flatten().for_each(|&byte| alphabet[usize::from(byte)] = true);
-            return alphabet;
-        }
-        // No ending or type tells the bytes beyond ASCII apart.
-        let mut alphabet = [self.head.may_hold(self.code, slot, u8::MAX); 256];
-        (0..=0x7f).for_each(|byte| alphabet[usize::from(byte)] = self.head.may_hold(self.code, slot, byte));
-        alphabet
+        let ending = self.shape.slots[slot].ending;
+        let mut alphabets = self.alphabets.borrow_mut();
+        alphabets.resize(self.head.columns.len(), None);
+        let known = &mut alphabets[self.head.slot_columns[self.code][slot]];
+        known.take_if(|known| known.0 != ending);
+        known.get_or_insert_with(|| Box::new((ending, self.find_alphabet(slot)))).1
+    }
+
+    fn has_valid_escapes(&self, slot: usize) -> bool {
+        matches!(self.shape.slots[slot].ending, Ending::Part | Ending::QuotedRest)
     }
 
     fn may_be_empty(&self, slot: usize) -> bool {
         match &self.head.columns[self.head.slot_columns[self.code][slot]] {
             ColumnHead::Dictionary { texts, .. } => texts.iter().any(|text| text.len() == 0),
             // In other lines, an empty value is part of the shape.
-            column => self.shape.kind == LineKind::Json && matches!(column, ColumnHead::Texts { .. }),
+            column => self.shape.kind == LineKind::Json && column.may_have_empty_texts(),
         }
     }
 }

@@ -164,7 +164,9 @@ impl OpenPage<'_> {
         let mut lengths: Vec<usize> = selection.rows().iter().map(|&row| fixed[self.code(row)]).collect();
         for (column, cells) in self.cells(selection, required)? {
             let values = self.column(column)?;
-            cells.each(selection, |index, position| values.len(position).map(|len| lengths[index] += len))?;
+            cells.each(selection, |index, position| {
+                values.len(position, selection.timestamps()[index]).map(|len| lengths[index] += len)
+            })?;
         }
         // Callers allocate by these lengths, so corrupt ones must not get out.
         if lengths.iter().sum::<usize>() > self.line_bytes { Err(MALFORMED) } else { Ok(lengths) }

@@ -10,6 +10,7 @@ use super::{
     hits::{Hit, Hits},
     literal::{Cuts, LITERAL_BYTES_MAX, Literal},
     open::{Cells, CodeColumns, OpenPage},
+    page_head::{MALFORMED, PageHead},
     projection::Projection,
     selection::Selection,
     template::{Step, Template},
@@ -56,6 +57,16 @@ struct ColumnSearch {
     cuts: Cuts,
     /// The result for a row whose value the literal touches.
     if_touched: Hit,
+}
+
+/// The places in a page at which a literal may be.
+struct LiteralPlan {
+    /// The result for the rows of each code, unless the literal touches one of their values.
+    of_code: Vec<Hit>,
+    /// By column.
+    searches: Vec<Option<ColumnSearch>>,
+    /// The columns in which it may touch a value, for each code.
+    required: Vec<CodeColumns>,
 }
 
 impl OpenPage<'_> {
@@ -108,6 +119,86 @@ impl OpenPage<'_> {
     }
 }
 
+impl PageHead<'_> {
+    /// Marks the columns that a search for `condition` may load in the rows of `codes`. Returns whether such a search
+    /// decides for every row.
+    pub(super) fn mark_searched(&self, codes: &[usize], condition: &LineCondition, is_loaded: &mut [bool]) -> bool {
+        let mut literals = Vec::new();
+        let mut is_decided = add_literals(condition, &mut literals) && literals.len() <= LITERALS_MAX;
+        if literals.is_empty() {
+            return is_decided;
+        }
+        // Which of too many literals are searched for depends on the rows.
+        if literals.len() > LITERALS_MAX {
+            codes.iter().flat_map(|&code| &self.slot_columns[code]).for_each(|&column| is_loaded[column] = true);
+            return false;
+        }
+        let templates: Vec<_> = codes.iter().map(|&code| (code, Some(Template::new(self, code, |_| true)))).collect();
+        for literal in literals {
+            let plan = self.plan_search(&literal, &templates, Goal::Decide);
+            is_decided &= !plan.of_code.contains(&Hit::Maybe);
+            for (column, search) in plan.searches.into_iter().enumerate() {
+                let Some(search) = search else { continue };
+                is_loaded[column] = true;
+                is_decided &= search.if_touched == Hit::Yes;
+                is_decided &= !literal.may_not_fold(&self.columns[column], self.fields.head);
+            }
+        }
+        is_decided
+    }
+
+    fn plan_search(&self, literal: &Literal, templates: &[(usize, Option<Template>)], goal: Goal<'_>) -> LiteralPlan {
+        let mut of_code = vec![Hit::No; self.shapes.len()];
+        let mut searches: Vec<Option<ColumnSearch>> = vec![None; self.columns.len()];
+        let mut required = Vec::with_capacity(templates.len());
+        for (code, template) in templates {
+            let mut columns = Vec::new();
+            let may_hold = |step: &Step, byte| self.may_hold(*code, step.slot, byte);
+            let placement = template.as_ref().and_then(|template| literal.placement(template, may_hold));
+            match template.as_ref().zip(placement) {
+                None => of_code[*code] = Hit::Maybe,
+                Some((_, placement)) if placement.in_text => of_code[*code] = Hit::Yes,
+                Some((template, placement)) => {
+                    let steps = template.steps.iter().zip(placement.cuts);
+                    let steps = steps.filter(|(step, _)| goal.includes(*code, step.slot));
+                    for (step, cuts) in steps.filter(|(step, cuts)| literal.fits_slot(self, *code, step, *cuts)) {
+                        let search = searches[step.column].get_or_insert(ColumnSearch { cuts, if_touched: Hit::Yes });
+                        // A cut proves nothing in a shape that lacks it, or if it depends on the next value.
+                        if search.cuts != cuts || placement.spans_values && !cuts.is_empty() {
+                            search.if_touched = Hit::Maybe;
+                        }
+                        search.cuts.add(cuts);
+                        columns.push(step.column);
+                    }
+                }
+            }
+            required.push(CodeColumns { code: *code, columns });
+        }
+
+        // Most columns are ruled out by their type or dictionary, and are never loaded.
+        for (search, column) in searches.iter_mut().zip(&self.columns) {
+            *search = search.filter(|search| literal.may_touch(column, self.fields.head, search.cuts));
+        }
+        LiteralPlan { of_code, searches, required }
+    }
+}
+
+/// Adds the literals of `condition` that can be searched for. Returns whether they decide it.
+fn add_literals(condition: &LineCondition, literals: &mut Vec<Literal>) -> bool {
+    match condition {
+        LineCondition::Always => true,
+        LineCondition::Literal { bytes, case_insensitive } => {
+            let literal = Literal::new(&bytes[..bytes.len().min(LITERAL_BYTES_MAX)], *case_insensitive);
+            literal.map(|literal| literals.push(literal)).is_some() && bytes.len() <= LITERAL_BYTES_MAX
+        }
+        LineCondition::All(parts) | LineCondition::Any(parts) => {
+            let undecided =
+                parts.iter().filter(|part| **part == LineCondition::Always || !add_literals(part, literals));
+            undecided.count() == 0
+        }
+    }
+}
+
 impl Search<'_, '_> {
     fn hits(&mut self, condition: &LineCondition) -> Result<Hits, Fault> {
         match condition {
@@ -139,38 +230,7 @@ impl Search<'_, '_> {
     /// Returns the rows that contain `literal`.
     fn literal(&mut self, literal: &Literal) -> Result<Hits, Fault> {
         let head = &self.page.head;
-        // The result for the rows of each code, unless the literal touches one of their values.
-        let mut of_code = vec![Hit::No; head.shapes.len()];
-        let mut searches: Vec<Option<ColumnSearch>> = vec![None; head.columns.len()];
-        let mut required = Vec::with_capacity(self.templates.len());
-        for (code, template) in &self.templates {
-            let mut columns = Vec::new();
-            let may_hold = |step: &Step, byte| head.may_hold(*code, step.slot, byte);
-            let placement = template.as_ref().and_then(|template| literal.placement(template, may_hold));
-            match template.as_ref().zip(placement) {
-                None => of_code[*code] = Hit::Maybe,
-                Some((_, placement)) if placement.in_text => of_code[*code] = Hit::Yes,
-                Some((template, placement)) => {
-                    let steps = template.steps.iter().zip(placement.cuts);
-                    let steps = steps.filter(|(step, _)| self.goal.includes(*code, step.slot));
-                    for (step, cuts) in steps.filter(|(step, cuts)| literal.fits_slot(head, *code, step, *cuts)) {
-                        let search = searches[step.column].get_or_insert(ColumnSearch { cuts, if_touched: Hit::Yes });
-                        // A cut proves nothing in a shape that lacks it, or if it depends on the next value.
-                        if search.cuts != cuts || placement.spans_values && !cuts.is_empty() {
-                            search.if_touched = Hit::Maybe;
-                        }
-                        search.cuts.add(cuts);
-                        columns.push(step.column);
-                    }
-                }
-            }
-            required.push(CodeColumns { code: *code, columns });
-        }
-
-        // Most columns are ruled out by their type or dictionary, and are never loaded.
-        for (search, column) in searches.iter_mut().zip(&head.columns) {
-            *search = search.filter(|search| literal.may_touch(column, head.fields.head, search.cuts));
-        }
+        let LiteralPlan { of_code, searches, mut required } = head.plan_search(literal, &self.templates, self.goal);
 
         // The head often decides for the whole page. Only otherwise are rows visited.
         let mut hits = match Hits::of(required.iter().map(|required| of_code[required.code]).collect()) {
@@ -235,6 +295,16 @@ impl Search<'_, '_> {
                 }
                 self.raise(&cells, hits, if_touched, |position| touched.get(position).copied())
             }),
+            LoadedColumn::Coded { entries, len, codes } => {
+                self.touched_entries(entries, *len, literal, cuts)?.map(|touched| {
+                    if !touched.contains(&true) {
+                        return Ok(());
+                    }
+                    self.raise(&cells, hits, if_touched, |position| {
+                        codes.get(position).map(|&code| touched[usize::from(code)])
+                    })
+                })
+            }
             // Typed values have no text to search, so the selected ones are printed first.
             _ => {
                 let mut texts = OutputBuffer::new(1024);
@@ -251,6 +321,26 @@ impl Search<'_, '_> {
             }
         };
         marked.unwrap_or_else(|| self.raise(&cells, hits, Hit::Maybe, |_| Some(true)))
+    }
+
+    /// Returns, by code, whether the literal touches one of the `entries` of a large dictionary.
+    fn touched_entries(
+        &self,
+        entries: &LoadedColumn,
+        len: usize,
+        literal: &Literal,
+        cuts: Cuts,
+    ) -> Result<Option<Vec<bool>>, Fault> {
+        if let LoadedColumn::Texts { ends, texts } = entries {
+            return Ok(literal.touched(texts, ends, cuts));
+        }
+        let mut texts = OutputBuffer::new(1024);
+        let mut ends = Vec::with_capacity(len);
+        for entry in 0..len {
+            texts.write_growing(self.page.line_bytes, |out| entries.write(entry, 0, &[], out)).ok_or(MALFORMED)?;
+            ends.push(texts.len() as u32);
+        }
+        Ok(literal.touched(texts.bytes(), &ends, cuts))
     }
 
     /// Raises to `hit` the rows of the cells at whose positions `is_touched` holds.

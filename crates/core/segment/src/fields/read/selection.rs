@@ -48,6 +48,11 @@ impl Selection {
         &self.timestamps
     }
 
+    /// Replaces the timestamps, given those of `all` rows of the page.
+    pub(crate) fn set_timestamps(&mut self, all: &[i64]) {
+        self.timestamps = self.rows.iter().map(|&row| all[row as usize]).collect();
+    }
+
     /// Keeps the rows for which `keep` returns true. Its arguments are the index in the selection and the timestamp.
     pub fn retain(&mut self, mut keep: impl FnMut(usize, i64) -> bool) {
         let mut indexes = vec![0; self.len()];

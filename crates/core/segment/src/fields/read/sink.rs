@@ -76,7 +76,10 @@ impl<'p> ColumnValues<'p> {
         let timestamps = self.selection.timestamps();
         let is_typed = !matches!(
             self.values,
-            LoadedColumn::Constant | LoadedColumn::Dictionary { .. } | LoadedColumn::Texts { .. }
+            LoadedColumn::Constant
+                | LoadedColumn::Dictionary { .. }
+                | LoadedColumn::Texts { .. }
+                | LoadedColumn::Coded { .. }
         );
         let mut hash_max = u64::MAX;
         for (index, position) in self.without_repeats(cells) {
@@ -112,6 +115,11 @@ impl<'p> ColumnValues<'p> {
                 .filter(|&(_, position)| codes.get(position).is_none_or(|&code| is_new(&mut seen, code.into())))
                 .take(texts.len())
                 .collect(),
+            LoadedColumn::Coded { len, codes, .. } => {
+                let mut seen = vec![false; *len];
+                let mut is_first = |code: &u16| !std::mem::replace(&mut seen[usize::from(*code)], true);
+                cells.filter(|&(_, position)| codes.get(position).is_none_or(&mut is_first)).collect()
+            }
             LoadedColumn::Numbers { numbers, .. } => cells
                 .filter(|&(_, position)| numbers.get(position).is_none_or(|&number| is_new(&mut seen, number)))
                 .collect(),

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     error::Fault,
-    fields::{WHOLE_LINE, directory::PageFields, encoding::ColumnHead},
+    fields::{WHOLE_LINE, directory::PageFields, encoding::ColumnHead, ending::Ending, shapes::Shape},
 };
 
 impl PageHead<'_> {
@@ -31,9 +31,20 @@ impl PageHead<'_> {
         labels: &Labels,
         sink: &mut dyn ValueSink,
     ) -> Option<Arc<[Option<u32>]>> {
-        let shape = self.shape(code).filter(|shape| !shape.has_objects())?;
+        let shape = self.shape(code).filter(Shape::shows_fields)?;
         let texts = (0..shape.slots.len()).map(|slot| shape.before(slot)).chain([shape.after()]);
-        sink.slots(labels, shape.kind, &texts.collect::<Vec<_>>())
+        let is_array = |slot: usize| shape.slots.get(slot).is_some_and(|slot| slot.ending == Ending::Array);
+        if !(0..shape.slots.len()).any(is_array) {
+            return sink.slots(labels, shape.kind, &texts.collect::<Vec<_>>());
+        }
+        // The brackets of an array are in its slot. The sink must see them, since they keep it from being a field.
+        let texts = texts.enumerate().map(|(slot, text)| {
+            let close: &[u8] = if slot.checked_sub(1).is_some_and(is_array) { b"]" } else { b"" };
+            [close, text, if is_array(slot) { b"[" } else { b"" }].concat()
+        });
+        let texts: Vec<Vec<u8>> = texts.collect();
+        let fields = sink.slots(labels, shape.kind, &texts.iter().map(Vec::as_slice).collect::<Vec<_>>())?;
+        fields.iter().enumerate().all(|(slot, field)| field.is_none() || !is_array(slot)).then_some(fields)
     }
 
     /// Returns the values of a column if the head lists them.

@@ -1,7 +1,7 @@
 //! Tests of numbering, sharing and decoding shapes.
 
 use super::*;
-use crate::fields::write::shape_of;
+use crate::fields::parse::shape_of;
 
 #[test]
 fn lines_of_a_shape_get_the_same_number() {

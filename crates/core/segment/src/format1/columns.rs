@@ -1,49 +1,49 @@
-//! Writing: encodes a page of lines as columns. [`Encoder::encode`] lists the steps.
+//! Encodes a page of lines as columns. [`Encoder::encode`] lists the steps.
 //!
 //! - `sample`: tells prose from structured lines, before any work is spent on columns.
-//! - `parse`, `shape`: find the values and the shape of a line.
 //! - `layout`, `formats`: find the words that vary in plain text, and make them values too.
 //! - `detail`: makes irregular JSON objects single values.
-//! - `matcher`, `format_tree`: find the values faster if the shape or the formats are known.
+//! - `format_tree`: finds the values faster if the formats are known.
 //! - `by_shape`: sorts the rows of a page by shape, and keeps the shapes that are frequent enough.
-//! - `columns`: gathers the values of each key from all shapes.
+//! - `gather`: gathers the values of each key from all shapes.
+//! - `values`, `dictionary`, `output`: choose the encoding of a column, and write it.
 //! - `sketch`: adds the values of an encoded page to the sketches of its section.
 
 mod by_shape;
-mod columns;
 mod detail;
+mod dictionary;
 mod format_tree;
 mod formats;
+mod gather;
 mod layout;
-mod matcher;
-mod parse;
+mod output;
 mod sample;
-mod shape;
 mod sketch;
+#[cfg(test)]
+mod tests;
+mod values;
 
 use std::ops::Range;
 
 use skald_model::{ColumnBuilder, LineColumn, varint};
 
-use super::{
-    CELLS_MAX, ONE_BYTE_SHAPES_MAX, WHOLE_LINE,
-    encoding::{PageOutput, Values},
-    shapes::SectionShapes,
-};
 use crate::{
     codec::{Codec, Compressor},
     error::WriteError,
     extract::{Extracted, Extractor},
+    fields::{
+        CELLS_MAX, ONE_BYTE_SHAPES_MAX, SectionShapes, WHOLE_LINE,
+        parse::{Kind, parse},
+    },
     format::EXPANDED_BYTES_MAX,
 };
 use by_shape::{KeptShape, RowsByShape, line};
-use columns::PageColumn;
 use formats::Formats;
+use gather::PageColumn;
 use layout::family;
-use parse::{Kind, parse};
+use output::PageOutput;
 use sample::{Sampled, sample};
-#[cfg(test)]
-pub(super) use shape::shape_of;
+use values::Values;
 
 /// Maximum number of plain-text formats remembered as unsuitable for columns.
 const DECLINED_MAX: usize = 256;

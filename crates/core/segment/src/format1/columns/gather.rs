@@ -4,12 +4,11 @@ use std::borrow::Cow;
 
 use skald_model::ColumnBuilder;
 
-use super::by_shape::{KeptShape, Members};
-use crate::fields::{
-    ColumnNumbers,
-    encoding::{TEXTS, Values},
-    shapes::SectionShapes,
+use super::{
+    by_shape::{KeptShape, Members},
+    values::Values,
 };
+use crate::fields::{ColumnNumbers, encoding::TEXTS, shapes::SectionShapes};
 
 /// A column of the page that is being written.
 #[derive(Debug)]

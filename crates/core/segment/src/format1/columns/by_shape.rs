@@ -6,12 +6,11 @@ use super::{
     detail::Detail,
     formats::{FORMATS_MAX, Formats},
     layout::family,
-    matcher::Matcher,
-    parse::{Found, Kind, parse_in},
-    shape::write_shape,
 };
 use crate::fields::{
     SHAPES_MAX,
+    matcher::Matcher,
+    parse::{Found, Kind, parse_in, write_shape},
     shapes::{SectionShapes, Shapes},
 };
 

@@ -6,8 +6,10 @@ use std::ops::Range;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::parse::{Found, add_phrase};
-use crate::fields::ending::{Ending, WordKind, is_between, word};
+use crate::fields::{
+    ending::{Ending, WordKind, is_between, word},
+    parse::{Found, add_phrase},
+};
 
 /// Stand for tokens in a layout. UTF-8 has none of these bytes.
 const WORD: u8 = 0xff;

@@ -9,7 +9,11 @@ use memchr::memmem;
 use skald_model::LineKind;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::fields::shapes::Shapes;
+use crate::fields::{
+    ending::Ending,
+    parse::{self, Found},
+    shapes::Shapes,
+};
 
 /// An object is irregular if it has at least this many forms in a page.
 const FORMS_MIN: usize = 32;
@@ -38,7 +42,7 @@ impl Detail {
         for number in 0..shapes.len() {
             let Some(shape) = shapes.get(number).filter(|shape| shape.kind == LineKind::Json) else { continue };
             nested += usize::from(memmem::find(shapes.written(number), b"\"{\\\"").is_some());
-            debug_assert!(!shape.has_objects(), "the detail was full");
+            debug_assert!(shape.shows_fields(), "the detail was full");
             for (key, object) in innermost_objects(shapes.written(number)) {
                 forms.entry(key).or_default().insert(xxh3_64(object));
             }
@@ -49,8 +53,19 @@ impl Detail {
     }
 
     /// Returns whether the object that follows the text `before` is one value.
-    pub(super) fn keeps_object(&self, before: &[u8]) -> bool {
+    fn keeps_object(&self, before: &[u8]) -> bool {
         matches!(self, Self::Reduced(keys) if keys.iter().any(|key| before.trim_ascii_end().ends_with(key)))
+    }
+}
+
+impl parse::Detail for Detail {
+    fn container(&self, line: &[u8], start: usize, _: u32) -> Option<Found> {
+        let ending = Ending::Object;
+        self.keeps_object(&line[..start]).then(|| Some(Found { start, end: ending.find(line, start)?, ending }))?
+    }
+
+    fn opens_strings(&self) -> bool {
+        matches!(self, Self::Full)
     }
 }
 

@@ -6,7 +6,7 @@ use skald_model::{ColumnBuilder, LineKind};
 
 use super::{
     Encoder,
-    columns::{ShapeSlot, text},
+    gather::{ShapeSlot, text},
 };
 use crate::{
     fields::encoding::{CONSTANT, DICTIONARY, TEXTS},

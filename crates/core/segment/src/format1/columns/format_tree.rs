@@ -2,8 +2,12 @@
 //!
 //! The lines of one program begin alike, so its formats share their first branches, which are matched only once.
 
-use super::{layout::TokenKind, matcher::Literal, parse::Found};
-use crate::fields::ending::{Ending, WordKind, word};
+use super::layout::TokenKind;
+use crate::fields::{
+    ending::{Ending, WordKind, word},
+    matcher::Literal,
+    parse::Found,
+};
 
 /// The values that a slot of a format takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

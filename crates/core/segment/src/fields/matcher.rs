@@ -1,6 +1,6 @@
 //! Matches lines against a known shape, which is several times faster than parsing them.
 
-use crate::fields::{
+use super::{
     ending::{Ending, begins_nested},
     shapes::Shape,
 };
@@ -10,7 +10,7 @@ const PREFIX_BYTES: usize = size_of::<u128>();
 
 /// A shape, prepared for matching.
 #[derive(Debug)]
-pub(super) struct Matcher {
+pub(crate) struct Matcher {
     steps: Vec<Step>,
     /// The text after the last value.
     trailer: Box<[u8]>,
@@ -25,7 +25,7 @@ struct Step {
 
 /// A text, prepared for comparisons.
 #[derive(Debug)]
-pub(super) struct Literal {
+pub(crate) struct Literal {
     text: Box<[u8]>,
     /// The first bytes of `text`, and a mask of the bits that they fill.
     prefix: u128,
@@ -33,7 +33,7 @@ pub(super) struct Literal {
 }
 
 impl Matcher {
-    pub(super) fn new(shape: &Shape<'_>) -> Self {
+    pub(crate) fn new(shape: &Shape<'_>) -> Self {
         let slots = shape.slots.iter().enumerate();
         let steps = slots.map(|(at, slot)| Step { text: Literal::new(shape.before(at)), ending: slot.ending });
         Self { steps: steps.collect(), trailer: shape.after().into() }
@@ -41,7 +41,7 @@ impl Matcher {
 
     /// Returns whether `line` has the shape. If so, appends the ranges of its values, shifted by `offset`, to `values`.
     #[inline]
-    pub(super) fn matches(&self, line: &[u8], offset: u32, values: &mut Vec<(u32, u32)>) -> bool {
+    pub(crate) fn matches(&self, line: &[u8], offset: u32, values: &mut Vec<(u32, u32)>) -> bool {
         let before = values.len();
         values.resize(before + self.steps.len(), (0, 0));
         let matched = self.find_values(line, offset, &mut values[before..]).is_some();
@@ -74,7 +74,7 @@ impl Matcher {
 }
 
 impl Literal {
-    pub(super) fn new(text: &[u8]) -> Self {
+    pub(crate) fn new(text: &[u8]) -> Self {
         let mut prefix = [0; PREFIX_BYTES];
         let mut mask = [0; PREFIX_BYTES];
         let len = text.len().min(PREFIX_BYTES);
@@ -84,13 +84,13 @@ impl Literal {
     }
 
     #[inline(always)]
-    pub(super) fn bytes(&self) -> &[u8] {
+    pub(crate) fn bytes(&self) -> &[u8] {
         &self.text
     }
 
     /// Returns whether `rest` begins with the text.
     #[inline(always)]
-    pub(super) fn begins(&self, rest: &[u8]) -> bool {
+    pub(crate) fn begins(&self, rest: &[u8]) -> bool {
         match rest.first_chunk() {
             Some(prefix) if self.text.len() <= PREFIX_BYTES => u128::from_le_bytes(*prefix) & self.mask == self.prefix,
             _ => rest.starts_with(&self.text),
@@ -102,8 +102,8 @@ impl Literal {
 mod tests {
     use super::*;
     use crate::fields::{
+        parse::{parse, write_shape},
         shapes::Shapes,
-        write::{parse::parse, shape::write_shape},
     };
 
     /// Returns the values of `line` if it has the shape of `example`.

@@ -1,37 +1,89 @@
 //! Finds the values of a line whose shape is not known yet.
 
-pub(super) use skald_model::LineKind as Kind;
+pub(crate) use skald_model::LineKind as Kind;
 use skald_model::json::{string_end, whitespace_end};
 
-use super::detail::Detail;
-use crate::fields::ending::{Ending, begins_nested, is_between, is_control, phrase};
+use super::{
+    ending::{Ending, begins_nested, is_between, is_control, phrase},
+    shapes::MARK,
+};
 
 /// A value in a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Found {
-    pub(super) start: usize,
-    pub(super) end: usize,
-    pub(super) ending: Ending,
+pub(crate) struct Found {
+    pub(crate) start: usize,
+    pub(crate) end: usize,
+    pub(crate) ending: Ending,
+}
+
+/// The parts of a JSON line that become values.
+pub(crate) trait Detail {
+    /// Returns the object or array at `start` if it is one value. It lies within `depth` others.
+    fn container(&self, line: &[u8], start: usize, depth: u32) -> Option<Found>;
+
+    /// Returns whether JSON that is the content of a string is taken apart too.
+    fn opens_strings(&self) -> bool;
+}
+
+/// The detail in which every scalar is a value.
+struct Full;
+
+impl Detail for Full {
+    fn container(&self, _: &[u8], _: usize, _: u32) -> Option<Found> {
+        None
+    }
+
+    fn opens_strings(&self) -> bool {
+        true
+    }
 }
 
 /// Writes the values of `line` to `found`, in order, and returns the kind of the line.
-pub(super) fn parse(line: &[u8], found: &mut Vec<Found>) -> Kind {
-    parse_in(&Detail::Full, line, found)
+pub(crate) fn parse(line: &[u8], found: &mut Vec<Found>) -> Kind {
+    parse_in(&Full, line, found)
 }
 
 /// Like [`parse`], in the given `detail`.
-pub(super) fn parse_in(detail: &Detail, line: &[u8], found: &mut Vec<Found>) -> Kind {
+pub(crate) fn parse_in(detail: &impl Detail, line: &[u8], found: &mut Vec<Found>) -> Kind {
+    parse_keyed(detail, line, found).unwrap_or_else(|| {
+        found.clear();
+        text(line, found);
+        Kind::Text
+    })
+}
+
+/// Like [`parse_in`], for JSON and `logfmt`. Returns `None` for other lines.
+pub(crate) fn parse_keyed(detail: &impl Detail, line: &[u8], found: &mut Vec<Found>) -> Option<Kind> {
     found.clear();
     if line.first() == Some(&b'{') && json::<false>(line, 0, detail, found).is_some() {
-        return Kind::Json;
+        return Some(Kind::Json);
     }
     found.clear();
-    if logfmt(line, found).is_some() {
-        return Kind::Logfmt;
+    logfmt(line, found).map(|()| Kind::Logfmt)
+}
+
+/// Encodes the shape of `line`, given the values `found` in it.
+pub(crate) fn write_shape(kind: Kind, line: &[u8], found: &[Found], out: &mut Vec<u8>) {
+    out.clear();
+    let has_objects = found.iter().any(|value| value.ending == Ending::Object);
+    out.push(if has_objects { Kind::Text } else { kind } as u8);
+    let mut done = 0;
+    for value in found {
+        out.extend_from_slice(&line[done..value.start]);
+        out.extend([MARK, value.ending.to_byte()]);
+        done = value.end;
     }
-    found.clear();
-    text(line, found);
-    Kind::Text
+    out.extend_from_slice(&line[done..]);
+}
+
+/// Returns the encoded shape of `line`.
+#[cfg(test)]
+pub(crate) fn shape_of(line: &str) -> Vec<u8> {
+    let mut found = Vec::new();
+    let kind = parse(line.as_bytes(), &mut found);
+    let mut written = Vec::new();
+    write_shape(kind, line.as_bytes(), &found, &mut written);
+    written
 }
 
 /// Maximum nesting of objects and arrays. Deeper lines are treated as text.
@@ -39,18 +91,20 @@ const DEPTH_MAX: u32 = 60;
 
 /// Parses a line that is exactly one JSON value from `start` on. Keys and `null` belong to the shape, so they are not
 /// values. If `NESTED`, the JSON is the content of a string, and so its quotes are escaped.
-fn json<const NESTED: bool>(line: &[u8], start: usize, detail: &Detail, found: &mut Vec<Found>) -> Option<()> {
+fn json<const NESTED: bool>(line: &[u8], start: usize, detail: &impl Detail, found: &mut Vec<Found>) -> Option<()> {
     // A stack of open containers, one bit each, with the innermost in the lowest bit: 1 for objects.
     let mut open = 0u64;
     let mut depth = 0;
     let mut at = start;
-    loop {
+    'values: loop {
         at = whitespace_end(line, at);
         match *line.get(at)? {
-            b'{' if detail.keeps_object(&line[..at]) && Ending::Object.find(line, at).is_some() => {
-                at = add_value(line, at, Ending::Object, found)?;
-            }
-            b'{' | b'[' => {
+            b'{' | b'[' => 'container: {
+                if let Some(whole) = detail.container(line, at, depth) {
+                    found.push(whole);
+                    at = whole.end;
+                    break 'container;
+                }
                 let is_object = line[at] == b'{';
                 at = whitespace_end(line, at + 1);
                 if *line.get(at)? == closing(is_object) {
@@ -64,16 +118,14 @@ fn json<const NESTED: bool>(line: &[u8], start: usize, detail: &Detail, found: &
                     if is_object {
                         at = skip_key::<NESTED>(line, at)?;
                     }
-                    continue;
+                    continue 'values;
                 }
             }
             b'\\' if NESTED && line.get(at + 1) == Some(&b'"') => {
                 at = add_value(line, at + 2, Ending::Nested, found)? + 2
             }
             b'"' if NESTED => return None,
-            b'"' if begins_nested(line, at + 1) && matches!(detail, Detail::Full) => {
-                at = nested(line, at + 1, found)? + 1
-            }
+            b'"' if begins_nested(line, at + 1) && detail.opens_strings() => at = nested(line, at + 1, found)? + 1,
             b'"' => at = add_value(line, at + 1, Ending::Quoted, found)? + 1,
             b'n' if line[at..].starts_with(b"null") => at += 4,
             _ => at = add_value(line, at, Ending::Bare, found)?,
@@ -110,7 +162,7 @@ fn nested(line: &[u8], start: usize, found: &mut Vec<Found>) -> Option<usize> {
     // Container runtimes keep the line break.
     let content = line[..end].strip_suffix(b"\\n").unwrap_or(&line[..end]);
     let before = found.len();
-    if json::<true>(content, start, &Detail::Full, found).is_none() {
+    if json::<true>(content, start, &Full, found).is_none() {
         found.truncate(before);
         found.push(Found { start, end, ending: Ending::Quoted });
     }
@@ -189,7 +241,7 @@ fn pair_value(line: &[u8], start: usize, found: &mut Vec<Found>) -> Option<usize
 }
 
 /// Adds the quoted text that begins at `start`. The method, target and protocol of a request are separate values.
-pub(super) fn add_phrase(line: &[u8], mut start: usize, found: &mut Vec<Found>) {
+pub(crate) fn add_phrase(line: &[u8], mut start: usize, found: &mut Vec<Found>) {
     match phrase(line, start) {
         Some((Ending::Token, end)) => {
             for token in line[start..end].split(|&byte| byte == b' ') {

@@ -9,8 +9,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{
     format_tree::{FormatTree, Varying},
     layout::{CutLine, Token, TokenKind},
-    parse::{Found, Kind, parse},
 };
+use crate::fields::parse::{Found, Kind, parse};
 
 /// Number of lines to learn from. A format that none of them has is rare enough to be kept as whole lines.
 const SAMPLED_LINES: usize = 256;
@@ -173,7 +173,7 @@ impl Formats {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fields::write::shape::write_shape;
+    use crate::fields::parse::write_shape;
 
     /// Returns the shapes of the lines with `_` for each slot, or `None` for prose.
     fn shapes(line: impl Fn(usize) -> String) -> Option<Vec<String>> {

@@ -5,12 +5,8 @@ use std::borrow::Cow;
 use skald_model::varint::{self, zigzag};
 
 use super::{
-    ADDRESSES, CONSTANT, DICTIONARY, IDENTIFIERS, INSTANTS, NUMBERS, TEXTS,
     dictionary::{Dictionary, INDEXED_BYTES_MAX},
-    instant::TimeFormat,
-    packed,
-    payload::PageOutput,
-    typed,
+    output::PageOutput,
 };
 use crate::{
     codec::Codec,
@@ -19,6 +15,9 @@ use crate::{
     extract::{
         Extracted, Extractor,
         ids::{pack_one, packed_len},
+    },
+    fields::encoding::{
+        ADDRESSES, CONSTANT, DICTIONARY, IDENTIFIERS, INSTANTS, NUMBERS, TEXTS, TimeFormat, packed, typed,
     },
 };
 

@@ -4,10 +4,7 @@
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{
-    parse::{Kind, parse},
-    shape::write_shape,
-};
+use crate::fields::parse::{Kind, parse, write_shape};
 
 /// Number of lines sampled, spread over the page.
 const LINES: usize = 48;

@@ -1,8 +1,7 @@
 //! Builds the dictionary of a column.
 
-use crate::column::Distinct;
+use crate::{column::Distinct, fields::encoding::DICTIONARY_VALUES_MAX};
 
-pub(super) const DICTIONARY_VALUES_MAX: usize = 256;
 /// Size limit of a constant or dictionary. These are stored in the index, which every query reads, so longer values
 /// such as stack traces are stored as texts.
 pub(super) const INDEXED_BYTES_MAX: usize = 16 << 10;

@@ -6,11 +6,12 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use skald_model::{ColumnBuilder, LineCondition, varint::Reader};
 
-use super::{Encoder, OpenPage, PageFields, SectionShapes, Selection};
+use super::Encoder;
 use crate::{
     codec::{Codec, Compressor},
     error::Fault,
     extract::Extractor,
+    fields::{OpenPage, PageFields, SectionShapes, Selection},
 };
 
 /// An encoded page.

@@ -1,0 +1,156 @@
+//! The columns of a page of format 2 that an operation will load. They follow from its description alone.
+
+use skald_model::{FieldReader, LineCondition, Outcome};
+
+use super::{open::OpenPage, page_head::PageHead, projection::Projection, selection::Selection};
+use crate::{
+    error::Fault,
+    fields::{WHOLE_LINE, directory::PageFields, encoding::ColumnHead},
+};
+
+/// A page with more shapes that was fetched whole is not ruled out by its head, which would cost more than its columns.
+const RULED_OUT_SHAPES_MAX: usize = 16;
+
+/// The columns that the operations on a page need.
+pub(crate) struct NeededColumns<'a> {
+    head: PageHead<'a>,
+    /// The codes whose rows may be read.
+    codes: Vec<usize>,
+    is_needed: Vec<bool>,
+}
+
+impl<'a> NeededColumns<'a> {
+    /// Begins without any column. Returns `None` if the description is malformed.
+    pub(crate) fn new(fields: PageFields<'a>) -> Option<Self> {
+        let head = PageHead::read(fields, 0)?;
+        Some(Self { codes: head.all_codes().collect(), is_needed: vec![false; head.columns.len()], head })
+    }
+
+    /// Adds the columns that give the lengths of lines.
+    pub(crate) fn add_lengths(&mut self) {
+        for &column in self.codes.iter().flat_map(|&code| &self.head.slot_columns[code]) {
+            self.is_needed[column] |= self.head.columns[column].fixed_len().is_none();
+        }
+    }
+
+    /// Adds the columns that a search for `condition` loads. Returns whether it decides for every row.
+    pub(crate) fn add_search(&mut self, condition: &LineCondition) -> bool {
+        self.head.mark_searched(&self.codes, condition, &mut self.is_needed)
+    }
+
+    /// Adds the columns that grouping for `reader` loads.
+    pub(crate) fn add_groups(&mut self, reader: &mut dyn FieldReader) {
+        if reader.parses_lines() {
+            let projection = Projection::new(&self.head, self.codes.iter().copied(), |shape| reader.uses(shape));
+            let is_dropped = self.head.dropped_codes(&projection, reader);
+            self.codes.retain(|&code| !is_dropped[code]);
+            self.add_slots(|code, slot| projection.reads(code, slot) || projection.has_exceptions(code));
+        }
+        if reader.reads_lengths() {
+            self.add_lengths();
+        }
+
+        // Lines for which the searches do not decide are restored, as far as the filters read them.
+        let mut is_decided = true;
+        for test in reader.line_tests() {
+            is_decided &= self.add_search(&test.condition) && test.is_exact;
+        }
+        if !is_decided {
+            let filtered = Projection::of_filters(&self.head, self.codes.iter().copied(), reader);
+            self.add_slots(|code, slot| filtered.reads(code, slot));
+        }
+    }
+
+    fn add_slots(&mut self, is_read: impl Fn(usize, usize) -> bool) {
+        for &code in &self.codes {
+            for (slot, &column) in self.head.slot_columns[code].iter().enumerate() {
+                self.is_needed[column] = self.is_needed[column] || is_read(code, slot);
+            }
+        }
+    }
+
+    /// Returns the numbers of the payloads to fetch, some of them several times.
+    pub(crate) fn payloads(&self) -> impl Iterator<Item = usize> {
+        let codes = self.head.codes_chunk.filter(|_| !self.codes.is_empty());
+        codes.into_iter().chain(self.columns().filter_map(|column| self.head.chunk_of(column)))
+    }
+
+    /// Returns whether a column needs the exact timestamps of its rows.
+    pub(crate) fn reads_timestamps(&self) -> bool {
+        self.columns().any(|column| self.head.columns[column].reads_timestamps())
+    }
+
+    fn columns(&self) -> impl Iterator<Item = usize> {
+        (0..self.is_needed.len()).filter(|&column| self.is_needed[column])
+    }
+}
+
+impl PageHead<'_> {
+    /// Returns the codes that rows may have.
+    fn all_codes(&self) -> impl Iterator<Item = usize> + use<> {
+        WHOLE_LINE + usize::from(!self.has_whole_lines())..self.shapes.len()
+    }
+
+    /// Returns for each code whether a test drops all values that the head allows in one of its slots.
+    fn dropped_codes(&self, projection: &Projection, reader: &mut dyn FieldReader) -> Vec<bool> {
+        let mut is_dropped = vec![false; self.shapes.len()];
+        if !reader.drops_by_value() {
+            return is_dropped;
+        }
+        // By column, its last test and the result.
+        let mut known = vec![None; self.columns.len()];
+        for (code, used) in projection.0.iter().enumerate() {
+            for tested in used.iter().filter(|used| !used.has_exceptions).flat_map(|used| &used.tested) {
+                let column = self.slot_columns[code][tested.slot];
+                let result = match known[column] {
+                    Some((test, result)) if test == tested.test => result,
+                    _ => self.drops_all(column, tested.test, reader),
+                };
+                known[column] = Some((tested.test, result));
+                is_dropped[code] |= result;
+            }
+        }
+        is_dropped
+    }
+
+    fn drops_all(&self, column: usize, test: usize, reader: &mut dyn FieldReader) -> bool {
+        match self.listed(column) {
+            Some(mut values) => values.all(|value| reader.test(test, value) == Outcome::Dropped),
+            None => self.columns[column].number_range().is_some_and(|range| reader.drops_numbers(test, range)),
+        }
+    }
+
+    /// Returns the number of the payload that has the values of `column`, if they are not in the description.
+    pub(super) fn chunk_of(&self, column: usize) -> Option<usize> {
+        match self.columns[column] {
+            ColumnHead::Pooled(_) => self.pool.as_ref()?.chunk,
+            _ => *self.chunks.get(column)?,
+        }
+    }
+}
+
+impl OpenPage<'_> {
+    /// Locates the rows, and deselects those that the head shows to fail the label filters of `reader`. If that is all of
+    /// them, it reads no payload. Grouping begins with this, because the columns of such rows may not be fetched.
+    pub(crate) fn drop_by_head(
+        &mut self,
+        selection: &mut Selection,
+        reader: &mut dyn FieldReader,
+    ) -> Result<(), Fault> {
+        let is_worth_it = !self.is_complete() || self.head.shapes.len() <= RULED_OUT_SHAPES_MAX;
+        if !(self.head.is_described() && reader.parses_lines() && reader.drops_by_value() && is_worth_it) {
+            return self.locate_rows();
+        }
+        let projection = Projection::new(&self.head, self.head.all_codes(), |shape| reader.uses(shape));
+        let is_dropped = self.head.dropped_codes(&projection, reader);
+        if self.head.all_codes().all(|code| is_dropped[code]) {
+            *selection = Selection::default();
+            return Ok(());
+        }
+        self.locate_rows()?;
+        if is_dropped.contains(&true) {
+            selection.retain_rows(|row| !is_dropped[self.code(row as u32)]);
+        }
+        Ok(())
+    }
+}
