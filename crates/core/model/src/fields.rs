@@ -133,6 +133,8 @@ pub struct KeyedSlot {
     pub slot: usize,
     /// The number of the label, less than [`FieldReader::keyed_labels`]. A shape has at most one slot for each.
     pub key: usize,
+    /// True if the label is the value with its escapes resolved. Otherwise only the stages know what escapes give.
+    pub unescapes: bool,
 }
 
 /// The way a query reads a metadata key.
@@ -383,7 +385,13 @@ impl KeyedValues {
     /// True if every parser turns the stored `value` into a label as it is. Other values get examples of their own.
     #[inline]
     pub fn is_plain(value: &[u8]) -> bool {
-        !value.is_empty() && value.iter().fold(true, |is_plain, &byte| is_plain & byte.is_ascii() & (byte != b'\\'))
+        Self::is_label(value) && !value.contains(&b'\\')
+    }
+
+    /// True if a `value` without escapes is a label as it is.
+    #[inline]
+    pub fn is_label(value: &[u8]) -> bool {
+        !value.is_empty() && (value.is_ascii() || str::from_utf8(value).is_ok())
     }
 
     /// Returns the value that a group has for a label, unless it is that of its example.

@@ -67,6 +67,11 @@ impl Parser {
         self.is_probed() && self.input == Input::Stored && self.outputs.is_none()
     }
 
+    /// Returns whether it resolves the escapes of stored values as storage does. Paths have rules of their own.
+    pub(super) fn unescapes_values(&self) -> bool {
+        self.takes_all_keys() || self.is_stored_logfmt()
+    }
+
     /// Returns its paths if it is `json`. Without any, it reads all keys.
     pub(super) fn json_paths(&self) -> Option<&[Extraction]> {
         let Stage::Json(extractions) = &self.stage else { return None };

@@ -210,7 +210,9 @@ impl FieldPlan {
     pub(super) fn use_slot(&self, slot: usize, name: &str, taken: &[String], used: &mut ShapeUse) {
         match self.role(name, taken) {
             Some(Role::Compared | Role::Line) => used.compared.push(slot),
-            Some(Role::Keyed) => used.keyed.extend(self.key_of(name).map(|key| KeyedSlot { slot, key })),
+            Some(Role::Keyed) => {
+                used.keyed.extend(self.key_of(name).map(|key| KeyedSlot { slot, key, unescapes: false }))
+            }
             Some(Role::Hashed) => used.hashed.push(HashedSlot { slot, name_hash: Names::hash_of(name) }),
             Some(Role::Sampled) => used.sampled = Some(slot),
             Some(Role::Tested) | None => {}

@@ -242,7 +242,12 @@ impl Probe {
             let is_once = !is_partial && occurrences.iter().filter(|&&other| other == slot).count() == 1;
             let label = parsed.labels.iter().find(|label| is_once && only_slot(&label.value) == Some(slot));
             match label.filter(|label| parsed.only(&label.name).is_some() && !plan.has_text_source(&label.name)) {
-                Some(label) => plan.use_slot(slot, &label.name, taken, &mut used),
+                Some(label) => {
+                    plan.use_slot(slot, &label.name, taken, &mut used);
+                    if let Some(keyed) = used.keyed.last_mut().filter(|keyed| keyed.slot == slot) {
+                        keyed.unescapes = shape.is_quoted(slot) && plan.parsers[&label.parser].unescapes_values();
+                    }
+                }
                 None => used.compared.push(slot),
             }
         }

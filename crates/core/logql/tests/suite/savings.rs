@@ -154,6 +154,9 @@ fn labels_that_only_tell_series_apart_are_hashed_in_their_columns() {
         format!(r#"level={level} path="{path}" id={id} took={took} pod=b"#)
     });
     for (page, parser) in [(json, "json"), (logfmt, "logfmt")] {
+        // Only the empty path and the invalid escape need examples of their own.
+        page.check(&count_by("path, id", &format!("| {parser}")), 3);
+
         let values = format!("{{app=`a`}} | {parser} | unwrap took [1m]");
         // Each stream has two levels, and `logfmt` has a second shape for an empty path.
         page.check(&format!("avg by (level) (max_over_time({values}))"), 2 * 2 * STREAMS);

@@ -37,18 +37,26 @@ impl OpenPage<'_> {
         // For each column the codes that hash it, ascending.
         let mut labels: Vec<Vec<(usize, HashedLabel)>> = vec![Vec::new(); self.columns.len()];
         let mut required = Vec::new();
+        // Constants are hashed once for each code, and need no pass over the rows each.
+        let mut of_codes = vec![0u128; projection.0.len()];
         for code in self.codes_of(selection) {
             let mut columns = Vec::new();
             for hashed in projection.0[code].iter().flat_map(|used| &used.hashed) {
                 let column = self.head.slot_columns[code][hashed.slot];
                 let is_quoted = self.head.shape(code).is_some_and(|shape| shape.is_quoted(hashed.slot));
-                labels[column].push((code, HashedLabel { name_hash: hashed.name_hash, is_quoted }));
-                columns.push(column);
+                let label = HashedLabel { name_hash: hashed.name_hash, is_quoted };
+                let listed = self.head.columns[column].is_constant().then(|| self.head.listed(column)).flatten();
+                if let Some(constant) = listed.and_then(|mut values| values.next()) {
+                    of_codes[code] = of_codes[code].wrapping_add(label.digest(constant, reader));
+                } else {
+                    labels[column].push((code, label));
+                    columns.push(column);
+                }
             }
             required.push(CodeColumns { code, columns });
         }
 
-        let mut digests = vec![0; selection.len()];
+        let mut digests: Vec<u128> = selection.rows().iter().map(|&row| of_codes[self.code(row)]).collect();
         for (column, cells) in self.cells(selection, required)? {
             self.add_digests(column, &cells, selection, &labels[column], reader, &mut digests)?;
         }
@@ -68,23 +76,26 @@ impl OpenPage<'_> {
         let (_, first) = labels[0];
         let is_one_label = labels.iter().all(|&(_, label)| label == first);
 
-        // The values that the head lists are hashed once each.
-        if is_one_label && let Some(listed) = self.head.listed(column) {
-            let of_entries: Vec<u128> = listed.map(|value| first.digest(value, reader)).collect();
-            let values = self.column(column)?;
-            return cells.each(selection, |index, position| {
-                let digest = of_entries.get(values.number(position, 0)? as usize)?;
-                digests[index] = digests[index].wrapping_add(*digest);
-                Some(())
-            });
-        }
-
+        // The entries of a dictionary are hashed once each.
+        let values = self.column(column)?;
+        let mut of_entries = vec![None; values.dictionary_len().filter(|_| is_one_label).unwrap_or(0)];
         let mut text = OutputBuffer::new(64);
-        cells.each(selection, |index, position| {
+        let mut digest_of = |index: usize, position: usize| {
             let code = self.code(selection.rows()[index]);
             let at = if is_one_label { 0 } else { labels.binary_search_by_key(&code, |&(code, _)| code).ok()? };
             self.print(column, position, selection.timestamps()[index], &mut text)?;
-            digests[index] = digests[index].wrapping_add(labels[at].1.digest(text.bytes(), reader));
+            Some(labels[at].1.digest(text.bytes(), reader))
+        };
+        let is_coded = !of_entries.is_empty();
+        cells.each(selection, |index, position| {
+            let digest = if is_coded {
+                let known = of_entries.get_mut(values.number(position, 0)? as usize)?;
+                *known = known.or_else(|| digest_of(index, position));
+                *known
+            } else {
+                digest_of(index, position)
+            };
+            digests[index] = digests[index].wrapping_add(digest?);
             Some(())
         })
     }

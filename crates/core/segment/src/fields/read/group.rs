@@ -109,7 +109,11 @@ impl OpenPage<'_> {
             for (column, cells) in self.cells(firsts, keyed)? {
                 cells.each(firsts, |group, position| {
                     self.print(column, position, firsts.timestamps()[group], &mut text)?;
-                    values.set(group, key, text.bytes());
+                    let mut slots = projection.0[self.code(firsts.rows()[group])].iter().flat_map(|used| &used.keyed);
+                    match slots.any(|keyed| keyed.key == key && keyed.unescapes) {
+                        true => values.set_escaped(group, key, text.bytes()),
+                        false => values.set(group, key, text.bytes()),
+                    }
                     Some(())
                 })?;
             }
@@ -206,8 +210,7 @@ impl OpenPage<'_> {
                 cache.of(&notation, bound)
             }
             // Dictionary codes are valid only in this page.
-            LoadedColumn::Dictionary { texts, .. } => &mut vec![f64::NAN; texts.len()][..],
-            _ => &mut [],
+            _ => &mut vec![f64::NAN; values.dictionary_len().unwrap_or(0)][..],
         };
 
         let mut text = OutputBuffer::new(64);
@@ -262,6 +265,12 @@ fn split_by_value(
                 codes.get(position).map(|&code| keys[index] = u32::from(code) + 1)
             })?;
             partition.split_all(texts.len() + 1, keys.into_iter());
+        }
+        (LoadedColumn::Coded { len, codes, .. }, Cells::All) => {
+            partition.split_all(*len, rows.map(|row| codes[row].into()));
+        }
+        (LoadedColumn::Coded { codes, .. }, Cells::Some(some)) => {
+            partition.split(some.iter().map(|&(index, position)| (index as usize, codes.get(position as usize))));
         }
         // Numbers in a narrow range, such as HTTP statuses, are small keys once their minimum is subtracted.
         (LoadedColumn::Numbers { numbers, .. } | LoadedColumn::Addresses(numbers), Cells::All) => {

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use skald_model::{GroupedRows, KeyedValues};
+use skald_model::{GroupedRows, KeyedValues, escapes};
 
 use super::{
     partition::{Groups, Partition},
@@ -69,11 +69,28 @@ impl GroupValues {
     /// Sets the stored value that a group has for a keyed label.
     #[inline]
     pub(crate) fn set(&mut self, group: usize, key: usize, value: &[u8]) {
-        let span = self.text.len()..self.text.len() + value.len();
+        let start = self.text.len();
         self.text.extend_from_slice(value);
-        match u32::try_from(span.end) {
-            Ok(end) if KeyedValues::is_plain(value) => self.spans[group * self.keys + key] = span.start as u32..end,
-            _ => self.odd[key].push((group, span)),
+        self.end_value(group, key, start, KeyedValues::is_plain(value));
+    }
+
+    /// Like [`GroupValues::set`], for a label that is the value with its escapes resolved.
+    #[inline]
+    pub(super) fn set_escaped(&mut self, group: usize, key: usize, value: &[u8]) {
+        let start = self.text.len();
+        if escapes::unescape(value, &mut self.text).is_ok() && KeyedValues::is_label(&self.text[start..]) {
+            return self.end_value(group, key, start, true);
+        }
+        self.text.truncate(start);
+        self.set(group, key, value);
+    }
+
+    /// Gives a group the text from `start` on.
+    #[inline]
+    fn end_value(&mut self, group: usize, key: usize, start: usize, is_label: bool) {
+        match u32::try_from(self.text.len()) {
+            Ok(end) if is_label => self.spans[group * self.keys + key] = start as u32..end,
+            _ => self.odd[key].push((group, start..self.text.len())),
         }
     }
 }

@@ -179,6 +179,8 @@ impl OpenPage<'_> {
                     Some(())
                 });
             }
+            // The head lists no entries of a large dictionary. Each is tested when a row has it.
+            LoadedColumn::Coded { len, .. } => known.resize(*len, UNTESTED),
             LoadedColumn::Numbers { .. } => known.resize(CACHED_NUMBERS, UNTESTED),
             _ => {}
         }
