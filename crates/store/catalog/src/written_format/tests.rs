@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use skald_blob::{BlobStore, FaultStore, MemoryStore};
+use skald_blob::{FaultStore, MemoryStore};
 use skald_model::{
     SegmentFormat::{V1, V2},
     Timestamp, Writer,
