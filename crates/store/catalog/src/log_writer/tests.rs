@@ -33,7 +33,7 @@ impl Rig {
         let time = now_s.clone();
         let store = Arc::new(MemoryStore::with_clock(Clock::new(move || time.load(Relaxed) * 1_000_000_000)));
         let bucket = Self { store, now_s };
-        bucket.catalog().name_cluster(CLUSTER).await.unwrap();
+        bucket.catalog().name_cluster(CLUSTER, SegmentFormat::V1).await.unwrap();
         bucket.catalog().register_writer(&writer("a")).await.unwrap();
         bucket.set(log).await;
         bucket
