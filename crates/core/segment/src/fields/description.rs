@@ -87,6 +87,16 @@ impl PlannedShapes {
         Description::decode(&(self.head[0] == IN_HEAD).then(|| self.head.slice(1..))?)
     }
 
+    /// Forgets the decoded description if it takes more than `bytes_max`. Returns the bytes that remain.
+    pub(crate) fn trim(&mut self, bytes_max: usize) -> usize {
+        let bytes = self.known().map_or(0, |known| known.shapes.heap_bytes() + known.columns.len());
+        if bytes <= bytes_max {
+            return bytes;
+        }
+        self.decoded.take();
+        0
+    }
+
     /// Returns the description if an earlier call of [`PlannedShapes::description`] has decoded it.
     pub(crate) fn known(&self) -> Option<&Description> {
         self.decoded.get().map(|description| &**description)

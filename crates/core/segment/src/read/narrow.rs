@@ -50,6 +50,11 @@ impl PageRead {
         (self.ranges, *fetched) = more.into_iter().unzip();
     }
 
+    /// Forgets the shapes that earlier calls have decoded, if they take more than `bytes_max`. Returns the bytes that remain.
+    pub fn trim_shapes(&mut self, bytes_max: usize) -> usize {
+        self.shapes.as_mut().map_or(0, |shapes| shapes.trim(bytes_max))
+    }
+
     /// Like [`PageRead::missing`], for [`PageRead::timestamps`].
     pub fn missing_for_timestamps(&self) -> Vec<Range<u64>> {
         let tested = self.chunks.iter().filter(|planned| planned.key.as_deref().is_some_and(|key| self.is_tested(key)));

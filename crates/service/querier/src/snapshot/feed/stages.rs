@@ -16,6 +16,9 @@ use crate::{
     snapshot::{context::ReadContext, section::Section},
 };
 
+/// Larger shapes of a page are decoded again in each stage. They would fill the window in place of its columns.
+const KEPT_SHAPES_BYTES_MAX: usize = 16 << 10;
+
 /// A page of a staged read, with the reader's `state` for it.
 pub(crate) struct StagedPage<T> {
     pub(crate) page: FetchedPage,
@@ -74,6 +77,7 @@ impl StepReader<'_> {
         mut pages: Vec<StagedPage<S::State>>,
     ) -> Result<(S, Vec<StagedPage<S::State>>), Failure> {
         let mut arrived = Vec::new();
+        let mut leased_for_shapes = 0;
         loop {
             let job = self.context.compute(move |context, time_slice| {
                 let mut arrived = arrived.into_iter();
@@ -82,9 +86,14 @@ impl StepReader<'_> {
                     page.page.supply(&mut page.fetched, more);
                 }
                 stages.advance(context, &mut pages, time_slice)?;
-                Ok((stages, pages))
+                let shapes = pages.iter_mut().map(|staged| staged.page.page.trim_shapes(KEPT_SHAPES_BYTES_MAX) as u64);
+                let shapes_bytes: u64 = shapes.sum();
+                Ok((stages, pages, shapes_bytes))
             });
-            (stages, pages) = job.await?;
+            let shapes_bytes;
+            (stages, pages, shapes_bytes) = job.await?;
+            self.lease.grow(shapes_bytes.saturating_sub(leased_for_shapes)).await;
+            leased_for_shapes = leased_for_shapes.max(shapes_bytes);
             if pages.is_empty() {
                 self.lease.shrink_to(0);
             }
