@@ -28,6 +28,7 @@ mod seeds;
 mod segment;
 mod syslog;
 mod wal;
+mod window_filter;
 
 pub use batches::stream_batch;
 pub use bulk::bulk_body;
@@ -46,12 +47,13 @@ pub use seeds::{Seed, seeds};
 pub use segment::segment;
 pub use syslog::syslog;
 pub use wal::wal_record;
+pub use window_filter::window_filter;
 
 /// The body of a fuzz target. It accepts arbitrary bytes.
 pub type Body = fn(&[u8]);
 
 /// All targets, each with the name of its binary and corpus.
-pub const TARGETS: [(&str, Body); 22] = [
+pub const TARGETS: [(&str, Body); 23] = [
     ("http_connection", http_connection),
     ("push_body", push_body),
     ("otlp_body", otlp_body),
@@ -61,6 +63,7 @@ pub const TARGETS: [(&str, Body); 22] = [
     ("wal_record", wal_record),
     ("segment", segment),
     ("fields", fields),
+    ("window_filter", window_filter),
     ("ring_message", ring_message),
     ("catalog_root", catalog_root),
     ("stored_record", stored_record),

@@ -39,6 +39,7 @@ pub fn seeds() -> Vec<Seed> {
     add("wal_record", wal_files());
     add("segment", objects());
     add("fields", crate::fields::SEEDS.iter().map(|lines| lines.as_bytes().to_vec()).collect());
+    add("window_filter", crate::window_filter::seeds());
     add("ring_message", messages());
     add("catalog_root", catalog_bodies());
     add("stored_record", crate::records::SEEDS.map(<[u8]>::to_vec).into());

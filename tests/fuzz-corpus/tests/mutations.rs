@@ -115,6 +115,11 @@ fn loki_indexes() {
 }
 
 #[test]
+fn window_filters() {
+    run("window_filter", 1000, mutate);
+}
+
+#[test]
 fn stored_records() {
     run("stored_record", 300, mutate);
 }

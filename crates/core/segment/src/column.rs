@@ -119,14 +119,14 @@ fn take_ends(reader: &mut Reader<'_>, rows: usize, constant: Option<u32>) -> Res
 /// encoding and the range of the values.
 pub(crate) fn put_values(out: &mut Vec<u8>, values: &ColumnBuilder, format: SegmentFormat) -> (u8, Option<ValueRange>) {
     if let Some(distinct) = put_dictionary(out, values) {
-        return (DICTIONARY, ValueRange::of(distinct.into_iter()));
+        return (DICTIONARY, ValueRange::of(distinct.into_iter(), format));
     }
     if format == SegmentFormat::V2
         && let Some(distinct) = put_large_dictionary(out, values)
     {
-        return (LARGE_DICTIONARY, ValueRange::of(distinct.into_iter()));
+        return (LARGE_DICTIONARY, ValueRange::of(distinct.into_iter(), format));
     }
-    (put_each(out, values), ValueRange::of(each_value(values)))
+    (put_each(out, values), ValueRange::of(each_value(values), format))
 }
 
 /// Encodes each of the values into the empty `out`, by their type if they have one. Returns the encoding.
@@ -177,7 +177,7 @@ pub(crate) fn first_uses(codes: &[u16]) -> impl Iterator<Item = u16> {
     })
 }
 
-fn each_value(values: &ColumnBuilder) -> impl Iterator<Item = &[u8]> {
+fn each_value(values: &ColumnBuilder) -> impl Iterator<Item = &[u8]> + Clone {
     let mut start = 0;
     values.ends.iter().map(move |&end| &values.bytes[std::mem::replace(&mut start, end as usize)..end as usize])
 }

@@ -17,7 +17,7 @@
 //!
 //! `writer` interleaves the tables of all pages in stripes (`directory`), so that looking up one key in a whole section
 //! reads a few KB. `needles` turns a condition into keys, and `probe` turns those into the stripes to read and the
-//! pages that pass.
+//! pages that pass. `window` does the same for the tables of many sections at once.
 
 #[cfg(target_arch = "x86_64")]
 mod avx2;
@@ -31,11 +31,16 @@ mod ribbon;
 mod scan;
 mod starts;
 mod values;
+mod window;
 mod writer;
 
 pub(crate) use directory::FilterDirectory;
 pub(crate) use probe::FilteredSection;
 pub use probe::{FilterPlan, FilterResult};
+pub(crate) use window::SectionFilters;
+pub use window::{
+    PageFacts, Requirement, Transposer, Unit, UnitBuilder, UnitExtent, UnitList, UnitLookup, UnitRun, Verdict,
+};
 pub(crate) use writer::FilterWriter;
 
 /// The text filters to build for an object.

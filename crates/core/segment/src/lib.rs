@@ -11,6 +11,7 @@
 //! - [`Streams`]: selects and groups streams by the codes of their labels. [`StreamIndex`] loads only some of them.
 //! - [`ColumnPage`]: searches and groups rows by their fields, without restoring the lines.
 //! - [`FilterPlan`]: finds the pages that can contain a matching line.
+//! - [`UnitBuilder`], [`UnitLookup`]: the same for many sections at once, without their indexes.
 //! - [`SketchPlan`]: the fields of pages with their types and numbers of values, without reading the pages.
 //! - [`Histogram`]: rows and bytes by stream, minute and level, from the index alone.
 //! - [`Summary`], [`SummaryBuilder`]: the streams and counts of all sections of a window, as an object of its own.
@@ -64,7 +65,10 @@ pub use directory::{CommitInfo, Directory, Located, Receipt};
 pub use entry::{Level, SectionEntry, SectionKey};
 pub use error::{Fault, Location, SegmentError, WriteError};
 pub use fields::{Selection, ValueSink};
-pub use filter::{FilterPlan, FilterResult, TextFilters};
+pub use filter::{
+    FilterPlan, FilterResult, PageFacts, Requirement, TextFilters, Transposer, Unit, UnitBuilder, UnitExtent, UnitList,
+    UnitLookup, UnitRun, Verdict,
+};
 pub use format2::streams::{IndexPart, StreamIndex};
 pub use format2::{
     group::{FLUSHED_GROUP_BYTES, GROUP_BYTES},

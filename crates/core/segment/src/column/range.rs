@@ -1,8 +1,12 @@
 //! The range of the values in a page's metadata column, used to skip pages without reading them.
 
-use skald_model::varint::{self, Reader};
+use skald_model::{
+    SegmentFormat,
+    varint::{self, Reader},
+};
 
 use super::typed;
+use crate::format;
 
 /// The minimum and maximum of a column's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,6 +17,13 @@ pub enum ValueRange {
         min: i64,
         /// The maximum.
         max: i64,
+    },
+    /// All values are decimal numbers, such as `0.25` and `1e-3`. Only in format 2.
+    Decimals {
+        /// The bits of the minimum as an `f64`.
+        min: u64,
+        /// The bits of the maximum.
+        max: u64,
     },
     /// Texts, compared bytewise.
     Texts {
@@ -52,6 +63,9 @@ impl ValueRange {
     pub fn may_hold(&self, value: &[u8]) -> bool {
         match self {
             Self::Integers { min, max } => typed::integer(value).is_some_and(|value| (*min..=*max).contains(&value)),
+            Self::Decimals { min, max } => {
+                decimal(value).is_some_and(|value| (f64::from_bits(*min)..=f64::from_bits(*max)).contains(&value))
+            }
             Self::Texts { min, max } => {
                 let start = &value[..value.len().min(max.as_bytes().len())];
                 value >= min.as_bytes() && start <= max.as_bytes()
@@ -59,8 +73,35 @@ impl ValueRange {
         }
     }
 
-    /// Returns the range of the non-empty values, or `None` if there are none.
-    pub(crate) fn of<'a>(values: impl Iterator<Item = &'a [u8]>) -> Option<Self> {
+    /// Returns the least and the greatest value as numbers, if all values are numbers.
+    pub fn numbers(&self) -> Option<(f64, f64)> {
+        match *self {
+            Self::Integers { min, max } => Some((min as f64, max as f64)),
+            Self::Decimals { min, max } => Some((f64::from_bits(min), f64::from_bits(max))),
+            Self::Texts { .. } => None,
+        }
+    }
+
+    /// Returns the range of the non-empty values that `format` can store, or `None` if there are none.
+    pub(crate) fn of<'a>(values: impl Iterator<Item = &'a [u8]> + Clone, format: SegmentFormat) -> Option<Self> {
+        match Self::of_integers_or_texts(values.clone())? {
+            texts @ Self::Texts { .. } if format >= SegmentFormat::V2 => {
+                Some(Self::of_decimals(values).unwrap_or(texts))
+            }
+            range => Some(range),
+        }
+    }
+
+    fn of_decimals<'a>(values: impl Iterator<Item = &'a [u8]>) -> Option<Self> {
+        let (mut min, mut max) = (f64::INFINITY, f64::NEG_INFINITY);
+        for value in values.filter(|value| !value.is_empty()) {
+            let number = decimal(value)?;
+            (min, max) = (min.min(number), max.max(number));
+        }
+        Some(Self::Decimals { min: min.to_bits(), max: max.to_bits() })
+    }
+
+    fn of_integers_or_texts<'a>(values: impl Iterator<Item = &'a [u8]>) -> Option<Self> {
         let mut last: &[u8] = &[];
         let mut bounds: Option<(&[u8], &[u8])> = None;
         let mut integers: Option<(i64, i64)> = Some((i64::MAX, i64::MIN));
@@ -81,9 +122,15 @@ impl ValueRange {
     }
 }
 
+/// Parses a finite number. Queries read the same number from every text that this accepts.
+fn decimal(value: &[u8]) -> Option<f64> {
+    std::str::from_utf8(value).ok()?.parse().ok().filter(|number: &f64| number.is_finite())
+}
+
 const NONE: u8 = 0;
 const INTEGERS: u8 = 1;
 const TEXTS: u8 = 2;
+const DECIMALS: u8 = 3;
 
 pub(crate) fn put(out: &mut Vec<u8>, range: Option<ValueRange>) {
     match range {
@@ -92,6 +139,11 @@ pub(crate) fn put(out: &mut Vec<u8>, range: Option<ValueRange>) {
             out.push(INTEGERS);
             varint::put_i64(out, min);
             varint::put_u64(out, max.wrapping_sub(min) as u64);
+        }
+        Some(ValueRange::Decimals { min, max }) => {
+            out.push(DECIMALS);
+            format::put_fixed_u64(out, min);
+            format::put_fixed_u64(out, max);
         }
         Some(ValueRange::Texts { min, max }) => {
             out.push(TEXTS);
@@ -108,6 +160,9 @@ pub(crate) fn take(reader: &mut Reader<'_>) -> Option<Option<ValueRange>> {
             let min = reader.i64()?;
             Some(ValueRange::Integers { min, max: min.checked_add_unsigned(reader.u64()?)? })
         }
+        DECIMALS => {
+            Some(ValueRange::Decimals { min: format::take_fixed_u64(reader)?, max: format::take_fixed_u64(reader)? })
+        }
         TEXTS => Some(ValueRange::Texts { min: take_prefix(reader)?, max: take_prefix(reader)? }),
         _ => return None,
     })
@@ -123,14 +178,16 @@ mod tests {
 
     #[test]
     fn values_outside_are_excluded_and_none_inside() {
-        let texts: [&[&str]; 5] = [
+        let texts: [&[&str]; 6] = [
+            &["0.25", "", "-1e-3", "7", "010"],
             &["5", "-3", "40"],
             &["info", "warn", "error"],
             &["0123456789abcdef-1", "0123456789abcdef-9"],
             &["", "x"],
             &["\u{ff}\u{ff}\u{ff}\u{ff}\u{ff}", "b"],
         ];
-        let outside: [&[&str]; 5] = [
+        let outside: [&[&str]; 6] = [
+            &["-0.5", "10.1", "inf", "1x"],
             &["-4", "41", "05", "x", ""],
             &["debug", "xylo", ""],
             &["0123456", "01234568", "1"],
@@ -138,7 +195,7 @@ mod tests {
             &["a", ""],
         ];
         for (inside, outside) in texts.iter().zip(outside) {
-            let range = ValueRange::of(inside.iter().map(|text| text.as_bytes())).unwrap();
+            let range = ValueRange::of(inside.iter().map(|text| text.as_bytes()), SegmentFormat::V2).unwrap();
             let mut out = Vec::new();
             put(&mut out, Some(range));
             assert_eq!(take(&mut Reader::new(&out)), Some(Some(range)));

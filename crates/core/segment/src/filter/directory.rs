@@ -198,6 +198,11 @@ impl FilterDirectory {
         if table == Table::Values { self.offset - self.value_bytes() } else { self.offset }
     }
 
+    /// Returns the place of all tables in the object, if the section's data begins at `data_offset`.
+    pub(super) fn area(&self, data_offset: u64) -> Range<u64> {
+        data_offset + self.origin(Table::Values)..data_offset + self.offset + self.bytes()
+    }
+
     /// Returns the total size of the words and identifiers tables.
     pub(crate) fn bytes(&self) -> u64 {
         let last = self.ids.bounds.last().or(self.words.bounds.last());
@@ -293,14 +298,14 @@ impl FilterDirectory {
     }
 }
 
-fn put_size(out: &mut Vec<u8>, size: TableSize) {
+pub(super) fn put_size(out: &mut Vec<u8>, size: TableSize) {
     out.push(size.bits);
     if size.bits > 0 {
         varint::put_u64(out, size.groups.into());
     }
 }
 
-fn take_size(reader: &mut Reader<'_>, planes_max: u8) -> Option<TableSize> {
+pub(super) fn take_size(reader: &mut Reader<'_>, planes_max: u8) -> Option<TableSize> {
     let bits = reader.u8().filter(|&bits| bits <= planes_max)?;
     if bits == 0 {
         return Some(TableSize::default());

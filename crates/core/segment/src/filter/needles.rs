@@ -4,7 +4,7 @@ use skald_model::LineCondition;
 
 use super::{
     directory::{FilterDirectory, PageTables, Table},
-    grams,
+    grams, values,
 };
 use crate::read::PageRead;
 
@@ -47,6 +47,16 @@ impl KeyTest {
                 if tests.iter().any(|test| matches!(test, Self::Maybe)) { Self::Maybe } else { Self::Any(tests) }
             }
         }
+    }
+
+    /// Adds that rows have all these metadata keys and values. `column` returns the number of a key, if it has one.
+    pub(super) fn with_values(mut self, metadata: &[(&str, &str)], column: impl Fn(&str) -> Option<u32>) -> Self {
+        for (name, value) in metadata {
+            if let Some((column, key)) = column(name).zip(values::key(name, value.as_bytes())) {
+                self = Self::All(vec![Self::Value { column, key }, self]);
+            }
+        }
+        self
     }
 
     fn literal(bytes: &[u8], any_case: bool, selectivity: &Selectivity) -> Self {
@@ -102,27 +112,35 @@ impl KeyTest {
             Self::Any(tests) => tests.iter().any(|test| test.passes(tables, covered, may_have)),
         }
     }
+
+    /// Returns whether the test holds, if `passes` decides each of its literals and values.
+    pub(super) fn holds_if(&self, passes: &impl Fn(&Self) -> bool) -> bool {
+        match self {
+            Self::All(tests) => tests.iter().all(|test| test.holds_if(passes)),
+            Self::Any(tests) => tests.iter().any(|test| test.holds_if(passes)),
+            Self::Maybe | Self::Literal { .. } | Self::Value { .. } => passes(self),
+        }
+    }
 }
 
 /// The selectivity in bits that a literal should reach, and whether identifier keys alone can provide it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Selectivity {
     pub(super) bits: usize,
-    /// Whether every page has all its identifier keys in a table.
-    pub(super) all_ids: bool,
+    /// The number of identifier keys from which a literal's words are not looked up.
+    pub(super) ids_alone_from: Option<usize>,
 }
 
 impl Selectivity {
     pub(super) fn new(directory: &FilterDirectory, pages: &[PageRead]) -> Self {
         let mut tables = pages.iter().filter_map(|page| directory.pages.get(page.page as usize));
-        Self {
-            bits: SPARE_BITS + directory.pages.len().max(1).ilog2() as usize,
-            all_ids: tables.all(|tables| tables.ids.bits > 0 && tables.keeps(u32::MAX)),
-        }
+        let bits = SPARE_BITS + directory.pages.len().max(1).ilog2() as usize;
+        let has_all_ids = tables.all(|tables| tables.ids.bits > 0 && tables.keeps(u32::MAX));
+        Self { bits, ids_alone_from: has_all_ids.then_some(bits) }
     }
 
     fn by_ids_alone(&self, ids: &[u32]) -> bool {
-        self.all_ids && ids.len() >= self.bits
+        self.ids_alone_from.is_some_and(|count| ids.len() >= count)
     }
 }
 

@@ -11,7 +11,6 @@ use super::{
     directory::{FilterDirectory, StripeShare, Table},
     needles::{KeyTest, Selectivity},
     ribbon::{Position, TableSize},
-    values,
 };
 use crate::{
     entry::SectionKey,
@@ -80,12 +79,8 @@ impl FilterPlan {
         pages: &[PageRead],
     ) -> Option<Self> {
         let directory = section.directory;
-        let mut test = KeyTest::new(condition, &Selectivity::new(&directory, pages));
-        for (name, value) in metadata.iter().filter(|_| directory.value_bytes() > 0) {
-            if let Some((column, key)) = (section.key_number)(name).zip(values::key(name, value.as_bytes())) {
-                test = KeyTest::All(vec![KeyTest::Value { column, key }, test]);
-            }
-        }
+        let column = |name: &str| (section.key_number)(name).filter(|_| directory.value_bytes() > 0);
+        let test = KeyTest::new(condition, &Selectivity::new(&directory, pages)).with_values(metadata, column);
         if matches!(test, KeyTest::Maybe) {
             return None;
         }
@@ -93,7 +88,7 @@ impl FilterPlan {
         let numbers = pages.iter().map(|page| page.page).collect();
         let mut plan = Self {
             ranges: Vec::new(),
-            area: base + directory.origin(Table::Values)..base + directory.offset + directory.bytes(),
+            area: directory.area(base),
             section: section.key.clone(),
             base,
             directory,
@@ -322,7 +317,7 @@ pub(super) struct Oracle {
 impl Oracle {
     /// Returns whether `page` passes, and whether the condition has any keys.
     pub(super) fn check(&self, condition: &LineCondition, page: u32) -> (bool, bool) {
-        let test = KeyTest::new(condition, &Selectivity { bits: usize::MAX, all_ids: false });
+        let test = KeyTest::new(condition, &Selectivity { bits: usize::MAX, ids_alone_from: None });
         (can_pass(&test, &self.tables, &self.directory, page), !matches!(test, KeyTest::Maybe))
     }
 }

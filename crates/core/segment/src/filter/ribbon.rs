@@ -12,7 +12,7 @@
 use super::grams::mix;
 
 /// Number of slots that a key's pattern spans: one machine word.
-const WIDTH: u32 = 64;
+pub(super) const WIDTH: u32 = 64;
 /// Slots per 100 keys. 105 gives the same false-positive rate, but placing the equations takes 50% longer.
 const SLOTS_PER_100_KEYS: u64 = 110;
 
@@ -65,7 +65,7 @@ impl TableSize {
 
     /// Returns the first slot of `key`. It is never in the last group, so a lookup can always read two groups.
     #[inline(always)]
-    fn slot(self, key: u32, key_bits: u32) -> u32 {
+    pub(super) fn slot(self, key: u32, key_bits: u32) -> u32 {
         ((u64::from(key) * u64::from((self.groups - 1) * WIDTH)) >> key_bits) as u32
     }
 }
@@ -81,6 +81,11 @@ impl Position {
             (self.pattern & slots).count_ones().is_multiple_of(2)
         })
     }
+}
+
+/// Returns whether one plane lets `key` pass. `slots` are those of the plane from the key's first slot on.
+pub(super) fn is_satisfied(key: u32, slots: u64) -> bool {
+    (pattern(key) & slots).count_ones().is_multiple_of(2)
 }
 
 /// Returns the pattern of `key`. Its lowest bit is set, so elimination only moves forward.

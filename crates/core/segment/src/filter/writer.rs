@@ -14,7 +14,7 @@ use super::{
 };
 use crate::error::WriteError;
 
-/// Pages with fewer bytes of text get no tables, because reading them is as cheap as a lookup.
+/// In format 1, pages with fewer bytes of text get no tables, because reading them is as cheap as a lookup.
 const PAGE_BYTES_MIN: usize = 4096;
 /// Planes of the words table, by the number of word keys per MiB of lines.
 ///
@@ -40,6 +40,8 @@ pub(crate) struct FilterWriter {
     covers_metadata: bool,
     /// The metadata values of the next page, if the text filters cover them.
     metadata: ColumnBuilder,
+    /// The least size that a page counts as.
+    text_bytes_min: usize,
     scanner: Scanner,
     builder: Builder,
     keys: Vec<u32>,
@@ -59,6 +61,8 @@ impl FilterWriter {
             kinds,
             covers_metadata: format >= SegmentFormat::V2,
             metadata: ColumnBuilder::default(),
+            // A page without tables would make every search open its section, whatever the window filters say.
+            text_bytes_min: if format >= SegmentFormat::V2 { PAGE_BYTES_MIN } else { 0 },
             scanner: Scanner::new(),
             builder: Builder::default(),
             keys: Vec::new(),
@@ -120,12 +124,26 @@ impl FilterWriter {
     }
 }
 
+/// Returns the filters of one page whose lines are the label `values` of a section.
+pub(super) fn of_labels(values: &ColumnBuilder) -> Option<(FilterDirectory, Vec<u8>)> {
+    let mut writer = FilterWriter::new(TextFilters::Full, SegmentFormat::V1)?;
+    // Distinct values have more keys for their size than lines may have, but they stand for a whole section.
+    writer.text_bytes_min = 1 << 20;
+    writer.add(values, &[]);
+    let mut area = Vec::new();
+    let directory = writer.finish(0, |stripe| {
+        area.extend_from_slice(stripe);
+        Ok(())
+    });
+    Some((directory.ok()??, area))
+}
+
 impl PageSink for FilterWriter {
     /// All expensive work is inlined here, so that it is compiled with the caller's target features.
     #[inline(always)]
     fn add_with(&mut self, lines: &ColumnBuilder, lanes: impl Lanes) {
         let mut tables = PageTables::default();
-        let text_bytes = lines.bytes.len() + self.metadata.bytes.len();
+        let text_bytes = (lines.bytes.len() + self.metadata.bytes.len()).max(self.text_bytes_min);
         if text_bytes >= PAGE_BYTES_MIN {
             self.scanner.scan(lines, self.kinds == TextFilters::Full, lanes);
             if !self.metadata.bytes.is_empty() {

@@ -1,14 +1,21 @@
-//! Plans a lookup in the filters of a section from its index.
+//! Plans a lookup in the filters of a section from its index, and adds them to a window filter.
 
-use skald_model::LineCondition;
+use skald_model::{ColumnBuilder, LineCondition};
 
 use crate::{
-    filter::{FilterPlan, FilteredSection},
+    filter::{FilterPlan, FilteredSection, SectionFilters, UnitBuilder},
     index::SectionIndex,
+    page::{Chunk, Column, PageMeta},
     read::PageRead,
 };
 
 impl SectionIndex {
+    /// Returns the chunk of `page` with the values of the metadata key `key`, or `None` if no row has it.
+    pub fn metadata_chunk<'a>(&self, page: &'a PageMeta, key: &str) -> Option<&'a Chunk> {
+        let column = Column::Metadata(self.key_number(key)?);
+        page.chunks.iter().find(|chunk| chunk.column == column)
+    }
+
     /// Returns true if the text filters also cover the values of metadata. A page then passes a literal that is in a line
     /// or within one metadata value, under any key. Stream labels are never covered, but demoted ones are metadata.
     pub fn filters_cover_metadata(&self) -> bool {
@@ -38,4 +45,38 @@ impl FilterPlan {
         };
         Self::for_section(section, condition, metadata, pages)
     }
+}
+
+impl UnitBuilder {
+    /// Adds the section with this [id](crate::SectionSpan::id) and `index`. Sections must come in ascending order of ids.
+    pub fn add_section(&mut self, id: u64, index: &SectionIndex) {
+        let filters = index.filters.clone().map(|directory| SectionFilters {
+            directory,
+            data_offset: index.data_offset,
+            is_verbatim: index.is_verbatim(),
+            label_names: index.streams().names(),
+            label_values: label_values(index),
+            metadata_keys: index.metadata_keys(),
+            page_keys: index.pages().iter().map(metadata_keys).collect(),
+        });
+        self.add(id, filters);
+    }
+}
+
+fn label_values(index: &SectionIndex) -> ColumnBuilder {
+    let streams = index.streams();
+    let all = streams.all();
+    let mut values = ColumnBuilder::default();
+    for name in streams.names() {
+        streams.texts_of(&all, name).iter().for_each(|value| values.push(value.as_bytes()));
+    }
+    values
+}
+
+fn metadata_keys(page: &PageMeta) -> Vec<u32> {
+    let keys = page.chunks.iter().filter_map(|chunk| match chunk.column {
+        Column::Metadata(key) => Some(key),
+        _ => None,
+    });
+    keys.collect()
 }

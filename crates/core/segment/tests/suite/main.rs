@@ -32,3 +32,4 @@ mod round_trip;
 mod sketches;
 mod support;
 mod values;
+mod window_filters;

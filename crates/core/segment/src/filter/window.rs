@@ -1,0 +1,19 @@
+//! Window filters: the text filters of many sections, transposed so that one request looks up a key in all their pages.
+//!
+//! A *unit* has the tables of some sections of a day. It names them and is derived from nothing else, so it is true of
+//! each for as long as that one is in the catalog. `docs/format/window-filters.md` specifies the bytes.
+//!
+//! - `list`: the units of a day, and the places of their bytes. `directory`: the sections and pages of a unit.
+//! - `stripe`: the slots of a table that a stripe holds.
+//! - `build`: transposes the tables in bounded memory. `lookup`: finds the pages that can match.
+
+mod build;
+mod directory;
+mod list;
+mod lookup;
+mod stripe;
+
+pub use build::{Transposer, UnitBuilder, UnitRun};
+pub(crate) use directory::SectionFilters;
+pub use list::{Unit, UnitExtent, UnitList};
+pub use lookup::{PageFacts, Requirement, UnitLookup, Verdict};
