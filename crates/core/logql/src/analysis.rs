@@ -25,7 +25,7 @@ pub(crate) use pushdown::{Pushdown, with_sums_under_counts};
 pub use simplify::filters_of;
 pub(crate) use simplify::simplified;
 pub(crate) use values::value_prefixes;
-pub use values::{only_values, required_values};
+pub use values::{only_values, required_numbers, required_values};
 
 #[cfg(test)]
 mod tests;

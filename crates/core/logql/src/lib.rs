@@ -47,7 +47,7 @@ mod row;
 mod stage;
 pub mod syntax;
 
-pub use analysis::{LineConditions, filters_of, grouped_labels, only_values, required_values};
+pub use analysis::{LineConditions, filters_of, grouped_labels, only_values, required_numbers, required_values};
 pub use budget::{Budget, Reservation};
 pub use entries::{LogEntries, LogEntry, Pairs};
 pub use error::{QueryError, StatusClass};

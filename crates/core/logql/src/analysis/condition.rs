@@ -59,7 +59,25 @@ impl LineConditions {
     /// Like [`LineConditions::given`]. `is_verbatim` promises that no line has escapes that
     /// [hide plain characters](escapes::may_hide_plain), so that a field's value is required like a line filter's text.
     pub fn given_lines(&self, is_verbatim: bool, may_have_label: &dyn Fn(&str) -> bool) -> LineCondition {
-        self.0.given(is_verbatim, may_have_label)
+        self.0.given(is_verbatim, &|name, _| {
+            label_names::origins(name).any(may_have_label).then_some(LineCondition::Always)
+        })
+    }
+
+    /// Like [`LineConditions::given_lines`], but each literal of the result is in the line or within one metadata value. So
+    /// a filter on a label still counts if it `may_have_metadata` of that name, though not if it `may_have_label` in a stream.
+    pub fn given_records(
+        &self,
+        is_verbatim: bool,
+        may_have_label: &dyn Fn(&str) -> bool,
+        may_have_metadata: &dyn Fn(&str) -> bool,
+    ) -> LineCondition {
+        self.0.given(is_verbatim, &|name, value| {
+            if label_names::origins(name).any(may_have_label) {
+                return Some(LineCondition::Always);
+            }
+            label_names::origins(name).any(may_have_metadata).then(|| value.clone())
+        })
     }
 }
 
@@ -68,8 +86,8 @@ impl LineConditions {
 enum ConditionNode {
     /// Applies regardless of labels.
     Line(LineCondition),
-    /// Holds if the label need not come from the line.
-    Label(String),
+    /// Holds if the label need not come from the line. Its stored value then meets the condition.
+    Label(String, LineCondition),
     /// Holds if the line has an escape that hides a plain character.
     Escape,
     All(Vec<ConditionNode>),
@@ -112,7 +130,7 @@ impl ConditionNode {
         match self {
             Self::Line(condition) => *condition == LineCondition::Always,
             Self::All(parts) => parts.is_empty(),
-            Self::Label(_) | Self::Escape | Self::Any(_) => false,
+            Self::Label(..) | Self::Escape | Self::Any(_) => false,
         }
     }
 
@@ -120,20 +138,24 @@ impl ConditionNode {
     fn size(&self) -> usize {
         match self {
             Self::Line(condition) => condition.literals().max(1),
-            Self::Label(_) => 0,
+            Self::Label(..) => 0,
             Self::Escape => 1,
             Self::All(parts) | Self::Any(parts) => parts.iter().map(Self::size).sum(),
         }
     }
 
-    fn given(&self, is_verbatim: bool, may_have_label: &dyn Fn(&str) -> bool) -> LineCondition {
-        let each =
-            |parts: &[Self]| parts.iter().map(|part| part.given(is_verbatim, may_have_label)).collect::<Vec<_>>();
+    /// `if_stored` returns the condition for a label with its value, or `None` if the label can only come from the line. It
+    /// must consider all origins of the name: metadata that collides with a stream label appears under another.
+    fn given(
+        &self,
+        is_verbatim: bool,
+        if_stored: &dyn Fn(&str, &LineCondition) -> Option<LineCondition>,
+    ) -> LineCondition {
+        let each = |parts: &[Self]| parts.iter().map(|part| part.given(is_verbatim, if_stored)).collect::<Vec<_>>();
         match self {
-            // Metadata that collides with a stream label appears under another name.
-            Self::Label(name) if label_names::origins(name).any(may_have_label) => LineCondition::Always,
+            Self::Label(name, value) => if_stored(name, value).unwrap_or(LineCondition::NEVER),
             Self::Escape if !is_verbatim => LineCondition::literal(*br"\u00"),
-            Self::Label(_) | Self::Escape => LineCondition::NEVER,
+            Self::Escape => LineCondition::NEVER,
             Self::Line(condition) => condition.clone(),
             Self::All(parts) => LineCondition::all(each(parts)),
             Self::Any(parts) => LineCondition::any(each(parts)),
@@ -144,7 +166,7 @@ impl ConditionNode {
     fn labels(&self, found: &mut Vec<String>) {
         match self {
             Self::Line(_) | Self::Escape => {}
-            Self::Label(name) => found.extend(label_names::origins(name).map(str::to_owned)),
+            Self::Label(name, _) => found.extend(label_names::origins(name).map(str::to_owned)),
             Self::All(parts) | Self::Any(parts) => parts.iter().for_each(|part| part.labels(found)),
         }
     }
@@ -165,7 +187,7 @@ pub(crate) fn hints(log: &LogExpr) -> Vec<Hint> {
     let mut origin = Origin::default();
     for stage in &log.stages {
         let part = origin.node(stage);
-        let condition = part.given(false, &|_| false);
+        let condition = part.given(false, &|_, _| None);
         if condition != LineCondition::Always {
             let mut absent = Vec::new();
             part.labels(&mut absent);
@@ -224,7 +246,8 @@ impl<'a> Origin<'a> {
             }
             _ => return ConditionNode::ALWAYS,
         };
-        let labels = self.line_labels.iter().map(|&label| ConditionNode::Label(label.to_owned()));
+        let labels =
+            self.line_labels.iter().map(|&label| ConditionNode::Label(label.to_owned(), LineCondition::Always));
         ConditionNode::any(labels.chain([node]))
     }
 
@@ -233,7 +256,7 @@ impl<'a> Origin<'a> {
         if !self.parsed {
             return ConditionNode::Line(LineCondition::NEVER);
         }
-        let copied = pieces(value, |character, _| !matches!(character, ' ' | REPLACEMENT));
+        let copied = as_copied(value);
         if !self.unescaped {
             return ConditionNode::Line(copied);
         }
@@ -251,6 +274,11 @@ impl<'a> Origin<'a> {
             ConditionNode::Line(rest),
         ])
     }
+}
+
+/// Reduces a condition on a label's value to one on the bytes that it was copied from, which may be invalid UTF-8.
+fn as_copied(value: &LineCondition) -> LineCondition {
+    pieces(value, |character, _| !matches!(character, ' ' | REPLACEMENT))
 }
 
 /// Returns the label of a template of the form `{{.label}}`.
@@ -300,5 +328,5 @@ fn matcher_part(matcher: &Matcher, origin: &Origin<'_>) -> ConditionNode {
         MatchOp::Re => regex_condition(matcher.value()),
         MatchOp::Ne | MatchOp::NotRe => return ConditionNode::ALWAYS,
     };
-    ConditionNode::any([ConditionNode::Label(name.to_owned()), origin.of_line(&value)])
+    ConditionNode::any([ConditionNode::Label(name.to_owned(), as_copied(&value)), origin.of_line(&value)])
 }

@@ -7,13 +7,32 @@ use crate::{
     label_names,
     matcher::{MatchOp, Matcher},
     required::only_texts,
-    syntax::ast::{LabelFilter, LogExpr, Stage},
+    syntax::ast::{Comparison, LabelFilter, LogExpr, Stage},
 };
 
 /// Returns equality matchers that every row passing `log` satisfies with its stream labels or structured metadata.
 ///
 /// They come from the label filters before any stage that may change labels. None of them matches the empty value.
 pub fn required_values(log: &LogExpr) -> Vec<&Matcher> {
+    let equal = required_filters(log).into_iter().filter_map(|filter| match filter {
+        LabelFilter::Matcher(matcher) if matcher.op() == MatchOp::Eq && !matcher.matches_empty() => Some(matcher),
+        _ => None,
+    });
+    // Storage knows values only under the names with which they were pushed.
+    equal.filter(|matcher| !label_names::may_be_generated(matcher.name())).collect()
+}
+
+/// Like [`required_values`], for comparisons with numbers. A value that is no number passes them too, with an error.
+pub fn required_numbers(log: &LogExpr) -> Vec<&Comparison<f64>> {
+    let numbers = required_filters(log).into_iter().filter_map(|filter| match filter {
+        LabelFilter::Number(comparison) => Some(comparison),
+        _ => None,
+    });
+    numbers.filter(|comparison| !label_names::may_be_generated(&comparison.name)).collect()
+}
+
+/// Returns the label filters that every row passes with its stored labels.
+fn required_filters(log: &LogExpr) -> Vec<&LabelFilter> {
     let mut found = Vec::new();
     for stage in &log.stages {
         match stage {
@@ -49,17 +68,10 @@ pub(crate) fn value_prefixes(matcher: &Matcher) -> Option<Vec<Vec<u8>>> {
     }
 }
 
-fn add_required<'a>(filter: &'a LabelFilter, found: &mut Vec<&'a Matcher>) {
+fn add_required<'a>(filter: &'a LabelFilter, found: &mut Vec<&'a LabelFilter>) {
     match filter {
-        LabelFilter::Matcher(matcher) => {
-            // Storage knows values only under the names with which they were pushed.
-            let is_stored = !label_names::may_be_generated(matcher.name());
-            if matcher.op() == MatchOp::Eq && !matcher.matches_empty() && is_stored {
-                found.push(matcher);
-            }
-        }
         LabelFilter::And(filters) => filters.iter().for_each(|filter| add_required(filter, found)),
-        _ => {}
+        other => found.push(other),
     }
 }
 

@@ -58,6 +58,16 @@ pub struct Comparison<T> {
     pub value: T,
 }
 
+impl Comparison<f64> {
+    /// Returns whether it holds for some number from `min` to `max`.
+    pub fn may_hold_between(&self, min: f64, max: f64) -> bool {
+        match self.op {
+            CompareOp::Eq => (min..=max).contains(&self.value),
+            op => op.holds(&min, &self.value) || op.holds(&max, &self.value),
+        }
+    }
+}
+
 /// Comparison operators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CompareOp {
