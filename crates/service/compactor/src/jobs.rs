@@ -11,6 +11,7 @@
 //! - `merge`: merges folded sections into fewer, larger ones.
 //! - `reformat`: rewrites sections of another segment format, on request.
 //! - `summarise`: keeps the summaries of large windows up to date.
+//! - `transpose`: keeps the window filters of large days up to date.
 //! - `gc`: deletes unreferenced objects.
 //! - `tidy`: archives settled delete requests, and retires ended logs.
 //! - `usage`: merges the usage of past days, and applies retention to it.
@@ -34,6 +35,7 @@ mod review;
 mod seal;
 mod summarise;
 mod tidy;
+mod transpose;
 mod usage;
 
 pub(crate) use self::{
@@ -52,6 +54,7 @@ pub(crate) use self::{
     seal::SealJob,
     summarise::SummariseJob,
     tidy::TidyJob,
+    transpose::TransposeJob,
     usage::UsageJob,
 };
 #[cfg(test)]

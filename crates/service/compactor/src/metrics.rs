@@ -31,6 +31,7 @@ pub(crate) struct CompactorMetrics {
     bytes_written: Counter,
     sections: Counter,
     pub(crate) summaries: Counter,
+    pub(crate) window_filters: Counter,
     pub(crate) seals: Counter,
     pub(crate) deleted: Counter,
     pub(crate) generation: Gauge,
@@ -69,6 +70,7 @@ impl CompactorMetrics {
             bytes_written: registry.metric("skald_compactor_written_bytes", "Bytes of pack objects written"),
             sections: registry.metric("skald_compactor_sections", "Sections made by committed jobs"),
             summaries: registry.metric("skald_compactor_summaries", "Summaries of windows written"),
+            window_filters: registry.metric("skald_compactor_window_filters", "Units of window filters written"),
             seals: registry.metric("skald_compactor_seals", "Logs of dead writers sealed"),
             deleted: registry
                 .metric("skald_compactor_deleted_objects", "Objects deleted because only expired roots named them"),

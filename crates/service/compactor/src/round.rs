@@ -15,6 +15,7 @@ pub(crate) enum Job {
     Review,
     Merge,
     Summarise,
+    Transpose,
 }
 
 /// A task that runs some of the jobs, one at a time. No lane waits for the jobs of another.
@@ -33,7 +34,7 @@ impl Lane {
     pub(crate) fn jobs(self) -> &'static [Job] {
         match self {
             Self::Fold => &[Job::Heal, Job::Fold, Job::Review],
-            Self::Merge => &[Job::Heal, Job::Cut, Job::Expire, Job::Delete, Job::Merge, Job::Summarise],
+            Self::Merge => &[Job::Heal, Job::Cut, Job::Expire, Job::Delete, Job::Merge, Job::Summarise, Job::Transpose],
             Self::Collect => &[],
         }
     }

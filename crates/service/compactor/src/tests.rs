@@ -20,6 +20,7 @@ mod site;
 mod sizes;
 mod summaries;
 mod usage;
+pub(crate) mod window_filters;
 
 use std::sync::atomic::Ordering;
 

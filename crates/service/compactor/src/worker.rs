@@ -11,7 +11,7 @@ use crate::{
     error::CompactError,
     jobs::{
         Context, CutJob, DeleteJob, ExpireJob, FoldJob, GcJob, HealJob, MendJob, MergeJob, ReviewJob, SealJob,
-        SummariseJob, TidyJob, UsageJob,
+        SummariseJob, TidyJob, TransposeJob, UsageJob,
     },
     notify::{Announcer, Notifier},
     observation::{Findings, Observation},
@@ -61,6 +61,7 @@ pub(crate) struct Worker {
     review: ReviewJob,
     merge: MergeJob,
     summarise: SummariseJob,
+    transpose: TransposeJob,
     gc: GcJob,
     tidy: TidyJob,
     usage: UsageJob,
@@ -81,6 +82,7 @@ impl Worker {
             review: ReviewJob::default(),
             merge: MergeJob::default(),
             summarise: SummariseJob::new(),
+            transpose: TransposeJob::new(),
             gc: GcJob::new(config),
             tidy: TidyJob::new(config),
             usage: UsageJob::new(),
@@ -298,6 +300,7 @@ impl Worker {
                 Job::Review => self.review.run(context, &self.notifier.neighbours).await,
                 Job::Merge => self.merge.run(context, forced).await,
                 Job::Summarise => Box::pin(self.summarise.run(context, forced)).await,
+                Job::Transpose => Box::pin(self.transpose.run(context, forced)).await,
             };
             match outcome {
                 Ok(None) => {}

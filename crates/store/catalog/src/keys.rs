@@ -16,6 +16,7 @@
 //! cluster/seals                         archive of the SEALs of retired logs
 //! seg/<shard>/<yyyymmdd>/<id>           folded sections; the day is the day of creation
 //! sum/<shard>/<hash>/<start>-<length>   summary of a window of the tenant with that hash
+//! sum/filters/<shard>/<hash>/<start>/   folder of the window filters of a day of that tenant
 //! cluster/clock                         no content; its modification time is the bucket's time
 //! cluster/time                          recent readings of that time
 //! cluster/reserve                       space that a directory store keeps for commits
@@ -182,10 +183,26 @@ pub const SUMMARIES_PREFIX: &str = "sum/";
 
 /// Key of the summary of `window`.
 pub fn summary_key(window: &SectionKey) -> String {
-    let SectionKey { shard, tenant, window_start, window_len } = window;
+    format!("{SUMMARIES_PREFIX}{}/{}-{}", tenant_folder(window), window.window_start.0, window.window_len)
+}
+
+/// Prefix of all window filters. It lies within that of the summaries, so that a compactor which does not keep them deletes them.
+pub const FILTERS_PREFIX: &str = "sum/filters/";
+
+/// Prefix of the window filters of a `day`, which [`day_of`](crate::day_of) returns.
+pub fn filters_folder(day: &SectionKey) -> String {
+    format!("{FILTERS_PREFIX}{}/{}/", tenant_folder(day), day.window_start.0)
+}
+
+/// Whether `prefix` has the form of a [`filters_folder`].
+pub fn is_filters_folder(prefix: &str) -> bool {
+    prefix.strip_prefix(FILTERS_PREFIX).is_some_and(|rest| rest.ends_with('/') && rest.matches('/').count() == 3)
+}
+
+fn tenant_folder(window: &SectionKey) -> String {
     // Tenants may have characters that keys must not, and differ only in case.
-    let tenant = xxhash_rust::xxh3::xxh3_128(tenant.as_str().as_bytes());
-    format!("{SUMMARIES_PREFIX}{shard}/{tenant:032x}/{}-{window_len}", window_start.0)
+    let tenant = xxhash_rust::xxh3::xxh3_128(window.tenant.as_str().as_bytes());
+    format!("{}/{tenant:032x}", window.shard)
 }
 
 /// Key of an object that is overwritten with the same bytes to read the bucket's clock from its modification time.

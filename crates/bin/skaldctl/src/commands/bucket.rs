@@ -6,6 +6,7 @@ mod repair;
 mod rewrite;
 mod text;
 mod verify;
+mod window_filters;
 
 pub(crate) use compact::compact;
 pub(crate) use repair::repair;

@@ -65,6 +65,14 @@ pub(crate) async fn inspect(session: &Session, args: &CatalogInspectArgs) -> any
         let cancelled = requests.iter().filter(|(_, is_cancelled)| *is_cancelled).count();
         return print(&format!("archive of {} delete requests, {cancelled} of them cancelled\n", requests.len()));
     }
+    if key.starts_with(keys::FILTERS_PREFIX) {
+        if !key.ends_with(skald_segment::UnitList::NAME) {
+            return print("part of a window filter; `skaldctl bucket verify` checks it\n");
+        }
+        let list = skald_segment::UnitList::decode(&read_all(&mut object).await?).with_context(unreadable)?;
+        let sections: usize = list.units.iter().map(|unit| unit.sections().len()).sum();
+        return print(&format!("list of window filters: {} units of {sections} sections\n", list.units.len()));
+    }
     if key.starts_with(keys::SUMMARIES_PREFIX) {
         let summary = skald_segment::Summary::decode(&read_all(&mut object).await?).with_context(unreadable)?;
         return print(&format!(

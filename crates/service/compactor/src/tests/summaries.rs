@@ -29,7 +29,7 @@ async fn section(store: &dyn BlobStore, number: u128, run: u128, texts: &[&str])
     Entry::new(name, directory.sections.remove(0))
 }
 
-async fn commit(cluster: &Cluster, change: Change) {
+pub(super) async fn commit(cluster: &Cluster, change: Change) {
     let base = cluster.content().await;
     let id = CommitId(1000 + u128::from(base.root().generation));
     assert!(matches!(

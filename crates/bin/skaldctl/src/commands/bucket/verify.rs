@@ -10,6 +10,7 @@ use skald_catalog::{Audit, Catalog, Extent, Loss, LossKind, LossSubject, Role, S
 use super::{
     examine::{Findings, examine},
     text::{extent_lines, repair_command},
+    window_filters,
 };
 use crate::{
     bucket,
@@ -29,8 +30,14 @@ pub(crate) async fn verify(session: &Session, args: &VerifyArgs) -> anyhow::Resu
     let catalog = Catalog::new(bucket::open(&args.bucket)?, SHARD_ZERO);
     let findings = examine(session, &catalog, args.quick).await?;
     let audit = &findings.audit;
-    let text =
-        [problems(&findings), remarks(audit, session), inventory(audit, session), conclusion(&findings, args.quick)];
+    let filters = if args.quick { String::new() } else { window_filters::remarks(&catalog).await? };
+    let text = [
+        problems(&findings),
+        remarks(audit, session),
+        filters,
+        inventory(audit, session),
+        conclusion(&findings, args.quick),
+    ];
     terminal::stdout().write_all(text.concat().as_bytes()).map_err(mark_closed_output)?;
     let missing = objects(&audit.losses);
     let damaged = objects(&findings.damaged);

@@ -1,0 +1,189 @@
+//! Keeps window filters for each large day, and deletes all others. Runs only where the written segment format is 2.
+//!
+//! Like summaries, they are outside the catalog. So this job commits nothing, and a filter that is stale, missing or damaged
+//! only makes searches slower. `day` updates the objects of a day, `plan` chooses the next unit, and `build` writes it.
+
+mod build;
+mod day;
+mod plan;
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use skald_catalog::{Content, Entry, day_of, keys};
+use skald_model::SegmentFormat;
+use skald_segment::{SectionKey, SectionSpan, is_worth_summarising};
+
+use self::day::{Day, Sections};
+use super::context::Context;
+use crate::{error::CompactError, schedule::Schedule, summary::FoldSummary};
+
+/// Time after which a round begins no further unit, so that merges get their turn.
+const WORK_TIME_MAX: Duration = Duration::from_secs(20);
+
+/// Interval between plans while the root is unchanged. Another compactor may have left its days to this one.
+const REPLAN_INTERVAL: Duration = Duration::from_secs(300);
+
+/// Interval at which all filters are listed, to find those that are incomplete or belong to no day.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3600);
+
+/// Bytes of the newest days' parts whose checksums a review verifies. All parts are a twelfth of the bucket.
+const VERIFIED_BYTES_MAX: u64 = 256 << 20;
+
+/// Returns whether this compactor keeps window filters. If not, the review of summaries deletes them.
+pub(super) fn is_enabled(context: &Context) -> bool {
+    context.config.segment_format.get() >= SegmentFormat::V2
+}
+
+/// A day that deserves window filters.
+struct LargeDay<'a> {
+    key: SectionKey,
+    folder: String,
+    sections: Sections<'a>,
+}
+
+/// Writes and deletes window filters.
+pub(crate) struct TransposeJob {
+    /// The folders that may exist. Those that this process has dealt with have the digest of their sections.
+    known: BTreeMap<String, Option<u64>>,
+    /// The last generation for which nothing was left to do.
+    finished: u64,
+    /// Bytes that the current review may still verify.
+    verifiable: u64,
+    replan: Schedule,
+    review: Schedule,
+}
+
+impl TransposeJob {
+    pub(crate) fn new() -> Self {
+        Self {
+            known: BTreeMap::new(),
+            finished: 0,
+            verifiable: 0,
+            replan: Schedule::every(REPLAN_INTERVAL),
+            review: Schedule::every(REVIEW_INTERVAL),
+        }
+    }
+
+    /// Brings the filters up to date, newest first. `forced` reviews them all, however long that takes. Always returns
+    /// `None`, since no other job gains work from this one.
+    pub(crate) async fn run(
+        &mut self,
+        context: &mut Context,
+        forced: bool,
+    ) -> Result<Option<FoldSummary>, CompactError> {
+        let started = context.clock.now();
+        let generation = context.state.generation();
+        if generation == 0 || !is_enabled(context) {
+            return Ok(None);
+        }
+        if forced || self.review.is_due(started) {
+            self.begin_review(context).await?;
+            self.review.restart(started);
+        }
+        if generation == self.finished && !self.replan.is_due(started) {
+            return Ok(None);
+        }
+        let content = context.state.content();
+        let days = large_days(context, &content);
+        self.delete_others(context, &days).await?;
+        let deadline = if forced { Duration::MAX } else { started + WORK_TIME_MAX };
+        for day in days.iter().filter(|day| context.division.owns_day(&day.key)) {
+            if !self.update(context, day, deadline).await? {
+                return Ok(None);
+            }
+        }
+        self.finished = generation;
+        self.replan.restart(started);
+        Ok(None)
+    }
+
+    async fn begin_review(&mut self, context: &Context) -> Result<(), CompactError> {
+        if context.division.is_leader {
+            let listed = context.state.catalog().list_all(keys::FILTERS_PREFIX).await?;
+            let folders = listed.iter().filter_map(|meta| Some(&meta.key[..=meta.key.rfind('/')?]));
+            let of_days = folders.filter(|folder| keys::is_filters_folder(folder));
+            self.known.extend(of_days.map(|folder| (folder.to_owned(), None)));
+        }
+        self.known.values_mut().for_each(|digest| *digest = None);
+        self.finished = 0;
+        self.verifiable = VERIFIED_BYTES_MAX;
+        Ok(())
+    }
+
+    /// Deletes the known folders that belong to none of the `days`.
+    async fn delete_others(&mut self, context: &Context, days: &[LargeDay<'_>]) -> Result<(), CompactError> {
+        let wanted: BTreeSet<&String> = days.iter().map(|day| &day.folder).collect();
+        let obsolete: Vec<String> = self.known.keys().filter(|folder| !wanted.contains(folder)).cloned().collect();
+        for folder in obsolete {
+            day::delete(context.state.catalog(), &folder).await?;
+            self.known.remove(&folder);
+        }
+        // The compactor that writes a day's filters may be gone when the day is.
+        if context.division.is_leader {
+            wanted.into_iter().for_each(|folder| _ = self.known.entry(folder.clone()).or_default());
+        }
+        Ok(())
+    }
+
+    /// Returns `false` if the `deadline` has left work.
+    async fn update(
+        &mut self,
+        context: &Context,
+        day: &LargeDay<'_>,
+        deadline: Duration,
+    ) -> Result<bool, CompactError> {
+        let digest = Some(day.sections.keys().copied().fold(0, u64::wrapping_add));
+        if self.known.get(&day.folder) == Some(&digest) {
+            return Ok(true);
+        }
+        if context.clock.now() > deadline {
+            return Ok(false);
+        }
+        let outcome = self.write_units(context, day, deadline).await;
+        // A day that cannot be read must not hold up the older ones. It is tried again when its sections change.
+        let is_final = outcome.as_ref().map_or_else(|error| !error.is_transient() && !error.is_full(), |done| *done);
+        self.known.insert(day.folder.clone(), digest.filter(|_| is_final));
+        outcome
+    }
+
+    async fn write_units(
+        &mut self,
+        context: &Context,
+        large: &LargeDay<'_>,
+        deadline: Duration,
+    ) -> Result<bool, CompactError> {
+        let _memory = context.rewriter.reserve_memory().await;
+        let mut day = Day::open(context.state.catalog(), &large.folder, &large.sections).await?;
+        day.verify(&mut self.verifiable).await?;
+        while day.write_next().await? {
+            context.metrics.window_filters.inc();
+            if context.clock.now() > deadline {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+/// Returns the large days with their readable sections, newest first.
+fn large_days<'a>(context: &Context, content: &'a Content) -> Vec<LargeDay<'a>> {
+    let damaged = context.state.damaged_objects();
+    let mut days: BTreeMap<SectionKey, Vec<&Entry>> = BTreeMap::new();
+    for entry in content.entries().filter(|entry| !damaged.contains(&*entry.object)) {
+        days.entry(day_of(&entry.section.key)).or_default().push(entry);
+    }
+    days.retain(|_, all| is_worth_summarising(all.len(), all.iter().map(|entry| entry.section.stored_bytes).sum()));
+    let with_id = |entry: &'a Entry| (SectionSpan::of(&entry.object, &entry.section).id, entry);
+    let large = days.into_iter().map(|(key, entries)| LargeDay {
+        folder: keys::filters_folder(&key),
+        key,
+        sections: entries.into_iter().map(with_id).collect(),
+    });
+    let mut large: Vec<_> = large.collect();
+    large.sort_by_key(|day| Reverse(day.key.window_start));
+    large
+}

@@ -1,0 +1,148 @@
+//! The objects in the folder of one day. They are listed at every update, so whatever a crash or another compactor has left is
+//! found.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use skald_blob::BlobError;
+use skald_catalog::{Catalog, Entry};
+use skald_segment::{Unit, UnitList};
+
+use super::{
+    build::{self, compute},
+    plan::{self, Pile},
+};
+use crate::error::CompactError;
+
+/// The sections of a day, by their ids.
+pub(super) type Sections<'a> = BTreeMap<u64, &'a Entry>;
+
+/// A day that is being updated.
+pub(super) struct Day<'a> {
+    catalog: &'a Catalog,
+    folder: &'a str,
+    sections: &'a Sections<'a>,
+    /// The list as it is in the bucket. Empty if that is missing or damaged.
+    stored: UnitList,
+    /// The units whose parts are intact and whose sections all exist.
+    intact: Vec<Unit>,
+    /// The names of all objects in the folder.
+    objects: BTreeSet<String>,
+}
+
+impl<'a> Day<'a> {
+    pub(super) async fn open(
+        catalog: &'a Catalog,
+        folder: &'a str,
+        sections: &'a Sections<'a>,
+    ) -> Result<Self, CompactError> {
+        let stored = read_list(catalog, folder).await?;
+        let listed = catalog.list_all(folder).await?;
+        let names = listed.iter().filter_map(|meta| Some((meta.key.strip_prefix(folder)?, meta.size)));
+        let sizes: BTreeMap<&str, u64> = names.filter(|(name, _)| !name.is_empty()).collect();
+        let is_intact = |unit: &&Unit| {
+            let mut parts = (0..).zip(unit.part_sizes());
+            parts.all(|(part, size)| sizes.get(&*unit.part_name(part)) == Some(&size))
+                && unit.sections().iter().all(|id| sections.contains_key(id))
+        };
+        let intact = stored.units.iter().filter(is_intact).cloned().collect();
+        let objects = sizes.into_keys().map(str::to_owned).collect();
+        Ok(Self { catalog, folder, sections, stored, intact, objects })
+    }
+
+    /// Reads parts while there is `room`, and gives up the units that are damaged.
+    pub(super) async fn verify(&mut self, room: &mut u64) -> Result<(), CompactError> {
+        let mut damaged = Vec::new();
+        for unit in &self.intact {
+            for (part, size) in (0..).zip(unit.part_sizes()) {
+                let Some(left) = room.checked_sub(size) else { break };
+                *room = left;
+                let object = format!("{}{}", self.folder, unit.part_name(part));
+                let bytes = match self.catalog.store().get(&object).await {
+                    Err(BlobError::NotFound { .. }) => Default::default(),
+                    bytes => bytes?,
+                };
+                let checked = unit.clone();
+                if let Err(error) = compute(move || checked.verify_part(part, &bytes)).await? {
+                    tracing::warn!(object, %error, "a window filter is damaged, and is written anew");
+                    damaged.push(unit.id());
+                }
+            }
+        }
+        self.intact.retain(|unit| !damaged.contains(&unit.id()));
+        Ok(())
+    }
+
+    /// Writes the next unit and the list, and deletes what that no longer names. Returns false if no unit was due.
+    pub(super) async fn write_next(&mut self) -> Result<bool, CompactError> {
+        let next = self.next_unit();
+        if let Some(ids) = &next {
+            let sections = ids.iter().map(|id| (*id, self.sections[id])).collect();
+            let written = build::write_unit(self.catalog.store(), self.folder, &sections).await;
+            if written.is_err() {
+                // The others may have traces of deleted lines, and take the room that a full bucket lacks.
+                self.delete_strays().await?;
+            }
+            let unit = written?;
+            self.intact.retain(|old| !old.sections().iter().any(|&id| unit.names(id)));
+            self.intact.push(unit);
+        }
+        if self.stored.units != self.intact {
+            self.stored = UnitList { units: self.intact.clone() };
+            self.catalog
+                .store()
+                .put(&format!("{}{}", self.folder, UnitList::NAME), self.stored.encode().into())
+                .await?;
+        }
+        self.delete_strays().await?;
+        Ok(next.is_some())
+    }
+
+    fn next_unit(&self) -> Option<Vec<u64>> {
+        let pile = |sections: &[u64]| Pile {
+            sections: sections.to_vec(),
+            raw_bytes: sections.iter().map(|id| self.sections[id].section.raw_bytes).sum(),
+        };
+        let is_uncovered = |id: &u64| !self.intact.iter().any(|unit| unit.names(*id));
+        let mut uncovered: Vec<u64> = self.sections.keys().copied().filter(is_uncovered).collect();
+        uncovered.sort_by_key(|id| self.sections[id].section.tmin);
+        let uncovered: Vec<Pile> = uncovered.chunks(1).map(pile).collect();
+        let units: Vec<Pile> = self.intact.iter().map(|unit| pile(unit.sections())).collect();
+        plan::next_unit(&uncovered, &units)
+    }
+
+    /// Deletes the parts of all units that are not intact.
+    async fn delete_strays(&mut self) -> Result<(), CompactError> {
+        let mut needed: BTreeSet<String> = self.intact.iter().flat_map(Unit::part_names).collect();
+        needed.insert(UnitList::NAME.to_owned());
+        let strays: Vec<String> =
+            self.objects.difference(&needed).map(|name| format!("{}{name}", self.folder)).collect();
+        if !strays.is_empty() {
+            self.catalog.store().delete(&strays).await?;
+        }
+        self.objects = needed;
+        Ok(())
+    }
+}
+
+async fn read_list(catalog: &Catalog, folder: &str) -> Result<UnitList, CompactError> {
+    let object = format!("{folder}{}", UnitList::NAME);
+    let bytes = match catalog.store().get(&object).await {
+        Err(BlobError::NotFound { .. }) => return Ok(UnitList::default()),
+        bytes => bytes?,
+    };
+    let list = compute(move || UnitList::decode(&bytes)).await?;
+    let warn = |error: &_| tracing::warn!(object, %error, "a list of window filters is damaged, and is written anew");
+    Ok(list.inspect_err(warn).unwrap_or_default())
+}
+
+/// Deletes the filters of a day.
+pub(super) async fn delete(catalog: &Catalog, folder: &str) -> Result<(), CompactError> {
+    let mut objects: Vec<String> = catalog.list_all(folder).await?.into_iter().map(|meta| meta.key).collect();
+    objects.retain(|object| object != folder);
+    if !objects.is_empty() {
+        catalog.store().delete(&objects).await?;
+        // A directory store keeps empty folders.
+        catalog.store().delete(&[folder.trim_end_matches('/').to_owned()]).await?;
+    }
+    Ok(())
+}
