@@ -1,12 +1,15 @@
 //! `skald-bench large-tenant`: listings and counts over the sections of 1 TB a day, without and with summaries.
+//! With `--search`, searches without and with window filters.
 
 mod generate;
+mod search;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use serde_json::Value;
+use skald_catalog::keys;
 
 use crate::{process::Process, push, server, table};
 
@@ -30,13 +33,20 @@ pub(crate) struct Options {
     /// Windows of two hours to generate.
     #[arg(long, default_value_t = 12)]
     windows: u16,
+    /// Search for identifiers instead. The sections get all their pages, in segment format 2.
+    #[arg(long)]
+    search: bool,
+    /// Bytes of lines in each of those pages. Real ones have 1048576.
+    #[arg(long, default_value_t = 4096, requires = "search")]
+    page_bytes: usize,
 }
 
 pub(crate) async fn run(options: Options) -> Result<()> {
     let bucket = tempfile::tempdir()?;
     let end = push::now()? / (24 * HOUR) * 24 * HOUR;
     let start = end - i64::from(options.windows) * 2 * HOUR;
-    println!("{} sections", generate::fill(bucket.path(), start..end).await?);
+    let page_bytes = options.search.then_some(options.page_bytes);
+    println!("{} sections", generate::fill(bucket.path(), start..end, page_bytes).await?);
     let mut settings = vec![
         ("storage_config.backend", "filesystem".to_owned()),
         ("storage_config.filesystem.directory", bucket.path().display().to_string()),
@@ -46,18 +56,31 @@ pub(crate) async fn run(options: Options) -> Result<()> {
         ("common.memory_limit", "3GB".to_owned()),
         ("cache.disk.size", "0".to_owned()),
     ];
+    settings.extend(options.search.then(|| ("compactor.segment_format", "2".to_owned())));
     let mut compactor = Process::new(options.skald.clone(), "", &settings)?;
     settings.push(("target", WITHOUT_COMPACTOR.to_owned()));
     let mut reader = Process::new(options.skald, "", &settings)?;
 
+    if options.search {
+        search::without_filters(&mut reader, &(start..end)).await?;
+        compact(&mut compactor, &bucket.path().join("objects").join(keys::FILTERS_PREFIX)).await?;
+        return search::with_filters(&mut reader, &(start..end)).await;
+    }
     let expected = measure("Without summaries", &mut reader, start, end).await?;
-    compactor.start().await?;
-    compactor.post("/compactor/run").await?;
-    let (_, bytes) = server::stored(&bucket.path().join("objects/sum"))?;
-    println!("\nsummarising: {} CPU-s, {bytes} bytes", table::number(server::cpu_seconds(compactor.id()?)?));
-    compactor.stop().await?;
+    compact(&mut compactor, &bucket.path().join("objects").join(keys::SUMMARIES_PREFIX)).await?;
     ensure!(measure("With summaries", &mut reader, start, end).await? == expected, "summaries change an answer");
     Ok(())
+}
+
+/// Runs a round of the compactor. Prints its cost, and the size of the `folder` that it fills.
+async fn compact(compactor: &mut Process, folder: &Path) -> Result<()> {
+    compactor.start().await?;
+    compactor.post("/compactor/run").await?;
+    let (_, bytes) = server::stored(folder)?;
+    let id = compactor.id()?;
+    let (seconds, mib) = (table::number(server::cpu_seconds(id)?), server::resident_mib(id)?.1);
+    println!("\ncompactor: {seconds} CPU-s, {mib:.0} MiB of memory, {bytes} bytes written");
+    compactor.stop().await
 }
 
 /// Runs each query twice in a new process. Prints the costs and returns the results.
