@@ -33,6 +33,7 @@
 //! Not here: reading sections (queriers), placement of shards (`ring`).
 mod background;
 mod config;
+mod days;
 mod deletes;
 mod detour;
 mod floors;

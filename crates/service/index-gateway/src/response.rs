@@ -7,7 +7,7 @@ use skald_model::{CommitVector, TenantId, TimeSet, Timestamp};
 use skald_segment::{Level, SectionEntry};
 use skald_wire::pb;
 
-use crate::windows::large_windows;
+use crate::{days::filtered_days, windows::large_windows};
 
 /// With more sections, a view is abridged if its caller allows that. Their entries take a few megabytes.
 const UNABRIDGED_SECTIONS_MAX: usize = 4096;
@@ -54,6 +54,7 @@ pub(crate) fn build_response(
         // Queriers take the numbers from `finished`.
         deleted: Vec::new(),
         finished,
+        filtered_days: if request.takes_filters { filtered_days(view, &sections) } else { Vec::new() },
         sections: sections.into_iter().map(section_ref).collect(),
         skipped: skipped.len() as u64,
         windows: windows.into_values().collect(),

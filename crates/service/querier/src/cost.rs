@@ -15,6 +15,8 @@ use skald_wire::pb;
 pub(crate) struct TaskCost {
     /// See [`pb::ExecuteRequest::without_read_limit`].
     pub(crate) without_read_limit: bool,
+    /// See [`pb::ExecuteRequest::query_ns`].
+    pub(crate) query_ns: u64,
     pub(crate) rows: AtomicU64,
     pub(crate) bytes: AtomicU64,
     pub(crate) rows_after_filter: AtomicU64,
@@ -155,7 +157,7 @@ impl CacheUse {
 
 impl TaskCost {
     pub(crate) fn of(request: &pb::ExecuteRequest) -> Self {
-        Self { without_read_limit: request.without_read_limit, ..Self::default() }
+        Self { without_read_limit: request.without_read_limit, query_ns: request.query_ns, ..Self::default() }
     }
 
     /// Forgets the processed rows before they are read again, so that they count once against the read limit.

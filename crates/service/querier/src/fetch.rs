@@ -10,6 +10,7 @@ mod stripes;
 mod summaries;
 mod units;
 mod whole_sections;
+mod window_filters;
 mod write_only;
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
@@ -39,6 +40,8 @@ pub(crate) use pages::Lookup;
 use summaries::SummaryCache;
 pub(crate) use units::{Units, total_bytes};
 use whole_sections::FetchCounts;
+pub(crate) use window_filters::UnitRequest;
+use window_filters::WindowFilters;
 use write_only::WriteOnly;
 
 /// Ranges of text filters closer than this are fetched together. They are small and delay the first page, so another
@@ -78,6 +81,7 @@ pub(crate) struct Fetcher {
     pub(crate) decoded: IndexCache,
     pub(crate) comparisons: Comparisons,
     pub(crate) summaries: SummaryCache,
+    pub(crate) window_filters: WindowFilters,
     /// Stored bytes of the indexes that one task loads at a time.
     pub(crate) portion_bytes: u64,
     /// Pages of up to this many bytes in all are fetched whole, and not in stages.
@@ -130,6 +134,7 @@ impl Fetcher {
             neighbours: Arc::new(ReadThrough::new(Arc::new(TieredCache::new(Vec::new())))),
             decoded: IndexCache::new(memory),
             memory_tier: cache.clone().memory_tier().unwrap_or_else(|| Arc::new(TieredCache::new(Vec::new()))),
+            window_filters: WindowFilters::new(cache.clone(), memory),
             cache,
             comparisons: Comparisons::new(memory),
             summaries: SummaryCache::new(memory),

@@ -41,6 +41,8 @@ pub struct QuerierParts<'a> {
     pub schedulers: Schedulers,
     /// Whether lines are hidden once their tenant's retention period is over (`compactor.retention_enabled`).
     pub retention_enabled: bool,
+    /// Whether compactors may write window filters (`compactor.segment_format`).
+    pub has_window_filters: bool,
     /// Maximum number of concurrent tasks per scheduler (`querier.max_concurrent`).
     pub max_concurrent: u32,
     /// Memory budget of the process, which queries and tails draw from.
@@ -67,7 +69,8 @@ impl Querier {
     pub fn start(parts: QuerierParts<'_>) -> Arc<Self> {
         let stop = parts.shutdown.child_token();
         let clock = parts.cluster.clock.clone();
-        let fetcher = Fetcher::new(parts.store, parts.cache, parts.memory.limit(), parts.workers.clone());
+        let mut fetcher = Fetcher::new(parts.store, parts.cache, parts.memory.limit(), parts.workers.clone());
+        fetcher.window_filters.may_exist = parts.has_window_filters;
         let executor = Arc::new(Executor {
             id: parts.id,
             health: parts.health,

@@ -16,6 +16,7 @@
 //! | `freshness` | fingerprints | the results cache |
 //!
 //! Listings and counts use `summaries` first. What is `unread` after that is loaded in `portions`.
+//! Searches drop sections by their `window_filters`.
 //! Pages are chosen in `prune` and fetched in `feed`. Rows leave only through `delivery`, which merges duplicates,
 //! drops hidden rows and passes each [`Batch`] to a [`Consumer`].
 
@@ -51,6 +52,7 @@ mod summaries;
 mod unread;
 
 mod view;
+mod window_filters;
 
 use std::{ops::ControlFlow, sync::Arc};
 
@@ -171,8 +173,13 @@ impl<Q: IngesterQuery> Snapshot<Q> {
 
             let windows = Arc::new(LargeWindows::new(view.windows, view.is_abridged, &unloaded, &memory_times));
             let unread = TimeSet::from(scope.range).without(&scope.summarised);
-            let stored_bytes = unloaded.iter().map(|(_, entry)| entry.stored_bytes).sum();
-            let context = Arc::new(ReadContext::new(attempt.clone(), scope, visible, imports, stored_bytes));
+
+            // 5. Sections without a matching row. No copy of their rows can match, so no merge needs them either.
+            let verdicts =
+                Box::pin(window_filters::rule_out(attempt, &scope, &view.filtered_days, &mut unloaded)).await?;
+            let searched_bytes = prune::searched_bytes(&unloaded, scope.range, attempt.cost.query_ns);
+            let context =
+                Arc::new(ReadContext::new(attempt.clone(), scope, visible, imports, verdicts, searched_bytes));
             return Ok(Self {
                 context,
                 query,

@@ -48,6 +48,7 @@ mod summaries;
 mod surveys;
 mod tail_ends;
 mod tail_gaps;
+mod window_filters;
 
 use std::time::Duration;
 

@@ -26,6 +26,8 @@ pub(crate) struct RequestContext {
     pub(crate) id: String,
     /// Time at which the request times out.
     pub(crate) deadline: Instant,
+    /// Length of the time range of a query that is split by time, or 0.
+    pub(crate) query_ns: u64,
     /// Whether to bypass the results cache.
     pub(crate) no_cache: bool,
     /// Collects the bases of the tasks, while their results may be cached.

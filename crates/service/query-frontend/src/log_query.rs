@@ -43,6 +43,7 @@ impl Engine {
     ) -> Result<(Vec<LogEntries>, Stats), QueryError> {
         let started = Instant::now();
         self.check_size(request, vec![tree::log_selection(expr, range.start_ns, range.end_ns)]).await?;
+        let request = &RequestContext { query_ns: range.end_ns.abs_diff(range.start_ns), ..request.clone() };
         let interval_ns = request.limits.split_queries_by_interval.as_nanos();
         if range.interval_ns > 0 {
             let splits = split::log_splits(range.times(), interval_ns, range.direction);

@@ -51,7 +51,8 @@ impl Engine {
         let hash = QueryHash::of(&request.scope.cached_as(&range.query));
         let query = CachedQuery { hash, step_ns: range.step_ns, interval_ns, reach: tree::reach(expr) };
         let bases = Arc::new(Mutex::new(Bases::default()));
-        let request = &RequestContext { bases: Some(bases.clone()), ..request.clone() };
+        let query_ns = range.end_ns.abs_diff(range.start_ns);
+        let request = &RequestContext { bases: Some(bases.clone()), query_ns, ..request.clone() };
         let mut parts = self.look_up(request, query, splits, &mut stats).await?;
 
         let cached: Vec<Extent> = parts.iter_mut().flat_map(|part| std::mem::take(&mut part.cached)).collect();

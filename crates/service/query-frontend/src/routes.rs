@@ -128,6 +128,7 @@ async fn serve_inner(
     let cache_control = parts.headers.get(header::CACHE_CONTROL).and_then(|v| v.to_str().ok()).unwrap_or("");
     let call = Call {
         request: RequestContext {
+            query_ns: 0,
             bases: None,
             parallelism,
             slots: Arc::new(Semaphore::new(parallelism)),

@@ -270,6 +270,7 @@ fn to_message(
         without_read_limit: request.scope.hides_streams(),
         actors: request.caller.actors.clone(),
         avoided_queriers,
+        query_ns: request.query_ns,
     })
 }
 

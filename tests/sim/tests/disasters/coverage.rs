@@ -8,6 +8,7 @@ use prometheus_client::{encoding::text::encode, registry::Registry};
 pub(crate) const MEMORY_SECTION_READ: &str = "reads of memory sections";
 pub(crate) const SUMMARY_READ: &str = "reads of summaries";
 pub(crate) const REWRITE: &str = "rewrites in another format";
+pub(crate) const WINDOW_FILTER_READ: &str = "reads of window filters";
 pub(crate) const CUTOFF: &str = "cutoffs";
 
 /// The services' own counters of mechanisms.

@@ -19,7 +19,7 @@ use skald_ring::RingConfig;
 use skald_runtime::{Clock, MonotonicClock};
 
 use crate::{
-    coverage::{Coverage, SUMMARY_READ},
+    coverage::{Coverage, SUMMARY_READ, WINDOW_FILTER_READ},
     fault::Fault,
     network::Network,
     scenario::Scenario,
@@ -188,8 +188,11 @@ impl Environment {
         let (faults, coverage) = (Arc::clone(&self.faults), self.coverage.clone());
         store.set_hook(move |_, key| {
             if matches!(role, Role::Querier(_)) {
-                if key.starts_with("sum/") {
-                    coverage.note(SUMMARY_READ);
+                match key.strip_prefix("sum/") {
+                    Some(name) if name.ends_with("/list") => {}
+                    Some(name) if name.starts_with("filters/") => coverage.note(WINDOW_FILTER_READ),
+                    Some(_) => coverage.note(SUMMARY_READ),
+                    None => {}
                 }
                 // No latency: the clock stands still while a worker waits for a page.
                 return Box::pin(async {});

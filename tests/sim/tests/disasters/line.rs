@@ -39,7 +39,8 @@ impl Label {
         let values: &[&str] = match self {
             Self::App => &["a0", "a1", "a2"],
             Self::Pod => &["p0", "p1", "p2"],
-            Self::Kind => &["kind0", "kind1", "kind2", "kind3"],
+            // They have enough keys for text filters to tell them apart.
+            Self::Kind => &["kind0x7f3a9c21e4", "kind1xb85d06e2a9", "kind2x4c1e97b0d3", "kind3xe26a5f8c17"],
             Self::Level => &["info", "warn"],
         };
         environment.choose(values).to_owned()

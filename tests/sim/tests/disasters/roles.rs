@@ -217,6 +217,7 @@ impl Start {
         self.roster().await?;
         let environment = &self.environment;
         let querier = Querier::start(QuerierParts {
+            has_window_filters: true,
             id: self.role.id(),
             health: self.health(),
             cluster: skald_querier::Cluster {

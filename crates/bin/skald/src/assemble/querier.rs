@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
+use skald_model::SegmentFormat;
 use skald_querier::{Cluster, Laggards, Querier, QuerierParts, TenantLists};
 use tokio_util::sync::CancellationToken;
 
@@ -28,6 +29,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         clock: shared.clock.clone(),
     };
     let (store, cache) = (process.store().await?, shared.cache(&process.lifecycle, &process.metrics).await?);
+    let newest_format = config.compactor.segment_format().unwrap_or(SegmentFormat::NEWEST_COMPLETE);
     let querier = process.metrics.register(|registry| {
         Querier::start(QuerierParts {
             id: shared.identity.id.clone(),
@@ -41,6 +43,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
                 Arc::new(move || schedulers::for_querier(&shared))
             },
             retention_enabled: config.compactor.retention_enabled,
+            has_window_filters: newest_format >= SegmentFormat::V2,
             max_concurrent: config.querier.max_concurrent,
             memory: shared.memory.clone(),
             // Never cancelled: the drain step stops the service.

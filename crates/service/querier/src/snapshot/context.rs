@@ -7,7 +7,9 @@ use skald_retention::{Deletion, Visible};
 
 use skald_server::Workers;
 
-use super::{attempt::Attempt, loki_imports::LokiImports, scope::Scope, stream_blocks::StreamNeed};
+use super::{
+    attempt::Attempt, loki_imports::LokiImports, scope::Scope, stream_blocks::StreamNeed, window_filters::Verdicts,
+};
 use crate::cpu::Compute;
 
 /// The state of a snapshot that all jobs and fetches of its read share.
@@ -16,8 +18,9 @@ pub(crate) struct ReadContext {
     pub(super) scope: Arc<Scope>,
     pub(super) stream_need: Arc<StreamNeed>,
     pub(super) imports: LokiImports,
-    /// Stored bytes of all sections in the view.
-    pub(super) stored_bytes: u64,
+    pub(super) verdicts: Verdicts,
+    /// Estimated stored bytes of the sections that all tasks of the query open.
+    pub(super) searched_bytes: u64,
     /// Locked because the pipelines of delete requests have buffers. Only one job at a time runs them.
     visible: Mutex<Visible>,
 }
@@ -28,13 +31,14 @@ impl ReadContext {
         scope: Arc<Scope>,
         visible: Visible,
         imports: LokiImports,
-        stored_bytes: u64,
+        verdicts: Verdicts,
+        searched_bytes: u64,
     ) -> Self {
         // Retention and delete requests test every row that is delivered.
         let hiding = || visible.names(scope.range).map(Arc::from);
         let labels = scope.labels.as_ref().map(|used| used.iter().cloned().chain(hiding()).collect());
         let stream_need = Arc::new(StreamNeed { matchers: scope.expr.matchers.clone(), labels });
-        Self { attempt, scope, stream_need, imports, stored_bytes, visible: Mutex::new(visible) }
+        Self { attempt, scope, stream_need, imports, verdicts, searched_bytes, visible: Mutex::new(visible) }
     }
 
     /// Returns the filter for expired and deleted rows. Drop it before checking the time slice: the job that gets the

@@ -4,9 +4,14 @@
 
 use std::sync::Arc;
 
-use skald_logql::{LineConditions, LogExpr, MatchOp, Matcher, SearchCondition, required_values};
+use skald_logql::{
+    LineConditions, LogExpr, MatchOp, Matcher, SearchCondition, required_numbers, required_values,
+    syntax::ast::Comparison,
+};
 use skald_model::LineCondition;
-use skald_segment::{Column, FilterPlan, PageRead, ReadPlan, RowTest, SectionIndex, StreamSet};
+use skald_segment::{
+    Column, FilterPlan, PageFacts, PageMeta, PageRead, ReadPlan, Requirement, RowTest, SectionIndex, StreamSet, Verdict,
+};
 
 /// Maximum number of metadata values to check per page. More would hardly exclude more pages.
 const VALUES_MAX: usize = 16;
@@ -21,6 +26,12 @@ pub(crate) struct PageFilter {
     tests: Vec<RowTest>,
     /// Whether stages require values.
     filters_values: bool,
+    /// The number of `values` that stages require. The others are from the selector.
+    required_count: usize,
+    /// Comparisons that a label or metadata value of each matching row passes.
+    numbers: Vec<Comparison<f64>>,
+    /// Whether window filters may exclude anything.
+    pub(super) has_keys: bool,
     /// The `search` stages, which need more than the index and the text filters.
     pub(super) search: Option<Arc<SearchCondition>>,
 }
@@ -50,14 +61,42 @@ impl PageFilter {
     pub(crate) fn of(expr: &LogExpr) -> Self {
         let equal = expr.matchers.iter().filter(|matcher| matcher.op() == MatchOp::Eq && !matcher.matches_empty());
         let required = required_values(expr);
-        let filters_values = !required.is_empty();
+        let numbers: Vec<_> = required_numbers(expr).into_iter().take(VALUES_MAX).cloned().collect();
+        let filters_values = !required.is_empty() || !numbers.is_empty();
+        let required_count = required.len().min(VALUES_MAX);
         let values = required.into_iter().chain(equal).take(VALUES_MAX).cloned().collect();
         let tests = expr.matchers.iter().map(|matcher| {
             let owned = matcher.clone();
             RowTest::new(matcher.name(), move |value| owned.matches_bytes(value))
         });
         let search = SearchCondition::of(expr).map(Arc::new);
-        Self { conditions: LineConditions::of(expr), values, tests: tests.collect(), filters_values, search }
+        let conditions = LineConditions::of(expr);
+        let tests = tests.collect();
+        let filter =
+            Self { conditions, values, tests, filters_values, required_count, numbers, has_keys: false, search };
+        let has_keys = !expr.stages.is_empty() && filter.strictest().iter().any(Requirement::has_keys);
+        Self { has_keys, ..filter }
+    }
+
+    /// Returns the requirement of the query for a page of which only its window filter is known.
+    pub(super) fn requirement(&self, facts: PageFacts<'_>) -> Requirement<'_> {
+        let PageFacts { is_verbatim, covers_metadata, has_label, has_metadata } = facts;
+        let condition = if covers_metadata {
+            self.conditions.given_records(is_verbatim, has_label, has_metadata)
+        } else {
+            self.conditions.given_lines(is_verbatim, &|name| has_label(name) || has_metadata(name))
+        };
+        let search = self.search.as_ref().filter(|_| covers_metadata);
+        let with_labels = search.map_or(LineCondition::Always, |search| search.given(&search.no_hits(), is_verbatim));
+        let values = self.values[..self.required_count].iter().map(|value| (value.name(), value.value()));
+        Requirement { condition, with_labels, values: values.filter(|(name, _)| !has_label(name)).collect() }
+    }
+
+    /// Returns the requirements for the pages that window filters can best rule out: without metadata, and with it.
+    pub(super) fn strictest(&self) -> [Requirement<'_>; 2] {
+        let facts =
+            PageFacts { is_verbatim: true, covers_metadata: true, has_label: &|_| false, has_metadata: &|_| false };
+        [self.requirement(facts), self.requirement(PageFacts { has_metadata: &|_| true, ..facts })]
     }
 
     /// Returns whether the stages of the query may exclude pages.
@@ -65,22 +104,65 @@ impl PageFilter {
         self.filters_values || self.search.is_some() || self.conditions.given(&|_| false) != LineCondition::Always
     }
 
-    /// Prunes pages with the index alone, and plans the reads of the text filters.
-    pub(super) fn plan(&self, index: &SectionIndex, is_selected: &StreamSet, read: ReadPlan) -> Planned {
+    /// Prunes pages with the index and the `verdict` of a window filter, and plans the reads of the text filters.
+    pub(super) fn plan(
+        &self,
+        index: &SectionIndex,
+        is_selected: &StreamSet,
+        read: ReadPlan,
+        verdict: Option<&Verdict>,
+    ) -> Planned {
         let planned = read.pages.len();
         let planned_bytes = read.pages.iter().map(PageRead::bytes).sum();
         let condition = Arc::new(self.condition(index, is_selected, &read.pages));
         let metadata = self.metadata(index, is_selected);
+        let numbers = self.numbers.iter().filter(|number| !is_stream_label(index, is_selected, &number.name));
+        let numbers: Vec<_> = numbers.collect();
         let mut pages = read.pages;
         pages.retain(|read| {
             let page = &index.pages()[read.page as usize];
             metadata.iter().all(|(key, value)| index.may_hold(page, key, value.as_bytes()))
+                && numbers.iter().all(|number| may_pass(index, page, number))
         });
+        let by_statistics = planned - pages.len();
+        let verdict = verdict.filter(|verdict| verdict.pages as usize == index.pages().len());
+        if let Some(verdict) = verdict {
+            pages.retain(|read| verdict.passing.binary_search(&read.page).is_ok());
+        }
         if !index.streams().demoted().is_empty() {
             pages.iter_mut().for_each(|page| page.select_rows(&self.tests));
         }
+        let (filters, is_exempt) = if verdict.is_some_and(|verdict| verdict.is_final) {
+            (None, Vec::new())
+        } else {
+            self.plan_filters(index, is_selected, &pages, &condition, &metadata)
+        };
+        let skipped = Skipped {
+            by_time: read.skipped_by_time,
+            by_labels: read.skipped_by_labels,
+            by_statistics,
+            by_text: planned - by_statistics - pages.len(),
+        };
+        Planned { pages, condition, planned_bytes, skipped, filters, is_exempt }
+    }
+
+    /// Returns [`Planned::filters`] and [`Planned::is_exempt`] for `pages`, whose matching lines meet `condition`.
+    fn plan_filters(
+        &self,
+        index: &SectionIndex,
+        is_selected: &StreamSet,
+        pages: &[PageRead],
+        condition: &LineCondition,
+        metadata: &[(&str, &str)],
+    ) -> (Option<FilterPlan>, Vec<bool>) {
+        if index.filters_cover_metadata() {
+            let is_label = |name: &str| has_label(index, is_selected, name);
+            let is_metadata = |name: &str| has_metadata(index, pages, name);
+            let searched = self.conditions.given_records(index.is_verbatim(), &is_label, &is_metadata);
+            return (FilterPlan::with_values(index, &searched, metadata, pages), Vec::new());
+        }
         // A few pages with a field's name in their metadata must not keep the others from being searched for its value.
-        let mut searched = LineCondition::clone(&condition);
+        let mut searched = condition.clone();
         let mut is_exempt = Vec::new();
         if searched == LineCondition::Always && metadata.is_empty() {
             searched = self.condition(index, is_selected, &[]);
@@ -89,14 +171,8 @@ impl PageFilter {
             is_exempt.extend(pages.chunks(1).map(|page| self.condition(index, is_selected, page) != searched));
         }
         let may_skip = is_exempt.is_empty() || is_exempt.contains(&false);
-        let filters = if may_skip { FilterPlan::with_values(index, &searched, &metadata, &pages) } else { None };
-        let skipped = Skipped {
-            by_time: read.skipped_by_time,
-            by_labels: read.skipped_by_labels,
-            by_statistics: planned - pages.len(),
-            by_text: 0,
-        };
-        Planned { pages, condition, planned_bytes, skipped, filters, is_exempt }
+        let filters = if may_skip { FilterPlan::with_values(index, &searched, metadata, pages) } else { None };
+        (filters, is_exempt)
     }
 
     /// Returns the metadata keys and values that matching rows of a section must have.
@@ -112,6 +188,12 @@ impl PageFilter {
             has_label(index, is_selected, name) || has_metadata(index, pages, name)
         })
     }
+}
+
+/// Returns false if no metadata value of `page` passes `comparison`. One that is no number passes, with an error.
+fn may_pass(index: &SectionIndex, page: &PageMeta, comparison: &Comparison<f64>) -> bool {
+    let Some(chunk) = index.metadata_chunk(page, &comparison.name) else { return false };
+    chunk.range.and_then(|range| range.numbers()).is_none_or(|(min, max)| comparison.may_hold_between(min, max))
 }
 
 fn has_label(index: &SectionIndex, is_selected: &StreamSet, name: &str) -> bool {

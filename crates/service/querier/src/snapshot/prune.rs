@@ -9,14 +9,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::try_join_all;
-use skald_model::LineCondition;
+use skald_model::{LineCondition, Stretch, common};
 use skald_planner::Slice;
 use skald_segment::{Columns, FilterPlan, LineSelection, MetadataSelection, PageRead, plan_streams};
 
 use super::{
     context::ReadContext,
     page_filter::{Planned, Skipped},
-    section::{Section, SectionSlice},
+    section::{Listed, Section, SectionSlice},
 };
 use crate::{
     cost::{Timer, add},
@@ -28,7 +28,7 @@ use crate::{
 /// since a change of threads costs more than pruning a small section.
 const SECTIONS_AT_ONCE: usize = 32;
 
-/// A search of more stored bytes fetches only the stripes that it needs. Whole filters take a twentieth of that.
+/// A query of more stored bytes fetches only the stripes that it needs. Whole filters take a twentieth of that.
 const WHOLE_FILTERS_UP_TO_BYTES: u64 = 512 << 20;
 /// Filters up to this size always take a single request.
 const SMALL_FILTER_BYTES: u64 = 128 << 10;
@@ -97,8 +97,9 @@ async fn prune_batch(
             time_slice.check()?;
             let tested = asks_rows.then(|| with_tested(context, columns.clone()));
             let read = plan_streams(&section.index, &is_selected, &times, tested.as_ref().unwrap_or(&columns));
+            let verdict = context.verdicts.on(&section.object, &section.entry);
             let Planned { pages, condition, planned_bytes, skipped, filters, is_exempt } =
-                context.scope.page_filter.plan(&section.index, &is_selected, read);
+                context.scope.page_filter.plan(&section.index, &is_selected, read, verdict);
             plans.extend(filters.map(|plan| (sections.len(), plan)));
             sections.push(SectionPages { section, pages, condition, asks_rows, planned_bytes, skipped, is_exempt });
         }
@@ -134,10 +135,23 @@ fn with_tested(context: &ReadContext, columns: Columns) -> Columns {
     }
 }
 
+/// Estimates the stored bytes that a query over `query_ns` searches, from the sections of its task over `range`. Each task
+/// alone may be small enough for whole filters, while all together would read hundreds of MB of them.
+pub(super) fn searched_bytes(listed: &[Listed], range: Stretch, query_ns: u64) -> u64 {
+    let length = |(from, to): Stretch| to.0.saturating_sub(from.0).max(0) as f64;
+    let mut own_bytes = 0;
+    let mut bytes_in_range = 0.0;
+    for (_, entry) in listed {
+        own_bytes += entry.stored_bytes;
+        bytes_in_range += entry.stored_bytes as f64 * length(common(entry.times(), range)) / length(entry.times());
+    }
+    own_bytes.max((bytes_in_range * query_ns as f64 / length(range).max(1.0)) as u64)
+}
+
 async fn fetch_filters(context: &ReadContext, object: &str, plan: &FilterPlan) -> Result<Vec<Bytes>, Failure> {
     let attempt = &context.attempt;
     let is_small =
-        context.stored_bytes <= WHOLE_FILTERS_UP_TO_BYTES || plan.area.end - plan.area.start <= SMALL_FILTER_BYTES;
+        context.searched_bytes <= WHOLE_FILTERS_UP_TO_BYTES || plan.area.end - plan.area.start <= SMALL_FILTER_BYTES;
     if is_small || attempt.locate(object).ingester.is_some() {
         return attempt.fetch_filters(object, &plan.area, &plan.ranges).await;
     }
@@ -158,5 +172,5 @@ fn apply_filters(context: &ReadContext, pruned: &mut SectionPages, plan: FilterP
     let mut passes = evaluate(context, &pruned.section.object, &plan, fetched).into_iter();
     let mut is_exempt = std::mem::take(&mut pruned.is_exempt).into_iter();
     pruned.pages.retain(|_| passes.next().unwrap_or(true) | is_exempt.next().unwrap_or(false));
-    pruned.skipped.by_text = considered - pruned.pages.len();
+    pruned.skipped.by_text += considered - pruned.pages.len();
 }

@@ -50,7 +50,8 @@ impl<Q: IngesterQuery> Snapshot<Q> {
         let scope = &self.context.scope;
         let streams = scope.streams();
         let opened = self.unloaded.iter().filter(|(_, entry)| section::may_hold(entry, &scope.expr.matchers, &streams));
-        let bytes = opened.map(|(_, entry)| entry.raw_bytes).sum::<u64>() + self.windows.omitted_bytes(&self.unread);
+        let opened_bytes: u64 = opened.map(|listed| self.context.verdicts.raw_bytes(listed)).sum();
+        let bytes = opened_bytes + self.windows.omitted_bytes(&self.unread);
         if bytes > bytes_max { Err(Failure::TooLarge(TooLarge::Bytes(bytes))) } else { Ok(()) }
     }
 

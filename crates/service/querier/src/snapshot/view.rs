@@ -34,6 +34,7 @@ pub(super) async fn fetch(attempt: &Attempt, scope: &Scope, need: &CommitVector)
         reads_kept_frames: true,
         // The copies that stand in for an unreadable object are in no summary.
         takes_windows: scope.takes_windows && attempt.storage.unreadable.is_empty(),
+        takes_filters: attempt.storage.fetcher.window_filters.may_exist && scope.page_filter.has_keys,
         summarised: scope
             .summarised
             .stretches()

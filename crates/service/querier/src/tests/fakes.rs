@@ -4,6 +4,7 @@ mod gateway;
 mod ingester;
 mod memory_sections;
 mod summaries;
+mod window_filters;
 
 use std::{
     cell::Cell,

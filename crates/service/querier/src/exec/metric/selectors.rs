@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use skald_logql::{LineConditions, LogExpr, RangeNeed, SearchCondition, required_values};
+use skald_logql::{LineConditions, LogExpr, RangeNeed, SearchCondition, required_numbers, required_values};
 use skald_model::StreamRange;
 use skald_wire::task::MetricTask;
 
@@ -72,6 +72,7 @@ fn prunes_alike(a: &LogExpr, b: &LogExpr) -> bool {
     let searched = |log| SearchCondition::of(log).map(|search| search.on_lines_alone());
     LineConditions::of(a).given(&|_| false) == LineConditions::of(b).given(&|_| false)
         && required_values(a) == required_values(b)
+        && required_numbers(a) == required_numbers(b)
         && searched(a) == searched(b)
 }
 

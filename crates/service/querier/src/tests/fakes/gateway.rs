@@ -43,6 +43,15 @@ pub(super) struct FakeGateway {
     pub(super) deleted: Mutex<Vec<pb::Deletion>>,
 }
 
+impl FakeGateway {
+    /// Returns all folded sections as one day.
+    pub(super) fn day(&self) -> pb::FilteredDay {
+        let folded = self.sections.iter().filter(|found| !found.section.unfolded);
+        let sections = folded.map(|found| SectionSpan::of(&found.section.object, &found.entry).id).collect();
+        pb::FilteredDay { folder: "sum/filters/day/".to_owned(), sections }
+    }
+}
+
 #[async_trait]
 impl GatewayApi for FakeGateway {
     async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError> {
@@ -93,6 +102,7 @@ impl GatewayApi for FakeGateway {
         let finished = self.deleted.lock().clone();
         let deleted = finished.iter().map(|deletion| deletion.number).collect();
         Ok(pb::ViewResponse {
+            filtered_days: Vec::from_iter(request.takes_filters.then(|| self.day())),
             sections,
             generation: 1,
             floor: 0,
