@@ -4,7 +4,6 @@ use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_blob::RANGE_JOIN_BYTES_MAX;
 use skald_model::{Rows, TimeSet};
 use skald_runtime::blocking;
 use skald_segment::{
@@ -13,7 +12,7 @@ use skald_segment::{
 
 use super::{
     group::Input,
-    reader::Reader,
+    reader::{LONE_ALLOWANCE, Reader},
     requests::{self, requests},
     slices::{Slice, StreamSize},
 };
@@ -140,7 +139,7 @@ pub(crate) async fn fetch_pages(
     input: &Input,
     pages: Vec<PageRead>,
 ) -> Result<PagesSource, CompactError> {
-    Ok(fetch_plan(reader, input, vec![pages], RANGE_JOIN_BYTES_MAX).await?.remove(0))
+    Ok(fetch_plan(reader, input, vec![pages], LONE_ALLOWANCE).await?.remove(0))
 }
 
 async fn fetch_plan(

@@ -26,6 +26,9 @@ const READ_AHEAD_BYTES: u64 = 32 << 20;
 /// Maximum read-ahead per request. Beyond it, the transfer takes longer than another request.
 const READ_AHEAD_BYTES_MAX: u64 = 4 << 20;
 
+/// The allowance of [`Reader::pages`] for an input that is not read together with others.
+pub(super) const LONE_ALLOWANCE: u64 = 8 << 20;
+
 /// Concurrent requests for the pages of one input.
 const PAGE_REQUESTS_MAX: usize = 16;
 
@@ -154,7 +157,8 @@ impl Reader {
         self.get(object, &self.objects[object].data, data).await
     }
 
-    /// Reads `ranges` of a section's pages. The gaps between them may add up to `allowance` bytes, or to their own size.
+    /// Reads `ranges` of a section's pages. With the gaps between them, it fetches at most `allowance` bytes or twice
+    /// their size.
     pub(super) async fn pages(
         &self,
         object: &Arc<str>,

@@ -5,7 +5,11 @@ use skald_copies::{Origin, Search};
 use skald_model::Rows;
 use skald_runtime::blocking;
 
-use super::{group::Input, pages::read_index, reader::Reader};
+use super::{
+    group::Input,
+    pages::read_index,
+    reader::{LONE_ALLOWANCE, Reader},
+};
 use crate::error::CompactError;
 
 /// Returns `rows` without those that the `stored` sections hold, in the same order.
@@ -31,7 +35,7 @@ async fn search_section(reader: &Reader, input: &Input, search: Search) -> Resul
     let index = read_index(reader, &input.object, &input.section).await?;
     let mut search = blocking(move || search.open(&index)).await.map_err(CompactError::from_blocking)?;
     while let Some(ranges) = search.ranges() {
-        let fetched = reader.pages(&input.object, &ranges).await?;
+        let fetched = reader.pages(&input.object, &ranges, LONE_ALLOWANCE).await?;
         let skipped = input.skipped_pages.clone();
         let read = blocking(move || {
             search.read(
