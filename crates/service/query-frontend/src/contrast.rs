@@ -98,7 +98,7 @@ impl Engine {
         if let Baseline::Ranges(others) = &parameters.baseline {
             ranges.extend(others);
         }
-        let mut parts = self.parts(request, &query, &ranges).await?;
+        let mut parts = self.contrast_parts(request, &query, &ranges).await?;
         let filters = match condition {
             Some(condition) => Some(self.resolved(request, condition, range).await?.stages),
             None => None,
@@ -107,7 +107,7 @@ impl Engine {
         let mut request = request.clone();
         Arc::make_mut(&mut request.limits).max_query_bytes_read = ByteSize(0);
         let request = &request;
-        self.prepare(request, &mut parts, filters).await?;
+        self.prepare_parts(request, &mut parts, filters).await?;
 
         let mut result = Contrast { totals: parts.lines(|part| part.total), ..Contrast::default() };
         let has_baseline = parameters.baseline != Baseline::None;
@@ -117,7 +117,7 @@ impl Engine {
             return Ok(result);
         }
         let fields = choose_fields(&parts, &tested, &mut result);
-        let found = self.count(request, &mut parts, &fields).await?;
+        let found = self.count_candidates(request, &mut parts, &fields).await?;
         let compared = fields.iter().map(|field| parts.known[field].values + 1).sum();
         let mut values = if has_baseline {
             contrast::differing(found, result.totals, compared)
@@ -133,7 +133,12 @@ impl Engine {
     }
 
     /// Checks the size of all `ranges` together, and returns a part for each.
-    async fn parts(&self, request: &RequestContext, query: &LogExpr, ranges: &[Stretch]) -> Result<Parts, QueryError> {
+    async fn contrast_parts(
+        &self,
+        request: &RequestContext,
+        query: &LogExpr,
+        ranges: &[Stretch],
+    ) -> Result<Parts, QueryError> {
         let selections = ranges.iter().map(|(from, to)| tree::log_selection(query, from.0, to.0)).collect();
         self.check_size(request, selections).await?;
         let mut all = Vec::new();
@@ -150,7 +155,7 @@ impl Engine {
 
     /// Detects the fields of the parts, adds the parsers that these need and the part that passes `filters`, and counts
     /// the lines of each.
-    async fn prepare(
+    async fn prepare_parts(
         &self,
         request: &RequestContext,
         parts: &mut Parts,
@@ -187,7 +192,7 @@ impl Engine {
     }
 
     /// Returns the lines of each value of `fields` that may differ.
-    async fn count(
+    async fn count_candidates(
         &self,
         request: &RequestContext,
         parts: &mut Parts,

@@ -79,7 +79,7 @@ impl Engine {
             let mut stats = Stats::default();
             let mut values = Vec::new();
             for (inner, times) in inners {
-                values.push(self.values(request, inner, times, &mut stats).await?);
+                values.push(self.inner_values(request, inner, times, &mut stats).await?);
             }
             let unresolved = expr.clone();
             (*expr, *text) = self.work(move || with_values(unresolved, values)).await?;
@@ -102,7 +102,7 @@ impl Engine {
     }
 
     /// Runs one inner query, and returns its values in ascending order.
-    async fn values(
+    async fn inner_values(
         &self,
         request: &RequestContext,
         InnerQuery { name, mut log, .. }: InnerQuery,
