@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use skald_logql::demoted;
 use skald_model::{Labels, TimeSet};
 use skald_planner::{Action, Need, Piece, Presence, presence};
 use skald_segment::{PageRead, Stream, Streams};
