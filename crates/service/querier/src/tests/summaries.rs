@@ -17,10 +17,7 @@ use super::{
     fakes::{Location, Row, SECOND, WINDOW, World, row, shown},
     log_task,
 };
-use crate::{
-    exec,
-    snapshot::{Attempt, Storage},
-};
+use crate::{exec, snapshot::Attempt};
 
 /// The run that was folded after the summaries were written.
 const LATE_RUN: u8 = 50;
