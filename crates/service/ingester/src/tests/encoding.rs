@@ -2,7 +2,7 @@
 
 use skald_catalog::keys::log_key;
 use skald_limits::ChunkEncoding;
-use skald_model::{SegmentFormat, TenantId};
+use skald_model::TenantId;
 use skald_segment::{Codec, verify};
 use tokio::sync::watch;
 
@@ -26,7 +26,8 @@ async fn flushed_sections(world: &World, codec: Codec) -> Vec<(i64, bool)> {
     for entry in &directory.sections {
         assert_eq!(entry.run_id, directory.commit.as_ref().unwrap().flush_id);
         let index = SectionIndex::decode(entry, &slice(&object, entry.index.start, entry.index.end)).unwrap();
-        sections.push((entry.rows as i64, index.is_complete(SegmentFormat::V1, codec, world.field_columns)));
+        assert_eq!(index.format(), world.format);
+        sections.push((entry.rows as i64, index.is_complete(world.format, codec, world.field_columns)));
     }
     sections
 }
@@ -56,15 +57,17 @@ async fn sections_are_complete_if_a_fold_adopts_them_or_queries_read_them() {
 
 #[tokio::test]
 async fn a_pause_anticipates_the_flush_with_the_configured_form() {
-    let mut world = World { field_columns: false, ..World::new(1) };
-    world.limits.chunk_encoding = ChunkEncoding::Lz4;
-    let ingester = world.start().await;
-    let mut pushed = push_lines(&ingester, 1, adopted_kilobytes()).await;
-    pause_until_encoded(&world, &ingester).await;
-    pushed.extend(push_lines(&ingester, 100_000, 10).await);
-    ingester.flush().await;
-    assert_eq!(flushed_sections(&world, Codec::Lz4).await, [(adopted_kilobytes(), true), (10, false)]);
-    assert!(world.bucket_rows().await == pushed);
+    for format in [SegmentFormat::V1, SegmentFormat::V2] {
+        let mut world = World { format, field_columns: false, ..World::new(1) };
+        world.limits.chunk_encoding = ChunkEncoding::Lz4;
+        let ingester = world.start().await;
+        let mut pushed = push_lines(&ingester, 1, adopted_kilobytes()).await;
+        pause_until_encoded(&world, &ingester).await;
+        pushed.extend(push_lines(&ingester, 100_000, 10).await);
+        ingester.flush().await;
+        assert_eq!(flushed_sections(&world, Codec::Lz4).await, [(adopted_kilobytes(), true), (10, false)]);
+        assert!(world.bucket_rows().await == pushed);
+    }
 }
 
 /// An index gateway that keeps the last directory that it was told.
