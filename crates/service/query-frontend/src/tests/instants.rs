@@ -1,6 +1,6 @@
 //! Instant queries over long ranges, and the results cache.
 
-use skald_logql::{Expr, MetricEvaluator, MetricParams};
+use skald_logql::{MetricEvaluator, MetricParams};
 
 use super::*;
 
@@ -9,7 +9,7 @@ const MINUTE: i64 = 60 * SECOND;
 /// Evaluates `task` over a line of one of five paths every ten minutes, some of them on the borders of hours. Returns
 /// its outcome and the number of lines in its range.
 fn evaluate(task: &pb::MetricTask) -> (Outcome, usize) {
-    let Expr::Metric(expr) = skald_logql::parse(&task.query).unwrap() else { panic!("{}", task.query) };
+    let expr = skald_logql::parse(&task.query).unwrap();
     let (start, end) = (Timestamp(task.start_ns), Timestamp(task.end_ns));
     let params = MetricParams { start, end, step_ns: task.step_ns, max_series: usize::MAX };
     let mut evaluator = MetricEvaluator::new(&expr, params).unwrap();
