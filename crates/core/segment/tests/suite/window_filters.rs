@@ -210,13 +210,12 @@ fn damage_hides_no_page() {
 
 #[test]
 fn a_stored_unit_can_be_read_and_is_written_alike() {
-    let samples = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples");
     let sections =
         [section(0, SegmentFormat::V1, 160), section(1, SegmentFormat::V1, 90), section(2, SegmentFormat::V1, 3)];
     let (built, _) = Stored::build(&sections, 1 << 20);
     let written = [UnitList { units: vec![built.unit] }.encode(), built.parts.concat()];
-    let [list, part] =
-        ["list", "part"].map(|name| std::fs::read(samples.join(format!("window-filter-v1.{name}"))).unwrap());
+    let list = include_bytes!("../samples/window-filter-v1.list").to_vec();
+    let part = include_bytes!("../samples/window-filter-v1.part").to_vec();
     let hex = |bytes: &Vec<u8>| String::from_iter(bytes.iter().map(|byte| format!("{byte:02x}")));
     assert_eq!(written.each_ref().map(hex), [&list, &part].map(hex));
 

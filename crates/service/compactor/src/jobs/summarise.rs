@@ -162,7 +162,7 @@ async fn delete_others(
     let (listed, ()) = try_join(catalog.list_all(keys::SUMMARIES_PREFIX), delete(catalog, &obsolete)).await?;
     let mut strays: Vec<String> = listed.into_iter().map(|meta| meta.key).collect();
     strays.retain(|object| !wanted.contains(object) && obsolete.binary_search(object).is_err());
-    if transpose::is_enabled(context) {
+    if transpose::is_enabled(context).await? {
         strays.retain(|object| !object.starts_with(keys::FILTERS_PREFIX));
     }
     Ok(delete(catalog, &strays).await?)

@@ -34,8 +34,8 @@ const REVIEW_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3600);
 const VERIFIED_BYTES_MAX: u64 = 256 << 20;
 
 /// Returns whether this compactor keeps window filters. If not, the review of summaries deletes them.
-pub(super) fn is_enabled(context: &Context) -> bool {
-    context.config.segment_format.get() >= SegmentFormat::V2
+pub(super) async fn is_enabled(context: &Context) -> Result<bool, CompactError> {
+    Ok(context.config.segment_format.settle(context.state.catalog()).await? >= SegmentFormat::V2)
 }
 
 /// A day that deserves window filters.
@@ -77,7 +77,7 @@ impl TransposeJob {
     ) -> Result<Option<FoldSummary>, CompactError> {
         let started = context.clock.now();
         let generation = context.state.generation();
-        if generation == 0 || !is_enabled(context) {
+        if generation == 0 || !is_enabled(context).await? {
             return Ok(None);
         }
         if forced || self.review.is_due(started) {
