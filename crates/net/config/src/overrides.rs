@@ -144,7 +144,7 @@ fn entries(value: Value, file: &str) -> Result<Vec<(String, Value)>, ConfigError
 #[cfg(test)]
 mod tests {
     use super::parse;
-    use crate::steps;
+    use crate::{Config, steps};
     use skald_limits::{ByteSize, Limits};
     use skald_model::TenantId;
 
