@@ -116,10 +116,12 @@ pub(crate) fn rows(choices: &mut Choices<'_>, syntax: usize) -> Rows {
                 (1, at) if is_damaged => line.insert(at, random() as u8),
                 _ => {}
             }
-            let keys = [(metadata_key, metadata_type, 1)].into_iter().chain(more_metadata);
-            let present =
-                keys.filter_map(|(key, kind, share)| (random() % 3 < share).then(|| (key, value(kind, random()))));
-            let mut values: Vec<(&str, String)> = present.collect();
+            let mut values = Vec::new();
+            for (key, kind, share) in [(metadata_key, metadata_type, 1)].into_iter().chain(more_metadata) {
+                if random() % 3 < share {
+                    values.push((key, value(kind, random())));
+                }
+            }
             values.sort();
             let metadata = values.iter().map(|(key, value)| (*key, value.as_bytes()));
             rows.push(&stream, Timestamp(row * 250_000_000), row as u64, &line, metadata);
