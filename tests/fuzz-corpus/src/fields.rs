@@ -2,9 +2,10 @@
 
 use bytes::Bytes;
 use skald_logql::{FieldQuery, LineConditions, MetricEvaluator, MetricParams};
-use skald_model::{CommitVector, Labels, RowsBuilder, TenantId, Timestamp};
+use skald_model::{CommitVector, Labels, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp};
 use skald_segment::{
-    Columns, Directory, Level, Located, ObjectWriter, PageRead, SectionIndex, SectionKey, WriterOptions, plan_read,
+    Columns, Directory, Level, Located, Need, ObjectWriter, PageRead, SectionIndex, SectionKey, WriterOptions,
+    plan_read,
 };
 
 /// Maximum number of input lines. More would slow runs down without finding more bugs.
@@ -12,23 +13,37 @@ const LINES_MAX: usize = 400;
 /// Repetitions of each line, because rare line shapes are not stored as columns.
 const COPIES: usize = 8;
 
-/// Writes the lines of the input to a folded object, reads them back, and queries them.
+/// Writes the lines of the input to a folded object of each format, reads them back, and queries them.
 pub fn fields(data: &[u8]) {
+    let rows = rows_of(data);
+    for format in [SegmentFormat::V1, SegmentFormat::V2] {
+        check(&rows, &write(&rows, WriterOptions { format, fields: true, ..WriterOptions::default() }));
+    }
+}
+
+/// Returns several copies of the lines of `data`.
+pub(crate) fn rows_of(data: &[u8]) -> Rows {
     let lines: Vec<&[u8]> = data.split(|&byte| byte == b'\n').take(LINES_MAX).collect();
     let labels = Labels::from_pairs([("service_name", "api")]);
     let mut builder = RowsBuilder::new();
     for (at, line) in (0..).zip(lines.iter().cycle().take(lines.len() * COPIES)) {
         builder.push(&labels, Timestamp(1_700_000_000_000_000_000 + at * 1_000_000_007), 0, line, []);
     }
-    let rows = builder.finish();
-    let options = WriterOptions { fields: true, ..WriterOptions::default() };
+    builder.finish()
+}
+
+/// Returns a folded object with `rows`.
+pub(crate) fn write(rows: &Rows, options: WriterOptions) -> Bytes {
     let mut writer = ObjectWriter::new(Vec::new(), options).expect("writing to memory cannot fail");
     let tenant = TenantId::new("t").expect("a valid tenant id");
     let key = SectionKey { shard: 0, tenant, window_start: Timestamp::MIN, window_len: u64::MAX };
     writer.begin_section(key, Level::FOLDED, 1, CommitVector::new()).expect("writing to memory cannot fail");
-    writer.push(&rows).expect("rows are in order");
-    let object: Bytes = writer.finish(None).expect("writing to memory cannot fail").0.into();
-    let Ok(Located::Directory(directory)) = Directory::locate(&object, object.len() as u64) else {
+    writer.push(rows).expect("rows are in order");
+    writer.finish(None).expect("writing to memory cannot fail").0.into()
+}
+
+fn check(rows: &Rows, object: &Bytes) {
+    let Ok(Located::Directory(directory)) = Directory::locate(object, object.len() as u64) else {
         panic!("the whole object is at hand");
     };
     let cut = |range: &std::ops::Range<u64>| object.slice(range.start as usize..range.end as usize);
@@ -41,7 +56,9 @@ pub fn fields(data: &[u8]) {
         for query in QUERIES {
             let mut by_line = evaluator(query);
             by_line.push(0, &rows).expect("errors are filtered");
-            if let Some(by_group) = grouped(query, &page, &object) {
+            let by_group = grouped(query, &page, object);
+            assert_eq!(by_group.is_some(), page.has_columns(), "{query}");
+            if let Some(by_group) = by_group {
                 assert_eq!(format!("{:?}", by_group.finish()), format!("{:?}", by_line.finish()), "{query}");
             }
         }
@@ -69,12 +86,19 @@ fn evaluator(query: &str) -> MetricEvaluator {
 pub(crate) fn grouped(query: &str, page: &PageRead, object: &Bytes) -> Option<MetricEvaluator> {
     let (mut evaluator, mut page) = (evaluator(query), page.clone());
     let need = &evaluator.needs()[0];
-    let mut readers = [FieldQuery::new(need.fields.clone().expect("the query reads fields")).expect("a valid query")];
-    page.narrow_to_fields(&mut readers);
-    let parts = page.ranges.iter().map(|range| object.get(range.start as usize..range.end as usize));
-    let fetched: Vec<Bytes> = parts.map(|part| object.slice_ref(part.unwrap_or_default())).collect();
+    let mut reader = FieldQuery::new(need.fields.clone().expect("the query reads fields")).expect("a valid query");
     let condition = LineConditions::of(&need.selector).given(&|_| false);
-    let rows = page.open(&fetched).ok()??.groups(&condition, &mut readers[0]).ok()?;
+    // Only the chunks that the page asks for are at hand. Its description may take a round of its own.
+    let mut fetched = Vec::new();
+    page.defer();
+    for _ in 0..2 {
+        let missing = page.missing(&fetched, Need::Groups(&condition, &mut reader)).ok()?;
+        let part =
+            |range: &std::ops::Range<u64>| object.get(range.start as usize..range.end as usize).unwrap_or_default();
+        let more = missing.into_iter().map(|range| (range.clone(), object.slice_ref(part(&range))));
+        page.supply(&mut fetched, more.collect());
+    }
+    let rows = page.open(&fetched).ok()??.groups(&condition, &mut reader).ok()?;
     evaluator.push_groups(0, &rows).ok()?;
     Some(evaluator)
 }

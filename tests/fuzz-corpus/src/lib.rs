@@ -26,6 +26,7 @@ mod ring;
 mod sample;
 mod seeds;
 mod segment;
+mod shapes;
 mod syslog;
 mod wal;
 mod window_filter;
@@ -45,6 +46,7 @@ pub use records::stored_record;
 pub use ring::ring_message;
 pub use seeds::{Seed, seeds};
 pub use segment::segment;
+pub use shapes::shapes;
 pub use syslog::syslog;
 pub use wal::wal_record;
 pub use window_filter::window_filter;
@@ -53,7 +55,7 @@ pub use window_filter::window_filter;
 pub type Body = fn(&[u8]);
 
 /// All targets, each with the name of its binary and corpus.
-pub const TARGETS: [(&str, Body); 23] = [
+pub const TARGETS: [(&str, Body); 24] = [
     ("http_connection", http_connection),
     ("push_body", push_body),
     ("otlp_body", otlp_body),
@@ -63,6 +65,7 @@ pub const TARGETS: [(&str, Body); 23] = [
     ("wal_record", wal_record),
     ("segment", segment),
     ("fields", fields),
+    ("shapes", shapes),
     ("window_filter", window_filter),
     ("ring_message", ring_message),
     ("catalog_root", catalog_root),

@@ -38,6 +38,7 @@ pub fn seeds() -> Vec<Seed> {
     add("logql", QUERIES.iter().map(|query| query.as_bytes().to_vec()).collect());
     add("wal_record", wal_files());
     add("segment", objects());
+    add("shapes", crate::shapes::seeds());
     add("fields", crate::fields::SEEDS.iter().map(|lines| lines.as_bytes().to_vec()).collect());
     add("window_filter", crate::window_filter::seeds());
     add("ring_message", messages());

@@ -128,3 +128,9 @@ fn stored_records() {
 fn http_connections() {
     run("http_connection", 500, mutate_http);
 }
+
+/// The first bytes of an input are its edits, which is where a reader's faults show.
+#[test]
+fn pages_of_shapes() {
+    run("shapes", 60, |bytes, random| bytes[1..13].iter_mut().for_each(|byte| *byte = random.below(256) as u8));
+}

@@ -1,0 +1,326 @@
+//! Tests of the lines of format 2: every kind gets columns, and searches and staged reads agree with the plain lines.
+
+use std::{ops::RangeInclusive, sync::Arc};
+
+use bytes::Bytes;
+use proptest::prelude::*;
+use skald_model::{
+    FieldReader, LineColumn, LineCondition, LineShape, LineTest, Outcome, SegmentFormat, ShapeUse, TestedSlot,
+    Timestamp,
+};
+use skald_segment::*;
+
+use crate::{line_kinds::*, support::*};
+
+fn folded(rows: &[Row], options: WriterOptions) -> Bytes {
+    let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
+    writer.begin_section(key("fake"), Level::FOLDED, 1, sources()).unwrap();
+    writer.push(&to_rows(rows)).unwrap();
+    writer.finish(None).unwrap().0.into()
+}
+
+fn options() -> WriterOptions {
+    WriterOptions { format: SegmentFormat::V2, fields: true, ..WriterOptions::default() }
+}
+
+fn pages(object: &Bytes, columns: &Columns) -> Vec<PageRead> {
+    plan_read(&index(object, &directory(object).sections[0]), &|_| true, Timestamp::MIN, Timestamp::MAX, columns).pages
+}
+
+fn chunks(object: &Bytes) -> Vec<Chunk> {
+    index(object, &directory(object).sections[0]).pages().iter().flat_map(|page| page.chunks.clone()).collect()
+}
+
+/// Fetches what `missing` asks for, until it asks for nothing.
+fn staged(
+    object: &Bytes,
+    page: &PageRead,
+    mut missing: impl FnMut(&PageRead, &[Bytes]) -> Result<Vec<std::ops::Range<u64>>, SegmentError>,
+) -> (PageRead, Vec<Bytes>) {
+    let (mut page, mut fetched) = (page.clone(), Vec::new());
+    page.defer();
+    for _ in 0..2 {
+        let ranges = missing(&page, &fetched).unwrap();
+        page.supply(&mut fetched, ranges.into_iter().map(|range| (range.clone(), cut(object, &range))).collect());
+    }
+    assert_eq!(missing(&page, &fetched).unwrap(), [], "two rounds are enough");
+    (page, fetched)
+}
+
+#[test]
+fn every_kind_of_lines_gets_columns_that_are_smaller_than_its_text() {
+    for (name, kind) in KINDS {
+        let rows = rows_of(kind, 0, if name == "wide" { 400 } else { 3000 });
+        let object = folded(&rows, options());
+        assert!(pages(&object, &Columns::ALL).iter().all(PageRead::has_columns), "{name}");
+        assert!(read_all(&object) == rows, "{name}");
+        assert_eq!(verify(&object).faults, [], "{name}");
+        let text = zstd::bulk::compress(to_rows(&rows).lines.buffer(), 1).unwrap().len();
+        // Random keys have no structure that columns could use.
+        let most = if name == "optional keys" { text * 3 / 2 } else { text + text / 16 };
+        assert!(object.len() < most, "{name}: {} bytes, and {text} as text", object.len());
+        assert!(chunks(&object).len() <= 128 + 6, "{name}: the columns are capped");
+    }
+}
+
+#[test]
+fn every_codec_restores_lines_and_their_lengths() {
+    for codec in [Codec::None, Codec::Zstd(3), Codec::Lz4, Codec::Snappy] {
+        for (name, kind) in KINDS {
+            let rows = rows_of(kind, 1, 150);
+            let object = folded(&rows, WriterOptions { codec, ..options() });
+            assert!(read_all(&object) == rows, "{name} in {codec:?}");
+            let lengths = pages(&object, &Columns { lines: LineSelection::Lengths, ..Columns::ALL }).remove(0);
+            let (page, fetched) = staged(&object, &lengths, |page, fetched| page.missing(fetched, Need::Lines));
+            assert_eq!(page.decode(&fetched).unwrap().lines.ends(), to_rows(&rows).lines.ends(), "{name}");
+        }
+    }
+}
+
+#[test]
+fn unique_text_drafts_and_lines_without_fields_stay_whole() {
+    let unique = rows_of(|p| (0..30).map(|_| char::from(b"abcdefgh ;"[p.below(10) as usize])).collect(), 0, 500);
+    let binary: Vec<Row> =
+        unique.iter().map(|row| Row { line: [&row.line[..], b"\xff"].concat(), ..row.clone() }).collect();
+    let mut draft = ObjectWriter::new(Vec::new(), options()).unwrap();
+    draft.begin_draft(key("fake"), 1, sources()).unwrap();
+    let structured = rows_of(access, 0, 500);
+    draft.push(&to_rows(&structured)).unwrap();
+    for (object, rows) in [
+        (folded(&unique, options()), &unique),
+        (folded(&binary, options()), &binary),
+        (folded(&structured, WriterOptions { fields: false, ..options() }), &structured),
+        (draft.finish(Some(commit())).unwrap().0.into(), &structured),
+    ] {
+        assert!(!pages(&object, &Columns::ALL).iter().any(PageRead::has_columns));
+        assert!(read_all(&object) == *rows);
+    }
+}
+
+#[test]
+fn values_that_repeat_are_stored_once() {
+    /// Returns one of 1000 random numbers.
+    fn repeated(p: &mut Parts) -> u64 {
+        Parts::new(7, p.below(1000)).below(u64::MAX)
+    }
+    // Each has 1000 values of this many bytes in 8000 rows, whose codes take ten bits.
+    let cases: [(Kind, usize); 3] = [
+        (|p| format!("{:016x}", repeated(p)), 8),
+        (|p| (repeated(p) >> 8).to_string(), 7),
+        (|p| format!("/items/{:o}/all", repeated(p)), 10),
+    ];
+    for (value, bytes) in cases {
+        let values = rows_of(value, 0, 8000);
+        let in_line = |row: &Row| Row { line: [b"a=b value=", &row.line[..]].concat(), ..row.clone() };
+        let in_metadata =
+            |row: &Row| Row { line: Vec::new(), metadata: vec![("key".into(), row.line.clone())], ..row.clone() };
+        for rows in [values.iter().map(in_line).collect::<Vec<_>>(), values.iter().map(in_metadata).collect()] {
+            let object = folded(&rows, options());
+            assert!(read_all(&object) == rows);
+            assert!(object.len() < 1000 * (bytes + 3) + 8000 * 14 / 8, "{} bytes", object.len());
+        }
+    }
+}
+
+#[test]
+fn a_bad_byte_in_any_payload_costs_only_its_page() {
+    let object = folded(&rows_of(KINDS[7].1, 0, 1500), WriterOptions { page_bytes: 40_000, ..options() });
+    let entry = &directory(&object).sections[0];
+    let index = index(&object, entry);
+    let payloads = index.pages()[1].chunks.iter().filter(|chunk| matches!(chunk.column, Column::Payload(_)));
+    assert!(index.pages()[1].head.len() < 16, "the description is a payload too");
+    for chunk in payloads {
+        let mut damaged = object.to_vec();
+        damaged[(entry.data.start + chunk.offset + chunk.stored_len / 2) as usize] ^= 1;
+        let found = verify(&damaged.into());
+        assert_eq!((found.pages as usize + 1, found.faults.len()), (index.pages().len(), 1));
+        assert!(found.faults[0].to_string().contains("page 1"), "{}", found.faults[0]);
+    }
+}
+
+/// A query that keeps the rows whose last value is greater than a number.
+struct Above(f64);
+
+impl FieldReader for Above {
+    fn begin_page(&mut self, _: &[&str]) {}
+
+    fn reads_label(&self, _: &str) -> bool {
+        false
+    }
+
+    fn reads_lengths(&self) -> bool {
+        false
+    }
+
+    fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
+        Some(Arc::new(ShapeUse {
+            tested: vec![TestedSlot { slot: shape.slots() - 1, test: 0 }],
+            ..ShapeUse::default()
+        }))
+    }
+
+    fn sample(&self, _: &[u8]) -> Option<f64> {
+        None
+    }
+
+    fn test(&mut self, _: usize, value: &[u8]) -> Outcome {
+        let number: f64 = str::from_utf8(value).unwrap().parse().unwrap();
+        if number > self.0 { Outcome::Class(0) } else { Outcome::Dropped }
+    }
+
+    fn drops_by_value(&self) -> bool {
+        true
+    }
+
+    fn drops_numbers(&self, _: usize, range: RangeInclusive<f64>) -> bool {
+        *range.end() <= self.0
+    }
+}
+
+#[test]
+fn a_page_whose_numbers_fail_a_filter_needs_no_payload() {
+    let line: Kind = |p| format!("{}={} took={}.5", ["a", "b"][p.below(2) as usize], p.below(1 << 40), p.below(300));
+    let rows = rows_of(line, 0, 4000);
+    let object = folded(&rows, options());
+    let whole = pages(&object, &Columns::ALL).remove(0);
+    let timestamps = chunks(&object).into_iter().find(|chunk| chunk.column == Column::Timestamps).unwrap().stored_len;
+    let slowest = rows.iter().filter(|row| row.line.ends_with(b"=299.5")).count();
+    for (bound, expect) in [(299.5, 0), (299.4, slowest)] {
+        let always = LineCondition::Always;
+        let (page, fetched) =
+            staged(&object, &whole, |page, fetched| page.missing(fetched, Need::Groups(&always, &mut Above(bound))));
+        let groups = page.open(&fetched).unwrap().unwrap().groups(&always, &mut Above(bound)).unwrap();
+        assert_eq!(groups.timestamps.len(), expect);
+        assert_eq!(page.bytes() == timestamps, expect == 0, "{} bytes", page.bytes());
+        assert!(page.bytes() * 3 < whole.bytes(), "{} of {}", page.bytes(), whole.bytes());
+    }
+}
+
+/// A query with one line filter.
+struct Filter([LineTest; 1]);
+
+impl FieldReader for Filter {
+    fn begin_page(&mut self, _: &[&str]) {}
+
+    fn reads_label(&self, _: &str) -> bool {
+        false
+    }
+
+    fn reads_lengths(&self) -> bool {
+        false
+    }
+
+    fn parses_lines(&self) -> bool {
+        false
+    }
+
+    fn uses(&mut self, _: &dyn LineShape) -> Option<Arc<ShapeUse>> {
+        None
+    }
+
+    fn sample(&self, _: &[u8]) -> Option<f64> {
+        None
+    }
+
+    fn line_tests(&self) -> &[LineTest] {
+        &self.0
+    }
+
+    fn filter_lines(&mut self, lines: &LineColumn, rows: &mut Vec<u32>) {
+        let [test] = &self.0;
+        rows.retain(|&row| test.condition.matches(lines.get(row as usize)) != test.is_negative);
+    }
+}
+
+/// Filters a page from only the chunks that it asks for. Returns the timestamps of the rows that pass, the number of lines
+/// that were restored, and the bytes fetched.
+fn filter(object: &Bytes, page: &PageRead, condition: &LineCondition, is_negative: bool) -> (Vec<i64>, usize, u64) {
+    let mut reader = Filter([LineTest { condition: condition.clone(), is_exact: true, is_negative }]);
+    let always = LineCondition::Always;
+    let (page, fetched) =
+        staged(object, page, |page, fetched| page.missing(fetched, Need::Groups(&always, &mut reader)));
+    let groups = page.open(&fetched).unwrap().unwrap().groups(&always, &mut reader).unwrap();
+    (groups.timestamps, groups.whole_rows, page.bytes())
+}
+
+#[test]
+fn a_word_is_counted_from_the_skeletons_without_restoring_a_line() {
+    let rows = rows_of(KINDS[1].1, 0, 6000);
+    let object = folded(&rows, options());
+    let page = pages(&object, &Columns::ALL).remove(0);
+    let (found, restored, bytes) = filter(&object, &page, &LineCondition::literal(*b"password"), false);
+    assert_eq!(found.len(), rows.iter().filter(|row| memchr::memmem::find(&row.line, b"password").is_some()).count());
+    assert_eq!(restored, 0);
+    assert!(bytes * 2 < page.bytes(), "{bytes} of {}", page.bytes());
+}
+
+#[test]
+fn instants_are_searched_with_exact_timestamps_when_the_rows_have_only_minutes() {
+    let at = |row: &Row| row.timestamp + Parts::new(0, row.timestamp as u64).below(90_000_000) as i64;
+    let timed = |row: Row| Row { timestamp: at(&row), line: format!("a=b at={}", at(&row)).into_bytes(), ..row };
+    let rows: Vec<Row> = rows_of(|_| String::new(), 0, 5000).into_iter().map(timed).collect();
+    let object = folded(&rows, options());
+    let mut page = pages(&object, &Columns::ALL).remove(0);
+    let exact_bytes = page.bytes();
+    assert!(page.count_by_minutes());
+    let (found, _, bytes) = filter(&object, &page, &LineCondition::literal(&rows[77].line[4..]), false);
+    assert_eq!((found, bytes >= exact_bytes), (vec![rows[77].timestamp], true));
+    let (found, _, bytes) = filter(&object, &page, &LineCondition::literal(*b"a=b"), false);
+    assert_eq!((found.len(), bytes * 8 < exact_bytes), (rows.len(), true));
+}
+
+/// Rows of up to three kinds, some of them cut off or with a stray byte.
+fn mixed_rows() -> impl Strategy<Value = Vec<Row>> {
+    (prop::collection::vec(0..KINDS.len() - 1, 1..4), any::<u64>(), 40..500u64).prop_map(|(kinds, seed, count)| {
+        let mut rows = rows_of(|_| String::new(), seed, count);
+        for (row, at) in rows.iter_mut().zip(0..) {
+            let mut parts = Parts::new(seed, at);
+            row.line = KINDS[kinds[(at / 30) as usize % kinds.len()]].1(&mut parts).into_bytes();
+            let place = parts.below(row.line.len() as u64) as usize;
+            match parts.below(60) {
+                0 => row.line.truncate(place),
+                1 => row.line.insert(place, b"\"\\ =0\xff\n{"[parts.below(8) as usize]),
+                _ => {}
+            }
+        }
+        rows
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(skald_effort::cases(120)))]
+
+    #[test]
+    fn random_substrings_are_found_in_exactly_their_lines(rows in mixed_rows(), seed: u64) {
+        let object = folded(&rows, options());
+        prop_assert!(read_all(&object) == rows);
+        let page = pages(&object, &Columns::ALL).remove(0);
+        prop_assume!(page.has_columns());
+        for number in 0..24 {
+            let mut parts = Parts::new(seed, number);
+            let line = &rows[parts.below(rows.len() as u64) as usize].line;
+            let start = parts.below(line.len() as u64 + 1) as usize;
+            let len_max = [4, 12, 40, 200][parts.below(4) as usize];
+            let mut needle = line[start..line.len().min(start + 1 + parts.below(len_max) as usize)].to_vec();
+            // Near misses are the needles that a search is most likely to find wrongly.
+            if let Some(last) = needle.last_mut().filter(|_| parts.below(4) == 0) {
+                *last ^= 1;
+            }
+            let condition = match parts.below(4) {
+                _ if needle.is_empty() => continue,
+                0 if needle.is_ascii() => LineCondition::literal_in_any_case(needle.to_ascii_uppercase()),
+                _ => LineCondition::literal(needle),
+            };
+            let passing = |expect: bool| -> Vec<i64> {
+                rows.iter().filter(|row| condition.matches(&row.line) == expect).map(|row| row.timestamp).collect()
+            };
+            let is_negative = parts.below(3) == 0;
+            prop_assert_eq!(filter(&object, &page, &condition, is_negative).0, passing(!is_negative), "{}", &condition);
+
+            let (read, fetched) = staged(&object, &page, |page, fetched| page.missing(fetched, Need::Search(&condition)));
+            let mut columns = read.open(&fetched).unwrap().unwrap();
+            columns.search(&condition).unwrap();
+            prop_assert!(passing(true).iter().all(|time| columns.selection.timestamps().contains(time)), "{}", &condition);
+        }
+    }
+}

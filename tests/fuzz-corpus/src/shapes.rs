@@ -1,0 +1,158 @@
+//! The reader of shapes and columns in format 2, on pages with changed bytes and repaired checksums.
+//!
+//! Random bytes would hardly ever be a page. So the input has lines, of which the writer makes one, and edits to that.
+
+use std::{ops::Range, sync::Arc};
+
+use bytes::Bytes;
+use skald_model::{Labels, LineCondition, LineKind, SegmentFormat, Timestamp};
+use skald_segment::{
+    Codec, Column, Columns, Directory, LineSelection, Located, Need, PageRead, SectionEntry, SectionIndex, ValueSink,
+    ValueSketch, WriterOptions, plan_read,
+};
+
+use crate::{fields, segment::reseal};
+
+/// An edit is a place in the head and the payloads (two bytes), and the new byte.
+const EDIT_BYTES: usize = 3;
+const EDITS_MAX: usize = 8;
+
+/// Reads the page that the input describes: a count of edits, the edits, then the lines.
+pub fn shapes(data: &[u8]) {
+    let Some((&count, rest)) = data.split_first() else { return };
+    let Some((edits, lines)) = rest.split_at_checked(usize::from(count) % (EDITS_MAX + 1) * EDIT_BYTES) else { return };
+    // Without a codec, the head and the checksums can be found in the index, and edits reach the columns' own bytes.
+    let options = WriterOptions { format: SegmentFormat::V2, fields: true, codec: Codec::None, ..Default::default() };
+    let object = edited(&fields::write(&fields::rows_of(lines), options), edits);
+    // A search for a checksum can hit other bytes of the index.
+    let Some((_, index)) = open(&object) else { return assert!(!edits.is_empty(), "the object is sound") };
+    for lines in [LineSelection::Whole, LineSelection::Lengths] {
+        let columns = Columns { lines, ..Columns::ALL };
+        for page in plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &columns).pages {
+            read(&page, &object);
+        }
+    }
+}
+
+fn open(object: &Bytes) -> Option<(SectionEntry, SectionIndex)> {
+    let Ok(Located::Directory(mut directory)) = Directory::locate(object, object.len() as u64) else { return None };
+    let entry = directory.sections.pop()?;
+    let index = SectionIndex::decode(&entry, &object.slice(in_object(&entry.index))).ok()?;
+    Some((entry, index))
+}
+
+fn in_object(range: &Range<u64>) -> Range<usize> {
+    range.start as usize..range.end as usize
+}
+
+/// Applies the `edits` to the first page of `object`.
+fn edited(object: &Bytes, edits: &[u8]) -> Bytes {
+    let (entry, index) = open(object).expect("the object was just written");
+    let page = &index.pages()[0];
+    let region = in_object(&entry.index);
+    let find = |bytes: &[u8]| {
+        let at = object[region.clone()].windows(bytes.len().max(1)).position(|other| other == bytes)?;
+        Some(region.start + at..region.start + at + bytes.len())
+    };
+    let payloads = page.chunks.iter().filter(|chunk| matches!(chunk.column, Column::Payload(_)));
+    let payloads = payloads.map(|chunk| {
+        let start = entry.data.start + chunk.offset;
+        (in_object(&(start..start + chunk.stored_len)), chunk.crc)
+    });
+    let payloads: Vec<_> = payloads.collect();
+    // A short head could be mistaken for other bytes of the index.
+    let head = find(&page.head).filter(|head| head.len() > 8);
+    assert!(head.is_some() || page.head.len() <= 8, "the index is not compressed");
+    let places: Vec<usize> =
+        head.into_iter().chain(payloads.iter().map(|(range, _)| range.clone())).flatten().collect();
+
+    let mut changed = object.to_vec();
+    for &[low, high, byte] in edits.as_chunks().0.iter().filter(|_| !places.is_empty()) {
+        changed[places[usize::from(u16::from_le_bytes([low, high])) % places.len()]] = byte;
+    }
+    for (range, crc) in payloads {
+        let new = crc32fast::hash(&changed[range]).to_le_bytes();
+        changed[find(&crc.to_le_bytes()).expect("the index has the checksum")].copy_from_slice(&new);
+    }
+    reseal(&mut changed);
+    changed.into()
+}
+
+/// Runs every operation on a page. Any of them may fail.
+fn read(page: &PageRead, object: &Bytes) {
+    let fetched: Vec<Bytes> = page.ranges.iter().map(|range| object.slice(in_object(range))).collect();
+    if let Ok(rows) = page.decode(&fetched) {
+        assert!(rows.len() as u64 == page.size().0 && rows.lines.buffer().len() as u64 <= page.line_bytes());
+    }
+    for condition in [LineCondition::literal(*b"1 "), LineCondition::literal_in_any_case(*b"\":\"A")] {
+        drop(page.missing(&fetched, Need::Search(&condition)));
+        drop(page.decode_matching(&fetched, &condition));
+    }
+    fields::QUERIES.iter().for_each(|query| drop(fields::grouped(query, page, object)));
+    drop(page.features());
+    page.listed_values(&mut AnyValues);
+    if let Ok(Some(mut columns)) = page.open(&fetched) {
+        drop(columns.subsample(2, &mut |feature| feature % 2 == 0));
+        drop(columns.values(&mut AnyValues));
+        drop(columns.rows());
+    }
+}
+
+/// A sink that takes every slot for a field.
+struct AnyValues;
+
+impl ValueSink for AnyValues {
+    fn slots(&mut self, _: &Labels, _: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>> {
+        Some((1..texts.len() as u32).map(Some).collect())
+    }
+
+    fn metadata(&mut self, _: &Labels, _: &str) -> Option<u32> {
+        None
+    }
+
+    fn value(&mut self, _: u32, value: &[u8]) -> bool {
+        !value.contains(&b'\\')
+    }
+
+    fn parsed(&mut self, _: u32, _: &str) {}
+
+    fn sketch(&mut self, _: u32, _: &ValueSketch<'_>) -> bool {
+        true
+    }
+
+    fn hash_max(&self, _: u32) -> u64 {
+        u64::MAX
+    }
+}
+
+/// Returns inputs with four edits, whose lines get every encoding and every kind of slot.
+pub(crate) fn seeds() -> Vec<Vec<u8>> {
+    let kinds: [fn(usize) -> String; 5] = [
+        |n| {
+            format!(
+                "at=22:13:{:02}.{} n={:03} ip=10.0.0.{} id={:08x} path=/a/{}",
+                n % 60,
+                n % 9 + 1,
+                n * n % 1000,
+                n * 7,
+                n * 99_991,
+                "b".repeat(n * 3)
+            )
+        },
+        |n| {
+            format!(
+                r#"{{"c":"x","list":[{}0],"attr":{{"doc":{{"k{n}":{{"a":{n}}}}}}},"k{}":{n}}}"#,
+                "1,".repeat(n % 5),
+                n % 20 / 19
+            )
+        },
+        |n| format!(r#"{{"log":"the request {n} of this user took {} ms in all, {}\n"}}"#, n * n, "z ".repeat(n % 3)),
+        |n| format!(r#"{n} INFO "GET /{} HTTP/1.1" {}"#, n % 3, ["ok", "not found", "a=b"][n % 3]),
+        |n| format!("{n} the user {} has {}", "ab".repeat(n + 1), if n % 2 == 0 { "left" } else { "\u{212a}" }),
+    ];
+    let seed = |kind: fn(usize) -> String| {
+        let lines: Vec<String> = (0..30).map(kind).collect();
+        [&b"\x04\x10\x00\x01\x40\x00\x01\x90\x00\x01\x00\x02\x01"[..], lines.join("\n").as_bytes()].concat()
+    };
+    kinds.map(seed).into()
+}
