@@ -90,7 +90,8 @@ pub(crate) struct PlannedChunk {
 pub(crate) fn joined_ranges(chunks: &[PlannedChunk], gap: u64) -> Vec<Range<u64>> {
     let mut ranges: Vec<_> =
         chunks.iter().map(|planned| planned.offset..planned.offset + planned.chunk.stored_len).collect();
-    ranges.sort_unstable_by_key(|range| (range.start, range.end));
+    ranges.retain(|range| !range.is_empty());
+    ranges.sort_unstable_by_key(|range| range.start);
     ranges.dedup_by(|next, joined| {
         let is_near = next.start - joined.end <= gap;
         if is_near {
@@ -152,6 +153,10 @@ impl PageRead {
 
     /// Returns the bytes of a chunk if they were fetched.
     fn stored(&self, planned: &PlannedChunk, fetched: &[Bytes]) -> Option<Bytes> {
+        // No range is fetched for the chunk of lines that are all empty.
+        if planned.chunk.stored_len == 0 {
+            return Some(Bytes::new());
+        }
         let number = self.ranges.partition_point(|range| range.start <= planned.offset).checked_sub(1)?;
         let bytes = fetched.get(number)?;
         let start = planned.offset.checked_sub(self.ranges[number].start)? as usize;

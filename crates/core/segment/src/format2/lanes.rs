@@ -80,8 +80,9 @@ struct Size {
 }
 
 impl Size {
+    /// Returns 0 for the payloads that small columns share, which state no values.
     fn width(self) -> u64 {
-        self.bytes * WIDTH_VALUES / self.values.max(1)
+        (self.bytes * WIDTH_VALUES).checked_div(self.values).unwrap_or(0)
     }
 }
 

@@ -231,3 +231,16 @@ fn short_runs_of_minutes_are_not_stored() {
     let object = section(&rows, Level::FOLDED, 1 << 20);
     assert!(!pages(&object, i64::MIN..i64::MAX, &NO_LINES)[0].count_by_minutes());
 }
+
+#[test]
+fn empty_lines_take_no_range() {
+    let rows: Vec<Row> = requests(400).into_iter().map(|row| Row { line: Vec::new(), ..row }).collect();
+    let columns = Columns { metadata: MetadataSelection::None, ..Columns::ALL };
+    for level in [Level::FOLDED, Level::FLUSHED] {
+        let object = section(&rows, level, 1 << 10);
+        let pages = pages(&object, i64::MIN..i64::MAX, &columns);
+        assert!(pages.iter().flat_map(|page| &page.ranges).all(|range| !range.is_empty()));
+        let found: usize = pages.iter().map(|page| page.decode(&fetch(&object, page)).unwrap().len()).sum();
+        assert_eq!(found, rows.len());
+    }
+}

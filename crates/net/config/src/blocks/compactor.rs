@@ -26,7 +26,8 @@ pub struct CompactorConfig {
     /// columns stay readable.
     pub field_columns: bool,
     /// Default `0`. The segment format that ingesters and compactors write: `1` or `2`, or `0` for the default of the store,
-    /// which is `1` so far. Format 2 is not complete, and release builds refuse it. Skald 0.6 cannot read it.
+    /// which is `1` so far. Format 2 is not complete, and release builds refuse it. Skald 0.6 cannot read it. Set it
+    /// on queriers too.
     pub segment_format: u32,
 }
 
