@@ -17,7 +17,7 @@ mod text;
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use skald_model::{Labels, TimeSet, Timestamp};
+use skald_model::{TimeSet, Timestamp};
 
 use crate::{
     codec,
@@ -212,18 +212,18 @@ impl PageRead {
         fault.within(&self.section, format!("page {} {column}", self.page), planned.offset)
     }
 
-    /// Returns the selected rows within the time ranges, given the page's `timestamps` and its `passing` rows.
-    fn selected_ranges(&self, timestamps: &[i64], passing: Option<&[bool]>) -> Vec<(&Labels, Range<usize>)> {
-        let mut picked: Vec<(&Labels, Range<usize>)> = Vec::with_capacity(self.selection.len());
-        for (labels, range) in &self.selection {
-            let mut rest = range.clone();
+    /// Returns the selected rows within the time ranges, given the page's `timestamps` and its `passing` rows. Each range
+    /// comes with the position of its stream in the selection.
+    fn selected_ranges(&self, timestamps: &[i64], passing: Option<&[bool]>) -> Vec<(usize, Range<usize>)> {
+        let mut picked = Vec::with_capacity(self.selection.len());
+        for (position, mut rest) in self.selection.rows().enumerate() {
             for (from, to) in self.times.stretches() {
                 let start = rest.start + timestamps[rest.clone()].partition_point(|&t| t < from.0);
                 let end = start + timestamps[start..rest.end].partition_point(|&t| is_before(t, *to));
                 match passing {
-                    None if start < end => picked.push((labels, start..end)),
+                    None if start < end => picked.push((position, start..end)),
                     None => {}
-                    Some(passing) => picked.extend(true_ranges(passing, start..end).map(|range| (labels, range))),
+                    Some(passing) => picked.extend(true_ranges(passing, start..end).map(|range| (position, range))),
                 }
                 rest.start = end;
                 if rest.is_empty() {

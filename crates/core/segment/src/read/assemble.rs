@@ -43,10 +43,10 @@ impl PageRead {
     /// Returns the stream runs of `rows`.
     pub(super) fn runs(&self, rows: &[u32]) -> Vec<StreamRun> {
         let mut runs: Vec<StreamRun> = Vec::new();
-        for (labels, range) in &self.selection {
+        for (position, range) in self.selection.rows().enumerate() {
             let end = rows.partition_point(|&row| (row as usize) < range.end) as u32;
             if end > runs.last().map_or(0, |run| run.end) {
-                runs.push(StreamRun { labels: labels.clone(), end });
+                runs.push(StreamRun { labels: self.selection.labels(position), end });
             }
         }
         runs

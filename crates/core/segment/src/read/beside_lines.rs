@@ -6,9 +6,9 @@ use super::{PageRead, joined_ranges};
 use crate::page::Column;
 
 impl PageRead {
-    /// Returns the labels of the selected streams, as they are stored.
-    pub fn stream_labels(&self) -> impl Iterator<Item = &Labels> {
-        self.selection.iter().map(|(labels, _)| labels)
+    /// Builds the labels of the selected streams, as they are stored. The read does not keep them.
+    pub fn stream_labels(&self) -> impl Iterator<Item = Labels> {
+        (0..self.selection.len()).map(|position| self.selection.labels(position))
     }
 
     /// Returns the metadata keys that are read.

@@ -54,7 +54,7 @@ impl PageRead {
     fn decode_text(&self, fetched: &[Bytes], condition: &LineCondition) -> Result<Matching, SegmentError> {
         let passing = self.passing(fetched)?;
         if let Some(passing) = &passing
-            && !self.selection.iter().any(|(_, range)| passing[range.clone()].contains(&true))
+            && !self.selection.rows().any(|rows| passing[rows].contains(&true))
         {
             return Ok(Matching::default());
         }
@@ -87,6 +87,8 @@ impl PageRead {
             _ => true,
         })?;
         let span = page.finish(timestamps, self.blank_lines).map_err(|fault| self.fail_whole(fault))?;
+        let picked: Vec<_> =
+            picked.into_iter().map(|(position, rows)| (self.selection.labels(position), rows)).collect();
         Ok(Matching { rows: pick(span, &picked), ..Matching::default() })
     }
 
@@ -128,7 +130,7 @@ impl PageRead {
 }
 
 /// Returns the `picked` rows of a page. `span` has the rows from the first of them to the last, and no runs.
-fn pick(span: Rows, picked: &[(&Labels, Range<usize>)]) -> Rows {
+fn pick(span: Rows, picked: &[(Labels, Range<usize>)]) -> Rows {
     let first = picked.first().map_or(0, |(_, range)| range.start);
     if picked.windows(2).any(|pair| pair[0].1.end != pair[1].1.start) {
         let mut rows = RowsAppender::default();
@@ -136,7 +138,7 @@ fn pick(span: Rows, picked: &[(&Labels, Range<usize>)]) -> Rows {
         return rows.take();
     }
     let mut runs: Vec<StreamRun> = Vec::with_capacity(picked.len());
-    for &(labels, ref range) in picked {
+    for (labels, range) in picked {
         let end = (range.end - first) as u32;
         match runs.last_mut() {
             // Adjacent time ranges split a stream's rows. Join them again.

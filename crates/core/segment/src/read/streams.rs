@@ -75,6 +75,15 @@ impl PageStreams {
         self.runs.iter().map(|(_, rows)| rows.start as usize..rows.end as usize)
     }
 
+    /// Returns the labels of the stream at `position`. Few streams of a page may have rows of the result, so those of the
+    /// others are not built.
+    pub(crate) fn labels(&self, position: usize) -> Labels {
+        if self.reduction.is_some() || self.built.get().is_some() {
+            return self[position].0.clone();
+        }
+        self.table.get(self.runs[position].0 as usize).labels()
+    }
+
     /// Returns the names of the streams' labels, sorted and distinct.
     pub(crate) fn names(&self) -> Vec<&str> {
         let mut names = self.table.names_of(self.runs.iter().map(|(number, _)| *number as usize));
@@ -82,11 +91,6 @@ impl PageStreams {
             names.retain(|name| reduction.names.iter().any(|kept| **kept == **name));
         }
         names
-    }
-
-    /// Returns the hashes of the streams' labels, without keeping the labels.
-    pub(crate) fn hashes(&self) -> Vec<u64> {
-        self.streams().map(|stream| stream.labels().hash64()).collect()
     }
 
     /// True if one of the streams has demoted its label `name`.

@@ -33,7 +33,8 @@ impl PageRead {
     /// Returns the features of the page. Needs no fetch.
     pub fn features(&self) -> PageFeatures {
         let features = self.with_head(|fields, data_len| fields.features(data_len));
-        let (mut shapes, values) = features.unwrap_or_else(|| (Vec::new(), self.selection.hashes()));
+        let (mut shapes, values) =
+            features.unwrap_or_else(|| (Vec::new(), self.stream_labels().map(|labels| labels.hash64()).collect()));
         shapes.extend(self.chunks.iter().filter_map(|planned| Some(xxh3_64(planned.key.as_ref()?.as_bytes()))));
         PageFeatures { shapes, values }
     }

@@ -145,7 +145,7 @@ impl Section {
     fn new(search: &SearchCondition, pruned: SectionPages) -> Self {
         let begin = |read: &PageRead| {
             let mut hits = search.no_hits();
-            read.stream_labels().for_each(|labels| search.add_labels(labels, &mut hits));
+            read.stream_labels().for_each(|labels| search.add_labels(&labels, &mut hits));
             let has_unseen_metadata = read.metadata_keys().any(|key| search.reads(key));
             Searched { verdict: Verdict::Open, hits, has_unseen_metadata }
         };
