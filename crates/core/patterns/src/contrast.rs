@@ -7,7 +7,7 @@
 
 use std::cmp::Reverse;
 
-use skald_logql::label_names::{self, sanitize, stem};
+use skald_logql::label_names::{sanitize, stem};
 use skald_model::{DETECTED_LEVEL, is_label_name};
 
 /// Bound on the share of contrasts that report a value although nothing differs, given independent lines.
@@ -43,13 +43,13 @@ pub struct ValueLines {
     pub lines: Lines,
 }
 
-/// Returns whether a difference in `field` would be news. It is none in the `tested` labels, which select the lines, or
-/// in the time of a line.
+/// Returns whether a difference in `field` would be news. It is none in the `tested` labels, which select the lines, in
+/// the time of a line, or in Skald's own labels.
 pub fn is_telling(field: &str, tested: &[String]) -> bool {
     let is_level = |name: &str| LEVEL_FIELDS.iter().any(|level| level.eq_ignore_ascii_case(stem(name)));
     let is_tested = tested.iter().any(|name| stem(name) == stem(field) || is_level(name) && is_level(field));
     let is_time = skald_timestamps::FIELDS.iter().any(|name| sanitize(name) == stem(field));
-    is_label_name(field) && !label_names::is_reserved(field) && !is_tested && !is_time
+    is_label_name(field) && !field.starts_with("__") && !is_tested && !is_time
 }
 
 /// Returns whether a value with `lines` of the `total` lines of one side has enough to differ from the other side.
@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn tested_labels_and_times_tell_nothing() {
         let tested = ["status".to_owned(), "level".to_owned()];
-        for field in ["status", "status_extracted", "detected_level", "ts", "_timestamp", "__error__"] {
+        for field in ["status", "status_extracted", "detected_level", "ts", "_timestamp", "__stream_shard__"] {
             assert!(!is_telling(field, &tested), "{field}");
         }
         assert!(is_telling("path", &tested) && is_telling("detected_level", &[]));

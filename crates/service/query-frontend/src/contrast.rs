@@ -37,6 +37,9 @@ const FIELDS_MAX: usize = 200;
 /// A field with more values in a part is counted there only for the frequent values of the other parts.
 const FIELD_VALUES_MAX: u64 = 20_000;
 
+/// Limit on the values of all compared fields. It bounds the number of scans.
+const ALL_VALUES_MAX: u64 = 300_000;
+
 /// The result of a contrast.
 #[derive(Default)]
 pub(crate) struct Contrast {
@@ -292,9 +295,15 @@ fn choose_fields(parts: &Parts, tested: &[String], result: &mut Contrast) -> Vec
     let (mut fields, skipped): (Vec<String>, Vec<String>) = telling.partition(is_countable);
     result.skipped = skipped;
     fields.sort_by_key(|field| parts.known[field].values);
-    if fields.len() > FIELDS_MAX {
-        result.skipped.extend(fields.drain(FIELDS_MAX..));
-        result.warnings.push(format!("only the {FIELDS_MAX} fields with the fewest values are compared"));
+    let mut values = 0;
+    let fits = |field: &&String| {
+        values += parts.known[*field].values.min(FIELD_VALUES_MAX);
+        values <= ALL_VALUES_MAX
+    };
+    let count = fields.iter().take(FIELDS_MAX).take_while(fits).count();
+    if count < fields.len() {
+        result.skipped.extend(fields.drain(count..));
+        result.warnings.push(format!("only the {count} fields with the fewest values are compared"));
     }
     result.fields = fields.len();
     fields

@@ -117,7 +117,8 @@ impl Engine {
             Some(ResultStage::Ranked(ranking)) => {
                 let lines = self.ranked(request, &range, &ranking, stats).await?;
                 if lines.len() > VALUES_MAX {
-                    return Err(too_many(&name));
+                    let text = format!("the ranking of the inner query has more than {VALUES_MAX} lines; {ADVICE}");
+                    return Err(QueryError::bad_request(text));
                 }
                 values_in(&lines, &log, &name)
             }

@@ -135,8 +135,8 @@ pub(super) async fn rows(attempt: &Attempt, request: &pb::QueryRows) -> Result<R
                 let first = first.ok_or_else(|| RpcError::Internal("an ingester answered nothing".into()))??;
                 Ok::<_, RpcError>((first, rest))
             };
-            // An ingester of 0.6.1 refuses this stage. It can still send all rows, since the querier runs the stages too.
-            let unfiltered = request.query.contains("| search ");
+            // An ingester that refuses the query can still send all rows, since the querier runs the stages too.
+            let unfiltered = may_be_unknown(&request.query);
             let unfiltered = unfiltered.then(|| pb::QueryRows { query: String::new(), limit: 0, ..request.clone() });
             let (mut first, rest) = match (begin(request).await, unfiltered) {
                 (Err(RpcError::Invalid(_)), Some(unfiltered)) => begin(unfiltered).await?,
@@ -191,4 +191,10 @@ pub(super) async fn bounds(attempt: &Attempt) -> Result<Responses<pb::BoundsResp
         responses.by_ingester.iter_mut().for_each(|(_, bounds)| bounds.arrivals = None);
     }
     Ok(responses)
+}
+
+/// Returns whether an ingester of 0.6.1 may refuse `query`, for its stages or for its length.
+fn may_be_unknown(query: &str) -> bool {
+    const KNOWN_BYTES_MAX: usize = 128 << 10;
+    query.len() >= KNOWN_BYTES_MAX || query.contains("| search ") || query.contains("[*]")
 }

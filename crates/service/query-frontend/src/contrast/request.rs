@@ -2,7 +2,7 @@
 
 use skald_http_formats::params::{self, Params};
 use skald_limits::Limits;
-use skald_logql::LogExpr;
+use skald_logql::{LogExpr, syntax::quote};
 use skald_model::{Stretch, Timestamp};
 
 use crate::{check, error::QueryError, inner::MILLISECOND_NS, request};
@@ -68,12 +68,17 @@ impl ContrastRequest {
         Ok(Self { range: allowed((start_ns, end_ns))?, baseline, limit })
     }
 
-    /// Returns the condition as a log query, with the selector of `query`.
+    /// Returns the condition as a log query, with the selector of `query`. It may be a plain search. CPU-bound.
     pub(crate) fn condition_query(&self, query: &LogExpr) -> Option<String> {
         let Baseline::Rest(condition) = &self.baseline else { return None };
         let selector = LogExpr { matchers: query.matchers.clone(), stages: Vec::new() };
         let pipe = if condition.starts_with(['|', '!']) { "" } else { "| " };
-        Some(format!("{selector} {pipe}{condition}"))
+        let filters = format!("{selector} {pipe}{condition}");
+        // A mistake in a comparison must stay an error.
+        let may_be_plain =
+            !pipe.is_empty() && (condition.contains(':') || !condition.contains(['=', '<', '>', '~', '{']));
+        let is_plain = may_be_plain && skald_logql::parse_allow_empty(&filters).is_err();
+        Some(if is_plain { format!("{selector} | search {}", quote(condition)) } else { filters })
     }
 }
 
@@ -97,6 +102,22 @@ fn allowed_part(start_ns: i64, end_ns: i64, now_ns: i64, limits: &Limits) -> Res
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_condition_is_filters_or_a_plain_search() {
+        let query = skald_logql::parse_log_selector(r#"{a="b"} | json"#).unwrap();
+        for (condition, expect) in [
+            ("status>=500", "| status>=500"),
+            (r#"url="a:b""#, r#"| url="a:b""#),
+            ("status>=", "| status>="),
+            (r#"!= "x""#, r#"!= "x""#),
+            ("status:>=500", r#"| search "status:>=500""#),
+            ("timed out", r#"| search "timed out""#),
+        ] {
+            let request = ContrastRequest { range: None, baseline: Baseline::Rest(condition.to_owned()), limit: 1 };
+            assert_eq!(request.condition_query(&query), Some(format!(r#"{{a="b"}} {expect}"#)));
+        }
+    }
 
     #[test]
     fn a_baseline_leaves_out_the_range() {

@@ -58,7 +58,8 @@ pub(super) async fn patterns(engine: &Engine, call: &Call) -> Result<Bytes, Quer
 pub(super) async fn contrast(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
     let parameters = ContrastRequest::parse(&call.params, call.now_ns, &call.request.limits)?;
     let query = lines_query(engine, call, &mut call.params.get("query").to_owned()).await?;
-    let condition = match parameters.condition_query(&query) {
+    let (asked, selector) = (parameters.clone(), query.clone());
+    let condition = match engine.work(move || Ok(asked.condition_query(&selector))).await? {
         Some(mut text) => Some(lines_query(engine, call, &mut text).await?),
         None => None,
     };
