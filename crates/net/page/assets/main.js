@@ -198,8 +198,11 @@ async function present(text, signal, shown, found) {
   if (!findsLines(logql)) return calculate(logql, signal).then(found);
   if (state.live) return live.start(logql, span, signal, found);
   show(parts.patterns, el('p', { class: 'quiet' }, 'Looking for patterns …'));
-  if (state.baseline) compare(signal);
-  account = await search.start(logql, state, span, signal, found);
+  show(parts.contrast);
+  account = await search.start(logql, state, span, signal, () => {
+    found();
+    if (state.baseline) compare(signal);
+  });
   if (state.view === 'patterns') await patterns(parts.patterns, logql, span, go, signal);
 }
 
@@ -222,7 +225,7 @@ function compare(signal) {
     remember({ baseline: '' });
     list.draw();
   };
-  contrast(parts.contrast, logql, span, { from, to }, actions, close, signal);
+  contrast(parts.contrast, logql, list.lines, span, { from, to }, actions, close, signal);
 }
 
 /** @param {string} text @param {AbortSignal} signal */
