@@ -19,6 +19,7 @@ use crate::{
     error::QueryError,
     request::{RangeRequest, StreamsRequest},
     split::DAY_NS,
+    stats::Stats,
 };
 use conditions::{Condition, Field};
 use wording::Reason;
@@ -53,11 +54,15 @@ impl<'a> Inquiry<'a> {
             return Ok(vec![Reason::beyond_lookback(limits.max_query_lookback)]);
         };
         let inquiry = Self { start_ns, end_ns, ..self };
-        self.engine.resolve(self.request, &mut String::new(), &mut expr, (start_ns, end_ns)).await?;
-        match &expr {
-            Expr::Log(log) => Ok(Vec::from_iter(inquiry.of_log(log).await?)),
-            Expr::Metric(metric) => inquiry.of_metric(metric).await,
-        }
+        let mut inner = Stats::default();
+        self.engine.resolve(self.request, &mut String::new(), &mut expr, (start_ns, end_ns)).await?.add_to(&mut inner);
+        let reasons = match &expr {
+            Expr::Log(log) => Vec::from_iter(inquiry.of_log(log).await?),
+            Expr::Metric(metric) => inquiry.of_metric(metric).await?,
+        };
+        // The others would name the filters that have taken the place of an inner query without values.
+        let is_inner = !reasons.is_empty() && !inner.warnings.is_empty();
+        Ok(if is_inner { inner.warnings.iter().map(|warning| Reason::of_inner(warning)).collect() } else { reasons })
     }
 
     async fn of_metric(self, metric: &MetricExpr) -> Result<Vec<Reason>, QueryError> {

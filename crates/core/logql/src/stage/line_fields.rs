@@ -1,8 +1,8 @@
-//! The fields of a line whose format is not known: JSON, an access log, or `key=value` pairs among other text.
+//! The fields of a line whose format is not known: JSON, an access log, or other text with `key=value` pairs or JSON.
 
 use std::borrow::Cow;
 
-use memchr::memchr;
+use memchr::{memchr, memmem};
 use skald_go_compat::text::text;
 use skald_model::escapes::is_plain;
 
@@ -41,14 +41,24 @@ type Visit<'a> = dyn FnMut(&str, &[u8]) + 'a;
 pub fn line_fields(line: &[u8], visit: &mut Visit<'_>) {
     skald_job::spend(line.len());
     if line.trim_ascii_start().starts_with(b"{") {
-        // The fields before an error count.
-        _ = JsonFields { scanner: Scanner { bytes: line, at: 0 }, name: String::new(), visit }.value(0);
+        json_fields(line, visit);
     } else if let Some(values) = access_log(line) {
         let named = ACCESS_LOG.iter().zip(values).filter(|((name, _), value)| !name.is_empty() && !value.is_empty());
         named.for_each(|((name, _), value)| visit(name, value));
-    } else if memchr(b'=', line).is_some() {
-        logfmt::for_each_pair(&without_colors(line), &mut |key, value| visit(&sanitize(&text(key)), value));
+    } else {
+        if memchr(b'=', line).is_some() {
+            logfmt::for_each_pair(&without_colors(line), &mut |key, value| visit(&sanitize(&text(key)), value));
+        }
+        // Many loggers put a time and a level before their JSON.
+        if let Some(start) = memmem::find(line, b"{\"") {
+            json_fields(&line[start..], visit);
+        }
     }
+}
+
+fn json_fields(json: &[u8], visit: &mut Visit<'_>) {
+    // The fields before an error count.
+    _ = JsonFields { scanner: Scanner { bytes: json, at: 0 }, name: String::new(), visit }.value(0);
 }
 
 struct JsonFields<'a, 'v> {
@@ -167,6 +177,7 @@ mod tests {
             (r#"{"tags":["a",[1],{"k":"v"}],"cut":"x"#, "tags=a tags=1 tags_k=v"),
             (r#"12:00 INFO paid user.id=7 msg="a \"b\"" empty= x"#, r#"user_id=7 msg=a "b""#),
             ("\x1b[32mINFO\x1b[0m \x1b[3mqueue\x1b[0m\x1b[2m=\x1b[0mmail\x1b[0mx", "queue=mail"),
+            (r#"12:00 INFO id=7 {"status":502} done"#, "id=7 status=502"),
             (request, fields),
             (&format!(r#"{request} "-" "curl 8" 0.2"#), &format!("{fields} referer=- agent=curl 8")),
             (&request.replace("502", "x"), ""),

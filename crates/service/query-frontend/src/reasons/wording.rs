@@ -87,6 +87,10 @@ impl Reason {
         Self::new("no_match", None, message)
     }
 
+    pub(super) fn of_inner(warning: &str) -> Self {
+        Self::new("no_match", None, format!("Nothing matches, since {warning}."))
+    }
+
     pub(super) fn not_together() -> Self {
         Self::new("no_match", None, "There are lines for each condition, but no line meets all of them.".to_owned())
     }

@@ -78,8 +78,16 @@ impl Needle {
     /// Returns a needle for `text` as it is, and for each way in which it is commonly written in a JSON string.
     pub(super) fn spellings(text: &SearchText) -> Vec<Self> {
         let (SearchText::Word(typed) | SearchText::Phrase(typed)) = text;
+        let mut cases = vec![typed.clone()];
+        // An escape has no case that could be folded, so the usual ones are tried.
+        if matches!(text, SearchText::Word(_)) && !typed.is_ascii() {
+            let (first, rest) = typed.split_at(typed.ceil_char_boundary(1));
+            cases.extend([typed.to_lowercase(), typed.to_uppercase(), first.to_uppercase() + &rest.to_lowercase()]);
+        }
+        let is_escaped = |spelling: &String| spelling.contains('\\');
         let mut spellings = vec![typed.clone()];
-        for escaped in JSON_WRITERS.map(|escapes| as_json(typed, escapes)) {
+        let in_json = cases.iter().flat_map(|case| JSON_WRITERS.map(|escapes| as_json(case, escapes)));
+        for escaped in in_json.filter(is_escaped) {
             if !spellings.contains(&escaped) {
                 spellings.push(escaped);
             }

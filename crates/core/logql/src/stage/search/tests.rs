@@ -40,6 +40,7 @@ fn records_that_pass() {
         ("time*err", &[3]),
         ("charge*failed", &[]),
         ("münchen /cart \"\\\"paid\\\"\"", &[1]),
+        ("MÜNCHEN", &[1]),
         ("unknown", &[]),
         ("status:502", &[0, 4, 5]),
         ("status:50*", &[0, 2, 4, 5]),

@@ -33,12 +33,22 @@ fn has_text(text: &SearchText, row: &Row) -> bool {
     let pairs = row.stream.iter().chain(&row.metadata).filter(|(name, _)| *name != "detected_level");
     let mut places = pairs.map(|(_, value)| value).chain([&row.line]);
     let (SearchText::Word(typed) | SearchText::Phrase(typed)) = text;
+    let mut cases = vec![typed.clone()];
+    if matches!(text, SearchText::Word(_)) {
+        let capital =
+            typed.chars().take(1).flat_map(char::to_uppercase).chain(typed.to_lowercase().chars().skip(1)).collect();
+        cases.extend([typed.to_lowercase(), typed.to_uppercase(), capital]);
+    }
+    let spellings: Vec<String> = cases.iter().flat_map(|case| spellings(case)).collect();
+    places.any(|place| spellings.iter().any(|spelling| regex(&pattern(text, spelling, r"\S*")).is_match(place)))
+}
+
+fn spellings(typed: &str) -> [String; 5] {
     let in_json = typed.replace('\\', r"\\").replace('"', "\\\"");
     let escaped = |c: char| if c.is_ascii() { c.to_string() } else { format!("\\u{:04x}", u32::from(c)) };
     let in_ascii: String = in_json.chars().map(escaped).collect();
     let in_html = in_json.replace('<', r"\u003c").replace('>', r"\u003e").replace('&', r"\u0026");
-    let spellings = [typed.clone(), in_ascii.replace('/', r"\/"), in_json, in_ascii, in_html];
-    places.any(|place| spellings.iter().any(|spelling| regex(&pattern(text, spelling, r"\S*")).is_match(place)))
+    [typed.to_owned(), in_ascii.replace('/', r"\/"), in_json, in_ascii, in_html]
 }
 
 fn pattern(kind: &SearchText, text: &str, wildcard: &str) -> String {
@@ -89,6 +99,8 @@ fn fields(row: &Row) -> Vec<(String, String)> {
         let within_word = regex("([-A-Za-z0-9.:_])(\u{1b}\\[[0-9;]*[a-zA-Z])+([-A-Za-z0-9.:_])");
         let line = text::decolorize(&within_word.replace_all(&row.line, "$1 $3"));
         fields.extend(text::logfmt(&line).into_iter().flatten().map(|(key, value)| (sanitize(&key), value)));
+        let embedded = &row.line[row.line.find("{\"").unwrap_or(row.line.len())..];
+        let _ = json::object(embedded, &mut |path, value| add_json(path, value, &mut fields));
     }
     fields
 }
