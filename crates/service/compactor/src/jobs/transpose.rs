@@ -90,7 +90,7 @@ impl TransposeJob {
         let content = context.state.content();
         let days = large_days(context, &content);
         self.delete_others(context, &days).await?;
-        let deadline = if forced { Duration::MAX } else { started + WORK_TIME_MAX };
+        let deadline = (!forced).then(|| started + WORK_TIME_MAX);
         for day in days.iter().filter(|day| context.division.owns_day(&day.key)) {
             if !self.update(context, day, deadline).await? {
                 return Ok(None);
@@ -129,44 +129,61 @@ impl TransposeJob {
         Ok(())
     }
 
-    /// Returns `false` if the `deadline` has left work.
+    /// Returns `false` if the `deadline` has left work. Without one, nothing is put off.
     async fn update(
         &mut self,
         context: &Context,
         day: &LargeDay<'_>,
-        deadline: Duration,
+        deadline: Option<Duration>,
     ) -> Result<bool, CompactError> {
         let digest = Some(day.sections.keys().copied().fold(0, u64::wrapping_add));
         if self.known.get(&day.folder) == Some(&digest) {
             return Ok(true);
         }
-        if context.clock.now() > deadline {
+        if is_past(context, deadline) {
             return Ok(false);
         }
         let outcome = self.write_units(context, day, deadline).await;
-        // A day that cannot be read must not hold up the older ones. It is tried again when its sections change.
-        let is_final = outcome.as_ref().map_or_else(|error| !error.is_transient() && !error.is_full(), |done| *done);
+        let is_final = match &outcome {
+            Ok(progress) => *progress == Progress::Finished,
+            // A day that cannot be read must not hold up the older ones. It is tried again when its sections change.
+            Err(error) => !error.is_transient() && !error.is_full(),
+        };
         self.known.insert(day.folder.clone(), digest.filter(|_| is_final));
-        outcome
+        Ok(outcome? != Progress::OutOfTime)
     }
 
     async fn write_units(
         &mut self,
         context: &Context,
         large: &LargeDay<'_>,
-        deadline: Duration,
-    ) -> Result<bool, CompactError> {
+        deadline: Option<Duration>,
+    ) -> Result<Progress, CompactError> {
         let _memory = context.rewriter.reserve_memory().await;
-        let mut day = Day::open(context.state.catalog(), &large.folder, &large.sections).await?;
+        let now_ms = deadline.map(|_| context.wall_clock.now_ms());
+        let mut day = Day::open(context.state.catalog(), &large.folder, &large.sections, now_ms).await?;
         day.verify(&mut self.verifiable).await?;
         while day.write_next().await? {
             context.metrics.window_filters.inc();
-            if context.clock.now() > deadline {
-                return Ok(false);
+            if is_past(context, deadline) {
+                return Ok(Progress::OutOfTime);
             }
         }
-        Ok(true)
+        Ok(if day.has_waiting_unit() { Progress::Waiting } else { Progress::Finished })
     }
+}
+
+/// The state of a day after an update.
+#[derive(PartialEq, Eq)]
+enum Progress {
+    Finished,
+    /// A unit names sections that are gone. A later plan replaces it.
+    Waiting,
+    OutOfTime,
+}
+
+fn is_past(context: &Context, deadline: Option<Duration>) -> bool {
+    deadline.is_some_and(|deadline| context.clock.now() > deadline)
 }
 
 /// Returns the large days with their readable sections, newest first.

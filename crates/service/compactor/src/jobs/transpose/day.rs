@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skald_blob::BlobError;
+use skald_blob::{BlobError, BlobMeta};
 use skald_catalog::{Catalog, Entry};
 use skald_segment::{Unit, UnitList};
 
@@ -12,6 +12,12 @@ use super::{
     plan::{self, Pile},
 };
 use crate::error::CompactError;
+
+/// Age up to which a large unit may go on naming sections that are gone. A long delete request or rewrite replaces a few in
+/// every round, and each time would cost the whole unit.
+const STALE_MS_MAX: u64 = 3_600_000;
+/// Stored bytes from which a unit counts as large for that.
+const LARGE_UNIT_BYTES: u64 = 64 << 20;
 
 /// The sections of a day, by their ids.
 pub(super) type Sections<'a> = BTreeMap<u64, &'a Entry>;
@@ -23,30 +29,39 @@ pub(super) struct Day<'a> {
     sections: &'a Sections<'a>,
     /// The list as it is in the bucket. Empty if that is missing or damaged.
     stored: UnitList,
-    /// The units whose parts are intact and whose sections all exist.
+    /// The units whose parts are intact, and whose sections all exist or may wait.
     intact: Vec<Unit>,
     /// The names of all objects in the folder.
     objects: BTreeSet<String>,
 }
 
 impl<'a> Day<'a> {
+    /// Reads the list and finds the objects. Without `now_ms`, no unit may wait.
     pub(super) async fn open(
         catalog: &'a Catalog,
         folder: &'a str,
         sections: &'a Sections<'a>,
+        now_ms: Option<i64>,
     ) -> Result<Self, CompactError> {
         let stored = read_list(catalog, folder).await?;
         let listed = catalog.list_all(folder).await?;
-        let names = listed.iter().filter_map(|meta| Some((meta.key.strip_prefix(folder)?, meta.size)));
-        let sizes: BTreeMap<&str, u64> = names.filter(|(name, _)| !name.is_empty()).collect();
+        let names = listed.iter().filter_map(|meta| Some((meta.key.strip_prefix(folder)?, meta)));
+        let found: BTreeMap<&str, &BlobMeta> = names.filter(|(name, _)| !name.is_empty()).collect();
         let is_intact = |unit: &&Unit| {
-            let mut parts = (0..).zip(unit.part_sizes());
-            parts.all(|(part, size)| sizes.get(&*unit.part_name(part)) == Some(&size))
-                && unit.sections().iter().all(|id| sections.contains_key(id))
+            let parts: Vec<&BlobMeta> =
+                unit.part_names().iter().filter_map(|name| found.get(&**name).copied()).collect();
+            let gone = unit.sections().iter().filter(|id| !sections.contains_key(id)).count();
+            parts.iter().map(|meta| meta.size).eq(unit.part_sizes())
+                && (gone == 0 || now_ms.is_some_and(|now_ms| may_wait(&parts, gone, unit.sections().len(), now_ms)))
         };
         let intact = stored.units.iter().filter(is_intact).cloned().collect();
-        let objects = sizes.into_keys().map(str::to_owned).collect();
+        let objects = found.into_keys().map(str::to_owned).collect();
         Ok(Self { catalog, folder, sections, stored, intact, objects })
+    }
+
+    /// Returns true if a unit names sections that are gone, and so must be replaced later.
+    pub(super) fn has_waiting_unit(&self) -> bool {
+        self.intact.iter().flat_map(Unit::sections).any(|id| !self.sections.contains_key(id))
     }
 
     /// Reads parts while there is `room`, and gives up the units that are damaged.
@@ -98,9 +113,9 @@ impl<'a> Day<'a> {
     }
 
     fn next_unit(&self) -> Option<Vec<u64>> {
-        let pile = |sections: &[u64]| Pile {
-            sections: sections.to_vec(),
-            raw_bytes: sections.iter().map(|id| self.sections[id].section.raw_bytes).sum(),
+        let pile = |sections: &[u64]| {
+            let sections: Vec<u64> = sections.iter().copied().filter(|id| self.sections.contains_key(id)).collect();
+            Pile { raw_bytes: sections.iter().map(|id| self.sections[id].section.raw_bytes).sum(), sections }
         };
         let is_uncovered = |id: &u64| !self.intact.iter().any(|unit| unit.names(*id));
         let mut uncovered: Vec<u64> = self.sections.keys().copied().filter(is_uncovered).collect();
@@ -124,6 +139,13 @@ impl<'a> Day<'a> {
     }
 }
 
+/// Returns whether a unit with these `parts` may stay for now, though some of its `sections` are `gone`.
+fn may_wait(parts: &[&BlobMeta], gone: usize, sections: usize, now_ms: i64) -> bool {
+    gone * 2 < sections
+        && parts.iter().map(|meta| meta.size).sum::<u64>() >= LARGE_UNIT_BYTES
+        && parts.iter().all(|meta| meta.modified_ms.abs_diff(now_ms) < STALE_MS_MAX)
+}
+
 async fn read_list(catalog: &Catalog, folder: &str) -> Result<UnitList, CompactError> {
     let object = format!("{folder}{}", UnitList::NAME);
     let bytes = match catalog.store().get(&object).await {
@@ -145,4 +167,20 @@ pub(super) async fn delete(catalog: &Catalog, folder: &str) -> Result<(), Compac
         catalog.store().delete(&[folder.trim_end_matches('/').to_owned()]).await?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_large_and_recent_unit_with_most_of_its_sections_waits() {
+        // MiB, minutes of age, sections of 10 that are gone
+        for (mib, minutes, gone, waits) in
+            [(64, 59, 4, true), (63, 59, 4, false), (64, 60, 4, false), (64, -60, 4, false), (64, 59, 5, false)]
+        {
+            let part = BlobMeta { key: String::new(), size: mib << 20, modified_ms: 0 };
+            assert_eq!(may_wait(&[&part], gone, 10, minutes * 60_000), waits, "{mib} {minutes} {gone}");
+        }
+    }
 }
