@@ -63,8 +63,10 @@ const PORTION_PART: u64 = 64;
 /// Default of [`Fetcher::staged_bytes_min`]. Fewer bytes arrive in less time than another round trip takes.
 const STAGED_BYTES_MIN: u64 = 2 << 20;
 
-/// Default of [`Fetcher::window_bytes`]. At 30 ms a round trip, it lets a task read 800 MB a second.
-const WINDOW_BYTES: u64 = 24 << 20;
+/// Maximum of [`Fetcher::window_bytes`]. At 30 ms a round trip, it lets a task read 800 MB a second.
+const WINDOW_BYTES_MAX: u64 = 24 << 20;
+/// A window is at most this fraction of the process's memory.
+const WINDOW_PART: u64 = 32;
 
 /// Reads ranges of immutable objects through the cache.
 pub(crate) struct Fetcher {
@@ -126,7 +128,7 @@ impl Fetcher {
         Self {
             flights: Flights::new(store.clone(), cache.clone()),
             staged_bytes_min: STAGED_BYTES_MIN,
-            window_bytes: WINDOW_BYTES,
+            window_bytes: WINDOW_BYTES_MAX.min(memory / WINDOW_PART),
             memory: Memory::unlimited(),
             store,
             workers,
@@ -153,7 +155,12 @@ impl Fetcher {
     /// Returns a fetcher that reads everything from the bucket, and replaces the cached bytes with it.
     pub(crate) fn refreshing(&self) -> Self {
         let uncached = Self::new(self.store.clone(), Arc::new(WriteOnly(self.cache.clone())), 0, self.workers.clone());
-        Self { portion_bytes: self.portion_bytes, memory: self.memory.clone(), ..uncached }
+        Self {
+            portion_bytes: self.portion_bytes,
+            window_bytes: self.window_bytes,
+            memory: self.memory.clone(),
+            ..uncached
+        }
     }
 
     /// Returns `ranges` of a section's text filters or sketches, which occupy `area`. Blocks fetched in the gaps are

@@ -152,6 +152,9 @@ impl Request {
         let bytes = store.get_range(&self.object, self.range.clone()).await?;
         drop(permit);
         add(&self.cost.bucket_bytes, bytes.len() as u64);
+        if bytes.len() as u64 != self.range.end - self.range.start {
+            return Err(Failure::internal("the bucket gave other bytes of pages than asked"));
+        }
         let mut values = Vec::with_capacity(self.units.len());
         for (range, key) in &self.units {
             let within = (range.start - self.range.start) as usize..(range.end - self.range.start) as usize;

@@ -37,10 +37,10 @@ use crate::{
     error::Failure,
 };
 
-/// Limits of the sections whose pages are planned in one job: their number and their raw bytes. A plan takes a few KB
-/// for each page.
+/// Limits of the sections whose pages are planned in one job: their number and that of their chunks. A plan takes about
+/// 100 bytes for each chunk.
 const SECTIONS_AT_ONCE: usize = 32;
-const RAW_BYTES_AT_ONCE: u64 = 2 << 30;
+const CHUNKS_AT_ONCE: usize = 40_000;
 /// Number of such jobs that run ahead of the fetches, to hide the round trip for their text filters.
 const JOBS_AHEAD: usize = 3;
 
@@ -175,13 +175,13 @@ async fn read_unique<C: Consumer>(
 fn jobs(slices: &[SectionSlice]) -> Vec<&[SectionSlice]> {
     let mut jobs = Vec::new();
     let mut start = 0;
-    let mut bytes = 0;
+    let mut chunks = 0;
     for (end, slice) in (1..).zip(slices) {
-        bytes += slice.page_bytes();
-        if end == slices.len() || end - start == SECTIONS_AT_ONCE || bytes >= RAW_BYTES_AT_ONCE {
+        chunks += slice.chunk_count();
+        if end == slices.len() || end - start == SECTIONS_AT_ONCE || chunks >= CHUNKS_AT_ONCE {
             jobs.push(&slices[start..end]);
             start = end;
-            bytes = 0;
+            chunks = 0;
         }
     }
     jobs

@@ -115,13 +115,13 @@ impl SectionSlice {
         self.slice.streams_in(&*self.section)
     }
 
-    /// Estimates the raw bytes of the pages that have selected streams.
-    pub(crate) fn page_bytes(&self) -> u64 {
+    /// Returns the number of chunks in the pages that have selected streams.
+    pub(crate) fn chunk_count(&self) -> usize {
         let pages = self.section.index.pages();
         let selected = pages
             .iter()
             .filter(|page| self.slice.streams.overlaps(page.first_stream as usize..page.last_stream as usize + 1));
-        self.section.entry.raw_bytes / pages.len().max(1) as u64 * selected.count() as u64
+        selected.map(|page| page.chunks.len()).sum()
     }
 }
 

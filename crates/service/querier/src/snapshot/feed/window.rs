@@ -50,6 +50,8 @@ pub(crate) struct Lease {
 impl Window {
     /// Creates a window of `bytes_max` that begins with `steps`.
     pub(crate) fn new(steps: usize, bytes_max: u64, share: Share) -> Arc<Self> {
+        // Evicting it would free nothing, since no task listens for that.
+        share.settle();
         let state = Mutex::new(State { steps_max: steps, ..State::default() });
         Arc::new(Self { bytes_max, share, state, changed: Notify::new() })
     }
@@ -123,8 +125,9 @@ impl Lease {
             let total = state.bytes + more;
             let is_oldest = state.leases.first() == Some(&number);
             let is_next = state.waiting.first().is_none_or(|&first| number <= first);
-            let is_reserved = (is_oldest || is_next && total <= window.bytes_max) && window.share.hold_if_free(total);
-            if !is_reserved && !is_oldest {
+            if is_oldest {
+                window.share.force_hold(total);
+            } else if !(is_next && total <= window.bytes_max && window.share.hold_if_free(total)) {
                 state.waiting.insert(number);
                 return None;
             }
@@ -147,7 +150,7 @@ impl Lease {
         self.bytes = bytes;
         self.window.change(|state| {
             state.bytes -= freed;
-            self.window.share.force_hold(state.bytes.min(self.window.share.reserved()));
+            self.window.share.force_hold(state.bytes);
         });
     }
 
