@@ -47,8 +47,11 @@ pub trait LineShape {
     /// True if the value of a slot is quoted, and so may contain escapes.
     fn is_quoted(&self, slot: usize) -> bool;
 
-    /// True if the value of a slot is a whole JSON object. Its key consists of letters, digits and `_`.
+    /// True if the value of a slot is a whole JSON object or array.
     fn is_object(&self, slot: usize) -> bool;
+
+    /// True if it is an array.
+    fn is_array(&self, slot: usize) -> bool;
 
     /// A line in which `write` fills each slot. Digits are valid in every slot.
     fn line(&self, write: &mut dyn FnMut(usize, &mut Vec<u8>)) -> Vec<u8>;
@@ -68,10 +71,9 @@ pub trait LineShape {
     /// True when a slot may be empty in some rows of this page and filled in others.
     fn may_be_empty(&self, slot: usize) -> bool;
 
-    /// True if a quoted slot takes only values whose escapes are [valid](crate::escapes::are_valid).
-    fn has_valid_escapes(&self, _slot: usize) -> bool {
-        false
-    }
+    /// True if a slot is a word or the end of a JSON string that is cut like text. Its escapes are
+    /// [valid](crate::escapes::are_valid).
+    fn is_part_of_string(&self, slot: usize) -> bool;
 }
 
 /// A line of a shape, and the positions of its values.
@@ -107,6 +109,8 @@ pub struct ShapeUse {
     pub tested: Vec<TestedSlot>,
     /// Slots that only enter the row's [digest](GroupedRows::digests). They require an excerpt, which lacks them.
     pub hashed: Vec<HashedSlot>,
+    /// The same for a label that has several slots.
+    pub hashed_string: Option<HashedString>,
     /// Compared slots with objects of which only some members matter. Example lines may lack the others.
     pub members: Vec<Members>,
     /// The form of example lines, if they need not have the whole shape.
@@ -123,6 +127,7 @@ impl ShapeUse {
             || self.keyed.iter().any(|keyed| keyed.slot == slot)
             || self.tested.iter().any(|tested| tested.slot == slot)
             || self.hashed.iter().any(|hashed| hashed.slot == slot)
+            || self.hashed_string.iter().any(|hashed| hashed.value.slots.contains(&slot))
     }
 }
 
@@ -182,6 +187,15 @@ pub struct TestedSlot {
 pub struct HashedSlot {
     /// The slot.
     pub slot: usize,
+    /// A hash of the name of its label.
+    pub name_hash: u64,
+}
+
+/// A JSON string that is [cut like text](LineShape::is_part_of_string), and is passed to [`FieldReader::digest`] whole.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HashedString {
+    /// Its content, with escapes.
+    pub value: Excerpt,
     /// A hash of the name of its label.
     pub name_hash: u64,
 }

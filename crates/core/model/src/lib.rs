@@ -55,8 +55,8 @@ pub use batch::{BatchEncoder, BatchError, BatchId, StreamBatch, StreamBatchBuild
 pub use commit::{CommitVector, LogPosition, Writer};
 pub use condition::LineCondition;
 pub use fields::{
-    ExampleLine, ExampleValue, Excerpt, FieldReader, GroupedRows, HashedSlot, KeyedSlot, KeyedValues, LineKind,
-    LineShape, LineTest, Members, MetadataRole, MetadataUse, Outcome, SampleCache, ShapeUse, TestedSlot,
+    ExampleLine, ExampleValue, Excerpt, FieldReader, GroupedRows, HashedSlot, HashedString, KeyedSlot, KeyedValues,
+    LineKind, LineShape, LineTest, Members, MetadataRole, MetadataUse, Outcome, SampleCache, ShapeUse, TestedSlot,
 };
 pub use hyper_log_log::{HyperLogLog, SizedHyperLogLog};
 pub use label_texts::LabelTexts;

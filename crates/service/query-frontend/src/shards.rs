@@ -32,7 +32,7 @@ struct ShardedQuery<'a> {
     task: MetricTask,
     distribution: Distribution,
     params: MetricParams,
-    /// Memory budget for the results of shards until they are merged.
+    /// Memory budget for the results of shards, and for the series that are built from them.
     budget: Budget,
 }
 
@@ -194,7 +194,8 @@ impl Engine {
         results: Vec<Vec<EncodedSeries>>,
     ) -> Result<Option<MergedLeaf>, QueryError> {
         let (distribution, params) = (sharded.distribution.clone(), sharded.params);
-        self.work(move || Ok(distribution.merge(leaf, &params, results)?)).await
+        let merged = self.work(move || Ok(distribution.merge(leaf, &params, results)?)).await?;
+        Ok(merged.map(|merged| merged.with_budget(&sharded.budget)))
     }
 
     /// Converts the result of an unsharded leaf to the merged form.

@@ -37,7 +37,9 @@ impl MetricEvaluator {
     /// # Errors
     /// `expr` is a log query, or a pattern, template or regular expression is invalid.
     pub fn new(expr: &Expr, params: MetricParams) -> Result<Self, QueryError> {
-        Self::of_leaf(expr, None, params)
+        // A limit that is set may be higher than the built-in one.
+        let limit = Some(params.max_series).filter(|&limit| limit < usize::MAX).unwrap_or(0);
+        Self::compile(expr, None, limit.clamp(RANGE_SERIES_MAX, AGGREGATED_SERIES_MAX), params)
     }
 
     /// Compiles a [leaf](crate::plan::Leaf) of a query, whose series need only the labels in `kept`, if any.
@@ -45,6 +47,15 @@ impl MetricEvaluator {
     /// # Errors
     /// Same as [`MetricEvaluator::new`].
     pub fn of_leaf(expr: &Expr, kept: Option<&[String]>, params: MetricParams) -> Result<Self, QueryError> {
+        Self::compile(expr, kept, AGGREGATED_SERIES_MAX, params)
+    }
+
+    fn compile(
+        expr: &Expr,
+        kept: Option<&[String]>,
+        series_max: usize,
+        params: MetricParams,
+    ) -> Result<Self, QueryError> {
         let Expr::Metric(expr) = expr else {
             return Err(QueryError::BadRequest("a log query has no numeric answer".to_owned()));
         };
@@ -54,7 +65,6 @@ impl MetricEvaluator {
         let is_hashed = pushdown.kept().is_some();
         let mut evaluator =
             Self { expr: expr.clone(), params, steps, is_hashed, needs: Vec::new(), ranges: Vec::new() };
-        let series_max = params.max_series.clamp(RANGE_SERIES_MAX, AGGREGATED_SERIES_MAX);
         evaluator.plan(&expr, &pushdown, series_max)?;
         Ok(evaluator)
     }

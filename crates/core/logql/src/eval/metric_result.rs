@@ -84,7 +84,7 @@ pub(crate) fn build_result(
             return Ok(MetricResult::Scalar { timestamp_ms: millis(steps.start), value });
         }
         Value::Scalar(value) => vec![StepSeries { labels: Labels::empty(), values: vec![value; steps.count] }],
-        Value::Vector(series) => series.into_series(steps.count)?,
+        Value::Vector(series) => series.into_at_most(params.max_series, steps.count)?,
     };
     if series.len() > params.max_series {
         return Err(QueryError::SeriesLimit { limit: params.max_series });

@@ -96,6 +96,14 @@ impl LineShape for InnerShape<'_> {
         false
     }
 
+    fn is_array(&self, _slot: usize) -> bool {
+        false
+    }
+
+    fn is_part_of_string(&self, _slot: usize) -> bool {
+        false
+    }
+
     fn line(&self, write: &mut dyn FnMut(usize, &mut Vec<u8>)) -> Vec<u8> {
         let (mut line, mut done) = (Vec::new(), 0);
         for value in &self.line.values {

@@ -38,6 +38,10 @@ impl MarkedLine {
             let start = line.len();
             if hidden.binary_search(&slot).is_ok() && shape.is_quoted(slot) {
                 line.extend_from_slice(b"\\x");
+            } else if shape.is_array(slot) {
+                line.push(b'[');
+                put_mark(slot, line);
+                line.push(b']');
             } else if shape.is_object(slot) {
                 line.extend_from_slice(b"{\"");
                 put_mark(slot, line);
@@ -63,7 +67,7 @@ impl MarkedLine {
         line
     }
 
-    /// Returns each of the shape's objects: its slot, and the keys that lead to it, as they are written.
+    /// Returns each of the shape's objects and arrays: its slot, and the keys that lead to it, as they are written.
     pub(super) fn objects(&self, shape: &dyn LineShape) -> Vec<(usize, Vec<&str>)> {
         let mut objects = Vec::new();
         // The current key of each open object.
@@ -109,6 +113,20 @@ pub(super) fn marks_in(text: &[u8]) -> impl Iterator<Item = (usize, Range<usize>
 /// Returns the slots whose marks `value` contains.
 pub(super) fn slots_in(value: &str) -> impl Iterator<Item = usize> {
     marks_in(value.as_bytes()).map(|(slot, _)| slot)
+}
+
+/// Returns the content of a JSON string that gives the marked `value`.
+pub(super) fn escaped_excerpt(value: &str) -> Excerpt {
+    let escaped = |text: &str| text.replace('\\', r"\\").into_bytes();
+    let mut excerpt = Excerpt::default();
+    let mut done = 0;
+    for (slot, mark) in marks_in(value.as_bytes()) {
+        excerpt.slots.push(slot);
+        excerpt.before.push(escaped(value.get(done..mark.start).unwrap_or_default()));
+        done = mark.end;
+    }
+    excerpt.after = escaped(&value[done..]);
+    excerpt
 }
 
 /// Returns the slot if `value` consists of exactly one mark.

@@ -8,11 +8,13 @@
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc};
 
 use hashbrown::HashMap;
-use skald_model::{Excerpt, Labels, LineCondition, LineKind, LineShape, Members, RowsBuilder, ShapeUse, Timestamp};
+use skald_model::{
+    Excerpt, HashedString, Labels, LineCondition, LineKind, LineShape, Members, RowsBuilder, ShapeUse, Timestamp,
+};
 
 use super::{
     excerpt::excerpt,
-    marks::{MarkedLine, SLOTS_MAX, has_only_own_marks, only_slot, slots_in},
+    marks::{MarkedLine, SLOTS_MAX, escaped_excerpt, has_only_own_marks, only_slot, slots_in},
     pairs::PairConditions,
     parser::{Input, Parser},
     plan::{FieldPlan, Role},
@@ -95,6 +97,13 @@ impl Parsed {
     fn only(&self, name: &str) -> Option<usize> {
         let mut positions = (0..self.labels.len()).filter(|&at| *self.labels[at].name == *name);
         positions.next().filter(|_| positions.next().is_none())
+    }
+
+    /// Returns the position of a hashed label whose string is cut like text. Only one parser runs if labels are hashed.
+    fn hashed_string(&self, plan: &FieldPlan, taken: &[String], shape: &dyn LineShape) -> Option<usize> {
+        self.labels.iter().position(|label| {
+            plan.role(&label.name, taken) == Some(Role::Hashed) && is_cut_like_text(&label.value, shape)
+        })
     }
 
     /// Returns whether the parser at this position sets the label `name`.
@@ -215,17 +224,17 @@ impl Probe {
         let shows_pairs = kind == LineKind::Logfmt || kind == LineKind::Text && pairs == Pairs::Shown;
 
         // A slot matters if its mark turns up in a used label.
-        let mut parsed = self.parse(plan, taken, kind, pairs, &line.text);
+        let mut parsed = self.parse(plan, taken, shape, pairs, &line.text);
         let occurrences = parsed.slots(shape);
         // An invalid escape hides a pair, and a duplicate key may then replace it. Such lines are read whole.
         if shows_pairs && occurrences.iter().any(|&slot| shape.is_quoted(slot)) {
-            let escaped = self.parse(plan, taken, kind, pairs, &MarkedLine::new(shape, &occurrences).text);
+            let escaped = self.parse(plan, taken, shape, pairs, &MarkedLine::new(shape, &occurrences).text);
             if escaped.slots(shape).iter().any(|slot| occurrences.binary_search(slot).is_err()) {
                 return None;
             }
         }
-        let mut objects = line.objects(shape);
-        objects.retain(|(_, path)| may_look_into(plan, path));
+        let is_entered = |(slot, path): &(usize, Vec<&str>)| may_look_into(plan, path, shape.is_array(*slot));
+        let (objects, skipped): (Vec<_>, Vec<_>) = line.objects(shape).into_iter().partition(is_entered);
         let is_partial = parsed.is_partial || !objects.is_empty();
         // The mark of an object is in a label if a path selects all of it.
         let entered = objects.iter().filter(|(slot, _)| occurrences.binary_search(slot).is_err());
@@ -238,6 +247,11 @@ impl Probe {
         read.dedup();
 
         // A slot need not be compared if it is the only source of one label, and is part of no other.
+        let string = parsed.hashed_string(plan, taken, shape).filter(|_| !is_partial);
+        used.hashed_string = string.map(|at| parsed.labels.remove(at)).map(|UsedLabel { name, value, .. }| {
+            HashedString { value: escaped_excerpt(&value), name_hash: Names::hash_of(&name) }
+        });
+        read.retain(|&slot| !used.reads(slot));
         for &slot in &read {
             let is_once = !is_partial && occurrences.iter().filter(|&&other| other == slot).count() == 1;
             let label = parsed.labels.iter().find(|label| is_once && only_slot(&label.value) == Some(slot));
@@ -273,18 +287,31 @@ impl Probe {
             let values: Vec<&str> = parsed.labels.iter().map(|label| label.value.as_str()).collect();
             let excerpt = excerpt(kind, &line, &read, &values, keeps_nulls);
             used.excerpt =
-                excerpt.filter(|excerpt| self.parse(plan, taken, kind, pairs, &line.fill(excerpt)) == parsed);
+                excerpt.filter(|excerpt| self.parse(plan, taken, shape, pairs, &line.fill(excerpt)) == parsed);
         }
         if used.excerpt.is_none() {
             used.compared.extend(used.hashed.drain(..).map(|hashed| hashed.slot));
+            used.compared.extend(used.hashed_string.take().into_iter().flat_map(|string| string.value.slots));
+            // A parser that skips an array would take its placeholder for a label.
+            used.compared
+                .extend(skipped.iter().filter(|(_, path)| may_look_into(plan, path, false)).map(|(slot, _)| slot));
             used.compared.sort_unstable();
+            used.compared.dedup();
         }
         // Without an excerpt, a placeholder could be an exception.
         (used.excerpt.is_some() || !used.has_exceptions).then(|| Probed { used: Arc::new(used), lines, contested })
     }
 
     /// Runs each parser on its own.
-    fn parse(&mut self, plan: &FieldPlan, taken: &[String], kind: LineKind, pairs: Pairs, line: &[u8]) -> Parsed {
+    fn parse(
+        &mut self,
+        plan: &FieldPlan,
+        taken: &[String],
+        shape: &dyn LineShape,
+        pairs: Pairs,
+        line: &[u8],
+    ) -> Parsed {
+        let kind = shape.kind();
         let mut parsed = Parsed::default();
         let described: Vec<_> = plan.parsers.iter().filter(|(_, parser)| parser.input != Input::Formatted).collect();
         for parsers in described.chunk_by(|(_, a), (_, b)| a.input == b.input) {
@@ -295,8 +322,8 @@ impl Probe {
                     let is_json = first.json_paths().is_some();
                     let finds_pairs = pairs == Pairs::Shown || parsers.iter().all(|(_, parser)| !parser.is_probed());
                     let is_described = |value: &str| match is_json {
-                        // The shape shows the keys of an object, unless all of it is one value.
-                        true => value.starts_with('{'),
+                        // The shape shows the keys of an object, unless all of it is one value, or was taken for text.
+                        true => value.starts_with('{') && !is_cut_like_text(value, shape),
                         // A path gives an object or an array as it is stored, with the escapes of its strings.
                         false => finds_pairs && slots_in(value).next().is_some() && !is_container(value),
                     };
@@ -318,6 +345,11 @@ impl Probe {
         parsed.labels.retain(|label| !label_names::is_reserved(&label.name) && plan.role(&label.name, taken).is_some());
         parsed
     }
+}
+
+/// Returns whether a marked `value` has a part of a string that is cut like text.
+fn is_cut_like_text(value: &str, shape: &dyn LineShape) -> bool {
+    slots_in(value).any(|slot| shape.is_part_of_string(slot))
 }
 
 fn is_container(value: &str) -> bool {

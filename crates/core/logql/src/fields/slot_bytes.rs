@@ -27,7 +27,7 @@ impl<'a> SlotBytes<'a> {
 
     /// Returns whether all values of a slot in this page can be unescaped.
     pub(super) fn has_valid_escapes(&self, slot: usize) -> bool {
-        self.shape.has_valid_escapes(slot)
+        self.shape.is_part_of_string(slot)
             || self.shape.listed(slot).is_some_and(|values| values.into_iter().all(escapes::are_valid))
     }
 

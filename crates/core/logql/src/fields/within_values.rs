@@ -15,8 +15,9 @@ use crate::{
 /// The first bytes of the non-ASCII spaces, which are trimmed from keys.
 const SPACE_STARTS: [u8; 4] = [0xc2, 0xe1, 0xe2, 0xe3];
 
-/// Returns whether a used label may come from within the JSON object to which the keys of `path` lead.
-pub(super) fn may_look_into(plan: &FieldPlan, path: &[&str]) -> bool {
+/// Returns whether a used label may come from within the JSON object to which the keys of `path` lead. Only
+/// paths enter it if it `is_array`.
+pub(super) fn may_look_into(plan: &FieldPlan, path: &[&str], is_array: bool) -> bool {
     let key = path.last().copied().unwrap_or_default();
     let has_escapes = path.iter().any(|key| key.contains('\\'));
     plan.parsers.values().filter(|parser| parser.is_probed()).any(|parser| {
@@ -24,6 +25,7 @@ pub(super) fn may_look_into(plan: &FieldPlan, path: &[&str]) -> bool {
         let is_exact = parser.input == Input::Stored && !has_escapes;
         match parser.json_paths() {
             None => false,
+            Some([]) if is_array => false,
             Some([]) => plan.used_labels().is_none_or(|mut labels| {
                 labels.any(|(name, _)| has_words(name, key) && (!is_exact || may_begin_with(name, path)))
             }),

@@ -100,11 +100,22 @@ impl SeriesSet {
     ///
     /// # Errors
     /// The budget is exceeded.
-    pub(crate) fn into_series(mut self, steps: usize) -> Result<Vec<StepSeries>, QueryError> {
+    pub(crate) fn into_series(self, steps: usize) -> Result<Vec<StepSeries>, QueryError> {
+        self.into_at_most(usize::MAX, steps)
+    }
+
+    /// Like [`SeriesSet::into_series`].
+    ///
+    /// # Errors
+    /// More than `limit` series have values, or the budget is exceeded.
+    pub(crate) fn into_at_most(mut self, limit: usize, steps: usize) -> Result<Vec<StepSeries>, QueryError> {
         let mut all = Vec::new();
         for series in self.sorted() {
             let mut values = TrimmedValues::default();
             if self.take(series, &mut values) {
+                if all.len() == limit {
+                    return Err(QueryError::SeriesLimit { limit });
+                }
                 let labels = self.labels_of(series)?;
                 self.account
                     .budget()

@@ -30,6 +30,12 @@ pub enum Merge {
 pub struct MergedLeaf(pub(super) SeriesSet);
 
 impl MergedLeaf {
+    /// Charges the series and the groups that are built from it to `budget`.
+    #[must_use]
+    pub fn with_budget(self, budget: &Budget) -> Self {
+        Self(SeriesSet { account: Account::new(budget.clone()), ..self.0 })
+    }
+
     /// Merges the shards' results. Returns `None` if a series occurs in two shards and `merge` does not allow that.
     pub(super) fn of(
         merge: Merge,

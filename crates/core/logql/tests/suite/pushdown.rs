@@ -194,6 +194,15 @@ fn labels_within_values_are_found() {
         check(format, irregular, "v", "| json v=`attr.command.k3.v`");
         check(format, wrapped, "log", "| json | line_format `{{.log}}` | json | took > 800");
         check(format, |n| json(n).replace("?b", " b").replace("\"}", " \"}"), "b", "| json | logfmt");
+        // JSON that begins with a space is cut like text.
+        let spaced = |n: u64| {
+            format!(r#"{{"log":"{{ \"id\": \"{n:016x}\", \"a\":{}, \"text\": \"one more line of it\" }}"}}"#, n % 3)
+        };
+        check(format, spaced, "a", "| json | line_format `{{.log}}` | json");
+        // Two parsers set one label.
+        let twice = |n: u64| format!(r#"{{"a":"{}","b":"y{}"}}"#, ["", "x1", "x2"][n as usize % 3], n % 7);
+        check(format, twice, "u", "| json u=`a` | json u=`b`");
+        check(format, twice, "u", "| json u=`b` | json u=`a` | logfmt");
         // A value can be a key, or hide a pair.
         check(format, |n| format!("at [{}] a{}=x{} done", n % 1013, n % 3, n % 7), "a1", "| logfmt");
         check(

@@ -166,6 +166,20 @@ fn labels_that_only_tell_series_apart_are_hashed_in_their_columns() {
 }
 
 #[test]
+fn a_message_and_an_array_keep_no_row_from_being_hashed() {
+    let page = Page::new(|random| {
+        let (id, took, level) = (random.below(3000), random.below(9), level(random));
+        let tags = vec![r#""t""#; id as usize % 9].join(",");
+        format!(
+            r#"{{"level":"{level}","msg":"order {id} in C:\\shop was \"paid\" and is on its way","tags":[{tags}],"took":{took}}}"#
+        )
+    });
+    let values = "{app=`a`} | json | unwrap took [1m]";
+    page.check(&format!("avg by (level) (max_over_time({values}))"), STREAMS);
+    page.check_identities(&format!("count(max_over_time({values}))"));
+}
+
+#[test]
 fn metadata_is_read_like_a_column() {
     let page = Page::with_metadata(|random| {
         let mut metadata =

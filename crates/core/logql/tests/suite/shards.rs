@@ -1,10 +1,10 @@
 //! Checks that evaluation split by stream shard or by time agrees with unsplit evaluation.
 
 use skald_logql::{
-    EncodedSeries, Expr, MetricEvaluator, MetricExpr, MetricParams, MetricResult, QueryError, parse,
+    Budget, EncodedSeries, Expr, MetricEvaluator, MetricExpr, MetricParams, MetricResult, QueryError, parse,
     plan::{Distribution, Leaf, Merge},
 };
-use skald_model::Timestamp;
+use skald_model::{Labels, Timestamp};
 
 use crate::{
     compare::{
@@ -169,4 +169,26 @@ fn check_times(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
 #[test]
 fn parts_of_time_agree_with_the_whole() {
     run(cases(1_000), check_times).assert_seen(["two parts"]);
+}
+
+#[test]
+fn merged_series_are_built_only_within_the_limits() {
+    const STEPS: i64 = 1000;
+    let combined = |query: &str, max_series: usize| {
+        let Ok(Expr::Metric(expr)) = parse(query) else { panic!("{query}") };
+        let distribution = Distribution::of(&expr);
+        let params = MetricParams { start: Timestamp(0), end: Timestamp(STEPS * SECOND), step_ns: SECOND, max_series };
+        let series = (0..10_000).map(|id| {
+            let mut labels = Vec::new();
+            Labels::from_pairs([("id", id.to_string())]).encode(&mut labels);
+            EncodedSeries { labels: labels.into(), timestamps_ms: vec![0], values: vec![1.0] }
+        });
+        let merged = distribution.merge(0, &params, vec![series.collect()]).unwrap().unwrap();
+        let result = distribution.combine(&params, vec![merged.with_budget(&Budget::new(1 << 20))]);
+        result.map(|result| result.into_series().len())
+    };
+    let sums = "sum by (id) (count_over_time({app=`a`} | json [1s]))";
+    assert_eq!(combined(sums, 50), Err(QueryError::SeriesLimit { limit: 50 }));
+    assert_eq!(combined(sums, usize::MAX), Err(QueryError::Memory { limit: 1 << 20 }));
+    assert_eq!(combined(&format!("topk(3, {sums})"), 50), Ok(3));
 }

@@ -26,6 +26,8 @@ use selectors::Scan;
 #[derive(Clone, Copy)]
 enum SeriesLimit {
     Unlimited,
+    /// It goes to a merge, and its labels stay encoded.
+    Leaf,
     FailAbove(NonZeroUsize),
     KeepLargest(NonZeroUsize),
 }
@@ -58,7 +60,7 @@ pub(crate) async fn metric(attempt: &Arc<Attempt>, task: &MetricTask) -> Result<
 
 /// Runs one leaf of a metric query over a range of streams.
 pub(crate) async fn leaf(attempt: &Arc<Attempt>, task: &LeafTask) -> Result<pb::MetricOutcome, Failure> {
-    let compile_leaf = |attempt: &Attempt, task| compile(attempt, task, SeriesLimit::Unlimited);
+    let compile_leaf = |attempt: &Attempt, task| compile(attempt, task, SeriesLimit::Leaf);
     run_phases(attempt, task.clone(), compile_leaf, read, finish_leaf).await
 }
 
@@ -71,10 +73,14 @@ fn compile(attempt: &Attempt, task: LeafTask, limit: SeriesLimit) -> Result<Opti
     }
     let max_series = match limit {
         SeriesLimit::FailAbove(max) => max.get(),
-        SeriesLimit::Unlimited | SeriesLimit::KeepLargest(_) => usize::MAX,
+        SeriesLimit::Unlimited | SeriesLimit::Leaf | SeriesLimit::KeepLargest(_) => usize::MAX,
     };
     let params = MetricParams { start: task.start, end: task.end, step_ns: task.step_ns, max_series };
-    let mut evaluator = MetricEvaluator::of_leaf(&expr, kept.as_deref(), params)?.with_budget(&attempt.budget);
+    let evaluator = match limit {
+        SeriesLimit::Leaf => MetricEvaluator::of_leaf(&expr, kept.as_deref(), params),
+        _ => MetricEvaluator::new(&expr, params),
+    };
+    let mut evaluator = evaluator?.with_budget(&attempt.budget);
     evaluator.set_now(attempt.now);
     let scans = selectors::scans(attempt, evaluator.needs(), &task, &streams);
     // Even without scans there may be a result, as for `absent_over_time`.

@@ -1,6 +1,8 @@
 //! Sums up hashes of the values that only tell the series of a query apart, so that their lines need not be restored.
 
-use skald_model::FieldReader;
+use std::sync::Arc;
+
+use skald_model::{FieldReader, ShapeUse};
 
 use super::{
     open::{Cells, CodeColumns, OpenPage},
@@ -31,7 +33,7 @@ impl OpenPage<'_> {
         projection: &Projection,
         reader: &dyn FieldReader,
     ) -> Result<Vec<u128>, Fault> {
-        if projection.0.iter().flatten().all(|used| used.hashed.is_empty()) {
+        if projection.0.iter().flatten().all(|used| used.hashed.is_empty() && used.hashed_string.is_none()) {
             return Ok(Vec::new());
         }
         // For each column the codes that hash it, ascending.
@@ -60,7 +62,34 @@ impl OpenPage<'_> {
         for (column, cells) in self.cells(selection, required)? {
             self.add_digests(column, &cells, selection, &labels[column], reader, &mut digests)?;
         }
+        self.add_strings(selection, projection, reader, &mut digests)?;
         Ok(digests)
+    }
+
+    /// Adds the hashes of strings that have several slots. They are restored like excerpts.
+    fn add_strings(
+        &mut self,
+        selection: &Selection,
+        projection: &Projection,
+        reader: &dyn FieldReader,
+        digests: &mut [u128],
+    ) -> Result<(), Fault> {
+        let strings: Vec<_> = projection.0.iter().map(|used| used.as_ref()?.hashed_string.as_ref()).collect();
+        if strings.iter().all(Option::is_none) {
+            return Ok(());
+        }
+        let name_hash = |index: u32| Some(strings[self.code(selection.rows()[index as usize])]?.name_hash);
+        let (indexes, name_hashes): (Vec<u32>, Vec<u64>) =
+            (0..selection.len() as u32).filter_map(|index| Some((index, name_hash(index)?))).unzip();
+        let excerpts = strings.iter().map(|string| {
+            string.map(|string| Arc::new(ShapeUse { excerpt: Some(string.value.clone()), ..ShapeUse::default() }))
+        });
+        let values = self.examples(&selection.gather(&indexes), &Projection(excerpts.collect()))?;
+        for ((index, name_hash), value) in indexes.into_iter().zip(name_hashes).zip(values.iter()) {
+            let digest = HashedLabel { name_hash, is_quoted: true }.digest(value, reader);
+            digests[index as usize] = digests[index as usize].wrapping_add(digest);
+        }
+        Ok(())
     }
 
     fn add_digests(

@@ -185,6 +185,10 @@ impl LineShape for PageShape<'_> {
         self.shape.slots[slot].ending.is_container()
     }
 
+    fn is_array(&self, slot: usize) -> bool {
+        self.shape.slots[slot].ending == Ending::Array
+    }
+
     fn line(&self, write: &mut dyn FnMut(usize, &mut Vec<u8>)) -> Vec<u8> {
         let mut line = Vec::new();
         for slot in 0..self.slots() {
@@ -264,7 +268,7 @@ impl LineShape for PageShape<'_> {
         known.get_or_insert_with(|| Box::new((ending, self.find_alphabet(slot)))).1
     }
 
-    fn has_valid_escapes(&self, slot: usize) -> bool {
+    fn is_part_of_string(&self, slot: usize) -> bool {
         matches!(self.shape.slots[slot].ending, Ending::Part | Ending::QuotedRest)
     }
 
