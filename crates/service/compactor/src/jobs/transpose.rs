@@ -13,6 +13,7 @@ use std::{
     time::Duration,
 };
 
+use skald_blob::BlobError;
 use skald_catalog::{Content, Entry, day_of, keys};
 use skald_model::SegmentFormat;
 use skald_segment::{SectionKey, SectionSpan, is_worth_summarising};
@@ -143,7 +144,13 @@ impl TransposeJob {
         if is_past(context, deadline) {
             return Ok(false);
         }
-        let outcome = self.write_units(context, day, deadline).await;
+        let outcome = match self.write_units(context, day, deadline).await {
+            // Another compactor has written the same unit, and deleted its runs.
+            Err(CompactError::Blob(BlobError::NotFound { key })) if key.starts_with(&day.folder) => {
+                Ok(Progress::Waiting)
+            }
+            outcome => outcome,
+        };
         let is_final = match &outcome {
             Ok(progress) => *progress == Progress::Finished,
             // A day that cannot be read must not hold up the older ones. It is tried again when its sections change.
@@ -160,8 +167,8 @@ impl TransposeJob {
         deadline: Option<Duration>,
     ) -> Result<Progress, CompactError> {
         let _memory = context.rewriter.reserve_memory().await;
-        let now_ms = deadline.map(|_| context.wall_clock.now_ms());
-        let mut day = Day::open(context.state.catalog(), &large.folder, &large.sections, now_ms).await?;
+        let (now_ms, forced) = (context.wall_clock.now_ms(), deadline.is_none());
+        let mut day = Day::open(context.state.catalog(), &large.folder, &large.sections, now_ms, forced).await?;
         day.verify(&mut self.verifiable).await?;
         while day.write_next().await? {
             context.metrics.window_filters.inc();
@@ -169,7 +176,7 @@ impl TransposeJob {
                 return Ok(Progress::OutOfTime);
             }
         }
-        Ok(if day.has_waiting_unit() { Progress::Waiting } else { Progress::Finished })
+        Ok(if day.has_work_left() { Progress::Waiting } else { Progress::Finished })
     }
 }
 
@@ -177,7 +184,7 @@ impl TransposeJob {
 #[derive(PartialEq, Eq)]
 enum Progress {
     Finished,
-    /// A unit names sections that are gone. A later plan replaces it.
+    /// A later plan must look at it again.
     Waiting,
     OutOfTime,
 }

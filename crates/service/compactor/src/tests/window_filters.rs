@@ -1,10 +1,17 @@
 //! Window filters follow the sections of their days.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering::Relaxed},
+    },
+};
 
-use skald_blob::BlobStore;
+use skald_blob::{BlobStore, MemoryStore};
 use skald_catalog::{Change, Entry, WrittenFormat, day_of, keys};
 use skald_model::{CommitVector, Labels, RowsBuilder, SegmentFormat, Timestamp, Writer};
+use skald_runtime::Clock;
 use skald_segment::{Level, ObjectWriter, SectionSpan, TextFilters, UnitList, WriterOptions};
 
 use super::{
@@ -66,7 +73,10 @@ async fn run(cluster: &mut Cluster, format: SegmentFormat) {
 
 #[tokio::test]
 async fn filters_are_written_replaced_repaired_and_deleted() {
-    let mut cluster = Cluster::new();
+    let age_ms = Arc::new(AtomicI64::new(0));
+    let written_ago = age_ms.clone();
+    let clock = Clock::new(move || (NOW_MS as i64 - written_ago.load(Relaxed)) * 1_000_000);
+    let mut cluster = Cluster::on(Arc::new(MemoryStore::with_clock(clock)));
     let store = &*cluster.catalog.store().clone();
     commit(&cluster, Change::default()).await;
     let mut entries = Vec::new();
@@ -90,7 +100,13 @@ async fn filters_are_written_replaced_repaired_and_deleted() {
         run(&mut cluster, SegmentFormat::V2).await;
         check(&cluster, live).await;
         store.delete(std::slice::from_ref(&object)).await.unwrap();
-        store.put(&format!("{object}-left-by-a-crash"), "x".into()).await.unwrap();
+        let stray = format!("{object}-left-by-a-crash");
+        store.put(&stray, "x".into()).await.unwrap();
+        run(&mut cluster, SegmentFormat::V2).await;
+        assert!(store.head(&stray).await.is_ok(), "its writer may still run");
+        age_ms.store(15 * 60_000, Relaxed);
+        store.put(&stray, "x".into()).await.unwrap();
+        age_ms.store(0, Relaxed);
         run(&mut cluster, SegmentFormat::V2).await;
         check(&cluster, live).await;
     }

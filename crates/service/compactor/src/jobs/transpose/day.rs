@@ -16,6 +16,8 @@ use crate::error::CompactError;
 /// Age up to which a large unit may go on naming sections that are gone. A long delete request or rewrite replaces a few in
 /// every round, and each time would cost the whole unit.
 const STALE_MS_MAX: u64 = 3_600_000;
+/// Age from which an object that no list names is deleted. Until then, another compactor may be writing its unit.
+const UNNAMED_MS_MAX: u64 = 15 * 60_000;
 /// Stored bytes from which a unit counts as large for that.
 const LARGE_UNIT_BYTES: u64 = 64 << 20;
 
@@ -31,17 +33,20 @@ pub(super) struct Day<'a> {
     stored: UnitList,
     /// The units whose parts are intact, and whose sections all exist or may wait.
     intact: Vec<Unit>,
-    /// The names of all objects in the folder.
+    /// The names of the objects in the folder that may be deleted once no intact unit has them.
     objects: BTreeSet<String>,
+    /// The names of the others, which no list has named and which are recent.
+    unnamed: BTreeSet<String>,
 }
 
 impl<'a> Day<'a> {
-    /// Reads the list and finds the objects. Without `now_ms`, no unit may wait.
+    /// Reads the list and finds the objects. If `forced`, no unit may wait.
     pub(super) async fn open(
         catalog: &'a Catalog,
         folder: &'a str,
         sections: &'a Sections<'a>,
-        now_ms: Option<i64>,
+        now_ms: i64,
+        forced: bool,
     ) -> Result<Self, CompactError> {
         let stored = read_list(catalog, folder).await?;
         let listed = catalog.list_all(folder).await?;
@@ -52,16 +57,22 @@ impl<'a> Day<'a> {
                 unit.part_names().iter().filter_map(|name| found.get(&**name).copied()).collect();
             let gone = unit.sections().iter().filter(|id| !sections.contains_key(id)).count();
             parts.iter().map(|meta| meta.size).eq(unit.part_sizes())
-                && (gone == 0 || now_ms.is_some_and(|now_ms| may_wait(&parts, gone, unit.sections().len(), now_ms)))
+                && (gone == 0 || (!forced && may_wait(&parts, gone, unit.sections().len(), now_ms)))
         };
         let intact = stored.units.iter().filter(is_intact).cloned().collect();
-        let objects = found.into_keys().map(str::to_owned).collect();
-        Ok(Self { catalog, folder, sections, stored, intact, objects })
+        let named: BTreeSet<String> = stored.units.iter().flat_map(Unit::part_names).collect();
+        let (objects, unnamed) = found.keys().map(|&name| name.to_owned()).partition(|name| {
+            name == UnitList::NAME
+                || named.contains(name)
+                || found[&**name].modified_ms.abs_diff(now_ms) >= UNNAMED_MS_MAX
+        });
+        Ok(Self { catalog, folder, sections, stored, intact, objects, unnamed })
     }
 
-    /// Returns true if a unit names sections that are gone, and so must be replaced later.
-    pub(super) fn has_waiting_unit(&self) -> bool {
-        self.intact.iter().flat_map(Unit::sections).any(|id| !self.sections.contains_key(id))
+    /// Returns true if a later update has work: an object is unnamed, or a unit names sections that are gone.
+    pub(super) fn has_work_left(&self) -> bool {
+        !self.unnamed.is_subset(&self.objects)
+            || self.intact.iter().flat_map(Unit::sections).any(|id| !self.sections.contains_key(id))
     }
 
     /// Reads parts while there is `room`, and gives up the units that are damaged.
