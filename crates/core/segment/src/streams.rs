@@ -25,6 +25,10 @@ pub use select::LabelTest;
 pub use set::StreamSet;
 pub use table::{Stream, Streams};
 
+use crate::error::Fault;
+
+pub(crate) const TOO_MANY_LABEL_BYTES: Fault = Fault::Malformed("labels expand beyond the limit");
+
 /// A stream with its labels built: the input of a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamMeta {

@@ -18,8 +18,9 @@ use skald_model::varint::Reader;
 
 use crate::{
     error::{Fault, SegmentError},
+    format::LABEL_BYTES_MAX,
     index::blocks::Header,
-    streams::{StreamBlock, Streams, codes::Codes},
+    streams::{StreamBlock, Streams, TOO_MANY_LABEL_BYTES, codes::Codes},
 };
 use root::Root;
 pub(crate) use write::encode;
@@ -119,7 +120,10 @@ impl StreamIndex {
     /// # Errors
     /// If they are corrupt.
     pub fn unpack(&self, number: usize, block: &mut StreamBlock) -> Result<(), SegmentError> {
-        block.unpack().map_err(|fault| self.fail(fault, &self.blocks[number].0))
+        let fail = |fault| self.fail(fault, &self.blocks[number].0);
+        block.unpack().map_err(fail)?;
+        let is_within_limit = block.label_bytes(&self.root.dictionary.schemas) <= LABEL_BYTES_MAX;
+        if is_within_limit { Ok(()) } else { Err(fail(TOO_MANY_LABEL_BYTES)) }
     }
 
     /// Returns the table that has only these `blocks`, each given with its number.

@@ -4,7 +4,10 @@ use std::sync::{Arc, OnceLock};
 
 use skald_model::varint::Reader;
 
-use super::{codes::Codes, dictionary::Texts};
+use super::{
+    codes::Codes,
+    dictionary::{Slot, Texts},
+};
 use crate::{error::Fault, index::blocks::Block};
 
 /// The codes of consecutive streams, and the values that only these streams have. Cheap to clone.
@@ -40,6 +43,13 @@ impl StreamBlock {
     /// in spite of their checksum are then empty.
     pub(crate) fn texts(&self) -> &Texts {
         self.texts.get_or_init(|| Arc::new(self.decode_texts().unwrap_or_default()))
+    }
+
+    /// Returns the bytes of the names and values of all labels of its streams.
+    pub(crate) fn label_bytes(&self, schemas: &[Vec<Slot>]) -> usize {
+        let records = self.codes.records.iter().filter(|_| self.codes.local_texts > 0);
+        let local = records.flat_map(|record| self.codes.labels(record, schemas)).filter(|(slot, _)| slot.is_local);
+        self.codes.label_bytes + local.map(|(_, value)| self.texts().bytes(value).len()).sum::<usize>()
     }
 
     /// Returns the approximate heap size.

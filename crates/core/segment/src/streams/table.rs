@@ -10,7 +10,7 @@ use std::{
 use skald_model::{Labels, LabelsBuilder, SERVICE_NAME_LABEL, StreamRange, Stretch, Timestamp};
 
 use super::{
-    StreamMeta,
+    StreamMeta, TOO_MANY_LABEL_BYTES,
     block::StreamBlock,
     codes::{Codes, Record},
     dictionary::{Dictionary, Slot},
@@ -160,15 +160,9 @@ impl Streams {
 
     /// Checks that the streams ascend strictly, and that their labels are within the limit of readers.
     pub(crate) fn check(&self) -> Result<(), Fault> {
-        let blocks = self.0.blocks.iter().flatten();
-        let mut bytes: usize = blocks.clone().map(|block| block.codes.label_bytes).sum();
-        for block in blocks.filter(|block| block.codes.local_texts > 0) {
-            let labels = block.codes.records.iter().flat_map(|record| block.codes.labels(record, self.schemas()));
-            let local = labels.filter(|(slot, _)| slot.is_local);
-            bytes += local.map(|(_, value)| block.texts().bytes(value).len()).sum::<usize>();
-        }
+        let bytes: usize = self.0.blocks.iter().flatten().map(|block| block.label_bytes(self.schemas())).sum();
         if bytes > LABEL_BYTES_MAX {
-            return Err(Fault::Malformed("labels expand beyond the limit"));
+            return Err(TOO_MANY_LABEL_BYTES);
         }
         let keys = self.iter().map(|stream| (stream.service(), stream));
         let ascends = keys.is_sorted_by(|a, b| a.0.cmp(b.0).then_with(|| a.1.pairs().cmp(b.1.pairs())).is_lt());

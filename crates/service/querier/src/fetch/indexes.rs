@@ -50,7 +50,8 @@ impl Fetcher {
             was_cached = false;
             Box::pin(self.decode_head(&read)).await
         };
-        let head = self.decoded.head(SectionId::of(read.object.name, read.entry), decode).await?;
+        let section = SectionId::of(read.object.name, read.entry);
+        let head = self.decoded.head(section, read.entry.streams > WHOLE_STREAMS_MAX, decode).await?;
         if was_cached {
             let Range { start, end } = first_read(read.entry);
             read.cost.index_cache.requested(1);

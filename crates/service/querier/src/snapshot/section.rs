@@ -88,6 +88,7 @@ impl StreamTable for Section {
     }
 
     fn histogram(&self) -> Option<Arc<Histogram>> {
+        // Without the memory for it, the same rows are read from pages.
         self.reservation.grow(self.index.undecoded_histogram_bytes()).ok()?;
         self.index.histogram().unwrap_or_else(|fault| {
             tracing::warn!(object = %self.object, %fault, "damaged histogram");
@@ -248,9 +249,8 @@ async fn load_one(
     let (index, mut held) = match of_head.parts() {
         None => (of_head.clone(), Vec::new()),
         Some(parts) => {
-            let _turn = loading.lock().await;
             let section = SectionId::of(&object, &entry);
-            let load = BlockLoad { attempt, object: &object, section, parts, reservation: &reservation };
+            let load = BlockLoad { attempt, object: &object, section, parts, loading, reservation: &reservation };
             Box::pin(load.run(of_head.clone(), need)).await?
         }
     };

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use skald_logql::{Matcher, Reservation};
 use skald_segment::{IndexPart, SectionIndex, StreamBlock, StreamIndex};
+use tokio::sync::Mutex;
 
 use super::{attempt::Attempt, section::with_tests};
 use crate::{
@@ -40,6 +41,8 @@ pub(super) struct BlockLoad<'a> {
     pub(super) object: &'a str,
     pub(super) section: SectionId,
     pub(super) parts: &'a Arc<StreamIndex>,
+    /// Held while parts are decoded, so that each is decoded once.
+    pub(super) loading: &'a Mutex<()>,
     pub(super) reservation: &'a Reservation,
 }
 
@@ -88,28 +91,38 @@ impl BlockLoad<'_> {
     }
 
     async fn load(&self, wanted: Vec<IndexPart>, kind: Kind) -> Result<Parts, Failure> {
-        let cache = &self.attempt.storage.fetcher.decoded;
         let mut found = Vec::with_capacity(wanted.len());
-        // Each with its block, if only the local values are missing.
-        let mut missing = Vec::new();
+        let missing = self.find(wanted, kind, &mut found);
+        if missing.is_empty() {
+            return Ok(found);
+        }
+        let _turn = self.loading.lock().await;
+        let missing = self.find(missing.into_iter().map(|(part, _)| part).collect(), kind, &mut found);
         let mut bytes = 0u64;
-        for part in wanted {
-            let cached = cache.get((self.section, kind.name(&part)));
-            let packed = cached.as_deref().and_then(block).filter(|block| block.is_packed());
-            match cached {
-                Some(cached) if kind != Kind::UnpackedBlock || packed.is_none() => found.push((part.number, cached)),
-                _ => {
-                    bytes = bytes.saturating_add(if packed.is_none() { part.decoded_bytes } else { 0 });
-                    bytes = bytes.saturating_add(if kind == Kind::UnpackedBlock { part.text_bytes } else { 0 });
-                    missing.push((part, packed));
-                }
-            }
+        for (part, packed) in &missing {
+            bytes = bytes.saturating_add(if packed.is_none() { part.decoded_bytes } else { 0 });
+            bytes = bytes.saturating_add(if kind == Kind::UnpackedBlock { part.text_bytes } else { 0 });
         }
         self.reservation.grow(bytes)?;
         for batch in missing.chunks(PARTS_AT_ONCE) {
             found.extend(self.decode(batch.to_vec(), kind).await?);
         }
         Ok(found)
+    }
+
+    /// Adds those of the `wanted` parts to `found` that are decoded already. Returns the others, each with its block if
+    /// only its local values are missing.
+    fn find(&self, wanted: Vec<IndexPart>, kind: Kind, found: &mut Parts) -> Vec<(IndexPart, Option<StreamBlock>)> {
+        let mut missing = Vec::new();
+        for part in wanted {
+            let cached = self.attempt.storage.fetcher.decoded.get((self.section, kind.name(&part)));
+            let packed = cached.as_deref().and_then(block).filter(StreamBlock::is_packed);
+            match cached {
+                Some(cached) if kind != Kind::UnpackedBlock || packed.is_none() => found.push((part.number, cached)),
+                _ => missing.push((part, packed)),
+            }
+        }
+        missing
     }
 
     async fn decode(&self, batch: Vec<(IndexPart, Option<StreamBlock>)>, kind: Kind) -> Result<Parts, Failure> {

@@ -16,10 +16,13 @@ use skald_segment::{SectionIndex, StreamBlock};
 
 use crate::{error::Failure, fetch::SectionId};
 
-/// Memory limit, enough for about a million streams. Most queries use recently used indexes, and decoding an index takes
-/// longer than searching it.
-const BYTES_MAX: u64 = 256 << 20;
-/// Decoded indexes take at most this fraction of the process's memory.
+/// Memory limit for the indexes of few streams, enough for about 15 GB of lines. Most queries use recently used indexes,
+/// and decoding an index takes longer than searching it.
+const SMALL_BYTES_MAX: u64 = 64 << 20;
+/// Memory limit for the other indexes and their parts, enough for about 700 000 streams. One of them could displace
+/// hundreds of small ones.
+const LARGE_BYTES_MAX: u64 = 192 << 20;
+/// Each kind takes at most this fraction of the process's memory.
 const MEMORY_PART: u64 = 16;
 /// Estimated number of parts, for sizing the cache.
 const COUNT_ESTIMATE: usize = 2048;
@@ -76,42 +79,53 @@ struct Held {
     sweep_at: usize,
 }
 
-pub(crate) struct IndexCache {
+/// The cached parts of one kind of index.
+struct Tier {
     parts: quick_cache::sync::Cache<Key, Arc<CachedPart>, ByMemory>,
-    held: Mutex<Held>,
     bytes_max: u64,
+}
+
+impl Tier {
+    fn new(bytes_max: u64) -> Self {
+        let mut options = OptionsBuilder::new();
+        // A single shard, because an index that exceeds its shard is not kept.
+        options.estimated_items_capacity(COUNT_ESTIMATE).weight_capacity(bytes_max).shards(1);
+        let options = options.build().expect("both capacities are set");
+        let hasher = DefaultHashBuilder::default();
+        let parts = quick_cache::sync::Cache::with_options(options, ByMemory, hasher, DefaultLifecycle::default());
+        Self { parts, bytes_max }
+    }
+}
+
+pub(crate) struct IndexCache {
+    small: Tier,
+    large: Tier,
+    held: Mutex<Held>,
 }
 
 impl IndexCache {
     /// Creates the cache of a process that may use `memory` bytes.
     pub(crate) fn new(memory: u64) -> Self {
-        let bytes_max = BYTES_MAX.min(memory / MEMORY_PART);
-        // A single shard, because an index that exceeds its shard is not kept.
-        let options =
-            OptionsBuilder::new().estimated_items_capacity(COUNT_ESTIMATE).weight_capacity(bytes_max).shards(1).build();
-        let options = options.expect("both capacities are set");
-        let parts = quick_cache::sync::Cache::with_options(
-            options,
-            ByMemory,
-            DefaultHashBuilder::default(),
-            DefaultLifecycle::default(),
-        );
-        Self { parts, held: Mutex::default(), bytes_max }
+        let [small, large] = [SMALL_BYTES_MAX, LARGE_BYTES_MAX].map(|max| Tier::new(max.min(memory / MEMORY_PART)));
+        Self { small, large, held: Mutex::default() }
     }
 
+    /// Returns a part other than a head.
     pub(crate) fn get(&self, key: Key) -> Option<Arc<CachedPart>> {
-        self.parts.get(&key).or_else(|| self.held(key))
+        self.large.parts.get(&key).or_else(|| self.held(key))
     }
 
+    /// Adds a part other than a head.
     pub(crate) fn insert(&self, key: Key, part: &Arc<CachedPart>) {
         self.hold(key, part);
-        self.parts.insert(key, part.clone());
+        self.large.parts.insert(key, part.clone());
     }
 
     /// Returns the head of a section's index. Of concurrent callers, only one runs `decode`.
     pub(super) async fn head(
         &self,
         section: SectionId,
+        has_many_streams: bool,
         decode: impl Future<Output = Result<Arc<CachedPart>, Failure>>,
     ) -> Result<Arc<CachedPart>, Failure> {
         let key = (section, PartName::Head);
@@ -121,7 +135,12 @@ impl IndexCache {
                 None => decode.await.inspect(|head| self.hold(key, head)),
             }
         };
-        self.parts.get_or_insert_async(&key, load).await
+        let tier = if has_many_streams { &self.large } else { &self.small };
+        tier.parts.get_or_insert_async(&key, load).await
+    }
+
+    fn tiers(&self) -> [&Tier; 2] {
+        [&self.small, &self.large]
     }
 
     fn held(&self, key: Key) -> Option<Arc<CachedPart>> {
@@ -140,15 +159,15 @@ impl IndexCache {
 
 impl Shrinkable for IndexCache {
     fn held_bytes(&self) -> u64 {
-        self.parts.weight()
+        self.tiers().iter().map(|tier| tier.parts.weight()).sum()
     }
 
     fn resize(&self, divisor: u64) {
-        self.parts.set_capacity(self.bytes_max / divisor);
+        self.tiers().iter().for_each(|tier| tier.parts.set_capacity(tier.bytes_max / divisor));
     }
 
     fn clear(&self) {
-        self.parts.clear();
+        self.tiers().iter().for_each(|tier| tier.parts.clear());
     }
 }
 
@@ -156,6 +175,6 @@ impl Shrinkable for IndexCache {
 impl IndexCache {
     /// Leaves only the parts that tasks hold.
     pub(crate) fn disable(&self) {
-        self.parts.set_capacity(0);
+        self.resize(u64::MAX);
     }
 }

@@ -9,7 +9,7 @@ use skald_copies::Extent;
 use skald_logql::RangeNeed;
 use skald_model::{Labels, SERVICE_NAME_LABEL, StreamRange};
 use skald_planner::{Action, Size};
-use skald_segment::{Columns, PageRead};
+use skald_segment::{Columns, PageRead, Streams};
 use skald_server::TimeSlice;
 use skald_wire::task::TooLarge;
 
@@ -43,6 +43,12 @@ const MEASURED_PORTIONS_MAX: usize = 4;
 
 /// Number of sections for each shard of such a scan.
 const SECTIONS_PER_SHARD: usize = 64;
+
+/// Maximum number of places at which the streams of one section can be cut.
+const WEIGHTS_MAX: usize = 1024;
+
+/// Among more streams than that, a service with at most this fraction of the bytes is not cut.
+const UNDIVIDED_SERVICE_PART: u64 = 32;
 
 /// The streams of a section by their numbers, with the estimated bytes to read.
 type StreamSizes = Vec<(usize, u64)>;
@@ -133,8 +139,7 @@ impl Estimate {
         let job = context.compute(move |_, _| {
             for (sizes, section) in sizes.into_iter().zip(passing) {
                 let share = self.add_pages(&section.pages, &request) / section.planned_bytes.max(1) as f64;
-                for (stream, bytes) in sizes {
-                    let labels = section.section.index.streams().get(stream).labels();
+                for (labels, bytes) in by_labels(section.section.index.streams(), sizes) {
                     *self.weights.entry(labels).or_default() += (bytes as f64 * share) as u64;
                 }
             }
@@ -209,10 +214,36 @@ fn may_have_variants(context: &ReadContext, layout: &Layout) -> bool {
     !layout.overlaps.is_empty() || (may_differ && !layout.memory_times.is_empty())
 }
 
+/// Returns the `sizes` of `streams` under labels at which a shard may begin. Of many streams, neighbours are added up.
+fn by_labels(streams: &Streams, mut sizes: StreamSizes) -> Vec<(Labels, u64)> {
+    if sizes.len() <= WEIGHTS_MAX {
+        return sizes.into_iter().map(|(number, bytes)| (streams.get(number).labels(), bytes)).collect();
+    }
+    sizes.sort_unstable();
+    let runs: Vec<_> = sizes.chunks(sizes.len().div_ceil(WEIGHTS_MAX)).collect();
+    let service = |number: usize| streams.get(number).value(SERVICE_NAME_LABEL).unwrap_or_default();
+    let total = |runs: &[&[(usize, u64)]]| runs.iter().copied().flatten().map(|(_, bytes)| bytes).sum::<u64>();
+    let small_bytes_max = total(&runs) / UNDIVIDED_SERVICE_PART;
+    let mut weights = Vec::new();
+    for runs in runs.chunk_by(|a, b| service(a[0].0) == service(b[0].0)) {
+        // The labels of a stream may need a block of the index to be unpacked, and the start of a service does not.
+        if total(runs) <= small_bytes_max {
+            weights.push((start_of(service(runs[0][0].0)), total(runs)));
+        } else {
+            weights.extend(runs.iter().map(|run| (streams.get(run[0].0).labels(), total(&[run]))));
+        }
+    }
+    weights
+}
+
 /// Returns labels that sort just before all streams with the service of `stream`.
 fn service_start(stream: &Labels) -> Labels {
+    start_of(stream.get(SERVICE_NAME_LABEL).unwrap_or_default())
+}
+
+fn start_of(service: &str) -> Labels {
     // Digits sort before all characters that can begin a label name.
-    Labels::from_pairs([("0", "0"), (SERVICE_NAME_LABEL, stream.get(SERVICE_NAME_LABEL).unwrap_or_default())])
+    Labels::from_pairs([("0", "0"), (SERVICE_NAME_LABEL, service)])
 }
 
 /// Estimates the bytes to read for rows of this `size`.
