@@ -36,7 +36,9 @@ use hashbrown::HashMap;
 
 use crate::hasher::BuildSliceHasher;
 pub(crate) use directory::{FieldsDirectory, PageFields, PlannedFields};
-pub(crate) use read::{Destination, Grouping, HeadSummary, KeyedGroups, NeededColumns, OpenPage, Outcomes, Partition};
+pub(crate) use read::{
+    Destination, HeadSummary, KeyedGroups, KeyedPartition, NeededColumns, OpenPage, Outcomes, Partition,
+};
 pub use read::{Selection, ValueSink};
 pub(crate) use shapes::SectionShapes;
 

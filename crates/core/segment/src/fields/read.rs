@@ -41,7 +41,7 @@ mod sink;
 mod summary;
 mod template;
 
-pub(crate) use keyed::{Grouping, KeyedGroups};
+pub(crate) use keyed::{KeyedGroups, KeyedPartition};
 pub(crate) use listed::{Destination, HeadSummary};
 pub(crate) use needs::NeededColumns;
 pub(crate) use open::OpenPage;

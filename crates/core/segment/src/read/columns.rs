@@ -7,7 +7,7 @@ use super::{PageRead, PlannedChunk, groups::LabelColumns};
 use crate::{
     column,
     error::{Fault, SegmentError},
-    fields::{Grouping, OpenPage, Selection},
+    fields::{KeyedPartition, OpenPage, Selection},
     page::Column,
 };
 
@@ -159,10 +159,10 @@ impl ColumnPage<'_> {
         outcomes.split(selection, &mut partition);
 
         // Values that only name a series make groups, but no further examples.
-        let mut grouping = Grouping::new(partition, reader.keyed_labels());
-        labels.split_by_keys(selection, &mut grouping);
-        fields.split_by_keys(selection, &projection, &mut grouping).map_err(fail)?;
-        let mut groups = grouping.finish(selection);
+        let mut keyed_partition = KeyedPartition::new(partition, reader.keyed_labels());
+        labels.split_by_keys(selection, &mut keyed_partition);
+        fields.split_by_keys(selection, &projection, &mut keyed_partition).map_err(fail)?;
+        let mut groups = keyed_partition.finish(selection);
         labels.add_keys(&mut groups);
         fields.add_keys(&projection, reader.keyed_labels(), &mut groups).map_err(fail)?;
         let firsts = groups.into_rows(selection, &mut rows);

@@ -11,7 +11,7 @@ use super::{PageRead, PlannedChunk};
 use crate::{
     column::MetadataValues,
     error::SegmentError,
-    fields::{Grouping, KeyedGroups, Outcomes, Partition, Selection},
+    fields::{KeyedGroups, KeyedPartition, Outcomes, Partition, Selection},
 };
 
 /// An open page whose lines are not read.
@@ -86,11 +86,12 @@ impl<'a> LabelColumns<'a> {
         reader: &dyn FieldReader,
     ) -> Self {
         names.retain(|name| reader.reads_label(name));
+        let of_streams = read.selection.names();
         let mut pending = Vec::new();
         for planned in &read.chunks {
             let Some(key) = planned.key.as_deref().filter(|key| names.binary_search(key).is_ok()) else { continue };
             // Beside a stream label of its name, metadata is renamed, or stands for that label if it is demoted.
-            let is_label = read.selection.iter().any(|(labels, _)| labels.get(key).is_some());
+            let is_label = of_streams.binary_search(&key).is_ok();
             pending.push((planned, if is_label { MetadataUse::COMPARED } else { reader.metadata_use(key) }));
         }
         Self { read, fetched, names, pending, keys: Vec::new(), outcomes: Outcomes::default() }
@@ -131,9 +132,9 @@ impl<'a> LabelColumns<'a> {
         }
         let mut samples = lengths;
         let partition = self.split(selection, reader, &mut samples)?;
-        let mut grouping = Grouping::new(partition, reader.keyed_labels());
-        self.split_by_keys(selection, &mut grouping);
-        let mut groups = grouping.finish(selection);
+        let mut keyed_partition = KeyedPartition::new(partition, reader.keyed_labels());
+        self.split_by_keys(selection, &mut keyed_partition);
+        let mut groups = keyed_partition.finish(selection);
         self.add_keys(&mut groups);
         let mut rows = GroupedRows { samples, ..GroupedRows::default() };
         let firsts = groups.into_rows(selection, &mut rows);
@@ -179,9 +180,9 @@ impl<'a> LabelColumns<'a> {
     }
 
     /// Separates the rows that differ in keyed metadata.
-    pub(super) fn split_by_keys(&self, selection: &Selection, grouping: &mut Grouping) {
+    pub(super) fn split_by_keys(&self, selection: &Selection, keyed_partition: &mut KeyedPartition) {
         for key in self.keys.iter().filter(|key| matches!(key.used.role, MetadataRole::Keyed(_))) {
-            split_by_value(&key.values, selection, grouping.by_keys());
+            split_by_value(&key.values, selection, keyed_partition.by_keys());
         }
     }
 

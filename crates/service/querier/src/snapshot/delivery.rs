@@ -221,8 +221,10 @@ impl<C: Consumer> Outlet<'_, C> {
                 && let Some(mut metadata) = page.page.open_metadata(&page.fetched)?
             {
                 drop(opening);
-                let bytes = metadata.selected_bytes();
-                attempt.meter(metadata.selection.len() as u64, bytes, bytes)?;
+                if C::IS_METERED {
+                    let bytes = metadata.selected_bytes();
+                    attempt.meter(metadata.selection.len() as u64, bytes, bytes)?;
+                }
                 return self.consumer.consume(Batch::Metadata(&mut metadata), self.time_slice);
             }
         }

@@ -4,7 +4,7 @@ use hashbrown::HashMap;
 use skald_model::{FieldReader, ShapeUse};
 
 use super::{
-    keyed::{Grouping, KeyedGroups},
+    keyed::{KeyedGroups, KeyedPartition},
     open::{Cells, CodeColumns, OpenPage},
     page_head::MALFORMED,
     partition::Partition,
@@ -71,7 +71,7 @@ impl OpenPage<'_> {
         &mut self,
         selection: &Selection,
         projection: &Projection,
-        grouping: &mut Grouping,
+        keyed_partition: &mut KeyedPartition,
     ) -> Result<(), Fault> {
         if projection.0.iter().flatten().all(|used| used.keyed.is_empty()) {
             return Ok(());
@@ -84,7 +84,7 @@ impl OpenPage<'_> {
             of_code.columns.dedup();
         }
         for (column, cells) in self.cells(selection, keyed)? {
-            split_by_value(self.column(column)?, &cells, selection, grouping.by_keys())?;
+            split_by_value(self.column(column)?, &cells, selection, keyed_partition.by_keys())?;
         }
         Ok(())
     }

@@ -13,14 +13,14 @@ use super::{
 };
 
 /// A partition that is being split by keyed values.
-pub(crate) struct Grouping {
+pub(crate) struct KeyedPartition {
     partition: Partition,
     /// The partition before the first such split.
     unkeyed: Option<Partition>,
     keys: usize,
 }
 
-impl Grouping {
+impl KeyedPartition {
     /// `partition` must be complete, apart from the query's `keys` keyed labels.
     pub(crate) fn new(partition: Partition, keys: usize) -> Self {
         Self { partition, unkeyed: None, keys }
