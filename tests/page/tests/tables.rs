@@ -56,12 +56,12 @@ async fn any_field_splits_the_chart_above_the_lines() -> Result<()> {
     browser.click("#lines .line", "request 0.").await?;
     browser.click(".details button[aria-label='Count by client']", "Count by").await?;
     // The field has more values than a graph may have series.
-    browser.shows("#levels button", "other 1.19k").await?;
+    browser.shows("#levels button", "other (1.19k)").await?;
     browser.shows("#lines .text", "request 0.").await?;
     browser.has_query("request").await?;
     browser.click("#split", "By client").await?;
     browser.click(".panel li", "user").await?;
-    browser.shows("#levels button", "bob 400").await?;
+    browser.shows("#levels button", "bob (400)").await?;
     browser.until("location.search.includes('split=user') && document.querySelector('#chart rect.c2')").await?;
     browser.click("#levels button", "bob").await?;
     browser.shows("#summary", "400 lines").await

@@ -132,7 +132,7 @@ export class Chart {
     show(
       this.tip,
       el('b', null, when),
-      ...shown.map(({ name, colour, lines }) => el('span', { class: colour }, `${name} ${count(lines)}`)),
+      ...shown.map(({ name, colour, lines }) => el('span', { class: colour }, `${name}: ${count(lines)}`)),
       !shown.length && el('span', null, 'no lines'),
     );
     this.tip.hidden = false;

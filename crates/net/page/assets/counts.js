@@ -107,8 +107,7 @@ export async function countValues(query, name, seen, all, span, width, signal) {
   const top = await countLines(withStage(query, `| ${name}!=""`), span, signal, name, SPLIT_MAX).then(
     (groups) => groups.map(({ value }) => value),
     (error) => {
-      // The range has more values than a query may have series.
-      if (error instanceof ApiError && error.message.includes('series')) return seen.slice(0, SPLIT_MAX);
+      if (hasTooManyValues(error)) return seen.slice(0, SPLIT_MAX);
       throw error;
     },
   );
@@ -137,6 +136,11 @@ export async function countLines(query, span, signal, by = '', most = 1) {
   return result
     .map(({ metric, value }) => ({ value: metric[by] ?? '', lines: Number(value[1]) }))
     .sort((a, b) => b.lines - a.lines);
+}
+
+/** Returns whether a count has failed because it has more values than a query may have series. @param {unknown} error */
+export function hasTooManyValues(error) {
+  return error instanceof ApiError && error.status === 400 && error.message.includes('series');
 }
 
 /** Returns the query that counts the lines of `query`. @param {string} query @param {string} by @param {string} range */

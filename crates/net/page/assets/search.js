@@ -144,7 +144,7 @@ export class Search {
     const buttons = counts.parts.map(({ name: title, colour, lines, values: [value] }) => {
       const onclick = () =>
         this.actions.edit(filterFor({ name, value, origin: 'line', stage: stages.join(' ').trim() }));
-      const text = [el('span', null, title), ` ${short(lines)}`];
+      const text = [el('span', null, title), ` (${short(lines)})`];
       return el('button', { class: colour, title, disabled: value === undefined, onclick }, ...text);
     });
     const isAbsent = counts.parts.every(({ values }) => !values.length);

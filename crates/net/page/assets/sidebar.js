@@ -1,7 +1,7 @@
 // The side list of labels and fields. Each unfolds to its most frequent values in the whole time range.
 
 import { detectedFields } from './api.js';
-import { countLines } from './counts.js';
+import { countLines, hasTooManyValues } from './counts.js';
 import { el, show } from './dom.js';
 import { ACCESS_STAGE, fieldsOf, isColored, namesIn, stagesFor } from './fields.js';
 import { withStageOnce } from './logql.js';
@@ -92,7 +92,13 @@ function entry(field, search, open) {
   const fill = (most) =>
     topValues(field, search, most, () => fill(MORE_VALUES_MAX)).then(
       (rows) => show(body, ...rows),
-      (error) => show(body, el('p', { class: 'problem' }, error.message)),
+      (error) =>
+        show(
+          body,
+          hasTooManyValues(error)
+            ? el('small', null, 'Too many values to count')
+            : el('p', { class: 'problem' }, error.message),
+        ),
     );
   details.addEventListener('toggle', () => fill(VALUES_MAX), { once: true });
   return details;
