@@ -32,6 +32,7 @@ mod slot_bytes;
 mod within_values;
 
 use std::{
+    any::Any,
     borrow::Cow,
     ops::{ControlFlow, RangeInclusive},
     sync::Arc,
@@ -126,6 +127,10 @@ impl FieldQuery {
 }
 
 impl FieldReader for FieldQuery {
+    fn identity(&self) -> Option<Arc<dyn Any + Send + Sync>> {
+        Some(self.plan.clone())
+    }
+
     fn begin_page(&mut self, names: &[&str]) {
         // Cached roles depend on the taken names. These rarely change, so they are compared before they are copied.
         let taken = names.iter().copied().filter(|name| self.plan.is_renamable(name));

@@ -8,6 +8,7 @@
 //! Values that only name a series or give a sample travel beside the groups, and need no example each.
 
 use std::{
+    any::Any,
     ops::{Range, RangeInclusive},
     sync::Arc,
 };
@@ -252,6 +253,11 @@ pub struct LineTest {
 
 /// The interface of a query towards storage.
 pub trait FieldReader {
+    /// An object that only readers with the same answers share, so that storage can keep their analysis of a page.
+    fn identity(&self) -> Option<Arc<dyn Any + Send + Sync>> {
+        None
+    }
+
     /// Starts a page. `names` are the labels of its streams and the metadata keys of its rows, sorted and distinct.
     fn begin_page(&mut self, names: &[&str]);
 

@@ -17,12 +17,15 @@
 //! - `read`: searches, groups and restores the rows of such a page, in either format.
 //! - `encoding`: the encodings of one column.
 //! - `shapes`, `ending`: sets of shapes, and the rules that end the values in their slots.
+//! - `byte_set`: the bytes that an ending or a column allows.
 //! - `parse`, `matcher`: find the values of a line, for the writers in `format1` and `format2`.
 //! - `directory`: the shapes and heads of format 1, which are a block of the index.
-//! - `description`: those of format 2, which belong to each page.
+//! - `description`, `analysis`: those of format 2, which belong to each page, and what a query has found out about them.
 //!
 //! The writers verify each page by restoring it before they store it.
 
+mod analysis;
+mod byte_set;
 pub(crate) mod description;
 mod directory;
 pub(crate) mod encoding;
@@ -35,10 +38,9 @@ pub(crate) mod shapes;
 use hashbrown::HashMap;
 
 use crate::hasher::BuildSliceHasher;
+pub(crate) use analysis::Needs;
 pub(crate) use directory::{FieldsDirectory, PageFields, PlannedFields};
-pub(crate) use read::{
-    Destination, HeadSummary, KeyedGroups, KeyedPartition, NeededColumns, OpenPage, Outcomes, Partition,
-};
+pub(crate) use read::{Destination, HeadSummary, KeyedGroups, KeyedPartition, OpenPage, Outcomes, Partition};
 pub use read::{Selection, ValueSink};
 pub(crate) use shapes::SectionShapes;
 

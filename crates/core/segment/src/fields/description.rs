@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use skald_model::{SegmentFormat, varint::Reader};
 
-use super::{directory::PageFields, encoding::DictionaryLengths, shapes::SectionShapes};
+use super::{analysis::Analysis, directory::PageFields, encoding::DictionaryLengths, shapes::SectionShapes};
 use crate::{codec, error::Fault, format::EXPANDED_BYTES_MAX};
 
 const MALFORMED: Fault = Fault::Malformed("description of a page");
@@ -29,6 +29,7 @@ pub(crate) struct Description {
     /// The heads of the codes and the columns.
     columns: Bytes,
     dictionaries: DictionaryLengths,
+    analysis: OnceLock<Analysis>,
 }
 
 impl Description {
@@ -41,12 +42,20 @@ impl Description {
             shapes,
             columns: bytes.slice(reader.position()..),
             dictionaries: DictionaryLengths::default(),
+            analysis: OnceLock::new(),
         })
     }
 
     pub(crate) fn page(&self) -> PageFields<'_> {
-        let Self { flags, shapes, columns, dictionaries } = self;
-        PageFields { shapes, head: columns, dictionaries: Some(dictionaries), format: SegmentFormat::V2, flags: *flags }
+        let Self { flags, shapes, columns, dictionaries, analysis } = self;
+        PageFields {
+            shapes,
+            head: columns,
+            dictionaries: Some(dictionaries),
+            format: SegmentFormat::V2,
+            flags: *flags,
+            analysis: Some(analysis),
+        }
     }
 }
 

@@ -1,14 +1,14 @@
 //! The fields block of a section's index: the shapes, and a head for each columnar page.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use skald_model::{
-    SegmentFormat,
+    FieldReader, SegmentFormat,
     varint::{self, Reader},
 };
 
-use super::{encoding::DictionaryLengths, shapes::SectionShapes};
+use super::{analysis::Analysis, encoding::DictionaryLengths, shapes::SectionShapes};
 
 /// Memory of a [`Head`] apart from its bytes, with the lengths of a typical number of dictionaries.
 const HEAD_OVERHEAD_BYTES: usize = 160;
@@ -45,12 +45,19 @@ pub(crate) struct PageFields<'a> {
     pub(super) format: SegmentFormat,
     /// The flags of a [description](super::description).
     pub(super) flags: u8,
+    pub(super) analysis: Option<&'a OnceLock<Analysis>>,
 }
 
 impl<'a> PageFields<'a> {
+    /// Returns the analysis that was made for `reader`, or for one like it.
+    pub(super) fn analysis(self, reader: &dyn FieldReader) -> Option<&'a Analysis> {
+        let analysis = self.analysis?.get()?;
+        Arc::ptr_eq(&analysis.reader, &reader.identity()?).then_some(analysis)
+    }
+
     /// Describes a page that is in no index.
     pub(crate) fn new(shapes: &'a SectionShapes, head: &'a [u8]) -> Self {
-        Self { shapes, head, dictionaries: None, format: SegmentFormat::V1, flags: 0 }
+        Self { shapes, head, dictionaries: None, format: SegmentFormat::V1, flags: 0, analysis: None }
     }
 }
 

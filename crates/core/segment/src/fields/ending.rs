@@ -11,6 +11,8 @@ use skald_model::{
     swar::{self, below, equal},
 };
 
+use super::byte_set::ByteSet;
+
 /// The rule that ends a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Ending {
@@ -48,6 +50,7 @@ pub(crate) enum Ending {
 
 /// Class of bytes that separate words of plain text.
 const BETWEEN: u8 = 1;
+const BETWEEN_BYTES: &[u8] = b" \t=,;()[]{}|\"'<>";
 /// Class of bytes that may follow a bare JSON value.
 const AFTER_BARE: u8 = 2;
 /// Class of spaces and control characters.
@@ -64,7 +67,7 @@ const CLASSES: [u8; 256] = {
         }
         table
     }
-    let mut table = mark([0; 256], b" \t=,;()[]{}|\"'<>", BETWEEN);
+    let mut table = mark([0; 256], BETWEEN_BYTES, BETWEEN);
     table = mark(table, b",}] \t\r\n", AFTER_BARE);
     table = mark(table, b"0123456789", DIGIT);
     table = mark(table, b"\\", BACKSLASH);
@@ -158,6 +161,20 @@ impl Ending {
     /// Returns whether the values are whole JSON objects or arrays.
     pub(crate) fn is_container(self) -> bool {
         matches!(self, Self::Object | Self::Tree | Self::Array)
+    }
+
+    /// Returns the bytes that a value may have.
+    pub(super) fn bytes(self) -> ByteSet {
+        match self {
+            Self::Quoted | Self::Filled | Self::OddPhrase | Self::Nested | Self::Object => ByteSet::ALL,
+            Self::Tree | Self::Array | Self::QuotedRest | Self::Rest => ByteSet::ALL,
+            Self::Bare => const { ByteSet::of(b"0123456789+-.eE true false") },
+            Self::Word => const { ByteSet::CONTROLS.or(ByteSet::of(b"\"=")).complement() },
+            Self::Digits => const { ByteSet::of(BETWEEN_BYTES).complement() },
+            Self::Part => const { ByteSet::of(BETWEEN_BYTES).or(ByteSet::of(b"\\")).complement() },
+            Self::Token => const { ByteSet::CONTROLS.or(ByteSet::of(b"\"\\")).complement() },
+            Self::Phrase => const { ByteSet::of(b"\n\"\\").complement() },
+        }
     }
 
     /// Returns whether a value may contain `part`, which may have to be at its start or at its end.
@@ -277,6 +294,17 @@ fn is_bare(text: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_bytes_of_an_ending_are_those_that_it_allows() {
+        let kinds = [LineKind::Json, LineKind::Logfmt, LineKind::Text];
+        for ending in
+            kinds.into_iter().flat_map(|kind| (0..=u8::MAX).filter_map(move |byte| Ending::from_byte(byte, kind)))
+        {
+            let agrees = |byte: u8| ending.bytes().contains(byte) == ending.allows(&[byte], false, false);
+            assert!((0..=u8::MAX).all(agrees), "{ending:?}");
+        }
+    }
 
     #[test]
     fn values_end_where_their_kind_says() {

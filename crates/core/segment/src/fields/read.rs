@@ -43,7 +43,6 @@ mod template;
 
 pub(crate) use keyed::{KeyedGroups, KeyedPartition};
 pub(crate) use listed::{Destination, HeadSummary};
-pub(crate) use needs::NeededColumns;
 pub(crate) use open::OpenPage;
 pub(crate) use outcomes::Outcomes;
 pub(crate) use partition::Partition;

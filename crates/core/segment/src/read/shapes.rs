@@ -6,7 +6,7 @@ use super::{Need, PageRead, PlannedChunk};
 use crate::{
     error::{Fault, SegmentError},
     fields::{
-        NeededColumns, OpenPage,
+        Needs, OpenPage,
         description::{Description, PlannedShapes},
         encoding::Payloads,
     },
@@ -51,17 +51,17 @@ impl PageRead {
         }
 
         let fields = self.description(shapes, fetched)?.page();
-        let mut columns = NeededColumns::new(fields).ok_or_else(|| self.fail_whole(MALFORMED))?;
-        match need {
-            Need::Lines => columns.add_lengths(),
-            Need::Search(condition) => _ = columns.add_search(condition),
+        let needs = match need {
+            Need::Lines => fields.needs_of_lengths(),
+            Need::Search(condition) => fields.needs_of_search(condition),
             Need::Groups(_, reader) => {
                 reader.begin_page(&self.names());
-                columns.add_groups(*reader);
+                fields.needs_of_groups(*reader)
             }
-        }
-        let times = self.exact_time_chunk().filter(|_| columns.reads_timestamps());
-        columns.payloads().map(payload).chain(description.into_iter().chain(times).map(Ok)).collect()
+        };
+        let Needs { payloads: numbers, exact_timestamps } = needs.ok_or_else(|| self.fail_whole(MALFORMED))?;
+        let times = self.exact_time_chunk().filter(|_| exact_timestamps);
+        numbers.into_iter().map(payload).chain(description.into_iter().chain(times).map(Ok)).collect()
     }
 
     fn description<'a>(&self, shapes: &'a PlannedShapes, fetched: &[Bytes]) -> Result<&'a Description, SegmentError> {

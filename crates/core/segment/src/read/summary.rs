@@ -124,7 +124,7 @@ fn label_names(labels: &Labels) -> Vec<(&str, bool)> {
 }
 
 impl ColumnPage<'_> {
-    /// Subsamples the selection to about one row in `stride`. Always keeps whole lines, and the first row with each
+    /// Subsamples the selection to about one row in `stride`. Always keeps unusual lines, and the first row with each
     /// feature for which `is_new` is true.
     ///
     /// # Errors

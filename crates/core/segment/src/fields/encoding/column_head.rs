@@ -17,6 +17,7 @@ use crate::{
     column::{IDS_EXTRACTED, NUMBERS_EXTRACTED, RAW},
     error::Fault,
     extract::{self, ids},
+    fields::byte_set::ByteSet,
 };
 
 const MALFORMED: Fault = Fault::Malformed("a column of fields");
@@ -148,7 +149,7 @@ impl<'a> ColumnHead<'a> {
     /// Returns whether such a column may have an empty text.
     #[inline]
     pub(crate) fn may_have_empty_texts(&self) -> bool {
-        self.alphabet().is_some_and(|alphabet| alphabet.has_empty)
+        self.alphabet().is_some_and(Alphabet::has_empty)
     }
 
     /// Returns the prefix and suffix that all values share.
@@ -198,17 +199,32 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
+    /// Returns the bytes that the column's type allows between prefix and suffix, or all if a value may be empty.
+    #[inline]
+    pub(in crate::fields) fn bytes(&self) -> ByteSet {
+        if self.may_have_empty_texts() { ByteSet::ALL } else { self.printed_bytes() }
+    }
+
+    #[inline]
+    fn printed_bytes(&self) -> ByteSet {
+        match self.values() {
+            Self::Numbers { fraction: 0, .. } => const { ByteSet::of(b"0123456789") },
+            Self::Numbers { .. } | Self::Addresses(_) => const { ByteSet::of(b"0123456789.") },
+            Self::Identifiers { .. } => const { ByteSet::of(b"0123456789abcdefABCDEF-") },
+            Self::Instants { format, .. } => format.bytes(),
+            Self::Texts { alphabet, .. } | Self::Pooled(alphabet) => alphabet.bytes(),
+            Self::Constant(_) | Self::Dictionary { .. } | Self::Coded { .. } => ByteSet::ALL,
+        }
+    }
+
     /// Returns false if the column's type rules out that a value has `part` between its prefix and suffix.
     #[inline]
     pub(crate) fn may_print(&self, part: &[u8]) -> bool {
-        match self.values() {
-            Self::Numbers { fraction: 0, .. } => part.iter().all(u8::is_ascii_digit),
-            Self::Numbers { .. } | Self::Addresses(_) => part.iter().all(|&byte| byte.is_ascii_digit() || byte == b'.'),
-            Self::Identifiers { .. } => part.iter().all(|&byte| byte.is_ascii_hexdigit() || byte == b'-'),
-            Self::Instants { format, .. } => format.may_write(part),
-            Self::Texts { alphabet, .. } | Self::Pooled(alphabet) => part.iter().all(|&byte| alphabet.may_have(byte)),
-            Self::Constant(_) | Self::Dictionary { .. } | Self::Coded { .. } => true,
+        if let Self::Instants { format, .. } = self {
+            return format.may_write(part);
         }
+        let bytes = self.printed_bytes();
+        part.iter().all(|&byte| bytes.contains(byte))
     }
 
     /// Returns a substitute for a value that is not read. It touches a literal only if the column can.

@@ -6,7 +6,7 @@ use skald_model::{
 };
 
 use super::decimal::{decimal, last_digits, parse_digits};
-use crate::buffer::OutputBuffer;
+use crate::{buffer::OutputBuffer, fields::byte_set::ByteSet};
 
 const DAY: i64 = 86_400;
 const NANOS: i64 = 1_000_000_000;
@@ -186,23 +186,39 @@ impl TimeFormat {
         let fraction = instant.wrapping_sub(seconds.wrapping_mul(self.units()));
         let days = seconds.div_euclid(DAY);
         let second = seconds.rem_euclid(DAY);
-        let mut text = InstantText { bytes: [0; 48], len: 0 };
-        if self.date != Date::Missing {
-            let (year, month, day) = civil_from_days(days);
-            if self.date == Date::Iso {
-                text.digits(year, 4).byte(b'-').digits(month, 2).byte(b'-').digits(day, 2);
-            } else {
-                text.digits(day, 2).byte(b'/');
-                MONTHS.get(month as usize - 1)?.iter().for_each(|&byte| _ = text.byte(byte));
-                text.byte(b'/').digits(year, 4);
+        // The digits are written in place: copying them right after such small writes would stall the processor.
+        out.put_with(|room| {
+            let text = room.get_mut(..self.len())?;
+            let time = match self.date {
+                Date::Iso | Date::Log => self.write_date(days, text)?,
+                Date::Epoch | Date::Missing => text,
+            };
+            let (clock, after) = time.split_first_chunk_mut()?;
+            let ([h1, h2], [m1, m2], [s1, s2]) = (pair(second / 3600), pair(second / 60 % 60), pair(second % 60));
+            *clock = [h1, h2, b':', m1, m2, b':', s1, s2];
+            if let [point, digits @ ..] = after {
+                *point = self.point;
+                last_digits(fraction.unsigned_abs(), digits);
             }
-            text.byte(self.between);
+            Some(self.len() - self.trimmed_len(fraction))
+        })
+    }
+
+    /// Writes a date and the separator after it to the start of `text`. Returns the rest.
+    #[inline(always)]
+    fn write_date(self, days: i64, text: &mut [u8]) -> Option<&mut [u8]> {
+        let (year, month, day) = civil_from_days(days);
+        let ([y1, y2], [y3, y4], [d1, d2]) = (pair(year / 100), pair(year), pair(day));
+        if self.date == Date::Iso {
+            let (date, rest) = text.split_first_chunk_mut()?;
+            let [m1, m2] = pair(month);
+            *date = [y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2, self.between];
+            return Some(rest);
         }
-        text.digits(second / 3600, 2).byte(b':').digits(second / 60 % 60, 2).byte(b':').digits(second % 60, 2);
-        if self.digits > 0 {
-            text.byte(self.point).digits(fraction, self.digits.into());
-        }
-        out.put(&text.bytes, 0, text.len - self.trimmed_len(fraction))
+        let (date, rest) = text.split_first_chunk_mut()?;
+        let [m1, m2, m3] = **MONTHS.get(month as usize - 1)?;
+        *date = [d1, d2, b'/', m1, m2, m3, b'/', y1, y2, y3, y4, self.between];
+        Some(rest)
     }
 
     /// Returns the number of bytes that are left out at the end of a `fraction`.
@@ -239,11 +255,25 @@ impl TimeFormat {
         }
     }
 
+    /// Returns the bytes that instants may have, in either case.
+    pub(super) fn bytes(self) -> ByteSet {
+        let digits = const { ByteSet::of(b"0123456789") };
+        let civil = digits.or(ByteSet::of(&[self.between, self.point, b':', b'-', b'/'])).in_any_case();
+        match self.date {
+            Date::Epoch => digits,
+            Date::Missing | Date::Iso => civil,
+            Date::Log => civil.or(ByteSet::LETTERS),
+        }
+    }
+
     /// Returns false if no instant can contain `part`, ignoring case.
     pub(crate) fn may_write(self, part: &[u8]) -> bool {
-        let others = part.iter().filter(|byte| !byte.is_ascii_digit() && !self.is_separator(**byte));
-        let month_letters = if self.date == Date::Log { 3 } else { 0 };
-        others.clone().count() <= month_letters && others.clone().all(u8::is_ascii_alphabetic)
+        let mut words =
+            part.split(|&byte| byte.is_ascii_digit() || self.is_separator(byte)).filter(|word| !word.is_empty());
+        let is_in_month = |word: &[u8]| {
+            MONTHS.iter().flat_map(|month| month.windows(word.len())).any(|letters| letters.eq_ignore_ascii_case(word))
+        };
+        words.all(|word| self.date == Date::Log && is_in_month(word))
     }
 
     /// Returns whether `byte` may separate the numbers of an instant, ignoring case.
@@ -304,26 +334,12 @@ fn day(year: &[u8], month: i64, day: &[u8]) -> Option<i64> {
     checked_days_from_civil(year, month, day)
 }
 
-/// An instant that is being printed.
-struct InstantText {
-    bytes: [u8; 48],
-    len: usize,
-}
-
-impl InstantText {
-    #[inline(always)]
-    fn byte(&mut self, byte: u8) -> &mut Self {
-        self.bytes[self.len] = byte;
-        self.len += 1;
-        self
-    }
-
-    #[inline(always)]
-    fn digits(&mut self, number: i64, width: usize) -> &mut Self {
-        last_digits(number.unsigned_abs(), &mut self.bytes[self.len..self.len + width]);
-        self.len += width;
-        self
-    }
+/// Returns the last two digits of `number`.
+#[inline(always)]
+fn pair(number: i64) -> [u8; 2] {
+    let mut digits = [0; 2];
+    last_digits(number.unsigned_abs(), &mut digits);
+    digits
 }
 
 #[cfg(test)]

@@ -77,7 +77,9 @@ impl<'a> Integers<'a> {
     /// Returns whether the head shows that all integers are 0.
     pub(super) fn are_zero(&self) -> bool {
         match self {
-            Self::Packed { payload, .. } => matches!(payload, Payload::Inline([])),
+            Self::Packed { transform, payload, .. } => {
+                *transform == Transform::None && *payload == Payload::Inline(&[])
+            }
             Self::Planes { transform, least, planes, .. } => {
                 (*transform, *least, planes.len()) == (Transform::None, 0, 0)
             }

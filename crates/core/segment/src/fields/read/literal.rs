@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     extract::{fold_case, stable_parts},
-    fields::encoding::{ColumnHead, HeadText},
+    fields::encoding::{Alphabet, ColumnHead, HeadText},
 };
 
 /// Maximum length of a literal. [`Cuts`] has one bit for each position.
@@ -84,7 +84,7 @@ impl Literal {
         self.case_insensitive
             && match column {
                 ColumnHead::Dictionary { texts, .. } => self.touched_entries(texts, head, Cuts::default()).is_none(),
-                _ => column.alphabet().is_some_and(|alphabet| alphabet.may_have(u8::MAX)),
+                _ => column.alphabet().is_some_and(Alphabet::is_beyond_ascii),
             }
     }
 
@@ -106,8 +106,13 @@ impl Literal {
             ends: self.ends(&all[template.before(at + 1)], at + 1 < steps),
         });
         let mut cuts: Vec<Cuts> = cuts.collect();
-        // A cut that lies beyond the text between two values needs a byte from the other value.
         let literal = self.finder.needle();
+        for (step, cuts) in template.steps.iter().zip(&mut cuts) {
+            // Any cut needs a byte from the value itself.
+            positions(cuts.starts).for_each(|cut| cuts.starts ^= u128::from(!may_hold(step, literal[cut])) << cut);
+            positions(cuts.ends).for_each(|cut| cuts.ends ^= u128::from(!may_hold(step, literal[cut - 1])) << cut);
+        }
+        // A cut that lies beyond the text between two values needs a byte from the other value.
         let mut spans_values = false;
         for (at, pair) in template.steps.windows(2).enumerate() {
             let between = pair[1].before.len();

@@ -1,18 +1,58 @@
 //! The columns of a page of format 2 that an operation will load. They follow from its description alone.
 
-use skald_model::{FieldReader, LineCondition, Outcome};
+use skald_model::{FieldReader, LineCondition, LineKind, Outcome};
 
 use super::{open::OpenPage, page_head::PageHead, projection::Projection, selection::Selection};
 use crate::{
     error::Fault,
-    fields::{WHOLE_LINE, directory::PageFields, encoding::ColumnHead},
+    fields::{
+        WHOLE_LINE,
+        analysis::{Analysis, Needs},
+        directory::PageFields,
+        encoding::ColumnHead,
+    },
 };
 
 /// A page with more shapes that was fetched whole is not ruled out by its head, which would cost more than its columns.
 const RULED_OUT_SHAPES_MAX: usize = 16;
 
+/// With more shapes of text, all columns are fetched for a query that filters lines and then parses them. The analysis of
+/// the shapes whose rows the filters drop would cost more than the bytes that it saves.
+const FILTERED_SHAPES_MAX: usize = 24;
+
+/// Each of these returns `None` if the description is malformed.
+impl PageFields<'_> {
+    /// Returns the chunks that give the lengths of the lines.
+    pub(crate) fn needs_of_lengths(self) -> Option<Needs> {
+        let mut columns = NeededColumns::new(self)?;
+        columns.add_lengths();
+        Some(columns.needs())
+    }
+
+    /// Returns the chunks that a search for `condition` reads.
+    pub(crate) fn needs_of_search(self, condition: &LineCondition) -> Option<Needs> {
+        let mut columns = NeededColumns::new(self)?;
+        columns.add_search(condition);
+        Some(columns.needs())
+    }
+
+    /// Returns the chunks that grouping for `reader` reads. The reader must have begun the page.
+    pub(crate) fn needs_of_groups(self, reader: &mut dyn FieldReader) -> Option<Needs> {
+        if let Some(analysis) = self.analysis(reader) {
+            return Some(analysis.needs.clone());
+        }
+        let mut columns = NeededColumns::new(self)?;
+        let uses = columns.add_groups(reader).map(|projection| projection.0);
+        let needs = columns.needs();
+        if let Some((kept, reader)) = self.analysis.zip(reader.identity()) {
+            kept.get_or_init(|| Analysis { reader, uses, needs: needs.clone() });
+        }
+        Some(needs)
+    }
+}
+
 /// The columns that the operations on a page need.
-pub(crate) struct NeededColumns<'a> {
+struct NeededColumns<'a> {
     head: PageHead<'a>,
     /// The codes whose rows may be read.
     codes: Vec<usize>,
@@ -20,31 +60,35 @@ pub(crate) struct NeededColumns<'a> {
 }
 
 impl<'a> NeededColumns<'a> {
-    /// Begins without any column. Returns `None` if the description is malformed.
-    pub(crate) fn new(fields: PageFields<'a>) -> Option<Self> {
+    fn new(fields: PageFields<'a>) -> Option<Self> {
         let head = PageHead::read(fields, 0)?;
         Some(Self { codes: head.all_codes().collect(), is_needed: vec![false; head.columns.len()], head })
     }
 
-    /// Adds the columns that give the lengths of lines.
-    pub(crate) fn add_lengths(&mut self) {
+    fn add_lengths(&mut self) {
         for &column in self.codes.iter().flat_map(|&code| &self.head.slot_columns[code]) {
             self.is_needed[column] |= self.head.columns[column].fixed_len().is_none();
         }
     }
 
     /// Adds the columns that a search for `condition` loads. Returns whether it decides for every row.
-    pub(crate) fn add_search(&mut self, condition: &LineCondition) -> bool {
+    fn add_search(&mut self, condition: &LineCondition) -> bool {
         self.head.mark_searched(&self.codes, condition, &mut self.is_needed)
     }
 
-    /// Adds the columns that grouping for `reader` loads.
-    pub(crate) fn add_groups(&mut self, reader: &mut dyn FieldReader) {
-        if reader.parses_lines() {
-            let projection = Projection::new(&self.head, self.codes.iter().copied(), |shape| reader.uses(shape));
-            let is_dropped = self.head.dropped_codes(&projection, reader);
+    /// Adds the columns that grouping for `reader` loads. Returns its use of the shapes, if that was needed.
+    fn add_groups(&mut self, reader: &mut dyn FieldReader) -> Option<Projection> {
+        let is_text = |code: &&usize| self.head.shape(**code).is_some_and(|shape| shape.kind == LineKind::Text);
+        let filters_and_parses = reader.parses_lines() && !reader.line_tests().is_empty();
+        if filters_and_parses && self.codes.iter().filter(is_text).count() > FILTERED_SHAPES_MAX {
+            self.is_needed.fill(true);
+            return None;
+        }
+        let projection = reader.parses_lines().then(|| Projection::of(&self.head, self.codes.iter().copied(), reader));
+        if let Some(projection) = &projection {
+            let is_dropped = self.head.dropped_codes(projection, reader);
             self.codes.retain(|&code| !is_dropped[code]);
-            self.add_slots(|code, slot| projection.reads(code, slot) || projection.has_exceptions(code));
+            self.add_slots(projection);
         }
         if reader.reads_lengths() {
             self.add_lengths();
@@ -56,32 +100,31 @@ impl<'a> NeededColumns<'a> {
             is_decided &= self.add_search(&test.condition) && test.is_exact;
         }
         if !is_decided {
-            let filtered = Projection::of_filters(&self.head, self.codes.iter().copied(), reader);
-            self.add_slots(|code, slot| filtered.reads(code, slot));
+            self.add_slots(&Projection::of_filters(&self.head, self.codes.iter().copied(), reader));
         }
+        projection
     }
 
-    fn add_slots(&mut self, is_read: impl Fn(usize, usize) -> bool) {
+    fn add_slots(&mut self, projection: &Projection) {
         for &code in &self.codes {
+            let is_whole = projection.has_exceptions(code);
             for (slot, &column) in self.head.slot_columns[code].iter().enumerate() {
-                self.is_needed[column] = self.is_needed[column] || is_read(code, slot);
+                self.is_needed[column] = self.is_needed[column] || is_whole || projection.reads(code, slot);
             }
         }
     }
 
-    /// Returns the numbers of the payloads to fetch, some of them several times.
-    pub(crate) fn payloads(&self) -> impl Iterator<Item = usize> {
+    fn needs(&self) -> Needs {
+        let columns = (0..self.is_needed.len()).filter(|&column| self.is_needed[column]);
         let codes = self.head.codes_chunk.filter(|_| !self.codes.is_empty());
-        codes.into_iter().chain(self.columns().filter_map(|column| self.head.chunk_of(column)))
-    }
-
-    /// Returns whether a column needs the exact timestamps of its rows.
-    pub(crate) fn reads_timestamps(&self) -> bool {
-        self.columns().any(|column| self.head.columns[column].reads_timestamps())
-    }
-
-    fn columns(&self) -> impl Iterator<Item = usize> {
-        (0..self.is_needed.len()).filter(|&column| self.is_needed[column])
+        let mut payloads: Vec<usize> =
+            columns.clone().filter_map(|column| self.head.chunk_of(column)).chain(codes).collect();
+        payloads.sort_unstable();
+        payloads.dedup();
+        Needs {
+            payloads,
+            exact_timestamps: columns.into_iter().any(|column| self.head.columns[column].reads_timestamps()),
+        }
     }
 }
 
@@ -141,7 +184,7 @@ impl OpenPage<'_> {
         if !(self.head.is_described() && reader.parses_lines() && reader.drops_by_value() && is_worth_it) {
             return self.locate_rows();
         }
-        let projection = Projection::new(&self.head, self.head.all_codes(), |shape| reader.uses(shape));
+        let projection = Projection::of(&self.head, self.head.all_codes(), reader);
         let is_dropped = self.head.dropped_codes(&projection, reader);
         if self.head.all_codes().all(|code| is_dropped[code]) {
             *selection = Selection::default();

@@ -6,6 +6,7 @@ use crate::{
     error::Fault,
     fields::{
         CELLS_MAX, ColumnNumbers, ONE_BYTE_SHAPES_MAX, SHAPES_MAX, WHOLE_LINE,
+        byte_set::ByteSet,
         description::{HAS_SKETCHES, HAS_WHOLE_LINES},
         directory::PageFields,
         encoding::{ColumnHead, HeadReader, Payload, Payloads},
@@ -167,9 +168,13 @@ impl<'a> PageHead<'a> {
 
     /// Returns false if the ending or the type of a slot rules out that its value has `byte`, or is empty.
     pub(super) fn may_hold(&self, code: usize, slot: usize, byte: u8) -> bool {
-        let fits_ending = self.shape(code).is_none_or(|shape| shape.slots[slot].ending.allows(&[byte], false, false));
-        let column = &self.columns[self.slot_columns[code][slot]];
-        fits_ending && (column.may_have_empty_texts() || column.may_print(&[byte]))
+        self.bytes_of(code, slot).contains(byte)
+    }
+
+    /// Returns the bytes for which [`PageHead::may_hold`] is true.
+    pub(super) fn bytes_of(&self, code: usize, slot: usize) -> ByteSet {
+        let of_ending = self.shape(code).map_or(ByteSet::ALL, |shape| shape.slots[slot].ending.bytes());
+        of_ending.and(self.columns[self.slot_columns[code][slot]].bytes())
     }
 
     /// Returns the shape of rows with this code, or `None` for whole lines.

@@ -24,6 +24,9 @@ use crate::fields::{
 
 /// Pages with more shapes are fetched whole, because visiting every shape twice costs more than the bytes saved.
 const PLANNED_SHAPES_MAX: usize = 64;
+/// In a page with more shapes, most have a row or two, and are cheaper to parse than to analyse. Only the first quarter of
+/// this number is analysed, which are the most frequent ones.
+const IRREGULAR_SHAPES: usize = 512;
 /// An excerpt of up to this many values is much shorter than most lines.
 const SHORT_EXCERPT_SLOTS: usize = 4;
 
@@ -32,27 +35,35 @@ pub(crate) struct Projection(pub(super) Vec<Option<Arc<ShapeUse>>>);
 
 impl Projection {
     /// Calls `use_of` with the shapes of the ascending `codes`. All others count as read whole.
-    pub(super) fn new(
+    fn new(
         head: &PageHead<'_>,
         codes: impl IntoIterator<Item = usize>,
         mut use_of: impl FnMut(&dyn LineShape) -> Option<Arc<ShapeUse>>,
     ) -> Self {
         let searched = RefCell::default();
-        let alphabets = RefCell::default();
         let mut uses = vec![None; head.shapes.len()];
         for code in codes {
             let Some(shape) = head.shape(code) else { continue };
-            uses[code] = use_of(&PageShape {
-                head,
-                code,
-                shape,
-                template: OnceCell::new(),
-                searched: &searched,
-                alphabets: &alphabets,
-            });
+            uses[code] = use_of(&PageShape { head, code, shape, template: OnceCell::new(), searched: &searched });
         }
         debug_assert!(uses.iter().flatten().all(|used| used.compared.is_sorted()), "`reads` searches these slots");
         Self(uses)
+    }
+
+    /// Returns the slots that `reader` reads in the shapes of the ascending `codes`.
+    pub(super) fn of(
+        head: &PageHead<'_>,
+        codes: impl IntoIterator<Item = usize>,
+        reader: &mut dyn FieldReader,
+    ) -> Self {
+        if let Some(known) = head.fields.analysis(reader).and_then(|analysis| analysis.uses.as_ref()) {
+            let mut uses = vec![None; known.len()];
+            codes.into_iter().for_each(|code| uses[code] = known[code].clone());
+            return Self(uses);
+        }
+        let is_irregular = head.is_described() && head.shapes.len() > IRREGULAR_SHAPES;
+        let codes = codes.into_iter().take_while(|&code| !is_irregular || code <= IRREGULAR_SHAPES / 4);
+        Self::new(head, codes, |shape| reader.uses(shape))
     }
 
     /// Returns the slots that the line filters of `reader` read in the shapes of the ascending `codes`.
@@ -91,7 +102,7 @@ impl Projection {
 impl OpenPage<'_> {
     /// Returns the slots that `reader` reads in the selected rows.
     pub(crate) fn project(&self, selection: &Selection, reader: &mut dyn FieldReader) -> Projection {
-        Projection::new(&self.head, self.codes_of(selection), |shape| reader.uses(shape))
+        Projection::of(&self.head, self.codes_of(selection), reader)
     }
 
     /// Returns the slots that the line filters of `reader` read in the selected rows, or `None` if that is all.
@@ -142,25 +153,11 @@ struct PageShape<'p> {
     shape: Shape<'p>,
     template: OnceCell<Template>,
     searched: &'p RefCell<Vec<LiteralCache>>,
-    /// By column, the last ending of a slot that was asked for its alphabet, and the answer.
-    alphabets: &'p RefCell<Vec<Option<Box<(Ending, [bool; 256])>>>>,
 }
 
 impl PageShape<'_> {
     fn template(&self) -> &Template {
         self.template.get_or_init(|| Template::new(self.head, self.code, |_| true))
-    }
-
-    fn find_alphabet(&self, slot: usize) -> [bool; 256] {
-        if let Some(values) = self.head.listed(self.head.slot_columns[self.code][slot]) {
-            let mut alphabet = [false; 256];
-            values.flatten().for_each(|&byte| alphabet[usize::from(byte)] = true);
-            return alphabet;
-        }
-        // No ending or type tells the bytes beyond ASCII apart.
-        let mut alphabet = [self.head.may_hold(self.code, slot, u8::MAX); 256];
-        (0..=0x7f).for_each(|byte| alphabet[usize::from(byte)] = self.head.may_hold(self.code, slot, byte));
-        alphabet
     }
 }
 
@@ -260,12 +257,12 @@ impl LineShape for PageShape<'_> {
     }
 
     fn alphabet(&self, slot: usize) -> [bool; 256] {
-        let ending = self.shape.slots[slot].ending;
-        let mut alphabets = self.alphabets.borrow_mut();
-        alphabets.resize(self.head.columns.len(), None);
-        let known = &mut alphabets[self.head.slot_columns[self.code][slot]];
-        known.take_if(|known| known.0 != ending);
-        known.get_or_insert_with(|| Box::new((ending, self.find_alphabet(slot)))).1
+        if let Some(values) = self.head.listed(self.head.slot_columns[self.code][slot]) {
+            let mut alphabet = [false; 256];
+            values.for_each(|value| value.iter().for_each(|&byte| alphabet[usize::from(byte)] = true));
+            return alphabet;
+        }
+        self.head.bytes_of(self.code, slot).to_table()
     }
 
     fn is_part_of_string(&self, slot: usize) -> bool {

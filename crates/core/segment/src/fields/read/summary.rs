@@ -19,6 +19,9 @@ use crate::{
     fields::{WHOLE_LINE, directory::PageFields, encoding::ColumnHead, ending::Ending, shapes::Shape},
 };
 
+/// Lines are unusual only if they are at most this part of their page.
+const UNUSUAL_ROWS_DIVISOR: usize = 16;
+
 impl PageHead<'_> {
     fn shape_feature(&self, code: usize) -> Option<u64> {
         Some(xxh3_64(self.fields.shapes.shapes.written(self.shapes[code]?)))
@@ -99,18 +102,34 @@ impl OpenPage<'_> {
         self.code(row) == WHOLE_LINE
     }
 
-    /// Marks the selected rows that are whole lines, or are the first to have a feature for which `is_new` is true.
+    /// Returns for each code whether its lines are rare ones, which all differ in a way that their shape does not show.
+    fn unusual_codes(&self) -> Vec<bool> {
+        let has_rest =
+            |shape: Shape<'_>| shape.slots.iter().any(|slot| matches!(slot.ending, Ending::Rest | Ending::QuotedRest));
+        let mut is_unusual: Vec<bool> =
+            (0..self.code_rows.len()).map(|code| self.head.shape(code).is_none_or(has_rest)).collect();
+        let rows: usize =
+            self.code_rows.iter().zip(&is_unusual).map(|(&rows, &is_unusual)| rows * usize::from(is_unusual)).sum();
+        // Format 2 also has pages of prose, whose lines are sampled like any others.
+        if self.head.is_described() && rows * UNUSUAL_ROWS_DIVISOR > self.rows {
+            is_unusual.fill(false);
+        }
+        is_unusual
+    }
+
+    /// Marks the selected rows that are unusual lines, or are the first to have a feature for which `is_new` is true.
     pub(crate) fn novel(
         &mut self,
         selection: &Selection,
         is_new: &mut dyn FnMut(u64) -> bool,
     ) -> Result<Vec<bool>, Fault> {
-        // Only the first row of a shape can be new. Whole lines have no feature to judge them by.
+        // Only the first row of a shape can be new. Whole lines and the rests of rare ones have no feature to judge them by.
+        let is_unusual = self.unusual_codes();
         let mut seen = vec![false; self.head.shapes.len()];
         let by_shape = selection.rows().iter().map(|&row| {
             let code = self.code(row);
             let is_first = !std::mem::replace(&mut seen[code], true);
-            code == WHOLE_LINE || is_first && self.head.shape_feature(code).is_some_and(&mut *is_new)
+            is_unusual[code] || is_first && self.head.shape_feature(code).is_some_and(&mut *is_new)
         });
         let mut novel: Vec<bool> = by_shape.collect();
 

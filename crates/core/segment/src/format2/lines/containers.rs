@@ -21,6 +21,8 @@ const SAMPLE_LINES: usize = 192;
 const SAMPLE_BYTES: usize = 96 << 10;
 /// A sample with no more shapes needs no objects in slots.
 const FEW_SHAPES: usize = 12;
+/// With more bytes of shapes in the sample, analysing them would be most of the work of a query.
+const SHAPE_BYTES_MAX: usize = 4 << 10;
 /// Forms in the sample from which an array is irregular, and an object within another member.
 const ARRAY_FORMS: usize = 3;
 const INNER_FORMS: usize = 6;
@@ -38,6 +40,8 @@ pub(super) struct Containers {
     whole: HashMap<u64, bool, BuildSliceHasher>,
     /// Whether JSON within strings stays one value.
     keeps_strings: bool,
+    /// Whether the page is so irregular that all its lines get the [`Coarse`] detail.
+    pub(super) is_coarse: bool,
 }
 
 /// The least detail that leaves the members of a line, and theirs, in slots of their own.
@@ -71,7 +75,10 @@ impl Containers {
             shapes = chosen.shapes(&sample);
         }
         if shapes.len() > FEW_SHAPES {
-            chosen.add_irregular(&shapes, |seen| seen.full_forms.len());
+            if chosen.add_irregular(&shapes, |seen| seen.full_forms.len()) {
+                shapes = chosen.shapes(&sample);
+            }
+            chosen.is_coarse = shapes.keys().map(Vec::len).sum::<usize>() > SHAPE_BYTES_MAX;
             let nested = shapes.keys().filter(|shape| memchr::memmem::find(shape, b"\"{\\\"").is_some()).count();
             chosen.keeps_strings = nested >= MEMBER_FORMS.max(sample.len() / 2);
         }

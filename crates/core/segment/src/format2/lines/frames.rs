@@ -75,10 +75,14 @@ impl Frames {
             let line = text(&lines.bytes, (start, end));
             // A shape marks its slots with a byte that only invalid UTF-8 can contain.
             let fits = !line.is_empty() && line.len() <= LINE_BYTES_MAX && (is_ascii || str::from_utf8(line).is_ok());
-            let frame = if fits { frames.add(&containers, line, start) } else { RowFrame::Whole };
+            let frame = match (fits, containers.is_coarse) {
+                (false, _) => RowFrame::Whole,
+                (true, false) => frames.add(&containers, line, start),
+                (true, true) => frames.add(&Coarse(&containers), line, start),
+            };
             frames.of_rows.push(frame);
         }
-        if frames.shapes.len() > FRAMES_MAX {
+        if frames.shapes.len() > FRAMES_MAX && !containers.is_coarse {
             frames.coarsen(&Coarse(&containers), lines);
         }
         frames.choose_messages(&lines.bytes);

@@ -1,6 +1,6 @@
 //! Merges rare skeletons. Every shape costs each query of its page some work, which only a frequent one earns back.
 //!
-//! Skeletons that differ in a few words, such as a user's name, get slots for these. Other rare ones keep the beginning
+//! Skeletons that differ only in words, such as a user's name, get slots for these. Other rare ones keep the beginning
 //! that many lines share, such as a time and a level, and have one slot for the rest.
 
 use std::ops::Range;
@@ -18,14 +18,15 @@ use crate::{
 };
 
 /// A skeleton is frequent if it has this many rows, and is among this many most frequent ones.
-const ROWS_MIN: u32 = 6;
-const SKELETONS_MAX: usize = 128;
-/// Skeletons are merged if at least this many differ in at most this many words.
-const MERGED_MIN: usize = 4;
-const VARYING_WORDS_MAX: usize = 3;
-/// Skeletons with more than this part of the rows are not merged, and neither are longer ones.
-const MERGED_ROWS_DIVISOR: u32 = 64;
+const ROWS_MIN: u32 = 10;
+const SKELETONS_MAX: usize = 64;
+/// In a page with more skeletons, groups of at least this many are merged, unless they are long.
+const FEW_SKELETONS: usize = 8;
+const MERGED_MIN: usize = 2;
 const MERGED_BYTES_MAX: usize = 1 << 10;
+/// The cost of a shape and of a column in stored bytes, with an allowance for the work that queries have with them.
+const SHAPE_BYTES: usize = 120;
+const COLUMN_BYTES: usize = 30;
 /// A beginning has at most this many spaces, and must be shared by this part of the rows.
 const BEGINNING_SPACES_MAX: usize = 10;
 const BEGINNING_ROWS_DIVISOR: u32 = 128;
@@ -80,7 +81,7 @@ impl Source {
 pub(super) fn generalise(skeletons: &[Skeleton<'_>]) -> Vec<General> {
     let rows: u32 = skeletons.iter().map(|skeleton| skeleton.rows).sum();
     let mut fates = vec![General::Same; skeletons.len()];
-    let merged = merge(skeletons, rows);
+    let merged = merge(skeletons);
 
     // From here on, merged skeletons count as one.
     let mut weights: Vec<u32> = skeletons.iter().map(|skeleton| skeleton.rows).collect();
@@ -111,30 +112,31 @@ pub(super) fn generalise(skeletons: &[Skeleton<'_>]) -> Vec<General> {
     fates
 }
 
-/// Skeletons that differ only in some words.
+/// Skeletons that differ only in their words.
 #[derive(Default)]
 struct Group {
     members: Vec<usize>,
     rows: u32,
-    /// For each word, its hash in the first member, and whether another member differs.
+    /// The hashes of the words, member by member.
     words: Vec<u64>,
+    /// For each word, whether the members differ in it.
     varies: Vec<bool>,
 }
 
-/// Returns the groups of skeletons that are worth merging, in a page with this many `rows` of messages.
-fn merge(skeletons: &[Skeleton<'_>], rows: u32) -> Vec<Group> {
+/// Returns the groups of skeletons that are worth merging.
+fn merge(skeletons: &[Skeleton<'_>]) -> Vec<Group> {
+    if skeletons.len() <= FEW_SKELETONS {
+        return Vec::new();
+    }
     let mut numbers: HashMap<u64, usize, BuildSliceHasher> = HashMap::default();
     let mut groups: Vec<Group> = Vec::new();
     let mut hashes = Vec::new();
-    for (number, skeleton) in skeletons.iter().enumerate() {
-        if skeleton.rows > ROWS_MIN.max(rows / MERGED_ROWS_DIVISOR) || skeleton.text.len() > MERGED_BYTES_MAX {
-            continue;
-        }
+    for (number, skeleton) in skeletons.iter().enumerate().filter(|(_, it)| it.text.len() <= MERGED_BYTES_MAX) {
         // The layout is the skeleton without its words.
         let mut layout = seed(skeleton);
         let mut done = 0;
         hashes.clear();
-        for word in words(skeleton.text) {
+        for word in words(skeleton) {
             layout = mix(layout, xxh3_64(&skeleton.text[done..word.start]));
             done = word.end;
             hashes.push(xxh3_64(&skeleton.text[word]));
@@ -142,31 +144,61 @@ fn merge(skeletons: &[Skeleton<'_>], rows: u32) -> Vec<Group> {
         layout = mix(layout, xxh3_64(&skeleton.text[done..]));
         let group = *numbers.entry(mix(layout, hashes.len() as u64)).or_insert(groups.len());
         if group == groups.len() {
-            groups.push(Group { words: hashes.clone(), varies: vec![false; hashes.len()], ..Group::default() });
+            groups.push(Group::default());
         }
         let group = &mut groups[group];
         group.members.push(number);
         group.rows += skeleton.rows;
-        for ((varies, first), word) in group.varies.iter_mut().zip(&group.words).zip(&hashes) {
-            *varies |= first != word;
-        }
+        group.words.extend_from_slice(&hashes);
     }
-    groups.retain(|group| {
-        group.members.len() >= MERGED_MIN && group.varies.iter().filter(|&&varies| varies).count() <= VARYING_WORDS_MAX
-    });
+    groups.retain_mut(|group| group.members.len() >= MERGED_MIN && group.find_varying(skeletons));
     groups
+}
+
+impl Group {
+    /// Finds the words that vary. Returns whether their columns cost less than the shapes that they save.
+    fn find_varying(&mut self, skeletons: &[Skeleton<'_>]) -> bool {
+        let count = self.words.len() / self.members.len();
+        let rows = || self.members.iter().map(|&member| skeletons[member].rows);
+        let column = |word: usize| self.words[word..].iter().step_by(count).copied();
+        self.varies = (0..count).map(|word| column(word).any(|hash| hash != self.words[word])).collect();
+        // Words that go together repeat in each column what one code of a shape would tell.
+        let mut excess_bits = -entropy_bits(rows(), self.rows);
+        for word in (0..count).filter(|&word| self.varies[word]) {
+            let mut counts: Vec<(u64, u32)> = column(word).zip(rows()).collect();
+            counts.sort_unstable();
+            let counts = counts.chunk_by(|a, b| a.0 == b.0).map(|equal| equal.iter().map(|(_, rows)| rows).sum());
+            excess_bits += entropy_bits(counts, self.rows) + 8.0 * COLUMN_BYTES as f32;
+        }
+        excess_bits < (8 * SHAPE_BYTES * (self.members.len() - 1)) as f32
+    }
+}
+
+/// Returns the bits that an ideal codec spends on `total` values with these `counts`.
+fn entropy_bits(counts: impl Iterator<Item = u32>, total: u32) -> f32 {
+    counts.map(|count| count as f32 * (total as f32 / count as f32).log2()).sum()
 }
 
 fn seed(skeleton: &Skeleton<'_>) -> u64 {
     skeleton.frame.map_or(0, |frame| u64::from(frame) + 1)
 }
 
-/// Returns the words of a skeleton that may become values. Keys stay, since parsers look for them.
-fn words(skeleton: &[u8]) -> impl Iterator<Item = Range<usize>> {
+/// Returns the words of a skeleton that may become values, and in plain text the spaces that pad them. Keys stay, since
+/// parsers look for them.
+fn words(skeleton: &Skeleton<'_>) -> impl Iterator<Item = Range<usize>> {
+    let has_padding = skeleton.frame.is_none();
+    let skeleton = skeleton.text;
     let mut at = 0;
     std::iter::from_fn(move || {
         loop {
-            at += skeleton.get(at..)?.iter().position(|&byte| !is_between(byte))?;
+            while is_between(*skeleton.get(at)?) {
+                at += 1;
+                if has_padding && at > 1 && skeleton[at - 1..].starts_with(b"  ") {
+                    let start = at;
+                    at += skeleton[at..].iter().take_while(|&&byte| byte == b' ').count();
+                    return Some(start..at);
+                }
+            }
             let start = at;
             let mut is_plain = true;
             while let Some(&byte) = skeleton.get(at).filter(|&&byte| !is_between(byte)) {
@@ -222,9 +254,14 @@ impl<'a> Builder<'a> {
 
 fn with_words(skeleton: &Skeleton<'_>, varies: &[bool]) -> General {
     let mut builder = Builder::new(skeleton.text);
-    for (word, _) in words(skeleton.text).zip(varies).filter(|(_, varies)| **varies) {
+    for (word, _) in words(skeleton).zip(varies).filter(|(_, varies)| **varies) {
         builder.keep_until(word.start);
-        builder.add_slot(Some(word.len()), if skeleton.frame.is_some() { Ending::Part } else { Ending::Token });
+        let ending = match skeleton.text[word.start] {
+            _ if skeleton.frame.is_some() => Ending::Part,
+            b' ' => Ending::OddPhrase,
+            _ => Ending::Token,
+        };
+        builder.add_slot(Some(word.len()), ending);
     }
     builder.finish()
 }
