@@ -15,7 +15,7 @@ use skald_model::varint;
 use ids::{Found, Seen};
 pub(crate) use join::{Located, join, join_part};
 use numbers::NumberExtractor;
-pub(crate) use search::{find, fold_case, stable_parts};
+pub(crate) use search::{find, fold_case, has_odd_cases, stable_parts};
 
 /// Markers are bytes below this value that occur in no line of the page. Such control bytes are rare in text.
 const MARKERS_END: u8 = 32;

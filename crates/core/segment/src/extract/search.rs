@@ -26,8 +26,13 @@ pub(crate) fn find(text: &[u8], condition: &LineCondition, is_extracted: bool, h
 
 /// Lowercases `text` for a search of ASCII that ignores case. Returns `None` if that would change its length.
 pub(crate) fn fold_case(text: &[u8]) -> Option<Vec<u8>> {
-    let is_plain = text.is_ascii() || ODD_CASES.iter().all(|odd| memmem::find(text, odd.as_bytes()).is_none());
+    let is_plain = text.is_ascii() || !has_odd_cases(text);
     is_plain.then(|| text.iter().map(u8::to_ascii_lowercase).collect())
+}
+
+/// Returns whether `text` has a character beyond ASCII that folds to an ASCII letter.
+pub(crate) fn has_odd_cases(text: &[u8]) -> bool {
+    ODD_CASES.iter().any(|odd| memmem::find(text, odd.as_bytes()).is_some())
 }
 
 struct Search<'t> {

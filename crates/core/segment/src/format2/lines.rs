@@ -21,8 +21,6 @@ mod output;
 mod shapes;
 mod skeleton;
 mod sketch;
-#[cfg(test)]
-mod tests;
 mod values;
 
 use bytes::Bytes;

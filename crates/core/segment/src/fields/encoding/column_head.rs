@@ -53,7 +53,7 @@ pub(crate) enum ColumnHead<'a> {
         digits: Payload<'a>,
     },
     Texts {
-        alphabet: Alphabet,
+        alphabet: Alphabet<'a>,
         lengths: Integers<'a>,
         encoding: u8,
         parts: Vec<Payload<'a>>,
@@ -65,7 +65,7 @@ pub(crate) enum ColumnHead<'a> {
         codes: Integers<'a>,
     },
     /// Texts that lie in the page's pool, and the alphabet of that.
-    Pooled(Alphabet),
+    Pooled(Alphabet<'a>),
 }
 
 impl<'a> ColumnHead<'a> {
@@ -139,7 +139,7 @@ impl<'a> ColumnHead<'a> {
 
     /// Returns the alphabet of a column whose values are texts without a type, and are not in the head.
     #[inline]
-    pub(crate) fn alphabet(&self) -> Option<Alphabet> {
+    pub(crate) fn alphabet(&self) -> Option<Alphabet<'a>> {
         match self.values() {
             Self::Texts { alphabet, .. } | Self::Pooled(alphabet) => Some(*alphabet),
             _ => None,
@@ -225,6 +225,7 @@ impl<'a> ColumnHead<'a> {
         }
         let bytes = self.printed_bytes();
         part.iter().all(|&byte| bytes.contains(byte))
+            && self.alphabet().is_none_or(|alphabet| alphabet.may_have_pairs(part))
     }
 
     /// Returns a substitute for a value that is not read. It touches a literal only if the column can.

@@ -30,6 +30,8 @@ const COLUMN_BYTES: usize = 30;
 /// A beginning has at most this many spaces, and must be shared by this part of the rows.
 const BEGINNING_SPACES_MAX: usize = 10;
 const BEGINNING_ROWS_DIVISOR: u32 = 128;
+/// Rare skeletons are strays if together they have at most this part of the rows.
+const STRAY_ROWS_DIVISOR: usize = 64;
 
 /// A distinct skeleton of a page.
 pub(super) struct Skeleton<'a> {
@@ -77,8 +79,8 @@ impl Source {
     }
 }
 
-/// Returns the fate of each of the `skeletons` of a page.
-pub(super) fn generalise(skeletons: &[Skeleton<'_>]) -> Vec<General> {
+/// Returns the fate of each of the `skeletons` of a page with this many rows.
+pub(super) fn generalise(skeletons: &[Skeleton<'_>], page_rows: usize) -> Vec<General> {
     let rows: u32 = skeletons.iter().map(|skeleton| skeleton.rows).sum();
     let mut fates = vec![General::Same; skeletons.len()];
     let merged = merge(skeletons);
@@ -104,10 +106,13 @@ pub(super) fn generalise(skeletons: &[Skeleton<'_>]) -> Vec<General> {
         beginnings(skeleton).for_each(|(hash, _)| *shared.entry(hash).or_default() += skeleton.rows);
     }
     let shared_min = rows_min.max(rows / BEGINNING_ROWS_DIVISOR);
+    // A few stray lines stay whole. A slot for their rest would hide fields, and keep the page from being summarised.
+    let rare_rows: usize = rare.iter().map(|&number| skeletons[number].rows as usize).sum();
+    let are_stray = rare_rows * STRAY_ROWS_DIVISOR <= page_rows;
     for number in rare {
         let skeleton = &skeletons[number];
         let longest = beginnings(skeleton).take_while(|(hash, _)| shared[hash] >= shared_min).last();
-        fates[number] = longest.map_or(General::Uncut, |(_, len)| with_rest(skeleton, len));
+        fates[number] = longest.filter(|_| !are_stray).map_or(General::Uncut, |(_, len)| with_rest(skeleton, len));
     }
     fates
 }

@@ -131,7 +131,7 @@ impl Classes {
             .classes
             .iter()
             .filter_map(|class| Some(Skeleton { text: self.skeleton(class)?, frame: class.frame, rows: class.rows }));
-        let fates = generalise(&skeletons.collect::<Vec<_>>());
+        let fates = generalise(&skeletons.collect::<Vec<_>>(), self.of_rows.len());
         let fates = std::iter::repeat_n(General::Uncut, frames.shapes.len()).chain(fates);
         let mut written = Vec::new();
         let plans = self.classes.iter().zip(fates).map(|(class, fate)| {

@@ -217,7 +217,7 @@ pub(super) fn put_texts(texts: &[&[u8]], out: &mut Output<'_>) -> Result<(), Wri
     let joined = texts.concat();
     let lengths: Vec<u64> = texts.iter().map(|text| text.len() as u64).collect();
     out.head.push(TEXTS);
-    Alphabet::of(&joined, lengths.contains(&0)).encode(&mut out.head);
+    Alphabet::put(&mut out.head, &joined, lengths.contains(&0));
     Sequence::of(lengths).put(out)?;
 
     // The extractor is taken out, because writing its results needs the rest of the output.
