@@ -71,16 +71,21 @@ impl UsageJob {
             let is_current = |(tenant, expiry): &(TenantId, Expiry)| *expiry == Expiry::of(&rules, tenant, *day);
             days.get(day) == Some(&seen.objects) && seen.tenants.iter().all(is_current)
         });
+        let mut outcome = Ok(());
         for (day, objects) in days {
             let is_single = objects.counted().count() + objects.replaced.len() == 1;
             if self.seen.contains_key(&day) || (is_single && !context.config.retention_enabled) {
                 continue;
             }
             let _memory = context.rewriter.reserve_memory().await;
-            let seen = update(context, &rules, day, objects).await?;
-            self.seen.insert(day, seen);
+            // A day that always fails must not hold up the later ones.
+            match update(context, &rules, day, objects).await {
+                Ok(seen) => _ = self.seen.insert(day, seen),
+                Err(error) if error.is_transient() => return Err(error),
+                Err(error) => outcome = Err(error),
+            }
         }
-        Ok(())
+        outcome
     }
 }
 
