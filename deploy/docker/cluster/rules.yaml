@@ -9,3 +9,4 @@ groups:
         annotations:
           summary: 'Prometheus does not reach {{ $labels.instance }}.'
           description: Its other alerts cannot fire. Check `docker compose ps --all`, and the log of that service.
+          runbook: docs/runbooks.md#skaldcomponentdown

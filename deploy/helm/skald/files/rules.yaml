@@ -12,12 +12,14 @@ groups:
         annotations:
           summary: '{{ $labels.job }} answers {{ $labels.route }} with errors'
           description: '{{ printf "%.1f" $value }} % of requests fail with 5xx; the process logs the reason.'
+          runbook: docs/runbooks.md#skaldrequesterrors
       - alert: SkaldRequestPanics
         expr: sum by (namespace, job) (increase(loki_panic_total[10m])) > 0
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.job }} has panicked'
           description: 'A defect. The log holds the panic, and the request id or the task that was restarted.'
+          runbook: docs/runbooks.md#skaldrequestpanics
       - alert: SkaldPushesSlow
         expr: |
           histogram_quantile(0.99, sum by (namespace, job, le) (
@@ -27,6 +29,7 @@ groups:
         annotations:
           summary: 'One push in a hundred takes longer than {{ printf "%.1f" $value }} s'
           description: 'Look at the disks of the ingesters (every push waits for one fdatasync) and at their CPU.'
+          runbook: docs/runbooks.md#skaldpushesslow
       - alert: SkaldQueriesWait
         expr: |
           histogram_quantile(0.95, sum by (namespace, job, le) (
@@ -36,6 +39,7 @@ groups:
         annotations:
           summary: 'Parts of queries wait {{ printf "%.0f" $value }} s for a querier'
           description: 'Too few queriers, or one tenant with very many queries: see the queue by tenant.'
+          runbook: docs/runbooks.md#skaldquerieswait
       - alert: SkaldNoQueriers
         expr: sum by (namespace, job) (loki_query_scheduler_connected_querier_clients) == 0
         for: 5m
@@ -43,6 +47,7 @@ groups:
         annotations:
           summary: 'No querier is connected to {{ $labels.job }}'
           description: 'No query can be answered. Are the queriers ready, and do they see the scheduler ring?'
+          runbook: docs/runbooks.md#skaldnoqueriers
   - name: skald-write
     rules:
       - alert: SkaldIngesterUnhealthy
@@ -51,21 +56,24 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $value }} ingesters are in the ring but silent'
-          description: 'With one more gone, pushes and queries fail. Bring it back with its volume; if that is lost for good, forget it at /ring. Runbook: docs/ring.md#cold-starts.'
+          description: 'With one more gone, pushes and queries fail. Bring it back with its volume; if that is lost for good, forget it at /ring.'
+          runbook: docs/runbooks.md#skaldingesterunhealthy
       - alert: SkaldMisdirectedCalls
         expr: sum by (namespace, job, instance) (rate(skald_misdirected_calls_total[5m])) > 0
         for: 20m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} refuses calls that are meant for another process or cluster'
-          description: 'Start or forget the member that had its address. Runbook: docs/ring.md#strangers.'
+          description: 'Start or forget the member that had its address.'
+          runbook: docs/runbooks.md#skaldmisdirectedcalls
       - alert: SkaldForeignGossip
         expr: sum by (namespace) (rate(skald_gossip_foreign_messages_total[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: 'Gossip arrives from processes with another bucket'
-          description: 'Give each cluster its own memberlist.cluster_label, or correct storage_config. Runbook: docs/ring.md#strangers.'
+          description: 'Give each cluster its own memberlist.cluster_label, or correct storage_config.'
+          runbook: docs/runbooks.md#skaldforeigngossip
       - alert: SkaldIngesterAppendsFail
         expr: |
           100 * sum by (namespace, ingester) (rate(loki_distributor_ingester_append_failures_total[5m]))
@@ -75,6 +83,7 @@ groups:
         annotations:
           summary: '{{ printf "%.0f" $value }} % of the writes to {{ $labels.ingester }} fail'
           description: 'Lines are kept by the other replicas as long as a quorum takes them.'
+          runbook: docs/runbooks.md#skaldingesterappendsfail
       - alert: SkaldIngesterDiskFilling
         expr: max by (namespace, job, instance) (loki_ingester_wal_disk_usage_percent) > 80
         for: 5m
@@ -82,6 +91,7 @@ groups:
         annotations:
           summary: 'The write-ahead log of {{ $labels.instance }} fills its disk: {{ $value }} %'
           description: 'Beyond ingester.wal.disk_full_threshold pushes are refused, unless 2 GB are free. Usually flushes fail: look at the object store.'
+          runbook: docs/runbooks.md#skaldingesterdiskfilling
       - alert: SkaldIngesterFlushesFail
         expr: sum by (namespace, job, instance) (increase(skald_ingester_flush_failures_total[15m])) > 3
         for: 15m
@@ -89,6 +99,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot write to the object store'
           description: 'Nothing is lost while the disk has room; the write-ahead log keeps everything.'
+          runbook: docs/runbooks.md#skaldingesterflushesfail
       - alert: SkaldIngesterFlushesLag
         expr: max by (namespace, job, instance) (loki_ingester_flush_queue_length) > 8
         for: 15m
@@ -96,6 +107,7 @@ groups:
         annotations:
           summary: '{{ $value }} memtables of {{ $labels.instance }} wait for their flush'
           description: 'The ingester takes lines faster than it can encode and upload them.'
+          runbook: docs/runbooks.md#skaldingesterflusheslag
       - alert: SkaldWriteAheadLogDamaged
         expr: |
           sum by (namespace, job, instance) (increase(loki_ingester_wal_corruptions_total[1h])
@@ -105,6 +117,7 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} fails'
           description: 'Damaged places, failed writes or failed syncs of the write-ahead log. The other replicas hold the lines; replace the disk.'
+          runbook: docs/runbooks.md#skaldwriteaheadlogdamaged
       - alert: SkaldLinesDiscarded
         expr: sum by (namespace, tenant, reason) (rate(loki_discarded_samples_total[5m])) > 1
         for: 15m
@@ -112,6 +125,7 @@ groups:
         annotations:
           summary: '{{ printf "%.0f" $value }} lines a second of {{ $labels.tenant }} are refused: {{ $labels.reason }}'
           description: 'A limit of the tenant, or lines that break the rules. The agents see the reason too.'
+          runbook: docs/runbooks.md#skaldlinesdiscarded
   - name: skald-sources
     rules:
       - alert: SkaldSyslogMessagesDropped
@@ -120,6 +134,7 @@ groups:
         annotations:
           summary: 'The syslog listener {{ $labels.listener }} loses messages: {{ $labels.reason }}'
           description: 'Senders do not repeat them. The log of the distributor names the remedy; TCP senders wait instead.'
+          runbook: docs/runbooks.md#skaldsyslogmessagesdropped
       - alert: SkaldKafkaLags
         expr: |
           sum by (namespace, job, topic) (skald_kafka_lag_records) > 10000
@@ -129,6 +144,7 @@ groups:
         annotations:
           summary: '{{ $value | humanize }} records of the topic {{ $labels.topic }} wait, and their number does not fall'
           description: 'Nothing is lost until Kafka deletes them. If the log shows retries, check the limits of the tenant and the ingesters. Otherwise add consumers.'
+          runbook: docs/runbooks.md#skaldkafkalags
       - alert: SkaldKafkaUnreachable
         expr: min by (namespace, job, instance) (skald_kafka_up) == 0
         for: 5m
@@ -136,6 +152,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot consume from Kafka'
           description: 'Its lag is not measured meanwhile. /services has the reason: check kafka.brokers, kafka.topics, kafka.authentication, and the ACLs of the group and the topics.'
+          runbook: docs/runbooks.md#skaldkafkaunreachable
       - alert: SkaldKafkaRecordsExpired
         # The series begins with the first loss, which increase() does not see.
         expr: |
@@ -147,6 +164,7 @@ groups:
         annotations:
           summary: 'Kafka deleted {{ $value | humanize }} records of the topic {{ $labels.topic }} before they were read'
           description: 'They are lost. Reading continues at the oldest record. Raise the retention of the topic, and find out why the consumers were behind.'
+          runbook: docs/runbooks.md#skaldkafkarecordsexpired
   - name: skald-storage
     rules:
       - alert: SkaldCompactionLags
@@ -156,13 +174,15 @@ groups:
         annotations:
           summary: 'Flushed objects have waited {{ $value | humanizeDuration }} to be folded'
           description: 'Queries read more objects than they need, and ingesters keep the copies on their volumes. Add compactors, unless their rounds fail.'
+          runbook: docs/runbooks.md#skaldcompactionlags
       - alert: SkaldMergesLag
         expr: max by (namespace, job) (skald_compactor_merge_backlog_bytes) > 0
         for: 3h
         labels: {severity: warning}
         annotations:
           summary: 'Compactors have not caught up with their merges for three hours'
-          description: 'Queries read more sections than they need. Add compactors or cores: docs/production-s3.md#compactors'
+          description: 'Queries read more sections than they need. Add compactors or cores.'
+          runbook: docs/runbooks.md#skaldmergeslag
       - alert: SkaldRetentionCutShort
         expr: min by (namespace, tenant) (skald_compactor_cutoff_age_seconds) < 7 * 86400
         for: 15m
@@ -170,13 +190,15 @@ groups:
         annotations:
           summary: 'The lines of {{ $labels.tenant }} reach back only {{ $value | humanizeDuration }}'
           description: 'Retention by size has removed the older ones. Raise retention_size, enlarge the disk, or send fewer lines.'
+          runbook: docs/runbooks.md#skaldretentioncutshort
       - alert: SkaldClockInDoubt
         expr: max by (namespace) (skald_compactor_clock_doubt_seconds) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: 'The clock of the store has jumped {{ $value | humanizeDuration }} ahead'
-          description: 'Unless the compactors were off for so long, correct the clock or stop them. After two hours, retention removes lines by the new time: docs/retention-and-deletes.md#a-wrong-clock'
+          description: 'Unless the compactors were off for so long, correct the clock or stop them. After two hours, retention removes lines by the new time.'
+          runbook: docs/runbooks.md#skaldclockindoubt
       - alert: SkaldStoreDiskFilling
         expr: |
           max by (namespace, instance) (
@@ -188,6 +210,7 @@ groups:
         annotations:
           summary: 'The disk of the store at {{ $labels.instance }} will be nearly full within three days'
           description: 'Pushes fail on a full disk. To remove the oldest lines instead, set compactor.retention_disk_percent and compactor.retention_enabled.'
+          runbook: docs/runbooks.md#skaldstorediskfilling
       - alert: SkaldCompactionFails
         expr: sum by (namespace, job) (increase(skald_compactor_failures_total[30m])) > 5
         for: 15m
@@ -195,12 +218,14 @@ groups:
         annotations:
           summary: 'Rounds of {{ $labels.job }} fail'
           description: 'The log of the compactor says why; mostly the object store.'
+          runbook: docs/runbooks.md#skaldcompactionfails
       - alert: SkaldLinesUnreadable
         expr: max by (namespace) (skald_compactor_losses{state="open"}) > 0
         labels: {severity: critical}
         annotations:
           summary: '{{ $value }} lost or damaged objects have no copy, and queries of their lines fail'
-          description: 'skaldctl bucket verify names them. Put them back, or run skaldctl backup restore or skaldctl bucket repair. Runbook: docs/damaged-objects.md#skaldlinesunreadable'
+          description: 'skaldctl bucket verify names them. Put them back, or run skaldctl backup restore or skaldctl bucket repair.'
+          runbook: docs/runbooks.md#skaldlinesunreadable
       - alert: SkaldObjectsDamaged
         expr: |
           max by (namespace) (skald_compactor_losses{state=~"suspected|covered|healed"}) > 0
@@ -208,13 +233,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Stored objects were lost or damaged'
-          description: 'Skald heals what has a copy. Find the cause, and run skaldctl bucket verify. Runbook: docs/damaged-objects.md#skaldobjectsdamaged'
+          description: 'Skald heals what has a copy. Find the cause, and run skaldctl bucket verify.'
+          runbook: docs/runbooks.md#skaldobjectsdamaged
       - alert: SkaldLinesGivenUp
         expr: max by (namespace) (skald_compactor_losses{state="given_up"}) > 0
         labels: {severity: warning}
         annotations:
           summary: 'Queries are answered without lines that were lost'
-          description: 'skaldctl bucket verify names their tenants and times. Runbook: docs/damaged-objects.md#skaldlinesgivenup'
+          description: 'skaldctl bucket verify names their tenants and times.'
+          runbook: docs/runbooks.md#skaldlinesgivenup
       - alert: SkaldIndexGatewayFails
         expr: |
           100 * sum by (namespace, job) (rate(skald_index_gateway_view_failures_total[5m]))
@@ -224,6 +251,7 @@ groups:
         annotations:
           summary: '{{ printf "%.0f" $value }} % of the requests to {{ $labels.job }} fail'
           description: 'Queries fail with them. Mostly the object store cannot be read.'
+          runbook: docs/runbooks.md#skaldindexgatewayfails
       - alert: SkaldOverridesInvalid
         expr: min by (namespace, job, instance) (loki_runtime_config_last_reload_successful) == 0
         for: 5m
@@ -231,6 +259,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} refuses the overrides file'
           description: 'The limits from before go on holding. The log names the line; `skald -verify-config` checks a file beforehand.'
+          runbook: docs/runbooks.md#skaldoverridesinvalid
   - name: skald-rules
     rules:
       - alert: SkaldRulesFail
@@ -241,14 +270,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Rules of {{ $labels.user }} in {{ $labels.rule_group }} cannot be evaluated'
-          description: 'Their alerts stay as they are meanwhile. `skaldctl rules list` shows the reason of each rule. Runbook: docs/rules.md#skaldrulesfail'
+          description: 'Their alerts stay as they are meanwhile. `skaldctl rules list` shows the reason of each rule.'
+          runbook: docs/runbooks.md#skaldrulesfail
       - alert: SkaldRulesTooSlow
         expr: sum by (namespace, job, user, rule_group) (increase(loki_prometheus_rule_group_iterations_missed_total[15m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'The rules in {{ $labels.rule_group }} take longer than their interval'
-          description: 'Evaluations are left out. Make the interval longer, the ranges shorter, or add queriers. Runbook: docs/rules.md#skaldrulestooslow'
+          description: 'Evaluations are left out. Make the interval longer, the ranges shorter, or add queriers.'
+          runbook: docs/runbooks.md#skaldrulestooslow
       - alert: SkaldRulesUnreadable
         expr: |
           min by (namespace, job, user) (loki_ruler_config_last_reload_successful) == 0
@@ -257,14 +288,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Rules of {{ or $labels.user "all tenants" }} cannot be read'
-          description: 'The last good rules stay in effect. Runbook: docs/rules.md#skaldrulesunreadable'
+          description: 'The last good rules stay in effect.'
+          runbook: docs/runbooks.md#skaldrulesunreadable
       - alert: SkaldRuleStateNotSaved
         expr: sum by (namespace, job) (rate(skald_ruler_checkpoint_failures_total[5m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'Rulers cannot read or write the state of alerts'
-          description: 'Alerts go on meanwhile. Runbook: docs/rules.md#skaldrulestatenotsaved'
+          description: 'Alerts go on meanwhile.'
+          runbook: docs/runbooks.md#skaldrulestatenotsaved
       - alert: SkaldAlertsNotSent
         expr: sum by (namespace, job, user) (rate(loki_prometheus_notifications_dropped_total[5m])) > 0
         for: 5m
@@ -272,6 +305,7 @@ groups:
         annotations:
           summary: 'An Alertmanager does not get alerts of {{ $labels.user }}'
           description: 'It does not answer or refuses them; the log of the ruler has its words.'
+          runbook: docs/runbooks.md#skaldalertsnotsent
       - alert: SkaldRecordedSamplesLost
         expr: sum by (namespace, job, user) (rate(loki_ruler_wal_prometheus_remote_storage_samples_failed_total[5m])) > 0
         for: 5m
@@ -279,3 +313,4 @@ groups:
         annotations:
           summary: 'Recorded series of {{ $labels.user }} have gaps'
           description: 'The receiver of remote write refuses samples, or was away for so long that more than 256 MB waited.'
+          runbook: docs/runbooks.md#skaldrecordedsampleslost

@@ -74,6 +74,7 @@ spec:
           annotations:
             summary: Prometheus reaches no pod of {{ $c.name }}.
             description: Its other alerts cannot fire. Check its pods, and its targets in Prometheus.
+            runbook: docs/runbooks.md#skaldcomponentdown
         {{- end }}
         {{- end }}
 {{- end }}
