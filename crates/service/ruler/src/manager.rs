@@ -19,6 +19,8 @@ const FIRST_LOAD_WAIT: Duration = Duration::from_secs(2);
 
 /// Interval for checking the ownership of groups. The check reads local ring state and needs no network.
 const RING_PERIOD: Duration = Duration::from_millis(500);
+/// The same while no group runs here. These checks coincide with the other polls of an idle process.
+const IDLE_RING_PERIOD: Duration = Duration::from_secs(1);
 
 /// Keeps the running groups in sync with the store and the ring.
 pub(crate) struct Manager {
@@ -51,10 +53,16 @@ impl Manager {
         let (sender, mut latest) = watch::channel(Arc::<Reloaded>::default());
         let reconciling = async {
             let _ = timeout(FIRST_LOAD_WAIT, latest.changed()).await;
+            let mut idle_ticks = shared.clock.ticks(IDLE_RING_PERIOD);
             loop {
                 let reloaded = Arc::clone(&latest.borrow_and_update());
                 self.reconcile(&reloaded);
-                let _ = timeout(RING_PERIOD, latest.changed()).await;
+                tokio::select! {
+                    biased;
+                    Ok(()) = latest.changed() => {}
+                    _ = idle_ticks.tick(), if self.running.is_empty() => {}
+                    () = tokio::time::sleep(RING_PERIOD), if !self.running.is_empty() => {}
+                }
             }
         };
         tokio::join!(reload::run(&shared, sender), reconciling);
