@@ -167,10 +167,7 @@ impl Worker {
             Box::pin(self.context.time.tick()).await;
         }
         if self.lane == Lane::Collect && self.context.division.is_leader {
-            round.check(Box::pin(self.gc.run(&mut self.context, forced)).await);
-            let tidy = self.tidy.run(&mut self.context, &self.notifier.neighbours, self.gc.deleted(), forced);
-            round.check(Box::pin(tidy).await);
-            round.check(Box::pin(self.usage.run(&mut self.context, forced)).await);
+            Box::pin(self.collect(&mut round, forced)).await;
         }
         self.merge.begin_round(&self.context, forced);
         // An ordinary round needs no second pass, since the next one follows at once.
@@ -213,6 +210,18 @@ impl Worker {
             }
         }
         Ok(is_work_left)
+    }
+
+    /// The leader's work in the lane that collects. Usage is independent of the catalog, so its job runs meanwhile.
+    async fn collect(&mut self, round: &mut Round, forced: bool) {
+        let mut usage_context = self.context.clone();
+        let garbage = async {
+            round.check(Box::pin(self.gc.run(&mut self.context, forced)).await);
+            let tidy = self.tidy.run(&mut self.context, &self.notifier.neighbours, self.gc.deleted(), forced);
+            round.check(Box::pin(tidy).await);
+        };
+        let ((), usage) = futures::future::join(garbage, Box::pin(self.usage.run(&mut usage_context, forced))).await;
+        round.check(usage);
     }
 
     /// The leader's steps before its folds: reads all logs, mends, seals, and looks for damage.
