@@ -32,6 +32,8 @@ const SIEVE_GAIN: u64 = 16;
 /// A filter is first tried on the pages that have about this many times the limit in rows. That is enough for a common
 /// value, whose read then plans no other page.
 const FIRST_SIEVE_FACTOR: u64 = 256;
+/// They get a batch of their own only if they are at most this fraction of their group, since that doubles its requests.
+const FIRST_SIEVE_PART: usize = 8;
 
 /// If all rows match, the sieve takes this many times more bytes to pay off: many of the first pages are needed anyway.
 const UNFILTERED_SIEVE_FACTOR: u64 = 4;
@@ -148,9 +150,12 @@ impl OrderedRead {
     fn sieve_batches(&self, sections: Vec<PlannedPages>) -> Vec<PlannedPages> {
         let first = self.reach(&sections, FIRST_SIEVE_FACTOR);
         let mut batches = Vec::new();
-        for mut section in sections {
-            batches.extend(section.extract(|page| first.includes(page.span)).batches(next_columns));
-            batches.extend(section.batches(next_columns));
+        for mut batch in sections.into_iter().flat_map(|section| section.batches(next_columns)) {
+            let first_count = batch.pages.iter().filter(|page| first.includes(page.span)).count();
+            if first_count > 0 && first_count * FIRST_SIEVE_PART <= batch.pages.len() {
+                batches.push(batch.extract(|page| first.includes(page.span)));
+            }
+            batches.push(batch);
         }
         batches
     }
