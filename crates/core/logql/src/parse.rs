@@ -6,7 +6,7 @@ use crate::{
     matcher::Matcher,
     stage::{self, INNER_QUERY_UNSUPPORTED},
     syntax::{
-        self, ParseError,
+        self, ParseError, RangeUnit,
         ast::{Expr, LogExpr, ResultStage, Stage},
     },
 };
@@ -43,14 +43,15 @@ fn validate(expr: &Expr) -> Result<(), ParseError> {
     check_stages(&resolved)
 }
 
-/// Like [`parse_allow_empty`], for the query of a task. It may be longer than a user's.
+/// Like [`parse_allow_empty`], for the query of a task. It may be longer than a user's, and its ranges need not be
+/// whole milliseconds.
 ///
 /// # Errors
 /// The first syntax error in the query.
 pub fn parse_task(query: &str) -> Result<Expr, ParseError> {
     // Room for a user's selector, and for what a frontend puts around a query.
     check_length(query, TASK_BYTES_MAX + QUERY_BYTES_MAX)?;
-    syntax::parse(query, stage::check_stage)
+    syntax::parse(query, RangeUnit::Nanosecond, stage::check_stage)
 }
 
 /// Like [`parse_task`], for a log query.
@@ -129,7 +130,7 @@ fn bare_selector(query: &str) -> Result<LogExpr, ParseError> {
 
 fn parse_unchecked(query: &str) -> Result<Expr, ParseError> {
     check_length(query, QUERY_BYTES_MAX)?;
-    let expr = syntax::parse(query, stage::check_stage)?;
+    let expr = syntax::parse(query, RangeUnit::Millisecond, stage::check_stage)?;
     // Services send each other the canonical text, which may be longer than the original.
     check_length(&expr.to_string(), QUERY_BYTES_MAX)?;
     Ok(expr)

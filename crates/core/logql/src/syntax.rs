@@ -14,6 +14,7 @@ mod search;
 mod token;
 mod validate;
 
+pub(crate) use lexer::RangeUnit;
 pub(crate) use parser::parse;
 pub use pretty::pretty;
 pub use skald_go_compat::{

@@ -33,15 +33,24 @@ pub(crate) enum Value {
     Bytes(u64),
 }
 
+/// The finest unit of a range such as `[5m]`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RangeUnit {
+    /// As in Loki.
+    Millisecond,
+    /// For tasks, into which a frontend may cut a range at any instant.
+    Nanosecond,
+}
+
 /// Splits `query` into tokens. The last one is [`Kind::End`] or [`Kind::Error`].
-pub(crate) fn tokens(query: &str) -> Vec<Token> {
+pub(crate) fn tokens(query: &str, range_unit: RangeUnit) -> Vec<Token> {
     // Some editors start files with a byte order mark, which then gets copied into queries.
     let query = query.strip_prefix('\u{feff}').unwrap_or(query);
     if query.is_empty() {
         // An empty query has no position.
         return vec![Token { kind: Kind::End, value: Value::None, line: 0, col: 0 }];
     }
-    let mut lexer = Lexer { text: query, at: 0, line: 1, col: 1 };
+    let mut lexer = Lexer { text: query, at: 0, line: 1, col: 1, range_unit };
     let mut out = Vec::new();
     loop {
         let token = lexer.next();
@@ -62,6 +71,7 @@ struct Lexer<'a> {
     at: usize,
     line: u32,
     col: u32,
+    range_unit: RangeUnit,
 }
 
 impl Lexer<'_> {
@@ -181,7 +191,11 @@ impl Lexer<'_> {
 
     fn range(&mut self) -> (Kind, Value, bool) {
         let Some(end) = self.rest().find(']') else { return self.error("missing closing ']' in duration", true) };
-        let parsed = duration::parse_prometheus(&self.rest()[1..end]);
+        let text = &self.rest()[1..end];
+        let parsed = duration::parse_prometheus(text).or_else(|message| match self.range_unit {
+            RangeUnit::Millisecond => Err(message),
+            RangeUnit::Nanosecond => duration::parse_go(text).filter(|&nanos| nanos > 0).ok_or(message),
+        });
         match parsed {
             Ok(nanos) => {
                 self.skip(end + 1);
@@ -334,7 +348,7 @@ mod tests {
     use super::*;
 
     fn kinds(query: &str) -> Vec<&'static str> {
-        tokens(query).iter().map(|t| t.kind.name()).collect()
+        tokens(query, RangeUnit::Millisecond).iter().map(|t| t.kind.name()).collect()
     }
 
     #[test]
@@ -368,7 +382,7 @@ mod tests {
 
     #[test]
     fn columns_count_characters() {
-        let tokens = tokens("é {\n  b");
+        let tokens = tokens("é {\n  b", RangeUnit::Millisecond);
         assert_eq!(tokens.iter().map(|t| (t.line, t.col)).collect::<Vec<_>>(), [(1, 1), (1, 3), (2, 3), (2, 4)]);
     }
 }

@@ -11,7 +11,7 @@ mod stage;
 use super::{
     ParseError,
     ast::{Expr, Stage},
-    lexer::{Token, Value, tokens},
+    lexer::{RangeUnit, Token, Value, tokens},
     token::{Kind, function},
 };
 use crate::regex_size::{self, SIZE_MAX};
@@ -33,9 +33,9 @@ type StageCheck = fn(&Stage) -> Result<(), String>;
 
 /// Parses a whole query. Calls `check_stage` on each `regexp` and `pattern` stage as soon as it is parsed, because Loki
 /// reports their errors before any later syntax error.
-pub(crate) fn parse(query: &str, check_stage: StageCheck) -> Parsed<Expr> {
+pub(crate) fn parse(query: &str, range_unit: RangeUnit, check_stage: StageCheck) -> Parsed<Expr> {
     let mut parser = Parser {
-        tokens: tokens(query),
+        tokens: tokens(query, range_unit),
         at: 0,
         depth: 0,
         height: 0,

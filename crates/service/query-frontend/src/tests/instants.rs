@@ -9,7 +9,7 @@ const MINUTE: i64 = 60 * SECOND;
 /// Evaluates `task` over a line of one of five paths every ten minutes, some of them on the borders of hours. Returns
 /// its outcome and the number of lines in its range.
 fn evaluate(task: &pb::MetricTask) -> (Outcome, usize) {
-    let expr = skald_logql::parse(&task.query).unwrap();
+    let expr = skald_logql::parse_task(&task.query).unwrap();
     let (start, end) = (Timestamp(task.start_ns), Timestamp(task.end_ns));
     let params = MetricParams { start, end, step_ns: task.step_ns, max_series: usize::MAX };
     let mut evaluator = MetricEvaluator::new(&expr, params).unwrap();
@@ -104,4 +104,23 @@ async fn the_series_limit_applies_to_the_result_and_not_to_its_pieces() {
         let (status, body) = world.get(&uri("sum by (path) (count_over_time(L [23h]))", NOW), &[]).await;
         assert!(status == 400 && body.contains("maximum number of series (2)"), "{body}");
     }
+}
+
+#[tokio::test]
+async fn a_querier_that_refuses_the_pieces_gets_the_whole_query() {
+    let world = World::new(Limits::default(), |task| {
+        let task = match task {
+            Task::Metric(task) => task,
+            Task::Leaf(leaf) => leaf.metric.as_ref().unwrap(),
+            _ => return Ok(Outcome::Freshness(pb::FreshnessOutcome::default())),
+        };
+        Ok(match skald_logql::parse(&task.query) {
+            Ok(_) => evaluate(task).0,
+            Err(error) => Outcome::Error(pb::TaskError { status: 400, message: error.to_string() }),
+        })
+    });
+    let (status, body) = world.get(&uri("sum(count_over_time(L [23h]))", NOW - 1), &[]).await;
+    assert!(status == 200 && body.contains("\"138\""), "{body}");
+    let (status, body) = world.get(&uri("sum(count_over_time(L [1.5s]))", NOW), &[]).await;
+    assert!(status == 400 && body.contains("unknown unit"), "a user's range is whole milliseconds: {body}");
 }
