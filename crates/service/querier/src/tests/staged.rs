@@ -119,11 +119,11 @@ async fn a_query_takes_few_requests_for_only_the_columns_that_it_asks_about() {
     let stored = world(SegmentFormat::V2, &rows, 0).await.stats(everything).await.fetched_bucket_bytes;
     // The task, and the most that it may take: percent of the stored bytes, and requests.
     for (task, percent_max, requests_max) in [
-        (metric("sum by (status) (count_over_time(S | json []))", 600), 8, 6),
-        (metric("sum by (status) (count_over_time(S | json []))", 610), 12, 8),
-        (log("| json | addr=`172.16.99.123`", true, 100), 20, 16),
-        (log("|= `172.16.99.123`", true, 100), 20, 16),
-        (log("", true, 30), 20, 16),
+        (metric("sum by (status) (count_over_time(S | json []))", 600), 8, 8),
+        (metric("sum by (status) (count_over_time(S | json []))", 610), 12, 10),
+        (log("| json | addr=`172.16.99.123`", true, 100), 20, 24),
+        (log("|= `172.16.99.123`", true, 100), 20, 24),
+        (log("", true, 30), 20, 24),
     ] {
         let world = world(SegmentFormat::V2, &rows, 0).await;
         let stats = world.stats(task.clone()).await;

@@ -136,7 +136,7 @@ impl OrderedRead {
             bytes += pages.map(|page| page.page.bytes()).sum::<u64>();
         }
         let factor = if reach.is_some() { UNFILTERED_SIEVE_FACTOR } else { 1 };
-        if bytes <= self.context.attempt.storage.fetcher.staged_bytes_min * factor {
+        if bytes <= self.context.attempt.storage.fetcher.staged_bytes_min.saturating_mul(factor) {
             return Vec::new();
         }
         let take = |section: &mut PlannedPages| {
