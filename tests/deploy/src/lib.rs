@@ -4,11 +4,12 @@
 //! - [`chart`]: renders the chart with a case of values into objects.
 //! - [`promql`]: extracts the metrics from an expression.
 //! - [`pages`]: extracts and runs the commands in documentation pages.
-//! - [`settings`], [`http_api`] and [`loki_keys`]: generate the reference pages in `docs/` from the code.
+//! - [`settings`], [`http_api`], [`loki_keys`] and [`monitoring`]: generate the reference pages in `docs/` from the code.
 
 pub mod chart;
 pub mod http_api;
 pub mod loki_keys;
+pub mod monitoring;
 pub mod pages;
 pub mod promql;
 pub mod settings;
@@ -34,6 +35,11 @@ pub fn read(path: &str) -> anyhow::Result<String> {
 ///
 /// # Errors
 /// If the code lacks information that a page needs.
-pub fn references() -> anyhow::Result<[(&'static str, String); 3]> {
-    Ok([(settings::PAGE, settings::page()?), (http_api::PAGE, http_api::page()?), (loki_keys::PAGE, loki_keys::page())])
+pub fn references() -> anyhow::Result<[(&'static str, String); 4]> {
+    Ok([
+        (settings::PAGE, settings::page()?),
+        (http_api::PAGE, http_api::page()?),
+        (loki_keys::PAGE, loki_keys::page()),
+        (monitoring::PAGE, monitoring::page()?),
+    ])
 }

@@ -161,6 +161,26 @@ fn alerts_say_what_to_do() -> Result<()> {
 }
 
 #[test]
+fn every_alert_links_to_a_runbook_and_every_runbook_has_an_alert() -> Result<()> {
+    let rendered = render(&["-f", PRODUCTION])?;
+    let of_components =
+        serde_json::from_value(find(&rendered, "PrometheusRule", "skald-components")?.0["spec"].clone())?;
+    let of_compose = yaml_serde::from_str(&read("deploy/docker/cluster/rules.yaml")?)?;
+    let all: [Rules; 3] = [rules()?, of_components, of_compose];
+    let mut alerts = BTreeSet::new();
+    for rule in all.into_iter().flat_map(|rules| rules.groups).flat_map(|group| group.rules) {
+        let link = format!("docs/runbooks.md#{}", rule.alert.to_lowercase());
+        ensure!(rule.annotations.get("runbook") == Some(&link), "{} lacks the annotation runbook: {link}", rule.alert);
+        alerts.insert(rule.alert);
+    }
+    let page = read("docs/runbooks.md")?;
+    let runbooks: BTreeSet<String> =
+        page.lines().filter_map(|line| line.strip_prefix("### ")).map(str::to_owned).collect();
+    ensure!(alerts == runbooks, "{:?}", Vec::from_iter(alerts.symmetric_difference(&runbooks)));
+    Ok(())
+}
+
+#[test]
 fn alerts_fire_when_compactors_fall_behind() -> Result<()> {
     let mut promtool = Command::new("promtool");
     promtool.args(["test", "rules", "tests/deploy/alerts.yaml"]).current_dir(root());

@@ -7,7 +7,7 @@ use reqwest::Url;
 use serde_json::Value;
 use skald_deploy_tests::{
     http_api::{self, example::Example},
-    read, root,
+    monitoring, read, root,
 };
 use skald_testkit::{Cluster, load::now};
 
@@ -17,6 +17,22 @@ use crate::running::get;
 fn they_are_up_to_date() -> Result<()> {
     for (page, text) in skald_deploy_tests::references()? {
         ensure!(read(page)? == text, "{page} is out of date: cargo run -p skald-deploy-tests");
+    }
+    Ok(())
+}
+
+/// Checks that the reference has every metric of an `exposition`, with its type and help text.
+pub(crate) fn metrics_are_listed(exposition: &str) -> Result<()> {
+    let page = read(monitoring::PAGE)?;
+    let lines: Vec<&str> = exposition.lines().collect();
+    for pair in lines.windows(2) {
+        let Some((name, help)) = pair[0].strip_prefix("# HELP ").and_then(|rest| rest.split_once(' ')) else {
+            continue;
+        };
+        let kind = pair[1].rsplit(' ').next().unwrap_or_default();
+        let suffix = if kind == "counter" { "_total" } else { "" };
+        let row = format!("| `{name}{suffix}` | {kind} | {} |", help.trim_end_matches('.'));
+        ensure!(page.contains(&row), "{} lacks {row}", monitoring::PAGE);
     }
     Ok(())
 }

@@ -151,6 +151,7 @@ async fn scrape(cluster: &Cluster, service: Option<Service>, exposed: &mut Expos
     for process in running.filter(|process| service.is_none_or(|service| process.service() == service)) {
         let (status, text) = get(format!("{}/metrics", process.http_url())).await?;
         ensure!(status == 200, "{} shows no metrics", process.name());
+        references::metrics_are_listed(&text)?;
         read_exposition(&text, exposed);
     }
     Ok(())
