@@ -27,6 +27,9 @@ const ID_BITS: u8 = 1;
 /// Identifier keys kept per MiB of lines. A 32-digit identifier in every 130-byte line yields 100 000, and pure base64
 /// yields 300 000.
 const ID_KEYS_PER_MIB: u64 = 120_000;
+/// The same where the tables cover metadata, whose values are often nothing but an identifier. Dropping half of the keys makes
+/// a hundred times as many pages pass falsely.
+const ID_KEYS_PER_MIB_WITH_METADATA: u64 = 240_000;
 /// Minimum size of a stripe. Smaller ones would cost more in checksums and requests than they save in bytes read.
 const STRIPE_BYTES: usize = 2048;
 /// The same in large tables, of which a search over many sections fetches single stripes.
@@ -156,8 +159,9 @@ impl PageSink for FilterWriter {
             }
             if self.kinds == TextFilters::Full {
                 self.scanner.ids.drain(&mut self.keys);
-                tables.ids_kept =
-                    (ID_KEYS_PER_MIB * 256 / per_mib(self.keys.len(), text_bytes).max(1)).clamp(1, 256) as u16;
+                let density_max = if self.covers_metadata { ID_KEYS_PER_MIB_WITH_METADATA } else { ID_KEYS_PER_MIB };
+                let density = per_mib(self.keys.len(), text_bytes).max(1);
+                tables.ids_kept = (density_max * 256 / density).clamp(1, 256) as u16;
                 if !tables.keeps(u32::MAX) {
                     self.keys.retain(|&key| tables.keeps(key));
                 }

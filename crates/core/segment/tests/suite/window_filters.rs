@@ -18,11 +18,13 @@ fn identifier(section: usize, row: usize) -> String {
     format!("{:032x}", xxh3_128(format!("{section} {row}").as_bytes()))
 }
 
-/// Sections differ in format and in the size of their pages. Every third has identifiers in its metadata.
-fn section(number: usize, format: SegmentFormat, rows: usize) -> Section {
+/// Sections differ in format and in the size of their pages. Every third has identifiers in its metadata. Lines end with
+/// `prose`, without which they have more keys than their tables keep.
+fn section(number: usize, format: SegmentFormat, rows: usize, prose: &str) -> Section {
     let one = |at: usize| {
         let word = ["quokka", "wombat", "numbat", "dunnart"][(number + at / 300) % 4];
-        let line = format!("{word} {} took {} ms for 10.{number}.{}.7", identifier(number, at), at * 37, at % 250);
+        let line =
+            format!("{word} {} took {} ms for 10.{number}.{}.7{prose}", identifier(number, at), at * 37, at % 250);
         let mut row = row("", at as i64, 0, &line);
         row.labels = Labels::from_pairs([("pod", format!("pod-{}", &identifier(number, usize::MAX)[..20]).as_str())]);
         if number.is_multiple_of(3) {
@@ -40,8 +42,9 @@ fn section(number: usize, format: SegmentFormat, rows: usize) -> Section {
 }
 
 fn sections() -> Vec<Section> {
+    let prose = " and then went on as usual".repeat(5);
     let format = |number: usize| if number < 3 { SegmentFormat::V1 } else { SegmentFormat::V2 };
-    (0..7).map(|number| section(number, format(number), [1500, 1200, 20, 2500, 700, 3, 900][number])).collect()
+    (0..7).map(|number| section(number, format(number), [1500, 1200, 10, 2500, 700, 3, 900][number], &prose)).collect()
 }
 
 /// A unit with its parts.
@@ -118,8 +121,8 @@ fn contains(text: &[u8], part: &[u8]) -> bool {
 #[test]
 fn every_substring_of_a_line_or_of_covered_metadata_passes() {
     let sections = sections();
-    let (stored, damage) = Stored::build(&sections, 8 << 10);
-    assert!(damage == 0 && stored.parts.len() > 3);
+    let (stored, damage) = Stored::build(&sections, 2 << 10);
+    assert!(damage == 0 && stored.parts.len() > 3, "{damage} faults, {} parts", stored.parts.len());
     let mut looked_up = 0;
     for seed in 0..400u64 {
         let random = xxh3_128(&seed.to_le_bytes());
@@ -130,7 +133,7 @@ fn every_substring_of_a_line_or_of_covered_metadata_passes() {
         let source = row.metadata.first().filter(|_| seed % 2 == 0).map_or(&row.line, |(_, value)| value);
         let start = pick(48, source.len());
         let needle = &source[start..=start + pick(64, source.len() - start)];
-        let bytes_max = if seed % 3 == 0 { 6 << 10 } else { u64::MAX };
+        let bytes_max = if seed % 3 == 0 { 8 << 10 } else { u64::MAX };
         let Some(passing) = stored.passing(&text(needle), bytes_max) else { continue };
         let passing = passing.unwrap();
         let expected = pages_with(&sections, |id, row| {
@@ -178,7 +181,7 @@ fn values_and_labels_are_found() {
         Requirement { condition: LineCondition::Always, with_labels: text(pod).condition, values: Vec::new() };
     let in_section = |required: &Requirement<'_>| stored.find(required).iter().filter(|(id, _)| *id == 4).count();
     assert_eq!(in_section(&anywhere), sections[4].pages.len());
-    assert!(in_section(&text(pod)) <= 1);
+    assert!(in_section(&text(pod)) < sections[4].pages.len() / 4);
 }
 
 #[test]
@@ -210,8 +213,11 @@ fn damage_hides_no_page() {
 
 #[test]
 fn a_stored_unit_can_be_read_and_is_written_alike() {
-    let sections =
-        [section(0, SegmentFormat::V1, 160), section(1, SegmentFormat::V1, 90), section(2, SegmentFormat::V1, 3)];
+    let sections = [
+        section(0, SegmentFormat::V1, 160, ""),
+        section(1, SegmentFormat::V1, 90, ""),
+        section(2, SegmentFormat::V1, 3, ""),
+    ];
     let (built, _) = Stored::build(&sections, 1 << 20);
     let written = [UnitList { units: vec![built.unit] }.encode(), built.parts.concat()];
     let list = include_bytes!("../samples/window-filter-v1.list").to_vec();

@@ -22,9 +22,11 @@ fn identifier(number: usize) -> String {
 
 /// Rows with an identifier in the line and another in the metadata. Some have copies that are late, flushed or in memory.
 fn rows() -> Vec<(Row, Vec<Location>)> {
+    // Shorter lines would have more keys than their tables keep.
+    let message = "the request is done ".repeat(5);
     let one = |number: usize| {
         let section = number / SECTION_ROWS;
-        let line = format!(r#"{{"id":"{}","msg":"the request is done","took":{number}}}"#, identifier(number));
+        let line = format!(r#"{{"id":"{}","msg":"{message}","took":{number}}}"#, identifier(number));
         let mut row = row("a", WINDOW + number as i64 * SECOND, number as u64, &line);
         row.note = identifier(number + 10_000).into_bytes();
         row.labels = vec![("pod", format!("web-{}", identifier(section + 20_000)))];
@@ -42,7 +44,7 @@ fn rows() -> Vec<(Row, Vec<Location>)> {
 }
 
 async fn world(rows: &[(Row, Vec<Location>)]) -> World {
-    // The lines of a section fill two pages.
+    // The lines of a section fill four pages.
     PAGE_BYTES.set(10 << 10);
     let mut world = World::new(rows).await;
     world.fetcher_mut().window_filters.may_exist = true;

@@ -23,6 +23,8 @@ use crate::{
 
 /// Bits of selectivity sought beyond log2 of the page count. Each costs a request, and a false positive only a few.
 const SPARE_BITS: usize = 3;
+/// Selectivity sought in any unit: all keys of most identifiers, because pages with very many keep only some.
+const BITS_MIN: usize = 16;
 /// Identifier keys that make a literal's words needless. The words of a page are a thousandth of what a false positive costs.
 const IDS_ALONE_FROM: usize = 10;
 
@@ -96,7 +98,7 @@ impl UnitLookup {
     /// Plans a lookup of at most `bytes_max`. `strictest` are the requirements of a query for the pages that suit it best.
     /// Returns `None` if they have no keys, or no stripe fits.
     pub fn new(unit: &Unit, strictest: &[Requirement<'_>], bytes_max: u64) -> Option<Self> {
-        let bits = (SPARE_BITS + unit.pages.max(1).ilog2() as usize).max(IDS_ALONE_FROM);
+        let bits = (SPARE_BITS + unit.pages.max(1).ilog2() as usize).max(BITS_MIN);
         let selectivity = Selectivity { bits, ids_alone_from: Some(IDS_ALONE_FROM) };
         let mut room = bytes_max.checked_sub(unit.extents[0].bytes())?;
         let mut stripes: Vec<(usize, Stripe)> = Vec::new();
