@@ -35,6 +35,10 @@ pub(crate) const THREAD_KEEP_ALIVE: Duration = Duration::from_secs(2);
 /// Time after a change of size before shrunk caches grow by another step. The work that needed their memory often recurs.
 const CACHE_GROWTH_INTERVAL: Duration = Duration::from_secs(2);
 
+/// Interval at which caches evict the entries that were not used in it. Most belong to sections that have been replaced. They
+/// would stay until a cache is full, and scattered over the heap they pin half as much again. A daily report keeps its entries.
+const UNUSED_ENTRY_INTERVAL: Duration = Duration::from_secs(25 * 3600);
+
 /// Creates the memory budget from the configured limit, or else that of the container or machine.
 pub(crate) fn budget(config: &Config, metrics: &Metrics) -> Memory {
     let limit = match config.common.memory_limit.bytes() {
@@ -72,11 +76,17 @@ fn sample_forever(memory: &Memory) {
     let mut ticks = 1;
     let waker = Waker::from(Arc::new(Unpark(thread::current())));
     let mut caches_sized = Instant::now();
+    let mut unused_evicted = Instant::now();
     loop {
         memory.watch_caches(&waker);
         let parked = Instant::now();
         thread::park_timeout(TICK * ticks);
         let ticks_passed = parked.elapsed().div_duration_f32(TICK).round() as u32;
+        if unused_evicted.elapsed() >= UNUSED_ENTRY_INTERVAL {
+            memory.evict_unused();
+            free.trim();
+            unused_evicted = Instant::now();
+        }
         let mut sample = take();
         // Return freed memory first, so that it does not cause a query to be cancelled.
         let pressure = Pressure::of(sample.resident, |bytes| memory.is_short_with(bytes));

@@ -80,6 +80,11 @@ impl Memory {
         self.1.grow_within(room);
     }
 
+    /// Evicts the entries of caches that were neither added nor used since the last call. It blocks while they are freed.
+    pub fn evict_unused(&self) {
+        self.1.evict_unused();
+    }
+
     /// Returns true during the grace period after a large query. The caller should return freed memory to the system
     /// now, because that memory counts again when the period ends.
     pub fn in_grace_period(&self) -> bool {

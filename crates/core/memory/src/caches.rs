@@ -1,6 +1,9 @@
 //! Caches, which use the memory that shares do not need.
 
-use std::sync::{Arc, Weak};
+use std::sync::{
+    Arc, Weak,
+    atomic::{AtomicBool, Ordering::Relaxed},
+};
 
 use parking_lot::Mutex;
 
@@ -17,6 +20,27 @@ pub trait Shrinkable: Send + Sync {
 
     /// Evicts all entries.
     fn clear(&self);
+
+    /// Evicts the entries that were neither added nor used since the last call. A small cache may keep them.
+    fn evict_unused(&self) {}
+}
+
+/// Tells [`Shrinkable::evict_unused`] whether an entry is in use. A new entry is.
+#[derive(Debug, Default)]
+pub struct UseMark {
+    is_unused: AtomicBool,
+}
+
+impl UseMark {
+    /// Records a use.
+    pub fn set(&self) {
+        self.is_unused.store(false, Relaxed);
+    }
+
+    /// Returns whether the entry was used since the last call.
+    pub fn take(&self) -> bool {
+        !self.is_unused.swap(true, Relaxed)
+    }
 }
 
 /// The caches of a process. Clones share them.
@@ -51,6 +75,10 @@ impl Caches {
             state.halvings += 1;
             state.resize();
         }
+    }
+
+    pub(crate) fn evict_unused(&self) {
+        self.0.lock().alive().for_each(|cache| cache.evict_unused());
     }
 
     /// Doubles the size of shrunk caches, if `room` is enough for twice their content.

@@ -18,7 +18,7 @@ mod share;
 mod shortage;
 
 pub use budget::Memory;
-pub use caches::Shrinkable;
+pub use caches::{Shrinkable, UseMark};
 pub use owners::Owner;
 pub use part::Part;
 pub use share::Share;

@@ -376,8 +376,8 @@ impl SectionIndex {
     }
 }
 
-/// Approximate factor by which a histogram grows when it is decoded.
-const CELL_GROWTH: usize = 5;
+/// Approximate factor by which a histogram grows when it is decoded. A cell has four or five bytes, and then 32.
+const CELL_GROWTH: usize = 7;
 
 /// A histogram that is decoded on first use, because most readers do not need it.
 #[derive(Debug)]

@@ -120,6 +120,11 @@ impl Shrinkable for Fetcher {
         self.summaries.clear();
         self.comparisons.clear();
     }
+
+    fn evict_unused(&self) {
+        self.decoded.evict_unused();
+        self.summaries.evict_unused();
+    }
 }
 
 impl Fetcher {

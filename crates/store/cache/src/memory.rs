@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use quick_cache::Weighter;
 use quick_cache::sync::DefaultLifecycle;
-use skald_memory::Shrinkable;
+use skald_memory::{Shrinkable, UseMark};
 
 use crate::{
     Cache, CacheStats, Found, VALUE_BYTES_MAX,
@@ -16,8 +16,10 @@ use crate::{
 
 const TIER: &str = "memory";
 
-/// Overhead of an entry beside its key and value: table slot, list links and two allocations.
-const ENTRY_BYTES: u64 = 128;
+/// Overhead of an entry beside its key and value: table slot, list links and three allocations.
+const ENTRY_BYTES: u64 = 192;
+
+type Entry = Arc<(Bytes, UseMark)>;
 
 /// Settings of a [`MemoryCache`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +40,7 @@ impl Default for MemoryConfig {
 ///
 /// Values are not copied. A slice keeps its whole buffer alive, so callers should put copies of small slices.
 pub struct MemoryCache {
-    entries: Table<Box<str>, Bytes, ByBytes, DefaultLifecycle<Box<str>, Bytes>>,
+    entries: Table<Box<str>, Entry, ByBytes, DefaultLifecycle<Box<str>, Entry>>,
     bytes_max: u64,
     value_bytes_max: usize,
     counters: Counters,
@@ -47,9 +49,9 @@ pub struct MemoryCache {
 #[derive(Clone)]
 struct ByBytes;
 
-impl Weighter<Box<str>, Bytes> for ByBytes {
-    fn weight(&self, key: &Box<str>, value: &Bytes) -> u64 {
-        (key.len() + value.len()) as u64 + ENTRY_BYTES
+impl Weighter<Box<str>, Entry> for ByBytes {
+    fn weight(&self, key: &Box<str>, entry: &Entry) -> u64 {
+        (key.len() + entry.0.len()) as u64 + ENTRY_BYTES
     }
 }
 
@@ -67,7 +69,8 @@ impl MemoryCache {
     }
 
     fn lookup(&self, key: &str) -> Option<Bytes> {
-        let value = self.entries.part(Part::of(key)).get(key);
+        let entry = self.entries.part(Part::of(key)).get(key);
+        let value = entry.inspect(|entry| entry.1.set()).map(|entry| entry.0.clone());
         self.counters.looked_up(value.as_ref());
         value
     }
@@ -85,6 +88,10 @@ impl Shrinkable for MemoryCache {
     fn clear(&self) {
         self.entries.clear();
     }
+
+    fn evict_unused(&self) {
+        self.entries.retain(|entry| entry.1.take());
+    }
 }
 
 #[async_trait]
@@ -97,7 +104,7 @@ impl Cache for MemoryCache {
         let accepted = value.len() <= self.value_bytes_max;
         self.counters.offered(accepted);
         if accepted {
-            self.entries.insert(Part::of(key), key.into(), value);
+            self.entries.insert(Part::of(key), key.into(), Arc::new((value, UseMark::default())));
         }
     }
 
@@ -127,6 +134,23 @@ mod tests {
             assert!((bytes_max / 2..=bytes_max).contains(&cache.held_bytes()), "{divisor}");
         }
         cache.clear();
+        assert_eq!(cache.held_bytes(), 0);
+    }
+
+    #[tokio::test]
+    async fn only_values_in_use_outlast_a_whole_period() {
+        let cache = MemoryCache::new(MemoryConfig::default());
+        for key in ["page/used", "page/unused", "used", "unused"] {
+            cache.put(key, "value".into()).await;
+        }
+        let full = cache.held_bytes();
+        for _ in 0..3 {
+            cache.evict_unused();
+            assert!(cache.get("page/used").await.is_some() && cache.get("used").await.is_some());
+        }
+        assert!(cache.held_bytes() <= full / 2);
+        cache.evict_unused();
+        cache.evict_unused();
         assert_eq!(cache.held_bytes(), 0);
     }
 

@@ -76,6 +76,11 @@ impl<K: Eq + Hash, V: Clone, W: Weighter<K, V> + Clone, L: Lifecycle<K, V> + Clo
         self.parts.iter().for_each(QuickCache::clear);
     }
 
+    /// Removes the values that `keep` rejects.
+    pub(crate) fn retain(&self, keep: impl Fn(&V) -> bool) {
+        self.parts.iter().for_each(|part| part.retain(|_, value| keep(value)));
+    }
+
     fn weights(&self) -> [u64; 2] {
         self.parts.each_ref().map(QuickCache::weight)
     }

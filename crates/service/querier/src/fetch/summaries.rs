@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use skald_memory::Shrinkable;
+use skald_memory::{Shrinkable, UseMark};
 use skald_model::Timestamp;
 use skald_segment::Summary;
 
@@ -18,13 +18,13 @@ const COUNT_ESTIMATE: usize = 32;
 const RETRY_NS: u64 = 10_000_000_000;
 
 /// The outcome of a fetch, which is `None` if the summary was missing or damaged, and its time.
-type Fetched = (Option<Arc<Summary>>, Timestamp);
+type Fetched = (Option<Arc<Summary>>, Timestamp, Arc<UseMark>);
 
 #[derive(Clone)]
 struct ByMemory;
 
 impl quick_cache::Weighter<String, Fetched> for ByMemory {
-    fn weight(&self, key: &String, (summary, _): &Fetched) -> u64 {
+    fn weight(&self, key: &String, (summary, ..): &Fetched) -> u64 {
         (key.len() + size_of::<Summary>() + summary.as_ref().map_or(0, |summary| summary.heap_bytes())) as u64
     }
 }
@@ -49,12 +49,13 @@ impl SummaryCache {
         now: Timestamp,
         is_current: impl FnOnce(&Summary) -> bool,
     ) -> Option<Option<Arc<Summary>>> {
-        let (summary, fetched_at) = self.entries.get(object)?;
+        let (summary, fetched_at, mark) = self.entries.get(object)?;
+        mark.set();
         (now.0.abs_diff(fetched_at.0) < RETRY_NS || summary.as_deref().is_some_and(is_current)).then_some(summary)
     }
 
     pub(crate) fn insert(&self, object: &str, now: Timestamp, summary: Option<Arc<Summary>>) {
-        self.entries.insert(object.to_owned(), (summary, now));
+        self.entries.insert(object.to_owned(), (summary, now, Arc::default()));
     }
 }
 
@@ -69,5 +70,9 @@ impl Shrinkable for SummaryCache {
 
     fn clear(&self) {
         self.entries.clear();
+    }
+
+    fn evict_unused(&self) {
+        self.entries.retain(|_, (.., mark)| mark.take());
     }
 }

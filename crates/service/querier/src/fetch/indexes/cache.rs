@@ -11,7 +11,7 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, sync::DefaultLifecycle};
-use skald_memory::Shrinkable;
+use skald_memory::{Shrinkable, UseMark};
 use skald_segment::{SectionIndex, StreamBlock};
 
 use crate::{error::Failure, fetch::SectionId};
@@ -49,6 +49,7 @@ pub(crate) enum Decoded {
 pub(crate) struct CachedPart {
     pub(crate) decoded: Decoded,
     bytes: usize,
+    mark: UseMark,
 }
 
 impl CachedPart {
@@ -58,7 +59,7 @@ impl CachedPart {
             Decoded::Lookup(bytes) => bytes.len(),
             Decoded::Block(block) => block.heap_bytes(),
         };
-        Arc::new(Self { decoded, bytes: size_of::<(Key, Self)>() + heap_bytes })
+        Arc::new(Self { decoded, bytes: size_of::<(Key, Self)>() + heap_bytes, mark: UseMark::default() })
     }
 }
 
@@ -112,7 +113,7 @@ impl IndexCache {
 
     /// Returns a part other than a head.
     pub(crate) fn get(&self, key: Key) -> Option<Arc<CachedPart>> {
-        self.large.parts.get(&key).or_else(|| self.held(key))
+        self.large.parts.get(&key).inspect(|part| part.mark.set()).or_else(|| self.held(key))
     }
 
     /// Adds a part other than a head.
@@ -136,7 +137,7 @@ impl IndexCache {
             }
         };
         let tier = if has_many_streams { &self.large } else { &self.small };
-        tier.parts.get_or_insert_async(&key, load).await
+        tier.parts.get_or_insert_async(&key, load).await.inspect(|head| head.mark.set())
     }
 
     fn tiers(&self) -> [&Tier; 2] {
@@ -168,6 +169,10 @@ impl Shrinkable for IndexCache {
 
     fn clear(&self) {
         self.tiers().iter().for_each(|tier| tier.parts.clear());
+    }
+
+    fn evict_unused(&self) {
+        self.tiers().iter().for_each(|tier| tier.parts.retain(|_, part| part.mark.take()));
     }
 }
 
