@@ -109,6 +109,8 @@ impl Engine {
         // The size is checked, and the same lines are read several times.
         let mut request = request.clone();
         Arc::make_mut(&mut request.limits).max_query_bytes_read = ByteSize(0);
+        // For the results cache, each field would be counted by scans of its own.
+        request.no_cache = true;
         let request = &request;
         self.prepare_parts(request, &mut parts, filters).await?;
 
