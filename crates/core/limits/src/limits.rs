@@ -190,12 +190,11 @@ pub struct Limits {
     // --- size of queries
     /// Default `5000`. A log query that asks for more lines than this gets 400. `0` means no limit.
     pub max_entries_limit_per_query: u32,
-    /// Default `500`. The result of a metric query may have at most this many series. `0` means no limit. Unless this is
-    /// set, an instant query may have 10000, except that of a rule.
+    /// Default `500`. The result of a range query or a rule may have at most this many series. `0` means no limit.
     pub max_query_series: u32,
-    /// No setting: the limit of instant queries, once `max_query_series` is known to be set or was tightened.
-    #[serde(skip)]
-    pub known_instant_series_max: Option<u32>,
+    /// Default `10000`, or `max_query_series` where that is set. The same limit for instant queries, whose series have
+    /// only one sample.
+    pub max_instant_query_series: u32,
     /// Default `721h`. A query gets 400 if its start and end are further apart than this, or if a range such as `[90d]`
     /// is longer. `0s` means no limit.
     pub max_query_length: Period,
@@ -284,8 +283,8 @@ impl Default for Limits {
             retention_size: ByteSize(0),
             deletion_mode: DeletionMode::FilterAndDelete,
             max_entries_limit_per_query: 5000,
-            max_query_series: QUERY_SERIES,
-            known_instant_series_max: None,
+            max_query_series: 500,
+            max_instant_query_series: 10_000,
             max_query_length: Period::hours(721),
             max_query_lookback: Period::ZERO,
             max_query_range: Period::ZERO,
@@ -307,10 +306,6 @@ impl Default for Limits {
         }
     }
 }
-
-/// The default of [`Limits::max_query_series`], and that for instant queries, whose series have only one sample.
-const QUERY_SERIES: u32 = 500;
-const INSTANT_QUERY_SERIES: u32 = 10_000;
 
 /// The default of [`Limits::discover_service_name`].
 const DISCOVER_SERVICE_NAME: [&str; 14] = [
@@ -360,20 +355,6 @@ impl Limits {
             max_global_streams_per_user: 200_000,
             ..Self::default()
         }
-    }
-
-    /// Returns the maximum number of series of an instant query; 0 means no limit.
-    pub fn instant_series_max(&self) -> u32 {
-        match self.known_instant_series_max {
-            Some(max) => max,
-            None if self.max_query_series == QUERY_SERIES => INSTANT_QUERY_SERIES,
-            None => self.max_query_series,
-        }
-    }
-
-    /// Makes `max_query_series` bind instant queries, even if it was set to its default.
-    pub fn note_series_set(&mut self) {
-        self.known_instant_series_max = Some(self.max_query_series);
     }
 
     /// The tenant's ingestion rate in bytes per second.

@@ -40,9 +40,7 @@ impl QueryLimits {
     /// Gives each of `limits` the stricter of the two values.
     pub fn tighten(&self, limits: &mut Limits) {
         lower(&mut limits.max_entries_limit_per_query, self.max_entries_limit_per_query);
-        let mut instant_series_max = limits.instant_series_max();
-        lower(&mut instant_series_max, self.max_query_series);
-        limits.known_instant_series_max = Some(instant_series_max);
+        lower(&mut limits.max_instant_query_series, self.max_query_series);
         lower(&mut limits.max_query_series, self.max_query_series);
         lower(&mut limits.max_query_length, self.max_query_length);
         lower(&mut limits.max_query_lookback, self.max_query_lookback);

@@ -134,12 +134,13 @@ impl Config {
             has_schema: inputs.store != StoreChoice::Unset,
             is_expanded: file.is_some() && flags.expand_env,
         };
-        let sets_series = inputs.sets("limits_config.max_query_series");
+        let binds_instants =
+            inputs.sets("limits_config.max_query_series") && !inputs.sets("limits_config.max_instant_query_series");
         let (config, Findings { problems, warnings, harmless }) = inputs.resolve(&tree);
         match config {
             Some(mut config) if problems.is_empty() => {
-                if sets_series {
-                    config.limits_config.note_series_set();
+                if binds_instants {
+                    config.limits_config.max_instant_query_series = config.limits_config.max_query_series;
                 }
                 let file = file.map(|(path, _)| path);
                 Ok(Loaded { config, command, warnings, harmless, file, file_traits, print_config, health_url: None })

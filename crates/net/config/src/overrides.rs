@@ -87,11 +87,11 @@ pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<
             let sets = |name: &str| leaves.iter().any(|leaf| leaf.path[0] == name);
             let (sets_alertmanager, sets_remote_write) =
                 (sets("ruler_alertmanager_config"), sets("ruler_remote_write_config"));
-            let sets_series = sets("max_query_series") || base.known_instant_series_max.is_some();
+            let binds_instants = sets("max_query_series") && !sets("max_instant_query_series");
             let locations = Locations::of(&leaves);
             let Some(mut limits) = with_leaves::<Limits>(base_limits, leaves, &mut walk.problems) else { continue };
-            if sets_series {
-                limits.note_series_set();
+            if binds_instants {
+                limits.max_instant_query_series = limits.max_query_series;
             }
             // Secrets are masked in the merged tree, so inherited ones are copied from the base.
             if !sets_alertmanager {
@@ -157,7 +157,7 @@ mod tests {
             let flags = flags.iter().map(|flag| (*flag).to_owned());
             let loaded = Config::load_with(flags, |_| None, |_| Err(std::io::ErrorKind::NotFound.into())).unwrap();
             let (table, _) = parse("o.yaml", text, &loaded.config.limits_config).unwrap();
-            let of = |tenant| table.for_tenant(&TenantId::new(tenant).unwrap()).instant_series_max();
+            let of = |tenant| table.for_tenant(&TenantId::new(tenant).unwrap()).max_instant_query_series;
             assert_eq!(["a", "b", "c", "d"].map(of), expect);
         }
     }

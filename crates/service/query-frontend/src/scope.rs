@@ -141,7 +141,7 @@ fn strictest(a: &Limits, b: &Limits) -> Limits {
     Limits {
         max_entries_limit_per_query: least(a.max_entries_limit_per_query, b.max_entries_limit_per_query),
         max_query_series: least(a.max_query_series, b.max_query_series),
-        known_instant_series_max: Some(least(a.instant_series_max(), b.instant_series_max())),
+        max_instant_query_series: least(a.max_instant_query_series, b.max_instant_query_series),
         max_query_length: least(a.max_query_length, b.max_query_length),
         max_query_lookback: least(a.max_query_lookback, b.max_query_lookback),
         max_query_range: least(a.max_query_range, b.max_query_range),

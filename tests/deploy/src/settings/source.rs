@@ -71,7 +71,6 @@ fn read(source: &str, blocks: &mut BTreeMap<String, Block>) {
                 blocks.extend(open.take());
             } else if let (Some((_, block)), Some(field)) = (&mut open, line.strip_prefix("pub "))
                 && let Some((name, kind)) = field.trim_end_matches(',').split_once(": ")
-                && !attributes.contains("serde(skip)")
             {
                 let renamed = attributes.split_once("serde(rename = \"").and_then(|(_, rest)| rest.split('"').next());
                 block.fields.push(Field {

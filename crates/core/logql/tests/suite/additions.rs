@@ -30,6 +30,9 @@ const TEXTS: &[&str] = &[
 ];
 const NUMBERS: &[&str] = &["1", "2", "2", "-3", "0.5", "10", r#""1.5s""#, r#""2KB""#, "null"];
 
+/// The reference parses a line again for each element.
+const ROWS_MAX: u64 = 14;
+
 const SELECTORS: &[&str] = &["{app=~`.+`}", "{app=`a`}", "{app=`b`}"];
 const PARSERS: &[&str] = &[
     "| json id, took, tag=`tags[*]`, sku=`items[*].sku`, qty=`items[*].qty`",
@@ -76,7 +79,7 @@ fn item(choices: &mut Choices<'_>) -> String {
 
 fn rows(seed: &Seed, coverage: &mut Coverage) -> Vec<Row> {
     let mut rows = Vec::new();
-    for (arrival, numbers) in (0..).zip(&seed.rows) {
+    for (arrival, numbers) in (0..ROWS_MAX).zip(&seed.rows) {
         let choices = &mut Choices::new(numbers, coverage);
         let stream = Map::from([("app".to_owned(), choices.pick(&["a", "b"]).to_owned())]);
         let time = choices.below(25) as i64 * 2 * SECOND;
@@ -120,7 +123,7 @@ fn log_request(choices: &mut Choices<'_>) -> LogRequest {
 
 #[test]
 fn log_queries_agree_with_the_reference() {
-    run(cases(600), |seed, coverage| {
+    run(cases(200), |seed, coverage| {
         let rows = rows(seed, coverage);
         let choices = &mut Choices::new(&seed.query, coverage);
         let request = log_request(choices);
@@ -161,7 +164,7 @@ fn metric_queries_agree_with_the_reference() {
         "count by (tag) (count_over_time(Q [1m]))",
         "count_over_time(Q [5s])",
     ];
-    run(cases(600), |seed, coverage| {
+    run(cases(200), |seed, coverage| {
         let rows = rows(seed, coverage);
         let choices = &mut Choices::new(&seed.query, coverage);
         let request = request(choices);

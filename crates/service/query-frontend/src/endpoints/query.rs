@@ -150,7 +150,7 @@ pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, Query
     // Each series of a rule is an alert or a recorded series, and Logs Drilldown draws a panel for each.
     let request = match call.request.caller.is_ruler() || call.is_drilldown {
         true => call.request.clone(),
-        false => call.request.with_series_max(call.request.limits.instant_series_max()),
+        false => call.request.with_series_max(call.request.limits.max_instant_query_series),
     };
     let mut result = engine.metric_instant(&request, &instant.query, time_ns, metric).await;
     if let Some(request) = call.largest_instead(&result) {

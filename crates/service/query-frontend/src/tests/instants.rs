@@ -97,7 +97,11 @@ async fn a_later_instant_reads_only_the_ends_of_its_range() {
 
 #[tokio::test]
 async fn the_series_limit_applies_to_the_result_and_not_to_its_pieces() {
-    let world = world(Limits { max_query_series: 2, ..Limits::default() }, Arc::default(), Arc::default());
+    let world = world(
+        Limits { max_query_series: 2, max_instant_query_series: 2, ..Limits::default() },
+        Arc::default(),
+        Arc::default(),
+    );
     for _ in 0..2 {
         let (status, body) = world.get(&uri("topk(2, sum by (path) (count_over_time(L [23h])))", NOW), &[]).await;
         assert_eq!((status, body.matches("\"value\"").count()), (200, 2), "{body}");
