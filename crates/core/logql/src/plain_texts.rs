@@ -32,7 +32,7 @@ pub(crate) fn plain_texts(pattern: &str) -> Option<Vec<String>> {
 }
 
 /// Returns the pattern whose alternatives are `texts`.
-pub(crate) fn alternation(texts: &[&str]) -> String {
+pub(crate) fn alternation(texts: &[String]) -> String {
     let mut pattern = String::new();
     for (i, text) in texts.iter().enumerate() {
         if i > 0 {

@@ -113,31 +113,19 @@ impl CompareOp {
 
 impl LabelFilter {
     /// Returns a filter that passes the rows whose label `name` has one of `values`, or none of them if `negative`. It
-    /// consists of matchers, so every version can evaluate it, and skips pages with it.
+    /// is a plain matcher, so every version can evaluate it, and skips pages with it.
     ///
     /// # Errors
-    /// So many values contain U+FFFD that their regular expression is too large.
+    /// A value contains U+FFFD, and there are too many for a real regular expression.
     pub fn one_of(name: &str, negative: bool, values: &[String]) -> Result<Self, String> {
         let (equal, listed) = if negative { (MatchOp::Ne, MatchOp::NotRe) } else { (MatchOp::Eq, MatchOp::Re) };
-        // Only a real regular expression takes invalid UTF-8 for U+FFFD. The other values need just a hash set.
-        let (replaced, plain): (Vec<&str>, Vec<&str>) =
-            values.iter().map(String::as_str).partition(|value| value.contains(REPLACEMENT));
-        let matcher = |op, value: &str| Matcher::new(name, op, value).map(Self::Matcher);
-        let mut parts = Vec::new();
-        match plain[..] {
-            [] => {}
-            [value] => parts.push(matcher(equal, value)?),
-            _ => parts.push(matcher(listed, &alternation(&plain))?),
-        }
-        if !replaced.is_empty() {
-            parts.push(matcher(listed, &alternation(&replaced))?);
-        }
-        match parts.len() {
-            0 => matcher(if negative { MatchOp::Re } else { MatchOp::NotRe }, ".*"),
-            1 => Ok(parts.remove(0)),
-            _ if negative => Ok(Self::And(parts)),
-            _ => Ok(Self::Or(parts)),
-        }
+        let matcher = match values {
+            [] => Matcher::new(name, if negative { MatchOp::Re } else { MatchOp::NotRe }, ".*"),
+            // Only a regular expression takes invalid UTF-8 for U+FFFD.
+            [value] if !value.contains(REPLACEMENT) => Matcher::new(name, equal, value),
+            _ => Matcher::new(name, listed, &alternation(values)),
+        };
+        matcher.map(Self::Matcher)
     }
 
     /// Returns the names of the labels that the filter tests.
