@@ -1,7 +1,7 @@
 //! `cargo xtask release-check`: the checks that take too long for every change, and that every version must pass.
 //!
 //! CI runs one version and the same seeds each time. This rolls a cluster from the last release to this tree and back,
-//! and runs the simulations with seeds that no run has had.
+//! shows that release a newer segment format, and runs the simulations with seeds that no run has had.
 
 use std::{
     fs,
@@ -22,6 +22,9 @@ use crate::{
 
 /// The commit of the last release.
 const LAST_RELEASE: &str = "3958cc34";
+
+/// The segment format that the last release does not know, if there is one.
+const NEWER_FORMAT: Option<&str> = Some("2");
 
 /// With these words, a section of the changelog rules out the way back.
 const NO_WAY_BACK: &str = "Going back is not possible";
@@ -71,6 +74,9 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<()> {
     };
     let mut phases = Phases::default();
     phases.run("rollout", || roll(root, options, &last_release.join("skald"), seed));
+    if let Some(format) = NEWER_FORMAT {
+        phases.run("newer format", || show_newer_format(&last_release.join("skald"), format));
+    }
     for (test, filter) in SIMULATIONS {
         phases.run(test, || simulate(options, test, filter, seed));
     }
@@ -116,6 +122,15 @@ fn roll(root: &Path, options: &Options, last_release: &Path, seed: u32) -> Resul
     rollout.arg("--from").arg(last_release).arg("--to").arg(folder.join("skald"));
     rollout.args(["--seed", &seed.to_string()]).args(may_go_back.then_some("--back"));
     succeed(&mut rollout)
+}
+
+/// Uses test builds of this tree, because a release build refuses a format that is not complete.
+fn show_newer_format(last_release: &Path, format: &str) -> Result<()> {
+    succeed(cargo(&["build", "--bins"]).args(TESTED))?;
+    let folder = binaries("debug")?;
+    let mut check = Command::new(folder.join("skald-rollout"));
+    check.arg("--from").arg(last_release).arg("--to").arg(folder.join("skald"));
+    succeed(check.args(["--newer-format", format]))
 }
 
 /// Whether no version since the one that printed `banner` rules out the way back.

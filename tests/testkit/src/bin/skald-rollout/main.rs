@@ -4,6 +4,8 @@
 //! Every role runs at least twice, so that both versions work together for a while. Throughout, each answer must have
 //! every acknowledged line once, and no deleted line.
 
+mod newer_format;
+
 use std::{
     path::{Path, PathBuf},
     time::Duration,
@@ -23,6 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(180);
 /// Pause between two rounds of queries while a process restarts.
 const QUERY_PAUSE: Duration = Duration::from_millis(500);
 
+const BUCKET: &str = "skald";
 const LOAD_TENANT: &str = "load";
 const DELETING_TENANT: &str = "deleting";
 
@@ -38,6 +41,9 @@ struct Arguments {
     /// Roll back afterwards.
     #[arg(long)]
     back: bool,
+    /// Instead, have `--to` write this segment format, and check that `--from` refuses it as newer.
+    #[arg(long, conflicts_with = "back")]
+    newer_format: Option<String>,
     /// Chooses the order of the processes.
     #[arg(long, default_value_t = 0)]
     seed: u64,
@@ -47,6 +53,9 @@ struct Arguments {
 async fn main() -> Result<()> {
     let arguments = Arguments::parse();
     let (from, to) = (arguments.from.canonicalize()?, arguments.to.canonicalize()?);
+    if let Some(format) = &arguments.newer_format {
+        return newer_format::check(&from, &to, format).await;
+    }
     let mut rng = SmallRng::seed_from_u64(arguments.seed);
     let mut cluster = start(&from).await?;
     let mut names: Vec<String> = cluster.processes().iter().map(|process| process.name().to_owned()).collect();
@@ -141,7 +150,7 @@ async fn settle(cluster: &mut Cluster, checks: &mut Checks, newest: &Path) -> Re
 fn write_store_config(cluster: &Cluster) -> Result<PathBuf> {
     let s3 = serde_json::json!({
         "endpoint": format!("http://{}", cluster.s3_address()),
-        "bucketnames": "skald",
+        "bucketnames": BUCKET,
         "region": "us-east-1",
         "s3forcepathstyle": true,
         "access_key_id": skald_testkit::s3::ACCESS_KEY_ID,
