@@ -41,11 +41,9 @@ pub(crate) async fn check(last: &Path, newest: &Path, format: &str) -> Result<()
         Ok(error.to_string().contains("written by a newer release"))
     })
     .await?;
-    // The first round only suspects the object, and may leave its examination to the second.
-    for _ in 0..2 {
-        let error = compact(&mut cluster).await?.err().context("the last release has folded")?;
-        ensure!(error.contains("unknown mandatory block"), "the fold has failed for another reason: {error}");
-    }
+    // The same round examines the object on which the fold has failed, and would record it as lost.
+    let error = compact(&mut cluster).await?.err().context("the last release has folded")?;
+    ensure!(error.contains("unknown mandatory block"), "the fold has failed for another reason: {error}");
     ensure_no_loss(&cluster)?;
     let left = objects(&cluster, &["log/", "seg/"]);
     ensure!(written.iter().all(|object| left.contains(object)), "of {written:?}, only {left:?} are left");

@@ -35,7 +35,8 @@ struct Amount {
 
 impl std::fmt::Display for Amount {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} sections ({})", self.sections, table::bytes(self.stored_bytes))
+        let noun = if self.sections == 1 { "section" } else { "sections" };
+        write!(f, "{} {noun} ({})", self.sections, table::bytes(self.stored_bytes))
     }
 }
 
@@ -79,7 +80,7 @@ async fn run(session: &Session, args: &RewriteArgs, params: &Params<'_>) -> anyh
         }
         if progress.rewritten.sections > 0 {
             lost = 0;
-            session.notes.print(&format!("rewrote {}; {} are left", progress.rewritten, progress.left));
+            session.notes.print(&format!("rewrote {}; left: {}", progress.rewritten, progress.left));
             sleep_until(began + time_for(progress.rewritten.stored_bytes, args.mb_per_second)).await;
         } else if progress.is_lost && lost < LOST_STEPS_MAX {
             lost += 1;
