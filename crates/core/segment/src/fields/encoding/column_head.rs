@@ -8,6 +8,7 @@ use super::{
     ADDRESSES, CODED, CONSTANT, DICTIONARY, ENTRIES_MAX, IDENTIFIERS, INSTANTS, NUMBERS, POOLED, TEXTS,
     alphabet::Alphabet,
     column::LoadedColumn,
+    decimal::decimal_len,
     entries::Entries,
     instant::TimeFormat,
     integers::Integers,
@@ -220,12 +221,21 @@ impl<'a> ColumnHead<'a> {
     /// Returns false if the column's type rules out that a value has `part` between its prefix and suffix.
     #[inline]
     pub(crate) fn may_print(&self, part: &[u8]) -> bool {
-        if let Self::Instants { format, .. } = self {
-            return format.may_write(part);
-        }
         let bytes = self.printed_bytes();
-        part.iter().all(|&byte| bytes.contains(byte))
-            && self.alphabet().is_none_or(|alphabet| alphabet.may_have_pairs(part))
+        if !part.iter().all(|&byte| bytes.contains(byte)) {
+            return false;
+        }
+        let mut pieces = part.split(|&byte| byte == b'.');
+        match self.values() {
+            Self::Numbers { fraction, width, bounds: (_, greatest), .. } => {
+                part.len() <= decimal_len(*greatest, *fraction).max((*width).into()) && pieces.count() <= 2
+            }
+            Self::Addresses(_) => pieces.all(|octet| octet.len() <= 3),
+            Self::Identifiers { kind, .. } => *kind == ids::UUID || !part.contains(&b'-'),
+            Self::Instants { format, .. } => format.may_write(part),
+            Self::Texts { alphabet, .. } | Self::Pooled(alphabet) => alphabet.may_have_pairs(part),
+            Self::Constant(_) | Self::Dictionary { .. } | Self::Coded { .. } => true,
+        }
     }
 
     /// Returns a substitute for a value that is not read. It touches a literal only if the column can.

@@ -273,7 +273,15 @@ impl TimeFormat {
         let is_in_month = |word: &[u8]| {
             MONTHS.iter().flat_map(|month| month.windows(word.len())).any(|letters| letters.eq_ignore_ascii_case(word))
         };
-        words.all(|word| self.date == Date::Log && is_in_month(word))
+        // Addresses and identifiers have the same bytes, but more points or longer numbers.
+        let points_max = usize::from(self.point == b'.') + usize::from(self.between == b'.');
+        let digits_max = match self.is_number() || self.between.is_ascii_digit() {
+            true => usize::MAX,
+            false => usize::from(self.digits).max(4),
+        };
+        part.iter().filter(|&&byte| byte == b'.').count() <= points_max
+            && part.split(|byte| !byte.is_ascii_digit()).all(|number| number.len() <= digits_max)
+            && words.all(|word| self.date == Date::Log && is_in_month(word))
     }
 
     /// Returns whether `byte` may separate the numbers of an instant, ignoring case.

@@ -241,6 +241,16 @@ impl<'a> OpenPage<'a> {
         }
     }
 
+    /// Like [`OpenPage::peek_texts`], for the pool.
+    pub(super) fn peek_pool(&mut self) -> Result<Option<Bytes>, Fault> {
+        match (self.head.pool.as_ref().map(|pool| &pool.texts), &self.pool) {
+            (Some(ColumnHead::Texts { parts, .. }), None) => {
+                parts.first().map(|text| self.payloads.peek(text)).transpose()
+            }
+            _ => Ok(None),
+        }
+    }
+
     /// Returns a loaded column.
     pub(super) fn column(&self, column: usize) -> Result<&LoadedColumn, Fault> {
         self.columns[column].as_ref().ok_or(MALFORMED)

@@ -15,7 +15,11 @@ use super::{
     selection::Selection,
     template::{Step, Template},
 };
-use crate::{buffer::OutputBuffer, error::Fault, fields::encoding::LoadedColumn};
+use crate::{
+    buffer::OutputBuffer,
+    error::Fault,
+    fields::encoding::{ColumnHead, LoadedColumn},
+};
 
 /// Maximum number of literals to search for in a page. More would take longer than restoring its lines.
 const LITERALS_MAX: usize = 16;
@@ -239,7 +243,7 @@ impl Search<'_, '_> {
             Hits::Each(_) => self.selection.rows().iter().map(|&row| of_code[self.page.code(row)]).collect(),
         };
         let searches = searches.into_iter().enumerate().filter_map(|(column, search)| Some((column, search?)));
-        let (listed, others): (Vec<_>, Vec<_>) = searches.partition(|(column, _)| head.listed(*column).is_some());
+        let (listed, mut others): (Vec<_>, Vec<_>) = searches.partition(|(column, _)| head.listed(*column).is_some());
         for &(column, search) in &listed {
             self.mark(column, &required, literal, search, &mut hits)?;
         }
@@ -250,6 +254,15 @@ impl Search<'_, '_> {
                 is_open[self.page.code(row)] |= hit != Hit::Yes;
             }
             required.retain(|required| is_open[required.code]);
+        }
+        // One search of the pool usually rules out all of its columns.
+        let is_within_pool = |page: &OpenPage<'_>, (column, search): &(usize, ColumnSearch)| {
+            matches!(page.head.columns[*column], ColumnHead::Pooled(_)) && search.cuts.is_empty()
+        };
+        if others.iter().any(|other| is_within_pool(self.page, other))
+            && self.page.peek_pool()?.is_some_and(|texts| !literal.may_be_within(&texts))
+        {
+            others.retain(|other| !is_within_pool(self.page, other));
         }
         for (column, search) in others {
             self.mark(column, &required, literal, search, &mut hits)?;

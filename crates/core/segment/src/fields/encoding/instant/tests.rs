@@ -32,6 +32,10 @@ fn instants_are_read_and_written() {
         let instant = format.read(&text.as_bytes()[..len]).unwrap();
         assert_eq!(instant - format.to_units(timestamp), distance, "{text}");
         assert_eq!(written(|out| format.write(instant, out)), text[..len]);
+        let mut parts = (1..=len).flat_map(|part_len| text.as_bytes()[..len].windows(part_len));
+        assert!(parts.all(|part| format.may_write(&part.to_ascii_lowercase())), "{text}");
+        assert!(text.bytes().take(len).all(|byte| format.bytes().contains(byte)), "{text}");
+        assert!(["bot", "10.0.7"].iter().all(|other| !format.may_write(other.as_bytes())), "{text}");
         let mut head = Vec::new();
         format.encode(&mut head);
         assert_eq!(TimeFormat::decode(&mut Reader::new(&head)), Some(format));
@@ -55,6 +59,23 @@ fn other_texts_are_not_instants() {
     ] {
         assert_eq!(TimeFormat::of(text.as_bytes(), 1_700_000_000_000_000_000), None, "{text}");
     }
+}
+
+#[test]
+fn trimmed_fractions_have_no_zeros_at_their_end() {
+    let format = TimeFormat::of(b"22:13:20.123", 0).unwrap().0.trimmed().unwrap().absolute();
+    for (text, millis) in
+        [("", Some(0)), (".1", Some(100)), (".012", Some(12)), (".10", None), (".", None), (".1234", None)]
+    {
+        let text = format!("00:00:01{text}");
+        let instant = format.read(text.as_bytes());
+        assert_eq!(instant, millis.map(|millis| 1000 + millis), "{text}");
+        let Some(instant) = instant else { continue };
+        assert_eq!((written(|out| format.write(instant, out)), format.len_of(instant)), (text.clone(), text.len()));
+    }
+    let mut head = Vec::new();
+    format.encode(&mut head);
+    assert_eq!(TimeFormat::decode(&mut Reader::new(&head)), Some(format));
 }
 
 #[test]
