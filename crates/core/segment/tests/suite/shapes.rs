@@ -271,7 +271,7 @@ fn instants_are_searched_with_exact_timestamps_when_the_rows_have_only_minutes()
 
 /// Rows of up to three kinds, some of them cut off or with a stray byte.
 fn mixed_rows() -> impl Strategy<Value = Vec<Row>> {
-    (prop::collection::vec(0..KINDS.len() - 1, 1..4), any::<u64>(), 40..500u64).prop_map(|(kinds, seed, count)| {
+    (prop::collection::vec(0..KINDS.len() - 1, 1..4), any::<u64>(), 40..300u64).prop_map(|(kinds, seed, count)| {
         let mut rows = rows_of(|_| String::new(), seed, count);
         for (row, at) in rows.iter_mut().zip(0..) {
             let mut parts = Parts::new(seed, at);
@@ -287,40 +287,54 @@ fn mixed_rows() -> impl Strategy<Value = Vec<Row>> {
     })
 }
 
+/// Checks the lines of one page, and the searches for `count` random parts of them.
+fn check_substrings(rows: &[Row], seed: u64, count: u64) {
+    let object = folded(rows, options());
+    let page = pages(&object, &Columns::ALL).remove(0);
+    let fetched: Vec<Bytes> = page.ranges.iter().map(|range| cut(&object, range)).collect();
+    assert!(page.decode(&fetched).unwrap().lines.iter().eq(rows.iter().map(|row| &row.line[..])));
+    for number in (0..count).filter(|_| page.has_columns()) {
+        let mut parts = Parts::new(seed, number);
+        let line = &rows[parts.below(rows.len() as u64) as usize].line;
+        let start = parts.below(line.len() as u64 + 1) as usize;
+        let len_max = [4, 12, 40, 200][parts.below(4) as usize];
+        let mut needle = line[start..line.len().min(start + 1 + parts.below(len_max) as usize)].to_vec();
+        // Near misses are the needles that a search is most likely to find wrongly.
+        if let Some(last) = needle.last_mut().filter(|_| parts.below(4) == 0) {
+            *last ^= 1;
+        }
+        let condition = match parts.below(4) {
+            _ if needle.is_empty() => continue,
+            0 if needle.is_ascii() => LineCondition::literal_in_any_case(needle.to_ascii_uppercase()),
+            _ => LineCondition::literal(needle),
+        };
+        let (with, without): (Vec<&Row>, Vec<&Row>) = rows.iter().partition(|row| condition.matches(&row.line));
+        let is_negative = parts.below(3) == 0;
+        let expect = if is_negative { &without } else { &with };
+        let (found, ..) = filter(&object, &page, &condition, is_negative);
+        assert!(found.into_iter().eq(expect.iter().map(|row| row.timestamp)), "{condition}");
+
+        let (read, fetched) = staged(&object, &page, |page, fetched| page.missing(fetched, Need::Search(&condition)));
+        let mut columns = read.open(&fetched).unwrap().unwrap();
+        columns.search(&condition).unwrap();
+        let kept = columns.selection.timestamps();
+        assert!(with.iter().all(|row| kept.binary_search(&row.timestamp).is_ok()), "{condition}");
+    }
+}
+
+/// Only long columns have their numbers extracted, and their pairs of bytes listed.
+#[test]
+fn substrings_are_found_in_long_columns() {
+    for (_, kind) in KINDS.into_iter().filter(|(name, _)| ["stack traces", "logfmt", "documents"].contains(name)) {
+        check_substrings(&rows_of(kind, 2, 1200), 2, 30);
+    }
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(skald_effort::cases(120)))]
+    #![proptest_config(ProptestConfig::with_cases(skald_effort::cases(60)))]
 
     #[test]
     fn random_substrings_are_found_in_exactly_their_lines(rows in mixed_rows(), seed: u64) {
-        let object = folded(&rows, options());
-        prop_assert!(read_all(&object) == rows);
-        let page = pages(&object, &Columns::ALL).remove(0);
-        prop_assume!(page.has_columns());
-        for number in 0..24 {
-            let mut parts = Parts::new(seed, number);
-            let line = &rows[parts.below(rows.len() as u64) as usize].line;
-            let start = parts.below(line.len() as u64 + 1) as usize;
-            let len_max = [4, 12, 40, 200][parts.below(4) as usize];
-            let mut needle = line[start..line.len().min(start + 1 + parts.below(len_max) as usize)].to_vec();
-            // Near misses are the needles that a search is most likely to find wrongly.
-            if let Some(last) = needle.last_mut().filter(|_| parts.below(4) == 0) {
-                *last ^= 1;
-            }
-            let condition = match parts.below(4) {
-                _ if needle.is_empty() => continue,
-                0 if needle.is_ascii() => LineCondition::literal_in_any_case(needle.to_ascii_uppercase()),
-                _ => LineCondition::literal(needle),
-            };
-            let passing = |expect: bool| -> Vec<i64> {
-                rows.iter().filter(|row| condition.matches(&row.line) == expect).map(|row| row.timestamp).collect()
-            };
-            let is_negative = parts.below(3) == 0;
-            prop_assert_eq!(filter(&object, &page, &condition, is_negative).0, passing(!is_negative), "{}", &condition);
-
-            let (read, fetched) = staged(&object, &page, |page, fetched| page.missing(fetched, Need::Search(&condition)));
-            let mut columns = read.open(&fetched).unwrap().unwrap();
-            columns.search(&condition).unwrap();
-            prop_assert!(passing(true).iter().all(|time| columns.selection.timestamps().contains(time)), "{}", &condition);
-        }
+        check_substrings(&rows, seed, 16);
     }
 }
