@@ -5,6 +5,7 @@ import { fieldsOf } from './fields.js';
 import { plain } from './paint.js';
 import { filterFor, filterOut } from './refine.js';
 import { surround } from './surround.js';
+import { columnOf } from './table.js';
 import { precise } from './time.js';
 
 /** @typedef {import('./lines.js').Line} Line */
@@ -63,7 +64,9 @@ function row(field, actions) {
       canFilter && button('Filter for', `${name} ${value}`, () => actions.edit(filterFor(field))),
       canFilter && button('Filter out', `${name} ${value}`, () => actions.edit(filterOut(field))),
       canFilter && button('Count by', name, () => actions.split(name)),
-      button(actions.columns().includes(name) ? 'Remove column' : 'Add column', name, () => actions.toggleColumn(name)),
+      button(actions.columns().includes(columnOf(name)) ? 'Remove column' : 'Add column', name, () =>
+        actions.toggleColumn(columnOf(name)),
+      ),
     ),
   );
 }

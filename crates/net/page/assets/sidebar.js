@@ -8,6 +8,7 @@ import { withStageOnce } from './logql.js';
 import { count, several, short } from './numbers.js';
 import { sent } from './query.js';
 import { filterFor, filterOut } from './refine.js';
+import { columnOf } from './table.js';
 
 /** @typedef {import('./lines.js').Line} Line */
 /** @typedef {Omit<import('./refine.js').Field, 'value'> & { values?: number }} Field */
@@ -85,7 +86,11 @@ function entry(field, search, open) {
     'div',
     { class: 'do' },
     el('button', { 'aria-label': `Count by ${name}`, onclick: () => search.actions.split(name) }, 'Count by'),
-    el('button', { 'aria-label': `Column ${name}`, onclick: () => search.actions.toggleColumn(name) }, 'Column'),
+    el(
+      'button',
+      { 'aria-label': `Column ${name}`, onclick: () => search.actions.toggleColumn(columnOf(name)) },
+      'Column',
+    ),
   );
   const details = el('details', { open }, summary, body, uses);
   /** @param {number} most */

@@ -22,7 +22,12 @@ const MESSAGE = /^_?(msg|message)$/;
 
 /** @param {Line} line @param {string} name */
 function cellText(line, name) {
-  return name === LINE ? line.text : fieldValue(line, name);
+  return name === LINE ? line.text : fieldValue(line, name === columnOf(LINE) ? LINE : name);
+}
+
+/** Returns the column of a field. One that is named like the column of the whole line gets a suffix. @param {string} name */
+export function columnOf(name) {
+  return name === LINE ? `${LINE}_extracted` : name;
 }
 
 /** Gives each column the width that most of its values need. @param {string[]} names @param {Line[]} lines @returns {Column[]} */
@@ -83,11 +88,11 @@ export function suggested(lines) {
   const others = names.filter((name) => name !== message && (varies(name) || sample.length === 1));
   const hasMessage = message && sample.every((line) => fieldValue(line, message));
   const service = varies('service_name') ? ['service_name'] : [];
-  return [...service, ...others.slice(0, SUGGESTED_MAX), hasMessage ? message : LINE];
+  return [...service, ...others.slice(0, SUGGESTED_MAX).map(columnOf), hasMessage ? message : LINE];
 }
 
 /** Returns the panel that adds a column. @param {Line[]} lines @param {string[]} chosen @param {(name: string) => void} add */
 export function columnChooser(lines, chosen, add) {
-  const names = [...namesIn(lines.slice(0, 5 * SAMPLE)), LINE].filter((name) => !chosen.includes(name));
+  const names = [...namesIn(lines.slice(0, 5 * SAMPLE)).map(columnOf), LINE].filter((name) => !chosen.includes(name));
   return chooser('Field', Promise.resolve(names), add, true);
 }
