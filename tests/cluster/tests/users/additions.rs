@@ -122,7 +122,11 @@ async fn an_inner_query_sees_the_whole_range_and_only_the_users_streams() -> Res
         answer(&ann, path, DEADLOCKED, &[]).await?;
     }
     ensure!(ann.tail(&[("query", DEADLOCKED)]).await.is_err());
-    for (query, reason) in [(DEADLOCKED, "an inner query"), ("{app=`api`} | json t=`t[*]` | t=`x`", "[*]")] {
+    for (query, reason) in [
+        (DEADLOCKED, "an inner query"),
+        ("{app=`api`} | json t=`t[*]` | t=`x`", "[*]"),
+        ("{app=`api`} | search `x`", "a search stage"),
+    ] {
         let (status, text) =
             admin.send(Method::POST, "/loki/api/v1/delete", &[("query", query), ("start", "1000000000")], "").await?;
         ensure!(status == 400 && text.contains(reason), "{status} {text}");
