@@ -55,7 +55,7 @@ async fn every_offered_range_works_and_times_are_read_as_people_write_them() -> 
     let (_server, browser) = site(1280).await?;
     browser.click("#range", "Last 1 hour").await?;
     browser.click(".quick button:nth-last-child(2)", "Last 30 days").await?;
-    browser.shows("#chart .most", "per 6h").await?;
+    browser.until("document.querySelector('#chart .most')?.textContent.endsWith('per 6h') ?? false").await?;
     ensure!(browser.value("document.getElementById('problem').hidden").await? == true);
 
     let script = "const at = (name) => document.querySelector('script[type=module]').src.replace('main', name);

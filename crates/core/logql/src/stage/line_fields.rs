@@ -180,7 +180,8 @@ mod tests {
             (r#"12:00 INFO id=7 {"status":502} done"#, "id=7 status=502"),
             (request, fields),
             (&format!(r#"{request} "-" "curl 8" 0.2"#), &format!("{fields} referer=- agent=curl 8")),
-            (&request.replace("502", "x"), ""),
+            // Without a status it is other text, in which `logfmt` finds this pair too.
+            (&request.replace("502", "x"), "_a_b=1"),
             (&"{\"a\":".repeat(100_000), ""),
             ("", ""),
         ] {
