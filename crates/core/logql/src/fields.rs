@@ -6,6 +6,7 @@
 //! - `plan`: the sources and the role of each label, from one backward pass over the pipeline.
 //! - `parser`: the line that a parser reads, and the labels that it may set.
 //! - `label_test`: the filters on one label, which storage applies to a column before it groups rows.
+//! - `outline`: a shape without the members that the query cannot see.
 //! - `marks`, `probe`: the slots that `json` and `logfmt` turn into used labels.
 //! - `within_values`: the labels that these two may find within a value.
 //! - `pairs`: the conditions under which `logfmt` finds the same pairs in all lines of a text shape.
@@ -20,6 +21,7 @@ mod excerpt;
 mod inner_shape;
 mod label_test;
 mod marks;
+mod outline;
 mod pairs;
 mod parser;
 mod plan;

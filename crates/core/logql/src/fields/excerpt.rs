@@ -117,7 +117,7 @@ impl Cutter<'_> {
 }
 
 /// Returns the offset of the comma or brace after the JSON value at `start`.
-fn value_end(text: &[u8], start: usize) -> Option<usize> {
+pub(super) fn value_end(text: &[u8], start: usize) -> Option<usize> {
     let mut depth = 0usize;
     let mut at = start;
     loop {

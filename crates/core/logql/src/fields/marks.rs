@@ -2,7 +2,10 @@
 
 use std::ops::Range;
 
-use skald_model::{Excerpt, LineShape, json};
+use memchr::memmem;
+use skald_model::{Excerpt, json};
+
+use super::outline::Outline;
 
 /// Prefix of a mark, followed by the slot number. Any digits would do that meet these conditions:
 ///
@@ -24,35 +27,42 @@ pub(super) struct MarkedLine {
     pub(super) slots: Vec<Range<usize>>,
 }
 
-/// Returns whether the text of a shape has no part that resembles a mark.
+/// Returns whether the text of a shape has no part that resembles a mark, and no escaped digits that could become one.
 pub(super) fn has_only_own_marks(line: &MarkedLine) -> bool {
-    marks_in(&line.text).all(|(slot, mark)| line.slots.get(slot).is_some_and(|place| place.contains(&mark.start)))
+    let has_escaped_digit =
+        memmem::find_iter(&line.text, br"\u003").any(|at| line.text.get(at + 5).is_some_and(u8::is_ascii_digit));
+    !has_escaped_digit
+        && marks_in(&line.text)
+            .all(|(slot, mark)| line.slots.get(slot).is_some_and(|place| place.contains(&mark.start)))
 }
 
 impl MarkedLine {
     /// Puts a mark in each slot, except for an invalid escape in the quoted slots of `hidden`.
-    pub(super) fn new(shape: &dyn LineShape, hidden: &[usize]) -> Self {
+    pub(super) fn new(shape: &Outline, hidden: &[usize]) -> Self {
         debug_assert!(hidden.is_sorted());
-        let mut slots = Vec::with_capacity(shape.slots());
-        let text = shape.line(&mut |slot, line| {
-            let start = line.len();
-            if hidden.binary_search(&slot).is_ok() && shape.is_quoted(slot) {
-                line.extend_from_slice(b"\\x");
-            } else if shape.is_array(slot) {
-                line.push(b'[');
-                put_mark(slot, line);
-                line.push(b']');
-            } else if shape.is_object(slot) {
-                line.extend_from_slice(b"{\"");
-                put_mark(slot, line);
-                line.extend_from_slice(b"\":");
-                put_mark(slot, line);
-                line.push(b'}');
+        let mut slots = Vec::with_capacity(shape.slots.len());
+        let (mut text, mut texts) = (Vec::new(), shape.texts());
+        for (slot, (kind, before)) in shape.slots.iter().zip(&mut texts).enumerate() {
+            text.extend_from_slice(before);
+            let start = text.len();
+            if kind.is_quoted && hidden.binary_search(&slot).is_ok() {
+                text.extend_from_slice(b"\\x");
+            } else if kind.is_array {
+                text.push(b'[');
+                put_mark(slot, &mut text);
+                text.push(b']');
+            } else if kind.is_object {
+                text.extend_from_slice(b"{\"");
+                put_mark(slot, &mut text);
+                text.extend_from_slice(b"\":");
+                put_mark(slot, &mut text);
+                text.push(b'}');
             } else {
-                put_mark(slot, line);
+                put_mark(slot, &mut text);
             }
-            slots.push(start..line.len());
-        });
+            slots.push(start..text.len());
+        }
+        text.extend(texts.flatten());
         Self { text, slots }
     }
 
@@ -68,12 +78,12 @@ impl MarkedLine {
     }
 
     /// Returns each of the shape's objects and arrays: its slot, and the keys that lead to it, as they are written.
-    pub(super) fn objects(&self, shape: &dyn LineShape) -> Vec<(usize, Vec<&str>)> {
+    pub(super) fn objects(&self, shape: &Outline) -> Vec<(usize, Vec<&str>)> {
         let mut objects = Vec::new();
         // The current key of each open object.
         let mut path: Vec<&str> = Vec::new();
         let mut at = 0;
-        for slot in (0..self.slots.len()).filter(|&slot| shape.is_object(slot)) {
+        for slot in (0..self.slots.len()).filter(|&slot| shape.slots[slot].is_object) {
             while at < self.slots[slot].start {
                 match self.text[at] {
                     b'{' => path.push(""),

@@ -6,9 +6,7 @@
 
 use std::ops::Range;
 
-use skald_model::LineShape;
-
-use super::{marks::marks_in, slot_bytes::SlotBytes};
+use super::{marks::marks_in, outline::Outline, slot_bytes::SlotBytes};
 use crate::stage::logfmt::{Token, tokens};
 
 /// The place of a slot among the tokens of a line.
@@ -42,7 +40,7 @@ pub(super) struct PairConditions {
 impl PairConditions {
     /// Adds the conditions for a marked `line`. Its quoted slots are as they are stored only if it `is_stored`. Returns
     /// `None` if no values can meet them.
-    pub(super) fn add(&mut self, line: &[u8], shape: &dyn LineShape, is_stored: bool) -> Option<()> {
+    pub(super) fn add(&mut self, line: &[u8], shape: &Outline, is_stored: bool) -> Option<()> {
         let mut marks = marks_in(line).peekable();
         for Token { whole, pair } in tokens(line) {
             let within: Vec<(usize, Range<usize>)> =
@@ -56,7 +54,7 @@ impl PairConditions {
                 let is_quoted_value =
                     pair.as_ref().is_some_and(|(key, value)| value == mark && value.start > key.end + 1);
                 let place = match text.contains(&b'=') {
-                    true if is_quoted_value && is_stored && shape.is_quoted(*slot) => Place::Quoted,
+                    true if is_quoted_value && is_stored && shape.slots[*slot].is_quoted => Place::Quoted,
                     true => Place::Word,
                     false if is_stored => Place::Prose,
                     false => Place::EscapedProse,

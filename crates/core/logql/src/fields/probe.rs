@@ -8,13 +8,12 @@
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc};
 
 use hashbrown::HashMap;
-use skald_model::{
-    Excerpt, HashedString, Labels, LineCondition, LineKind, LineShape, Members, RowsBuilder, ShapeUse, Timestamp,
-};
+use skald_model::{Excerpt, HashedString, Labels, LineCondition, LineKind, Members, RowsBuilder, ShapeUse, Timestamp};
 
 use super::{
     excerpt::excerpt,
     marks::{MarkedLine, SLOTS_MAX, escaped_excerpt, has_only_own_marks, only_slot, slots_in},
+    outline::{Outline, VisibleMembers, renumbered},
     pairs::PairConditions,
     parser::{Input, Parser},
     plan::{FieldPlan, Role},
@@ -86,9 +85,9 @@ struct Parsed {
 
 impl Parsed {
     /// Returns the slots in the labels, ascending and as often as they occur.
-    fn slots(&self, shape: &dyn LineShape) -> Vec<usize> {
+    fn slots(&self, shape: &Outline) -> Vec<usize> {
         let slots = self.labels.iter().flat_map(|label| slots_in(&label.value));
-        let mut slots: Vec<usize> = slots.filter(|&slot| slot < shape.slots()).collect();
+        let mut slots: Vec<usize> = slots.filter(|&slot| slot < shape.slots.len()).collect();
         slots.sort_unstable();
         slots
     }
@@ -100,7 +99,7 @@ impl Parsed {
     }
 
     /// Returns the position of a hashed label whose string is cut like text. Only one parser runs if labels are hashed.
-    fn hashed_string(&self, plan: &FieldPlan, taken: &[String], shape: &dyn LineShape) -> Option<usize> {
+    fn hashed_string(&self, plan: &FieldPlan, taken: &[String], shape: &Outline) -> Option<usize> {
         self.labels.iter().position(|label| {
             plan.role(&label.name, taken) == Some(Role::Hashed) && is_cut_like_text(&label.value, shape)
         })
@@ -134,7 +133,10 @@ pub(super) struct Probe {
     logfmt_keys: Option<Vec<String>>,
     /// The lines that may have such pairs, if the query looks for any.
     pub(super) stray_pairs: Option<LineCondition>,
+    visible: Option<VisibleMembers>,
     uses: HashMap<Box<[u8]>, CachedShape>,
+    /// The uses of outlines that have only the visible members.
+    pruned: HashMap<Outline, Option<Probed>>,
     cached_bytes: usize,
 }
 
@@ -146,13 +148,16 @@ impl Probe {
             parsers: parsers.collect::<Result<_, QueryError>>()?,
             logfmt_keys: logfmt_keys(plan),
             stray_pairs: stray_pairs(plan),
+            visible: VisibleMembers::of(plan).filter(|_| probes_stored_lines(plan)),
             uses: HashMap::new(),
+            pruned: HashMap::new(),
             cached_bytes: 0,
         })
     }
 
     pub(super) fn clear_cache(&mut self) {
         self.uses.clear();
+        self.pruned.clear();
         self.cached_bytes = 0;
     }
 
@@ -165,8 +170,17 @@ impl Probe {
             if self.cached_bytes > CACHE_BYTES_MAX {
                 self.clear_cache();
             }
-            let general = self.probe(plan, taken, shape, Pairs::Any).map(Arc::new);
-            let cached = CachedShape { general, exact: self.probe_shown_pairs(plan, taken, shape) };
+            let cached = match self.visible.as_ref().and_then(|visible| visible.outline(shape)) {
+                Some((outline, numbers)) => CachedShape {
+                    general: self.probe_pruned(plan, taken, outline, &numbers).map(Arc::new),
+                    exact: None,
+                },
+                None => {
+                    let outline = Outline::of(shape);
+                    let general = self.probe(plan, taken, &outline, Pairs::Any).map(Arc::new);
+                    CachedShape { general, exact: self.probe_shown_pairs(plan, taken, &outline) }
+                }
+            };
             self.cached_bytes += id.len() + cached.heap_bytes(id.len());
             self.uses.insert(id.into(), cached);
         }
@@ -177,15 +191,35 @@ impl Probe {
         }
     }
 
+    /// Probes the visible members of a shape, whose slots have these `numbers` in it. All parsers are `json`.
+    fn probe_pruned(
+        &mut self,
+        plan: &FieldPlan,
+        taken: &[String],
+        outline: Outline,
+        numbers: &[usize],
+    ) -> Option<Probed> {
+        let of_shape =
+            |probed: &Probed| Probed { used: Arc::new(renumbered(&probed.used, numbers)), ..Probed::default() };
+        if let Some(known) = self.pruned.get(&outline) {
+            return known.as_ref().map(of_shape);
+        }
+        let probed = self.probe(plan, taken, &outline, Pairs::Any);
+        let result = probed.as_ref().map(of_shape);
+        self.cached_bytes += 2 * outline.heap_bytes() + SLOT_BYTES * (1 + numbers.len());
+        self.pruned.insert(outline, probed);
+        result
+    }
+
     /// Probes a shape whose text `logfmt` reads, for the pages in which the marked text shows all pairs.
     fn probe_shown_pairs(
         &mut self,
         plan: &FieldPlan,
         taken: &[String],
-        shape: &dyn LineShape,
+        shape: &Outline,
     ) -> Option<(PairConditions, Arc<Probed>)> {
         let is_logfmt = |parser: &&Parser| parser.is_probed() && parser.json_paths().is_none();
-        let reads_text = |parser: &Parser| match shape.kind() {
+        let reads_text = |parser: &Parser| match shape.kind {
             LineKind::Text => parser.input == Input::Stored,
             LineKind::Json => parser.input != Input::Stored,
             LineKind::Logfmt => false,
@@ -195,7 +229,7 @@ impl Probe {
         }
         let probed = self.probe(plan, taken, shape, Pairs::Shown)?;
         let mut conditions = PairConditions::default();
-        if shape.kind() == LineKind::Text {
+        if shape.kind == LineKind::Text {
             conditions.add(&MarkedLine::new(shape, &[]).text, shape, true)?;
         }
         for (_, line) in &probed.lines {
@@ -204,21 +238,21 @@ impl Probe {
         Some((conditions, Arc::new(probed)))
     }
 
-    fn probe(&mut self, plan: &FieldPlan, taken: &[String], shape: &dyn LineShape, pairs: Pairs) -> Option<Probed> {
+    fn probe(&mut self, plan: &FieldPlan, taken: &[String], shape: &Outline, pairs: Pairs) -> Option<Probed> {
         if !probes_stored_lines(plan) {
             let used = ShapeUse { excerpt: (!plan.parses_text()).then(Excerpt::default), ..ShapeUse::default() };
             // A `json` may still read a label that a text parser has set.
             let contested = self.parsers.is_empty().then(Vec::new);
             return Some(Probed { used: Arc::new(used), lines: Vec::new(), contested });
         }
-        let kind = shape.kind();
+        let kind = shape.kind;
         let line = MarkedLine::new(shape, &[]);
         // `json` rejects most non-JSON lines at their first byte, regardless of the rest.
         let resembles_json = kind != LineKind::Json
             && line.text.first().is_none_or(|first| matches!(first, 0..=b' ' | b'{' | b'[' | b'"'));
         let is_stored_json = |parser: &Parser| parser.json_paths().is_some() && parser.input == Input::Stored;
         let is_unknown = resembles_json && plan.parsers.values().any(is_stored_json);
-        if shape.slots() > SLOTS_MAX || is_unknown || !has_only_own_marks(&line) {
+        if shape.slots.len() > SLOTS_MAX || is_unknown || !has_only_own_marks(&line) {
             return None;
         }
         let shows_pairs = kind == LineKind::Logfmt || kind == LineKind::Text && pairs == Pairs::Shown;
@@ -227,13 +261,13 @@ impl Probe {
         let mut parsed = self.parse(plan, taken, shape, pairs, &line.text);
         let occurrences = parsed.slots(shape);
         // An invalid escape hides a pair, and a duplicate key may then replace it. Such lines are read whole.
-        if shows_pairs && occurrences.iter().any(|&slot| shape.is_quoted(slot)) {
+        if shows_pairs && occurrences.iter().any(|&slot| shape.slots[slot].is_quoted) {
             let escaped = self.parse(plan, taken, shape, pairs, &MarkedLine::new(shape, &occurrences).text);
             if escaped.slots(shape).iter().any(|slot| occurrences.binary_search(slot).is_err()) {
                 return None;
             }
         }
-        let is_entered = |(slot, path): &(usize, Vec<&str>)| may_look_into(plan, path, shape.is_array(*slot));
+        let is_entered = |(slot, path): &(usize, Vec<&str>)| may_look_into(plan, path, shape.slots[*slot].is_array);
         let (objects, skipped): (Vec<_>, Vec<_>) = line.objects(shape).into_iter().partition(is_entered);
         let is_partial = parsed.is_partial || !objects.is_empty();
         // The mark of an object is in a label if a path selects all of it.
@@ -259,7 +293,7 @@ impl Probe {
                 Some(label) => {
                     plan.use_slot(slot, &label.name, taken, &mut used);
                     if let Some(keyed) = used.keyed.last_mut().filter(|keyed| keyed.slot == slot) {
-                        keyed.unescapes = shape.is_quoted(slot) && plan.parsers[&label.parser].unescapes_values();
+                        keyed.unescapes = shape.slots[slot].is_quoted && plan.parsers[&label.parser].unescapes_values();
                     }
                 }
                 None => used.compared.push(slot),
@@ -303,15 +337,8 @@ impl Probe {
     }
 
     /// Runs each parser on its own.
-    fn parse(
-        &mut self,
-        plan: &FieldPlan,
-        taken: &[String],
-        shape: &dyn LineShape,
-        pairs: Pairs,
-        line: &[u8],
-    ) -> Parsed {
-        let kind = shape.kind();
+    fn parse(&mut self, plan: &FieldPlan, taken: &[String], shape: &Outline, pairs: Pairs, line: &[u8]) -> Parsed {
+        let kind = shape.kind;
         let mut parsed = Parsed::default();
         let described: Vec<_> = plan.parsers.iter().filter(|(_, parser)| parser.input != Input::Formatted).collect();
         for parsers in described.chunk_by(|(_, a), (_, b)| a.input == b.input) {
@@ -348,8 +375,8 @@ impl Probe {
 }
 
 /// Returns whether a marked `value` has a part of a string that is cut like text.
-fn is_cut_like_text(value: &str, shape: &dyn LineShape) -> bool {
-    slots_in(value).any(|slot| shape.is_part_of_string(slot))
+fn is_cut_like_text(value: &str, shape: &Outline) -> bool {
+    slots_in(value).any(|slot| shape.slots[slot].is_part_of_string)
 }
 
 fn is_container(value: &str) -> bool {

@@ -36,8 +36,8 @@ pub(super) fn may_look_into(plan: &FieldPlan, path: &[&str], is_array: bool) -> 
 }
 
 /// Returns the letters and digits of `text`, which are all that sanitizing is sure to keep.
-fn kept_bytes(text: &str) -> impl Iterator<Item = u8> {
-    text.bytes().filter(u8::is_ascii_alphanumeric)
+pub(super) fn kept_bytes(text: &[u8]) -> impl Iterator<Item = u8> {
+    text.iter().copied().filter(u8::is_ascii_alphanumeric)
 }
 
 /// Returns whether the label `name` has all words of `key`.
@@ -47,8 +47,8 @@ fn has_words(name: &str, key: &str) -> bool {
 
 /// Returns whether the label `name` may be made of the keys of `path` and further ones.
 fn may_begin_with(name: &str, path: &[&str]) -> bool {
-    let mut of_name = kept_bytes(name);
-    path.iter().flat_map(|key| kept_bytes(key)).all(|byte| of_name.next() == Some(byte))
+    let mut of_name = kept_bytes(name.as_bytes());
+    path.iter().flat_map(|key| kept_bytes(key.as_bytes())).all(|byte| of_name.next() == Some(byte))
 }
 
 /// Returns whether the path of an extraction may lead to the object at `path`, or into it.

@@ -199,6 +199,12 @@ fn labels_within_values_are_found() {
             format!(r#"{{"log":"{{ \"id\": \"{n:016x}\", \"a\":{}, \"text\": \"one more line of it\" }}"}}"#, n % 3)
         };
         check(format, spaced, "a", "| json | line_format `{{.log}}` | json");
+        // Escapes can spell the mark of a slot that the shape lacks.
+        let spelled = |n: u64| {
+            let mark: String = "908172630077".chars().map(|digit| format!(r"\u003{digit}")).collect();
+            format!(r#"{{"log":"{mark} a={} is on its way to {n:016x}"}}"#, n % 3)
+        };
+        check(format, spelled, "a", "| json | line_format `{{.log}}` | logfmt");
         // Two parsers set one label.
         let twice = |n: u64| format!(r#"{{"a":"{}","b":"y{}"}}"#, ["", "x1", "x2"][n as usize % 3], n % 7);
         check(format, twice, "u", "| json u=`a` | json u=`b`");
