@@ -25,7 +25,7 @@ helm test skald
 
 - On one node, with a shared volume as object store: [values-trial.yaml](values-trial.yaml) and
   [docs/minikube.md](../../../docs/minikube.md)
-- In production on S3, in three sizes: [values-production-s3.yaml](values-production-s3.yaml) and
+- In production on S3, in four sizes: [values-production-s3.yaml](values-production-s3.yaml) and
   [docs/production-s3.md](../../../docs/production-s3.md)
 - Upgrades and scale-down: [docs/upgrade-and-scale-down.md](../../../docs/upgrade-and-scale-down.md)
 

@@ -34,7 +34,7 @@ Dots in a key stand for nested blocks. Write sizes as `64MB` or `1GB` (powers of
 | structured metadata | names and values that are stored with a single line, and create no stream |
 | ring | the list of a cluster's processes, which determines the ingesters of each stream |
 | flush | an ingester's upload of the lines in its memory to the object store |
-| fold | the compactor's merge of flushed objects, which removes the duplicates of replication |
+| fold | the compactor's merge of flushed objects, which removes the duplicates that retries created |
 
 ";
 

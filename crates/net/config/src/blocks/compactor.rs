@@ -9,7 +9,7 @@ use skald_model::SegmentFormat;
 #[serde(default)]
 pub struct CompactorConfig {
     /// Default `1m`. At this interval, the compactor looks for flushed objects to fold. A longer interval writes fewer
-    /// objects, but keeps the replicas' duplicates longer.
+    /// objects, but keeps the standbys' copies longer.
     pub compaction_interval: Period,
     /// Default `false`. If true, each tenant's `retention_period`, `retention_stream`, `retention_size` and delete
     /// requests take effect. If false, everything is kept. Set it on queriers too, since they hide lines as soon as these
