@@ -31,6 +31,8 @@ pub(super) enum Role {
     Keyed,
     /// It only tells series apart, for which its hash is enough.
     Hashed,
+    /// The same, but filters test it. Examples must show it, which they do for hashed metadata but not for hashed slots.
+    HashedAndTested,
     /// It provides the sample value, and filters may test it.
     Sampled,
     /// Only filters read it.
@@ -158,7 +160,7 @@ impl FieldPlan {
         let role = match role {
             Some(Role::Compared | Role::Line) => MetadataRole::Compared,
             Some(Role::Keyed) => self.key_of(name).map_or(MetadataRole::Compared, MetadataRole::Keyed),
-            Some(Role::Hashed) => MetadataRole::Hashed(Names::hash_of(name)),
+            Some(Role::Hashed | Role::HashedAndTested) => MetadataRole::Hashed(Names::hash_of(name)),
             Some(Role::Sampled) => MetadataRole::Sampled,
             Some(Role::Tested) | None => MetadataRole::Tested,
         };
@@ -209,7 +211,7 @@ impl FieldPlan {
     /// Adds a slot that is the whole value of the label `name`, its only source, and part of no other label.
     pub(super) fn use_slot(&self, slot: usize, name: &str, taken: &[String], used: &mut ShapeUse) {
         match self.role(name, taken) {
-            Some(Role::Compared | Role::Line) => used.compared.push(slot),
+            Some(Role::Compared | Role::HashedAndTested | Role::Line) => used.compared.push(slot),
             Some(Role::Keyed) => {
                 used.keyed.extend(self.key_of(name).map(|key| KeyedSlot { slot, key, unescapes: false }))
             }

@@ -100,8 +100,9 @@ fn evaluator(query: &str) -> MetricEvaluator {
     MetricEvaluator::new(&parse(query).unwrap(), params).unwrap()
 }
 
-/// Compares the results from columns and from rows. Returns the numbers of groups and of whole lines.
-fn check(format: SegmentFormat, line: fn(u64) -> String, by: &str, stages: &str) -> (usize, usize) {
+/// Compares the results from columns and from rows. Returns the numbers of groups and of whole lines, or `None` if
+/// format 1 stores the lines as text.
+fn check(format: SegmentFormat, line: fn(u64) -> String, by: &str, stages: &str) -> Option<(usize, usize)> {
     let function = if stages.contains("unwrap") { "sum" } else { "count" };
     let query = format!(r#"sum by ({by}) ({function}_over_time({{app="a"}} {stages} [1m]))"#);
     let rows = rows(line);
@@ -113,10 +114,12 @@ fn check(format: SegmentFormat, line: fn(u64) -> String, by: &str, stages: &str)
     let mut by_group = evaluator(&query);
     let need = by_group.needs()[0].clone();
     let mut reader = FieldQuery::new(need.fields.clone().expect(&query)).unwrap();
-    let groups = stored.groups(&stored.pages_of(&need)[0], &need, &mut reader).expect(&query);
+    let groups = stored.groups(&stored.pages_of(&need)[0], &need, &mut reader);
+    assert!(groups.is_some() || format == SegmentFormat::V1, "{query}");
+    let groups = groups?;
     by_group.push_groups(0, &groups).unwrap();
     assert_eq!(format!("{:?}", by_group.finish()), format!("{:?}", by_row.finish()), "{query}");
-    (groups.examples.len(), groups.whole_rows)
+    Some((groups.examples.len(), groups.whole_rows))
 }
 
 #[test]
@@ -152,7 +155,7 @@ fn common_queries_need_few_groups_and_no_whole_lines() {
 
 #[track_caller]
 fn check_savings(format: SegmentFormat, line: fn(u64) -> String, by: &str, stages: &str, groups_max: usize) {
-    let (groups, whole_rows) = check(format, line, by, stages);
+    let (groups, whole_rows) = check(format, line, by, stages).expect(stages);
     assert!(groups <= groups_max && whole_rows == 0, "{format:?} {stages}: {groups} groups, {whole_rows} whole lines");
 }
 
@@ -164,7 +167,7 @@ fn values_that_only_name_a_series_need_no_line_each() {
         (json, "path, user_id", "| json | path =~ `.*[1-5]`", 2),
         (logfmt, "took", "| logfmt", 1),
         (access, "ip, path", r#"| pattern `<ip> - "<_> <path> <_>`"#, 1),
-        (access, "took", r#"| regexp `" (?P<took>\d+) \w+$`"#, 1),
+        (access, "took", r#"| regexp `^\S+ - "\w+ \S+ [^"]*" \d+ ".*?" (?P<took>\d+)`"#, 1),
     ];
     for (line, by, stages, groups_max) in cases {
         FORMATS.into_iter().for_each(|format| check_savings(format, line, by, stages, groups_max));
@@ -174,7 +177,8 @@ fn values_that_only_name_a_series_need_no_line_each() {
 #[test]
 fn parsers_over_text_read_its_columns() {
     for format in FORMATS {
-        check_savings(format, firewall, "DPT", "| logfmt DPT", 1);
+        // Each protocol has a shape, whose columns may be its own.
+        check_savings(format, firewall, "DPT", "| logfmt DPT", 2);
         check_savings(format, firewall, "PROTO, SRC", "| logfmt | DPT > 1000 | unwrap LEN", 2);
     }
     let inner = "| json | line_format `{{.log}}`";

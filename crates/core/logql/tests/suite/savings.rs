@@ -197,8 +197,8 @@ fn metadata_is_read_like_a_column() {
     page.check("approx_count_distinct(user, {app=`a`} [1m]) by (trace)", 2);
     for stages in ["", "|= `INFO`", "| logfmt"] {
         let values = format!("{{app=`a`}} {stages} | user != `` | unwrap took [1m]");
-        page.check(&format!("quantile_over_time(0.9, {values}) by (user)"), 1);
-        page.check(&format!("avg by (trace) (max_over_time({values}))"), STREAMS);
+        page.check(&format!("quantile_over_time(0.9, {values}) by (user)"), 2);
+        page.check(&format!("avg by (trace) (max_over_time({values}))"), 2 * STREAMS);
         page.check_identities(&format!("count by (user) (max_over_time({values}))"));
     }
 }

@@ -164,7 +164,7 @@ impl<'a> LabelColumns<'a> {
                     let unconverted = (0..samples.len()).filter(|&index| samples[index].is_nan());
                     partition.split(unconverted.map(|index| (index, value_of(selection.rows()[index]))));
                 }
-                MetadataRole::Hashed(_) if !reader.parses_lines() => {}
+                MetadataRole::Hashed(_) if used.test.is_none() && !reader.parses_lines() => {}
                 // A missing value meets no test, and leaves its name to a field of the line.
                 MetadataRole::Tested | MetadataRole::Hashed(_) => {
                     let is_missing = map_values(values, selection, <[u8]>::is_empty);

@@ -170,6 +170,9 @@ impl Pass {
         }
         // The value in a column may be that of a later parser, which this filter never sees.
         let is_required = is_required && !self.is_parsed_later(name);
+        if self.plan.others == Some(Role::Hashed) && !self.plan.labels.contains_key(name) {
+            self.label(name).role = Some(Role::HashedAndTested);
+        }
         let tests = &mut self.plan.label_tests;
         let existing = take_test(tests, name);
         if tests.len() == LABEL_TESTS_MAX {
@@ -245,7 +248,7 @@ impl Pass {
         let label = self.label(name);
         label.role = match (label.role, role) {
             (None, _) => Some(role),
-            (Some(Role::Keyed | Role::Sampled | Role::Tested), Role::Tested) => label.role,
+            (Some(Role::Keyed | Role::HashedAndTested | Role::Sampled | Role::Tested), Role::Tested) => label.role,
             _ => Some(Role::Compared),
         };
     }
