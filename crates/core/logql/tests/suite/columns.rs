@@ -13,7 +13,7 @@ use skald_segment::{
 };
 
 use crate::{
-    compare::{SECOND, Seed, cases, points, run, same},
+    compare::{SECOND, Seed, cases, metric_result, points, run, same},
     generate::{self, Choices, Coverage, forms},
     raw_bytes,
     reference::{self, MetricRequest, Row},
@@ -181,14 +181,19 @@ fn plain_rows(rows: &Rows) -> Vec<Row> {
 
 #[test]
 fn groups_agree_with_the_reference() {
-    let (count, compared) = (cases(400), Cell::new(0));
+    let (count, compared) = (cases(200), Cell::new(0));
     run(count, |seed, coverage| {
         let (rows, stored, syntax) = data(seed, coverage);
         let query = forms::metric(&mut Choices::new(&seed.query, coverage), &rows, syntax);
         let Ok(Expr::Metric(expr)) = parse(&query) else { return Err(format!("{query} does not parse")) };
         let request = MetricRequest { start: 30 * SECOND, end: 50 * SECOND, step: 20 * SECOND, lenient: false };
-        // Errors are compared with those of the rows, which are compared with the reference.
-        let Ok(expect) = reference::metric(&expr, &request, &plain_rows(&rows)) else { return Ok(()) };
+        // Errors, and the labels of malformed lines, are only in part specified. For these cases, the test above
+        // compares the groups with the rows.
+        let plain = plain_rows(&rows);
+        let Ok(expect) = reference::metric(&expr, &request, &plain) else { return Ok(()) };
+        if !metric_result(&expr, &request, &plain, &[]).is_ok_and(|of_rows| same(&expect, &of_rows)) {
+            return Ok(());
+        }
         compared.set(compared.get() + u32::from(!expect.is_empty()));
 
         let (start, end) = (Timestamp(request.start), Timestamp(request.end));

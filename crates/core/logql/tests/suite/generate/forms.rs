@@ -5,6 +5,7 @@ use skald_logql::syntax::quote;
 use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
 
 use super::{Choices, words::VALUES};
+use crate::raw_bytes;
 
 /// Keys in lines. `NAMES` has the labels in queries.
 const KEYS: [&str; 9] = ["n", "level", "dur", "msg", "app", "app_extracted", "a.b", "size", "__error__"];
@@ -80,7 +81,7 @@ fn value(kind: usize, random: u64) -> String {
         12 => format!("{:08x}-0000-4000-8000-00000000{:04x}", random as u32, random % 9973),
         13 => (100 + random % 60).to_string(),
         14 => format!("{}{}", random % 500, pick(&["", ".5", "s", "x"])),
-        _ => pick(VALUES),
+        _ => raw_bytes::as_read(&pick(VALUES)),
     }
 }
 
@@ -241,7 +242,7 @@ pub(crate) fn log(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> Stri
                 let other = choices.below(SYNTAXES);
                 parser(choices, rows, other)
             }
-            9 => format!(" | label_format other=`{{{{ substr 0 1 .{name} }}}}`"),
+            9 => format!(" | label_format other=`{{{{ .{name} | trunc 1 }}}}`"),
             10 => format!(" | line_format `{{{{.{name}}}}}` {}", choices.pick(&["| json", "| logfmt", "!= `7`"])),
             11 => format!(" | {name} > 130 or {} = `info`", choices.pick(&NAMES)),
             0 => format!(" | {name} {}", choices.pick(&["> 130", "< 500ms", "!= ip(\"10.0.1.0/24\")"])),
