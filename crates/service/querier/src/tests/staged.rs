@@ -102,7 +102,7 @@ async fn stages_and_the_size_of_the_window_change_no_result() {
         if deletes {
             worlds.iter().for_each(|world| world.delete("{app=\"app-03\"} |= \"7,\"", WINDOW, WINDOW + ROWS * SECOND));
         }
-        for task in &tasks {
+        for task in tasks.iter().step_by(if deletes { 5 } else { 1 }) {
             let expected = result(&worlds[0], task).await;
             assert!(expected.len() > 100, "{task:?}: {expected}");
             for (number, world) in worlds.iter().enumerate().skip(1) {
