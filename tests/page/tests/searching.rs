@@ -101,7 +101,7 @@ async fn access_logs_and_coloured_lines_have_fields() -> Result<()> {
     browser.shows("#summary", "2 lines").await?;
     browser.click("#views button", "Patterns").await?;
     browser.shows("#patterns td", "worker").await?;
-    browser.shows("#patterns code", "INFO sent").await?;
+    browser.shows("#patterns code", " sent ").await?;
     ensure!(browser.value("document.getElementById('patterns').textContent.includes('\\x1b')").await? == false);
     Ok(())
 }

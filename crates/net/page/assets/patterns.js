@@ -107,7 +107,10 @@ export function paintedPattern(pattern) {
   // A gap may have taken the rest of a code.
   const [first, ...cut] = plain(pattern).split('\x1b');
   const text = first + cut.map((piece) => piece.replace(/^\[?[\d;]*/, '')).join('');
-  const pieces = text.split(/(<_>)/).map((piece) => (piece === '<_>' ? el('span', { class: 'gap' }, piece) : piece));
+  const pieces = text
+    .replace(/(<_>)+/g, '<_>')
+    .split(/(<_>)/)
+    .map((piece) => (piece === '<_>' ? el('span', { class: 'gap' }, piece) : piece));
   return el('code', null, ...pieces);
 }
 

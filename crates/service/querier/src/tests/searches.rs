@@ -4,7 +4,7 @@ use skald_wire::pb::{self, query_task::Task};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
-    fakes::{self, Location, Row, SECOND, WINDOW, World, row},
+    fakes::{self, Location, PAGE_BYTES, Row, SECOND, WINDOW, World, row},
     log_task, mixed_locations,
 };
 
@@ -30,6 +30,8 @@ fn record(i: usize, has_notes: bool) -> Row {
 }
 
 async fn world(has_notes: bool, locations: fn(usize) -> Vec<Location>) -> World {
+    // Small pages have no text filters.
+    PAGE_BYTES.set(16 << 10);
     World::new(&(0..ROWS).map(|i| (record(i, has_notes), locations(i))).collect::<Vec<_>>()).await
 }
 
