@@ -1,7 +1,7 @@
 //! Complete flushed sections, and their copies in other objects.
 
 use bytes::Bytes;
-use skald_model::Labels;
+use skald_model::{Labels, Timestamp};
 use skald_segment::*;
 
 use crate::support::*;
@@ -38,7 +38,8 @@ fn drafts_copies_and_complete_sections_share_an_object() {
         assert_eq!(read(&object, number, &|_| true, 0, 200, &Columns::ALL), rows);
         assert_eq!(index.is_complete(format(), Codec::default(), true), is_complete);
         assert_eq!(index.histogram().unwrap().is_some(), is_complete);
-        assert_eq!(index.pages()[0].chunks.iter().any(|chunk| chunk.column == Column::Fields), is_complete);
+        let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
+        assert_eq!(pages[0].has_columns(), is_complete);
         assert!(
             !index.is_complete(format(), Codec::Lz4, true) && !index.is_complete(format(), Codec::default(), false)
         );

@@ -46,11 +46,11 @@ fn every_flipped_byte_is_reported_and_costs_no_more_than_its_part() {
             }
             Some(entry) => {
                 assert_eq!(found.rows, whole.rows - entry.rows, "byte {at}");
-                assert_eq!(
-                    (&fault.location.section, fault.location.offset),
-                    (&entry.key.to_string(), entry.index.start),
-                    "byte {at}"
-                );
+                assert_eq!(fault.location.section, entry.key.to_string(), "byte {at}");
+                // Blocks that are read on their own have their own offset.
+                let block = index_blocks(&object, entry).into_iter().find(|(_, block)| block.contains(&at));
+                let is_own = block.is_some_and(|(_, block)| block.start == fault.location.offset);
+                assert!(is_own || fault.location.offset == entry.index.start, "byte {at}: {fault}");
             }
             None if at < 8 => assert_eq!((found.rows, fault.location.part.as_str()), (whole.rows, "header")),
             None => assert_eq!(found.rows, 0, "byte {at}"),
@@ -71,11 +71,12 @@ fn messages_name_section_column_and_offset() {
     let object = sample(Codec::default());
     let entry = &directory(&object).sections[0];
     let mut damaged = object.to_vec();
-    damaged[entry.data.start as usize] ^= 1;
+    let at = entry.data.start + index(&object, entry).pages()[0].chunks[0].offset;
+    damaged[at as usize] ^= 1;
     let found = verify(&damaged.into());
     assert_eq!(
         found.faults[0].to_string(),
-        format!("section {}, page 0 timestamps at byte 8: checksum differs", entry.key)
+        format!("section {}, page 0 timestamps at byte {at}: checksum differs", entry.key)
     );
 }
 

@@ -116,9 +116,9 @@ fn damaged_filters_let_pages_pass_and_are_reported() {
         assert!(found.iter().all(|page| passed.contains(page)));
         assert!(faults <= 1);
     }
-    // Corrupt the filters' block, which is the last in the index region.
+    // Corrupt the filters' block.
     let mut damaged = object.to_vec();
-    damaged[entry.index.end as usize - 3] ^= 1;
+    damaged[block_end(&object, &entry, 131) - 3] ^= 1;
     let damaged = Bytes::from(damaged);
     let report = verify(&damaged);
     assert_eq!((report.rows, report.faults.len()), (whole.rows, 1), "{report:?}");

@@ -96,7 +96,7 @@ in_both_formats!(a_damaged_histogram_costs_nothing_else);
 fn a_damaged_histogram_costs_nothing_else() {
     let rows = sample(2, 3, 40);
     let object = write_with_histogram(&rows);
-    let end = directory(&object).sections[0].index.end as usize;
+    let end = block_end(&object, &directory(&object).sections[0], 129);
     let mut damaged = object.to_vec();
     damaged[end - 1] ^= 1;
     let damaged = Bytes::from(damaged);

@@ -106,6 +106,29 @@ pub(crate) fn index(object: &Bytes, entry: &SectionEntry) -> SectionIndex {
     SectionIndex::decode(entry, &cut(object, &entry.index)).unwrap()
 }
 
+/// Returns the tag of each block of a section's index, and its place in the object.
+pub(crate) fn index_blocks(object: &Bytes, entry: &SectionEntry) -> Vec<(u64, std::ops::Range<u64>)> {
+    let region = cut(object, &entry.index);
+    let mut reader = skald_model::varint::Reader::new(&region[1..]);
+    let mut lens = Vec::new();
+    for _ in 0..reader.count().unwrap() {
+        let (tag, _codec, stored_len, _raw_len) = (reader.u64(), reader.u8(), reader.u64(), reader.u64());
+        reader.take(4).unwrap();
+        lens.push((tag.unwrap(), stored_len.unwrap()));
+    }
+    let mut end = entry.index.end - lens.iter().map(|(_, len)| len).sum::<u64>();
+    let place = |(tag, len)| {
+        end += len;
+        (tag, end - len..end)
+    };
+    lens.into_iter().map(place).collect()
+}
+
+/// Returns the end of the block with this `tag` in the object.
+pub(crate) fn block_end(object: &Bytes, entry: &SectionEntry, tag: u64) -> usize {
+    index_blocks(object, entry).into_iter().find(|block| block.0 == tag).unwrap().1.end as usize
+}
+
 /// Reads the selected rows of section `number`.
 pub(crate) fn read(
     object: &Bytes,
