@@ -158,6 +158,10 @@ impl Ending {
         })
     }
 
+    pub(super) fn is_in_format_1(self) -> bool {
+        !matches!(self, Self::Tree | Self::Array | Self::Part | Self::QuotedRest | Self::Rest)
+    }
+
     /// Returns whether the values are whole JSON objects or arrays.
     pub(crate) fn is_container(self) -> bool {
         matches!(self, Self::Object | Self::Tree | Self::Array)

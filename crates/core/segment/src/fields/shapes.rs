@@ -274,6 +274,9 @@ impl SectionShapes {
                 all.keys.push(reader.u32()?);
             }
         }
+        if all.shapes.slots.iter().any(|slot| !slot.ending.is_in_format_1()) {
+            return None;
+        }
         // Readers look shapes up only by number, and the index stays in their cache.
         all.shapes.numbers = HashTable::new();
         Some(all)

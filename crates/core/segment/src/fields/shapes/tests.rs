@@ -53,8 +53,13 @@ fn text_shares_columns_by_the_place_of_a_word_within_its_family() {
 
 #[test]
 fn invalid_shapes_are_rejected() {
-    for written in [&b""[..], b"\0text", b"\x01text\xff", b"\x01text\xff\x09"] {
+    for written in [&b""[..], b"\0text", b"\x01text\xff", b"\x01text\xff\x0a", b"\x02a=\xff\x06"] {
         assert_eq!(Shapes::default().number(written), None, "{written:?}");
+    }
+    // One shape with one slot: format 1 has the endings up to 5.
+    for ending in 1..=9 {
+        let decoded = SectionShapes::decode(&mut Reader::new(&[1, 3, 1, MARK, ending, 0]));
+        assert_eq!(decoded.is_some(), ending <= 5, "{ending}");
     }
 }
 
