@@ -66,7 +66,7 @@ async fn expect_refusal(caller: &Caller, path: &str, query: &str, more: &Params<
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_inner_query_sees_the_whole_range_and_only_the_users_streams() -> Result<()> {
-    let (skald, start_ns) = start(&[]).await?;
+    let (skald, start_ns) = start(&["-compactor.retention_enabled=true"]).await?;
     let (admin, ann) = (skald.as_user("admin", "t"), skald.as_user("ann", "t"));
     expect_requests(&admin, DEADLOCKED, &[], &[5, 6, 9000]).await?;
     expect_requests(&ann, DEADLOCKED, &[], &[5, 9000]).await?;
