@@ -171,6 +171,7 @@ async fn stdin_is_queried_without_a_server() {
         (r#"{app="any"} | logfmt | n > 1 | line_format "{{.n}}""#, 0, "2\n2\n3\n"),
         (r#"count_over_time({app="any"}[1m])"#, 1, ""),
         ("| wat", 1, ""),
+        ("ERROR n:>2", 0, "level=error n=3\n"),
     ];
     for (query, code, stdout) in cases {
         let run = finish(command(&["--stdin", "-o", "raw", "query", query]), input).await;

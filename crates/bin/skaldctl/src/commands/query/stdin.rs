@@ -20,7 +20,8 @@ use crate::{
 pub(crate) fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<()> {
     let selector = if args.query.trim_start().starts_with('{') { "" } else { "{} " };
     let text = format!("{selector}{}", args.query);
-    let plain = PlainSearch::of(&text).filter(|_| !session.is_logcli);
+    // After the added selector, a metric query would pass for words.
+    let plain = PlainSearch::of(&text).filter(|_| !session.is_logcli && PlainSearch::of(&args.query).is_some());
     let query = parse_log_selector_allow_empty(&plain.map_or_else(|| text.clone(), |plain| plain.to_logql("")))?;
     let mut printer = Printer::to_stdout(session, &args.output);
     let mut time = session.now;
