@@ -192,8 +192,8 @@ pub struct Limits {
     pub max_entries_limit_per_query: u32,
     /// Default `500`. The result of a range query or a rule may have at most this many series. `0` means no limit.
     pub max_query_series: u32,
-    /// Default `10000`, or `max_query_series` where that is set. The same limit for instant queries, whose series have
-    /// only one sample.
+    /// Default `10000`. The same limit for instant queries, whose series have only one sample. If only
+    /// `max_query_series` is set, that value applies.
     pub max_instant_query_series: u32,
     /// Default `721h`. A query gets 400 if its start and end are further apart than this, or if a range such as `[90d]`
     /// is longer. `0s` means no limit.
