@@ -18,7 +18,7 @@ use skald_catalog::{Content, Entry, day_of, keys};
 use skald_model::SegmentFormat;
 use skald_segment::{SectionKey, SectionSpan, is_worth_summarising};
 
-use self::day::{Day, Sections};
+use self::{build::Sections, day::Day};
 use super::context::Context;
 use crate::{error::CompactError, schedule::Schedule, summary::FoldSummary};
 

@@ -89,9 +89,9 @@ async fn searches_open_only_the_sections_that_can_match() {
         for (stages, expected, serves_format_1) in cases() {
             let (found, stats) = search(&world, &stages).await;
             assert_eq!(found, expected, "{stages}");
-            // Two flushed sections and the late one are opened besides.
+            // Of the 15 sections, up to two have a match, the late and two flushed ones are always opened, and one may pass falsely.
             let is_served = serves_format_1 || FORMAT.get() == SegmentFormat::V2;
-            assert!(!is_served || stats.sections <= 3 + 2, "{stages}: {} sections", stats.sections);
+            assert!(!is_served || stats.sections <= 2 + 3 + 1, "{stages}: {} sections", stats.sections);
         }
         let (_, again) = search(&world, &cases()[0].0).await;
         assert_eq!(again.bucket_requests, 0);

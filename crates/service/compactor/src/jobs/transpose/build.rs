@@ -3,15 +3,15 @@
 //! The tables are read section by section, and written stripe by stripe. In between, the runs of a large unit wait in the
 //! bucket, so that compactors need no disk for them.
 
-use std::{ops::Range, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, future::try_join_all, stream};
 use skald_blob::{BlobError, BlobStore};
+use skald_catalog::Entry;
 use skald_runtime::blocking;
 use skald_segment::{Transposer, Unit, UnitBuilder, UnitRun};
 
-use super::day::Sections;
 use crate::{
     error::CompactError,
     rewrite::{Reader, read_index},
@@ -19,6 +19,9 @@ use crate::{
 
 /// Sections whose indexes or filters are read at a time. Each has a few MB.
 const READS_MAX: usize = 8;
+
+/// Sections, by their ids.
+pub(super) type Sections<'a> = BTreeMap<u64, &'a Entry>;
 
 /// The sizes that bound the memory of a build.
 #[derive(Clone, Copy)]

@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skald_blob::{BlobError, BlobMeta};
-use skald_catalog::{Catalog, Entry};
+use skald_catalog::Catalog;
 use skald_segment::{Unit, UnitList};
 
 use super::{
-    build::{self, compute},
+    build::{self, Sections, compute},
     plan::{self, Pile},
 };
 use crate::error::CompactError;
@@ -20,9 +20,6 @@ const STALE_MS_MAX: u64 = 3_600_000;
 const UNNAMED_MS_MAX: u64 = 15 * 60_000;
 /// Stored bytes from which a unit counts as large for that.
 const LARGE_UNIT_BYTES: u64 = 64 << 20;
-
-/// The sections of a day, by their ids.
-pub(super) type Sections<'a> = BTreeMap<u64, &'a Entry>;
 
 /// A day that is being updated.
 pub(super) struct Day<'a> {
