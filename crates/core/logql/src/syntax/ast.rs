@@ -1,22 +1,18 @@
 //! The syntax tree of a query. Its `Display` output parses to the same tree.
 
-mod label_filter;
 mod log;
 mod metric;
 mod operations;
-mod search;
 
-pub use label_filter::{CompareOp, Comparison, InnerQuery, LabelFilter};
 pub use log::{
-    Extraction, LabelFormat, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, LogExpr, NameOrMatcher,
-    ResultStage, Stage,
+    CompareOp, Comparison, Extraction, FieldTest, InnerQuery, LabelFilter, LabelFormat, LabelFormatSource, LineFilter,
+    LineFilterOp, LineFilterText, LogExpr, NameOrMatcher, ResultStage, Search, SearchTerm, SearchText, Stage, Unit,
 };
 pub use metric::{
     Binary, Conversion, Group, Grouping, LabelReplace, LogRange, MetricExpr, RangeAggregation, Unwrap,
     VectorAggregation, VectorMatching,
 };
 pub use operations::{BinaryOp, RangeOp, VectorOp};
-pub use search::{FieldTest, Search, SearchTerm, SearchText, Unit};
 
 /// A whole query.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,9 +1,13 @@
 //! Log queries: a selector followed by stages.
 
+mod label_filter;
+mod search;
+
 use skald_model::Ranking;
 
-use super::LabelFilter;
-use super::search::Search;
+pub use label_filter::{CompareOp, Comparison, InnerQuery, LabelFilter};
+pub use search::{FieldTest, Search, SearchTerm, SearchText, Unit};
+
 use crate::matcher::Matcher;
 
 /// A stream selector and its pipeline.
