@@ -35,7 +35,7 @@ const ALL: &str = r#"{app=~".+"}"#;
 /// that the error must contain besides the name.
 type Case = (&'static str, &'static str, &'static str, Action, &'static [&'static str]);
 
-const CASES: [Case; 20] = [
+const CASES: [Case; 21] = [
     (
         "per_stream_rate_limit",
         "{per_stream_rate_limit: _, per_stream_rate_limit_burst: 1KB, shard_streams: {enabled: false}}",
@@ -110,6 +110,13 @@ const CASES: [Case; 20] = [
     (
         "max_query_series",
         "{max_query_series: _}",
+        "1",
+        Action::Query("/loki/api/v1/query", &[("query", r#"count_over_time({app=~".+"}[1h])"#)]),
+        &["maximum number of series (1) reached"],
+    ),
+    (
+        "max_instant_query_series",
+        "{max_instant_query_series: _}",
         "1",
         Action::Query("/loki/api/v1/query", &[("query", r#"count_over_time({app=~".+"}[1h])"#)]),
         &["maximum number of series (1) reached"],

@@ -70,6 +70,7 @@ impl Engine {
         let largest = match request.own_series_max {
             _ if task.without_metadata => 0,
             _ if request.wants_largest => largest::of_each_part(&request.limits),
+            Some(0) => u32::MAX,
             Some(max) => max.saturating_add(1),
             None => 0,
         };

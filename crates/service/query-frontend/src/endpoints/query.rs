@@ -156,6 +156,12 @@ pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, Query
     if let Some(request) = call.largest_instead(&result) {
         result = engine.metric_instant(&request, &instant.query, time_ns, metric).await;
     }
+    if let Err(error) = &mut result
+        && error.is_series_limit()
+        && request.own_series_max.is_some()
+    {
+        error.message += ", and for instant queries max_instant_query_series";
+    }
     let (series, scalar, mut stats) = result?;
     inner.add_to(&mut stats);
     let mut stats = stats.shown_to(&call.request.scope, &[]);
