@@ -27,10 +27,10 @@ async fn chosen_columns_are_in_the_table_the_link_and_the_csv() -> Result<()> {
     browser.click("#views button", "Table").await?;
     browser.click("#heads button[aria-label='Remove column client']", "×").await?;
     browser.click("#add-column", "Add column").await?;
-    browser.write("app").await?;
+    browser.write("version").await?;
     browser.press(Key::Enter).await?;
     let first = "[...document.querySelectorAll('#lines li:first-child .cell')].map((cell) => cell.innerText).join()";
-    browser.until(&format!("{first} === 'ann,2.4.0,request 0.,web'")).await?;
+    browser.until(&format!("{first} === 'ann,request 0.,2.4.0'")).await?;
     let lefts = |row| {
         format!("[...document.querySelectorAll('{row} .cell')].map((c) => Math.round(c.getBoundingClientRect().x))")
     };
@@ -41,12 +41,12 @@ async fn chosen_columns_are_in_the_table_the_link_and_the_csv() -> Result<()> {
     browser.click(".panel button", "the columns as CSV").await?;
     let csv = browser.until("window.saved ?? null").await?;
     let rows: Vec<&str> = csv.as_str().context("a file")?.lines().collect();
-    ensure!(rows.len() == 1201 && rows[0] == r#""timestamp","user","version","msg","app""#, "{}", rows[0]);
-    ensure!(rows[1].ends_with(r#"Z,"'=1+1","'2.4.0","request 1199.","web""#), "{}", rows[1]);
+    ensure!(rows.len() == 1201 && rows[0] == r#""timestamp","user","msg","version""#, "{}", rows[0]);
+    ensure!(rows[1].ends_with(r#"Z,"'=1+1","request 1199.","'2.4.0""#), "{}", rows[1]);
 
     browser.click("#link", "Copy link").await?;
     browser.open(browser.until("window.copied ?? null").await?.as_str().context("a link")?).await?;
-    browser.until(&format!("{first} === 'ann,2.4.0,request 0.,web'")).await?;
+    browser.until(&format!("{first} === 'ann,request 0.,2.4.0'")).await?;
     browser.has_no_problems().await
 }
 

@@ -159,10 +159,14 @@ fn requests(rng: &mut StdRng, is_several: bool) -> Vec<(String, Vec<(&'static st
     }
     add("search/query", "error -took:>20", &[]);
     add("query_range", "$ | search `prod took:>20`", &[("limit", "1000")]);
-    for query in ["$", "$ | search `from:none`", "$ | logfmt | field9=`1`", "{pod=`none`}", "{none=`x`}"] {
+    for query in ["{pod=`none`}", "{pod=~`.+`} | search `from:none`"] {
         add("search/reasons", query, &[]);
     }
-    add("search/reasons", "sum by (field0, took) (count_over_time($ [1m]))", &[]);
+    // These suggest names, among which the oracle of several tenants has its stand-in for `__tenant_id__`.
+    let suggesting = ["$", "$ | logfmt | field9=`1`", "{none=`x`}", "sum by (field0, took) (count_over_time($ [1m]))"];
+    for query in suggesting.into_iter().filter(|_| !is_several) {
+        add("search/reasons", query, &[]);
+    }
     add("drilldown-limits", "", &[]);
     all
 }
