@@ -132,7 +132,7 @@ pub(crate) fn push_stored(
 
 #[test]
 fn groups_count_as_their_rows_do() {
-    let (count, saved) = (cases(2_000), Cell::new(0));
+    let (count, saved) = (cases(4_000), Cell::new(0));
     run(count, |seed, coverage| {
         let (rows, stored, syntax) = data(seed, coverage);
         let mut choices = Choices::new(&seed.query, coverage);
@@ -252,7 +252,7 @@ pub(crate) fn select_stored(stored: &Stored, log: &LogExpr, selective: &Cell<u32
 
 #[test]
 fn filters_select_exactly_the_rows_that_pass() {
-    let (count, selective) = (cases(2_000), Cell::new(0));
+    let (count, selective) = (cases(4_000), Cell::new(0));
     run(count, |seed, coverage| {
         let (rows, stored, syntax) = data(seed, coverage);
         let mut choices = Choices::new(&seed.query, coverage);
