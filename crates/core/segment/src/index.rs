@@ -3,7 +3,6 @@
 //! It consists of tagged blocks, so optional parts such as filters and histograms can be added, and readers that do not
 //! support them skip them.
 
-pub(crate) mod blocks;
 mod encode;
 mod size;
 
@@ -17,6 +16,7 @@ use skald_model::SegmentFormat;
 
 use crate::{
     adopt,
+    blocks::{self, Block},
     codec::Codec,
     entry::{SectionEntry, SectionKey},
     error::{Fault, SegmentError},
@@ -34,7 +34,6 @@ use crate::{
     sketch::SketchDirectory,
     streams::Streams,
 };
-use blocks::Block;
 pub(crate) use encode::{Tables, encode_index};
 pub use size::IndexSize;
 

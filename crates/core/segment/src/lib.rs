@@ -27,6 +27,7 @@
 mod adopt;
 mod append;
 mod bits;
+mod blocks;
 mod buffer;
 mod chunks;
 mod civil;

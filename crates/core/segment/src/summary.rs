@@ -17,12 +17,12 @@ pub use builder::SummaryBuilder;
 pub use header::SectionSpan;
 
 use crate::{
+    blocks::{self, Block},
     error::{Fault, SegmentError},
     format,
     format1::streams::decode_streams,
     format2::streams::{STREAM_ROOT, StreamIndex, is_part},
     histogram::Histogram,
-    index::blocks::{self, Block},
     streams::{LabelTest, StreamBlock, Streams},
 };
 use header::Header;

@@ -7,7 +7,7 @@ use skald_model::{
     json::{string_end, whitespace_end},
 };
 
-use super::marks::MarkedLine;
+use super::{marks::MarkedLine, outline::value_end};
 use crate::stage::logfmt::{Token, tokens};
 
 /// Deeper objects are not cut.
@@ -113,22 +113,6 @@ impl Cutter<'_> {
         let next_read = self.read.get(self.read.partition_point(|&slot| slots[slot].start < start));
         let has_null = self.keeps_nulls && text[start..end].windows(4).any(|word| word == b"null");
         Some((end, has_null || next_read.is_some_and(|&slot| slots[slot].start < end)))
-    }
-}
-
-/// Returns the offset of the comma or brace after the JSON value at `start`.
-pub(super) fn value_end(text: &[u8], start: usize) -> Option<usize> {
-    let mut depth = 0usize;
-    let mut at = start;
-    loop {
-        match *text.get(at)? {
-            b'"' => at = string_end(text, at + 1)?.quote,
-            b',' | b'}' | b']' if depth == 0 => return Some(at),
-            b'{' | b'[' => depth += 1,
-            b'}' | b']' => depth -= 1,
-            _ => {}
-        }
-        at += 1;
     }
 }
 

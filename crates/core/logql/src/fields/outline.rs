@@ -10,7 +10,7 @@ use skald_model::{
     json::{string_end, whitespace_end},
 };
 
-use super::{excerpt::value_end, parser::Input, plan::FieldPlan, within_values::kept_bytes};
+use super::{parser::Input, plan::FieldPlan, within_values::kept_bytes};
 use crate::stage::path::{self, Step};
 
 /// Stands for a slot. It occurs in no valid UTF-8.
@@ -179,6 +179,22 @@ pub(super) fn renumbered(used: &ShapeUse, numbers: &[usize]) -> ShapeUse {
     let slots = slots.chain(members.iter_mut().map(|members| &mut members.slot));
     slots.for_each(|slot| *slot = numbers[*slot]);
     used
+}
+
+/// Returns the offset of the comma or brace after the JSON value at `start`.
+pub(super) fn value_end(text: &[u8], start: usize) -> Option<usize> {
+    let mut depth = 0usize;
+    let mut at = start;
+    loop {
+        match *text.get(at)? {
+            b'"' => at = string_end(text, at + 1)?.quote,
+            b',' | b'}' | b']' if depth == 0 => return Some(at),
+            b'{' | b'[' => depth += 1,
+            b'}' | b']' => depth -= 1,
+            _ => {}
+        }
+        at += 1;
+    }
 }
 
 #[cfg(test)]

@@ -17,9 +17,9 @@ use bytes::Bytes;
 use skald_model::varint::Reader;
 
 use crate::{
+    blocks::Header,
     error::{Fault, SegmentError},
     format::LABEL_BYTES_MAX,
-    index::blocks::Header,
     streams::{StreamBlock, Streams, TOO_MANY_LABEL_BYTES, codes::Codes},
 };
 use root::Root;

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use skald_model::SegmentFormat;
 
-use super::{FIELDS, FILTERS, HISTOGRAM, PAGES, SETTINGS, SKETCHES, STREAMS, VALUE_FILTERS, VERBATIM, blocks};
+use super::{FIELDS, FILTERS, HISTOGRAM, PAGES, SETTINGS, SKETCHES, STREAMS, VALUE_FILTERS, VERBATIM};
 use crate::{
+    blocks,
     codec::{Codec, Compressor},
     error::WriteError,
     fields::{FieldsDirectory, SectionShapes},

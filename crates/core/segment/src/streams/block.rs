@@ -8,7 +8,7 @@ use super::{
     codes::Codes,
     dictionary::{Slot, Texts},
 };
-use crate::{error::Fault, index::blocks::Block};
+use crate::{blocks::Block, error::Fault};
 
 /// The codes of consecutive streams, and the values that only these streams have. Cheap to clone.
 #[derive(Clone, Debug)]

@@ -12,12 +12,13 @@ use super::{
     header::{Header, SectionSpan},
 };
 use crate::{
+    blocks,
     codec::{Codec, Compressor},
     error::{SegmentError, WriteError},
     format1::streams::encode_streams,
     format2,
     histogram::{Histogram, HistogramCell, encode_groups},
-    index::{SectionIndex, blocks},
+    index::SectionIndex,
     streams::{StreamMeta, Streams},
 };
 

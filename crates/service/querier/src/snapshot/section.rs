@@ -8,13 +8,13 @@ use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
 use skald_logql::{MatchOp, Matcher, Reservation};
 use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, SegmentFormat, StreamRange, Stretch, TimeSet};
 use skald_planner::{Action, Slice, StreamTable};
-use skald_segment::{Histogram, LabelTest, SectionEntry, SectionIndex, Stream, StreamSet, Streams};
+use skald_segment::{Histogram, SectionEntry, SectionIndex, Stream, StreamSet, Streams};
 use skald_server::TimeSlice;
 use skald_wire::pb;
 
 use super::{
     attempt::Attempt,
-    stream_blocks::{BlockLoad, StreamNeed},
+    stream_blocks::{BlockLoad, StreamNeed, with_tests},
 };
 use crate::{
     cost::{RowPath, TaskCost, Timer, add},
@@ -164,14 +164,6 @@ pub(crate) fn select(
 pub(super) fn select_streams(streams: &Streams, matchers: &[Matcher], range: &StreamRange) -> StreamSet {
     let selected = with_tests(matchers, |tests| streams.select(tests));
     selected.intersection(&streams.in_range(range).into())
-}
-
-/// Calls `select` with `matchers` as tests of labels.
-pub(crate) fn with_tests<T>(matchers: &[Matcher], select: impl FnOnce(&[LabelTest<'_>]) -> T) -> T {
-    let parts = matchers.iter().map(|m| (m.name(), |value: &str| m.matches_value(value), m.all_values()));
-    let parts: Vec<_> = parts.collect();
-    let tests = parts.iter().map(|(name, passes, values)| LabelTest { name, passes, values: values.as_deref() });
-    select(&tests.collect::<Vec<_>>())
 }
 
 /// A section of a view with its decoded catalog entry. Its index is not loaded yet.

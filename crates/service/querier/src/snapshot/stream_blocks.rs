@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use skald_logql::{Matcher, Reservation};
-use skald_segment::{IndexPart, SectionIndex, StreamBlock, StreamIndex};
+use skald_segment::{IndexPart, LabelTest, SectionIndex, StreamBlock, StreamIndex};
 use tokio::sync::Mutex;
 
-use super::{attempt::Attempt, section::with_tests};
+use super::attempt::Attempt;
 use crate::{
     cpu::Compute,
     error::Failure,
@@ -173,4 +173,12 @@ fn lookup(part: &CachedPart) -> Option<Bytes> {
 
 fn block(part: &CachedPart) -> Option<StreamBlock> {
     if let Decoded::Block(block) = &part.decoded { Some(block.clone()) } else { None }
+}
+
+/// Calls `select` with `matchers` as tests of labels.
+pub(super) fn with_tests<T>(matchers: &[Matcher], select: impl FnOnce(&[LabelTest<'_>]) -> T) -> T {
+    let parts = matchers.iter().map(|m| (m.name(), |value: &str| m.matches_value(value), m.all_values()));
+    let parts: Vec<_> = parts.collect();
+    let tests = parts.iter().map(|(name, passes, values)| LabelTest { name, passes, values: values.as_deref() });
+    select(&tests.collect::<Vec<_>>())
 }

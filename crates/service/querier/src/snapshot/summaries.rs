@@ -18,6 +18,7 @@ use skald_wire::pb;
 use super::{
     context::ReadContext,
     section::{self, Listed},
+    stream_blocks::with_tests,
 };
 use crate::{cost::Timer, error::Failure};
 
@@ -164,7 +165,7 @@ impl Candidate {
         foreign.extend(neighbours.map(|(_, times)| *times).filter(|times| times.0 < to && from < times.1));
         let in_range = TimeSet::from((from.max(scope.range.0), to.min(scope.range.1)));
         let times = in_range.without(others).without(&TimeSet::union(foreign));
-        let table = section::with_tests(&scope.expr.matchers, |tests| summary.streams_for(tests));
+        let table = with_tests(&scope.expr.matchers, |tests| summary.streams_for(tests));
         let table = table.inspect_err(|error| discard(context, &object, error)).ok()?;
         let selected = section::select_streams(&table, &scope.expr.matchers, &scope.streams());
         Some(ValidSummary { object, summary, table, selected, times, _reservation: self.reservation })

@@ -8,9 +8,9 @@ use skald_model::{DEMOTED_VALUE, Labels, StreamRange, Timestamp};
 
 use super::{StreamIndex, write::encode_with};
 use crate::{
+    blocks,
     codec::{Codec, Compressor},
     format1::streams::{decode_streams, encode_streams},
-    index::blocks,
     streams::{LabelTest, StreamMeta, StreamSet, Streams},
 };
 
