@@ -86,7 +86,12 @@ async fn of_too_many_series_drilldown_gets_the_largest() {
         });
         Ok(Outcome::Metric(pb::MetricOutcome { scalar: false, series: series.into() }))
     };
-    let limits = Limits { max_query_series: 2, split_queries_by_interval: Period::ZERO, ..Limits::default() };
+    let limits = Limits {
+        max_query_series: 2,
+        max_instant_query_series: 2,
+        split_queries_by_interval: Period::ZERO,
+        ..Limits::default()
+    };
     let world = World::new(limits, answer);
     let query = "query=count_over_time({app=%22x%22}[1m])";
     for uri in [
