@@ -77,10 +77,10 @@ fn broken_variants_are_caught() {
     let mut unnoticed = Vec::new();
     for variant in Variant::BROKEN.into_iter().filter(|variant| format!("{variant:?}").starts_with(&only)) {
         // A leaver's last rows are missed in one history of sixteen, an old view misleads in one of twelve, and deleted
-        // rows are shown in one of a hundred. Every other variant is caught in one of four.
+        // rows are shown in one of fifty. Every other variant is caught in one of four.
         let rarity = match variant {
             Variant::DropLeaversWatermark | Variant::StepFromOldView => 4,
-            Variant::ShowDeleted => 16,
+            Variant::ShowDeleted => 6,
             _ => 1,
         };
         let failing = (0..BROKEN_HISTORIES * rarity).filter(|seed| !run(*seed, variant, false).1.is_empty());
