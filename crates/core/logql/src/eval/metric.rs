@@ -25,7 +25,7 @@ pub struct MetricEvaluator {
     expr: MetricExpr,
     params: MetricParams,
     steps: Steps,
-    /// Whether the series of the result have only some of their labels.
+    /// True if the series of the result have only some of their labels.
     is_hashed: bool,
     needs: Vec<RangeNeed>,
     ranges: Vec<RangeState>,

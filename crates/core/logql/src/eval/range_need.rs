@@ -34,7 +34,7 @@ pub struct RangeNeed {
     /// Whether rows that agree in `labels` may be pre-counted. See
     /// [`MetricEvaluator::push_counts`](super::MetricEvaluator::push_counts).
     pub takes_counts: bool,
-    /// Whether the result stays the same if rows move within their minutes. A minute includes its end.
+    /// True if the result stays the same when rows move within their minutes. A minute includes its end.
     pub takes_minutes: bool,
     /// The fields to read, if whole lines are not needed. Rows that agree in them may be grouped. See
     /// [`MetricEvaluator::push_groups`](super::MetricEvaluator::push_groups).

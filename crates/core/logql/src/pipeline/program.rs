@@ -51,7 +51,7 @@ pub(crate) struct Program {
     pub(super) limit_error: Option<&'static str>,
     /// The labels for whose elements a row is passed on once each.
     pub(crate) spread: Spread,
-    /// Whether a row was left out because its arrays have too many combinations.
+    /// True if a row was left out because its arrays have too many combinations.
     has_overflowed: bool,
     _stages_memory: Reservation,
 }

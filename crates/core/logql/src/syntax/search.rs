@@ -103,7 +103,7 @@ fn word(text: &str) -> SearchTerm {
 
 struct Lexer<'a> {
     rest: &'a str,
-    /// Whether parentheses group terms. Otherwise they are text.
+    /// True if parentheses group terms. Otherwise they are text.
     has_groups: bool,
     /// The open groups, each with the field that its terms test, as in `status:(500 OR 502)`.
     groups: Vec<Option<&'a str>>,

@@ -43,9 +43,9 @@ pub(crate) struct TimeFormat {
     point: u8,
     /// Digits of the fraction, at most 9.
     digits: u8,
-    /// Whether the fraction is printed without its trailing zeros, and without the point if it is zero.
+    /// True if the fraction is printed without its trailing zeros, and without the point if it is zero.
     trims: bool,
-    /// Whether the instants are stored as they are, and not as differences from the timestamps of their rows.
+    /// True if the instants are stored as they are, and not as differences from the timestamps of their rows.
     is_absolute: bool,
 }
 
