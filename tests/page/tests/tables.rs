@@ -92,7 +92,8 @@ async fn oldest_first_loads_newer_lines_and_a_new_search_begins_at_the_top() -> 
     browser.until(&format!("scrollTo(0, document.body.scrollHeight) || {at_end}")).await?;
     browser.shows("#summary", "1\u{202f}200 lines").await?;
     browser.search("request -user:ann").await?;
-    browser.shows("#summary", "of 800 lines").await?;
+    browser.shows("#summary", "Oldest 500 of 800 lines").await?;
     ensure!(browser.value("scrollY").await? == 0);
+    ensure!(browser.value("document.getElementById('end').innerText").await? == "", "further lines were asked for");
     browser.shows("#lines li:first-child", "request 1199.").await
 }

@@ -67,14 +67,16 @@ export class Search {
     const { result, cursor, took, account } = await query(text, span, parameters, signal);
     const lines = linesOf(result, ['top', 'bottom'].includes(picker(text)) ? 'ranked' : direction);
     this.took = took;
-    this.further = { cursor, isAsked: false };
     // Reserve the chart's space while the counts are pending.
     reveal(state.view === 'patterns' ? 'patterns' : 'lines', lines.length > 0);
     show(parts.fields);
     this.list.set(lines, searched(text));
+    this.further = { cursor, isAsked: false };
     this.summarize();
     announce(parts.summary.textContent ?? '');
     shown();
+    // Ask for more only from here on: the window was still scrolled as for the old lines, perhaps past the new ones.
+    this.list.plan();
     const linked = state.line && lines.find((line) => idOf(line) === state.line);
     if (linked) this.list.toggle(linked);
     if (!lines.length) return this.explain(performance.now() - begun).then(() => account);
