@@ -94,12 +94,11 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     print!("{}", table::head(&title, &COLUMNS));
     let mut waits = Vec::new();
     for query in target.queries().await?.iter().filter(|query| query.name.contains(&options.only)) {
-        waits.push(run.measure(&target, query).await?);
+        waits.push((query.name, run.measure(&target, query).await?));
     }
     ensure!(!waits.is_empty(), "--only: no name of a query contains {:?}", options.only);
-    let mean = (waits.iter().map(|wait| wait.ln()).sum::<f64>() / waits.len() as f64).exp();
-    let longest = waits.into_iter().fold(0.0, f64::max);
-    println!("\nseconds: geometric mean {}, longest {}", table::number(mean), table::number(longest));
+    let mean = (waits.iter().map(|(_, wait)| wait.ln()).sum::<f64>() / waits.len() as f64).exp();
+    println!("\nseconds: geometric mean {}; longest: {}", table::number(mean), table::highest(waits));
     run.process.stop().await
 }
 
