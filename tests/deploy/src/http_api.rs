@@ -21,6 +21,12 @@ const HEAD: &str = "\
 
 <!-- Written by `cargo run -p skald-deploy-tests` from crates/bin/skald/src/api/openapi.yaml. -->
 
+Look up an endpoint here to call Skald from a script or a program. For example, this lists the names of the labels:
+
+```bash
+curl http://127.0.0.1:3100/loki/api/v1/labels
+```
+
 ";
 
 const METHODS: [&str; 4] = ["get", "post", "put", "delete"];

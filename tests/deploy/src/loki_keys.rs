@@ -11,8 +11,9 @@ const HEAD: &str = "\
 
 <!-- Written by `cargo run -p skald-deploy-tests` from the tables in crates/net/config/src/keys. -->
 
-This page lists the keys of Loki's configuration that Skald renames, rejects or ignores. Keys with the same name and
-meaning are in [Configuration](configuration.md). A key that is on neither page is an error.
+To learn what becomes of a key in Loki's configuration, run `skald -config.file=loki.yaml -verify-config`, or look it up
+here. This page lists the keys that Skald renames, rejects or ignores. Keys with the same name and meaning are in
+[Configuration](configuration.md). A key that is on neither page is an error.
 
 ## Keys that are read under another name
 
@@ -50,20 +51,29 @@ const EFFECTLESS: [(&str, &str, &[Severity]); 4] = [
 /// Generates the page.
 pub fn page() -> String {
     let mut out = HEAD.to_owned();
-    for (from, to) in skald_config::key_aliases() {
-        row(&mut out, from, &format!("`{to}`"));
-    }
+    let aliases = skald_config::key_aliases().map(|(from, to)| (from, format!("`{to}`")));
+    rows(&mut out, aliases);
     for (title, remark, classes) in EFFECTLESS {
         out.push_str(&format!(
             "\n## {title}\n\n{remark} A row includes its nested keys.\n\n| Loki's key | Note |\n|---|---|\n"
         ));
-        for (path, _, text) in skald_config::foreign_keys().filter(|(_, weight, _)| classes.contains(weight)) {
-            row(&mut out, path, text);
-        }
+        let keys = skald_config::foreign_keys().filter(|(_, weight, _)| classes.contains(weight));
+        rows(&mut out, keys.map(|(path, _, text)| (path, text.to_owned())));
     }
     out
 }
 
-fn row(out: &mut String, key: &str, description: &str) {
-    out.push_str(&format!("| `{key}` | {description} |\n"));
+/// Writes one row for each description, with all keys that share it.
+fn rows(out: &mut String, keys: impl Iterator<Item = (&'static str, String)>) {
+    let mut groups: Vec<(String, Vec<String>)> = Vec::new();
+    for (key, description) in keys {
+        let quoted = format!("`{key}`");
+        match groups.iter().position(|(known, _)| *known == description) {
+            Some(at) => groups[at].1.push(quoted),
+            None => groups.push((description, vec![quoted])),
+        }
+    }
+    for (description, names) in groups {
+        out.push_str(&format!("| {} | {description} |\n", names.join(", ")));
+    }
 }

@@ -25,16 +25,7 @@ with one tenant and with data in `./data`. `skald -verify-config` reports the er
 settings of a running process. [Loki's keys](loki-keys.md) covers the keys that are not listed here.
 
 Dots in a key stand for nested blocks. Write sizes as `64MB` or `1GB` (powers of 1024), and durations as `30s`, `5m`,
-`24h` or `7d`.
-
-| Term | Meaning |
-|---|---|
-| tenant | a team or customer whose lines and limits are separate from all others |
-| stream | the lines of a tenant that have the same labels |
-| structured metadata | names and values that are stored with a single line, and create no stream |
-| ring | the list of a cluster's processes, which determines the ingesters of each stream |
-| flush | an ingester's upload of the lines in its memory to the object store |
-| fold | the compactor's merge of flushed objects, which removes the duplicates that retries created |
+`24h` or `7d`. [Concepts](concepts.md#words) explains the words.
 
 ";
 

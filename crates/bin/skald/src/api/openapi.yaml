@@ -421,7 +421,7 @@ paths:
     post:
       tags: [Queries]
       summary: Call read-only tools over the Model Context Protocol
-      description: Streamable HTTP without sessions. The tools are `labels`, `search`, `count`, `fields`, `patterns` and `context`.
+      description: Streamable HTTP without sessions. The tools are `labels`, `search`, `count`, `fields`, `patterns`, `context`, `metrics` and `contrast`.
       x-roles: [query-frontend]
       requestBody: {content: {application/json: {}}}
       responses: {"200": {description: "A JSON-RPC response.", content: {application/json: {}}}, "406": {description: "`Accept` must name `application/json` and `text/event-stream`."}}
