@@ -36,6 +36,11 @@ fn commands_that_can_run_do() -> Result<()> {
     for page in [
         "getting-started",
         "concepts",
+        "logql",
+        "troubleshooting",
+        "one-server",
+        "cluster",
+        "metrics",
         "backup-and-repair",
         "minikube",
         "production-s3",
