@@ -140,7 +140,7 @@ impl Metrics {
             ),
             backlog_wait: registry.add(
                 "skald_distributor_backlog_wait_seconds",
-                "Time that this backlog waited",
+                "Time that pushes of backlog waited",
                 tenants.family(),
             ),
             backlog_deferrals: registry.add(

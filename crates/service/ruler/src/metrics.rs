@@ -89,7 +89,8 @@ impl Metrics {
                 "loki_prometheus_rule_group_last_evaluation_timestamp_seconds",
                 "The instant a group was last evaluated for",
             ),
-            last_duration: registry.metric("loki_prometheus_rule_group_last_duration_seconds", "How long that took"),
+            last_duration: registry
+                .metric("loki_prometheus_rule_group_last_duration_seconds", "How long a group's last evaluation took"),
             interval: registry.metric("loki_prometheus_rule_group_interval_seconds", "How often a group is evaluated"),
             rules: registry.metric("loki_prometheus_rule_group_rules", "Rules in a group"),
             failing: registry.metric("skald_ruler_failing_rules", "Rules in a group whose last evaluation failed"),

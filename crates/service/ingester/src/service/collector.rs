@@ -46,7 +46,7 @@ impl Collector for SizeCollector {
         )?;
         gauge("skald_ingester_standby_frames", "Frames that wait for the flush of their owner", standby.frames)?;
         gauge("skald_ingester_frozen_memtables", "Memtables that are not committed", frozen.len() as u64)?;
-        gauge("skald_ingester_frozen_bytes", "Bytes of them in memory", frozen.iter().map(|f| f.memory_bytes()).sum())?;
+        gauge("skald_ingester_frozen_bytes", "Frozen memtables' bytes", frozen.iter().map(|f| f.memory_bytes()).sum())?;
         gauge("skald_ingester_memory_section_bytes", "Bytes of memory sections", shared.sections.bytes())?;
         let queued = frozen.len() as u64 + u64::from(awaits_frames);
         gauge("loki_ingester_flush_queue_length", "Memtables that wait for their flush", queued)?;
