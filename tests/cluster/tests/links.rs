@@ -38,6 +38,7 @@ fn needed(service: Service) -> &'static [&'static str] {
         Service::Compactor => &["skald_compactor", "skald_segment", "skald_catalog"],
         Service::Ruler => &["skald_ruler", "skald_rules", "skald_catalog"],
         Service::Kafka => &["skald_kafka", "skald_distributor"],
+        Service::AllInOne => &CRATES,
     }
 }
 

@@ -90,7 +90,7 @@ impl Cluster {
         if cluster.topology.closed {
             cluster.close()?;
         }
-        for service in Service::ALL {
+        for service in Service::of_topologies() {
             for _ in 0..cluster.topology.count(service) {
                 cluster.add(service)?;
             }
@@ -198,7 +198,7 @@ impl Cluster {
     /// A client that pushes to the distributors and queries the frontend, for one tenant.
     pub fn client(&self, tenant: &str) -> Result<Client> {
         let urls = |service| -> Vec<String> {
-            self.processes.iter().filter(|p| p.service() == service).map(Process::http_url).collect()
+            self.processes.iter().filter(|p| p.service().runs(service)).map(Process::http_url).collect()
         };
         let (distributors, frontends) = (urls(Service::Distributor), urls(Service::QueryFrontend));
         ensure!(!distributors.is_empty() && !frontends.is_empty(), "a client needs a distributor and a frontend");

@@ -50,7 +50,10 @@ impl Binaries {
 
     /// The program of `service`.
     pub fn path(&self, service: Service) -> PathBuf {
-        self.single_program.clone().unwrap_or_else(|| self.folder.join(format!("skald-{}", service.name())))
+        if service == Service::AllInOne || self.single_program.is_some() {
+            return self.all_in_one();
+        }
+        self.folder.join(format!("skald-{}", service.name()))
     }
 
     /// Path of the all-in-one binary.

@@ -21,6 +21,8 @@ pub enum Service {
     Ruler,
     /// Consumes Kafka topics. A cluster has none until a test adds one.
     Kafka,
+    /// Runs all roles of [`Service::ALL`]. Only [`super::Topology::single_process`] has it.
+    AllInOne,
 }
 
 impl Service {
@@ -37,7 +39,8 @@ impl Service {
     ];
 
     /// All services in shutdown order, starting with those that accept work.
-    pub const STOP_ORDER: [Self; 9] = [
+    pub const STOP_ORDER: [Self; 10] = [
+        Self::AllInOne,
         Self::Kafka,
         Self::Ruler,
         Self::Distributor,
@@ -61,6 +64,17 @@ impl Service {
             Self::Compactor => "compactor",
             Self::Ruler => "ruler",
             Self::Kafka => "kafka",
+            Self::AllInOne => "all",
         }
+    }
+
+    /// Returns whether a process of this service does the work of `role`.
+    pub fn runs(self, role: Self) -> bool {
+        self == role || (self == Self::AllInOne && Self::ALL.contains(&role))
+    }
+
+    /// The services that a topology can have, in start order.
+    pub(super) fn of_topologies() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().chain([Self::AllInOne])
     }
 }

@@ -7,6 +7,8 @@ use super::{Cluster, Ports, Secrets, Service, workspace_root};
 /// The shape of a cluster.
 #[derive(Clone, Debug)]
 pub struct Topology {
+    /// If true, one process runs all roles, and the numbers of processes below do not apply.
+    pub all_in_one: bool,
     /// Distributors.
     pub distributors: usize,
     /// Ingesters.
@@ -38,6 +40,7 @@ impl Topology {
     pub fn laptop() -> Self {
         let redis = super::Redis::is_installed();
         Self {
+            all_in_one: false,
             distributors: 2,
             ingesters: 3,
             queriers: 2,
@@ -72,6 +75,13 @@ impl Topology {
         settings.into_iter().fold(Self::laptop(), |topology, (path, value)| topology.with(path, value))
     }
 
+    /// One process with all roles, on the object store of a cluster and without Redis.
+    pub fn single_process() -> Self {
+        let single = Self { all_in_one: true, replication_factor: 1, redis: false, ..Self::laptop() };
+        let addresses_of_others = ["memberlist.join_members", "ruler.evaluation.query_frontend.address"];
+        addresses_of_others.into_iter().fold(single, |topology, path| topology.with(path, ""))
+    }
+
     /// Adds a setting.
     pub fn with(mut self, path: &str, value: &str) -> Self {
         self.settings.push((path.to_owned(), value.to_owned()));
@@ -80,11 +90,13 @@ impl Topology {
 
     /// Number of processes, excluding the object store and Redis.
     pub fn processes(&self) -> usize {
-        Service::ALL.into_iter().map(|service| self.count(service)).sum()
+        Service::of_topologies().map(|service| self.count(service)).sum()
     }
 
     pub(super) fn count(&self, service: Service) -> usize {
         match service {
+            Service::AllInOne => usize::from(self.all_in_one),
+            _ if self.all_in_one => 0,
             Service::Distributor => self.distributors,
             Service::Ingester => self.ingesters,
             Service::Querier => self.queriers,
