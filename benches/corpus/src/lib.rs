@@ -1,14 +1,17 @@
 //! Generates realistic mixed logs: JSON access logs, logfmt, klog and plain text. Most lines carry a random 128-bit ID,
 //! as real lines do, which is incompressible.
 //!
-//! [`Sources`] generates a second corpus: the logs of well-known programs, which public dashboards read.
+//! [`Sources`] generates a second corpus: the logs of well-known programs, which public dashboards read. [`Pods`]
+//! generates a third: many streams with few lines.
 
 mod grammar;
+mod pods;
 mod random;
 mod sources;
 
 use std::fmt::Write;
 
+pub use pods::Pods;
 pub use random::Random;
 pub use sources::{Entry, Sources, Stream};
 

@@ -26,10 +26,13 @@ const SOURCES: [(&str, u64, u64); 14] = [
 const METADATA_SEPARATOR: &str = " ;; ";
 /// Longest time from the moment that a line states to the timestamp that the agent gives it.
 const DELAY_NANOS_MAX: u64 = 1_000_000;
+/// Distance between the line numbers of two seeds, which keeps their connections and visitors apart.
+const LINES_BETWEEN_SEEDS: u64 = 1_000_000_007;
 
 /// Generator of the corpus.
 pub struct Sources {
     grammar: Grammar,
+    seed: u64,
 }
 
 /// A stream with its entries in the order of time.
@@ -52,15 +55,20 @@ pub struct Entry {
 
 impl Default for Sources {
     fn default() -> Self {
-        Self { grammar: Grammar::parse(include_str!("sources.txt")).expect("the built-in rules are valid") }
+        Self::new(0)
     }
 }
 
 impl Sources {
+    /// Creates a generator. Those with different seeds give different lines to the same streams.
+    pub fn new(seed: u64) -> Self {
+        Self { grammar: Grammar::parse(include_str!("sources.txt")).expect("the built-in rules are valid"), seed }
+    }
+
     /// Generates slice number `index` of a corpus whose slices last `nanos` and hold about `bytes` each.
     pub fn slice(&self, index: u64, nanos: u64, bytes: u64) -> Vec<Stream> {
         let shares: u64 = SOURCES.iter().map(|(_, share, _)| share).sum();
-        let mut random = Random::new(index);
+        let mut random = Random::new(index ^ (self.seed << 40));
         let mut slice = Vec::new();
         for (name, share, count) in SOURCES {
             let mut streams = self.streams(name, count);
@@ -68,7 +76,7 @@ impl Sources {
             let budget = (bytes * share).div_ceil(shares);
             let nanos_per_byte = (nanos / budget).max(1);
             // A slice has fewer lines than bytes, so line numbers never repeat.
-            let mut line = index * budget;
+            let mut line = index * budget + self.seed * LINES_BETWEEN_SEEDS;
             // Each line opens an interval in proportion to its size, in which the next line falls.
             let mut interval = index * nanos..index * nanos + nanos_per_byte;
             while interval.end < (index + 1) * nanos {
@@ -125,5 +133,14 @@ mod tests {
         }
         let bytes: usize = slice.iter().flat_map(|stream| &stream.entries).map(|entry| entry.line.len()).sum();
         assert!((270_000..310_000).contains(&bytes), "{bytes}");
+    }
+
+    #[test]
+    fn a_seed_changes_the_lines() {
+        let [first, second] = [0, 1].map(|seed| Sources::new(seed).slice(2, 1_000_000_000, 50_000));
+        let lines = |slice: Vec<Stream>| slice.into_iter().flat_map(|stream| stream.entries).map(|entry| entry.line);
+        let first: Vec<String> = lines(first).collect();
+        let repeated = lines(second).filter(|line| first.contains(line)).count();
+        assert!(repeated * 10 < first.len(), "{repeated} of {}", first.len());
     }
 }
