@@ -53,5 +53,6 @@ limits_config:
   per_stream_rate_limit: 4GB
   per_stream_rate_limit_burst: 4GB
   shard_streams: {enabled: false}
+  max_global_streams_per_user: 0
   max_query_series: 1000000
   query_timeout: 10m

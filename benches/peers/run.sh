@@ -3,12 +3,13 @@
 set -euo pipefail
 
 usage() {
-  echo "usage: $0 mix|dashboards|recent KIND[:NAME]=PROGRAM... [OPTIONS OF skald-bench]" >&2
+  echo "usage: $0 mix|dashboards|recent|pods|logs KIND[:NAME]=PROGRAM... [OPTIONS OF skald-bench]" >&2
   echo "KIND is skald, loki or victorialogs. BENCH names skald-bench, and TMPDIR the place for the data." >&2
+  echo "RETENTION=false turns Skald's retention rules off. The suite logs needs --folder." >&2
   exit 2
 }
 
-[[ ${1:-} =~ ^(mix|dashboards|recent)$ && ${2:-} == *=* ]] || usage
+[[ ${1:-} =~ ^(mix|dashboards|recent|pods|logs)$ && ${2:-} == *=* ]] || usage
 suite=$1
 shift
 here=$(dirname "$(realpath "$0")")

@@ -19,6 +19,7 @@ storage_config:
 compactor:
   # Folds run only on request, so that their CPU time is never charged to a flush or a query.
   compaction_interval: 24h
+  retention_enabled: ${RETENTION:-true}
 query_range:
   cache_results: false
 limits_config:
@@ -28,5 +29,12 @@ limits_config:
   ingestion_burst_size_mb: 4000
   per_stream_rate_limit: 4GB
   per_stream_rate_limit_burst: 4GB
+  max_global_streams_per_user: 0
   max_query_series: 1000000
   query_timeout: 10m
+  # The rules hide no pushed line, but every query and fold must take them into account. Each suite has streams that
+  # one of them selects.
+  retention_period: 8760h
+  retention_stream:
+    - {selector: '{namespace=~"ns-3|legacy|team-7"}', priority: 1, period: 4380h}
+    - {selector: '{log_retention="short"}', priority: 1, period: 4380h}

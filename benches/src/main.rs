@@ -3,7 +3,7 @@
 //! - `load` pushes generated logs and reports MB of lines per second and per CPU-second, resident memory, bytes stored
 //!   per raw byte and objects written.
 //! - `query` runs a set of queries over that data and reports latencies.
-//! - `mix`, `dashboards` and `recent` measure Skald, Loki and VictoriaLogs side by side.
+//! - `mix`, `dashboards`, `recent`, `pods` and `logs` measure Skald, Loki and VictoriaLogs side by side.
 //! - `live` starts clusters of several builds, and measures them under pushes, a dashboard and rules at once.
 //! - `compare` shows where the responses of two servers differ.
 //! - `cases` shows where a server deviates from the LogQL worked cases.
@@ -55,11 +55,15 @@ enum Command {
     /// Run each workload at 1, 10 and 100 times its usual size, and show the cost per unit.
     Grow(grow::Options),
     /// Measure servers side by side: writing mixed logs, and 16 kinds of queries.
-    Mix(peers::Options),
+    Mix(peers::GeneratedOptions),
     /// Measure servers side by side: queries in the shapes of public dashboards.
-    Dashboards(peers::Options),
+    Dashboards(peers::GeneratedOptions),
     /// Measure servers or clusters side by side: queries over the last five minutes.
-    Recent(peers::Options),
+    Recent(peers::GeneratedOptions),
+    /// Measure servers side by side: Grafana's requests of a tenant whose pods come and go.
+    Pods(peers::PodsOptions),
+    /// Measure servers side by side: writing and querying a folder of your own logs.
+    Logs(peers::LogsOptions),
     /// Start clusters, and measure them side by side under steady pushes, a dashboard and rules.
     Live(live::Options),
     /// Generate the sections of a tenant with 1 TB a day, and measure queries without and with summaries.
@@ -85,6 +89,8 @@ async fn main() -> ExitCode {
         Command::Mix(options) => peers::mix(options).await,
         Command::Dashboards(options) => peers::dashboards(options).await,
         Command::Recent(options) => peers::recent(options).await,
+        Command::Pods(options) => peers::pods(options).await,
+        Command::Logs(options) => peers::logs(options).await,
         Command::Live(options) => live::run(options).await,
         Command::LargeTenant(options) => large_tenant::run(options).await,
         Command::Query(options) => query::run(options).await,

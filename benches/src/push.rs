@@ -5,8 +5,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result};
 use bytes::Bytes;
 use prost::Message;
-use skald_bench_corpus::{self as corpus, Kind, Random, Sources};
+use skald_bench_corpus::{self as corpus, Kind, Pods, Random, Sources};
 use skald_http_formats::logproto;
+
+/// Lines of [`Pods`] that make about a megabyte.
+const POD_LINES_PER_BODY: u64 = 5000;
 
 /// An encoded body, with the size and number of its lines.
 #[derive(Clone)]
@@ -67,6 +70,11 @@ pub(crate) fn body(plan: &Plan, index: u64) -> Result<Body> {
 pub(crate) fn body_of_sources(sources: &Sources, plan: &Plan, index: u64) -> Result<Body> {
     let width = plan.span as u64 * 1_000_000_000 / plan.bodies;
     body_of_streams(sources.slice(index, width, plan.body_bytes), plan.start)
+}
+
+/// Number of bodies for `seconds` of `pods`.
+pub(crate) fn bodies_of_pods(pods: &Pods, seconds: i64) -> u64 {
+    (pods.lines_per_day() * seconds as u64 / 86_400).div_ceil(POD_LINES_PER_BODY)
 }
 
 /// Encodes streams of a corpus that starts at `start_seconds`.

@@ -44,19 +44,23 @@ pub(crate) fn reset_peak(pid: u32) -> Result<()> {
 
 /// Counts the files below `folder` and their bytes.
 pub(crate) fn stored(folder: &Path) -> Result<(u64, u64)> {
-    let (mut files, mut bytes) = (0, 0);
+    let files = files(folder)?;
+    Ok((files.len() as u64, files.iter().map(|(_, bytes)| bytes).sum()))
+}
+
+/// Lists the files below `folder`: their paths from there, and their bytes.
+pub(crate) fn files(folder: &Path) -> Result<Vec<(String, u64)>> {
+    let mut found = Vec::new();
     for entry in fs::read_dir(folder).with_context(|| format!("cannot read {}", folder.display()))? {
         let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
         // The running server may have deleted the file.
         let Ok(meta) = entry.metadata() else { continue };
         if meta.is_dir() {
-            let (f, b) = stored(&entry.path())?;
-            files += f;
-            bytes += b;
+            found.extend(files(&entry.path())?.into_iter().map(|(path, bytes)| (format!("{name}/{path}"), bytes)));
         } else {
-            files += 1;
-            bytes += meta.len();
+            found.push((name, meta.len()));
         }
     }
-    Ok((files, bytes))
+    Ok(found)
 }

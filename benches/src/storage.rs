@@ -31,7 +31,7 @@ use crate::{
     server,
 };
 use client::{Query, QueryClient};
-pub(crate) use stored::live_segments;
+pub(crate) use stored::{live_bytes, live_bytes_in};
 
 #[derive(Args)]
 pub(crate) struct Options {

@@ -2,6 +2,7 @@
 
 use std::{
     cell::RefCell,
+    collections::BTreeMap,
     ops::Range,
     time::{Duration, Instant},
 };
@@ -15,7 +16,7 @@ use super::{
     clock,
     queries::{self, Request},
     tally::Tally,
-    traffic::{AGENTS, Agent, Push},
+    traffic::{Agent, Push},
 };
 
 const REFRESH_SECONDS: i64 = 10;
@@ -31,7 +32,7 @@ pub(super) struct Clients {
     sent: RefCell<Tally>,
     acknowledged: RefCell<Tally>,
     /// For each agent, the second up to which its lines are acknowledged.
-    progress: watch::Sender<[i64; AGENTS]>,
+    progress: watch::Sender<Vec<i64>>,
     pub(super) observed: RefCell<Observed>,
 }
 
@@ -42,7 +43,11 @@ pub(super) struct Observed {
     pub(super) failed_pushes: u64,
     /// Times from the schedule to the acknowledgement.
     pub(super) push_delays: Vec<Duration>,
+    /// Time from the start of the load to the last acknowledgement.
+    pub(super) push_time: Duration,
     pub(super) refresh_times: Vec<Duration>,
+    /// Times of the responses during the load, by query.
+    pub(super) panel_times: BTreeMap<String, Vec<Duration>>,
     /// The answers to compare between clusters.
     pub(super) answers: Vec<Answer>,
     /// Failed queries and wrong counts.
@@ -62,20 +67,20 @@ impl Clients {
             reader,
             sent: RefCell::default(),
             acknowledged: RefCell::default(),
-            progress: watch::Sender::new([0; AGENTS]),
+            progress: watch::Sender::new(Vec::new()),
             observed: RefCell::default(),
         }
     }
 
     /// Makes every push and refresh of the `seconds`, on time or as soon as the previous one has ended.
     pub(super) async fn run(&self, agents: Vec<Agent>, seconds: Range<i64>) -> Result<()> {
-        let end = seconds.end;
-        let agents = agents.into_iter().enumerate().map(|(number, agent)| self.run_agent(number, agent, end));
-        tokio::try_join!(try_join_all(agents), self.run_dashboard(seconds))?;
+        self.progress.send_replace(vec![0; agents.len()]);
+        let agents = agents.into_iter().enumerate().map(|(number, agent)| self.run_agent(number, agent, &seconds));
+        tokio::try_join!(try_join_all(agents), self.run_dashboard(seconds.clone()))?;
         Ok(())
     }
 
-    async fn run_agent(&self, number: usize, mut agent: Agent, end: i64) -> Result<()> {
+    async fn run_agent(&self, number: usize, mut agent: Agent, seconds: &Range<i64>) -> Result<()> {
         while let Some(push) = agent.recv().await {
             sleep(clock::until(push.due)).await;
             self.push(&push).await?;
@@ -87,7 +92,8 @@ impl Clients {
                 self.send(&push).await?;
             }
         }
-        ensure!(self.progress.borrow()[number] == end, "agent {number} ran out of lines");
+        ensure!(self.progress.borrow()[number] == seconds.end, "agent {number} ran out of lines");
+        self.observed.borrow_mut().push_time = clock::at(seconds.start).elapsed().unwrap_or_default();
         Ok(())
     }
 
@@ -120,19 +126,23 @@ impl Clients {
             if is_compared {
                 self.progress.subscribe().wait_for(|agents| agents.iter().all(|&through| through >= end)).await?;
             }
-            let time = self.refresh(end, is_compared).await?;
-            self.observed.borrow_mut().refresh_times.push(time);
+            let times = self.refresh(end, is_compared).await?;
+            let mut observed = self.observed.borrow_mut();
+            observed.refresh_times.extend(times.iter().map(|(_, time)| *time).max());
+            for (query, time) in times {
+                observed.panel_times.entry(query).or_default().push(time);
+            }
         }
         Ok(())
     }
 
-    /// Requests all panels at once, and checks the count of lines. Returns the time until the last response.
-    pub(super) async fn refresh(&self, end: i64, is_compared: bool) -> Result<Duration> {
+    /// Requests all panels at once, and checks the count of lines. Returns each query with the time of its response.
+    pub(super) async fn refresh(&self, end: i64, is_compared: bool) -> Result<Vec<(String, Duration)>> {
         let panels = queries::panels(end)?;
         let acknowledged = self.acknowledged.borrow().clone();
         let started = Instant::now();
-        let answers = join_all(panels.iter().map(|panel| self.ask(panel))).await;
-        let time = started.elapsed();
+        let timed = panels.iter().map(|panel| async move { (self.ask(panel).await, started.elapsed()) });
+        let (answers, times): (Vec<Answer>, Vec<Duration>) = join_all(timed).await.into_iter().unzip();
         let mut observed = self.observed.borrow_mut();
         if let Some(body) = &answers[0].body {
             let counted = Tally::of_graph(body).context("the first panel is not a graph of counts")?;
@@ -142,7 +152,7 @@ impl Clients {
         if is_compared {
             observed.answers.extend(answers);
         }
-        Ok(time)
+        Ok(panels.into_iter().map(|panel| panel.query).zip(times).collect())
     }
 
     /// Keeps the values of all rules at `time` for the comparison.

@@ -1,14 +1,14 @@
 //! One cluster of the benchmark: its processes, its faults and its meter.
 
-use std::{ops::Range, path::PathBuf, rc::Rc, str::FromStr, time::Duration};
+use std::{collections::HashMap, ops::Range, path::PathBuf, rc::Rc, str::FromStr, time::Duration};
 
 use anyhow::{Context, Result, ensure};
-use reqwest::Method;
+use reqwest::{Method, StatusCode};
 use skald_testkit::{Binaries, Cluster, Process, Service, Topology, until};
 use tokio::time::sleep;
 
 use super::{clients::Clients, queries, traffic::Agent, usage::Usage};
-use crate::{push, server};
+use crate::{push, server, storage};
 
 const TENANT: &str = "live";
 const RULES_PATH: &str = "/loki/api/v1/rules/live";
@@ -21,8 +21,14 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Polls cost the measured processes CPU time, so they are rare.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Hours of history arrive in seconds. All other settings are those of `config/cluster.yaml`.
-const LIMITS: [(&str, &str); 4] = [
+/// The differences from `config/cluster.yaml`.
+const SETTINGS: [(&str, &str); 8] = [
+    // A rule that hides no pushed line, but that every query and merge must take into account.
+    ("compactor.retention_enabled", "true"),
+    ("limits_config.retention_period", "8760h"),
+    ("limits_config.retention_stream", r#"[{selector: '{namespace=~"legacy|team-7"}', priority: 1, period: 4380h}]"#),
+    // Hours of history arrive in seconds.
+    ("limits_config.max_global_streams_per_user", "0"),
     ("limits_config.ingestion_rate_mb", "4000"),
     ("limits_config.ingestion_burst_size_mb", "4000"),
     ("limits_config.per_stream_rate_limit", "4GB"),
@@ -34,17 +40,29 @@ const LIMITS: [(&str, &str); 4] = [
 pub(super) struct Build {
     pub(super) name: String,
     program: PathBuf,
-    kills: bool,
+    pub(super) layout: Layout,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Layout {
+    Cluster,
+    /// A cluster in which an ingester is killed and restarted.
+    ClusterWithKill,
+    SingleProcess,
 }
 
 impl FromStr for Build {
     type Err = anyhow::Error;
 
     fn from_str(text: &str) -> Result<Self> {
-        let (name, rest) = text.split_once('=').context("expected NAME=PROGRAM or NAME=PROGRAM,kill")?;
-        let path = rest.strip_suffix(",kill").unwrap_or(rest);
+        let (name, rest) = text.split_once('=').context("expected NAME=PROGRAM, and maybe ,kill or ,single")?;
+        let (path, layout) = match rest.rsplit_once(',') {
+            Some((path, "kill")) => (path, Layout::ClusterWithKill),
+            Some((path, "single")) => (path, Layout::SingleProcess),
+            _ => (rest, Layout::Cluster),
+        };
         let program = std::fs::canonicalize(path).with_context(|| format!("there is no program {path}"))?;
-        Ok(Self { name: name.to_owned(), program, kills: path != rest })
+        Ok(Self { name: name.to_owned(), program, layout })
     }
 }
 
@@ -55,8 +73,11 @@ pub(super) struct Contender {
     pub(super) load: Usage,
     /// Usage of the flush and fold after the load, so that deferred work counts too.
     pub(super) last_fold: Usage,
-    /// Highest resident memory of any ingester.
-    pub(super) peak_mib: f64,
+    /// Highest resident memory of a process, by the name of its role.
+    pub(super) peak_mib: HashMap<&'static str, f64>,
+    /// Growth of the bucket's lasting objects, from the history's fold to the last fold.
+    pub(super) stored_bytes: u64,
+    history_bytes: u64,
     cluster: Cluster,
     http: reqwest::Client,
     first_reading: Usage,
@@ -64,9 +85,15 @@ pub(super) struct Contender {
 }
 
 impl Contender {
-    pub(super) async fn start(build: &Build) -> Result<Self> {
-        let settings = LIMITS.iter().map(|&(path, value)| (path.to_owned(), value.to_owned())).collect();
-        let topology = Topology { redis: false, settings, ..Topology::laptop() };
+    pub(super) async fn start(build: &Build, settings: &[(String, String)]) -> Result<Self> {
+        let topology = match build.layout {
+            Layout::SingleProcess => Topology::single_process(),
+            _ => Topology { redis: false, settings: Vec::new(), ..Topology::laptop() },
+        };
+        let mut topology = SETTINGS.iter().fold(topology, |topology, (path, value)| topology.with(path, value));
+        // Repeating the flag of a list would append to it.
+        topology.settings.retain(|(path, _)| settings.iter().all(|(chosen, _)| chosen != path));
+        topology.settings.extend_from_slice(settings);
         let cluster = Cluster::start_with(topology, Binaries::of_program(build.program.clone())).await?;
         for distributor in processes(&cluster, Service::Distributor) {
             for ingester in cluster.names(Service::Ingester) {
@@ -79,7 +106,9 @@ impl Contender {
             clients: Rc::new(Clients::new(cluster.client(TENANT)?, cluster.client(TENANT)?)),
             load: Usage::default(),
             last_fold: Usage::default(),
-            peak_mib: 0.0,
+            peak_mib: HashMap::new(),
+            stored_bytes: 0,
+            history_bytes: 0,
             http: cluster.http()?,
             cluster,
             first_reading: Usage::default(),
@@ -87,7 +116,7 @@ impl Contender {
         })
     }
 
-    /// Flushes and folds all lines.
+    /// Flushes and folds all lines, and merges their windows as if these were closed.
     pub(super) async fn fold(&self) -> Result<()> {
         self.call(Service::Ingester, Method::POST, "/flush", "").await?;
         until("the ingesters have flushed", async || {
@@ -100,13 +129,14 @@ impl Contender {
             Ok(gauges.iter().all(|gauge| usage.sum(gauge, &[]) == 0.0))
         })
         .await?;
-        self.call(Service::Compactor, Method::POST, "/compactor/run", "").await
+        while self.call(Service::Compactor, Method::POST, "/compactor/run", "").await? != [StatusCode::NO_CONTENT] {}
+        Ok(())
     }
 
     /// Opens the dashboard, and forgets the memory that the history took.
     pub(super) async fn warm_up(&self) -> Result<()> {
         self.clients.refresh(push::now()?, false).await?;
-        for pid in processes(&self.cluster, Service::Ingester).filter_map(Process::pid) {
+        for pid in self.cluster.processes().iter().filter_map(Process::pid) {
             server::reset_peak(pid)?;
         }
         Ok(())
@@ -114,6 +144,7 @@ impl Contender {
 
     /// Starts the meter, and only then the rules, so that their first evaluations count in every cluster.
     pub(super) async fn begin_load(&mut self) -> Result<()> {
+        self.history_bytes = storage::live_bytes_in(self.cluster.s3()).await?;
         self.start_meter().await?;
         for group in queries::rule_groups() {
             self.call(Service::Ruler, Method::POST, RULES_PATH, &group).await?;
@@ -130,8 +161,10 @@ impl Contender {
     /// Returns the usage since the start of the meter.
     async fn read_meter(&mut self) -> Result<Usage> {
         self.last_reading.read(&self.cluster).await?;
-        for pid in processes(&self.cluster, Service::Ingester).filter_map(Process::pid) {
-            self.peak_mib = self.peak_mib.max(server::resident_mib(pid)?.1);
+        for process in self.cluster.processes() {
+            let Some(pid) = process.pid() else { continue };
+            let peak = self.peak_mib.entry(process.service().name()).or_default();
+            *peak = peak.max(server::resident_mib(pid)?.1);
         }
         Ok(self.last_reading.since(&self.first_reading))
     }
@@ -145,7 +178,10 @@ impl Contender {
 
     /// Keeps one ingester slow. If the build says so, another is dead for a tenth of the time, from the middle on.
     async fn disturb(&mut self, seconds: Range<i64>) -> Result<()> {
-        if self.build.kills {
+        if self.build.layout == Layout::SingleProcess {
+            return Ok(());
+        }
+        if self.build.layout == Layout::ClusterWithKill {
             let duration = seconds.end - seconds.start;
             let middle = seconds.start + duration / 2;
             self.stall_until(middle).await?;
@@ -171,7 +207,7 @@ impl Contender {
 
     pub(super) async fn end_load(&mut self) -> Result<()> {
         self.load = self.read_meter().await?;
-        self.call(Service::Ruler, Method::DELETE, RULES_PATH, "").await
+        self.call(Service::Ruler, Method::DELETE, RULES_PATH, "").await.map(drop)
     }
 
     /// Measures the last flush and fold, and checks the dashboard at `end` before and after them.
@@ -180,6 +216,7 @@ impl Contender {
         self.start_meter().await?;
         self.fold().await?;
         self.last_fold = self.read_meter().await?;
+        self.stored_bytes = storage::live_bytes_in(self.cluster.s3()).await?.saturating_sub(self.history_bytes);
         self.clients.refresh(end, true).await?;
         Ok(())
     }
@@ -194,21 +231,23 @@ impl Contender {
         panics.collect()
     }
 
-    /// Sends a request to all processes of `service` at once.
-    async fn call(&self, service: Service, method: Method, path: &str, body: &str) -> Result<()> {
+    /// Sends a request to all processes of `service` at once, and returns their statuses.
+    async fn call(&self, service: Service, method: Method, path: &str, body: &str) -> Result<Vec<StatusCode>> {
         let requests = processes(&self.cluster, service).map(|process| {
             let request = self.http.request(method.clone(), format!("{}{path}", process.http_url()));
             request.header("x-scope-orgid", TENANT).body(body.to_owned()).send()
         });
+        let mut statuses = Vec::new();
         for response in futures::future::try_join_all(requests).await? {
             let status = response.status();
             let text = response.text().await?;
             ensure!(status.is_success(), "{}: {method} {path}: {status} {text}", self.build.name);
+            statuses.push(status);
         }
-        Ok(())
+        Ok(statuses)
     }
 }
 
 fn processes(cluster: &Cluster, service: Service) -> impl Iterator<Item = &Process> {
-    cluster.processes().iter().filter(move |process| process.service() == service)
+    cluster.processes().iter().filter(move |process| process.service().runs(service))
 }

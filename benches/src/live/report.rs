@@ -6,50 +6,112 @@ use skald_compare::Response;
 use skald_testkit::Service;
 
 use super::{
-    contender::Contender,
+    contender::{Contender, Layout},
     usage::{BUCKET_REQUESTS, BYTES_RECEIVED, BYTES_SENT, CPU_SECONDS},
 };
-use crate::table::{head, number, row};
+use crate::table::{head, highest, number, row};
 
-/// Formats the figures of all clusters. The first is the baseline.
-pub(super) fn table(contenders: &[Contender]) -> String {
+const DAY_SECONDS: f64 = 86_400.0;
+
+/// A title and a figure for each row. A figure that a cluster does not have is NaN.
+type Column = Vec<(String, f64)>;
+
+/// Formats the figures of all clusters after a load of `seconds`. The first is the baseline.
+pub(super) fn table(contenders: &[Contender], seconds: f64) -> String {
     let names: Vec<&str> = contenders.iter().map(|contender| contender.build.name.as_str()).collect();
-    let columns: Vec<_> = contenders.iter().map(|contender| column(contender, &contenders[0])).collect();
+    let column = |contender: &Contender| {
+        [cores(contender, &contenders[0], seconds), memory(contender), bytes(contender), service(contender)].concat()
+    };
+    let columns: Vec<Column> = contenders.iter().map(column).collect();
     let mut table = head("Live cluster", &names);
     for (index, (title, _)) in columns[0].iter().enumerate() {
-        table += &row(title, columns.iter().map(|column| cell(column[index].1)));
+        if columns.iter().any(|column| !column[index].1.is_nan()) {
+            table += &row(title, columns.iter().map(|column| cell(column[index].1)));
+        }
     }
     table
 }
 
-fn column(contender: &Contender, baseline: &Contender) -> Vec<(String, f64)> {
+/// Cores are CPU-seconds for each second of lines, so they also hold for a cluster that has fallen behind.
+fn cores(contender: &Contender, baseline: &Contender, seconds: f64) -> Column {
     let cpu_seconds = total(contender, CPU_SECONDS, &[]);
     let mut column = vec![
         (format!("**CPU time, relative to {}**", baseline.build.name), cpu_seconds / total(baseline, CPU_SECONDS, &[])),
-        ("CPU-seconds of all processes".to_owned(), cpu_seconds),
+        ("**cores of all processes**".to_owned(), cpu_seconds / seconds),
     ];
     for role in Service::ALL.map(Service::name) {
-        column.push((format!("… {role}"), total(contender, CPU_SECONDS, &[&format!(r#"role="{role}""#)])));
+        let cores = total(contender, CPU_SECONDS, &[&format!(r#"role="{role}""#)]) / seconds;
+        column.push((format!("… {role}"), in_cluster(contender, cores)));
     }
-    let observed = contender.clients.observed.borrow();
-    let line_bytes = observed.line_bytes as f64;
-    let flushed_bytes = total(contender, "skald_ingester_flushed_bytes_total", &[]);
-    let figures = [
-        ("CPU-seconds of the last flush and fold, included above", contender.last_fold.sum(CPU_SECONDS, &[])),
-        ("bytes to ingesters per byte of lines", total(contender, BYTES_RECEIVED, &[]) / line_bytes),
-        ("bytes from ingesters per byte of lines", total(contender, BYTES_SENT, &[]) / line_bytes),
-        ("bytes flushed per byte of lines", flushed_bytes / line_bytes),
+    let deferred = contender.last_fold.sum(CPU_SECONDS, &[]) / seconds;
+    column.push(("cores of the last flush, fold and merge, included above".to_owned(), deferred));
+    column
+}
+
+fn memory(contender: &Contender) -> Column {
+    let largest = contender.peak_mib.values().copied().fold(0.0, f64::max);
+    let mut column = vec![("peak resident memory of a process, MiB".to_owned(), largest.round())];
+    for role in Service::ALL.map(Service::name) {
+        column.push((format!("… {role}"), contender.peak_mib.get(role).map_or(f64::NAN, |mib| mib.round())));
+    }
+    column
+}
+
+fn bytes(contender: &Contender) -> Column {
+    let line_bytes = contender.clients.observed.borrow().line_bytes as f64;
+    let per_byte = |name: &str| total(contender, name, &[]) / line_bytes;
+    let requests = |method: &str| total(contender, BUCKET_REQUESTS, &[&format!(r#"method="{method}""#)]);
+    // S3 bills listings as PUTs, although their method is GET.
+    let listings = total(contender, "loki_objstore_bucket_operations_total", &[r#"operation="iter""#]);
+    titled(&[
+        ("**bytes stored per byte of lines**", contender.stored_bytes as f64 / line_bytes),
+        ("bytes to ingesters per byte of lines", in_cluster(contender, per_byte(BYTES_RECEIVED))),
+        ("bytes from ingesters per byte of lines", in_cluster(contender, per_byte(BYTES_SENT))),
+        ("bytes flushed per byte of lines", per_byte("skald_ingester_flushed_bytes_total")),
+        ("bytes written by folds and merges per byte of lines", per_byte("skald_compactor_written_bytes_total")),
+        ("merges", total(contender, "skald_compactor_merges_total", &[])),
         ("requests to the bucket", total(contender, BUCKET_REQUESTS, &[])),
-        ("peak resident memory of an ingester, MiB", contender.peak_mib),
+        ("… PUT and POST", requests("PUT") + requests("POST")),
+        ("… listings", listings),
+        ("… other GET, and HEAD", requests("GET") + requests("HEAD") - listings),
+        ("… DELETE", requests("DELETE")),
+    ])
+}
+
+/// The figures that the clients see.
+fn service(contender: &Contender) -> Column {
+    let observed = contender.clients.observed.borrow();
+    let gigabytes = observed.line_bytes as f64 / 1e9;
+    titled(&[
+        ("GB of lines", gigabytes),
+        ("GB a day, at the pace of the acknowledgements", gigabytes * DAY_SECONDS / observed.push_time.as_secs_f64()),
         ("share of unfolded rows read on the fast path", fast_share(contender)),
         ("refresh of the dashboard, median, ms", percentile_ms(&observed.refresh_times, 50)),
         ("… slowest", percentile_ms(&observed.refresh_times, 100)),
         ("delay of a push, 99th percentile, ms", percentile_ms(&observed.push_delays, 99)),
         ("failed pushes", observed.failed_pushes as f64),
         ("rules evaluated", contender.load.sum("loki_prometheus_rule_evaluations_total", &[])),
-    ];
-    column.extend(figures.map(|(title, figure)| (title.to_owned(), figure)));
-    column
+    ])
+}
+
+fn titled(figures: &[(&str, f64)]) -> Column {
+    figures.iter().map(|&(title, figure)| (title.to_owned(), figure)).collect()
+}
+
+/// Hides a figure that a single process does not have.
+fn in_cluster(contender: &Contender, figure: f64) -> f64 {
+    if contender.build.layout == Layout::SingleProcess { f64::NAN } else { figure }
+}
+
+/// Names the panels for which each cluster's dashboard waits longest.
+pub(super) fn slowest_panels(contenders: &[Contender]) -> String {
+    let mut text = String::new();
+    for contender in contenders {
+        let observed = contender.clients.observed.borrow();
+        let medians = observed.panel_times.iter().map(|(query, times)| (query.as_str(), percentile_ms(times, 50)));
+        text += &format!("Slowest panels of {}, median ms: {}\n", contender.build.name, highest(medians.collect()));
+    }
+    text
 }
 
 fn total(contender: &Contender, name: &str, labels: &[&str]) -> f64 {
@@ -69,7 +131,6 @@ fn percentile_ms(times: &[Duration], percent: usize) -> f64 {
     times.get(times.len().saturating_sub(1) * percent / 100).map_or(f64::NAN, |time| time.as_secs_f64() * 1000.0)
 }
 
-/// A figure that a build does not report is NaN.
 fn cell(figure: f64) -> String {
     if figure.is_nan() {
         String::new()

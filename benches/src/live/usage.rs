@@ -13,6 +13,7 @@ pub(super) const CPU_SECONDS: &str = "cpu_seconds";
 /// The series of the bytes on the ingesters' gRPC ports, under their names in `ss`.
 pub(super) const BYTES_RECEIVED: &str = "bytes_received";
 pub(super) const BYTES_SENT: &str = "bytes_acked";
+/// The series of requests to the bucket, with the label `method`.
 pub(super) const BUCKET_REQUESTS: &str = "bucket_requests";
 
 /// Values by source and series. A source is a process or a connection, whose last values stay when it has ended.
@@ -22,7 +23,9 @@ pub(super) struct Usage(HashMap<(String, String), f64>);
 impl Usage {
     /// Updates the values of all running processes.
     pub(super) async fn read(&mut self, cluster: &Cluster) -> Result<()> {
-        self.set("bucket", BUCKET_REQUESTS, cluster.s3().counts().total() as f64);
+        for (method, requests) in cluster.s3().counts().requests {
+            self.set("bucket", &format!(r#"{BUCKET_REQUESTS}{{method="{method}"}}"#), requests as f64);
+        }
         let http = cluster.http()?;
         for process in cluster.processes() {
             ensure!(!process.has_ended(), "{} has ended\n{}", process.name(), process.log_end());

@@ -25,6 +25,11 @@ const REST_CORES_MAX: f64 = 0.04;
 const REST_WINDOW: Duration = Duration::from_secs(1);
 /// Number of windows whose median is the CPU use at rest.
 const CALIBRATION_WINDOWS: usize = 3;
+const DAY_SECONDS: usize = 86_400;
+const VOLUME_SERIES_MAX: u32 = 1000;
+
+/// VictoriaLogs splits JSON lines into fields, and is told to take the first of these as the message.
+pub(super) const MESSAGE_FIELDS: [&str; 3] = ["msg", "message", "log"];
 
 pub(super) struct Peer {
     pub(super) address: Address,
@@ -38,9 +43,8 @@ impl Peer {
         // The servers compress responses at different levels, which would hide the cost of short queries.
         let http = Client::builder().timeout(TIMEOUT).no_gzip().no_proxy().build().context("an HTTP client")?;
         let path = match address.product {
-            Product::Skald | Product::Loki => "/loki/api/v1/push",
-            // VictoriaLogs splits JSON lines into fields, and is told which of them is the message.
-            Product::VictoriaLogs => "/insert/loki/api/v1/push?_msg_field=msg,message,log",
+            Product::Skald | Product::Loki => "/loki/api/v1/push".to_owned(),
+            Product::VictoriaLogs => format!("/insert/loki/api/v1/push?_msg_field={}", MESSAGE_FIELDS.join(",")),
         };
         let endpoint = format!("{}{path}", address.push.as_ref().unwrap_or(&address.url));
         Ok(Self { address, pusher: Arc::new(Pusher::to_endpoint(http.clone(), endpoint)), http, idle_cores: 0.0 })
@@ -70,19 +74,28 @@ impl Peer {
             Product::VictoriaLogs => "/internal/force_flush",
         };
         self.call(Method::POST, path).await?;
+        match self.address.product {
+            Product::Skald => {}
+            // Both may seem at rest meanwhile: Loki paces its flush, and VictoriaLogs writes by a timer.
+            Product::Loki => self.await_zero("loki_ingester_flush_queue_length").await?,
+            Product::VictoriaLogs => self.await_zero(r#"vl_storage_parts{type="storage/inmemory"}"#).await?,
+        }
         self.rest().await.map(drop)
     }
 
-    /// Folds or merges the lines of the day that contains `second`, and waits for the end.
-    pub(super) async fn compact(&self, second: i64) -> Result<()> {
+    /// Folds or merges the lines of the days of `seconds`, and waits for the end.
+    pub(super) async fn compact(&self, seconds: Range<i64>) -> Result<()> {
         match self.address.product {
             // The response is empty once there is nothing left to do.
             Product::Skald => while !self.call(Method::POST, "/compactor/run").await?.is_empty() {},
             // Loki does not merge chunks.
             Product::Loki => {}
             Product::VictoriaLogs => {
-                let day = jiff::Timestamp::from_second(second)?.strftime("%Y%m%d");
-                self.call(Method::POST, &format!("/internal/force_merge?partition_prefix={day}")).await?;
+                for second in seconds.step_by(DAY_SECONDS) {
+                    let day = jiff::Timestamp::from_second(second)?.strftime("%Y%m%d");
+                    self.call(Method::POST, &format!("/internal/force_merge?partition_prefix={day}")).await?;
+                    self.await_zero("vl_active_force_merges").await?;
+                }
                 self.rest().await?;
             }
         }
@@ -90,21 +103,26 @@ impl Peer {
     }
 
     /// Runs a query in the server's own language over `range`, in seconds.
-    pub(super) async fn query(&self, text: &Text, form: Form, range: &Range<i64>) -> Result<Bytes> {
-        let span = format!("start={}&end={}", range.start, range.end);
-        let logql = escape(&text.logql);
-        let logsql = escape(&text.logsql);
-        let path = match (self.address.product, form) {
-            // With the parameter `limit`, VictoriaLogs looks for the latest lines without sorting all of them.
-            (Product::VictoriaLogs, Form::Lines { limit }) => {
-                format!("/select/logsql/query?query={logsql}&{span}&limit={limit}")
-            }
-            (Product::VictoriaLogs, _) => format!("/select/logsql/query?query={logsql}&{span}"),
-            (_, Form::Lines { limit }) => format!("/loki/api/v1/query_range?query={logql}&{span}&limit={limit}"),
-            (_, Form::Range { step }) => format!("/loki/api/v1/query_range?query={logql}&{span}&step={step}"),
-            (_, Form::Instant) => format!("/loki/api/v1/query?query={logql}&time={}", range.end),
+    pub(super) async fn query(&self, text: &Text, form: &Form, range: &Range<i64>) -> Result<Bytes> {
+        let path = match self.address.product {
+            Product::Skald | Product::Loki => format!("/loki/api/v1/{}", logql_request(&text.logql, form, range)),
+            Product::VictoriaLogs => format!("/select/logsql/{}", logsql_request(&text.logsql, form, range)),
         };
         self.call(Method::GET, &path).await
+    }
+
+    /// Waits until the gauge `series` is zero, or absent.
+    async fn await_zero(&self, series: &str) -> Result<()> {
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            tokio::time::sleep(REST_WINDOW).await;
+            let metrics = self.call(Method::GET, "/metrics").await?;
+            let mut samples = std::str::from_utf8(&metrics)?.lines().filter_map(|line| line.rsplit_once(' '));
+            if samples.all(|(name, value)| name != series || value == "0") {
+                return Ok(());
+            }
+            ensure!(Instant::now() < deadline, "{}: {series} stays above zero", self.address.name);
+        }
     }
 
     async fn call(&self, method: Method, path: &str) -> Result<Bytes> {
@@ -141,6 +159,35 @@ impl Peer {
         windows.sort_by(f64::total_cmp);
         self.idle_cores = windows[CALIBRATION_WINDOWS / 2];
         Ok(())
+    }
+}
+
+fn logql_request(logql: &str, form: &Form, &Range { start, end }: &Range<i64>) -> String {
+    let query = escape(logql);
+    let span = format!("start={start}&end={end}");
+    match form {
+        Form::Lines { limit } => format!("query_range?query={query}&{span}&limit={limit}"),
+        Form::Range { step } => format!("query_range?query={query}&{span}&step={step}"),
+        Form::Instant => format!("query?query={query}&time={end}"),
+        Form::Labels if logql == "{}" => format!("labels?{span}"),
+        Form::Labels => format!("labels?query={query}&{span}"),
+        Form::Values { label } => format!("label/{}/values?query={query}&{span}", escape(label)),
+        Form::Series => format!("series?match%5B%5D={query}&{span}"),
+        Form::Volume => format!("index/volume?query={query}&{span}&limit={VOLUME_SERIES_MAX}"),
+        Form::DetectedLabels => format!("detected_labels?query={query}&{span}"),
+        Form::DetectedFields => format!("detected_fields?query={query}&{span}"),
+    }
+}
+
+fn logsql_request(logsql: &str, form: &Form, &Range { start, end }: &Range<i64>) -> String {
+    let parameters = format!("query={}&start={start}&end={end}", escape(logsql));
+    match form {
+        // With the parameter `limit`, VictoriaLogs looks for the latest lines without sorting all of them.
+        Form::Lines { limit } => format!("query?{parameters}&limit={limit}"),
+        Form::Range { .. } | Form::Instant | Form::Volume | Form::DetectedFields => format!("query?{parameters}"),
+        Form::Labels | Form::DetectedLabels => format!("stream_field_names?{parameters}"),
+        Form::Values { label } => format!("stream_field_values?{parameters}&field={}", escape(label)),
+        Form::Series => format!("streams?{parameters}"),
     }
 }
 

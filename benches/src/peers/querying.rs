@@ -29,8 +29,16 @@ pub(super) struct QueryCost {
     pub(super) rounds: Vec<Vec<f64>>,
 }
 
+/// An answer that differs from the first server's.
+pub(super) struct Difference {
+    pub(super) server: usize,
+    /// The group of the query.
+    pub(super) group: Option<String>,
+    pub(super) description: String,
+}
+
 /// Describes every answer that differs from the first server's.
-pub(super) async fn compare(peers: &[Peer], queries: &[Query], range: &Range<i64>) -> Result<Vec<String>> {
+pub(super) async fn compare(peers: &[Peer], queries: &[Query], range: &Range<i64>) -> Result<Vec<Difference>> {
     eprintln!("comparing answers");
     let mut differences = Vec::new();
     for query in queries {
@@ -38,14 +46,15 @@ pub(super) async fn compare(peers: &[Peer], queries: &[Query], range: &Range<i64
         for text in &query.texts {
             let mut answers = Vec::new();
             for peer in peers {
-                let body = peer.query(text, query.form, range).await.with_context(|| query.title.clone())?;
+                let body = peer.query(text, &query.form, range).await.with_context(|| query.title.clone())?;
                 answers
-                    .push(Answer::read(peer.address.product, query.form, &body).with_context(|| query.title.clone())?);
+                    .push(Answer::read(peer.address.product, &query.form, &body).with_context(|| query.title.clone())?);
             }
             is_empty &= answers[0].is_empty();
-            for (peer, answer) in peers.iter().zip(&answers).skip(1) {
+            for (server, answer) in answers.iter().enumerate().skip(1) {
                 if let Some(difference) = answer.difference(&answers[0], query.check) {
-                    differences.push(format!("{}: {} has {difference}", query.title, peer.address.name));
+                    let description = format!("{}: {} has {difference}", query.title, peers[server].address.name);
+                    differences.push(Difference { server, group: query.group.clone(), description });
                 }
             }
         }
@@ -93,7 +102,7 @@ async fn sample(
             }
             let meter = peer.meter()?;
             for text in &query.texts {
-                peer.query(text, query.form, range).await?;
+                peer.query(text, &query.form, range).await?;
             }
             tokio::time::sleep(CLOCK_DELAY).await;
             seconds[index] += meter.cpu_seconds()?;

@@ -36,6 +36,26 @@ pub(super) fn queries(names: &[&str], costs: &[QueryCost], each_query: bool) -> 
     table + &row(&format!("the query with the lowest ratio to {}", names[0]), lowest)
 }
 
+/// Names the queries for which another server used less CPU time than the first, beginning with the clearest loss.
+pub(super) fn losses(names: &[&str], costs: &[QueryCost]) -> String {
+    let ratio = |cost: &QueryCost| {
+        let cheapest = (1..names.len()).map(|server| total(cost, server)).fold(f64::INFINITY, f64::min);
+        total(cost, 0) / cheapest
+    };
+    let mut lost: Vec<&QueryCost> = costs.iter().filter(|cost| ratio(cost) > 1.0).collect();
+    if lost.is_empty() {
+        return format!("{} loses none of the {} queries.\n", names[0], costs.len());
+    }
+    lost.sort_by(|a, b| ratio(b).total_cmp(&ratio(a)));
+    let mut text = format!("{} loses {} of the {} queries:\n\n", names[0], lost.len(), costs.len());
+    text += &head("mean CPU-ms", &[names, &["ratio to the cheapest"][..]].concat());
+    for cost in lost {
+        let means = (0..names.len()).map(|server| total(cost, server) / cost.rounds.len() as f64);
+        text += &row(&cost.title, means.chain([ratio(cost)]).map(number));
+    }
+    text
+}
+
 /// Returns a server's cost relative to the first server's, over all rounds, for the query in which that is lowest.
 fn lowest_ratio(costs: &[QueryCost], server: usize) -> f64 {
     costs.iter().map(|cost| total(cost, server) / total(cost, 0)).fold(f64::INFINITY, f64::min)
@@ -116,6 +136,25 @@ mod tests {
         ];
         assert_eq!(queries(&["A", "B"], &costs, false).lines().collect::<Vec<_>>(), expected);
         assert!(queries(&["A", "B"], &costs, true).contains("| x | 2.00 | 8.00 |\n| y | 8.00 | 32.0 |\n"));
+    }
+
+    #[test]
+    fn names_the_queries_that_the_first_server_loses() {
+        let costs = [
+            cost("close", [[3.0, 2.0]; 3]),
+            cost("won", [[1.0, 2.0], [3.0, 2.0], [1.0, 2.0]]),
+            cost("clear", [[8.0, 2.0]; 3]),
+        ];
+        let expected = [
+            "A loses 2 of the 3 queries:",
+            "",
+            "| mean CPU-ms | A | B | ratio to the cheapest |",
+            "|---|--:|--:|--:|",
+            "| clear | 8.00 | 2.00 | 4.00 |",
+            "| close | 3.00 | 2.00 | 1.50 |",
+        ];
+        assert_eq!(losses(&["A", "B"], &costs).lines().collect::<Vec<_>>(), expected);
+        assert_eq!(losses(&["A", "B"], &costs[1..2]), "A loses none of the 1 queries.\n");
     }
 
     #[test]

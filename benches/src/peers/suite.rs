@@ -10,13 +10,15 @@
 //! ```
 //!
 //! The first line holds the name with an optional group, the [`Form`] and an optional [`Check`]. With variables, all
-//! combinations of their values run as one query. `$id` is an identifier that occurs in one line of the data.
+//! combinations of their values run as one query. In generated data, `$id` is an identifier that occurs in one line, or
+//! the name of a pod.
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 
 pub(super) const MIX: &str = include_str!("../../peers/mix.txt");
 pub(super) const DASHBOARDS: &str = include_str!("../../peers/dashboards.txt");
 pub(super) const RECENT: &str = include_str!("../../peers/recent.txt");
+pub(super) const PODS: &str = include_str!("../../peers/pods.txt");
 
 pub(super) struct Query {
     pub(super) group: Option<String>,
@@ -34,7 +36,7 @@ pub(super) struct Text {
 }
 
 /// The kind of request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Form {
     /// `lines 1000`: the latest lines.
     Lines { limit: u32 },
@@ -42,6 +44,18 @@ pub(super) enum Form {
     Range { step: i64 },
     /// `instant`: one sample at the end of the data.
     Instant,
+    /// `labels`: the names of the labels of a selector's streams, or with `{}` of all.
+    Labels,
+    /// `values pod`: the values of a label.
+    Values { label: String },
+    /// `series`: the labels of each stream.
+    Series,
+    /// `volume`: the bytes by the selector's labels.
+    Volume,
+    /// `detected_labels`: the labels that Logs Drilldown offers.
+    DetectedLabels,
+    /// `detected_fields`: the fields that it offers.
+    DetectedFields,
 }
 
 /// The part of two answers that must agree.
@@ -55,6 +69,10 @@ pub(super) enum Check {
     Totals,
     /// `series`: between the languages, no values, because they define quantiles and the size of a line differently.
     Series,
+    /// `names`: between different products, no values, because they estimate them.
+    Names,
+    /// `unchecked`: between different products nothing, because each chooses what to list.
+    Unchecked,
 }
 
 impl Text {
@@ -65,7 +83,8 @@ impl Text {
 
 pub(super) fn parse(file: &str) -> Result<Vec<Query>> {
     let lines: Vec<&str> = file.lines().filter(|line| !line.starts_with('#')).collect();
-    let paragraphs = lines.split(|line| line.is_empty()).filter(|paragraph| !paragraph.is_empty());
+    ensure!(lines.iter().any(|line| !line.trim().is_empty()), "the file has no query");
+    let paragraphs = lines.split(|line| line.trim().is_empty()).filter(|paragraph| !paragraph.is_empty());
     paragraphs.map(|paragraph| query(paragraph).with_context(|| format!("query `{}`", paragraph[0]))).collect()
 }
 
@@ -77,14 +96,24 @@ fn query(paragraph: &[&str]) -> Result<Query> {
         ["lines", limit] => Form::Lines { limit: limit.parse()? },
         ["range", step] => Form::Range { step: step.parse()? },
         ["instant"] => Form::Instant,
-        _ => bail!("unknown form"),
+        ["labels"] => Form::Labels,
+        ["values", label] => Form::Values { label: label.to_owned() },
+        ["series"] => Form::Series,
+        ["volume"] => Form::Volume,
+        ["detected_labels"] => Form::DetectedLabels,
+        ["detected_fields"] => Form::DetectedFields,
+        _ => {
+            bail!("unknown form: the name is followed by ` | ` and, for example, `lines 100`, `range 60` or `instant`")
+        }
     };
     let check = match head.next() {
         None => Check::Exact,
         Some("ranks") => Check::Ranks,
         Some("totals") => Check::Totals,
         Some("series") => Check::Series,
-        Some(_) => bail!("unknown check"),
+        Some("names") => Check::Names,
+        Some("unchecked") => Check::Unchecked,
+        Some(_) => bail!("the check is none of ranks, totals, series, names and unchecked"),
     };
     let mut texts = vec![Text { logql: logql.to_owned(), logsql: logsql.to_owned() }];
     for line in variables {
@@ -95,23 +124,29 @@ fn query(paragraph: &[&str]) -> Result<Query> {
     Ok(Query { group, title: title.to_owned(), form, check, texts })
 }
 
+/// Checks that the LogQL parses, and that both languages ask in the query's form.
+#[cfg(test)]
+pub(super) fn assert_fits_its_form(query: &Query) {
+    for Text { logql, logsql } in query.texts.iter().filter(|text| text.logql != "{}") {
+        skald_logql::parse(logql).unwrap_or_else(|error| panic!("{logql}: {error}"));
+        let is_log_query = skald_logql::parse_log_selector(logql).is_ok();
+        assert_eq!(is_log_query, !matches!(query.form, Form::Range { .. } | Form::Instant), "{logql}");
+        // LogsQL's buckets equal LogQL's windows only if both are as long as the step.
+        if let Form::Range { step } = query.form {
+            assert!(logql.contains(&format!("[{}m]", step / 60)), "{logql}");
+            assert!(logsql.contains(&format!("_time:{}m", step / 60)), "{logsql}");
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn all_logql_parses_and_fits_its_form() {
-        for query in [MIX, DASHBOARDS, RECENT].into_iter().flat_map(|file| parse(file).unwrap()) {
-            for Text { logql, logsql } in &query.texts {
-                skald_logql::parse(logql).unwrap_or_else(|error| panic!("{logql}: {error}"));
-                let is_log_query = skald_logql::parse_log_selector(logql).is_ok();
-                assert_eq!(is_log_query, matches!(query.form, Form::Lines { .. }), "{logql}");
-                // LogsQL's buckets equal LogQL's windows only if both are as long as the step.
-                if let Form::Range { step } = query.form {
-                    assert!(logql.contains(&format!("[{}m]", step / 60)), "{logql}");
-                    assert!(logsql.contains(&format!("_time:{}m", step / 60)), "{logsql}");
-                }
-            }
+        for file in [MIX, DASHBOARDS, RECENT, PODS] {
+            parse(file).unwrap().iter().for_each(assert_fits_its_form);
         }
     }
 
@@ -127,8 +162,15 @@ mod tests {
 
     #[test]
     fn rejects_malformed_queries() {
-        for file in ["n | instant\na", "n\na\nb", "n | range x\na\nb", "n | instant | x\na\nb", "n | instant\na\nb\nc"]
-        {
+        for file in [
+            "# n\n",
+            "n | values\na\nb",
+            "n | instant\na",
+            "n\na\nb",
+            "n | range x\na\nb",
+            "n | instant | x\na\nb",
+            "n | instant\na\nb\nc",
+        ] {
             assert!(parse(file).is_err(), "{file}");
         }
     }

@@ -1,14 +1,14 @@
 //! Pushes the same bodies to all servers, and measures the cost of storing them.
 
-use std::{fs, path::Path, sync::Arc};
+use std::{fs, path::Path};
 
 use anyhow::{Context, Result};
 use futures::future::try_join_all;
-use skald_bench_corpus::Sources;
-use skald_blob::{BlobStore, MemoryStore};
+use skald_bench_corpus::{Pods, Sources};
 
 use super::{
     address::{Address, Product},
+    folder::Folder,
     meter::Meter,
     peer::{self, Peer},
 };
@@ -20,9 +20,11 @@ use crate::{
 /// Number of bodies that one server takes before the next has its turn.
 const BODIES_PER_TURN: usize = 8;
 
-pub(super) enum Corpus {
+pub(super) enum Corpus<'a> {
     Mixed,
-    Sources(Sources),
+    Sources(&'a Sources),
+    Pods(Pods),
+    Folder(&'a Folder),
 }
 
 /// One server's cost of writing in one round.
@@ -36,25 +38,44 @@ pub(super) struct WriteCost {
     pub(super) stored_bytes: Option<u64>,
 }
 
-impl Corpus {
-    pub(super) fn body(&self, plan: &Plan, index: u64) -> Result<Body> {
+impl Corpus<'_> {
+    fn body(&self, plan: &Plan, index: u64) -> Result<Body> {
         match self {
             Self::Mixed => push::body(plan, index),
             Self::Sources(sources) => push::body_of_sources(sources, plan, index),
+            Self::Pods(pods) => {
+                push::body_of_streams(pods.slice(start_of(plan, index)..start_of(plan, index + 1)), plan.start)
+            }
+            Self::Folder(folder) => push::body_of_streams(folder.slice(index), plan.start),
+        }
+    }
+
+    /// Returns the value of `$id` in the queries of generated lines.
+    pub(super) fn identifier(&self, plan: &Plan) -> Result<Option<String>> {
+        let middle = plan.bodies / 2;
+        match self {
+            Self::Mixed | Self::Sources(_) => push::identifier(&self.body(plan, middle)?).map(Some),
+            Self::Pods(pods) => Ok(Some(pods.job_at(start_of(plan, middle)))),
+            Self::Folder(_) => Ok(None),
         }
     }
 
     fn connections(&self) -> usize {
         match self {
             Self::Mixed => 4,
-            // Every body has the same streams, so concurrent pushes would reorder their lines.
-            Self::Sources(_) => 1,
+            // Successive bodies share streams, so concurrent pushes would reorder their lines.
+            Self::Sources(_) | Self::Pods(_) | Self::Folder(_) => 1,
         }
     }
 }
 
+/// Nanoseconds from the start of the plan to that of body number `index`.
+fn start_of(plan: &Plan, index: u64) -> u64 {
+    (plan.span as u128 * 1_000_000_000 * u128::from(index) / u128::from(plan.bodies)) as u64
+}
+
 /// Pushes the plan's bodies, and returns the bytes of their lines.
-pub(super) async fn push(peers: &[Peer], corpus: &Corpus, plan: &Plan) -> Result<u64> {
+pub(super) async fn push(peers: &[Peer], corpus: &Corpus<'_>, plan: &Plan) -> Result<u64> {
     eprintln!("pushing {} bodies", plan.bodies);
     let mut line_bytes = 0;
     for (turn, first) in (0..plan.bodies).step_by(BODIES_PER_TURN).enumerate() {
@@ -70,7 +91,7 @@ pub(super) async fn push(peers: &[Peer], corpus: &Corpus, plan: &Plan) -> Result
 }
 
 /// Pushes, flushes and compacts, and returns the cost for each server.
-pub(super) async fn store(peers: &[Peer], corpus: &Corpus, plan: &Plan) -> Result<Vec<WriteCost>> {
+pub(super) async fn store(peers: &[Peer], corpus: &Corpus<'_>, plan: &Plan) -> Result<Vec<WriteCost>> {
     peers.iter().flat_map(|peer| &peer.address.pids).try_for_each(|&pid| server::reset_peak(pid))?;
     // A meter also runs during the turns of other servers, so that it counts background work.
     let meters: Vec<_> = peers.iter().map(Peer::meter).collect::<Result<_>>()?;
@@ -88,7 +109,7 @@ pub(super) async fn store(peers: &[Peer], corpus: &Corpus, plan: &Plan) -> Resul
 
 async fn compact(peer: &Peer, meter: &Meter, plan: &Plan, line_bytes: u64) -> Result<WriteCost> {
     let cpu_seconds_to_flush = meter.cpu_seconds()?;
-    peer.compact(plan.start).await?;
+    peer.compact(plan.start..plan.start + plan.span).await?;
     let cpu_seconds_to_compact = meter.cpu_seconds()?;
     let peak_mib = peer.address.pids.iter().map(|&pid| Ok(server::resident_mib(pid)?.1)).sum::<Result<_>>()?;
     let stored_bytes = stored_bytes(&peer.address).await?;
@@ -103,24 +124,7 @@ async fn stored_bytes(address: &Address) -> Result<Option<u64>> {
     }))
 }
 
-/// Size of Skald's catalog and live segments. Replaced objects stay in the bucket for a grace period, and do not count.
 async fn live_bytes(bucket: &Path) -> Result<u64> {
-    let catalog = Arc::new(MemoryStore::new());
-    let mut bytes = 0;
-    let mut pending = vec![bucket.join("cat")];
-    while let Some(path) = pending.pop() {
-        if path.is_dir() {
-            for entry in fs::read_dir(&path)? {
-                pending.push(entry?.path());
-            }
-        } else {
-            let object = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
-            bytes += object.len() as u64;
-            catalog.put(&path.strip_prefix(bucket)?.to_string_lossy(), object.into()).await?;
-        }
-    }
-    for key in storage::live_segments(catalog).await? {
-        bytes += fs::metadata(bucket.join(&*key)).with_context(|| format!("no object {key}"))?.len();
-    }
-    Ok(bytes)
+    let read = |key: &str| Ok(fs::read(bucket.join(key)).with_context(|| format!("no object {key}"))?.into());
+    storage::live_bytes(&server::files(bucket)?, read).await
 }
