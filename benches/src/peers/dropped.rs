@@ -50,7 +50,7 @@ impl Dropped {
         Ok(dropped)
     }
 
-    /// True if `server` lacks lines that a query of `group` may read. A group that is named after a kind reads only that.
+    /// True if `server` lacks lines that a query of `group` may read. A group with a kind's name reads only that.
     pub(super) fn concerns(&self, server: usize, group: Option<&str>) -> bool {
         match group.and_then(|group| self.servers.get(group)) {
             Some(servers) => servers.contains(&server),

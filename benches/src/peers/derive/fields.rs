@@ -222,12 +222,13 @@ impl<'a> Census<'a> {
 }
 
 fn is_free_name(label: &str, key: &str) -> bool {
+    // Some keywords are no names of labels.
+    let query = format!(r#"max_over_time({{a="b"}} | {label}="" | unwrap {label} [1m]) by ({label})"#);
     key.starts_with(|c: char| c.is_ascii_alphabetic())
         && key.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
         && !label.starts_with("log_")
         && !TAKEN_NAMES.contains(&label)
-        // Some keywords are no names of labels.
-        && skald_logql::parse(&format!(r#"max_over_time({{a="b"}} | {label}="" | unwrap {label} [1m]) by ({label})"#)).is_ok()
+        && skald_logql::parse(&query).is_ok()
 }
 
 /// Returns the pairs that all parsers of `logfmt` read alike, and the rest of the line from the first doubtful word.
