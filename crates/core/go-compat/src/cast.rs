@@ -57,8 +57,8 @@ pub fn parse_float(text: &str) -> Option<f64> {
     if unsigned.len() > 2 && unsigned.as_bytes()[..2].eq_ignore_ascii_case(b"0x") {
         return hex_float(&unsigned[2..]).map(|n| if text.starts_with('-') { -n } else { n });
     }
-    let named = ["inf", "infinity", "nan"].iter().any(|name| unsigned.eq_ignore_ascii_case(name));
-    if named || unsigned.starts_with(|c: char| c.is_ascii_digit() || c == '.') { text.parse().ok() } else { None }
+    let is_named = || ["inf", "infinity", "nan"].iter().any(|name| unsigned.eq_ignore_ascii_case(name));
+    if unsigned.starts_with(|c: char| c.is_ascii_digit() || c == '.') || is_named() { text.parse().ok() } else { None }
 }
 
 /// Fast path for numbers like `1234.5`, the most common in logs.
@@ -69,6 +69,9 @@ fn short_decimal(text: &[u8]) -> Option<f64> {
     const DIGITS_MAX: usize = 15;
     const POWERS: [f64; DIGITS_MAX + 1] =
         [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15];
+    if text.len() > DIGITS_MAX + 1 {
+        return None;
+    }
     let (mut digits, mut count, mut point) = (0u64, 0, None);
     for byte in text {
         match byte {

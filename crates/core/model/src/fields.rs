@@ -13,7 +13,7 @@ use std::{
     sync::Arc,
 };
 
-use crate::{LineColumn, LineCondition, Rows};
+use crate::{ByteSet, LineColumn, LineCondition, Rows};
 
 /// The syntax of a line. The numbers are stored in segments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -58,7 +58,7 @@ pub trait LineShape {
     fn line(&self, write: &mut dyn FnMut(usize, &mut Vec<u8>)) -> Vec<u8>;
 
     /// A line that this page could hold.
-    fn example(&self) -> ExampleLine;
+    fn example(&self) -> &ExampleLine;
 
     /// The slots whose values may affect, in this page, where a line contains `literal`.
     fn slots_touching(&self, literal: &[u8], case_insensitive: bool) -> Vec<usize>;
@@ -66,8 +66,8 @@ pub trait LineShape {
     /// All values that a slot may have in this page, if they are few.
     fn listed(&self, slot: usize) -> Option<Vec<&[u8]>>;
 
-    /// For each byte, whether the [varying](ExampleValue::varying) part of a slot may contain it in this page.
-    fn alphabet(&self, slot: usize) -> [bool; 256];
+    /// The bytes that the [varying](ExampleValue::varying) part of a slot may contain in this page.
+    fn alphabet(&self, slot: usize) -> ByteSet;
 
     /// True when a slot may be empty in some rows of this page and filled in others.
     fn may_be_empty(&self, slot: usize) -> bool;

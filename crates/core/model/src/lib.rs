@@ -10,7 +10,8 @@
 //! - [`StreamBatch`]: encoded rows of one stream, passed unchanged from the distributor through the WAL to the
 //!   memtable.
 //! - [`LineCondition`]: a necessary condition on lines, used to prune pages before they are read.
-//! - [`FieldReader`], [`LineShape`]: the fields of lines that a query reads, where these are stored as columns.
+//! - [`FieldReader`], [`LineShape`], [`ByteSet`]: the fields of lines that a query reads, where these are stored as
+//!   columns.
 //! - [`HyperLogLog`], [`escapes`]: the number of a field's values and their text, on which segments and queries agree.
 //! - [`Pick`]: a choice of lines for `top`, `context` and cursors.
 //! - [`StreamRange`]: a range of streams, used to shard large queries.
@@ -24,6 +25,7 @@
 //! Not here: matchers (they belong to LogQL), on-disk layouts (they belong to `segment`, `wal`, `catalog`).
 
 mod batch;
+mod byte_set;
 pub mod calendar;
 mod commit;
 mod condition;
@@ -52,6 +54,7 @@ mod time_set;
 pub mod varint;
 
 pub use batch::{BatchEncoder, BatchError, BatchId, StreamBatch, StreamBatchBuilder};
+pub use byte_set::ByteSet;
 pub use commit::{CommitVector, LogPosition, Writer};
 pub use condition::LineCondition;
 pub use fields::{

@@ -17,21 +17,21 @@
 //! - `read`: searches, groups and restores the rows of such a page, in either format.
 //! - `encoding`: the encodings of one column.
 //! - `shapes`, `ending`: sets of shapes, and the rules that end the values in their slots.
-//! - `byte_set`: the bytes that an ending or a column allows.
 //! - `parse`, `matcher`: find the values of a line, for the writers in `format1` and `format2`.
 //! - `directory`: the shapes and heads of format 1, which are a block of the index.
 //! - `description`, `analysis`: those of format 2, which belong to each page, and what a query has found out about them.
+//! - `places`: the shapes and columns of a page in which a searched text may be.
 //!
 //! The writers verify each page by restoring it before they store it.
 
 mod analysis;
-mod byte_set;
 pub(crate) mod description;
 mod directory;
 pub(crate) mod encoding;
 pub(crate) mod ending;
 pub(crate) mod matcher;
 pub(crate) mod parse;
+mod places;
 mod read;
 pub(crate) mod shapes;
 

@@ -3,7 +3,7 @@
 //! A capture ends at the same position in all lines of a shape, provided that no earlier value can overlap the literal
 //! that ends it. If such a slot has few values, each of them is tried in turn. Otherwise the rest of the line is used.
 
-use std::{collections::BTreeSet, ops::ControlFlow};
+use std::{borrow::Cow, collections::BTreeSet, ops::ControlFlow};
 
 use memchr::memmem;
 use skald_model::{ExampleLine, ExampleValue, LineShape, ShapeUse};
@@ -61,7 +61,7 @@ pub(super) fn add(
     let pattern = &pattern[..pattern.len().min(last + 2)];
     let mut matching = Matching { pattern, plan, taken, shape, touching: vec![None; pattern.len()] };
     let mut captures = vec![Capture::default(); pattern.len()];
-    let mut pending = vec![shape.example()];
+    let mut pending = vec![Cow::Borrowed(shape.example())];
     let mut tried_values = 0;
     let mut lines = 0;
     while let Some(line) = pending.pop() {
@@ -74,7 +74,7 @@ pub(super) fn add(
                 if let Some(texts) = shape.listed(slot).filter(|texts| tried_values + texts.len() <= TRIED_VALUES_MAX) {
                     tried_values += texts.len();
                     used.compared.push(slot);
-                    pending.extend(texts.into_iter().map(|text| with_value(&line, value, text)));
+                    pending.extend(texts.into_iter().map(|text| Cow::Owned(with_value(&line, value, text))));
                     continue;
                 }
                 used.compared.extend(line.values[first..].iter().map(|value| value.slot));

@@ -3,7 +3,7 @@
 //! Storage cuts a long JSON string as it cuts text, so the value of `log` in a marked line is text with marks. That is
 //! a shape again, whose slots are those of the stored line. Its fixed text is unescaped already.
 
-use skald_model::{ExampleLine, ExampleValue, LineKind, LineShape, escapes};
+use skald_model::{ByteSet, ExampleLine, ExampleValue, LineKind, LineShape, escapes};
 
 use super::{marks::marks_in, slot_bytes::SlotBytes};
 
@@ -12,14 +12,16 @@ pub(super) struct InnerShape<'a> {
     outer: &'a dyn LineShape,
     line: ExampleLine,
     /// The possible bytes of each value of `line`.
-    alphabets: Vec<[bool; 256]>,
+    alphabets: Vec<ByteSet>,
 }
 
 impl<'a> InnerShape<'a> {
     /// Creates the shape of the `marked` value of a label. Returns `None` if an invalid escape can empty the label.
     pub(super) fn new(marked: &str, slots: &SlotBytes<'a>) -> Option<Self> {
         let marked = marked.as_bytes();
-        let mut shape = Self { outer: slots.shape, line: ExampleLine::default(), alphabets: Vec::new() };
+        let count = slots.example().values.len();
+        let line = ExampleLine { text: Vec::with_capacity(marked.len()), values: Vec::with_capacity(count) };
+        let mut shape = Self { outer: slots.shape, line, alphabets: Vec::with_capacity(count) };
         let mut done = 0;
         for (slot, mark) in marks_in(marked) {
             shape.line.text.extend_from_slice(&marked[done..mark.start]);
@@ -36,14 +38,14 @@ impl<'a> InnerShape<'a> {
             return escapes::unescape(self.outer.listed(slot)?.first()?, &mut self.line.text).ok();
         };
         let alphabet = slots.alphabet(slot);
-        if alphabet[usize::from(b'\\')] {
+        if alphabet.contains(b'\\') {
             if !slots.has_valid_escapes(slot) {
                 return None;
             }
             // An escape can stand for any byte.
             self.line.text.push(b'0');
             self.line.values.push(ExampleValue { slot, whole: start..start + 1, varying: start..start + 1 });
-            self.alphabets.push([true; 256]);
+            self.alphabets.push(ByteSet::ALL);
             return Some(());
         }
         self.line.text.extend_from_slice(&slots.example().text[value.whole.clone()]);
@@ -61,15 +63,18 @@ impl<'a> InnerShape<'a> {
         if self.outer.may_be_empty(*slot) {
             return true;
         }
+        let alphabet = &self.alphabets[index];
+        if !literal.iter().any(|&byte| alphabet.contains(byte)) {
+            return false;
+        }
         // The fixed text on either side. Beyond it lies another value, which may have any bytes, or the line ends.
         let (previous, next) = (index.checked_sub(1).map(|at| &values[at]), values.get(index + 1));
         let before = &text[previous.map_or(0, |value| value.whole.end)..whole.start];
         let after = &text[whole.end..next.map_or(text.len(), |value| value.whole.start)];
         let fits_before = |part: &[u8]| before.ends_with(part) || previous.is_some() && part.ends_with(before);
         let fits_after = |part: &[u8]| after.starts_with(part) || next.is_some() && part.starts_with(after);
-        let alphabet = &self.alphabets[index];
         (0..literal.len()).filter(|&start| fits_before(&literal[..start])).any(|start| {
-            let within = literal[start..].iter().take_while(|&&byte| alphabet[usize::from(byte)]).count();
+            let within = literal[start..].iter().take_while(|&&byte| alphabet.contains(byte)).count();
             (start + 1..=start + within).any(|end| fits_after(&literal[end..]))
         })
     }
@@ -115,8 +120,8 @@ impl LineShape for InnerShape<'_> {
         line
     }
 
-    fn example(&self) -> ExampleLine {
-        self.line.clone()
+    fn example(&self) -> &ExampleLine {
+        &self.line
     }
 
     fn slots_touching(&self, literal: &[u8], case_insensitive: bool) -> Vec<usize> {
@@ -129,9 +134,9 @@ impl LineShape for InnerShape<'_> {
         self.outer.listed(slot).filter(|values| values.iter().all(|value| !value.contains(&b'\\')))
     }
 
-    fn alphabet(&self, slot: usize) -> [bool; 256] {
+    fn alphabet(&self, slot: usize) -> ByteSet {
         let index = self.line.values.binary_search_by_key(&slot, |value| value.slot);
-        index.map_or([true; 256], |index| self.alphabets[index])
+        index.map_or(ByteSet::ALL, |index| self.alphabets[index])
     }
 
     fn may_be_empty(&self, slot: usize) -> bool {

@@ -6,8 +6,13 @@
 
 use std::ops::Range;
 
+use skald_model::ByteSet;
+
 use super::{marks::marks_in, outline::Outline, slot_bytes::SlotBytes};
 use crate::stage::logfmt::{Token, tokens};
+
+/// The bytes that mean something to `logfmt`.
+const SPECIAL: ByteSet = ByteSet::CONTROLS.or(ByteSet::of(b"=\"\\"));
 
 /// The place of a slot among the tokens of a line.
 #[derive(Clone, Copy, Debug)]
@@ -81,13 +86,13 @@ impl PairConditions {
     /// for all.
     pub(super) fn hold(&self, slots: &SlotBytes<'_>, keys: Option<&[String]>) -> bool {
         let fits = |&(slot, place): &(usize, Place)| match place {
-            Place::Prose => !slots.alphabet(slot)[usize::from(b'=')],
+            Place::Prose => !slots.alphabet(slot).contains(b'='),
             Place::EscapedProse => {
                 let alphabet = slots.alphabet(slot);
-                let has = |byte: u8| alphabet[usize::from(byte)];
+                let has = |byte: u8| alphabet.contains(byte);
                 !has(b'=') && (!has(b'\\') || !has(b'u') && slots.has_valid_escapes(slot))
             }
-            Place::Word => !slots.shape.may_be_empty(slot) && !has_special(&slots.alphabet(slot)),
+            Place::Word => !slots.shape.may_be_empty(slot) && !slots.alphabet(slot).meets(SPECIAL),
             Place::Quoted => !slots.shape.may_be_empty(slot),
         };
         let is_unread = |open: &OpenKey| keys.is_some_and(|keys| !keys.iter().any(|key| open.may_be(key, slots)));
@@ -108,11 +113,7 @@ impl OpenKey {
             return false;
         }
         let alphabets: Vec<_> = self.slots.iter().map(|&slot| slots.alphabet(slot)).collect();
-        let may_have = |byte: u8| self.fixed.contains(&byte) || alphabets.iter().any(|bytes| bytes[usize::from(byte)]);
+        let may_have = |byte: u8| self.fixed.contains(&byte) || alphabets.iter().any(|bytes| bytes.contains(byte));
         name.bytes().filter(u8::is_ascii_alphanumeric).all(may_have)
     }
-}
-
-fn has_special(alphabet: &[bool; 256]) -> bool {
-    (0..=b' ').chain(*b"=\"\\").any(|byte| alphabet[usize::from(byte)])
 }

@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use memchr::memmem;
+use memchr::memmem::{self, Finder};
 use regex_syntax::hir::{Class, Hir, HirKind};
 use skald_go_compat::regex_dialect::tree;
 use skald_model::{ExampleLine, LineShape};
@@ -20,6 +20,8 @@ use crate::syntax::{
 const FILTERS_MAX: usize = 4;
 const ANCHORS_MAX: usize = 3;
 const LITERALS_MAX: usize = 16;
+/// Shorter literals occur in most lines.
+const WORD_BYTES_MIN: usize = 4;
 
 /// For each byte, whether it may occur.
 type Alphabet = [bool; 256];
@@ -40,7 +42,7 @@ enum Matches {
 /// A literal that every match has, and the bytes on either side of it.
 #[derive(Debug)]
 struct Anchor {
-    literal: Box<[u8]>,
+    finder: Finder<'static>,
     /// `None` if the expression begins with the literal.
     before: Option<Alphabet>,
     /// `None` if it ends with it.
@@ -61,6 +63,14 @@ impl Reach {
         Some(Self(vec![Matches::of_expression(tree)?]))
     }
 
+    /// Returns whether every match has a literal that is long enough to be rare.
+    pub(super) fn has_words(&self) -> bool {
+        self.0.iter().any(|matches| match matches {
+            Matches::Around(anchors) => anchors.iter().any(|anchor| anchor.literal().len() >= WORD_BYTES_MIN),
+            Matches::Literals(_) => false,
+        })
+    }
+
     /// Returns the ascending slots that can affect a match in a line of `shape`.
     pub(super) fn slots(&self, shape: &dyn LineShape) -> Vec<usize> {
         let line = shape.example();
@@ -68,9 +78,14 @@ impl Reach {
         for matches in &self.0 {
             match matches {
                 Matches::Around(anchors) => {
-                    let reached: Vec<Vec<bool>> = anchors.iter().map(|anchor| anchor.reached(shape, &line)).collect();
-                    let by_all = (0..line.values.len()).filter(|&at| reached.iter().all(|is_reached| is_reached[at]));
-                    slots.extend(by_all.map(|at| line.values[at].slot));
+                    let mut reached: Vec<usize> = (0..line.values.len()).collect();
+                    for anchor in anchors {
+                        if !reached.is_empty() {
+                            let is_reached = anchor.reached(shape, line);
+                            reached.retain(|&at| is_reached[at]);
+                        }
+                    }
+                    slots.extend(reached.into_iter().map(|at| line.values[at].slot));
                 }
                 Matches::Literals(literals) => {
                     skald_job::spend(literals.len() * line.text.len());
@@ -86,10 +101,14 @@ impl Reach {
 }
 
 impl Anchor {
+    fn literal(&self) -> &[u8] {
+        self.finder.needle()
+    }
+
     /// Returns for each value of `line` whether a match can reach it.
     fn reached(&self, shape: &dyn LineShape, line: &ExampleLine) -> Vec<bool> {
         skald_job::spend(line.text.len());
-        let touching = shape.slots_touching(&self.literal, false);
+        let touching = shape.slots_touching(self.literal(), false);
         let is_touched: Vec<bool> =
             line.values.iter().map(|value| touching.binary_search(&value.slot).is_ok()).collect();
         let forward = self.after.as_ref().map(|after| self.forward(after, line, &is_touched));
@@ -106,9 +125,11 @@ impl Anchor {
         for at in 0..is_reached.len() {
             let text = text_before(line, at);
             // A literal that touches a value may go on into the text next to it.
-            let skipped = if at > 0 && is_touched[at - 1] { self.literal.len() - 1 } else { 0 };
+            let skipped = if at > 0 && is_touched[at - 1] { self.literal().len() - 1 } else { 0 };
             let is_crossed = at > 0 && is_reached[at - 1] && includes(alphabet, text.iter().skip(skipped));
-            is_reached[at] |= is_crossed || memmem::find(text, &self.literal).is_some();
+            let last = self.finder.find(text).and_then(|_| memmem::rfind(text, self.literal()));
+            let is_near = last.is_some_and(|start| includes(alphabet, text[start + self.literal().len()..].iter()));
+            is_reached[at] |= is_crossed || is_near;
         }
         is_reached
     }
@@ -117,10 +138,11 @@ impl Anchor {
         let mut is_reached = is_touched.to_vec();
         for at in (0..is_reached.len()).rev() {
             let text = text_before(line, at + 1);
-            let skipped = if is_touched.get(at + 1) == Some(&true) { self.literal.len() - 1 } else { 0 };
+            let skipped = if is_touched.get(at + 1) == Some(&true) { self.literal().len() - 1 } else { 0 };
             let is_crossed =
                 is_reached.get(at + 1) == Some(&true) && includes(alphabet, text.iter().rev().skip(skipped));
-            is_reached[at] |= is_crossed || memmem::find(text, &self.literal).is_some();
+            let is_near = self.finder.find(text).is_some_and(|start| includes(alphabet, text[..start].iter().rev()));
+            is_reached[at] |= is_crossed || is_near;
         }
         is_reached
     }
@@ -160,11 +182,11 @@ impl Matches {
             HirKind::Literal(literal) => Some((at, &literal.0)),
             _ => None,
         });
-        // Long literals touch the fewest values.
+        // Long literals touch the fewest values, and letters fewer than punctuation.
         let mut literals: Vec<_> = literals.collect();
-        literals.sort_by_key(|(_, literal)| Reverse(literal.len()));
+        literals.sort_by_key(|(_, literal)| Reverse((literal.len(), literal.iter().any(u8::is_ascii_alphabetic))));
         let anchors = literals.into_iter().take(ANCHORS_MAX).map(|(at, literal)| Anchor {
-            literal: literal.clone(),
+            finder: Finder::new(literal).into_owned(),
             before: alphabet(&parts[..at]),
             after: alphabet(&parts[at + 1..]),
         });

@@ -9,7 +9,7 @@ use skald_model::{ExampleLine, LineKind, LineShape, ShapeUse};
 use super::{
     plan::FieldPlan,
     regexp_forms::RegexpForms,
-    shape_regex::{CharSet, ShapeRegex, Symbol, Undecided},
+    shape_regex::{self, ShapeRegex, Symbol, Undecided},
 };
 
 /// Limit on the work for one shape in one page. It is about that of matching a few hundred lines.
@@ -31,6 +31,10 @@ pub(super) fn add(
     shape: &dyn LineShape,
     used: &mut ShapeUse,
 ) -> Option<()> {
+    // Most shapes of a page lack the words of an expression, which is quicker to see than to match it.
+    if regexp.reach.as_ref().is_some_and(|reach| reach.has_words() && reach.slots(shape).is_empty()) {
+        return Some(());
+    }
     let by_types = regexp.by_types.as_ref().and_then(|regex| add_groups(regex, plan, taken, shape, used));
     if by_types.is_none() {
         used.compared.extend(regexp.reach.as_ref()?.slots(shape));
@@ -55,7 +59,7 @@ fn add_groups(
         return None;
     }
     let mut steps = STEPS_MAX;
-    let groups = find_groups(regex, shape, &example, &mut steps, &mut used.compared);
+    let groups = find_groups(regex, shape, example, &mut steps, &mut used.compared);
     skald_job::spend(STEPS_MAX - steps);
     for ((_, name), group) in regex.groups.iter().zip(groups?).filter(|((_, name), _)| plan.role(name, taken).is_some())
     {
@@ -113,7 +117,7 @@ fn symbols(regex: &ShapeRegex, shape: &dyn LineShape, example: &ExampleLine) -> 
     let mut done = 0;
     for value in &example.values {
         add_characters(&example.text, done..value.varying.start, &mut symbols)?;
-        let chars = CharSet::of_alphabet(&shape.alphabet(value.slot));
+        let chars = shape.alphabet(value.slot);
         let may_begin_match = touched.as_ref().is_none_or(|slots| slots.binary_search(&value.slot).is_ok());
         symbols.push(Symbol { chars, slot: Some(value.slot), offset: value.varying.start, may_begin_match });
         done = value.varying.end;
@@ -130,5 +134,5 @@ fn add_characters(text: &[u8], range: Range<usize>, symbols: &mut Vec<Symbol>) -
 }
 
 fn character(byte: u8, offset: usize) -> Option<Symbol> {
-    Some(Symbol { chars: CharSet::of_byte(byte)?, slot: None, offset, may_begin_match: true })
+    Some(Symbol { chars: shape_regex::character(byte)?, slot: None, offset, may_begin_match: true })
 }

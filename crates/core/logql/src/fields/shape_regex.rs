@@ -4,43 +4,14 @@
 //! an address, and `"` cannot match in it. Where the bytes do not decide, the match stops and names the value.
 
 use regex_syntax::hir::{Hir, HirKind};
+use skald_model::ByteSet;
 
 use crate::stage::regexp::program::{Instruction, Run, compile, prefix};
-
-/// A set of ASCII characters, and either all other characters or none.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct CharSet {
-    ascii: u128,
-    others: bool,
-}
-
-impl CharSet {
-    pub(super) fn of_byte(byte: u8) -> Option<Self> {
-        byte.is_ascii().then(|| Self { ascii: 1 << byte, others: false })
-    }
-
-    pub(super) fn of_alphabet(alphabet: &[bool; 256]) -> Self {
-        let (ascii, others) = alphabet.split_at(128);
-        Self::new(ascii, others.contains(&true))
-    }
-
-    fn new(ascii: &[bool], others: bool) -> Self {
-        Self { ascii: ascii.iter().rev().fold(0, |bits, &has| bits << 1 | u128::from(has)), others }
-    }
-
-    fn includes(self, other: Self) -> bool {
-        other.ascii & !self.ascii == 0 && (self.others || !other.others)
-    }
-
-    fn meets(self, other: Self) -> bool {
-        self.ascii & other.ascii != 0 || self.others && other.others
-    }
-}
 
 /// One character of a line, or a value of at least one.
 #[derive(Clone, Copy)]
 pub(super) struct Symbol {
-    pub(super) chars: CharSet,
+    pub(super) chars: ByteSet,
     /// The slot, if the symbol is a value.
     pub(super) slot: Option<usize>,
     /// The position in the shape's example line.
@@ -61,7 +32,9 @@ pub(super) enum Undecided {
 pub(super) struct ShapeRegex {
     program: Vec<Instruction>,
     /// For each instruction, the set of a run or the characters of a literal.
-    chars: Vec<Vec<CharSet>>,
+    chars: Vec<Vec<ByteSet>>,
+    /// See [`first_chars`].
+    first: Option<ByteSet>,
     /// The number and the name of each named group, ascending.
     pub(super) groups: Vec<(usize, String)>,
 }
@@ -71,10 +44,10 @@ impl ShapeRegex {
     pub(super) fn new(tree: &Hir) -> Option<Self> {
         let mut program = Vec::new();
         compile(tree, &mut program)?;
-        let chars = program.iter().map(chars_of).collect::<Option<_>>()?;
+        let chars: Vec<_> = program.iter().map(chars_of).collect::<Option<_>>()?;
         let mut groups = Vec::new();
         add_groups(tree, &mut groups);
-        Some(Self { program, chars, groups })
+        Some(Self { first: first_chars(&program, &chars), program, chars, groups })
     }
 
     /// Returns the start and end of each group as indexes of symbols, or `None` if there is no match. Spends `steps`.
@@ -82,7 +55,9 @@ impl ShapeRegex {
         let bounds = vec![0; self.groups.last().map_or(0, |(number, _)| 2 * number + 2)];
         let mut search = Search { regex: self, symbols, steps, bounds };
         // The earliest match wins. A failure at the start of a value is a failure anywhere in it.
-        for at in (0..=symbols.len()).filter(|&at| symbols.get(at).is_none_or(|symbol| symbol.may_begin_match)) {
+        let may_begin =
+            |symbol: &Symbol| symbol.may_begin_match && self.first.is_none_or(|first| first.meets(symbol.chars));
+        for at in (0..=symbols.len()).filter(|&at| symbols.get(at).is_none_or(may_begin)) {
             if search.run(0, at)? {
                 return Ok(Some(search.bounds));
             }
@@ -96,10 +71,36 @@ impl ShapeRegex {
     }
 }
 
-fn chars_of(instruction: &Instruction) -> Option<Vec<CharSet>> {
+/// Returns the set of one ASCII character.
+pub(super) fn character(byte: u8) -> Option<ByteSet> {
+    byte.is_ascii().then(|| ByteSet::of(&[byte]))
+}
+
+/// Returns the characters with which a match of `program` can begin, or `None` if it may be empty.
+fn first_chars(program: &[Instruction], chars: &[Vec<ByteSet>]) -> Option<ByteSet> {
+    // No instruction jumps backwards, so each follows from later ones.
+    let mut firsts: Vec<Option<ByteSet>> = vec![None; program.len() + 1];
+    for (at, instruction) in program.iter().enumerate().rev() {
+        let own = chars[at].first().copied();
+        let or_next = |other: Option<ByteSet>| Some(other?.or(firsts[at + 1]?));
+        firsts[at] = match instruction {
+            Instruction::Run(run) if run.min == 0 => or_next(own),
+            Instruction::Literal(_) | Instruction::Run(_) => own,
+            Instruction::Split(other) => or_next(firsts[*other]),
+            Instruction::Jump(target) => firsts[*target],
+            Instruction::Save(_) | Instruction::LineStart | Instruction::LineEnd => firsts[at + 1],
+        };
+    }
+    firsts[0]
+}
+
+fn chars_of(instruction: &Instruction) -> Option<Vec<ByteSet>> {
     match instruction {
-        Instruction::Literal(text) => text.iter().copied().map(CharSet::of_byte).collect(),
-        Instruction::Run(run) => Some(vec![CharSet::new(&run.members, run.has_others?)]),
+        Instruction::Literal(text) => text.iter().copied().map(character).collect(),
+        Instruction::Run(run) => {
+            let ascii = run.members.iter().rev().fold(0, |bits, &has| bits << 1 | u128::from(has));
+            Some(vec![ByteSet { ascii, has_others: run.has_others? }])
+        }
         _ => Some(Vec::new()),
     }
 }
@@ -149,7 +150,7 @@ impl Search<'_> {
     }
 
     /// Matches a repetition such as `\d{3}`. It cannot pass over a value, whose length is unknown.
-    fn repeat_counted(&mut self, chars: CharSet, run: &Run, next: usize, at: usize) -> Result<bool, Undecided> {
+    fn repeat_counted(&mut self, chars: ByteSet, run: &Run, next: usize, at: usize) -> Result<bool, Undecided> {
         let mut counts = run.min..=self.count(std::iter::repeat_n(chars, run.max), at)?;
         while let Some(count) = if run.is_greedy { counts.next_back() } else { counts.next() } {
             if self.run(next, at + count)? {
@@ -160,7 +161,7 @@ impl Search<'_> {
     }
 
     /// Returns how many of the `expected` characters follow each other from symbol `at` on.
-    fn count(&mut self, mut expected: impl Iterator<Item = CharSet>, at: usize) -> Result<usize, Undecided> {
+    fn count(&mut self, mut expected: impl Iterator<Item = ByteSet>, at: usize) -> Result<usize, Undecided> {
         let mut count = 0;
         while let Some(chars) = expected.next()
             && self.is_char(chars, at + count)?
@@ -174,7 +175,7 @@ impl Search<'_> {
     /// Matches at least `min` of `chars`, which is 0 or 1, and then the program from `next` on.
     fn repeat(
         &mut self,
-        chars: CharSet,
+        chars: ByteSet,
         min: usize,
         is_greedy: bool,
         next: usize,
@@ -202,7 +203,7 @@ impl Search<'_> {
     }
 
     /// Returns whether symbol `at` is one of `chars`.
-    fn is_char(&self, chars: CharSet, at: usize) -> Result<bool, Undecided> {
+    fn is_char(&self, chars: ByteSet, at: usize) -> Result<bool, Undecided> {
         match self.symbols.get(at).filter(|symbol| chars.meets(symbol.chars)) {
             Some(Symbol { slot: Some(slot), .. }) => Err(Undecided::Value(*slot)),
             symbol => Ok(symbol.is_some()),

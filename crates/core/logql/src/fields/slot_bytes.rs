@@ -1,22 +1,19 @@
 //! The bytes that the whole values of a shape's slots may have in one page.
 
-use std::cell::OnceCell;
-
-use skald_model::{ExampleLine, ExampleValue, LineShape, escapes};
+use skald_model::{ByteSet, ExampleLine, ExampleValue, LineShape, escapes};
 
 /// A shape with its example line, which has the prefixes and suffixes that [`LineShape::alphabet`] leaves out.
 pub(super) struct SlotBytes<'a> {
     pub(super) shape: &'a dyn LineShape,
-    example: OnceCell<ExampleLine>,
 }
 
 impl<'a> SlotBytes<'a> {
     pub(super) fn new(shape: &'a dyn LineShape) -> Self {
-        Self { shape, example: OnceCell::new() }
+        Self { shape }
     }
 
     pub(super) fn example(&self) -> &ExampleLine {
-        self.example.get_or_init(|| self.shape.example())
+        self.shape.example()
     }
 
     /// Returns the place of a slot in the example line, unless all rows have the same value.
@@ -31,17 +28,9 @@ impl<'a> SlotBytes<'a> {
             || self.shape.listed(slot).is_some_and(|values| values.into_iter().all(escapes::are_valid))
     }
 
-    /// Returns for each byte whether a value of `slot`, or its placeholder, may have it.
-    pub(super) fn alphabet(&self, slot: usize) -> [bool; 256] {
-        let mut alphabet = [false; 256];
-        let mut add = |text: &[u8]| text.iter().for_each(|&byte| alphabet[usize::from(byte)] = true);
-        let Some(value) = self.value(slot) else {
-            let Some(constants) = self.shape.listed(slot) else { return [true; 256] };
-            constants.into_iter().for_each(add);
-            return alphabet;
-        };
-        add(&self.example().text[value.whole.clone()]);
-        alphabet.iter_mut().zip(self.shape.alphabet(slot)).for_each(|(has, may_vary)| *has |= may_vary);
-        alphabet
+    /// Returns the bytes that a value of `slot`, or its placeholder, may have.
+    pub(super) fn alphabet(&self, slot: usize) -> ByteSet {
+        let example = self.value(slot).map_or(&[][..], |value| &self.example().text[value.whole.clone()]);
+        self.shape.alphabet(slot).or(ByteSet::of(example))
     }
 }

@@ -4,6 +4,8 @@ use std::{any::Any, sync::Arc};
 
 use skald_model::ShapeUse;
 
+use super::places::Places;
+
 /// The findings about a page for one query.
 #[derive(Debug)]
 pub(crate) struct Analysis {
@@ -11,6 +13,10 @@ pub(crate) struct Analysis {
     pub(super) reader: Arc<dyn Any + Send + Sync>,
     /// The query's use of each code, if it was needed.
     pub(super) uses: Option<Vec<Option<Arc<ShapeUse>>>>,
+    /// The same for its line filters.
+    pub(super) filtered: Option<Vec<Option<Arc<ShapeUse>>>>,
+    /// For each of its line tests, the places of each literal. Empty if they were not needed.
+    pub(super) places: Vec<Vec<Places>>,
     pub(super) needs: Needs,
 }
 

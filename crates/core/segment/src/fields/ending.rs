@@ -7,11 +7,9 @@ mod nested;
 
 pub(crate) use nested::member_end;
 use skald_model::{
-    LineKind, json,
+    ByteSet, LineKind, json,
     swar::{self, below, equal},
 };
-
-use super::byte_set::ByteSet;
 
 /// The rule that ends a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

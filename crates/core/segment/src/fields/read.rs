@@ -2,8 +2,10 @@
 //!
 //! The head of a page is in the index, so these need no fetch:
 //!
-//! - `page_head`: the shapes of the page, and the column of each slot.
-//! - `template`, `literal`: the fixed texts of a shape's lines, and the values that a searched text can touch.
+//! - `page_head`, `slot_columns`: the shapes of the page, and the column of each slot.
+//! - `template`, `literal`, `locator`: the fixed texts of a shape's lines, and the values that a searched text can touch.
+//! - `search_plan`: those values for all shapes, and for all texts of a condition.
+//! - `page_shape`: a shape as a query sees it.
 //! - `projection`: the slots that a query reads, and thus the payloads to fetch.
 //! - `needs`: the same for format 2, and the shapes that filters rule out.
 //! - `listed`: the values that the head lists.
@@ -16,7 +18,7 @@
 //! - `keyed`: lets groups that differ only in the labels of their series share an example.
 //! - `members`: cuts objects down to the members that a query reads.
 //! - `digest`: hashes the values that only tell series apart.
-//! - `restore`: restores the lines, or only their lengths.
+//! - `restore`, `lengths`: restore the lines, or only their lengths.
 //! - `summary`, `sink`: report features and values, for patterns and detected fields.
 
 mod cursor;
@@ -25,19 +27,24 @@ mod filter;
 mod group;
 mod hits;
 mod keyed;
+mod lengths;
 mod listed;
 mod literal;
+mod locator;
 mod members;
 mod needs;
 mod open;
 mod outcomes;
 mod page_head;
+mod page_shape;
 mod partition;
 mod projection;
 mod restore;
 mod search;
+mod search_plan;
 mod selection;
 mod sink;
+mod slot_columns;
 mod summary;
 mod template;
 

@@ -10,6 +10,7 @@ use std::ops::Range;
 use hashbrown::{HashMap, HashTable};
 use skald_model::{
     LineKind,
+    swar::{self, equal},
     varint::{self, Reader},
 };
 use xxhash_rust::xxh3::xxh3_64;
@@ -150,14 +151,16 @@ impl Shapes {
 
     /// Appends an encoded shape of `kind`, which [`Shapes::number`] will not find.
     fn push(&mut self, kind: LineKind, written: &[u8]) -> Option<()> {
-        let rest = written.get(1..)?;
-        if self.text.len() + written.len() > TEXT_BYTES_MAX {
+        if written.is_empty() || self.text.len() + written.len() > TEXT_BYTES_MAX {
             return None;
         }
         let base = self.text.len() as u32;
         let first = self.slots.len();
         let mut start = 1;
-        for at in memchr::memchr_iter(MARK, rest).map(|at| at + 1) {
+        // Marks are too close to each other to pay for a call of `memchr`.
+        let next_mark =
+            |from| Some(swar::find(written, from, |word| equal(word, MARK))).filter(|&at| at < written.len());
+        while let Some(at) = next_mark(start) {
             let Some(ending) = written.get(at + 1).and_then(|&byte| Ending::from_byte(byte, kind)) else {
                 // A rejected shape must leave the set as it was.
                 self.slots.truncate(first);
@@ -189,6 +192,11 @@ impl SectionShapes {
     pub(crate) fn keys(&self, shape: usize) -> &[u32] {
         let slots = &self.shapes.entries[shape].slots;
         &self.keys[slots.start as usize..slots.end as usize]
+    }
+
+    /// Returns the number of slots in all shapes.
+    pub(crate) fn slots(&self) -> usize {
+        self.keys.len()
     }
 
     /// Returns the length of a shape's text, without its kind and the two bytes for each value.
@@ -237,9 +245,11 @@ impl SectionShapes {
     pub(super) fn decode_page(reader: &mut Reader<'_>, has_whole_lines: bool) -> Option<Self> {
         let mut all = Self::default();
         let count = reader.count().filter(|&count| count <= SHAPES_MAX)?;
-        all.shapes.text.reserve(reader.remaining());
-        for _ in 0..count {
-            let written = reader.bytes()?;
+        let texts = (0..count).map(|_| reader.bytes()).collect::<Option<Vec<_>>>()?;
+        all.shapes.text.reserve(texts.iter().map(|written| written.len()).sum());
+        all.shapes.slots.reserve(texts.iter().map(|written| memchr::memchr_iter(MARK, written).count()).sum());
+        all.shapes.entries.reserve(count);
+        for written in texts {
             all.shapes.push(LineKind::from_code(*written.first()?)?, written)?;
         }
         // By column, the last shape that has it. No shape may have the column of whole lines, or any other twice.

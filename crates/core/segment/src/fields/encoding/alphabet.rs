@@ -1,8 +1,8 @@
 //! The bytes, and the pairs of bytes, that occur in a column of texts. They rule out most columns for most needles.
 
-use skald_model::varint::Reader;
+use skald_model::{ByteSet, varint::Reader};
 
-use crate::{extract::has_odd_cases, fields::byte_set::ByteSet};
+use crate::extract::has_odd_cases;
 
 const BEYOND_ASCII: u8 = 1;
 const HAS_EMPTY: u8 = 2;
@@ -86,8 +86,14 @@ impl<'a> Alphabet<'a> {
     /// Returns the bytes that a text, or a placeholder for one, may have in either case.
     #[inline]
     pub(super) fn bytes(self) -> ByteSet {
+        self.exact_bytes().in_any_case()
+    }
+
+    /// Returns those bytes in the case in which they occur.
+    #[inline]
+    pub(crate) fn exact_bytes(self) -> ByteSet {
         let stored = ByteSet { ascii: u128::from_le_bytes(self.ascii), has_others: self.is_beyond_ascii() };
-        stored.in_any_case().or(const { ByteSet::of(b"0") })
+        stored.or(const { ByteSet::of(b"0") })
     }
 
     /// Returns false if no text has all pairs of neighbouring bytes in `part`, in either case.

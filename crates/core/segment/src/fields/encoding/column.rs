@@ -9,6 +9,8 @@ use super::{
 };
 use crate::{buffer::OutputBuffer, extract::ids};
 
+const ADDRESS_BYTES_MAX: usize = "255.255.255.255".len();
+
 /// The values of a column, without their common prefix and suffix.
 #[derive(Debug)]
 pub(crate) enum LoadedColumn {
@@ -49,6 +51,19 @@ pub(crate) enum LoadedColumn {
 }
 
 impl LoadedColumn {
+    /// Returns a dictionary of the distinct `addresses`, which are printed once. Each code must be less than their count.
+    pub(super) fn coded_addresses(addresses: &[u64], codes: Vec<u16>) -> Option<Self> {
+        let mut texts = OutputBuffer::new(addresses.len() * ADDRESS_BYTES_MAX);
+        let mut ends = Vec::with_capacity(addresses.len());
+        for &number in addresses {
+            address(number, &mut texts)?;
+            ends.push(texts.len() as u32);
+        }
+        let len = texts.len();
+        let entries = Box::new(Self::Texts { ends, texts: texts.finish(len)?.into() });
+        Some(Self::Coded { entries, len: addresses.len(), codes })
+    }
+
     /// Returns the number of values in the column's dictionary, if [`LoadedColumn::number`] gives codes.
     pub(crate) fn dictionary_len(&self) -> Option<usize> {
         match self {
@@ -83,6 +98,19 @@ impl LoadedColumn {
             Self::Texts { ends, texts } => {
                 let start = if at == 0 { 0 } else { *ends.get(at - 1)? };
                 texts.get(start as usize..*ends.get(at)? as usize)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns value `at` if it is stored as it is printed. `head` is that of the page.
+    #[inline]
+    pub(crate) fn text<'v>(&'v self, at: usize, head: &'v [u8]) -> Option<&'v [u8]> {
+        match self {
+            Self::Dictionary { texts, codes } => Some(texts.get(usize::from(*codes.get(at)?))?.of(head)),
+            Self::Texts { .. } => self.bytes(at),
+            Self::Coded { entries, codes, .. } if matches!(**entries, Self::Texts { .. }) => {
+                entries.bytes(usize::from(*codes.get(at)?))
             }
             _ => None,
         }

@@ -2,7 +2,7 @@
 
 use std::ops::{Range, RangeInclusive};
 
-use skald_model::SegmentFormat;
+use skald_model::{ByteSet, SegmentFormat};
 
 use super::{
     ADDRESSES, CODED, CONSTANT, DICTIONARY, ENTRIES_MAX, IDENTIFIERS, INSTANTS, NUMBERS, POOLED, TEXTS,
@@ -18,7 +18,6 @@ use crate::{
     column::{IDS_EXTRACTED, NUMBERS_EXTRACTED, RAW},
     error::Fault,
     extract::{self, ids},
-    fields::byte_set::ByteSet,
 };
 
 const MALFORMED: Fault = Fault::Malformed("a column of fields");
@@ -298,6 +297,11 @@ impl<'a> ColumnHead<'a> {
             Self::Instants { format, differences, .. } => {
                 LoadedColumn::Instants { format: *format, differences: differences.load(payloads, count, positions)? }
             }
+            // As a dictionary, addresses are tested, searched and printed once each.
+            Self::Addresses(Integers::Repeated { len, parts }) if positions.is_none() => {
+                let codes = parts[1].load_codes(payloads, count, *len)?;
+                LoadedColumn::coded_addresses(&parts[0].load(payloads, *len, None)?, codes).ok_or(MALFORMED)?
+            }
             Self::Addresses(all) => LoadedColumn::Addresses(all.load(payloads, count, positions)?),
             Self::Identifiers { kind, digits, .. } => {
                 let digits = payloads.load(digits)?;
@@ -308,15 +312,25 @@ impl<'a> ColumnHead<'a> {
             }
             Self::Texts { lengths, encoding, parts, .. } => load_texts(payloads, lengths, *encoding, parts, count)?,
             Self::Coded { len, entries, codes } => {
-                let codes = codes.load(payloads, count, None)?;
-                if *len > count || codes.iter().fold(0, |greatest, &code| code.max(greatest)) >= *len as u64 {
-                    return Err(MALFORMED);
-                }
+                let codes = codes.load_codes(payloads, count, *len)?;
                 let entries = Box::new(entries.load(payloads, *len, None)?);
-                LoadedColumn::Coded { entries, len: *len, codes: codes.into_iter().map(|code| code as u16).collect() }
+                LoadedColumn::Coded { entries, len: *len, codes }
             }
             Self::Pooled(_) => return Err(MALFORMED),
         })
+    }
+
+    /// Decodes the lengths of `count` texts without their bytes. Returns `None` for any other column.
+    pub(crate) fn load_lengths(&self, payloads: &mut Payloads, count: usize) -> Result<Option<Vec<u64>>, Fault> {
+        match (self, self.values()) {
+            (Self::Texts { lengths, .. }, _) => lengths.load(payloads, count, None).map(Some),
+            (Self::Coded { len, codes, .. }, Self::Texts { lengths, .. }) => {
+                let codes = codes.load_codes(payloads, count, *len)?;
+                let lengths = lengths.load(payloads, *len, None)?;
+                Ok(Some(codes.into_iter().map(|code| lengths[usize::from(code)]).collect()))
+            }
+            _ => Ok(None),
+        }
     }
 }
 

@@ -12,6 +12,7 @@ use super::{
 pub(crate) struct Entries<'a> {
     head: &'a [u8],
     start: usize,
+    end: usize,
     count: usize,
     texts: OnceCell<Vec<HeadText>>,
 }
@@ -21,7 +22,12 @@ impl<'a> Entries<'a> {
         let count = head.reader.count().filter(|&count| (1..=DICTIONARY_VALUES_MAX).contains(&count))?;
         let start = head.reader.position();
         head.skip_texts(count)?;
-        Some(Self { head: head.bytes, start, count, texts: OnceCell::new() })
+        Some(Self { head: head.bytes, start, end: head.reader.position(), count, texts: OnceCell::new() })
+    }
+
+    /// Returns the values, each after its length.
+    pub(crate) fn encoded(&self) -> &[u8] {
+        &self.head[self.start..self.end]
     }
 
     fn decode(&self) -> Option<Vec<HeadText>> {

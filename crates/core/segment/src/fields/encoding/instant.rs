@@ -1,12 +1,13 @@
 //! Instants in the formats that lines use. Most equal their row's timestamp and then take no space.
 
 use skald_model::{
+    ByteSet,
     calendar::{checked_days_from_civil, civil_from_days},
     varint::{Reader, unzigzag, zigzag},
 };
 
 use super::decimal::{decimal, last_digits, parse_digits};
-use crate::{buffer::OutputBuffer, fields::byte_set::ByteSet};
+use crate::buffer::OutputBuffer;
 
 const DAY: i64 = 86_400;
 const NANOS: i64 = 1_000_000_000;

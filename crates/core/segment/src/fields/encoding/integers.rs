@@ -93,6 +93,15 @@ impl<'a> Integers<'a> {
         payload.range()
     }
 
+    /// Decodes the codes of `count` values, of which `len` are distinct.
+    pub(super) fn load_codes(&self, payloads: &mut Payloads, count: usize, len: usize) -> Result<Vec<u16>, Fault> {
+        let codes = self.load(payloads, count, None)?;
+        if len > count || codes.iter().any(|&code| code >= len as u64) {
+            return Err(MALFORMED);
+        }
+        Ok(codes.into_iter().map(|code| code as u16).collect())
+    }
+
     /// Decodes `count` integers. Given ascending `positions`, those at all others may be wrong.
     pub(super) fn load(
         &self,

@@ -112,8 +112,8 @@ impl OpenPage<'_> {
         let mut digest_of = |index: usize, position: usize| {
             let code = self.code(selection.rows()[index]);
             let at = if is_one_label { 0 } else { labels.binary_search_by_key(&code, |&(code, _)| code).ok()? };
-            self.print(column, position, selection.timestamps()[index], &mut text)?;
-            Some(labels[at].1.digest(text.bytes(), reader))
+            let value = self.print(column, position, selection.timestamps()[index], &mut text)?;
+            Some(labels[at].1.digest(value, reader))
         };
         let is_coded = !of_entries.is_empty();
         cells.each(selection, |index, position| {

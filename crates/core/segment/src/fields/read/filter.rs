@@ -1,15 +1,17 @@
 //! Applies line filters to a page. Only the lines for which a search of the columns does not decide are restored.
 
-use skald_model::{FieldReader, LineTest};
+use skald_model::{FieldReader, LineColumn, LineTest};
 
 use super::{
-    hits::{Hit, Hits},
-    open::OpenPage,
-    projection::Projection,
-    search::Goal,
-    selection::Selection,
+    hits::Hits, open::OpenPage, partition::Partition, projection::Projection, search_plan::Goal, selection::Selection,
 };
-use crate::error::Fault;
+use crate::{
+    error::Fault,
+    fields::{
+        encoding::ColumnHead,
+        places::{Hit, Places},
+    },
+};
 
 impl OpenPage<'_> {
     /// Keeps exactly the rows that pass the line filters of `reader`. Returns the rows whose lines it had to restore.
@@ -22,8 +24,9 @@ impl OpenPage<'_> {
             return Ok(Selection::default());
         }
         let mut is_undecided = vec![false; self.rows];
-        for test in reader.line_tests() {
-            self.apply(test, selection, &mut is_undecided)?;
+        let known = self.head.fields.analysis(reader).map_or(&[][..], |analysis| &analysis.places);
+        for (number, test) in reader.line_tests().iter().enumerate() {
+            self.apply(test, known.get(number).map(Vec::as_slice), selection, &mut is_undecided)?;
         }
         if !is_undecided.contains(&true) {
             return Ok(Selection::default());
@@ -32,23 +35,46 @@ impl OpenPage<'_> {
         let mut undecided = selection.clone();
         undecided.retain_rows(|row| is_undecided[row]);
         if !undecided.is_empty() {
-            let mut passed: Vec<u32> = (0..undecided.len() as u32).collect();
-            let lines = match self.project_filters(&undecided, reader) {
-                Some(projection) => self.examples(&undecided, &projection)?,
-                None => self.lines(&undecided)?,
-            };
-            reader.filter_lines(&lines, &mut passed);
+            let passes = self.passes(&undecided, reader)?;
             let mut has_failed = is_undecided;
-            passed.iter().for_each(|&index| has_failed[undecided.rows()[index as usize] as usize] = false);
+            undecided.rows().iter().zip(passes).for_each(|(&row, passes)| has_failed[row as usize] = !passes);
             selection.retain_rows(|row| !has_failed[row]);
         }
         Ok(undecided)
     }
 
+    /// Returns for each selected row whether it passes the line filters. They run on one line for all rows that agree
+    /// in the slots that they read.
+    fn passes(&mut self, selection: &Selection, reader: &mut dyn FieldReader) -> Result<Vec<bool>, Fault> {
+        let Some(projection) = self.project_filters(selection, reader) else {
+            return Ok(passing(&self.lines(selection)?, reader));
+        };
+        let mut partition = Partition::of_runs([(selection.len(), 0)].into_iter());
+        self.split_by_compared(selection, &projection, Self::reads_unique_values, &mut partition)?;
+        let groups = partition.finish();
+        let passes = passing(&self.examples(&selection.gather(&groups.firsts), &projection)?, reader);
+        Ok(groups.of_rows.iter().map(|&group| passes[group as usize]).collect())
+    }
+
+    /// Returns whether the filters read values of `code` that cost more to group than to filter.
+    fn reads_unique_values(&self, code: usize, projection: &Projection) -> bool {
+        let Some(used) = &projection.0[code] else { return true };
+        used.compared.iter().any(|&slot| {
+            use ColumnHead::{Identifiers, Instants, Pooled, Texts};
+            let column = &self.head.columns[self.head.slot_columns[code][slot]];
+            matches!(column, Identifiers { .. } | Instants { .. } | Pooled(_) | Texts { .. })
+        })
+    }
+
     /// Deselects the rows that fail `test`, and marks by row those that it leaves undecided.
-    fn apply(&mut self, test: &LineTest, selection: &mut Selection, is_undecided: &mut [bool]) -> Result<(), Fault> {
-        let goal = if test.is_exact { Goal::Decide } else { Goal::Narrow };
-        let mut hits = self.hits(selection, &test.condition, goal, &|_| true)?;
+    fn apply(
+        &mut self,
+        test: &LineTest,
+        known: Option<&[Places]>,
+        selection: &mut Selection,
+        is_undecided: &mut [bool],
+    ) -> Result<(), Fault> {
+        let mut hits = self.hits_of_test(selection, test, known)?;
         if !test.is_exact {
             hits = hits.and(Hits::All(Hit::Maybe));
         }
@@ -93,4 +119,13 @@ impl OpenPage<'_> {
         let whole = selection.rows().iter().filter(|&&row| projection.0[self.code(row)].is_none());
         restored.len() + whole.filter(|row| restored.rows().binary_search(row).is_err()).count()
     }
+}
+
+/// Returns for each of `lines` whether it passes the line filters of `reader`.
+fn passing(lines: &LineColumn, reader: &mut dyn FieldReader) -> Vec<bool> {
+    let mut passed: Vec<u32> = (0..lines.len() as u32).collect();
+    reader.filter_lines(lines, &mut passed);
+    let mut passes = vec![false; lines.len()];
+    passed.into_iter().for_each(|index| passes[index as usize] = true);
+    passes
 }

@@ -6,7 +6,6 @@ use skald_model::{FieldReader, ShapeUse};
 use super::{
     keyed::{KeyedGroups, KeyedPartition},
     open::{Cells, CodeColumns, OpenPage},
-    page_head::MALFORMED,
     partition::Partition,
     projection::Projection,
     selection::Selection,
@@ -29,22 +28,9 @@ impl OpenPage<'_> {
     ) -> Result<(), Fault> {
         assert_eq!(partition.rows(), selection.len(), "the partition is that of the selected rows");
 
-        // One line will stand for each group, so its rows must agree in everything that the query compares.
-        let codes = self.codes_of(selection);
-        self.split_by_shape(selection, &codes, projection, partition);
         // A line that the query reads whole can stand only for itself. So can one of which it reads a whole
         // object: an object is one value because hardly two are alike.
-        let mut is_alone = vec![false; projection.0.len()];
-        codes.iter().for_each(|&code| is_alone[code] = self.reads_whole_or_object(code, projection));
-        let mut compared = self.varying(&codes, projection, |used| used.compared.iter().copied());
-        compared.iter_mut().filter(|of_code| is_alone[of_code.code]).for_each(|of_code| of_code.columns.clear());
-        for (column, cells) in self.cells(selection, compared)? {
-            split_by_value(self.column(column)?, &cells, selection, partition)?;
-        }
-        if is_alone.contains(&true) {
-            let rows = selection.rows();
-            partition.isolate((0..rows.len()).filter(|&index| is_alone[self.code(rows[index])]));
-        }
+        let codes = self.split_by_compared(selection, projection, Self::reads_whole_or_object, partition)?;
 
         // Samples travel beside the groups. Splitting by them would leave about one row in each.
         if reader.reads_lengths() {
@@ -56,9 +42,34 @@ impl OpenPage<'_> {
             samples.resize(selection.len(), f64::NAN);
             let unconverted = self.sample(column, &cells, selection, reader, samples)?;
             // The query must see a value that does not convert, to report its own error for it.
-            split_by_value(self.column(column)?, &unconverted, selection, partition)?;
+            split_by_value(self.column(column)?, &unconverted, selection, partition);
         }
         Ok(())
+    }
+
+    /// Splits the groups so that one line can stand for each: by shape, and by the compared values. The rows of a code
+    /// that `stands_alone` get a group each. Returns the codes of the selected rows.
+    pub(super) fn split_by_compared(
+        &mut self,
+        selection: &Selection,
+        projection: &Projection,
+        stands_alone: fn(&Self, usize, &Projection) -> bool,
+        partition: &mut Partition,
+    ) -> Result<Vec<usize>, Fault> {
+        let codes = self.codes_of(selection);
+        self.split_by_shape(selection, &codes, projection, partition);
+        let mut is_alone = vec![false; projection.0.len()];
+        codes.iter().for_each(|&code| is_alone[code] = stands_alone(self, code, projection));
+        let mut compared = self.varying(&codes, projection, |used| used.compared.iter().copied());
+        compared.iter_mut().filter(|of_code| is_alone[of_code.code]).for_each(|of_code| of_code.columns.clear());
+        for (column, cells) in self.cells(selection, compared)? {
+            split_by_value(self.column(column)?, &cells, selection, partition);
+        }
+        if is_alone.contains(&true) {
+            let rows = selection.rows();
+            partition.isolate((0..rows.len()).filter(|&index| is_alone[self.code(rows[index])]));
+        }
+        Ok(codes)
     }
 
     /// Returns the lengths of the selected lines.
@@ -84,7 +95,7 @@ impl OpenPage<'_> {
             of_code.columns.dedup();
         }
         for (column, cells) in self.cells(selection, keyed)? {
-            split_by_value(self.column(column)?, &cells, selection, keyed_partition.by_keys())?;
+            split_by_value(self.column(column)?, &cells, selection, keyed_partition.by_keys());
         }
         Ok(())
     }
@@ -108,11 +119,11 @@ impl OpenPage<'_> {
             });
             for (column, cells) in self.cells(firsts, keyed)? {
                 cells.each(firsts, |group, position| {
-                    self.print(column, position, firsts.timestamps()[group], &mut text)?;
+                    let value = self.print(column, position, firsts.timestamps()[group], &mut text)?;
                     let mut slots = projection.0[self.code(firsts.rows()[group])].iter().flat_map(|used| &used.keyed);
                     match slots.any(|keyed| keyed.key == key && keyed.unescapes) {
-                        true => values.set_escaped(group, key, text.bytes()),
-                        false => values.set(group, key, text.bytes()),
+                        true => values.set_escaped(group, key, value),
+                        false => values.set(group, key, value),
                     }
                     Some(())
                 })?;
@@ -127,7 +138,7 @@ impl OpenPage<'_> {
             let is_cut = used.members.iter().any(|members| members.slot == slot);
             shape.slots[slot].ending == Ending::Object
                 && !is_cut
-                && self.head.listed(self.head.slot_columns[code][slot]).is_none()
+                && !self.head.is_listed(self.head.slot_columns[code][slot])
         })
     }
 
@@ -225,8 +236,8 @@ impl OpenPage<'_> {
             // NaN means "not cached" and also "does not convert", so every cell of the second kind gets here.
             if sample.is_nan() {
                 // The suffix matters: it may be the unit of a duration or a size.
-                self.print(column, position, timestamp, &mut text)?;
-                *sample = reader.sample(text.bytes()).unwrap_or(f64::NAN);
+                let value = self.print(column, position, timestamp, &mut text)?;
+                *sample = reader.sample(value).unwrap_or(f64::NAN);
                 if sample.is_nan() {
                     unconverted.push((index as u32, position as u32));
                 }
@@ -242,42 +253,31 @@ impl OpenPage<'_> {
 }
 
 /// Separates the rows of `cells` that differ in their values. Small keys are preferred, because they need no hashing.
-fn split_by_value(
-    values: &LoadedColumn,
-    cells: &Cells,
-    selection: &Selection,
-    partition: &mut Partition,
-) -> Result<(), Fault> {
+fn split_by_value(values: &LoadedColumn, cells: &Cells, selection: &Selection, partition: &mut Partition) {
     let rows = selection.rows().iter().map(|&row| row as usize);
     match (values, cells) {
+        (_, Cells::Some(some)) if some.is_empty() => {}
         // Without the lookup of rows, the loop is vectorised.
         (LoadedColumn::Dictionary { texts, codes }, Cells::All) if selection.len() == codes.len() => {
             partition.split_all(texts.len(), codes.iter().map(|&code| code.into()));
         }
-        (LoadedColumn::Dictionary { texts, codes }, Cells::All) => {
+        (LoadedColumn::Dictionary { texts, codes }, _) => {
             let codes = &codes[..];
-            partition.split_all(texts.len(), rows.map(|row| codes[row].into()));
+            split_by_small(texts.len(), |position| codes[position].into(), cells, selection, partition);
         }
-        // With this many cells, a pass over all rows is cheaper than hashing. Rows without a cell get key 0.
-        (LoadedColumn::Dictionary { texts, codes }, Cells::Some(some)) if some.len() * 8 > selection.len() => {
-            let mut keys = vec![0; selection.len()];
-            cells.each(selection, |index, position| {
-                codes.get(position).map(|&code| keys[index] = u32::from(code) + 1)
-            })?;
-            partition.split_all(texts.len() + 1, keys.into_iter());
-        }
-        (LoadedColumn::Coded { len, codes, .. }, Cells::All) => {
-            partition.split_all(*len, rows.map(|row| codes[row].into()));
-        }
-        (LoadedColumn::Coded { codes, .. }, Cells::Some(some)) => {
-            partition.split(some.iter().map(|&(index, position)| (index as usize, codes.get(position as usize))));
+        (LoadedColumn::Coded { len, codes, .. }, _) => {
+            split_by_small(*len, |position| codes[position].into(), cells, selection, partition);
         }
         // Numbers in a narrow range, such as HTTP statuses, are small keys once their minimum is subtracted.
-        (LoadedColumn::Numbers { numbers, .. } | LoadedColumn::Addresses(numbers), Cells::All) => {
-            let (least, greatest) = numbers.iter().fold((u64::MAX, 0), |(a, b), &n| (a.min(n), b.max(n)));
-            match u16::try_from(greatest.checked_sub(least).ok_or(MALFORMED)?) {
-                Ok(span) => partition.split_all(usize::from(span) + 1, rows.map(|row| (numbers[row] - least) as u32)),
-                Err(_) => partition.split(rows.map(|row| numbers[row]).enumerate()),
+        (LoadedColumn::Numbers { numbers, .. } | LoadedColumn::Addresses(numbers), _) => {
+            match (narrow_range(numbers), cells) {
+                (Some((least, bound)), _) => {
+                    split_by_small(bound, |position| (numbers[position] - least) as u32, cells, selection, partition);
+                }
+                (None, Cells::All) => partition.split(rows.map(|row| numbers[row]).enumerate()),
+                (None, Cells::Some(some)) => {
+                    partition.split(some.iter().map(|&(index, position)| (index as usize, numbers[position as usize])));
+                }
             }
         }
         (_, Cells::All) => {
@@ -289,7 +289,30 @@ fn split_by_value(
             }));
         }
     }
-    Ok(())
+}
+
+/// Separates the rows of `cells` by the `key` of their positions, which is less than `bound`.
+#[inline]
+fn split_by_small(
+    bound: usize,
+    key: impl Fn(usize) -> u32,
+    cells: &Cells,
+    selection: &Selection,
+    partition: &mut Partition,
+) {
+    match cells {
+        Cells::All => partition.split_all(bound, selection.rows().iter().map(|&row| key(row as usize))),
+        Cells::Some(some) => {
+            partition.split_some(bound, some.iter().map(|&(index, position)| (index as usize, key(position as usize))))
+        }
+    }
+}
+
+/// Returns the least of `numbers` and the size of their range, if that has at most 16 bits.
+fn narrow_range(numbers: &[u64]) -> Option<(u64, usize)> {
+    let (least, greatest) = numbers.iter().fold((u64::MAX, 0), |(a, b), &n| (a.min(n), b.max(n)));
+    let span = u16::try_from(greatest.checked_sub(least)?).ok()?;
+    Some((least, usize::from(span) + 1))
 }
 
 /// Returns a key that is equal exactly for equal values of a column, without printing them.

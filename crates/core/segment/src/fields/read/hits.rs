@@ -1,15 +1,7 @@
 //! The result of a search, in three-valued logic.
 
 use super::selection::Selection;
-
-/// Whether a line meets a condition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Hit {
-    No,
-    /// Only the restored line can tell.
-    Maybe,
-    Yes,
-}
+use crate::fields::places::Hit;
 
 /// A [`Hit`] for each selected row.
 pub(super) enum Hits {

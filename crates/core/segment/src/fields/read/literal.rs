@@ -13,7 +13,10 @@ use super::{
 };
 use crate::{
     extract::{fold_case, stable_parts},
-    fields::encoding::{Alphabet, ColumnHead, HeadText},
+    fields::{
+        encoding::{Alphabet, ColumnHead, HeadText},
+        places::Cuts,
+    },
 };
 
 /// Maximum length of a literal. [`Cuts`] has one bit for each position.
@@ -24,29 +27,9 @@ const _: () = assert!(LITERAL_BYTES_MAX < u128::BITS as usize);
 pub(super) struct Literal {
     /// Lowercase if the search ignores case.
     pub(super) finder: Finder<'static>,
-    case_insensitive: bool,
+    pub(super) case_insensitive: bool,
     /// For each byte, whether the literal has it.
     has_byte: [bool; 256],
-}
-
-/// Positions in a literal at which a value may begin or end, given the texts around it. One bit per position.
-///
-/// In the shape `level=_ took=_`, the literal `level=warn` has one cut for the first slot: a value may begin at 6.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Cuts {
-    starts: u128,
-    ends: u128,
-}
-
-impl Cuts {
-    pub(super) fn add(&mut self, other: Self) {
-        self.starts |= other.starts;
-        self.ends |= other.ends;
-    }
-
-    pub(super) fn is_empty(self) -> bool {
-        self == Self::default()
-    }
 }
 
 fn positions(mut bits: u128) -> impl Iterator<Item = usize> {
@@ -58,13 +41,20 @@ fn positions(mut bits: u128) -> impl Iterator<Item = usize> {
 }
 
 /// The possible positions of a literal in the lines of a template.
+#[derive(Default)]
 pub(super) struct Placement {
-    /// Whether one of the template's texts contains the literal.
-    pub(super) in_text: bool,
-    /// The cuts of each step.
-    pub(super) cuts: Vec<Cuts>,
+    /// The cuts of each step, or none at all if no step has any.
+    cuts: Vec<Cuts>,
     /// Whether an occurrence may reach from one value to the next. Otherwise a touched value proves one.
     pub(super) spans_values: bool,
+}
+
+impl Placement {
+    /// Returns the cuts of the step with this number.
+    #[inline]
+    pub(super) fn cuts(&self, step: usize) -> Cuts {
+        self.cuts.get(step).copied().unwrap_or_default()
+    }
 }
 
 impl Literal {
@@ -93,19 +83,25 @@ impl Literal {
         if self.case_insensitive { fold_case(text).map(Cow::Owned) } else { Some(text.into()) }
     }
 
-    /// Locates the literal in `template`. Returns `None` if it may be anywhere. `may_hold` tells whether the value
-    /// of a step may have a byte, and must be true if the value may be empty.
-    pub(super) fn placement(&self, template: &Template, may_hold: impl Fn(&Step, u8) -> bool) -> Option<Placement> {
-        let all = self.fold(&template.text)?;
-        let steps = template.steps.len();
+    /// Returns whether one of the texts of `template` contains the literal. `all` is its text, [folded](Literal::fold).
+    pub(super) fn is_in_text(&self, template: &Template, all: &[u8]) -> bool {
         // One search usually rules out all texts. A match must be confirmed, because it may span two of them.
-        let in_text = self.finder.find(&all).is_some()
-            && (0..=steps).any(|at| self.finder.find(&all[template.before(at)]).is_some());
-        let cuts = (0..steps).map(|at| Cuts {
+        self.finder.find(all).is_some()
+            && (0..=template.steps.len()).any(|at| self.finder.find(&all[template.before(at)]).is_some())
+    }
+
+    /// Locates the literal in `template`, whose folded text is `all`. `may_hold` tells whether the value of a step may
+    /// have a byte, and must be true if the value may be empty.
+    pub(super) fn placement(&self, template: &Template, all: &[u8], may_hold: impl Fn(&Step, u8) -> bool) -> Placement {
+        let steps = template.steps.len();
+        let cuts_of = |at: usize| Cuts {
             starts: self.starts(&all[template.before(at)], at > 0),
             ends: self.ends(&all[template.before(at + 1)], at + 1 < steps),
-        });
-        let mut cuts: Vec<Cuts> = cuts.collect();
+        };
+        let Some(first) = (0..steps).position(|at| !cuts_of(at).is_empty()) else { return Placement::default() };
+        let mut cuts = Vec::with_capacity(steps);
+        cuts.resize(first, Cuts::default());
+        cuts.extend((first..steps).map(cuts_of));
         let literal = self.finder.needle();
         for (step, cuts) in template.steps.iter().zip(&mut cuts) {
             // Any cut needs a byte from the value itself.
@@ -127,14 +123,17 @@ impl Literal {
                 spans_values |= is_possible;
             }
         }
-        Some(Placement { in_text, cuts, spans_values })
+        Placement { cuts, spans_values }
     }
 
     /// Returns the positions at which a value may begin after the text `before`, which may itself follow a value.
+    #[inline(always)]
     fn starts(&self, before: &[u8], follows_value: bool) -> u128 {
-        if before.last().is_some_and(|&last| !self.has_byte[usize::from(last)]) {
-            return 0;
-        }
+        let is_apart = before.last().is_some_and(|&last| !self.has_byte[usize::from(last)]);
+        if is_apart { 0 } else { self.fitting_starts(before, follows_value) }
+    }
+
+    fn fitting_starts(&self, before: &[u8], follows_value: bool) -> u128 {
         let literal = self.finder.needle();
         let near = (1..literal.len()).filter(|&cut| before.last().is_none_or(|&last| last == literal[cut - 1]));
         let fitting =
@@ -143,10 +142,13 @@ impl Literal {
     }
 
     /// Returns the positions at which a value may end before the text `after`, which may itself precede a value.
+    #[inline(always)]
     fn ends(&self, after: &[u8], precedes_value: bool) -> u128 {
-        if after.first().is_some_and(|&first| !self.has_byte[usize::from(first)]) {
-            return 0;
-        }
+        let is_apart = after.first().is_some_and(|&first| !self.has_byte[usize::from(first)]);
+        if is_apart { 0 } else { self.fitting_ends(after, precedes_value) }
+    }
+
+    fn fitting_ends(&self, after: &[u8], precedes_value: bool) -> u128 {
         let literal = self.finder.needle();
         let near = (1..literal.len()).filter(|&cut| after.first().is_none_or(|&first| first == literal[cut]));
         let fitting = near
@@ -252,12 +254,21 @@ impl Literal {
     pub(super) fn may_touch(&self, column: &ColumnHead<'_>, head: &[u8], cuts: Cuts) -> bool {
         match column {
             ColumnHead::Constant(_) => false,
+            ColumnHead::Dictionary { texts, .. } if cuts.is_empty() && self.is_absent_from(texts.encoded()) => false,
             ColumnHead::Dictionary { texts, .. } => {
                 self.touched_entries(texts, head, cuts).is_none_or(|touched| touched.contains(&true))
             }
             _ if column.may_have_empty_texts() && !cuts.is_empty() => true,
-            _ => self.has_part(cuts, |part| column.may_print(part)),
+            _ => {
+                let exact = column.alphabet().filter(|_| !self.case_insensitive).map(Alphabet::exact_bytes);
+                let has_case = |part: &[u8]| exact.is_none_or(|exact| part.iter().all(|&byte| exact.contains(byte)));
+                self.has_part(cuts, |part| has_case(part) && column.may_print(part))
+            }
         }
+    }
+
+    fn is_absent_from(&self, text: &[u8]) -> bool {
+        self.fold(text).is_some_and(|text| self.finder.find(&text).is_none())
     }
 
     /// Returns whether some part of the literal, delimited by its ends or by cuts, `fits` a typed value. Typed values

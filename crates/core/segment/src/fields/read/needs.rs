@@ -2,7 +2,13 @@
 
 use skald_model::{FieldReader, LineCondition, LineKind, Outcome};
 
-use super::{open::OpenPage, page_head::PageHead, projection::Projection, selection::Selection};
+use super::{
+    open::OpenPage,
+    page_head::PageHead,
+    projection::Projection,
+    search_plan::{Goal, Searched},
+    selection::Selection,
+};
 use crate::{
     error::Fault,
     fields::{
@@ -10,6 +16,7 @@ use crate::{
         analysis::{Analysis, Needs},
         directory::PageFields,
         encoding::ColumnHead,
+        places::Places,
     },
 };
 
@@ -32,7 +39,7 @@ impl PageFields<'_> {
     /// Returns the chunks that a search for `condition` reads.
     pub(crate) fn needs_of_search(self, condition: &LineCondition) -> Option<Needs> {
         let mut columns = NeededColumns::new(self)?;
-        columns.add_search(condition);
+        columns.add_search(condition, Goal::Narrow);
         Some(columns.needs())
     }
 
@@ -45,7 +52,9 @@ impl PageFields<'_> {
         let uses = columns.add_groups(reader).map(|projection| projection.0);
         let needs = columns.needs();
         if let Some((kept, reader)) = self.analysis.zip(reader.identity()) {
-            kept.get_or_init(|| Analysis { reader, uses, needs: needs.clone() });
+            let NeededColumns { places, filtered, .. } = columns;
+            let filtered = filtered.map(|projection| projection.0);
+            kept.get_or_init(|| Analysis { reader, uses, filtered, places, needs: needs.clone() });
         }
         Some(needs)
     }
@@ -57,12 +66,17 @@ struct NeededColumns<'a> {
     /// The codes whose rows may be read.
     codes: Vec<usize>,
     is_needed: Vec<bool>,
+    /// The places of each search so far.
+    places: Vec<Vec<Places>>,
+    /// The slots that the line filters read, if the searches do not decide.
+    filtered: Option<Projection>,
 }
 
 impl<'a> NeededColumns<'a> {
     fn new(fields: PageFields<'a>) -> Option<Self> {
         let head = PageHead::read(fields, 0)?;
-        Some(Self { codes: head.all_codes().collect(), is_needed: vec![false; head.columns.len()], head })
+        let is_needed = vec![false; head.columns.len()];
+        Some(Self { codes: head.all_codes().collect(), is_needed, places: Vec::new(), filtered: None, head })
     }
 
     fn add_lengths(&mut self) {
@@ -72,8 +86,13 @@ impl<'a> NeededColumns<'a> {
     }
 
     /// Adds the columns that a search for `condition` loads. Returns whether it decides for every row.
-    fn add_search(&mut self, condition: &LineCondition) -> bool {
-        self.head.mark_searched(&self.codes, condition, &mut self.is_needed)
+    fn add_search(&mut self, condition: &LineCondition, goal: Goal<'_>) -> bool {
+        let searched = Searched::new(condition, goal);
+        let places = self.head.places(&searched.literals, &self.codes, goal);
+        places.iter().flat_map(|places| &places.searches).for_each(|search| self.is_needed[search.column] = true);
+        let is_decided = self.head.is_decided(&searched, &places, &self.codes);
+        self.places.push(places);
+        is_decided
     }
 
     /// Adds the columns that grouping for `reader` loads. Returns its use of the shapes, if that was needed.
@@ -97,10 +116,12 @@ impl<'a> NeededColumns<'a> {
         // Lines for which the searches do not decide are restored, as far as the filters read them.
         let mut is_decided = true;
         for test in reader.line_tests() {
-            is_decided &= self.add_search(&test.condition) && test.is_exact;
+            is_decided &= self.add_search(&test.condition, Goal::of(test)) && test.is_exact;
         }
         if !is_decided {
-            self.add_slots(&Projection::of_filters(&self.head, self.codes.iter().copied(), reader));
+            let filtered = Projection::of_filters(&self.head, self.codes.iter().copied(), reader);
+            self.add_slots(&filtered);
+            self.filtered = Some(filtered);
         }
         projection
     }

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use super::{
     cursor::Cursor,
     page_head::{MALFORMED, PageHead},
+    partition::sizes,
     selection::Selection,
 };
 use crate::{
@@ -36,7 +37,7 @@ pub(crate) struct OpenPage<'a> {
     pub(super) code_rows: Vec<usize>,
     /// The number of values in each column.
     pub(super) column_rows: Vec<usize>,
-    payloads: Payloads,
+    pub(super) payloads: Payloads,
     pub(super) columns: Vec<Option<LoadedColumn>>,
     pool: Option<LoadedPool>,
 }
@@ -118,13 +119,14 @@ impl<'a> OpenPage<'a> {
         }
         let (head, rows) = (&self.head, self.rows);
 
-        // Counting the rows of each code also checks the codes, which are used as indexes from here on.
         let codes = head.codes(rows, &mut self.payloads)?.unwrap_or_default();
-        let mut code_rows = vec![0; head.shapes.len()];
-        code_rows[head.only_code()] = rows - codes.len();
-        for &code in &codes {
-            *code_rows.get_mut(usize::from(code)).ok_or(MALFORMED)? += 1;
+        // The codes are used as indexes from here on.
+        if usize::from(codes.iter().fold(0, |greatest, &code| code.max(greatest))) >= head.shapes.len() {
+            return Err(MALFORMED);
         }
+        let mut code_rows: Vec<usize> =
+            sizes(&codes, head.shapes.len()).into_iter().map(|rows| rows as usize).collect();
+        code_rows[head.only_code()] += rows - codes.len();
         if code_rows[WHOLE_LINE] > 0 && !head.has_whole_lines() {
             return Err(MALFORMED);
         }
@@ -256,18 +258,28 @@ impl<'a> OpenPage<'a> {
         self.columns[column].as_ref().ok_or(MALFORMED)
     }
 
-    /// Replaces `text` with a value of a loaded column, including its prefix and suffix.
+    /// Returns a value of a loaded column, including its prefix and suffix. A typed one is printed into `text`.
     #[inline]
-    pub(super) fn print(&self, column: usize, position: usize, timestamp: i64, text: &mut OutputBuffer) -> Option<()> {
+    pub(super) fn print<'v>(
+        &'v self,
+        column: usize,
+        position: usize,
+        timestamp: i64,
+        text: &'v mut OutputBuffer,
+    ) -> Option<&'v [u8]> {
         let values = self.columns[column].as_ref()?;
         let head = self.head.fields.head;
+        if let Some(stored) = values.text(position, head) {
+            return Some(stored);
+        }
         let (prefix, suffix) = self.head.columns[column].affixes();
         text.truncate(0);
         text.write_growing(self.line_bytes, |out| {
             out.put(head, prefix.start, prefix.end)?;
             values.write(position, timestamp, head, out)?;
             out.put(head, suffix.start, suffix.end)
-        })
+        })?;
+        Some(text.bytes())
     }
 
     /// Returns the value of each cell, if the loaded column has plain decimals that need no printing and parsing.

@@ -191,8 +191,7 @@ impl OpenPage<'_> {
             let number = values.number(position, timestamp).and_then(|number| usize::try_from(number).ok());
             let outcome = number.and_then(|number| known.get_mut(number)).unwrap_or(&mut uncached);
             if *outcome == UNTESTED {
-                self.print(column, position, timestamp, &mut text)?;
-                *outcome = test(text.bytes());
+                *outcome = test(self.print(column, position, timestamp, &mut text)?);
             }
             of_rows[rows[index] as usize] = *outcome;
             Some(())

@@ -1,12 +1,12 @@
 //! The head of a page: its shapes, and the columns that hold their values.
 
-use skald_model::SegmentFormat;
+use skald_model::{ByteSet, SegmentFormat};
 
+use super::slot_columns::SlotColumns;
 use crate::{
     error::Fault,
     fields::{
         CELLS_MAX, ColumnNumbers, ONE_BYTE_SHAPES_MAX, SHAPES_MAX, WHOLE_LINE,
-        byte_set::ByteSet,
         description::{HAS_SKETCHES, HAS_WHOLE_LINES},
         directory::PageFields,
         encoding::{ColumnHead, HeadReader, Payload, Payloads},
@@ -22,8 +22,7 @@ pub(super) struct PageHead<'a> {
     pub(super) fields: PageFields<'a>,
     /// For each code, the number of its shape in the section. Code 0 is for whole lines and has no shape.
     pub(super) shapes: Vec<Option<usize>>,
-    /// For each code, the column of each slot.
-    pub(super) slot_columns: Vec<Vec<usize>>,
+    pub(super) slot_columns: SlotColumns,
     pub(super) codes: Vec<Payload<'a>>,
     pub(super) columns: Vec<ColumnHead<'a>>,
     /// In format 2, the numbers of the payloads that have the codes and each column.
@@ -50,7 +49,7 @@ impl<'a> PageHead<'a> {
         let text_lens: Vec<usize> = head.columns.iter().map(ColumnHead::text_len).collect();
         // Every code has at least one line, so the texts of all codes cannot exceed the line bytes of a page.
         let mut budget = EXPANDED_BYTES_MAX;
-        for (shape, slot_columns) in head.shapes.iter().zip(&head.slot_columns) {
+        for (shape, slot_columns) in head.shapes.iter().zip(head.slot_columns.iter()) {
             let own = shape.map_or(0, |shape| fields.shapes.text_len(shape));
             let affixes: usize = slot_columns.iter().map(|&column| text_lens[column]).sum();
             budget = budget.checked_sub(own + affixes)?;
@@ -58,11 +57,11 @@ impl<'a> PageHead<'a> {
         Some(head)
     }
 
-    fn empty(fields: PageFields<'a>) -> Self {
+    fn without_columns(fields: PageFields<'a>, shapes: Vec<Option<usize>>, slot_columns: SlotColumns) -> Self {
         Self {
             fields,
-            shapes: vec![None],
-            slot_columns: vec![Vec::new()],
+            shapes,
+            slot_columns,
             codes: Vec::new(),
             columns: Vec::new(),
             codes_chunk: None,
@@ -73,19 +72,22 @@ impl<'a> PageHead<'a> {
     }
 
     fn read_described(fields: PageFields<'a>) -> Option<Self> {
-        let mut page = Self::empty(fields);
         let count = fields.shapes.len();
         let has_whole = fields.flags & HAS_WHOLE_LINES != 0;
-        page.slot_columns[WHOLE_LINE].extend(has_whole.then_some(0));
-        page.shapes.extend((0..count).map(Some));
-        let columns_of = |shape| fields.shapes.keys(shape).iter().map(|&column| column as usize).collect();
-        page.slot_columns.extend((0..count).map(columns_of));
+        let mut slot_columns = SlotColumns::with_capacity(count + 1, fields.shapes.slots() + 1);
+        slot_columns.push(has_whole.then_some(0));
+        for shape in 0..count {
+            slot_columns.push(fields.shapes.keys(shape).iter().map(|&column| column as usize));
+        }
+        let shapes = [None].into_iter().chain((0..count).map(Some)).collect();
+        let mut page = Self::without_columns(fields, shapes, slot_columns);
 
         let mut head = HeadReader::of_description(fields.head, fields.dictionaries);
         page.codes_chunk = head.begin_column()?;
         page.codes = take_codes(&mut head, count, has_whole)?;
-        let column_count = page.slot_columns.iter().flatten().max().map_or(0, |last| last + 1);
+        let column_count = page.slot_columns.all().iter().copied().max().map_or(0, |last| last + 1);
         page.columns.reserve(column_count.min(fields.head.len()));
+        page.chunks.reserve(page.columns.capacity());
         for _ in 0..column_count {
             page.chunks.push(head.begin_column()?);
             let column = ColumnHead::take(&mut head)?;
@@ -109,24 +111,24 @@ impl<'a> PageHead<'a> {
     fn read_in_index(fields: PageFields<'a>, data_len: usize) -> Option<Self> {
         let mut head = HeadReader::new(fields.head, fields.dictionaries);
         let count = head.reader.count().filter(|&count| count <= SHAPES_MAX)?;
-        // The head does not name its columns. They are numbered by the keys of its shapes, as the writer did.
         let mut shapes = vec![None];
-        let mut slot_columns = vec![Vec::new()];
-        let mut numbers = ColumnNumbers::default();
         // Every slot has at least one cell, so the limit on cells also bounds what a corrupt head can allocate.
         let mut slots_left = CELLS_MAX;
         for _ in 0..count {
             let shape = head.reader.usize().filter(|&shape| shape < fields.shapes.len())?;
             slots_left = slots_left.checked_sub(fields.shapes.keys(shape).len())?;
             shapes.push(Some(shape));
-            slot_columns.push(fields.shapes.keys(shape).iter().map(|&key| numbers.number(key)).collect());
         }
         let has_whole = head.reader.u8().filter(|&flag| flag <= 1)? == 1;
         let codes = take_codes(&mut head, count, has_whole)?;
-        // Whole lines are the first column.
-        if has_whole {
-            slot_columns.iter_mut().flatten().for_each(|column| *column += 1);
-            slot_columns[WHOLE_LINE].push(0);
+        // The head does not name its columns. Whole lines are the first, and the others are numbered by the keys of the
+        // shapes, as the writer did.
+        let mut numbers = ColumnNumbers::default();
+        let mut slot_columns = SlotColumns::with_capacity(shapes.len(), CELLS_MAX - slots_left + 1);
+        slot_columns.push(has_whole.then_some(0));
+        for &shape in shapes.iter().flatten() {
+            slot_columns
+                .push(fields.shapes.keys(shape).iter().map(|&key| numbers.number(key) + usize::from(has_whole)));
         }
         let column_count = numbers.len() + usize::from(has_whole);
         let mut columns = Vec::with_capacity(column_count.min(fields.head.len()));
@@ -134,7 +136,11 @@ impl<'a> PageHead<'a> {
             columns.push(ColumnHead::take(&mut head)?);
         }
         // The offset of a payload is the sum of the lengths before it, so the lengths must add up to the chunk.
-        (head.finish()? == data_len).then(|| Self { shapes, slot_columns, codes, columns, ..Self::empty(fields) })
+        (head.finish()? == data_len).then(|| Self {
+            codes,
+            columns,
+            ..Self::without_columns(fields, shapes, slot_columns)
+        })
     }
 
     /// Returns whether the page is of format 2.
@@ -159,6 +165,11 @@ impl<'a> PageHead<'a> {
     /// Returns the code of all rows of a page that stores no codes.
     pub(super) fn only_code(&self) -> usize {
         self.shapes.len() - 1
+    }
+
+    /// Returns whether the head lists the values of a column.
+    pub(super) fn is_listed(&self, column: usize) -> bool {
+        matches!(self.columns[column], ColumnHead::Constant(_) | ColumnHead::Dictionary { .. })
     }
 
     /// Returns whether the page has a column of whole lines.

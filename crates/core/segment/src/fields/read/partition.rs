@@ -7,6 +7,8 @@ use hashbrown::HashMap;
 /// Up to this many groups are numbered arithmetically, including empty ones. Beyond that, a hash table is cheaper than
 /// visiting the empty groups.
 const COMPUTED_MAX: usize = 1 << 14;
+/// Clearing this many entries of a table takes less time than hashing one key.
+const TABLE_PER_KEY: usize = 32;
 
 /// The group of each row.
 #[derive(Clone)]
@@ -51,13 +53,33 @@ impl Partition {
     /// Splits the groups by a key for every row. All keys must be less than `bound`.
     pub(crate) fn split_all(&mut self, bound: usize, keys: impl Iterator<Item = u32>) {
         if self.is_finest || self.count.saturating_mul(bound) > COMPUTED_MAX {
-            return self.split(keys.enumerate());
+            return self.split_some(bound, keys.enumerate());
         }
         self.groups.iter_mut().zip(keys).for_each(|(group, key)| {
             debug_assert!((key as usize) < bound, "a greater key would merge two groups");
             *group = *group * bound as u32 + key;
         });
         self.count *= bound;
+    }
+
+    /// Like [`Partition::split`], for keys that are less than `bound`.
+    pub(super) fn split_some(&mut self, bound: usize, keys: impl Iterator<Item = (usize, u32)>) {
+        let table_len = self.count.saturating_mul(bound);
+        if self.is_finest || table_len > TABLE_PER_KEY * keys.size_hint().0 {
+            return self.split(keys);
+        }
+        // No new group has the number 0. The loop does not branch on new ones, which are unpredictable.
+        let mut numbers = vec![0u32; table_len];
+        let mut next = self.count as u32;
+        for (row, key) in keys {
+            debug_assert!((key as usize) < bound, "a greater key would merge two groups");
+            let number = &mut numbers[self.groups[row] as usize * bound + key as usize];
+            let is_new = *number == 0;
+            *number = if is_new { next } else { *number };
+            next += u32::from(is_new);
+            self.groups[row] = *number;
+        }
+        self.add_groups(next as usize - self.count);
     }
 
     /// Separates the given rows from all others, and from each other by their keys.
@@ -70,9 +92,14 @@ impl Partition {
             let next = (self.count + numbers.len()) as u32;
             self.groups[row] = *numbers.entry((self.groups[row], key)).or_insert(next);
         }
-        self.count += numbers.len();
+        self.add_groups(numbers.len());
+    }
+
+    /// Counts the groups that a split has made.
+    fn add_groups(&mut self, count: usize) {
+        self.count += count;
         // If most rows differ, hashing further columns costs more than the few larger groups save.
-        if numbers.len() * 4 > self.groups.len() * 3 {
+        if count * 4 > self.groups.len() * 3 {
             self.isolate(0..self.groups.len());
             self.is_finest = true;
         }
@@ -105,14 +132,14 @@ impl Partition {
 
 /// Counts the rows in each of `count` groups. Neighbouring rows use separate counters, because they are often in the
 /// same group, and each increment of a counter has to wait for the previous one.
-fn sizes(groups: &[u32], count: usize) -> Vec<u32> {
+pub(super) fn sizes<Group: Copy + Into<u32>>(groups: &[Group], count: usize) -> Vec<u32> {
     const COUNTERS: usize = 4;
     let mut sizes = vec![[0u32; COUNTERS]; count];
     let (chunks, rest) = groups.as_chunks::<COUNTERS>();
     for chunk in chunks {
-        chunk.iter().enumerate().for_each(|(counter, &group)| sizes[group as usize][counter] += 1);
+        chunk.iter().enumerate().for_each(|(counter, &group)| sizes[group.into() as usize][counter] += 1);
     }
-    rest.iter().for_each(|&group| sizes[group as usize][0] += 1);
+    rest.iter().for_each(|&group| sizes[group.into() as usize][0] += 1);
     sizes.iter().map(|counters| counters.iter().sum()).collect()
 }
 

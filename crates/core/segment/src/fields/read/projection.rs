@@ -1,26 +1,16 @@
 //! The slots of a page that a query reads. They depend only on the head, so they are known before the page is fetched.
 
-use std::{
-    cell::{OnceCell, RefCell},
-    ops::Range,
-    sync::Arc,
-};
+use std::{ops::Range, sync::Arc};
 
-use skald_model::{ExampleLine, ExampleValue, FieldReader, LineKind, LineShape, ShapeUse, varint::Reader};
+use skald_model::{FieldReader, LineShape, ShapeUse, varint::Reader};
 
 use super::{
-    literal::{Cuts, Literal},
     open::OpenPage,
     page_head::PageHead,
+    page_shape::{ColumnFacts, PageShape},
     selection::Selection,
-    template::{Step, Template},
 };
-use crate::fields::{
-    directory::PageFields,
-    encoding::{ColumnHead, Payload},
-    ending::Ending,
-    shapes::Shape,
-};
+use crate::fields::{directory::PageFields, encoding::Payload};
 
 /// Pages with more shapes are fetched whole, because visiting every shape twice costs more than the bytes saved.
 const PLANNED_SHAPES_MAX: usize = 64;
@@ -40,11 +30,10 @@ impl Projection {
         codes: impl IntoIterator<Item = usize>,
         mut use_of: impl FnMut(&dyn LineShape) -> Option<Arc<ShapeUse>>,
     ) -> Self {
-        let searched = RefCell::default();
+        let facts = ColumnFacts::default();
         let mut uses = vec![None; head.shapes.len()];
         for code in codes {
-            let Some(shape) = head.shape(code) else { continue };
-            uses[code] = use_of(&PageShape { head, code, shape, template: OnceCell::new(), searched: &searched });
+            uses[code] = PageShape::new(head, code, &facts).and_then(|shape| use_of(&shape));
         }
         debug_assert!(uses.iter().flatten().all(|used| used.compared.is_sorted()), "`reads` searches these slots");
         Self(uses)
@@ -107,7 +96,10 @@ impl OpenPage<'_> {
 
     /// Returns the slots that the line filters of `reader` read in the selected rows, or `None` if that is all.
     pub(super) fn project_filters(&self, selection: &Selection, reader: &dyn FieldReader) -> Option<Projection> {
-        let projection = Projection::of_filters(&self.head, self.codes_of(selection), reader);
+        let projection = match self.head.fields.analysis(reader).and_then(|analysis| analysis.filtered.as_ref()) {
+            Some(known) => Projection(known.clone()),
+            None => Projection::of_filters(&self.head, self.codes_of(selection), reader),
+        };
         projection.0.iter().any(Option::is_some).then_some(projection)
     }
 }
@@ -135,145 +127,5 @@ impl PageFields<'_> {
             }
         }
         Some(ranges)
-    }
-}
-
-/// A literal and its last result for each column. Most shapes that share a column repeat the same test.
-struct LiteralCache {
-    bytes: Vec<u8>,
-    case_insensitive: bool,
-    literal: Option<Literal>,
-    results: Vec<Option<(Cuts, bool)>>,
-}
-
-/// A shape in a page.
-struct PageShape<'p> {
-    head: &'p PageHead<'p>,
-    code: usize,
-    shape: Shape<'p>,
-    template: OnceCell<Template>,
-    searched: &'p RefCell<Vec<LiteralCache>>,
-}
-
-impl PageShape<'_> {
-    fn template(&self) -> &Template {
-        self.template.get_or_init(|| Template::new(self.head, self.code, |_| true))
-    }
-}
-
-impl LineShape for PageShape<'_> {
-    fn kind(&self) -> LineKind {
-        self.shape.kind
-    }
-
-    fn id(&self) -> &[u8] {
-        self.head.shapes[self.code].map_or(&[], |number| self.head.fields.shapes.shapes.written(number))
-    }
-
-    fn slots(&self) -> usize {
-        self.shape.slots.len()
-    }
-
-    fn is_quoted(&self, slot: usize) -> bool {
-        self.shape.is_quoted(slot)
-    }
-
-    fn is_object(&self, slot: usize) -> bool {
-        self.shape.slots[slot].ending.is_container()
-    }
-
-    fn is_array(&self, slot: usize) -> bool {
-        self.shape.slots[slot].ending == Ending::Array
-    }
-
-    fn line(&self, write: &mut dyn FnMut(usize, &mut Vec<u8>)) -> Vec<u8> {
-        let mut line = Vec::new();
-        for slot in 0..self.slots() {
-            line.extend_from_slice(self.shape.before(slot));
-            write(slot, &mut line);
-        }
-        line.extend_from_slice(self.shape.after());
-        line
-    }
-
-    fn example(&self) -> ExampleLine {
-        let template = self.template();
-        let mut line = ExampleLine::default();
-        for step in &template.steps {
-            let column = &self.head.columns[step.column];
-            line.text.extend_from_slice(&template.text[step.before.clone()]);
-            let start = line.text.len();
-            line.text.extend_from_slice(column.placeholder(self.head.fields.head));
-            let end = line.text.len();
-            let (prefix, suffix) = column.affixes();
-            line.values.push(ExampleValue {
-                slot: step.slot,
-                whole: start - prefix.len()..end + suffix.len(),
-                varying: start..end,
-            });
-        }
-        line.text.extend_from_slice(&template.text[template.trailer.clone()]);
-        line
-    }
-
-    fn slots_touching(&self, bytes: &[u8], case_insensitive: bool) -> Vec<usize> {
-        let mut searched = self.searched.borrow_mut();
-        let cached =
-            searched.iter().position(|cached| cached.bytes == bytes && cached.case_insensitive == case_insensitive);
-        let cached = cached.unwrap_or_else(|| {
-            let literal = Literal::new(bytes, case_insensitive);
-            let results = vec![None; self.head.columns.len()];
-            searched.push(LiteralCache { bytes: bytes.to_vec(), case_insensitive, literal, results });
-            searched.len() - 1
-        });
-        let LiteralCache { literal, results, .. } = &mut searched[cached];
-        let template = self.template();
-        let may_hold = |step: &Step, byte| self.head.may_hold(self.code, step.slot, byte);
-        // If the literal cannot be located, any value may matter.
-        let Some((literal, placement)) =
-            literal.as_ref().and_then(|literal| Some((literal, literal.placement(template, may_hold)?)))
-        else {
-            return template.steps.iter().map(|step| step.slot).collect();
-        };
-        let mut touching = Vec::new();
-        for (step, cuts) in template.steps.iter().zip(placement.cuts) {
-            let may_touch = match results[step.column] {
-                Some((cached_cuts, result)) if cached_cuts == cuts => result,
-                _ => {
-                    let result = literal.may_touch(&self.head.columns[step.column], self.head.fields.head, cuts);
-                    results[step.column] = Some((cuts, result));
-                    result
-                }
-            };
-            if may_touch && literal.fits_slot(self.head, self.code, step, cuts) {
-                touching.push(step.slot);
-            }
-        }
-        touching
-    }
-
-    fn listed(&self, slot: usize) -> Option<Vec<&[u8]>> {
-        Some(self.head.listed(self.head.slot_columns[self.code][slot])?.collect())
-    }
-
-    fn alphabet(&self, slot: usize) -> [bool; 256] {
-        if let Some(values) = self.head.listed(self.head.slot_columns[self.code][slot]) {
-            let mut alphabet = [false; 256];
-            values.for_each(|value| value.iter().for_each(|&byte| alphabet[usize::from(byte)] = true));
-            return alphabet;
-        }
-        self.head.bytes_of(self.code, slot).to_table()
-    }
-
-    fn is_part_of_string(&self, slot: usize) -> bool {
-        matches!(self.shape.slots[slot].ending, Ending::Part | Ending::QuotedRest)
-    }
-
-    fn may_be_empty(&self, slot: usize) -> bool {
-        match &self.head.columns[self.head.slot_columns[self.code][slot]] {
-            ColumnHead::Dictionary { texts, .. } => texts.iter().any(|text| text.len() == 0),
-            // In other lines, an empty value is part of the shape.
-            column => self.shape.kind == LineKind::Json && column.may_have_empty_texts(),
-        }
     }
 }

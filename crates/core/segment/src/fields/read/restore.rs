@@ -1,14 +1,8 @@
-//! Restores lines, or only their lengths, from the columns of a page.
+//! Restores lines from the columns of a page.
 
 use skald_model::{ColumnBuilder, LineColumn, ShapeUse};
 
-use super::{
-    open::{CodeColumns, OpenPage},
-    page_head::MALFORMED,
-    projection::Projection,
-    selection::Selection,
-    template::Template,
-};
+use super::{open::OpenPage, page_head::MALFORMED, projection::Projection, selection::Selection, template::Template};
 use crate::{
     buffer::OutputBuffer,
     error::Fault,
@@ -142,44 +136,5 @@ impl OpenPage<'_> {
             });
         }
         Ok(steps)
-    }
-
-    /// Returns the lengths of the selected lines, without loading columns of fixed-length values.
-    pub(super) fn lengths(&mut self, selection: &Selection) -> Result<Vec<usize>, Fault> {
-        // The head gives the length of everything but the values of varying length.
-        let mut fixed = vec![0; self.code_rows.len()];
-        let mut required = Vec::new();
-        for code in self.codes_of(selection) {
-            fixed[code] = self.head.shapes[code].map_or(0, |shape| self.head.fields.shapes.text_len(shape));
-            let mut varying = Vec::new();
-            for &column in &self.head.slot_columns[code] {
-                let head = &self.head.columns[column];
-                fixed[code] += head.text_len() + head.fixed_len().unwrap_or(0);
-                if head.fixed_len().is_none() {
-                    varying.push(column);
-                }
-            }
-            required.push(CodeColumns { code, columns: varying });
-        }
-        let mut lengths: Vec<usize> = selection.rows().iter().map(|&row| fixed[self.code(row)]).collect();
-        for (column, cells) in self.cells(selection, required)? {
-            let values = self.column(column)?;
-            cells.each(selection, |index, position| {
-                values.len(position, selection.timestamps()[index]).map(|len| lengths[index] += len)
-            })?;
-        }
-        // Callers allocate by these lengths, so corrupt ones must not get out.
-        if lengths.iter().sum::<usize>() > self.line_bytes { Err(MALFORMED) } else { Ok(lengths) }
-    }
-
-    /// Returns zero-filled lines with the lengths of the selected ones.
-    pub(crate) fn blank_lines(&mut self, selection: &Selection) -> Result<LineColumn, Fault> {
-        let mut ends = Vec::with_capacity(selection.len());
-        let mut end = 0;
-        for len in self.lengths(selection)? {
-            end += len;
-            ends.push(end as u32);
-        }
-        LineColumn::new(vec![0; end].into(), ends).ok_or(MALFORMED)
     }
 }

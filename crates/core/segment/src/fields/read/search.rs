@@ -4,73 +4,36 @@
 
 use std::cell::LazyCell;
 
-use skald_model::{FieldReader, LineCondition};
+use skald_model::{FieldReader, LineCondition, LineTest};
 
 use super::{
-    hits::{Hit, Hits},
-    literal::{Cuts, LITERAL_BYTES_MAX, Literal},
-    open::{Cells, CodeColumns, OpenPage},
-    page_head::{MALFORMED, PageHead},
+    hits::Hits,
+    literal::Literal,
+    open::{Cells, OpenPage},
+    page_head::MALFORMED,
     projection::Projection,
+    search_plan::{Goal, Node, Searched},
     selection::Selection,
-    template::{Step, Template},
 };
 use crate::{
     buffer::OutputBuffer,
     error::Fault,
-    fields::encoding::{ColumnHead, LoadedColumn},
+    fields::{
+        encoding::{ColumnHead, LoadedColumn},
+        places::{ColumnSearch, Cuts, Hit, Places},
+    },
 };
-
-/// Maximum number of literals to search for in a page. More would take longer than restoring its lines.
-const LITERALS_MAX: usize = 16;
 
 /// State of a search in one page.
 struct Search<'s, 'a> {
     page: &'s mut OpenPage<'a>,
     selection: &'s Selection,
-    /// The codes of the selected rows, with the templates of those that are searched.
-    templates: Vec<(usize, Option<Template>)>,
-    /// The number of literals that may still be searched for.
-    budget: usize,
+    /// The codes of the selected rows.
+    codes: Vec<usize>,
+    literals: &'s [Literal],
+    /// Those of each literal.
+    places: &'s [Places],
     goal: Goal<'s>,
-}
-
-/// The purpose of a search.
-#[derive(Clone, Copy)]
-pub(super) enum Goal<'p> {
-    /// To tell for each row whether it meets the condition.
-    Decide,
-    /// To save restoring the lines that do not. It gives up if most lines do.
-    Narrow,
-    /// The same, by the slots that a query reads. No other value can make its label filters keep a row.
-    NarrowBy(&'p Projection),
-}
-
-impl Goal<'_> {
-    fn includes(self, code: usize, slot: usize) -> bool {
-        match self {
-            Self::Decide | Self::Narrow => true,
-            Self::NarrowBy(projection) => projection.reads(code, slot),
-        }
-    }
-}
-
-/// The search for a literal in one column, on behalf of all shapes that share it.
-#[derive(Clone, Copy)]
-struct ColumnSearch {
-    cuts: Cuts,
-    /// The result for a row whose value the literal touches.
-    if_touched: Hit,
-}
-
-/// The places in a page at which a literal may be.
-struct LiteralPlan {
-    /// The result for the rows of each code, unless the literal touches one of their values.
-    of_code: Vec<Hit>,
-    /// By column.
-    searches: Vec<Option<ColumnSearch>>,
-    /// The columns in which it may touch a value, for each code.
-    required: Vec<CodeColumns>,
 }
 
 impl OpenPage<'_> {
@@ -89,12 +52,12 @@ impl OpenPage<'_> {
         projection: &Projection,
         reader: &dyn FieldReader,
     ) -> Result<(), Fault> {
-        let is_costly = projection.0.iter().zip(&self.head.slot_columns).map(|(used, columns)| {
+        let is_costly = projection.0.iter().zip(self.head.slot_columns.iter()).map(|(used, columns)| {
             let Some(used) = used else { return true };
             // The text of a line filter is part of the condition, and may be in slots that are not read.
             reader.line_tests().is_empty()
                 && used.tested.is_empty()
-                && used.compared.iter().any(|&slot| self.head.listed(columns[slot]).is_none())
+                && used.compared.iter().any(|&slot| !self.head.is_listed(columns[slot]))
         });
         let is_costly: Vec<bool> = is_costly.collect();
         self.hits(selection, condition, Goal::NarrowBy(projection), &|code| is_costly[code])?.narrow(selection);
@@ -112,176 +75,101 @@ impl OpenPage<'_> {
         if *condition == LineCondition::Always || selection.is_empty() {
             return Ok(Hits::All(Hit::Yes));
         }
-        let mut templates = Vec::new();
-        for code in self.codes_of(selection) {
-            templates.push((code, is_searched(code).then(|| Template::new(&self.head, code, |_| true))));
-        }
-        if templates.iter().all(|(_, template)| template.is_none()) {
+        let codes = self.codes_of(selection);
+        let planned: Vec<usize> = codes.iter().copied().filter(|&code| is_searched(code)).collect();
+        if planned.is_empty() {
             return Ok(Hits::All(Hit::Maybe));
         }
-        Search { page: self, selection, templates, budget: LITERALS_MAX, goal }.hits(condition)
-    }
-}
-
-impl PageHead<'_> {
-    /// Marks the columns that a search for `condition` may load in the rows of `codes`. Returns whether such a search
-    /// decides for every row.
-    pub(super) fn mark_searched(&self, codes: &[usize], condition: &LineCondition, is_loaded: &mut [bool]) -> bool {
-        let mut literals = Vec::new();
-        let mut is_decided = add_literals(condition, &mut literals) && literals.len() <= LITERALS_MAX;
-        if literals.is_empty() {
-            return is_decided;
-        }
-        // Which of too many literals are searched for depends on the rows.
-        if literals.len() > LITERALS_MAX {
-            codes.iter().flat_map(|&code| &self.slot_columns[code]).for_each(|&column| is_loaded[column] = true);
-            return false;
-        }
-        let templates: Vec<_> = codes.iter().map(|&code| (code, Some(Template::new(self, code, |_| true)))).collect();
-        for literal in literals {
-            let plan = self.plan_search(&literal, &templates, Goal::Decide);
-            is_decided &= !plan.of_code.contains(&Hit::Maybe);
-            for (column, search) in plan.searches.into_iter().enumerate() {
-                let Some(search) = search else { continue };
-                is_loaded[column] = true;
-                is_decided &= search.if_touched == Hit::Yes;
-                is_decided &= !literal.may_not_fold(&self.columns[column], self.fields.head);
-            }
-        }
-        is_decided
+        let searched = Searched::new(condition, goal);
+        let places = self.head.places(&searched.literals, &planned, goal);
+        Search { page: self, selection, codes, literals: &searched.literals, places: &places, goal }
+            .hits(&searched.root)
     }
 
-    fn plan_search(&self, literal: &Literal, templates: &[(usize, Option<Template>)], goal: Goal<'_>) -> LiteralPlan {
-        let mut of_code = vec![Hit::No; self.shapes.len()];
-        let mut searches: Vec<Option<ColumnSearch>> = vec![None; self.columns.len()];
-        let mut required = Vec::with_capacity(templates.len());
-        for (code, template) in templates {
-            let mut columns = Vec::new();
-            let may_hold = |step: &Step, byte| self.may_hold(*code, step.slot, byte);
-            let placement = template.as_ref().and_then(|template| literal.placement(template, may_hold));
-            match template.as_ref().zip(placement) {
-                None => of_code[*code] = Hit::Maybe,
-                Some((_, placement)) if placement.in_text => of_code[*code] = Hit::Yes,
-                Some((template, placement)) => {
-                    let steps = template.steps.iter().zip(placement.cuts);
-                    let steps = steps.filter(|(step, _)| goal.includes(*code, step.slot));
-                    for (step, cuts) in steps.filter(|(step, cuts)| literal.fits_slot(self, *code, step, *cuts)) {
-                        let search = searches[step.column].get_or_insert(ColumnSearch { cuts, if_touched: Hit::Yes });
-                        // A cut proves nothing in a shape that lacks it, or if it depends on the next value.
-                        if search.cuts != cuts || placement.spans_values && !cuts.is_empty() {
-                            search.if_touched = Hit::Maybe;
-                        }
-                        search.cuts.add(cuts);
-                        columns.push(step.column);
-                    }
-                }
-            }
-            required.push(CodeColumns { code: *code, columns });
-        }
-
-        // Most columns are ruled out by their type or dictionary, and are never loaded.
-        for (search, column) in searches.iter_mut().zip(&self.columns) {
-            *search = search.filter(|search| literal.may_touch(column, self.fields.head, search.cuts));
-        }
-        LiteralPlan { of_code, searches, required }
-    }
-}
-
-/// Adds the literals of `condition` that can be searched for. Returns whether they decide it.
-fn add_literals(condition: &LineCondition, literals: &mut Vec<Literal>) -> bool {
-    match condition {
-        LineCondition::Always => true,
-        LineCondition::Literal { bytes, case_insensitive } => {
-            let literal = Literal::new(&bytes[..bytes.len().min(LITERAL_BYTES_MAX)], *case_insensitive);
-            literal.map(|literal| literals.push(literal)).is_some() && bytes.len() <= LITERAL_BYTES_MAX
-        }
-        LineCondition::All(parts) | LineCondition::Any(parts) => {
-            let undecided =
-                parts.iter().filter(|part| **part == LineCondition::Always || !add_literals(part, literals));
-            undecided.count() == 0
-        }
+    /// Returns whether the selected lines meet the condition of `test`, whose literals may have `known` places.
+    pub(super) fn hits_of_test(
+        &mut self,
+        selection: &Selection,
+        test: &LineTest,
+        known: Option<&[Places]>,
+    ) -> Result<Hits, Fault> {
+        let goal = Goal::of(test);
+        let Some(places) = known.filter(|places| !places.is_empty() && !selection.is_empty()) else {
+            return self.hits(selection, &test.condition, goal, &|_| true);
+        };
+        let codes = self.codes_of(selection);
+        let searched = Searched::new(&test.condition, goal);
+        Search { page: self, selection, codes, literals: &searched.literals, places, goal }.hits(&searched.root)
     }
 }
 
 impl Search<'_, '_> {
-    fn hits(&mut self, condition: &LineCondition) -> Result<Hits, Fault> {
-        match condition {
-            LineCondition::Literal { bytes, case_insensitive } if self.budget > 0 => {
-                self.budget -= 1;
-                // A line with a long literal also has its beginning.
-                let literal = Literal::new(&bytes[..bytes.len().min(LITERAL_BYTES_MAX)], *case_insensitive);
-                let hits = literal.map_or(Ok(Hits::All(Hit::Maybe)), |literal| self.literal(&literal))?;
-                Ok(if bytes.len() > LITERAL_BYTES_MAX { hits.and(Hits::All(Hit::Maybe)) } else { hits })
-            }
-            LineCondition::All(parts) => parts.iter().try_fold(Hits::All(Hit::Yes), |hits, part| match hits {
+    fn hits(&mut self, node: &Node) -> Result<Hits, Fault> {
+        match node {
+            Node::Literal(number) => self.literal(&self.literals[*number], &self.places[*number]),
+            Node::All(parts) => parts.iter().try_fold(Hits::All(Hit::Yes), |hits, part| match hits {
                 Hits::All(Hit::No) => Ok(hits),
                 _ => Ok(hits.and(self.hits(part)?)),
             }),
-            // One alternative that is not searched for admits all rows, so all must fit the budget.
-            LineCondition::Any(parts) if parts.len() <= self.budget => {
-                parts.iter().try_fold(Hits::All(Hit::No), |hits, part| match hits {
-                    Hits::All(Hit::Yes) => Ok(hits),
-                    _ if !matches!(self.goal, Goal::Decide) && hits.are_mostly_sure() => {
-                        Ok(hits.or(Hits::All(Hit::Maybe)))
-                    }
-                    _ => Ok(hits.or(self.hits(part)?)),
-                })
-            }
-            _ => Ok(Hits::All(Hit::Maybe)),
+            Node::Any(parts) => parts.iter().try_fold(Hits::All(Hit::No), |hits, part| match hits {
+                Hits::All(Hit::Yes) => Ok(hits),
+                _ if !matches!(self.goal, Goal::Decide) && hits.are_mostly_sure() => Ok(hits.or(Hits::All(Hit::Maybe))),
+                _ => Ok(hits.or(self.hits(part)?)),
+            }),
+            Node::Unknown => Ok(Hits::All(Hit::Maybe)),
         }
     }
 
     /// Returns the rows that contain `literal`.
-    fn literal(&mut self, literal: &Literal) -> Result<Hits, Fault> {
-        let head = &self.page.head;
-        let LiteralPlan { of_code, searches, mut required } = head.plan_search(literal, &self.templates, self.goal);
-
+    fn literal(&mut self, literal: &Literal, Places { of_code, searches }: &Places) -> Result<Hits, Fault> {
         // The head often decides for the whole page. Only otherwise are rows visited.
-        let mut hits = match Hits::of(required.iter().map(|required| of_code[required.code]).collect()) {
-            Hits::All(hit) if searches.iter().all(Option::is_none) => return Ok(Hits::All(hit)),
+        let mut hits = match Hits::of(self.codes.iter().map(|&code| of_code[code]).collect()) {
+            Hits::All(hit) if searches.is_empty() => return Ok(Hits::All(hit)),
             Hits::All(hit) => vec![hit; self.selection.len()],
             Hits::Each(_) => self.selection.rows().iter().map(|&row| of_code[self.page.code(row)]).collect(),
         };
-        let searches = searches.into_iter().enumerate().filter_map(|(column, search)| Some((column, search?)));
-        let (listed, mut others): (Vec<_>, Vec<_>) = searches.partition(|(column, _)| head.listed(*column).is_some());
-        for &(column, search) in &listed {
-            self.mark(column, &required, literal, search, &mut hits)?;
+        let mut is_open = vec![false; of_code.len()];
+        self.codes.iter().for_each(|&code| is_open[code] = true);
+        let (listed, mut others): (Vec<_>, Vec<_>) =
+            searches.iter().partition(|search| self.page.head.is_listed(search.column));
+        for search in &listed {
+            self.mark(search, &is_open, literal, &mut hits)?;
         }
         // Dictionaries are cheap to search, and may have found the literal in all rows of a shape.
         if !listed.is_empty() && !others.is_empty() {
-            let mut is_open = vec![false; of_code.len()];
+            is_open.fill(false);
             for (&row, &hit) in self.selection.rows().iter().zip(&hits) {
                 is_open[self.page.code(row)] |= hit != Hit::Yes;
             }
-            required.retain(|required| is_open[required.code]);
         }
+        others.retain(|search| search.codes.iter().any(|&code| is_open[code]));
         // One search of the pool usually rules out all of its columns.
-        let is_within_pool = |page: &OpenPage<'_>, (column, search): &(usize, ColumnSearch)| {
-            matches!(page.head.columns[*column], ColumnHead::Pooled(_)) && search.cuts.is_empty()
+        let is_within_pool = |page: &OpenPage<'_>, search: &ColumnSearch| {
+            matches!(page.head.columns[search.column], ColumnHead::Pooled(_)) && search.cuts.is_empty()
         };
         if others.iter().any(|other| is_within_pool(self.page, other))
             && self.page.peek_pool()?.is_some_and(|texts| !literal.may_be_within(&texts))
         {
             others.retain(|other| !is_within_pool(self.page, other));
         }
-        for (column, search) in others {
-            self.mark(column, &required, literal, search, &mut hits)?;
+        for search in others {
+            self.mark(search, &is_open, literal, &mut hits)?;
         }
         Ok(Hits::of(hits))
     }
 
-    /// Marks the rows whose value in `column` the literal touches.
+    /// Marks the rows whose value the literal touches, among those whose code `is_open`.
     fn mark(
         &mut self,
-        column: usize,
-        required: &[CodeColumns],
+        search: &ColumnSearch,
+        is_open: &[bool],
         literal: &Literal,
-        ColumnSearch { cuts, if_touched }: ColumnSearch,
         hits: &mut [Hit],
     ) -> Result<(), Fault> {
         assert_eq!(hits.len(), self.selection.len());
-        let mut is_required = vec![false; self.page.code_rows.len()];
-        required.iter().for_each(|required| is_required[required.code] = required.columns.contains(&column));
+        let ColumnSearch { column, cuts, if_touched, .. } = *search;
+        let mut is_required = vec![false; is_open.len()];
+        search.codes.iter().for_each(|&code| is_required[code] = is_open[code]);
         // Most columns of texts are ruled out without their numbers, at half the cost of loading them.
         if !is_required.contains(&true)
             || cuts.is_empty() && self.page.peek_texts(column)?.is_some_and(|texts| !literal.may_be_within(&texts))

@@ -27,48 +27,69 @@ pub(super) struct Template {
 impl Template {
     /// Builds the template of `code`, with placeholders in the slots that are not read.
     pub(super) fn new(head: &PageHead<'_>, code: usize, is_read: impl Fn(usize) -> bool) -> Self {
+        let mut template = Self::default();
+        template.replace(head, code, is_read);
+        template
+    }
+
+    /// Like [`Template::new`], in the memory of this template.
+    pub(super) fn replace(&mut self, head: &PageHead<'_>, code: usize, is_read: impl Fn(usize) -> bool) {
         let shape = head.shape(code);
         let slots = 0..head.slot_columns[code].len();
         let slots = slots.map(|slot| (shape.map_or(&[][..], |shape| shape.before(slot)), slot));
-        Self::build(head, code, slots, shape.map_or(&[][..], |shape| shape.after()), is_read)
+        self.build(head, code, slots, shape.map_or(&[][..], |shape| shape.after()), is_read);
     }
 
     /// Builds the template of an excerpt from the lines of `code`.
     pub(super) fn of_excerpt(head: &PageHead<'_>, code: usize, excerpt: &Excerpt) -> Self {
         let slots = excerpt.before.iter().map(Vec::as_slice).zip(excerpt.slots.iter().copied());
-        Self::build(head, code, slots, &excerpt.after, |_| true)
+        let mut template = Self::default();
+        template.build(head, code, slots, &excerpt.after, |_| true);
+        template
     }
 
     /// Joins `slots`, each with the text before it, and the text `after` them.
     fn build<'t>(
+        &mut self,
         head: &PageHead<'_>,
         code: usize,
         slots: impl ExactSizeIterator<Item = (&'t [u8], usize)>,
         after: &[u8],
         is_read: impl Fn(usize) -> bool,
-    ) -> Self {
+    ) {
+        let Self { text, steps, trailer } = self;
+        text.clear();
+        text.reserve((slots.len() + 2) * SHORT);
+        steps.clear();
+        steps.reserve(slots.len());
         let bytes = head.fields.head;
-        let mut text = Vec::with_capacity((slots.len() + 2) * SHORT);
-        let mut steps = Vec::with_capacity(slots.len());
+        let columns = &head.slot_columns[code];
         let mut start = 0;
         for (before, slot) in slots {
-            let column = head.slot_columns[code][slot];
+            let column = columns[slot];
             let values = &head.columns[column];
             let (prefix, suffix) = values.affixes();
             text.extend_from_slice(before);
-            text.extend_from_slice(prefix.of(bytes));
-            if is_read(slot) && !values.is_constant() {
+            // Most affixes are empty, and copying them would still be a call.
+            if prefix.len() > 0 {
+                text.extend_from_slice(prefix.of(bytes));
+            }
+            if values.is_constant() {
+                continue;
+            }
+            if is_read(slot) {
                 steps.push(Step { before: start..text.len(), slot, column });
                 start = text.len();
             } else {
                 text.extend_from_slice(values.placeholder(bytes));
             }
-            text.extend_from_slice(suffix.of(bytes));
+            if suffix.len() > 0 {
+                text.extend_from_slice(suffix.of(bytes));
+            }
         }
         text.extend_from_slice(after);
-        let trailer = start..text.len();
-        text.resize(text.len() + SHORT, 0);
-        Self { text, steps, trailer }
+        *trailer = start..text.len();
+        text.extend_from_slice(&[0; SHORT]);
     }
 
     /// Returns the range of the text before step `at`, or of the trailer if `at` is past the last step.
