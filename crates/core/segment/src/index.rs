@@ -20,7 +20,7 @@ use crate::{
     codec::Codec,
     entry::{SectionEntry, SectionKey},
     error::{Fault, SegmentError},
-    fields::{FieldsDirectory, PlannedFields},
+    fields::{FieldsDirectory, Layout, PlannedFields, SharedLayout},
     filter::FilterDirectory,
     format,
     format1::{page_table, streams::decode_streams},
@@ -61,6 +61,8 @@ pub struct SectionIndex {
     /// Only if the blocks of streams are loaded by need.
     parts: Option<Arc<StreamIndex>>,
     pub(crate) pages: Arc<[PageMeta]>,
+    /// In format 2, one for each page.
+    pub(crate) layouts: Arc<[SharedLayout]>,
     /// The first row of each columnar page.
     columnar: Vec<u64>,
     pub(crate) keys: Vec<Arc<str>>,
@@ -205,6 +207,7 @@ impl SectionIndex {
             streams,
             columnar: pages.iter().filter(|page| page.encoding == PAGE_FIELDS).map(|page| page.first_row).collect(),
             parts,
+            layouts: pages.iter().filter(|_| root.is_some()).map(|_| SharedLayout::default()).collect(),
             pages: pages.into(),
             keys,
             keys_by_name,
@@ -324,7 +327,10 @@ impl SectionIndex {
         let fields = self.fields.as_ref().map_or(0, FieldsDirectory::heap_bytes);
         let histogram =
             self.histogram.as_ref().map_or(0, |h| h.block.stored.len() + h.block.raw_len as usize * CELL_GROWTH);
+        // A page has about as many columns as chunks.
+        let layouts = self.pages.iter().take(self.layouts.len()).map(|page| Layout::heap_bytes(page.chunks.len()));
         self.streams.heap_bytes()
+            + layouts.sum::<usize>()
             + self.parts.as_ref().map_or(0, |parts| parts.heap_bytes())
             + self.page_table_bytes()
             + filters

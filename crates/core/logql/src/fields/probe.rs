@@ -166,29 +166,26 @@ impl Probe {
         let shape = slots.shape;
         // Without parsers, all shapes are equivalent here.
         let id = if probes_stored_lines(plan) { shape.id() } else { &[] };
-        if !self.uses.contains_key(id) {
-            if self.cached_bytes > CACHE_BYTES_MAX {
-                self.clear_cache();
+        if let Some(cached) = self.uses.get(id) {
+            return cached.in_page(slots, self.logfmt_keys.as_deref());
+        }
+        if self.cached_bytes > CACHE_BYTES_MAX {
+            self.clear_cache();
+        }
+        let cached = match self.visible.as_ref().and_then(|visible| visible.outline(shape)) {
+            Some((outline, numbers)) => {
+                CachedShape { general: self.probe_pruned(plan, taken, outline, &numbers).map(Arc::new), exact: None }
             }
-            let cached = match self.visible.as_ref().and_then(|visible| visible.outline(shape)) {
-                Some((outline, numbers)) => CachedShape {
-                    general: self.probe_pruned(plan, taken, outline, &numbers).map(Arc::new),
-                    exact: None,
-                },
-                None => {
-                    let outline = Outline::of(shape);
-                    let general = self.probe(plan, taken, &outline, Pairs::Any).map(Arc::new);
-                    CachedShape { general, exact: self.probe_shown_pairs(plan, taken, &outline) }
-                }
-            };
-            self.cached_bytes += id.len() + cached.heap_bytes(id.len());
-            self.uses.insert(id.into(), cached);
-        }
-        let CachedShape { general, exact } = &self.uses[id];
-        match exact {
-            Some((conditions, probed)) if conditions.hold(slots, self.logfmt_keys.as_deref()) => Some(probed.clone()),
-            _ => general.clone(),
-        }
+            None => {
+                let outline = Outline::of(shape);
+                let general = self.probe(plan, taken, &outline, Pairs::Any).map(Arc::new);
+                CachedShape { general, exact: self.probe_shown_pairs(plan, taken, &outline) }
+            }
+        };
+        self.cached_bytes += id.len() + cached.heap_bytes(id.len());
+        let probed = cached.in_page(slots, self.logfmt_keys.as_deref());
+        self.uses.insert(id.into(), cached);
+        probed
     }
 
     /// Probes the visible members of a shape, whose slots have these `numbers` in it. All parsers are `json`.
@@ -388,6 +385,14 @@ fn probes_stored_lines(plan: &FieldPlan) -> bool {
 }
 
 impl CachedShape {
+    /// Returns the use that suits the values of one page. `logfmt_keys` are those of [`Probe`].
+    fn in_page(&self, slots: &SlotBytes<'_>, logfmt_keys: Option<&[String]>) -> Option<Arc<Probed>> {
+        match &self.exact {
+            Some((conditions, probed)) if conditions.hold(slots, logfmt_keys) => Some(probed.clone()),
+            _ => self.general.clone(),
+        }
+    }
+
     /// Returns about the size of the entry, for a shape whose own text has `text_bytes`.
     fn heap_bytes(&self, text_bytes: usize) -> usize {
         let of_use = |probed: &Probed| {

@@ -2,7 +2,7 @@
 //!
 //! The head of a page is in the index, so these need no fetch:
 //!
-//! - `page_head`, `slot_columns`: the shapes of the page, and the column of each slot.
+//! - `page_head`, `slot_columns`, `column_heads`: the shapes of the page, the column of each slot, and its encoding.
 //! - `template`, `literal`, `locator`: the fixed texts of a shape's lines, and the values that a searched text can touch.
 //! - `search_plan`: those values for all shapes, and for all texts of a condition.
 //! - `page_shape`: a shape as a query sees it.
@@ -21,6 +21,7 @@
 //! - `restore`, `lengths`: restore the lines, or only their lengths.
 //! - `summary`, `sink`: report features and values, for patterns and detected fields.
 
+mod column_heads;
 mod cursor;
 mod digest;
 mod filter;

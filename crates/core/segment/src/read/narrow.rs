@@ -27,6 +27,11 @@ impl PageRead {
         self.encoding == PAGE_SHAPES
     }
 
+    /// Returns whether the index has the shapes of a page in lanes, so that [`PageRead::missing`] names all ranges at once.
+    pub fn has_shapes_at_hand(&self) -> bool {
+        self.shapes.as_ref().is_some_and(|shapes| shapes.payload().is_none())
+    }
+
     /// Returns the bytes of the object from the first planned chunk to the last.
     pub fn extent(&self) -> Range<u64> {
         let start = self.chunks.iter().map(|planned| planned.offset).min().unwrap_or(0);

@@ -2,6 +2,8 @@
 
 use std::{cell::OnceCell, ops::Deref};
 
+use skald_model::SegmentFormat;
+
 use super::{
     DICTIONARY_VALUES_MAX,
     payload::{HeadReader, HeadText},
@@ -14,6 +16,7 @@ pub(crate) struct Entries<'a> {
     start: usize,
     end: usize,
     count: usize,
+    format: SegmentFormat,
     texts: OnceCell<Vec<HeadText>>,
 }
 
@@ -22,7 +25,14 @@ impl<'a> Entries<'a> {
         let count = head.reader.count().filter(|&count| (1..=DICTIONARY_VALUES_MAX).contains(&count))?;
         let start = head.reader.position();
         head.skip_texts(count)?;
-        Some(Self { head: head.bytes, start, end: head.reader.position(), count, texts: OnceCell::new() })
+        Some(Self {
+            head: head.bytes,
+            start,
+            end: head.reader.position(),
+            count,
+            format: head.format,
+            texts: OnceCell::new(),
+        })
     }
 
     /// Returns the values, each after its length.
@@ -31,7 +41,7 @@ impl<'a> Entries<'a> {
     }
 
     fn decode(&self) -> Option<Vec<HeadText>> {
-        let mut head = HeadReader::new(self.head, None);
+        let mut head = HeadReader::new(self.head, self.format);
         head.reader.take(self.start)?;
         let mut texts = vec![HeadText::EMPTY; self.count];
         for text in &mut texts {

@@ -3,7 +3,7 @@
 //! The head of a page locates each payload in the page's chunk, so payloads can be read individually. Short ones are
 //! inlined in the head. In format 2, all those of a column lie in one of several chunks, which has the checksum.
 
-use std::{collections::BTreeMap, ops::Range, sync::OnceLock};
+use std::{collections::BTreeMap, ops::Range};
 
 use bytes::Bytes;
 use skald_model::{SegmentFormat, varint::Reader};
@@ -77,9 +77,16 @@ impl HeadText {
     }
 }
 
-/// The encoded length of each dictionary in a head. The first reader records them, so that later ones skip the values.
-#[derive(Debug, Default)]
-pub(crate) struct DictionaryLengths(OnceLock<Box<[u32]>>);
+/// The state of a [`HeadReader`] at the start of a column, with which that column can be read alone.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct HeadPlace {
+    pub(crate) position: u32,
+    /// The offset of the column's first payload, and in format 2 the number of its chunk.
+    offset: u32,
+    pub(crate) chunk: Option<u32>,
+    /// The encoded length of its dictionary, if it has one.
+    pub(crate) entries_len: u32,
+}
 
 /// Reader for the head of a page. Tracks the offsets of the payloads.
 pub(crate) struct HeadReader<'a> {
@@ -87,41 +94,47 @@ pub(crate) struct HeadReader<'a> {
     pub(crate) reader: Reader<'a>,
     /// Offset of the next payload in the chunk.
     at: usize,
-    shared: Option<&'a DictionaryLengths>,
-    /// The lengths of the remaining dictionaries, if an earlier reader has recorded them.
-    known_lengths: &'a [u32],
-    /// Otherwise those of the dictionaries so far.
-    found_lengths: Vec<u32>,
-    /// In format 2, the bytes of each chunk that earlier payloads take, and the chunk of the current column.
+    /// The encoded length of the next dictionary, if an earlier reader has recorded it.
+    entries_len: Option<usize>,
+    /// In format 2, the bytes of each chunk that earlier columns take, and the chunk of the current column.
     chunk_ends: Vec<usize>,
     chunk: Option<usize>,
     pub(super) format: SegmentFormat,
 }
 
 impl<'a> HeadReader<'a> {
-    /// Creates a reader. `shared` must only ever be used with these `bytes`.
-    pub(crate) fn new(bytes: &'a [u8], shared: Option<&'a DictionaryLengths>) -> Self {
-        let known_lengths = shared.and_then(|shared| shared.0.get()).map_or(&[][..], |lengths| lengths);
-        Self {
-            bytes,
-            reader: Reader::new(bytes),
-            at: 0,
-            shared,
-            known_lengths,
-            found_lengths: Vec::new(),
-            chunk_ends: Vec::new(),
-            chunk: None,
-            format: SegmentFormat::V1,
+    pub(crate) fn new(bytes: &'a [u8], format: SegmentFormat) -> Self {
+        let reader = Reader::new(bytes);
+        Self { bytes, reader, at: 0, entries_len: None, chunk_ends: Vec::new(), chunk: None, format }
+    }
+
+    /// Creates a reader for the one column at `place`, which a reader of the same `bytes` has recorded.
+    pub(crate) fn of_column(bytes: &'a [u8], format: SegmentFormat, place: HeadPlace) -> Option<Self> {
+        let mut head = Self::new(bytes, format);
+        head.reader.take(place.position as usize)?;
+        head.at = place.offset as usize;
+        head.entries_len = Some(place.entries_len as usize);
+        head.chunk = place.chunk.map(|chunk| chunk as usize);
+        Some(head)
+    }
+
+    /// Begins the next column, and returns its place. In format 2, it reads the number of the chunk with its payloads.
+    pub(crate) fn begin_column(&mut self) -> Option<HeadPlace> {
+        if self.format == SegmentFormat::V2 {
+            self.switch_chunk()?;
         }
+        Some(HeadPlace {
+            position: self.reader.position().try_into().ok()?,
+            offset: self.at.try_into().ok()?,
+            chunk: self.chunk.map(u32::try_from).transpose().ok()?,
+            entries_len: 0,
+        })
     }
 
-    /// Creates a reader for format 2.
-    pub(crate) fn of_description(bytes: &'a [u8], shared: Option<&'a DictionaryLengths>) -> Self {
-        Self { format: SegmentFormat::V2, ..Self::new(bytes, shared) }
-    }
-
-    /// Reads the number of the chunk that has the payloads of the next column, if it has any.
-    pub(crate) fn begin_column(&mut self) -> Option<Option<usize>> {
+    fn switch_chunk(&mut self) -> Option<()> {
+        if let Some(chunk) = self.chunk {
+            self.chunk_ends[chunk] = self.at;
+        }
         self.chunk = match self.reader.usize()? {
             0 => None,
             1 => {
@@ -130,20 +143,16 @@ impl<'a> HeadReader<'a> {
             }
             known => Some(Some(known - 2).filter(|&number| number < self.chunk_ends.len())?),
         };
-        Some(self.chunk)
+        self.at = self.chunk.map_or(0, |chunk| self.chunk_ends[chunk]);
+        Some(())
     }
 
     /// Skips the `count` values of a dictionary.
     pub(super) fn skip_texts(&mut self, count: usize) -> Option<()> {
-        if let Some(&len) = self.known_lengths.split_off_first() {
-            return self.reader.take(len as usize).map(drop);
+        match self.entries_len.take() {
+            Some(len) => self.reader.take(len).map(drop),
+            None => (0..count).try_for_each(|_| self.reader.bytes().map(drop)),
         }
-        let start = self.reader.position();
-        for _ in 0..count {
-            self.reader.bytes()?;
-        }
-        self.found_lengths.push(u32::try_from(self.reader.position() - start).ok()?);
-        Some(())
     }
 
     #[inline(always)]
@@ -160,20 +169,17 @@ impl<'a> HeadReader<'a> {
         }
         let raw_len = self.reader.u64()?;
         let len = self.reader.usize()?;
-        let (chunk, end) = match self.format {
-            SegmentFormat::V1 => (ChunkOf::Fields { crc: format::take_fixed_u32(&mut self.reader)? }, &mut self.at),
-            SegmentFormat::V2 => (ChunkOf::Numbered(self.chunk?), &mut self.chunk_ends[self.chunk?]),
+        let chunk = match self.format {
+            SegmentFormat::V1 => ChunkOf::Fields { crc: format::take_fixed_u32(&mut self.reader)? },
+            SegmentFormat::V2 => ChunkOf::Numbered(self.chunk?),
         };
-        let range = *end..end.checked_add(len)?;
-        *end = range.end;
+        let range = self.at..self.at.checked_add(len)?;
+        self.at = range.end;
         Some(Payload::Stored { codec: tag - STORED, raw_len, range, chunk })
     }
 
-    /// Returns the total size of the payloads, or `None` if the head has unread bytes.
+    /// Returns the size of the last chunk, which in format 1 is the only one, or `None` if the head has unread bytes.
     pub(crate) fn finish(self) -> Option<usize> {
-        if let Some(shared) = self.shared {
-            shared.0.get_or_init(|| self.found_lengths.into());
-        }
         (self.reader.remaining() == 0).then_some(self.at)
     }
 }

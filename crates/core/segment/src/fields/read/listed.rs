@@ -55,7 +55,8 @@ impl PageFields<'_> {
     ) -> Option<HeadSummary> {
         let head = PageHead::read(self, data_len)?;
         // The keys of a page without sketches could be those of other pages in its batch.
-        let has_sketches = !head.is_described() || !head.sketch_keys.is_empty() || head.columns.is_empty();
+        let has_sketches =
+            !head.is_described() || !head.columns.layout.sketch_keys.is_empty() || head.columns.is_empty();
         let mut summary =
             HeadSummary { is_complete: has_sketches, unlisted: Vec::new(), whole_lines_end: head.whole_lines_end() };
 
@@ -73,7 +74,7 @@ impl PageFields<'_> {
                     let destination = field.map_or(Destination::Varies, Destination::from);
                     let is_quoted = shape.is_quoted(slot);
                     let known = columns[column].get_or_insert(ColumnUse {
-                        key: head.sketch_keys.get(column).copied().unwrap_or(key),
+                        key: head.columns.layout.sketch_keys.get(column).copied().unwrap_or(key),
                         destination,
                         all_quoted: true,
                         any_quoted: false,
@@ -129,7 +130,7 @@ impl PageHead<'_> {
     fn whole_lines_end(&self) -> Option<usize> {
         let column = *self.slot_columns[WHOLE_LINE].first()?;
         if self.is_described() {
-            return Some(self.codes_chunk.max(self.chunk_of(column)).map_or(0, |last| last + 1));
+            return Some(self.codes_chunk.max(self.columns.chunk_of(column)).map_or(0, |last| last + 1));
         }
         let lines = self.columns[column].range();
         Some(self.codes.iter().filter_map(|codes| codes.range()).chain(lines).map(|range| range.end).max().unwrap_or(0))

@@ -15,7 +15,6 @@ use crate::{
         WHOLE_LINE,
         analysis::{Analysis, Needs},
         directory::PageFields,
-        encoding::ColumnHead,
         places::Places,
     },
 };
@@ -139,7 +138,7 @@ impl<'a> NeededColumns<'a> {
         let columns = (0..self.is_needed.len()).filter(|&column| self.is_needed[column]);
         let codes = self.head.codes_chunk.filter(|_| !self.codes.is_empty());
         let mut payloads: Vec<usize> =
-            columns.clone().filter_map(|column| self.head.chunk_of(column)).chain(codes).collect();
+            columns.clone().filter_map(|column| self.head.columns.chunk_of(column)).chain(codes).collect();
         payloads.sort_unstable();
         payloads.dedup();
         Needs {
@@ -181,14 +180,6 @@ impl PageHead<'_> {
         match self.listed(column) {
             Some(mut values) => values.all(|value| reader.test(test, value) == Outcome::Dropped),
             None => self.columns[column].number_range().is_some_and(|range| reader.drops_numbers(test, range)),
-        }
-    }
-
-    /// Returns the number of the payload that has the values of `column`, if they are not in the description.
-    pub(super) fn chunk_of(&self, column: usize) -> Option<usize> {
-        match self.columns[column] {
-            ColumnHead::Pooled(_) => self.pool.as_ref()?.chunk,
-            _ => *self.chunks.get(column)?,
         }
     }
 }

@@ -107,7 +107,7 @@ impl<'a> OpenPage<'a> {
     fn of(head: Option<PageHead<'a>>, payloads: Payloads, rows: usize, line_bytes: u64) -> Result<Self, Fault> {
         let line_bytes = usize::try_from(line_bytes).ok().filter(|&len| len <= EXPANDED_BYTES_MAX).ok_or(MALFORMED)?;
         let head = head.ok_or(MALFORMED)?;
-        let columns = head.columns.iter().map(|_| None).collect();
+        let columns = (0..head.columns.len()).map(|_| None).collect();
         let (codes, code_rows, column_rows) = Default::default();
         Ok(Self { head, rows, line_bytes, codes, code_rows, column_rows, payloads, columns, pool: None })
     }
@@ -146,7 +146,7 @@ impl<'a> OpenPage<'a> {
 
     /// Returns whether a column is stored relative to the timestamps of its rows.
     pub(crate) fn reads_timestamps(&self) -> bool {
-        self.head.columns.iter().any(ColumnHead::reads_timestamps)
+        self.head.columns.layout.reads_timestamps
     }
 
     /// Refuses to load such columns from now on, because the timestamps of selections are only approximate.
@@ -201,11 +201,11 @@ impl<'a> OpenPage<'a> {
         if self.pool.is_none() {
             let mut count = 0;
             let mut firsts = Vec::with_capacity(self.columns.len());
-            for (column, rows) in self.head.columns.iter().zip(&self.column_rows) {
+            for (column, rows) in self.column_rows.iter().enumerate() {
                 firsts.push(count);
-                count += if matches!(column, ColumnHead::Pooled(_)) { *rows } else { 0 };
+                count += if self.head.columns.is_pooled(column) { *rows } else { 0 };
             }
-            let texts = self.head.pool.as_ref().ok_or(MALFORMED)?.texts.load(&mut self.payloads, count, None)?;
+            let texts = self.head.columns.pool.as_ref().ok_or(MALFORMED)?.load(&mut self.payloads, count, None)?;
             self.pool = Some(LoadedPool { texts, firsts });
         }
         self.pool.as_ref().ok_or(MALFORMED)
@@ -218,7 +218,7 @@ impl<'a> OpenPage<'a> {
         selection: &Selection,
         read: impl FnOnce(&mut Self) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
-        let is_own = |column: usize| !matches!(self.head.columns[column], ColumnHead::Pooled(_));
+        let is_own = |column: usize| !self.head.columns.is_pooled(column);
         let unloaded = (0..self.columns.len()).filter(|&column| self.columns[column].is_none());
         let partial: Vec<usize> = unloaded.filter(|&column| self.is_dense(column) && is_own(column)).collect();
         let budget = self.payloads.budget;
@@ -245,7 +245,7 @@ impl<'a> OpenPage<'a> {
 
     /// Like [`OpenPage::peek_texts`], for the pool.
     pub(super) fn peek_pool(&mut self) -> Result<Option<Bytes>, Fault> {
-        match (self.head.pool.as_ref().map(|pool| &pool.texts), &self.pool) {
+        match (self.head.columns.pool.as_ref(), &self.pool) {
             (Some(ColumnHead::Texts { parts, .. }), None) => {
                 parts.first().map(|text| self.payloads.peek(text)).transpose()
             }

@@ -23,18 +23,18 @@ struct SearchedLiteral {
 }
 
 /// A shape in a page.
-pub(super) struct PageShape<'p> {
-    head: &'p PageHead<'p>,
+pub(super) struct PageShape<'p, 'a> {
+    head: &'p PageHead<'a>,
     code: usize,
-    shape: Shape<'p>,
+    shape: Shape<'a>,
     template: OnceCell<Template>,
     example: OnceCell<ExampleLine>,
     facts: &'p ColumnFacts,
 }
 
-impl<'p> PageShape<'p> {
+impl<'p, 'a> PageShape<'p, 'a> {
     /// Returns `None` for the code of whole lines.
-    pub(super) fn new(head: &'p PageHead<'p>, code: usize, facts: &'p ColumnFacts) -> Option<Self> {
+    pub(super) fn new(head: &'p PageHead<'a>, code: usize, facts: &'p ColumnFacts) -> Option<Self> {
         Some(Self { head, code, shape: head.shape(code)?, template: OnceCell::new(), example: OnceCell::new(), facts })
     }
 
@@ -64,7 +64,7 @@ impl<'p> PageShape<'p> {
     }
 }
 
-impl LineShape for PageShape<'_> {
+impl LineShape for PageShape<'_, '_> {
     fn kind(&self) -> LineKind {
         self.shape.kind
     }

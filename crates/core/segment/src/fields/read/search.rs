@@ -19,7 +19,7 @@ use crate::{
     buffer::OutputBuffer,
     error::Fault,
     fields::{
-        encoding::{ColumnHead, LoadedColumn},
+        encoding::LoadedColumn,
         places::{ColumnSearch, Cuts, Hit, Places},
     },
 };
@@ -145,7 +145,7 @@ impl Search<'_, '_> {
         others.retain(|search| search.codes.iter().any(|&code| is_open[code]));
         // One search of the pool usually rules out all of its columns.
         let is_within_pool = |page: &OpenPage<'_>, search: &ColumnSearch| {
-            matches!(page.head.columns[search.column], ColumnHead::Pooled(_)) && search.cuts.is_empty()
+            page.head.columns.is_pooled(search.column) && search.cuts.is_empty()
         };
         if others.iter().any(|other| is_within_pool(self.page, other))
             && self.page.peek_pool()?.is_some_and(|texts| !literal.may_be_within(&texts))

@@ -1,0 +1,34 @@
+//! The places of the columns in the head of a page.
+//!
+//! The first reader of a head checks all of it, and leaves its layout with the index. Later queries decode only the heads
+//! of the few columns that they read.
+
+use std::sync::{Arc, OnceLock};
+
+use super::encoding::HeadPlace;
+
+/// The layout of a page, once it has been read.
+pub(crate) type SharedLayout = Arc<OnceLock<Layout>>;
+
+/// The findings of one pass over a head.
+#[derive(Clone, Debug)]
+pub(crate) struct Layout {
+    pub(super) columns: Box<[HeadPlace]>,
+    pub(super) pool: Option<HeadPlace>,
+    /// In format 2, the key of each column's sketch, if the page has sketches.
+    pub(super) sketch_keys: Box<[u32]>,
+    /// True if a column is stored relative to the timestamps of its rows.
+    pub(super) reads_timestamps: bool,
+    /// In format 1, the size of all payloads.
+    pub(super) data_len: usize,
+}
+
+impl Layout {
+    /// The index keeps no layout with more columns. In format 2, it need not have the head itself.
+    pub(super) const COLUMNS_MAX: usize = 1024;
+
+    /// Returns the memory of a [`SharedLayout`] with this many columns.
+    pub(crate) const fn heap_bytes(columns: usize) -> usize {
+        size_of::<OnceLock<Self>>() + columns * (size_of::<HeadPlace>() + size_of::<u32>())
+    }
+}
