@@ -14,7 +14,7 @@ mod window;
 
 pub(crate) use batches::{next_batch, next_columns, next_fetch};
 pub(crate) use fetching::{Fetching, PageBatch};
-pub(crate) use stages::{StagedPage, Stages, StepReader};
+pub(crate) use stages::{KEPT_SHAPES_BYTES_MAX, StagedPage, Stages, StepReader};
 pub(crate) use window::Lease;
 
 use std::{collections::VecDeque, sync::Arc};

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Larger shapes of a page are decoded again in each stage. They would fill the window in place of its columns.
-const KEPT_SHAPES_BYTES_MAX: usize = 16 << 10;
+pub(crate) const KEPT_SHAPES_BYTES_MAX: usize = 64 << 10;
 
 /// A page of a staged read, with the reader's `state` for it.
 pub(crate) struct StagedPage<T> {

@@ -5,6 +5,7 @@
 
 use std::{ops::Range, sync::Arc};
 
+use bytes::Bytes;
 use skald_logql::FieldQuery;
 use skald_model::LineCondition;
 use skald_segment::{Need, PageRead};
@@ -16,10 +17,17 @@ use crate::{
     error::Failure,
     snapshot::{
         context::ReadContext,
-        feed::{FetchedPage, Lease, PageBatch, StagedPage, Stages, StepReader},
+        feed::{FetchedPage, KEPT_SHAPES_BYTES_MAX, Lease, PageBatch, StagedPage, Stages, StepReader},
         prune::SectionPages,
     },
 };
+
+/// In a section with no more selected pages, the columns are chosen while it is planned. Two more jobs for its stages
+/// would cost as much as reading them.
+const UNSTAGED_PAGES_MAX: usize = 16;
+
+/// Limit of the shapes that such pages keep, for the sections that are planned together.
+const UNSTAGED_SHAPES_BYTES_MAX: usize = 4 << 20;
 
 /// The next thing to do for a page.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -46,8 +54,10 @@ pub(super) fn narrow(
     let pages = sections.iter().flat_map(|section| &section.pages);
     let is_large = pages.map(PageRead::bytes).sum::<u64>() > context.attempt.storage.fetcher.staged_bytes_min;
     let mut readers = if request.reads_fields() { request.field_readers()? } else { Vec::new() };
+    let mut shapes_bytes = 0;
     for SectionPages { pages, condition, asks_rows, .. } in sections {
         let is_grouped = request.fields.is_some() && !*asks_rows;
+        let is_small = !is_large || pages.len() <= UNSTAGED_PAGES_MAX;
         for page in pages {
             time_slice.check()?;
             if !page.is_in_lanes() {
@@ -57,12 +67,18 @@ pub(super) fn narrow(
                 continue;
             }
             let reads_columns = request.need.needs_lines && page.has_columns();
+            let has_room = shapes_bytes < UNSTAGED_SHAPES_BYTES_MAX;
+            let is_chosen_now = is_small && is_grouped && reads_columns && page.has_shapes_at_hand() && has_room;
             let is_staged = is_large && reads_columns && (is_grouped || **condition != LineCondition::Always);
-            if is_grouped && request.need.takes_minutes && (is_staged || !reads_columns) {
+            if is_grouped && request.need.takes_minutes && (is_chosen_now || is_staged || !reads_columns) {
                 page.count_by_minutes();
             }
-            if is_staged {
+            if is_chosen_now || is_staged {
                 page.defer();
+            }
+            if is_chosen_now {
+                page.ranges = missing_for_groups(page, &[], condition, &mut readers)?;
+                shapes_bytes += page.trim_shapes(KEPT_SHAPES_BYTES_MAX);
             }
         }
     }
@@ -83,7 +99,7 @@ pub(super) async fn fetch(
     let PageBatch { section, pages, condition, asks_rows } = batch;
     let first = if request.fields.is_some() && !asks_rows { Stage::Groups } else { Stage::Search };
     let pages = pages.into_iter().map(|page| {
-        let state = if page.ranges.is_empty() { first } else { Stage::Lines };
+        let state = if page.ranges.is_empty() || first == Stage::Groups { first } else { Stage::Lines };
         StagedPage { page: FetchedPage::deferred(page, &condition, asks_rows), missing: Vec::new(), state }
     });
     let pages = pages.collect();
@@ -127,19 +143,26 @@ impl Stages for Scanning {
 fn missing_for(stage: Stage, page: &FetchedPage, readers: &mut [FieldQuery]) -> Result<Vec<Range<u64>>, Failure> {
     let FetchedPage { page, fetched, condition, .. } = page;
     match stage {
-        Stage::Groups => {
-            let mut missing = Vec::new();
-            for reader in readers {
-                missing.extend(page.missing(fetched, Need::Groups(condition, reader))?);
-            }
-            missing.sort_unstable_by_key(|range| (range.start, range.end));
-            missing.dedup();
-            Ok(missing)
-        }
+        Stage::Groups => missing_for_groups(page, fetched, condition, readers),
         Stage::Search => Ok(page.missing(fetched, Need::Search(condition))?),
         Stage::Lines => Ok(page.missing(fetched, Need::Lines)?),
         Stage::Done => Ok(Vec::new()),
     }
+}
+
+fn missing_for_groups(
+    page: &PageRead,
+    fetched: &[Bytes],
+    condition: &LineCondition,
+    readers: &mut [FieldQuery],
+) -> Result<Vec<Range<u64>>, Failure> {
+    let mut missing = Vec::new();
+    for reader in readers {
+        missing.extend(page.missing(fetched, Need::Groups(condition, reader))?);
+    }
+    missing.sort_unstable_by_key(|range| (range.start, range.end));
+    missing.dedup();
+    Ok(missing)
 }
 
 /// Returns whether a line of `page` may meet its condition. If not, the page counts as processed.
