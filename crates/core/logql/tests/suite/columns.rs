@@ -1,8 +1,13 @@
 //! Checks that filtering and grouping on a page's columns agree with row-by-row evaluation, on generated input.
 
-use std::{cell::Cell, ops::Range, sync::Arc};
+use std::{
+    cell::Cell,
+    ops::Range,
+    sync::{Arc, LazyLock},
+};
 
 use bytes::Bytes;
+use regex::bytes::Regex;
 use skald_logql::{
     Expr, FieldPlan, FieldQuery, LineConditions, LogEvaluator, LogExpr, LogParams, MetricEvaluator, MetricParams,
     Pipeline, QueryError, RangeNeed, filters_of, parse,
@@ -13,7 +18,7 @@ use skald_segment::{
 };
 
 use crate::{
-    compare::{SECOND, Seed, cases, metric_result, points, run, same},
+    compare::{SECOND, Seed, cases, points, run, same},
     generate::{self, Choices, Coverage, forms},
     raw_bytes,
     reference::{self, MetricRequest, Row},
@@ -90,14 +95,20 @@ impl Stored {
     }
 }
 
-/// Generates rows. Returns them, their stored form, and the syntax of most lines.
-fn data(seed: &Seed, coverage: &mut Coverage) -> (Rows, Stored, usize) {
+/// Generates rows. Returns them, the options for storing them, and the syntax of most lines.
+fn unstored(seed: &Seed, coverage: &mut Coverage) -> (Rows, WriterOptions, usize) {
     let numbers = seed.rows.concat();
     let mut choices = Choices::new(&numbers, coverage);
     let (syntax, page_bytes) = (choices.below(forms::SYNTAXES), choices.pick(&[1 << 20, 1 << 20, 8000]));
     let rows = forms::rows(&mut choices, syntax);
     let format = choices.pick(&FORMATS);
-    let stored = Stored::new(&rows, WriterOptions { format, fields: true, page_bytes, ..WriterOptions::default() });
+    (rows, WriterOptions { format, fields: true, page_bytes, ..WriterOptions::default() }, syntax)
+}
+
+/// Like [`unstored`], with the stored form of the rows.
+fn data(seed: &Seed, coverage: &mut Coverage) -> (Rows, Stored, usize) {
+    let (rows, options, syntax) = unstored(seed, coverage);
+    let stored = Stored::new(&rows, options);
     (rows, stored, syntax)
 }
 
@@ -105,7 +116,7 @@ fn difference(query: &str, rows: &Rows, expect: &str, got: &str) -> Result<(), S
     if expect == got {
         return Ok(());
     }
-    let lines: Vec<_> = (0..8).map(|row| String::from_utf8_lossy(rows.lines.get(row))).collect();
+    let lines: Vec<_> = rows.lines.iter().take(8).map(String::from_utf8_lossy).collect();
     Err(format!("{query}\n{}\nexpected {expect:.900}\ngot      {got:.900}", lines.join("\n")))
 }
 
@@ -179,21 +190,40 @@ fn plain_rows(rows: &Rows) -> Vec<Row> {
     plain
 }
 
+/// Returns whether `line` begins like JSON, but is no JSON object. The labels of such a line depend on how far a parser
+/// checks it: `json` rejects `{"n":info}` and skips `[a b]` unchecked, and the reference does the opposite.
+fn is_malformed_json(line: &[u8]) -> bool {
+    static SCALAR: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"(?-u)"(?:[^"\\]|\\["\\nux])*"|-?[0-9][0-9A-Za-z./:-]*|true|false|null"#).unwrap()
+    });
+    static CONTAINER: LazyLock<Regex> = LazyLock::new(|| Regex::new(r#"\[""(?:,"")*\]|\{"":""(?:,"":"")*\}"#).unwrap());
+    const VALUE: &[u8] = b"\"\"";
+    let mut rest = SCALAR.replace_all(line, VALUE).into_owned();
+    while CONTAINER.is_match(&rest) {
+        rest = CONTAINER.replace_all(&rest, VALUE).into_owned();
+    }
+    let is_object = line.starts_with(b"{") && rest == VALUE;
+    !is_object && matches!(line.trim_ascii_start().first(), Some(b'{' | b'[' | b'"'))
+}
+
 #[test]
 fn groups_agree_with_the_reference() {
     let (count, compared) = (cases(200), Cell::new(0));
     run(count, |seed, coverage| {
-        let (rows, stored, syntax) = data(seed, coverage);
+        let (rows, options, syntax) = unstored(seed, coverage);
         let query = forms::metric(&mut Choices::new(&seed.query, coverage), &rows, syntax);
         let Ok(Expr::Metric(expr)) = parse(&query) else { return Err(format!("{query} does not parse")) };
         let request = MetricRequest { start: 30 * SECOND, end: 50 * SECOND, step: 20 * SECOND, lenient: false };
-        // Errors, and the labels of malformed lines, are only in part specified. For these cases, the test above
+        // Errors, and the labels of malformed JSON, are only in part specified. For these cases, the test above
         // compares the groups with the rows.
-        let plain = plain_rows(&rows);
-        let Ok(expect) = reference::metric(&expr, &request, &plain) else { return Ok(()) };
-        if !metric_result(&expr, &request, &plain, &[]).is_ok_and(|of_rows| same(&expect, &of_rows)) {
+        let is_specified = |&row: &u32| !query.contains("| json") || !is_malformed_json(rows.lines.get(row as usize));
+        let specified: Vec<u32> = (0..rows.len() as u32).filter(is_specified).collect();
+        if specified.is_empty() {
             return Ok(());
         }
+        let rows = rows.gather(&specified);
+        let stored = Stored::new(&rows, options);
+        let Ok(expect) = reference::metric(&expr, &request, &plain_rows(&rows)) else { return Ok(()) };
         compared.set(compared.get() + u32::from(!expect.is_empty()));
 
         let (start, end) = (Timestamp(request.start), Timestamp(request.end));
