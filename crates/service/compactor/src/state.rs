@@ -157,7 +157,8 @@ impl CatalogState {
             items.push(UnfoldedItem {
                 writer: writer.clone(),
                 seq,
-                bytes: sections.map(|section| section.stored_bytes).sum(),
+                bytes: sections.clone().map(|section| section.stored_bytes).sum(),
+                streams: sections.map(|section| section.streams).max().unwrap_or(0),
                 age: since_seen.max(since_written).unwrap_or_default(),
             });
         }

@@ -124,6 +124,7 @@ impl Flushes {
                     writer: writer.clone(),
                     seq,
                     bytes: self.raw_bytes as u64 / COMPRESSION,
+                    streams: 1,
                     age,
                 });
             }

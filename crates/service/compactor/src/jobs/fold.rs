@@ -81,6 +81,7 @@ impl FoldJob {
         // Healing waits for the objects before a damaged one.
         let forced = forced || context.state.has_damaged_unfolded_object();
         self.policy.job_bytes_max = context.config.policy.job_bytes_max;
+        self.policy.job_streams_max = context.config.merge.group_streams_max;
         let mut unfolded = context.state.unfolded_items();
         unfolded.retain(|item| context.division.owns_log(&item.writer));
         let mut planned = plan_fold(&unfolded, forced, &self.policy);

@@ -39,7 +39,7 @@ struct State {
     has_timed_out: bool,
 }
 
-/// The memory of an index that is being decoded.
+/// The memory of an index that is being decoded, or of the labels that a merge has built from indexes.
 pub(super) struct Claim(Arc<()>);
 
 impl IndexMemory {
@@ -47,7 +47,7 @@ impl IndexMemory {
         Self { share: memory.share(Part::Folds), bytes_max: memory.part_max(Part::Folds) / 2, state: Mutex::default() }
     }
 
-    /// Waits for room for another index of `bytes`. That evicts queries if it has to.
+    /// Waits for room for another `bytes`. That evicts queries if it has to.
     pub(super) async fn claim(&self, bytes: u64) -> Claim {
         let mut state = self.state.lock().await;
         state.claims.retain(|(_, claim, index)| claim.strong_count() + index.strong_count() > 0);

@@ -16,7 +16,7 @@ use tokio::sync::OnceCell;
 
 use super::{
     group::{Group, Input},
-    index_memory::IndexMemory,
+    index_memory::{Claim, IndexMemory},
     requests::requests,
 };
 
@@ -80,6 +80,11 @@ impl Reader {
     /// Makes the reader reserve `memory` for the indexes that are decoded through it.
     pub(crate) fn reserving(self, memory: &Memory) -> Self {
         Self { index_memory: Some(IndexMemory::new(memory)), ..self }
+    }
+
+    /// Reserves `bytes` beside the indexes, for as long as the claim exists.
+    pub(super) async fn claim(&self, bytes: u64) -> Option<Claim> {
+        Some(self.index_memory.as_ref()?.claim(bytes).await)
     }
 
     /// Creates a reader for a rewrite of `groups`. Their flushed objects are read whole if they have at most `bytes_max`.

@@ -35,6 +35,13 @@ pub(super) struct StreamSize {
     pub(super) tmax: Timestamp,
 }
 
+impl StreamSize {
+    /// Approximate memory of the stream during a merge: its labels here, and once more in the writer.
+    pub(super) fn merge_bytes(&self) -> u64 {
+        2 * (size_of::<Self>() + self.labels.heap_bytes()) as u64
+    }
+}
+
 /// The sorted streams of several sections with their sizes, including their share of the page tables.
 pub(super) fn sizes(indexes: &[Arc<SectionIndex>]) -> Vec<StreamSize> {
     let mut sizes = Vec::new();

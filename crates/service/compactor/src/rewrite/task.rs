@@ -165,6 +165,7 @@ impl<'a> Task<'a> {
         let section = Section { key: group.key.clone(), level, run_id: run.run_id, sources: group.sources() };
         let classes = by_class(&self.retention(&group.key.tenant), slices::sizes(indexes));
         let reader = &self.reader;
+        let _labels = reader.claim(classes.iter().flatten().map(StreamSize::merge_bytes).sum()).await;
         for streams in &classes {
             self.packs.begin(section.clone()).await?;
             // A slice's range of streams can include streams of other classes, which must be skipped.

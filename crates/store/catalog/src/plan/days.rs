@@ -40,7 +40,7 @@ pub(super) fn should_promote(
 ) -> bool {
     let over = day.saturating_add(DAY_NS).later_by(policy.promote_grace) <= now;
     let small = size.bytes < policy.promote_bytes_max.saturating_mul(windows as u64);
-    let fits = size.bytes <= policy.job_bytes_max && size.streams <= policy.promote_streams_max;
+    let fits = size.bytes <= policy.job_bytes_max && size.streams <= policy.group_streams_max;
     over && small && windows > 1 && fits
 }
 
@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn a_day_with_too_many_streams_stays_in_its_windows() {
-        let policy = MergePolicy { promote_streams_max: 100, ..MergePolicy::default() };
+        let policy = MergePolicy { group_streams_max: 100, ..MergePolicy::default() };
         for (streams, expect) in [(100, true), (101, false)] {
             let size = DaySize { bytes: 1, streams };
             assert_eq!(should_promote(Timestamp(0), 2, size, Timestamp(2 * DAY_NS), &policy), expect);

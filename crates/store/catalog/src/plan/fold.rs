@@ -20,11 +20,19 @@ pub struct FoldPolicy {
     pub job_bytes_max: u64,
     /// Limit on the objects of one fold. Bounds the number of inputs merged at once.
     pub job_objects_max: usize,
+    /// Limit on the sum of the [`UnfoldedItem::streams`] of one fold. It holds all streams of a window in memory.
+    pub job_streams_max: u64,
 }
 
 impl Default for FoldPolicy {
     fn default() -> Self {
-        Self { fold_age: Duration::from_secs(300), fold_bytes: 4 << 30, job_bytes_max: 512 << 20, job_objects_max: 64 }
+        Self {
+            fold_age: Duration::from_secs(300),
+            fold_bytes: 4 << 30,
+            job_bytes_max: 512 << 20,
+            job_objects_max: 64,
+            job_streams_max: u64::MAX,
+        }
     }
 }
 
@@ -37,6 +45,8 @@ pub struct UnfoldedItem {
     pub seq: u64,
     /// Stored bytes.
     pub bytes: u64,
+    /// Streams of the section that has the most.
+    pub streams: u64,
     /// Time for which the object is known to have waited.
     pub age: Duration,
 }
@@ -55,13 +65,15 @@ pub fn plan_fold(unfolded: &[UnfoldedItem], forced: bool, policy: &FoldPolicy) -
     // Ties are broken by sequence number, so that a prefix of this order is a prefix of each log.
     order.sort_by(|(a_age, a), (b_age, b)| b_age.cmp(a_age).then_with(|| (a.seq, &a.writer).cmp(&(b.seq, &b.writer))));
     let mut upto = CommitVector::new();
-    let mut taken = 0;
+    let mut bytes = 0;
+    let mut streams = 0u64;
     for (count, (_, item)) in order.into_iter().enumerate() {
-        let full = count >= policy.job_objects_max || taken + item.bytes > policy.job_bytes_max;
+        bytes += item.bytes;
+        streams = streams.saturating_add(item.streams);
+        let full = count >= policy.job_objects_max || bytes > policy.job_bytes_max || streams > policy.job_streams_max;
         if count > 0 && full {
             break;
         }
-        taken += item.bytes;
         upto.raise(&item.writer, item.seq);
     }
     Some(upto)
@@ -83,7 +95,7 @@ fn by_age(unfolded: &[UnfoldedItem]) -> Vec<(Duration, &UnfoldedItem)> {
 mod tests {
     use super::*;
 
-    /// `writer seq bytes age` separated by commas.
+    /// `writer seq bytes age`, and optionally `streams`, separated by commas.
     fn unfolded(text: &str) -> Vec<UnfoldedItem> {
         let item = |words: &str| {
             let words: Vec<&str> = words.split_whitespace().collect();
@@ -91,6 +103,7 @@ mod tests {
                 writer: Writer::new(words[0]).expect("valid id"),
                 seq: words[1].parse().expect("number"),
                 bytes: words[2].parse().expect("number"),
+                streams: words.get(4).map_or(1, |streams| streams.parse().expect("number")),
                 age: Duration::from_secs(words[3].parse().expect("number")),
             }
         };
@@ -99,8 +112,13 @@ mod tests {
 
     #[test]
     fn folds_old_or_large_unfolded_logs_oldest_first() {
-        let policy =
-            FoldPolicy { fold_age: Duration::from_secs(10), fold_bytes: 100, job_bytes_max: 50, job_objects_max: 3 };
+        let policy = FoldPolicy {
+            fold_age: Duration::from_secs(10),
+            fold_bytes: 100,
+            job_bytes_max: 50,
+            job_objects_max: 3,
+            job_streams_max: 100,
+        };
         // unfolded logs | forced | expected positions, "-" for no fold
         let cases = [
             ("", true, "-"),
@@ -113,6 +131,8 @@ mod tests {
             ("a 1 1 2, a 2 1 12, b 1 1 5", false, "a2 b1"),
             ("a 1 99 12, b 1 1 12", false, "a1"),
             ("a 7 0 30", false, "a7"),
+            ("a 1 1 12 60, b 1 1 11 40, c 1 1 10 1", false, "a1 b1"),
+            ("a 1 1 12 101, b 1 1 11 1", false, "a1"),
         ];
         for (input, forced, expect) in cases {
             let got = plan_fold(&unfolded(input), forced, &policy);

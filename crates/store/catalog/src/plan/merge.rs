@@ -108,6 +108,7 @@ struct Run<'a> {
     /// Timestamp of its earliest row.
     from: Timestamp,
     bytes: u64,
+    streams: u64,
     sections: Vec<&'a Entry>,
 }
 
@@ -157,9 +158,10 @@ impl Planner<'_> {
         for entry in sections {
             let id = entry.section.run_id;
             let from = entry.section.tmin;
-            let run = runs.entry(id).or_insert(Run { id, from, bytes: 0, sections: Vec::new() });
+            let run = runs.entry(id).or_insert(Run { id, from, bytes: 0, streams: 0, sections: Vec::new() });
             run.from = run.from.min(from);
             run.bytes += entry.section.stored_bytes;
+            run.streams = run.streams.saturating_add(entry.section.streams);
             run.sections.push(entry);
         }
         let mut runs: Vec<Run<'_>> = runs.into_values().collect();
@@ -167,6 +169,7 @@ impl Planner<'_> {
         let end = key.window_start.saturating_add(i64::try_from(key.window_len).unwrap_or(i64::MAX));
         if !self.eager && !self.passed(end, self.policy.close_grace) {
             runs.retain(|run| run.bytes < self.policy.open_run_bytes_max);
+            runs.truncate(fitting(runs.iter().map(|run| run.streams), self.policy.group_streams_max));
             if runs.len() >= self.policy.open_runs_max {
                 groups.push((MergeReason::Open, merged(key, &runs)));
             }
@@ -191,14 +194,14 @@ impl Planner<'_> {
         }
         runs.push(largest);
         let merged = |runs: &[Run<'_>]| (MergeReason::Close, merged(key.clone(), runs));
-        if first_stretch(&runs, self.policy.job_bytes_max) == runs.len() {
+        if first_stretch(&runs, self.policy) == runs.len() {
             groups.push(merged(&runs));
             return;
         }
         // Too large for one run. Merge runs that are adjacent in time, so that a query for part of the window opens few
         // runs, and few of them can share duplicates.
         runs.sort_by_key(|run| (run.from, run.id));
-        let stretches: Vec<_> = stretches(&runs, self.policy.job_bytes_max)
+        let stretches: Vec<_> = stretches(&runs, self.policy)
             .filter(|runs| self.gains(runs) || runs.iter().any(|run| self.should_join(run)))
             .map(merged)
             .collect();
@@ -208,7 +211,7 @@ impl Planner<'_> {
         }
         // Any small runs left beside full ones hold late rows. Merge them with each other once there are many.
         runs.sort_by_key(|run| (run.bytes, run.id));
-        let mut small = &runs[..first_stretch(&runs, self.policy.job_bytes_max)];
+        let mut small = &runs[..first_stretch(&runs, self.policy)];
         while !small.is_empty() && !self.gains(small) {
             small = &small[..small.len() - 1];
         }
@@ -286,7 +289,10 @@ impl Planner<'_> {
         let others: u64 = others.iter().map(|piece| piece.bytes).sum();
         let outweighs = others.saturating_mul(self.policy.late_factor) < largest.bytes;
         let is_large = largest.bytes >= self.policy.open_run_bytes_max;
-        (outweighs && is_large) || others + largest.bytes > self.policy.job_bytes_max
+        let sections = pieces.iter().flat_map(|piece| &piece.sections);
+        let streams = sections.fold(0u64, |sum, entry| sum.saturating_add(entry.section.streams));
+        let fits = others + largest.bytes <= self.policy.job_bytes_max && streams <= self.policy.group_streams_max;
+        (outweighs && is_large) || !fits
     }
 
     fn passed(&self, end: Timestamp, grace: Duration) -> bool {
@@ -319,26 +325,30 @@ fn key(entry: &Entry) -> SectionKey {
     entry.section.key.clone()
 }
 
-/// Splits `runs` into consecutive stretches of at most `bytes_max`, with at least one run each.
-fn stretches<'a, 'b>(runs: &'a [Run<'b>], bytes_max: u64) -> impl Iterator<Item = &'a [Run<'b>]> {
+/// Splits `runs` into consecutive stretches that fit into one merge, with at least one run each.
+fn stretches<'a, 'b>(runs: &'a [Run<'b>], policy: &MergePolicy) -> impl Iterator<Item = &'a [Run<'b>]> {
     let mut rest = runs;
     std::iter::from_fn(move || {
-        let (first, behind) = rest.split_at(first_stretch(rest, bytes_max).max(1).min(rest.len()));
+        let (first, behind) = rest.split_at(first_stretch(rest, policy).max(1).min(rest.len()));
         rest = behind;
         (!first.is_empty()).then_some(first)
     })
 }
 
-/// Number of leading runs that fit into `bytes_max`.
-fn first_stretch(runs: &[Run<'_>], bytes_max: u64) -> usize {
-    let mut bytes = 0;
-    for (index, run) in runs.iter().enumerate() {
-        bytes += run.weight(bytes_max);
-        if bytes > bytes_max {
-            return index;
-        }
-    }
-    runs.len()
+/// Number of leading runs that fit into one merge.
+fn first_stretch(runs: &[Run<'_>], policy: &MergePolicy) -> usize {
+    let by_bytes = fitting(runs.iter().map(|run| run.weight(policy.job_bytes_max)), policy.job_bytes_max);
+    let by_streams = fitting(runs.iter().map(|run| run.streams), policy.group_streams_max);
+    by_bytes.min(by_streams)
+}
+
+/// Number of leading `sizes` whose sum is at most `max`.
+fn fitting(sizes: impl Iterator<Item = u64>, max: u64) -> usize {
+    let sums = sizes.scan(0u64, |sum, size| {
+        *sum = sum.saturating_add(size);
+        Some(*sum)
+    });
+    sums.take_while(|&sum| sum <= max).count()
 }
 
 fn merged(key: SectionKey, runs: &[Run<'_>]) -> MergeGroup {

@@ -13,8 +13,6 @@ pub struct MergePolicy {
     /// A day is merged only if its windows average fewer stored bytes than this. Each level writes every byte once
     /// more, and large windows gain nothing from it.
     pub promote_bytes_max: u64,
-    /// A day is merged only if its sections have at most this many streams in total. A merge holds them all in memory.
-    pub promote_streams_max: u64,
     /// Number of small runs at which those of an open window are merged. Queries for recent rows open them all.
     pub open_runs_max: usize,
     /// Stored bytes below which a run is small.
@@ -33,6 +31,8 @@ pub struct MergePolicy {
     pub job_bytes_max: u64,
     /// Limit on the sections of one job.
     pub job_sections_max: usize,
+    /// Limit on the sum of the streams of the sections that are merged into one run. A merge holds them all in memory.
+    pub group_streams_max: u64,
 }
 
 impl Default for MergePolicy {
@@ -41,7 +41,6 @@ impl Default for MergePolicy {
             close_grace: Duration::from_secs(15 * 60),
             promote_grace: Duration::from_secs(2 * 3600),
             promote_bytes_max: 256 << 20,
-            promote_streams_max: u64::MAX,
             open_runs_max: 8,
             open_run_bytes_max: 4 << 20,
             late_age: Duration::from_secs(3600),
@@ -50,6 +49,7 @@ impl Default for MergePolicy {
             move_age: Duration::from_secs(28 * 3600),
             job_bytes_max: 2 << 30,
             job_sections_max: 4096,
+            group_streams_max: u64::MAX,
         }
     }
 }

@@ -286,6 +286,29 @@ fn runs_of_a_window_are_merged_once_it_pays_off() {
 }
 
 #[test]
+fn no_merge_has_more_streams_than_the_limit() {
+    // Runs of 100 streams, the limit, minutes since the end of their window, and the inputs of the widest merge.
+    for (runs, streams_max, minutes, expect) in
+        [(9, 900, 15, Some(9)), (9, 899, 15, Some(8)), (9, 199, 15, None), (9, 800, -30, Some(8)), (9, 799, -30, None)]
+    {
+        let mut shard = Shard::new(&[Tenants { count: 1, megabytes_a_day: 1.0 }]);
+        shard.policy.group_streams_max = streams_max;
+        let start = shard.now;
+        let tenant = TenantId::new("0").unwrap();
+        let key = SectionKey { shard: 0, tenant, window_start: Timestamp(start), window_len: WINDOW as u64 };
+        for run in 0..runs {
+            shard.write(&key, Level::FOLDED, 1000 + run, 1 << 20, (start, start + 1));
+            shard.entries.last_mut().unwrap().section.streams = 100;
+        }
+        shard.now += WINDOW + minutes * MINUTE;
+        let jobs = shard.plan(false);
+        let widest = jobs.iter().flat_map(|job| &job.groups).map(|group| group.inputs.len()).max();
+        assert_eq!(widest, expect, "{streams_max} streams after {minutes} minutes");
+        shard.settle(true);
+    }
+}
+
+#[test]
 fn adopted_sections_are_joined_in_merges_of_bounded_width() {
     // Folds, the sections of 8 MB that each adopts, and the inputs of the widest merge.
     for (folds, sections, expect) in [(1u64, 3, 3), (24, 8, 64), (2, 40, 40)] {
