@@ -139,6 +139,8 @@ pub enum Listing {
     Streams,
     /// Streams with their sizes, in which each row counts once. Rows that may have copies are read.
     Counts,
+    /// The sum of [`Listing::Counts`], with the hash of each stream. A querier of release 0.6.1 returns the streams instead.
+    Totals,
     /// The sizes of [`Listing::Streams`], summed by the labels with these names. A querier of release 0.6.1 returns the
     /// streams instead.
     Sums(Vec<String>),
@@ -157,7 +159,7 @@ impl Listing {
     /// Inverse of [`Listing::labels`]; `None` for listings of streams.
     pub fn label_name(&self) -> Option<&str> {
         match self {
-            Self::Streams | Self::Counts | Self::Sums(_) => None,
+            Self::Streams | Self::Counts | Self::Totals | Self::Sums(_) => None,
             Self::LabelNames => Some(""),
             Self::LabelValues(name) => Some(name),
         }
@@ -166,7 +168,7 @@ impl Listing {
     /// Returns the names of the labels whose values are listed, or `None` for all.
     pub fn labels_used(&self) -> Option<Vec<Arc<str>>> {
         match self {
-            Self::Streams | Self::Counts => None,
+            Self::Streams | Self::Counts | Self::Totals => None,
             Self::Sums(names) => Some(names.iter().map(|name| name.as_str().into()).collect()),
             Self::LabelNames => Some(Vec::new()),
             Self::LabelValues(name) => Some(vec![name.as_str().into()]),
@@ -312,6 +314,9 @@ mod tests {
         }
         let task = StreamsTask { selector: "{}".into(), range, listing: Listing::Counts, divisible: true };
         check(Task::Streams(task), Message::Streams(pb::Selection { counts: true, divisible: true, ..all.clone() }));
+        let task = StreamsTask { selector: "{}".into(), range, listing: Listing::Totals, divisible: false };
+        let sums = Some(pb::SumsRequest::default());
+        check(Task::Streams(task), Message::Streams(pb::Selection { counts: true, sums, ..all.clone() }));
         for (kind, question) in [
             (
                 SurveyKind::Fields { name: None, limit: 4 },

@@ -62,7 +62,7 @@ use skald_server::TimeSlice;
 use skald_wire::pb;
 
 pub(crate) use attempt::{Attempt, KnownDeletions, Storage};
-pub(crate) use counts::StreamCounts;
+pub(crate) use counts::{Detail, StreamCounts};
 pub(crate) use damage::diagnose;
 pub(crate) use delivery::{Batch, Consumer};
 pub(crate) use freshness::freshness;

@@ -10,14 +10,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use skald_http_formats::params::Params;
 use skald_logql::{Expr, ParseError};
-use skald_wire::task::Listing;
 
 use crate::{
     check, context::RequestContext, detected, engine::Engine, error::QueryError, largest, request::StreamsRequest,
     response, sending::ResponseBody,
 };
 
-use explore::{contrast, fields, labels, patterns, streams, volume};
+use explore::{contrast, fields, index_stats, labels, patterns, streams, volume};
 use query::{export, instant, legacy_query, range};
 
 /// An endpoint of the read API.
@@ -85,17 +84,13 @@ pub(crate) async fn handle(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
         Endpoint::LegacyLabelValues(name) => labels(&engine, &call, Some(name), response::legacy_labels_body).await,
         Endpoint::Series => {
             let parameters = StreamsRequest::parse_series(&call.params, call.now_ns)?;
-            let (uses, _) = streams(&engine, &call, parameters, Listing::Streams).await?;
+            let uses = streams(&engine, &call, parameters).await?;
             encode(&engine, move || Ok(response::series_body(uses.keys()))).await
         }
-        Endpoint::IndexStats => {
-            let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;
-            let (uses, pieces) = streams(&engine, &call, parameters, Listing::Counts).await?;
-            encode(&engine, move || Ok(response::index_stats_body(&uses, pieces))).await
-        }
+        Endpoint::IndexStats => index_stats(&engine, &call).await,
         Endpoint::DetectedLabels => {
             let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;
-            let (uses, _) = streams(&engine, &call, parameters, Listing::Streams).await?;
+            let uses = streams(&engine, &call, parameters).await?;
             encode(&engine, move || Ok(response::detected_labels_body(&detected::labels(&uses)))).await
         }
         Endpoint::DetectedFields => fields(&engine, &call, None, response::detected_fields_body).await,

@@ -14,6 +14,7 @@ use crate::{
     output::Limited,
     scope::Rewritten,
     tenant_label::{ORIGINAL, TENANT, TenantLabel},
+    totals,
 };
 
 /// Output of a task for one tenant, with the rewritten query if the task has one.
@@ -131,6 +132,11 @@ fn add_streams(
     more: pb::StreamsOutcome,
 ) -> Result<(), QueryError> {
     sum.chunks += more.chunks;
+    if *listing == Listing::Totals {
+        let more = totals::of_tenant(label.value.as_deref().unwrap_or_default(), more)?;
+        totals::add(sum.totals.get_or_insert_default(), more);
+        return Ok(());
+    }
     for stream in more.streams {
         let labels = labels_to_bytes(&label.put_on(&label_set(&stream.labels)?));
         sum.streams.push(pb::StreamUse { labels, ..stream });

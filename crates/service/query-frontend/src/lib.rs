@@ -71,6 +71,7 @@ mod tasks;
 mod tenant_label;
 #[cfg(test)]
 mod tests;
+mod totals;
 mod tree;
 mod usage;
 mod volume;

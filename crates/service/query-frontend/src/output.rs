@@ -82,7 +82,8 @@ impl TaskOutput for pb::StreamsOutcome {
 
     fn memory_bytes(&self) -> usize {
         let texts = self.labels.iter().map(|text| size_of_val(text) + text.len()).sum::<usize>();
-        texts + self.streams.iter().map(|stream| size_of_val(stream) + stream.labels.len()).sum::<usize>()
+        let hashes = self.totals.as_ref().map_or(0, |totals| size_of_val(&*totals.hashes));
+        texts + hashes + self.streams.iter().map(|stream| size_of_val(stream) + stream.labels.len()).sum::<usize>()
     }
 }
 

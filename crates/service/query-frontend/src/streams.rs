@@ -17,27 +17,35 @@ use crate::{
     output::Limited,
     request::StreamsRequest,
     split,
+    totals::{self, IndexStats},
 };
 
 /// Rows and bytes by stream.
 pub(crate) type StreamSizes = BTreeMap<Labels, (u64, u64)>;
 
 impl Engine {
-    /// Returns the streams that match any selector, and the number of sections and memtables that contain them.
+    /// Returns the streams that match any selector.
     pub(crate) async fn streams(
         &self,
         request: &RequestContext,
         parameters: &StreamsRequest,
-        listing: &Listing,
-    ) -> Result<(StreamSizes, u64), QueryError> {
-        let outcomes = self.selected(request, selections(parameters, listing)).await?;
+    ) -> Result<StreamSizes, QueryError> {
+        let outcomes = self.selected(request, selections(parameters, &Listing::Streams)).await?;
         self.work(move || {
-            let pieces = outcomes.iter().map(|outcome| outcome.chunks).sum();
             let streams = outcomes.into_iter().flat_map(|outcome| outcome.streams);
-            let uses = streams.map(|stream| Ok((label_set(&stream.labels)?, (stream.rows, stream.bytes))));
-            Ok((uses.collect::<Result<StreamSizes, QueryError>>()?, pieces))
+            streams.map(|stream| Ok((label_set(&stream.labels)?, (stream.rows, stream.bytes)))).collect()
         })
         .await
+    }
+
+    /// Counts the matching streams, and each of their rows once.
+    pub(crate) async fn index_stats(
+        &self,
+        request: &RequestContext,
+        parameters: &StreamsRequest,
+    ) -> Result<IndexStats, QueryError> {
+        let outcomes = self.selected(request, selections(parameters, &Listing::Totals)).await?;
+        self.work(move || IndexStats::of(outcomes)).await
     }
 
     /// Returns the sorted values of the label `name` in the matching streams, or all label names if `name` is empty.
@@ -72,7 +80,7 @@ impl Engine {
             return Ok(());
         }
         // The estimate is cheap, but may include copies of rows.
-        let counted = selections.into_iter().map(|task| StreamsTask { listing: Listing::Counts, ..task }).collect();
+        let counted = selections.into_iter().map(|task| StreamsTask { listing: Listing::Totals, ..task }).collect();
         self.size_error(request, counted).await?.map_or(Ok(()), |text| Err(QueryError::bad_request(text)))
     }
 
@@ -83,8 +91,9 @@ impl Engine {
         selections: Vec<StreamsTask>,
     ) -> Result<Option<String>, QueryError> {
         let outcomes = self.selected(request, selections).await?;
-        let streams = outcomes.iter().flat_map(|outcome| &outcome.streams);
-        let bytes = streams.fold(0u64, |sum, stream| sum.saturating_add(stream.bytes));
+        let of_streams = outcomes.iter().flat_map(|outcome| &outcome.streams).map(|stream| stream.bytes);
+        let of_totals = outcomes.iter().flat_map(|outcome| &outcome.totals).map(|totals| totals.bytes);
+        let bytes = of_streams.chain(of_totals).fold(0, u64::saturating_add);
         Ok(request.limits.query_bytes_error(bytes))
     }
 
@@ -129,7 +138,7 @@ impl Engine {
     }
 }
 
-/// Joins the outcomes of different times. Labels may repeat.
+/// Joins the outcomes of different times. Labels and hashes may repeat.
 fn added_up(outcomes: impl Iterator<Item = Limited<pb::StreamsOutcome>>) -> Result<pb::StreamsOutcome, QueryError> {
     let mut all = pb::StreamsOutcome::default();
     let mut streams = BTreeMap::new();
@@ -137,6 +146,9 @@ fn added_up(outcomes: impl Iterator<Item = Limited<pb::StreamsOutcome>>) -> Resu
         let outcome = outcome.complete()?;
         all.chunks += outcome.chunks;
         all.labels.extend(outcome.labels);
+        if let Some(more) = outcome.totals {
+            totals::add(all.totals.get_or_insert_default(), more);
+        }
         for pb::StreamUse { labels, rows, bytes } in outcome.streams {
             let sum = streams.entry(labels.clone()).or_insert(pb::StreamUse { labels, rows: 0, bytes: 0 });
             sum.rows += rows;

@@ -100,8 +100,12 @@ impl TryFrom<pb::LeafTask> for LeafTask {
 
 impl From<pb::Selection> for StreamsTask {
     fn from(message: pb::Selection) -> Self {
-        let streams = if message.counts { Listing::Counts } else { Listing::Streams };
-        let streams = message.sums.map_or(streams, |sums| Listing::Sums(sums.names));
+        let streams = match (message.counts, message.sums) {
+            (false, None) => Listing::Streams,
+            (false, Some(sums)) => Listing::Sums(sums.names),
+            (true, None) => Listing::Counts,
+            (true, Some(_)) => Listing::Totals,
+        };
         Self {
             selector: message.matchers,
             range: requested_range(message.from_ns, message.to_ns),

@@ -70,8 +70,12 @@ fn leaf(task: LeafTask) -> pb::LeafTask {
 fn streams(task: StreamsTask) -> pb::Selection {
     let StreamsTask { selector, range: (from, to), listing, divisible } = task;
     let labels = listing.label_name().map(|name| pb::LabelsRequest { name: name.to_owned(), seen_from_ns: 0 });
-    let counts = listing == Listing::Counts;
-    let sums = if let Listing::Sums(names) = listing { Some(pb::SumsRequest { names }) } else { None };
+    let counts = matches!(listing, Listing::Counts | Listing::Totals);
+    let sums = match listing {
+        Listing::Sums(names) => Some(pb::SumsRequest { names }),
+        Listing::Totals => Some(pb::SumsRequest::default()),
+        _ => None,
+    };
     pb::Selection {
         tenant: String::new(),
         matchers: selector,

@@ -3,19 +3,24 @@
 use std::sync::Arc;
 
 use skald_logql::LogExpr;
+use skald_planner::Size;
 use skald_server::TimeSlice;
-use skald_wire::{labels_to_bytes, pb, task::StreamsTask};
+use skald_wire::{
+    labels_to_bytes, pb,
+    task::{Listing, StreamsTask},
+};
 
 use super::run_phases;
 use crate::{
     error::Failure,
-    snapshot::{AllRows, Attempt, Scope, Snapshot, StreamCounts},
+    snapshot::{AllRows, Attempt, Detail, Scope, Snapshot, StreamCounts},
 };
 
 /// A compiled task.
 struct CountsQuery {
     scope: Scope,
     divisible: bool,
+    detail: Detail,
 }
 
 /// Counts the rows and bytes of the streams of `task`.
@@ -26,11 +31,12 @@ pub(super) async fn counts(attempt: &Arc<Attempt>, task: &StreamsTask) -> Result
 fn compile(attempt: &Attempt, task: StreamsTask) -> Result<Option<CountsQuery>, Failure> {
     let matchers = skald_logql::parse_matchers_allow_empty(&task.selector)?;
     let scope = Scope::of_rows(attempt, Arc::new(LogExpr { matchers, stages: Vec::new() }), task.range);
-    Ok(scope.map(|scope| CountsQuery { scope: scope.with_windows(), divisible: task.divisible }))
+    let detail = if task.listing == Listing::Totals { Detail::Hashes } else { Detail::Labels };
+    Ok(scope.map(|scope| CountsQuery { scope: scope.with_windows(), divisible: task.divisible, detail }))
 }
 
-async fn read(attempt: Arc<Attempt>, CountsQuery { scope, divisible }: CountsQuery) -> Result<StreamCounts, Failure> {
-    Snapshot::open(&attempt, scope, AllRows::SIZES).await?.counts(divisible).await
+async fn read(attempt: Arc<Attempt>, query: CountsQuery) -> Result<StreamCounts, Failure> {
+    Snapshot::open(&attempt, query.scope, AllRows::SIZES).await?.counts(query.divisible, query.detail).await
 }
 
 fn finish(_: &Attempt, counts: StreamCounts, _: &TimeSlice) -> Result<pb::StreamsOutcome, Failure> {
@@ -39,5 +45,7 @@ fn finish(_: &Attempt, counts: StreamCounts, _: &TimeSlice) -> Result<pb::Stream
         rows: size.rows,
         bytes: size.bytes,
     });
-    Ok(pb::StreamsOutcome { streams: streams.collect(), chunks: counts.chunks, labels: Vec::new() })
+    let Size { rows, bytes } = counts.unlabelled_size;
+    let totals = (!counts.unlabelled.is_empty()).then_some(pb::StreamTotals { hashes: counts.unlabelled, rows, bytes });
+    Ok(pb::StreamsOutcome { streams: streams.collect(), chunks: counts.chunks, labels: Vec::new(), totals })
 }

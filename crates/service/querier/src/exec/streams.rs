@@ -24,7 +24,7 @@ struct StreamsQuery {
 
 /// Runs a streams task.
 pub(crate) async fn streams(attempt: &Arc<Attempt>, task: &StreamsTask) -> Result<pb::StreamsOutcome, Failure> {
-    if task.listing == Listing::Counts {
+    if matches!(task.listing, Listing::Counts | Listing::Totals) {
         return counts(attempt, task).await;
     }
     run_phases(attempt, task.clone(), compile, read, finish).await
@@ -61,7 +61,7 @@ fn finish(_: &Attempt, found: FoundStreams, _: &TimeSlice) -> Result<pb::Streams
         Some(by) => summed(sizes, &by).into_iter().map(message).collect(),
         None => sizes.map(message).collect(),
     };
-    Ok(pb::StreamsOutcome { streams, chunks, labels: Vec::new() })
+    Ok(pb::StreamsOutcome { streams, chunks, ..Default::default() })
 }
 
 fn summed(sizes: impl Iterator<Item = (Labels, Size)>, by: &[Arc<str>]) -> BTreeMap<Labels, Size> {

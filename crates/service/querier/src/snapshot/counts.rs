@@ -13,8 +13,6 @@ mod tally;
 
 use std::sync::Arc;
 
-use skald_model::Labels;
-use skald_planner::Size;
 use skald_segment::{Columns, LineSelection, MetadataSelection};
 
 use super::{
@@ -22,6 +20,7 @@ use super::{
 };
 use crate::error::Failure;
 use tables::Uncounted;
+pub(crate) use tally::{Detail, StreamCounts};
 use tally::{Method, Tally};
 
 /// Maximum bytes of lines in the pages that are decoded to measure their rows.
@@ -31,21 +30,13 @@ const CUT_PAGES_MAX: usize = 512;
 const TIMESTAMPS: Columns = Columns { lines: LineSelection::None, metadata: MetadataSelection::None, arrivals: false };
 const SIZES: Columns = Columns { lines: LineSelection::Lengths, metadata: MetadataSelection::All, arrivals: false };
 
-/// Streams with their sizes.
-pub(crate) struct StreamCounts {
-    /// In the order of streams.
-    pub(crate) sizes: Vec<(Labels, Size)>,
-    /// Number of sections and ingesters that have rows of the streams.
-    pub(crate) chunks: u64,
-}
-
 impl Snapshot<AllRows> {
     /// Counts the rows of a snapshot that was opened with [`AllRows::SIZES`].
     ///
     /// # Errors
     /// [`Failure::TooLarge`] if the task is `divisible` and has too many sections.
-    pub(crate) async fn counts(mut self, divisible: bool) -> Result<StreamCounts, Failure> {
-        let tally = Tally::new(self.context.attempt.budget.reservation());
+    pub(crate) async fn counts(mut self, divisible: bool, detail: Detail) -> Result<StreamCounts, Failure> {
+        let tally = Tally::new(detail, self.context.attempt.budget.reservation());
         let tally = self.count_in_summaries(tally, tables::count_in_summary).await?;
         if divisible {
             self.check_listing_size()?;
@@ -68,8 +59,8 @@ impl Snapshot<AllRows> {
             count_in_pages(context, cut, demoted, &mut delivery).await?;
         }
 
-        let (sizes, sections) = delivery.run(|outlet| Ok(outlet.consumer.finish())).await?;
-        Ok(StreamCounts { sizes, chunks: sections + ingesters })
+        let counts = delivery.run(|outlet| Ok(outlet.consumer.finish())).await?;
+        Ok(StreamCounts { chunks: counts.chunks + ingesters, ..counts })
     }
 }
 

@@ -22,10 +22,25 @@ type Sizes = BTreeMap<Labels, (u64, u64)>;
 pub(super) async fn counted(world: &World, matchers: &str, range: Range<i64>) -> (Sizes, u64) {
     let Range { start: from_ns, end: to_ns } = range;
     let selection = pb::Selection { matchers: matchers.into(), from_ns, to_ns, counts: true, ..Default::default() };
-    let pb::TaskOutcome { outcome, stats, .. } = world.outcome(Task::Streams(selection)).await;
+    let pb::TaskOutcome { outcome, stats, .. } = world.outcome(Task::Streams(selection.clone())).await;
     let Some(Outcome::Streams(outcome)) = outcome else { panic!("{outcome:?}") };
     let sizes = outcome.streams.iter().map(|s| (labels_from_bytes(&s.labels).unwrap(), (s.rows, s.bytes)));
-    (sizes.collect(), stats.unwrap().pages_read)
+    let sizes = sizes.collect();
+    check_totals(world, selection, &sizes).await;
+    (sizes, stats.unwrap().pages_read)
+}
+
+/// Checks that the totals of a selection are the sums of its `sizes`.
+async fn check_totals(world: &World, selection: pb::Selection, sizes: &Sizes) {
+    let outcome = world.run(Task::Streams(pb::Selection { sums: Some(pb::SumsRequest::default()), ..selection })).await;
+    let Outcome::Streams(outcome) = outcome else { panic!("{outcome:?}") };
+    assert!(outcome.streams.is_empty());
+    let mut totals = outcome.totals.unwrap_or_default();
+    totals.hashes.sort_unstable();
+    let mut hashes: Vec<u64> = sizes.keys().map(Labels::hash64).collect();
+    hashes.sort_unstable();
+    let (rows, bytes) = sizes.values().fold((0, 0), |sum, size| (sum.0 + size.0, sum.1 + size.1));
+    assert_eq!(totals, pb::StreamTotals { hashes, rows, bytes });
 }
 
 pub(super) fn sizes(rows: &[(Row, Vec<Location>)], range: Range<i64>) -> Sizes {

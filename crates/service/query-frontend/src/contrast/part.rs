@@ -10,7 +10,6 @@ use skald_logql::{
     syntax::ast::{LabelFilter, Stage},
 };
 use skald_model::{Direction, Stretch};
-use skald_wire::task::Listing;
 
 use crate::{
     context::RequestContext,
@@ -119,7 +118,7 @@ impl Engine {
         }
         let selectors = vec![tree::log_selection(&part.log, from.0, to.0).selector];
         let parameters = StreamsRequest { selectors, start_ns: from.0, end_ns: to.0 };
-        let (streams, _) = self.streams(request, &parameters, &Listing::Streams).await?;
+        let streams = self.streams(request, &parameters).await?;
         let count_values = move || {
             let pairs: BTreeSet<(&str, &str)> = streams.keys().flat_map(|labels| labels.iter()).collect();
             let mut values: BTreeMap<String, u64> = BTreeMap::new();

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use skald_logql::{Expr, LogExpr};
-use skald_wire::task::Listing;
 
 use super::{Call, encode, parsed};
 use crate::{
@@ -16,6 +15,7 @@ use crate::{
     request::{FieldsRequest, RangeRequest, StreamsRequest},
     response,
     streams::StreamSizes,
+    totals::IndexStats,
     volume::VolumeRequest,
 };
 
@@ -97,12 +97,21 @@ pub(super) async fn streams(
     engine: &Engine,
     call: &Call,
     parameters: StreamsRequest,
-    listing: Listing,
-) -> Result<(StreamSizes, u64), QueryError> {
+) -> Result<StreamSizes, QueryError> {
     match checked_streams_request(engine, call, parameters).await? {
-        Some(parameters) => engine.streams(&call.request, &parameters, &listing).await,
+        Some(parameters) => engine.streams(&call.request, &parameters).await,
         None => Ok(Default::default()),
     }
+}
+
+/// Serves `index/stats`.
+pub(super) async fn index_stats(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
+    let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;
+    let stats = match checked_streams_request(engine, call, parameters).await? {
+        Some(parameters) => engine.index_stats(&call.request, &parameters).await?,
+        None => IndexStats::default(),
+    };
+    Ok(response::index_stats_body(stats).into())
 }
 
 /// Validates a streams request and clamps its time range. Returns `None` if the whole range is too old.

@@ -3,7 +3,6 @@
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql::{Expr, LogEntries, LogEntry, LogExpr, Matcher};
 use skald_model::{Direction, Stretch};
-use skald_wire::task::Listing;
 
 use super::SECOND_NS;
 use crate::{
@@ -105,7 +104,7 @@ impl Engine {
         let matchers: Vec<String> = expr.matchers.iter().map(Matcher::to_string).collect();
         let selectors = vec![format!("{{{}}}", matchers.join(","))];
         let parameters = StreamsRequest { selectors, start_ns: range.start_ns, end_ns: range.end_ns };
-        let (uses, _) = self.streams(request, &parameters, &Listing::Streams).await?;
+        let uses = self.streams(request, &parameters).await?;
         Ok(uses.values().fold((0, 0), |(rows, bytes), (r, b)| (rows + r, bytes + b)))
     }
 

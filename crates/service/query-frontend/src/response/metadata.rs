@@ -1,9 +1,11 @@
 //! Bodies for labels, series, index statistics and `format_query`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use skald_http_formats::json;
 use skald_model::Labels;
+
+use crate::totals::IndexStats;
 
 /// Encodes label names or values. Omits `data` if there are none.
 pub(crate) fn labels_body(names: &BTreeSet<&str>) -> Vec<u8> {
@@ -24,11 +26,9 @@ pub(crate) fn series_body<'a>(series: impl IntoIterator<Item = &'a Labels>) -> V
     out
 }
 
-/// Encodes the totals of `streams`, given as (rows, bytes), and the number of `chunks` that contain them.
-pub(crate) fn index_stats_body(streams: &BTreeMap<Labels, (u64, u64)>, chunks: u64) -> Vec<u8> {
-    let (rows, bytes) = streams.values().fold((0, 0), |(rows, bytes), (r, b)| (rows + r, bytes + b));
-    let count = streams.len();
-    format!("{{\"streams\":{count},\"chunks\":{chunks},\"bytes\":{bytes},\"entries\":{rows}}}\n").into_bytes()
+/// Encodes index statistics.
+pub(crate) fn index_stats_body(IndexStats { streams, chunks, rows, bytes }: IndexStats) -> Vec<u8> {
+    format!("{{\"streams\":{streams},\"chunks\":{chunks},\"bytes\":{bytes},\"entries\":{rows}}}\n").into_bytes()
 }
 
 /// Encodes a formatted query or its parse error.
@@ -54,8 +54,7 @@ mod tests {
         assert_eq!(text(series_body([])), "{\"status\":\"success\",\"data\":[]}\n");
         let x = Labels::from_pairs([("b", "2"), ("a", "1")]);
         assert_eq!(text(series_body([&x])), "{\"status\":\"success\",\"data\":[{\"a\":\"1\",\"b\":\"2\"}]}\n");
-        let streams = BTreeMap::from([(x, (3, 30)), (Labels::empty(), (1, 5))]);
         let stats = "{\"streams\":2,\"chunks\":4,\"bytes\":35,\"entries\":4}\n";
-        assert_eq!(text(index_stats_body(&streams, 4)), stats);
+        assert_eq!(text(index_stats_body(IndexStats { streams: 2, chunks: 4, rows: 4, bytes: 35 })), stats);
     }
 }

@@ -51,7 +51,7 @@ async fn instants_series_and_labels() {
                     };
                     pb::StreamsOutcome { labels: texts.map(str::to_owned).into(), ..Default::default() }
                 }
-                None => pb::StreamsOutcome { streams, chunks: 3, labels: Vec::new() },
+                None => pb::StreamsOutcome { streams, chunks: 3, ..Default::default() },
             }))
         }
         other => panic!("unexpected task {other:?}"),

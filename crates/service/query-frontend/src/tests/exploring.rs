@@ -10,7 +10,7 @@ pub(super) fn jobs(rows: u64, bytes: u64) -> impl Fn(&Task) -> Result<Outcome, R
             Task::Log(task) => task,
             Task::Streams(_) => {
                 let streams = vec![pb::StreamUse { labels: app(), rows, bytes: rows * bytes }];
-                return Ok(Outcome::Streams(pb::StreamsOutcome { streams, chunks: 1, labels: Vec::new() }));
+                return Ok(Outcome::Streams(pb::StreamsOutcome { streams, chunks: 1, ..Default::default() }));
             }
             Task::Metric(task) => {
                 assert!(task.query.starts_with("sum(count_over_time({app=\"x\"}"), "{}", task.query);

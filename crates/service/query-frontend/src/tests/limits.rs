@@ -15,7 +15,7 @@ async fn bytes_are_added_up_over_the_query() {
             Ok(Outcome::Streams(pb::StreamsOutcome {
                 streams: vec![stream.clone(), stream],
                 chunks: 1,
-                labels: Vec::new(),
+                ..Default::default()
             }))
         }
         Task::Metric(_) | Task::Leaf(_) | Task::Survey(_) => Ok(Outcome::Metric(pb::MetricOutcome::default())),
@@ -57,7 +57,7 @@ async fn copies_count_neither_in_statistics_nor_against_the_limit() {
         Task::Streams(selection) => {
             let copies = if selection.counts { 1 } else { 2 };
             let streams = vec![pb::StreamUse { labels: app(), rows: copies, bytes: 600 * copies }];
-            Ok(Outcome::Streams(pb::StreamsOutcome { streams, chunks: 2, labels: Vec::new() }))
+            Ok(Outcome::Streams(pb::StreamsOutcome { streams, chunks: 2, ..Default::default() }))
         }
         _ => hourly(task),
     });

@@ -20,6 +20,30 @@ use crate::{
     },
 };
 
+/// Memory of a stream whose labels are not kept: in a hash table that has just grown, and in the result.
+const HASHED_STREAM_BYTES: u64 = 112;
+
+/// The form in which counted streams are returned.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Detail {
+    Labels,
+    /// Takes a seventh of the memory.
+    Hashes,
+}
+
+/// Streams with their sizes.
+#[derive(Default)]
+pub(crate) struct StreamCounts {
+    /// With [`Detail::Labels`], in the order of streams.
+    pub(crate) sizes: Vec<(Labels, Size)>,
+    /// With [`Detail::Hashes`], in any order.
+    pub(crate) unlabelled: Vec<u64>,
+    /// The sum of the `unlabelled` streams.
+    pub(crate) unlabelled_size: Size,
+    /// Number of sections and ingesters that have rows of the streams.
+    pub(crate) chunks: u64,
+}
+
 /// The effect of consumed rows.
 pub(super) enum Method {
     Add,
@@ -35,12 +59,21 @@ struct Sum {
     bytes: f64,
 }
 
+impl Sum {
+    /// Returns `None` if no row is left.
+    fn size(&self) -> Option<Size> {
+        (self.rows > 0).then(|| Size { rows: self.rows as u64, bytes: self.bytes.round() as u64 })
+    }
+}
+
 /// The sizes of streams so far.
 pub(super) struct Tally {
     pub(super) method: Method,
     /// Number of sections that may have rows of the streams.
     pub(super) sections: u64,
-    sums: HashMap<Labels, Sum>,
+    detail: Detail,
+    by_labels: HashMap<Labels, Sum>,
+    by_hash: HashMap<u64, Sum>,
     restored: Listing,
     reservation: Reservation,
 }
@@ -62,13 +95,25 @@ impl Consumer for Tally {
 }
 
 impl Tally {
-    pub(super) fn new(reservation: Reservation) -> Self {
-        Self { method: Method::Add, sections: 0, sums: HashMap::new(), restored: Listing::new(None), reservation }
+    pub(super) fn new(detail: Detail, reservation: Reservation) -> Self {
+        Self {
+            method: Method::Add,
+            sections: 0,
+            detail,
+            by_labels: HashMap::new(),
+            by_hash: HashMap::new(),
+            restored: Listing::new(None),
+            reservation,
+        }
     }
 
     /// Reserves the memory for so many further `streams`.
     pub(super) fn make_room(&self, streams: usize) -> Result<(), Failure> {
-        Ok(self.reservation.grow_to((self.sums.len() + streams) as u64 * LISTED_STREAM_BYTES)?)
+        let (counted, bytes) = match self.detail {
+            Detail::Labels => (self.by_labels.len(), LISTED_STREAM_BYTES),
+            Detail::Hashes => (self.by_hash.len(), HASHED_STREAM_BYTES),
+        };
+        Ok(self.reservation.grow_to((counted + streams) as u64 * bytes)?)
     }
 
     /// Adds `rows` rows of a stream's mean size.
@@ -76,15 +121,19 @@ impl Tally {
         self.add(stream.labels(), rows as i64, bytes_of_part(stream, rows));
     }
 
-    /// Returns the streams in order, and the number of sections.
-    pub(super) fn finish(&mut self) -> (Vec<(Labels, Size)>, u64) {
-        let mut sizes = Vec::with_capacity(self.sums.len());
-        for (labels, sum) in self.sums.drain().filter(|(_, sum)| sum.rows > 0) {
-            sizes.push((labels, Size { rows: sum.rows as u64, bytes: sum.bytes.round() as u64 }));
+    /// Returns the streams that have rows, with the sections as chunks.
+    pub(super) fn finish(&mut self) -> StreamCounts {
+        let mut counts = StreamCounts::default();
+        counts.sizes.extend(self.by_labels.drain().filter_map(|(labels, sum)| Some((labels, sum.size()?))));
+        counts.sizes.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+        for (hash, size) in self.by_hash.drain().filter_map(|(hash, sum)| Some((hash, sum.size()?))) {
+            counts.unlabelled.push(hash);
+            counts.unlabelled_size += size;
         }
-        sizes.sort_unstable_by(|a, b| a.0.cmp(&b.0));
-        let sections = if sizes.is_empty() { 0 } else { self.sections };
-        (sizes, sections)
+        if !counts.sizes.is_empty() || !counts.unlabelled.is_empty() {
+            counts.chunks = self.sections;
+        }
+        counts
     }
 
     fn add_rows(&mut self, rows: &Rows, bytes_of: fn(&Rows) -> u64) {
@@ -116,7 +165,11 @@ impl Tally {
     }
 
     fn add(&mut self, labels: Labels, rows: i64, bytes: f64) {
-        let sum = self.sums.entry(demoted::without(labels)).or_default();
+        let labels = demoted::without(labels);
+        let sum = match self.detail {
+            Detail::Labels => self.by_labels.entry(labels).or_default(),
+            Detail::Hashes => self.by_hash.entry(labels.hash64()).or_default(),
+        };
         sum.rows += rows;
         sum.bytes += bytes;
     }

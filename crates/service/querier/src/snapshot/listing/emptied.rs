@@ -14,7 +14,7 @@ use super::Source;
 use crate::{
     cpu::Compute,
     error::Failure,
-    snapshot::{Snapshot, context::ReadContext, ingester_query::AllRows, scope::Scope},
+    snapshot::{Snapshot, context::ReadContext, counts::Detail, ingester_query::AllRows, scope::Scope},
 };
 
 /// Returns `sources` without the streams that delete requests have emptied.
@@ -28,7 +28,7 @@ pub(super) async fn remove(context: &Arc<ReadContext>, sources: Vec<Source>) -> 
     });
     let (scope, mut doubtful, mut sources) = job.await?;
     let Some(scope) = scope else { return Ok(sources) };
-    let counted = Snapshot::open(&context.attempt, scope, AllRows::SIZES).await?.counts(false).await?;
+    let counted = Snapshot::open(&context.attempt, scope, AllRows::SIZES).await?.counts(false, Detail::Labels).await?;
     let job = context.compute(move |_, time_slice| {
         for (labels, _) in &counted.sizes {
             doubtful.remove(labels);
