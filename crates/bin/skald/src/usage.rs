@@ -13,8 +13,11 @@ use crate::{process::Process, shared::Shared};
 
 /// Counts of a few streams are sent at the short interval. Larger ones wait, because one gateway merges them all.
 const SHORT_INTERVAL: Duration = Duration::from_secs(1);
-const LONG_INTERVAL: Duration = Duration::from_secs(15);
 const SMALL_BYTES_MAX: usize = 64 << 10;
+const MEDIUM_INTERVAL: Duration = Duration::from_secs(15);
+const MEDIUM_BYTES_MAX: usize = 1 << 20;
+/// A report costs as much for each stream as a third of a push, however little the stream has sent.
+const LONG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A process that is always busy sends at this interval, once it has used up a burst of reports at the short one.
 const BUSY_INTERVAL: Duration = Duration::from_secs(5);
@@ -73,7 +76,8 @@ impl Reporter {
             if is_prompt && self.meter.memory_bytes() > 0 {
                 paced_at = paced_at.max(now) + BUSY_INTERVAL;
             }
-            if is_prompt || self.meter.is_half_full() || sent_at.elapsed() >= LONG_INTERVAL {
+            let interval = if self.meter.memory_bytes() <= MEDIUM_BYTES_MAX { MEDIUM_INTERVAL } else { LONG_INTERVAL };
+            if is_prompt || self.meter.is_half_full() || sent_at.elapsed() >= interval {
                 self.flush().await;
                 sent_at = Instant::now();
             }
