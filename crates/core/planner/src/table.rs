@@ -67,18 +67,21 @@ impl Slice {
         self.times.is_empty() || self.streams.is_empty()
     }
 
-    /// Estimates the part of `stream` at these times, as if its rows were spread evenly. Each stretch that may have a row
-    /// counts at least one.
+    /// Estimates the part of `stream` at these times, as if its rows were spread evenly. A part that may have a row has at
+    /// least one.
     pub fn share_of(&self, stream: &Stream<'_>) -> Size {
-        let length = |(from, to): Stretch| to.0.abs_diff(from.0) as f64;
-        let parts = self.times.stretches().iter().map(|&stretch| common(stretch, stream.times()));
-        let mut size = Size::default();
-        for part in parts.filter(|(from, to)| from < to) {
-            let share = length(part) / length(stream.times());
-            let rows = (stream.rows as f64 * share).round() as u64;
-            size += Size { rows: rows.max(1), bytes: (stream.raw_bytes as f64 * share).round() as u64 };
+        let length = |(from, to): Stretch| to.0.abs_diff(from.0);
+        let times = stream.times();
+        let stretches = self.times.stretches();
+        let first = stretches.partition_point(|(_, to)| *to <= times.0);
+        let parts = stretches[first..].iter().map(|&stretch| common(stretch, times));
+        let covered: u64 = parts.take_while(|(from, to)| from < to).map(length).sum();
+        if covered == 0 {
+            return Size::default();
         }
-        size
+        let share = covered as f64 / length(times) as f64;
+        let rows = (stream.rows as f64 * share).round() as u64;
+        Size { rows: rows.max(1), bytes: (stream.raw_bytes as f64 * share).round() as u64 }
     }
 
     /// Returns the times from the first to the last row of the selected streams.

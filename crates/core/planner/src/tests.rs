@@ -297,4 +297,19 @@ fn shares_of_a_stream() {
         let slice = Slice { streams: streams.all(), times: stretch_ns(from, to).into() };
         assert_eq!(slice.share_of(&streams.get(0)), Size { rows, bytes: rows * 10 }, "{last} {from} {to}");
     }
+
+    // Many short stretches have the share of their sum, and those beside the stream have none.
+    let (tmin, tmax) = (Timestamp(1000), Timestamp(1999));
+    let streams = Streams::from_metas(&[StreamMeta {
+        labels: Labels::empty(),
+        rows: 20,
+        first_row: 0,
+        tmin,
+        tmax,
+        raw_bytes: 200,
+    }]);
+    for (steps, rows) in [(0..300, 2), (0..100, 0), (200..300, 0)] {
+        let times = TimeSet::union(steps.map(|step| stretch_ns(step * 10, step * 10 + 1)));
+        assert_eq!(Slice { streams: streams.all(), times }.share_of(&streams.get(0)), Size { rows, bytes: rows * 10 });
+    }
 }

@@ -217,7 +217,11 @@ impl PageRead {
     fn selected_ranges(&self, timestamps: &[i64], passing: Option<&[bool]>) -> Vec<(usize, Range<usize>)> {
         let mut picked = Vec::with_capacity(self.selection.len());
         for (position, mut rest) in self.selection.rows().enumerate() {
-            for (from, to) in self.times.stretches() {
+            let mut stretches = self.times.stretches();
+            while let Some(&next) = timestamps[rest.clone()].first() {
+                // A metric query may have a stretch for each step, of which a short stream meets one or two.
+                stretches = &stretches[stretches.partition_point(|(_, to)| !is_before(next, *to))..];
+                let Some((from, to)) = stretches.split_off_first() else { break };
                 let start = rest.start + timestamps[rest.clone()].partition_point(|&t| t < from.0);
                 let end = start + timestamps[start..rest.end].partition_point(|&t| is_before(t, *to));
                 match passing {
@@ -226,9 +230,6 @@ impl PageRead {
                     Some(passing) => picked.extend(true_ranges(passing, start..end).map(|range| (position, range))),
                 }
                 rest.start = end;
-                if rest.is_empty() {
-                    break;
-                }
             }
         }
         picked

@@ -186,19 +186,23 @@ fn take_deltas(reader: &mut Reader<'_>, first: i64, scale: i64, count: usize) ->
     let mut values = Vec::with_capacity(count);
     let mut last = first;
     values.push(first);
+    // A copy stays in registers.
+    let mut rest = *reader;
     while values.len() < count {
-        let word = { *reader }.take(RUN_MAX).and_then(<[u8]>::first_chunk).map_or(0, |word| u64::from_le_bytes(*word));
-        let run = (word ^ ONES).trailing_zeros() as usize / 8;
-        if run > 0 && values.len() + RUN_MAX <= count {
+        let delta = rest.i64()?;
+        last = last.wrapping_add(delta.wrapping_mul(scale));
+        values.push(last);
+        let mut run = if delta == 1 { RUN_MAX } else { 0 };
+        while run == RUN_MAX && values.len() + RUN_MAX <= count {
+            let word = { rest }.take(RUN_MAX).and_then(<[u8]>::first_chunk).map_or(0, |word| u64::from_le_bytes(*word));
+            run = (word ^ ONES).trailing_zeros() as usize / 8;
             values.extend_from_slice(&std::array::from_fn::<_, RUN_MAX, _>(|at| advance(last, scale, at + 1)));
             values.truncate(values.len() - (RUN_MAX - run));
             last = advance(last, scale, run);
-            reader.take(run)?;
-        } else {
-            last = last.wrapping_add(reader.i64()?.wrapping_mul(scale));
-            values.push(last);
+            rest.take(run)?;
         }
     }
+    *reader = rest;
     Some(values)
 }
 
