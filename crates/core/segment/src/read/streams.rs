@@ -1,6 +1,7 @@
 //! The selected streams of a page. Most planned pages are never read, so their labels are built on first use.
 
 use std::{
+    collections::BTreeMap,
     fmt,
     ops::{Deref, Range},
     sync::{Arc, Mutex, OnceLock, PoisonError},
@@ -91,6 +92,17 @@ impl PageStreams {
             names.retain(|name| reduction.names.iter().any(|kept| **kept == **name));
         }
         names
+    }
+
+    /// Groups the streams by their label names, and by which of these are demoted. Returns the labels of one stream of each
+    /// group, and the rows of all.
+    pub(crate) fn by_names(&self) -> Vec<(Labels, Vec<Range<usize>>)> {
+        let mut groups = BTreeMap::new();
+        for (position, (stream, rows)) in self.streams().zip(self.rows()).enumerate() {
+            let group = groups.entry(stream.names_key()).or_insert_with(|| (self.labels(position), Vec::new()));
+            group.1.push(rows);
+        }
+        groups.into_values().collect()
     }
 
     /// True if one of the streams has demoted its label `name`.

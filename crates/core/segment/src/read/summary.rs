@@ -1,7 +1,5 @@
 //! Reads the shapes, fields and values of a page instead of its lines.
 
-use std::collections::BTreeMap;
-
 use skald_model::{DEMOTED_VALUE, Labels};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -86,6 +84,14 @@ impl PageRead {
         sink.begin_page(&keys);
     }
 
+    /// Spares a page in lanes the decoding of its timestamps, if its time ranges select all rows of its streams. See
+    /// [`PageRead::ignore_times`]. They are still fetched, for the columns that refer to them.
+    pub fn skip_times(&mut self) {
+        if self.is_in_lanes() && self.has_columns() && self.times.contains((self.span.0, self.span.1.next())) {
+            self.ignore_times();
+        }
+    }
+
     /// Drops the payloads of fields from `end` on.
     pub(crate) fn narrow_to_whole_lines(&mut self, end: usize) {
         if self.shapes.is_some() {
@@ -110,17 +116,11 @@ impl PageRead {
             && self.times.contains((self.span.0, self.span.1.next()))
     }
 
-    /// Returns one selected stream for each distinct result of [`label_names`].
-    fn streams_by_names(&self) -> Vec<&Labels> {
-        let by_names = self.selection.iter().map(|(labels, _)| (label_names(labels), labels));
-        by_names.collect::<BTreeMap<_, _>>().into_values().collect()
+    /// Returns selected streams that stand for all others in the names of fields. A label renames a field of the same
+    /// name, and a demoted label also hides its metadata.
+    fn streams_by_names(&self) -> Vec<Labels> {
+        self.selection.by_names().into_iter().map(|(labels, _)| labels).collect()
     }
-}
-
-/// Returns all that a stream contributes to the names of fields: the names of its labels, and which are demoted. A label
-/// renames a field of the same name, and a demoted label also hides its metadata.
-fn label_names(labels: &Labels) -> Vec<(&str, bool)> {
-    labels.iter().map(|(name, value)| (name, value == DEMOTED_VALUE)).collect()
 }
 
 impl ColumnPage<'_> {
@@ -152,18 +152,16 @@ impl ColumnPage<'_> {
             return Ok(());
         }
         self.read.begin_page(sink);
-        // The name of a field depends on the stream's label names, so streams that share them are read together.
-        let mut by_names: BTreeMap<Vec<(&str, bool)>, (&Labels, Vec<u32>)> = BTreeMap::new();
-        for (labels, range) in &self.read.selection {
-            let start = rows.partition_point(|&row| (row as usize) < range.start) as u32;
-            let end = rows.partition_point(|&row| (row as usize) < range.end) as u32;
-            if start < end {
-                by_names.entry(label_names(labels)).or_insert((labels, Vec::new())).1.extend(start..end);
-            }
-        }
+        let index_of = |bound: usize| rows.partition_point(|&row| (row as usize) < bound) as u32;
         let metadata = self.read.metadata(self.fetched, |_| true)?;
         let mut whole = vec![false; self.read.rows];
-        for (labels, indexes) in by_names.into_values() {
+        // The name of a field depends on the stream's label names, so streams that share them are read together.
+        for (labels, ranges) in &self.read.selection.by_names() {
+            let indexes: Vec<u32> =
+                ranges.iter().flat_map(|range| index_of(range.start)..index_of(range.end)).collect();
+            if indexes.is_empty() {
+                continue;
+            }
             let selection = self.selection.gather(&indexes);
             self.fields.values(&selection, labels, sink, &mut whole).map_err(|fault| self.fail(fault))?;
             for (planned, values) in &metadata {

@@ -280,6 +280,13 @@ impl<'a> Stream<'a> {
         self.codes().map(move |(slot, _)| dictionary.name(slot))
     }
 
+    /// Returns a key that is equal only for streams of the table with the same label names, and the same of them demoted.
+    pub(crate) fn names_key(&self) -> (u32, Vec<u32>) {
+        let dictionary = &*self.table.dictionary;
+        let demoted = self.codes().filter(|&(slot, value)| dictionary.is_placeholder(slot, value));
+        (self.record.schema, demoted.map(|(slot, _)| slot.name).collect())
+    }
+
     /// Returns its labels, each with the number of its value.
     pub(super) fn codes(&self) -> impl Iterator<Item = (Slot, u32)> + use<'a> {
         self.block.codes.labels(self.record, &self.table.dictionary.schemas)

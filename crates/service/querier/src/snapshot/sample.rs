@@ -135,8 +135,12 @@ async fn sample_pages<C: SampleConsumer>(
     if takes_sketches {
         sections = sketches::summarise(context, sections, delivery).await?;
     }
-    let PageSample { sections, weights, coverage } =
+    let PageSample { mut sections, weights, coverage } =
         delivery.run(move |outlet| choose_pages(sections, budget, outlet)).await?;
+    // Sketches have no times, so a consumer that takes them needs none.
+    for section in sections.iter_mut().filter(|section| takes_sketches && takes_all_rows(context, section.asks_rows)) {
+        section.pages.iter_mut().for_each(PageRead::skip_times);
+    }
     read_pages(context, sections, weights, delivery).await?;
     Ok(coverage)
 }

@@ -50,7 +50,7 @@ impl PageFields<'_> {
     pub(crate) fn summarise(
         self,
         data_len: usize,
-        streams: &[&Labels],
+        streams: &[Labels],
         sink: &mut dyn ValueSink,
     ) -> Option<HeadSummary> {
         let head = PageHead::read(self, data_len)?;
