@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use skald_logql::{Matcher, Reservation};
+use skald_logql::{MatchOp, Matcher, Reservation};
 use skald_segment::{IndexPart, LabelTest, SectionIndex, StreamBlock, StreamIndex};
 use tokio::sync::Mutex;
 
@@ -28,6 +28,18 @@ pub(super) struct StreamNeed {
 }
 
 impl StreamNeed {
+    /// Returns the blocks that may have selected streams.
+    fn blocks(&self, parts: &StreamIndex, lookups: &Parts) -> Result<Vec<IndexPart>, Failure> {
+        let lookups: Vec<_> = lookups.iter().filter_map(|(number, part)| Some((*number, lookup(part)?))).collect();
+        Ok(with_tests(&self.matchers, |tests| parts.blocks(tests, &lookups))?)
+    }
+
+    /// True if [`StreamNeed::blocks`] takes less than a change of threads. A search for one pod calls it for each section.
+    fn is_quick(&self) -> bool {
+        const MATCHERS_MAX: usize = 4;
+        self.matchers.len() <= MATCHERS_MAX && self.matchers.iter().all(|matcher| matcher.op() == MatchOp::Eq)
+    }
+
     fn uses_local_values(&self, parts: &StreamIndex) -> bool {
         let Some(labels) = &self.labels else { return parts.has_local(None) };
         let mut names = labels.iter().map(|name| &**name).chain(self.matchers.iter().map(Matcher::name));
@@ -72,16 +84,17 @@ impl BlockLoad<'_> {
         need: &Arc<StreamNeed>,
     ) -> Result<(Arc<SectionIndex>, Vec<Arc<CachedPart>>), Failure> {
         let lookups = self.load(with_tests(&need.matchers, |tests| self.parts.lookups(tests)), Kind::Lookup).await?;
-        let job = self.attempt.compute({
+        let wanted = if need.is_quick() {
+            need.blocks(self.parts, &lookups)?
+        } else {
             let (parts, need) = (self.parts.clone(), need.clone());
-            move |_, _| {
-                let lookups: Vec<_> =
-                    lookups.iter().filter_map(|(number, part)| Some((*number, lookup(part)?))).collect();
-                Ok(with_tests(&need.matchers, |tests| parts.blocks(tests, &lookups))?)
-            }
-        });
+            self.attempt.compute(move |_, _| need.blocks(&parts, &lookups)).await?
+        };
+        if wanted.is_empty() {
+            return Ok((head, Vec::new()));
+        }
         let kind = if need.uses_local_values(self.parts) { Kind::UnpackedBlock } else { Kind::Block };
-        let blocks = self.load(job.await?, kind).await?;
+        let blocks = self.load(wanted, kind).await?;
         let parts = self.parts.clone();
         let job = self.attempt.compute(move |_, _| {
             let streams = parts.assemble(blocks.iter().filter_map(|(number, part)| Some((*number, block(part)?))));
