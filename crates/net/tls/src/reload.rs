@@ -4,10 +4,10 @@
 
 use std::{
     fs::File,
-    io::Read,
+    io::{self, Read},
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
@@ -92,6 +92,7 @@ pub struct Reloader {
     successful: BySetting<Gauge>,
     failures: BySetting<Counter>,
     expiry: BySetting<Gauge>,
+    poller: Poller,
 }
 
 impl Reloader {
@@ -150,13 +151,14 @@ impl Reloader {
         let watcher = Watcher { location: location.clone(), sources, parse: Box::new(parse), expiry, metrics };
         let first = blocking(move || {
             let contents = watcher.read();
-            watcher.value(&contents).map(|value| (watcher, Arc::new(contents), value))
+            watcher.value(&contents).map(|value| (watcher, contents, value))
         });
-        let (watcher, contents, value) =
-            first.await.map_err(|error| TlsError { location, reason: error.to_string() })??;
+        let fail = |reason: String| TlsError { location: location.clone(), reason };
+        let (watcher, contents, value) = first.await.map_err(|error| fail(error.to_string()))??;
         let (sender, live) = watch::channel(value);
         if has_files {
-            tokio::spawn(watcher.run(contents, sender));
+            let added = self.poller.add(watcher.into_poll(contents, sender));
+            added.map_err(|error| fail(format!("no thread can watch it: {error}")))?;
         }
         Ok(live)
     }
@@ -164,6 +166,45 @@ impl Reloader {
 
 type Contents = Result<Vec<Vec<u8>>, TlsError>;
 type Parse<T> = Box<dyn Fn(&[Vec<u8>]) -> Result<T, String> + Send>;
+
+/// Reads the files of one value again. Returns false once nobody uses the value.
+type Poll = Box<dyn FnMut() -> bool + Send>;
+
+/// Runs all polls on one thread, which wakes up once a period. A task for each would wake three threads.
+#[derive(Clone, Default)]
+struct Poller {
+    /// The polls that the thread has yet to take, or `None` while there is no thread.
+    new: Arc<Mutex<Option<Vec<Poll>>>>,
+}
+
+impl Poller {
+    fn add(&self, poll: Poll) -> io::Result<()> {
+        let mut new = self.lock();
+        if new.is_none() {
+            let this = self.clone();
+            std::thread::Builder::new().name("reload".to_owned()).spawn(move || this.run())?;
+        }
+        new.get_or_insert_default().push(poll);
+        Ok(())
+    }
+
+    /// Returns once no value is in use.
+    fn run(&self) {
+        let mut polls: Vec<Poll> = Vec::new();
+        loop {
+            std::thread::sleep(PERIOD);
+            polls.extend(self.lock().iter_mut().flat_map(std::mem::take));
+            polls.retain_mut(|poll| poll());
+            if polls.is_empty() && self.lock().take_if(|new| new.is_empty()).is_some() {
+                return;
+            }
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Vec<Poll>>> {
+        self.new.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 /// Watches the files of one value.
 struct Watcher<T> {
@@ -175,24 +216,19 @@ struct Watcher<T> {
 }
 
 impl<T: Send + Sync + 'static> Watcher<T> {
-    /// Polls the files until all receivers are dropped. `parsed` is the content that was last parsed.
-    async fn run(mut self, mut parsed: Arc<Contents>, sender: watch::Sender<T>) {
-        let mut seen = Arc::clone(&parsed);
-        while tokio::time::timeout(PERIOD, sender.closed()).await.is_err() {
-            let sender = sender.clone();
-            let poll = blocking(move || {
-                let now = Arc::new(self.read());
-                if now == seen && now != parsed {
-                    // After a panic the old value stays, as after any content that does not parse.
-                    let _ = catch_unwind(AssertUnwindSafe(|| self.replace(&now, &sender)));
-                    parsed = Arc::clone(&now);
-                }
-                (self, parsed, now)
-            });
-            // This fails only when the runtime shuts down.
-            let Ok(next) = poll.await else { return };
-            (self, parsed, seen) = next;
-        }
+    /// Returns the poll of the files. `parsed` is the content that was last parsed.
+    fn into_poll(self, mut parsed: Contents, sender: watch::Sender<T>) -> Poll {
+        let mut seen = parsed.clone();
+        Box::new(move || {
+            let now = self.read();
+            if now == seen && now != parsed {
+                // After a panic the old value stays, as after any content that does not parse.
+                let _ = catch_unwind(AssertUnwindSafe(|| self.replace(&now, &sender)));
+                parsed = now.clone();
+            }
+            seen = now;
+            !sender.is_closed()
+        })
     }
 
     fn read(&self) -> Contents {

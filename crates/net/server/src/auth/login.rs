@@ -18,7 +18,7 @@ use skald_access::{
     new_token,
 };
 use skald_config::AuthConfig;
-use skald_runtime::restarting;
+use skald_runtime::{Clock, restarting};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -147,8 +147,9 @@ impl Logins {
     }
 
     async fn follow_users(&self, file: &mut Source) {
+        let mut ticks = Clock::system().ticks(FILE_PERIOD);
         loop {
-            sleep(FILE_PERIOD).await;
+            ticks.tick().await;
             if let Some(users) = file.reload(Users::parse).await {
                 self.users.store(Arc::new(users));
             }
