@@ -38,6 +38,17 @@ impl Engine {
         .await
     }
 
+    /// Estimates the rows and bytes of the matching streams, without listing them.
+    pub(crate) async fn estimated_size(
+        &self,
+        request: &RequestContext,
+        parameters: &StreamsRequest,
+    ) -> Result<(u64, u64), QueryError> {
+        let outcomes = self.selected(request, selections(parameters, &Listing::Sums(Vec::new()))).await?;
+        let sums = outcomes.iter().flat_map(|outcome| &outcome.streams);
+        Ok(sums.fold((0, 0), |(rows, bytes), sum| (rows + sum.rows, bytes + sum.bytes)))
+    }
+
     /// Counts the matching streams, and each of their rows once.
     pub(crate) async fn index_stats(
         &self,

@@ -104,8 +104,7 @@ impl Engine {
         let matchers: Vec<String> = expr.matchers.iter().map(Matcher::to_string).collect();
         let selectors = vec![format!("{{{}}}", matchers.join(","))];
         let parameters = StreamsRequest { selectors, start_ns: range.start_ns, end_ns: range.end_ns };
-        let uses = self.streams(request, &parameters).await?;
-        Ok(uses.values().fold((0, 0), |(rows, bytes), (r, b)| (rows + r, bytes + b)))
+        self.estimated_size(request, &parameters).await
     }
 
     /// Counts the lines in a time slice.
