@@ -35,7 +35,7 @@ use filter_blocks::FilterBlocks;
 use flights::Flights;
 pub(crate) use from_ingester::Object;
 use indexes::IndexCache;
-pub(crate) use indexes::{CachedPart, Decoded, IndexRead, PartName, first_read};
+pub(crate) use indexes::{CachedPart, Decoded, IndexRead, PartName, WHOLE_STREAMS_MAX, first_read};
 pub(crate) use pages::Lookup;
 use summaries::SummaryCache;
 pub(crate) use units::{Units, total_bytes};
@@ -57,6 +57,8 @@ const SMALL_READS_MAX: usize = 256;
 /// Bounds of [`Fetcher::portion_bytes`]. Decoded, the indexes take about nine times as much.
 const PORTION_BYTES_MIN: u64 = 1 << 20;
 const PORTION_BYTES_MAX: u64 = 8 << 20;
+/// Upper bound of [`Fetcher::undivided_bytes`]: the indexes of about 800 000 streams.
+const UNDIVIDED_BYTES_MAX: u64 = 32 << 20;
 /// A portion is at most this fraction of the process's memory.
 const PORTION_PART: u64 = 64;
 
@@ -86,6 +88,8 @@ pub(crate) struct Fetcher {
     pub(crate) window_filters: WindowFilters,
     /// Stored bytes of the indexes that one task loads at a time.
     pub(crate) portion_bytes: u64,
+    /// Stored bytes of indexes up to which a read that groups many streams by their codes stays one portion.
+    pub(crate) undivided_bytes: u64,
     /// Pages of up to this many bytes in all are fetched whole, and not in stages.
     pub(crate) staged_bytes_min: u64,
     /// Bytes of pages that one read may fetch ahead.
@@ -146,6 +150,7 @@ impl Fetcher {
             comparisons: Comparisons::new(memory),
             summaries: SummaryCache::new(memory),
             portion_bytes: (memory / PORTION_PART).clamp(PORTION_BYTES_MIN, PORTION_BYTES_MAX),
+            undivided_bytes: (memory / PORTION_PART).min(UNDIVIDED_BYTES_MAX),
             fetch_counts: FetchCounts::new(),
             small_reads: Arc::new(Semaphore::new(SMALL_READS_MAX)),
             filter_locks: [const { Mutex::const_new(()) }; FILTER_LOCKS],
@@ -162,6 +167,7 @@ impl Fetcher {
         let uncached = Self::new(self.store.clone(), Arc::new(WriteOnly(self.cache.clone())), 0, self.workers.clone());
         Self {
             portion_bytes: self.portion_bytes,
+            undivided_bytes: self.undivided_bytes,
             window_bytes: self.window_bytes,
             memory: self.memory.clone(),
             ..uncached

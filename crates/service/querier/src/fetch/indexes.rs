@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// An index of up to this many streams is read whole. Their blocks cost less than a further request.
-const WHOLE_STREAMS_MAX: u64 = 4096;
+pub(crate) const WHOLE_STREAMS_MAX: u64 = 4096;
 /// The first read of any other index. It has the list of blocks, and mostly the head.
 const FIRST_READ_BYTES: u64 = 256 << 10;
 
