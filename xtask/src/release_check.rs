@@ -75,7 +75,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<()> {
     let mut phases = Phases::default();
     phases.run("rollout", || roll(root, options, &last_release.join("skald"), seed));
     if let Some(format) = NEWER_FORMAT {
-        phases.run("newer format", || show_newer_format(&last_release.join("skald"), format));
+        phases.run("newer format", || show_newer_format(options, &last_release.join("skald"), format));
     }
     for (test, filter) in SIMULATIONS {
         phases.run(test, || simulate(options, test, filter, seed));
@@ -108,29 +108,30 @@ fn build_last_release(root: &Path, options: &Options) -> Result<PathBuf> {
 }
 
 fn roll(root: &Path, options: &Options, last_release: &Path, seed: u32) -> Result<()> {
+    let banner = output(Command::new(last_release).arg("-version"))?;
+    let changelog = fs::read_to_string(root.join("CHANGELOG.md")).context("CHANGELOG.md")?;
+    let may_go_back = allows_going_back(&changelog, &banner)?;
+
+    let mut rollout = rollout(options, last_release)?;
+    rollout.args(["--seed", &seed.to_string()]).args(may_go_back.then_some("--back"));
+    succeed(&mut rollout)
+}
+
+fn show_newer_format(options: &Options, last_release: &Path, format: &str) -> Result<()> {
+    succeed(rollout(options, last_release)?.args(["--newer-format", format]))
+}
+
+/// Builds this tree, and returns the command that replaces the last release with it.
+fn rollout(options: &Options, last_release: &Path) -> Result<Command> {
     if options.debug {
         succeed(cargo(&["build", "--bins"]).args(TESTED))?;
     } else {
         succeed(&mut cargo(&["build", "--release", "-p", "skald", "-p", "skaldctl", "-p", "skald-testkit"]))?;
     }
-    let banner = output(Command::new(last_release).arg("-version"))?;
-    let changelog = fs::read_to_string(root.join("CHANGELOG.md")).context("CHANGELOG.md")?;
-    let may_go_back = allows_going_back(&changelog, &banner)?;
-
     let folder = binaries(options.profile())?;
     let mut rollout = Command::new(folder.join("skald-rollout"));
     rollout.arg("--from").arg(last_release).arg("--to").arg(folder.join("skald"));
-    rollout.args(["--seed", &seed.to_string()]).args(may_go_back.then_some("--back"));
-    succeed(&mut rollout)
-}
-
-/// Uses test builds of this tree, because a release build refuses a format that is not complete.
-fn show_newer_format(last_release: &Path, format: &str) -> Result<()> {
-    succeed(cargo(&["build", "--bins"]).args(TESTED))?;
-    let folder = binaries("debug")?;
-    let mut check = Command::new(folder.join("skald-rollout"));
-    check.arg("--from").arg(last_release).arg("--to").arg(folder.join("skald"));
-    succeed(check.args(["--newer-format", format]))
+    Ok(rollout)
 }
 
 /// Whether no version since the one that printed `banner` rules out the way back.

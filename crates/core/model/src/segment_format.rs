@@ -11,17 +11,9 @@ pub enum SegmentFormat {
     V2 = 2,
 }
 
-/// False while the bytes of format 2 may still change. It is then no default, and a release build does not write it.
-const FORMAT_2_IS_COMPLETE: bool = false;
-
 impl SegmentFormat {
-    /// The newest format that later releases will read. New stores get it by default.
-    pub const NEWEST_COMPLETE: Self = if FORMAT_2_IS_COMPLETE { Self::V2 } else { Self::V1 };
-
-    /// Returns whether this build may write the format. Only builds for tests and measurements write an incomplete one.
-    pub fn is_writable(self) -> bool {
-        self <= Self::NEWEST_COMPLETE || cfg!(debug_assertions) || option_env!("SKALD_UNFINISHED_FORMATS") == Some("1")
-    }
+    /// The format that new stores get by default.
+    pub const NEWEST: Self = Self::V2;
 
     /// Returns the format with this number, if this release knows it.
     pub fn from_number(number: u64) -> Option<Self> {

@@ -9,7 +9,7 @@ mod tls;
 
 use skald_ingestion::Rules;
 use skald_limits::Limits;
-use skald_model::{MESSAGE_BYTES_MAX, SegmentFormat};
+use skald_model::MESSAGE_BYTES_MAX;
 use skald_retention::Retention;
 
 use crate::{Backend, Config, Problem, Role};
@@ -86,15 +86,9 @@ impl Config {
             "frontend.tail_proxy_url must be of the form http://host:port",
         );
         check(!self.compactor.compaction_interval.is_zero(), "compactor.compaction_interval must be greater than 0");
-        let format = self.compactor.segment_format();
         check(
-            format.is_some() || self.compactor.segment_format == 0,
+            self.compactor.segment_format().is_some() || self.compactor.segment_format == 0,
             "compactor.segment_format must be 1 or 2, or 0 for the default of the store",
-        );
-        check(
-            format.is_none_or(SegmentFormat::is_writable),
-            "compactor.segment_format must be 1: format 2 is not complete, and later releases could not read what this one \
-             would write",
         );
         let disk_percent = self.compactor.retention_disk_percent;
         check(disk_percent < 100, "compactor.retention_disk_percent must be less than 100");

@@ -26,12 +26,12 @@ pub struct WrittenFormat {
 impl WrittenFormat {
     /// Returns the format for a value of `compactor.segment_format`.
     pub fn new(configured: Option<SegmentFormat>) -> Self {
-        configured.map_or_else(|| Self::of_store(SegmentFormat::NEWEST_COMPLETE), Self::fixed)
+        configured.map_or_else(|| Self::of_store(SegmentFormat::NEWEST), Self::fixed)
     }
 
     /// Returns `format`, whatever the store's default is.
     pub fn fixed(format: SegmentFormat) -> Self {
-        Self { settled: Arc::new(format.into()), newest: format.min(SegmentFormat::NEWEST_COMPLETE) }
+        Self { settled: Arc::new(format.into()), newest: format }
     }
 
     /// Returns the default of the store, up to `newest`.
@@ -120,7 +120,7 @@ impl Catalog {
         let latest = content.entries().max_by_key(|entry| keys::created_at(&entry.object));
         let Some(entry) = latest else { return Ok(SegmentFormat::V1) };
         let formats = self.formats(&entry.object, &[format_range(&entry.section)]).await?;
-        Ok(formats.into_iter().flatten().find(|format| format.is_writable()).unwrap_or(SegmentFormat::V1))
+        Ok(formats.into_iter().flatten().next().unwrap_or(SegmentFormat::V1))
     }
 }
 

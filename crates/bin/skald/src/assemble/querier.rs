@@ -29,7 +29,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         clock: shared.clock.clone(),
     };
     let (store, cache) = (process.store().await?, shared.cache(&process.lifecycle, &process.metrics).await?);
-    let newest_format = config.compactor.segment_format().unwrap_or(SegmentFormat::NEWEST_COMPLETE);
+    let newest_format = config.compactor.segment_format().unwrap_or(SegmentFormat::NEWEST);
     let querier = process.metrics.register(|registry| {
         Querier::start(QuerierParts {
             id: shared.identity.id.clone(),

@@ -25,9 +25,8 @@ pub struct CompactorConfig {
     /// less space, and queries read only the fields that they use. If false, lines are folded as text, and existing
     /// columns stay readable.
     pub field_columns: bool,
-    /// Default `0`. The segment format that ingesters and compactors write: `1` or `2`, or `0` for the default of the store,
-    /// which is `1` so far. Format 2 is not complete, and release builds refuse it. Skald 0.6 cannot read it. Set it
-    /// on queriers too.
+    /// Default `0`. The segment format that ingesters and compactors write: `1` or `2`, or `0` for the default of the store.
+    /// That is `2` for a new store, and `1` for one that Skald 0.6 has begun, which cannot read format 2.
     pub segment_format: u32,
 }
 

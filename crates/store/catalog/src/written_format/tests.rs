@@ -84,14 +84,14 @@ async fn processes_that_start_together_agree() {
 }
 
 #[tokio::test]
-async fn only_a_complete_format_becomes_a_default() {
-    for configured in [None, Some(V2)] {
+async fn a_new_store_takes_its_default_from_the_first_ingester() {
+    for (configured, expect) in [(None, V2), (Some(V2), V2), (Some(V1), V1)] {
         let catalog = catalog();
         let format = WrittenFormat::new(configured);
-        assert_eq!(start(&catalog, 1, format.clone()).await, configured.unwrap_or(SegmentFormat::NEWEST_COMPLETE));
+        assert_eq!(start(&catalog, 1, format.clone()).await, expect);
         assert_eq!(format.suggestion(), None);
         let stored = catalog.store().get(keys::CLUSTER_KEY).await.unwrap();
-        assert_eq!(stored, ClusterId(1).encode(SegmentFormat::NEWEST_COMPLETE));
+        assert_eq!(stored, ClusterId(1).encode(expect));
     }
 }
 
