@@ -71,7 +71,14 @@ impl LabelTest {
                     }
                 }
                 _ if passes_any_value(comparison) => passed.iter_mut().for_each(|passed| *passed |= 1 << bit),
-                _ => return None,
+                _ => {
+                    let (number, passes_others) = compared_number(comparison)?;
+                    // Only the text tells `7` from `7.0`.
+                    if numbers.contains(&number) {
+                        return None;
+                    }
+                    passed.iter_mut().for_each(|passed| *passed |= u8::from(passes_others) << bit);
+                }
             }
         }
         Some(passed.into_iter().map(|passed| self.outcome(passed)).collect())
@@ -80,12 +87,14 @@ impl LabelTest {
     /// Returns whether the query drops every number in `range`.
     pub(super) fn drops_all_in(&self, range: &RangeInclusive<f64>) -> bool {
         self.comparisons.iter().enumerate().any(|(bit, comparison)| match comparison {
-            LabelFilter::Number(with) if self.required & (1 << bit) != 0 => {
+            _ if self.required & (1 << bit) == 0 => false,
+            LabelFilter::Number(with) => {
                 // A comparison has one result below its value, one at it, and one above it.
                 let numbers = [*range.start(), *range.end(), with.value];
                 !numbers.iter().any(|number| range.contains(number) && with.op.holds(number, &with.value))
             }
-            _ => false,
+            _ => compared_number(comparison)
+                .is_some_and(|(number, passes_others)| !passes_others && !range.contains(&number)),
         })
     }
 
@@ -93,6 +102,18 @@ impl LabelTest {
     fn outcome(&self, passed: u8) -> Outcome {
         if passed & self.required == self.required { Outcome::Class(passed) } else { Outcome::Dropped }
     }
+}
+
+/// For `=` and `!=` with a text, returns the only number that can be written like that, and whether all others pass. It
+/// is NaN, which equals nothing, if the text is no number.
+fn compared_number(comparison: &LabelFilter) -> Option<(f64, bool)> {
+    let LabelFilter::Matcher(matcher) = comparison else { return None };
+    let passes_others = match matcher.op() {
+        MatchOp::Eq => false,
+        MatchOp::Ne => true,
+        MatchOp::Re | MatchOp::NotRe => return None,
+    };
+    Some((matcher.value().parse().unwrap_or(f64::NAN), passes_others))
 }
 
 fn passes_any_value(comparison: &LabelFilter) -> bool {
@@ -125,5 +146,35 @@ impl LabelTestExec {
             passed |= u8::from(comparison.holds_for(value)?) << bit;
         }
         Some(passed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::matcher::Matcher;
+
+    #[test]
+    fn numbers_decide_a_comparison_with_text_as_their_own_text_would() {
+        let stored = ["7", "7.0", "12", "49731"];
+        let numbers = stored.map(|text| text.parse::<f64>().unwrap());
+        // The comparison, whether the numbers decide it, and whether their range rules out all.
+        for (op, text, is_decided, drops_all) in [
+            (MatchOp::Eq, "7", false, false),
+            (MatchOp::Eq, "007", false, false),
+            (MatchOp::Eq, "8", true, false),
+            (MatchOp::Eq, "49732", true, true),
+            (MatchOp::Eq, "alice", true, true),
+            (MatchOp::Eq, "", true, true),
+            (MatchOp::Ne, "12", false, false),
+            (MatchOp::Ne, "49732", true, false),
+            (MatchOp::Re, "8", false, false),
+        ] {
+            let mut test = LabelTest::new("user");
+            test.add(&LabelFilter::Matcher(Matcher::new("user", op, text).unwrap()), true);
+            let of_texts = stored.map(|text| LabelTestExec::default().outcome(&test, text.as_bytes()));
+            assert_eq!(test.of_numbers(&numbers), is_decided.then(|| of_texts.to_vec()), "{op:?} {text}");
+            assert_eq!(test.drops_all_in(&(7.0..=49731.0)), drops_all, "{op:?} {text}");
+        }
     }
 }
