@@ -119,6 +119,11 @@ impl FieldPlan {
         !self.line_filters.is_empty()
     }
 
+    /// Returns whether searches for literals decide all its filters on stored lines, so that they need few columns.
+    pub fn searches_decide(&self) -> bool {
+        self.line_tests.iter().all(|test| test.is_exact)
+    }
+
     /// Returns whether a parser sees the text between the values of stored lines.
     pub(super) fn parses_text(&self) -> bool {
         !self.text_parsers.is_empty()

@@ -75,6 +75,9 @@ async fn stages_and_the_size_of_the_window_change_no_result() {
         "| json",
         "|= `172.16.99.123`",
         "|= `:404`",
+        "!= `:404`",
+        "| search `404`",
+        "| json | took=`997`",
         "| json | addr=`172.16.99.123`",
         "| json | status=500",
         "| json | took > 997",
@@ -124,6 +127,8 @@ async fn a_query_takes_few_requests_for_only_the_columns_that_it_asks_about() {
         (log("| json | addr=`172.16.99.123`", true, 100), 20, 24),
         (log("|= `172.16.99.123`", true, 100), 20, 24),
         (log("", true, 30), 20, 24),
+        (log("!= `:404`", true, 30), 25, 30),
+        (log("| search `404`", true, 30), 25, 30),
     ] {
         let world = world(SegmentFormat::V2, &rows, 0).await;
         let stats = world.stats(task.clone()).await;

@@ -33,9 +33,9 @@ impl ColumnFilter {
         self.filters.stages.is_empty()
     }
 
-    /// Returns whether it has line filters.
-    pub(super) fn filters_lines(&self) -> bool {
-        self.plan.filters_lines()
+    /// See [`FieldPlan::searches_decide`].
+    pub(super) fn searches_decide(&self) -> bool {
+        self.plan.searches_decide()
     }
 
     /// Returns the ranges of `page` that [`ColumnFilter::select`] will read and that are not `fetched` yet.

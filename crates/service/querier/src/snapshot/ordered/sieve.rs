@@ -3,6 +3,8 @@
 //! - If all rows match, that is their timestamps, which move the horizon.
 //! - Otherwise it is the columns that the filters test. A rare value needs no timestamps. Once the limit may be
 //!   reached, they are read too, so that the horizon ends the pass.
+//! - If the columns only tell which rows may match, their timestamps move a provisional horizon. That ends the pass too,
+//!   but drops no page.
 //!
 //! The steps of the read then fetch the lines of the pages that are left.
 
@@ -17,7 +19,9 @@ use skald_segment::{Need, PageRead};
 use skald_server::TimeSlice;
 
 use super::{
-    OrderedRead, STEPS_AHEAD,
+    EARLY_BOUND_ROWS_MAX, OrderedRead, STEPS_AHEAD,
+    columns::ColumnFilter,
+    horizon::Horizon,
     pages::{PlannedPage, PlannedPages},
     reach::rank,
 };
@@ -35,9 +39,16 @@ use crate::{
 struct Sieve {
     read: Arc<OrderedRead>,
     section: Arc<Section>,
-    /// Rows that have matched in all batches.
-    matches: Arc<AtomicU64>,
+    progress: Arc<Progress>,
     kept: Vec<PlannedPage>,
+}
+
+/// The findings of all batches.
+struct Progress {
+    /// Rows that have matched.
+    matches: AtomicU64,
+    /// The horizon if all rows that may match do.
+    provisional: Horizon,
 }
 
 /// The state of a page after one stage.
@@ -55,7 +66,7 @@ impl OrderedRead {
             return self.may_bound_early(asks_rows);
         }
         let is_decided_by_few = *condition != LineCondition::Always
-            || self.request.filter.as_ref().is_some_and(|filter| !filter.filters_lines());
+            || self.request.filter.as_ref().is_some_and(ColumnFilter::searches_decide);
         page.is_in_lanes() && page.has_columns() && is_decided_by_few
     }
 
@@ -64,24 +75,30 @@ impl OrderedRead {
         let horizon = &self.request.horizon;
         batches.sort_by_key(|batch| rank(batch.span(), horizon.direction));
         let read = self.clone();
-        let matches = Arc::new(AtomicU64::new(0));
-        let sieve = move |batch, lease| read.clone().sieve_batch(batch, matches.clone(), lease);
+        let provisional = Horizon::new(horizon.direction, self.request.limit as usize);
+        let progress = Arc::new(Progress { matches: AtomicU64::new(0), provisional });
+        let shared = progress.clone();
+        let sieve = move |batch, lease| read.clone().sieve_batch(batch, shared.clone(), lease);
         let mut sieved = window_for(&self.context, STEPS_AHEAD).run(stream::iter(batches), sieve);
         let mut kept = Vec::new();
         while let Some(batch) = sieved.next().await {
             kept.push(batch?);
         }
+        let mut unlikely = Vec::new();
         for batch in &mut kept {
             batch.pages.retain(|page| !horizon.excludes(page.span));
             batch.pages.sort_by_key(|planned| planned.page.page);
+            // They must not share a fetch with the pages that will probably fill the limit.
+            unlikely.push(batch.extract(|page| progress.provisional.excludes(page.span)));
         }
+        kept.append(&mut unlikely);
         Ok(kept)
     }
 
     async fn sieve_batch(
         self: Arc<Self>,
         mut batch: PlannedPages,
-        matches: Arc<AtomicU64>,
+        progress: Arc<Progress>,
         mut lease: Lease,
     ) -> Result<PlannedPages, Failure> {
         let horizon = &self.request.horizon;
@@ -100,7 +117,7 @@ impl OrderedRead {
             let page = FetchedPage::deferred(page, &batch.condition, batch.asks_rows);
             pages.push(StagedPage { page, missing: Vec::new(), state: planned });
         }
-        let sieve = Sieve { read: self.clone(), section: batch.section.clone(), matches, kept: Vec::new() };
+        let sieve = Sieve { read: self.clone(), section: batch.section.clone(), progress, kept: Vec::new() };
         let mut reader =
             StepReader { context: &self.context, section: &batch.section, lease: &mut lease, widens: true };
         let (sieve, _) = reader.run(sieve, pages).await?;
@@ -149,15 +166,18 @@ impl Sieve {
             return Ok(Verdict::Undecided);
         }
         let timestamps = page.timestamps(fetched)?;
-        Ok(if self.observe(planned, &timestamps) { Verdict::Kept } else { Verdict::Dropped(0) })
+        Ok(if self.observe(planned, &timestamps, true) { Verdict::Kept } else { Verdict::Dropped(0) })
     }
 
     fn by_filter(&self, staged: &mut StagedPage<PlannedPage>) -> Result<Verdict, Failure> {
         let StagedPage { page: FetchedPage { page, fetched, condition, asks_rows }, missing, state: planned } = staged;
         let request = &self.read.request;
-        if page.ignores_times() && self.matches.load(Relaxed) >= request.limit {
-            // Only the consumer can move the horizon then, so it must get some lines.
-            if request.filter.is_none() || !self.read.may_bound_early(*asks_rows) {
+        if self.progress.provisional.excludes(planned.span) {
+            return Ok(Verdict::Kept);
+        }
+        if page.ignores_times() && self.progress.matches.load(Relaxed) >= request.limit {
+            // Only the consumer can move a horizon then, so it must get some lines.
+            if request.limit > EARLY_BOUND_ROWS_MAX {
                 return Ok(Verdict::Kept);
             }
             let ranges = std::mem::take(&mut page.ranges);
@@ -179,24 +199,26 @@ impl Sieve {
             None => columns.search(condition)?,
         }
         let matching = columns.selection;
-        self.matches.fetch_add(matching.len() as u64, Relaxed);
+        self.progress.matches.fetch_add(matching.len() as u64, Relaxed);
         let is_needed = if page.ignores_times() {
             rows = (rows as f64 * share_within(page, planned.span)).round() as u64;
             !matching.is_empty()
         } else {
-            self.observe(planned, matching.timestamps())
+            let is_exact = request.filter.is_some() && self.read.may_bound_early(*asks_rows);
+            self.observe(planned, matching.timestamps(), is_exact)
         };
         planned.matching = request.filter.is_some().then_some(matching);
         Ok(if is_needed { Verdict::Kept } else { Verdict::Dropped(rows) })
     }
 
     /// Moves the horizon by the `timestamps` of a page's matching rows, and narrows the page's span to them. Returns
-    /// whether any is within the horizon.
-    fn observe(&self, planned: &mut PlannedPage, timestamps: &[i64]) -> bool {
+    /// whether any is within the horizon. Rows that are not known to match exactly move only the provisional one.
+    fn observe(&self, planned: &mut PlannedPage, timestamps: &[i64], is_exact: bool) -> bool {
         let Some((&first, &last)) = timestamps.iter().min().zip(timestamps.iter().max()) else { return false };
         let horizon = &self.read.request.horizon;
-        horizon.observe(timestamps);
-        planned.is_observed = true;
+        let moved = if is_exact { horizon } else { &self.progress.provisional };
+        moved.observe(timestamps);
+        planned.is_observed = is_exact;
         planned.span = (Timestamp(first), Timestamp(last).next());
         !horizon.excludes(planned.span)
     }
