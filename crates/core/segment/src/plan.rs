@@ -11,7 +11,7 @@ use crate::{
     entry::is_before,
     fields::description::PlannedShapes,
     index::SectionIndex,
-    page::{Chunk, Column, PageMeta},
+    page::{Chunk, Column, PAGE_SHAPES, PageMeta},
     read::{PageRead, PageStreams, PlannedChunk, joined_ranges},
     streams::StreamSet,
 };
@@ -114,7 +114,11 @@ pub fn plan_streams(index: &SectionIndex, selected: &StreamSet, times: &TimeSet,
             section: index.key.clone(),
             encoding: page.encoding,
             fields: index.fields_of(page),
-            shapes: index.layouts.get(number).and_then(|layout| PlannedShapes::new(&page.head, layout)),
+            shapes: index
+                .layouts
+                .get(number)
+                .and_then(|layout| PlannedShapes::new(&page.head, layout))
+                .filter(|_| page.encoding == PAGE_SHAPES),
             reads_lines: columns.lines != LineSelection::None,
             rows: page.rows as usize,
             line_bytes: page.line_bytes,

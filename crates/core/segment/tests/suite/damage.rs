@@ -1,9 +1,9 @@
 use bytes::Bytes;
 use proptest::prelude::*;
-use skald_model::{Labels, RowsBuilder, Timestamp};
+use skald_model::{Labels, RowsBuilder, SegmentFormat, Timestamp};
 use skald_segment::*;
 
-use crate::support::*;
+use crate::{line_kinds, support::*};
 
 fn sample(codec: Codec) -> Bytes {
     let mut sections = Vec::new();
@@ -164,6 +164,23 @@ fn hostile_tables_with_good_checksums_never_panic() {
             let _ = verify(&resealed(&object, at, value));
         }
     }
+}
+
+#[test]
+fn the_head_of_a_page_with_a_later_encoding_is_not_taken_for_a_description() {
+    let options = WriterOptions { codec: Codec::None, fields: true, ..defaults().in_format(SegmentFormat::V2) };
+    let object = write(&[to_rows(&line_kinds::rows_of(line_kinds::access, 0, 50))], options);
+    let entry = &directory(&object).sections[0];
+    let is_later = |changed: &Bytes| {
+        SectionIndex::decode(entry, &cut(changed, &entry.index)).is_ok_and(|index| index.pages()[0].encoding == 3)
+    };
+    let later = entry.index.clone().map(|at| resealed(&object, at as usize, 3)).find(is_later).unwrap();
+    let shapes = |object: &Bytes| {
+        let plan = plan_read(&index(object, entry), &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL);
+        plan.pages[0].features().shapes
+    };
+    assert!(!shapes(&object).is_empty() && shapes(&later).is_empty());
+    assert_eq!(Vec::from_iter(verify(&later).faults.iter().map(|error| error.fault)), [Fault::UnknownEncoding(3)]);
 }
 
 in_both_formats!(random_bytes_never_panic);
