@@ -32,6 +32,7 @@ mod order;
 mod round_trip;
 mod shapes;
 mod sketches;
+mod stored;
 mod support;
 mod values;
 mod window_filters;

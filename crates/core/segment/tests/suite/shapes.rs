@@ -177,6 +177,15 @@ impl FieldReader for Above {
     }
 }
 
+/// Returns the number of rows whose last value is greater than `bound`, and the bytes fetched to count them.
+pub(crate) fn count_above(object: &Bytes, page: &PageRead, bound: f64) -> (usize, u64) {
+    let always = LineCondition::Always;
+    let (page, fetched) =
+        staged(object, page, |page, fetched| page.missing(fetched, Need::Groups(&always, &mut Above(bound))));
+    let groups = page.open(&fetched).unwrap().unwrap().groups(&always, &mut Above(bound)).unwrap();
+    (groups.timestamps.len(), page.bytes())
+}
+
 #[test]
 fn a_page_whose_numbers_fail_a_filter_needs_no_payload() {
     let line: Kind = |p| format!("{}={} took={}.5", ["a", "b"][p.below(2) as usize], p.below(1 << 40), p.below(300));
@@ -186,13 +195,10 @@ fn a_page_whose_numbers_fail_a_filter_needs_no_payload() {
     let timestamps = chunks(&object).into_iter().find(|chunk| chunk.column == Column::Timestamps).unwrap().stored_len;
     let slowest = rows.iter().filter(|row| row.line.ends_with(b"=299.5")).count();
     for (bound, expect) in [(299.5, 0), (299.4, slowest)] {
-        let always = LineCondition::Always;
-        let (page, fetched) =
-            staged(&object, &whole, |page, fetched| page.missing(fetched, Need::Groups(&always, &mut Above(bound))));
-        let groups = page.open(&fetched).unwrap().unwrap().groups(&always, &mut Above(bound)).unwrap();
-        assert_eq!(groups.timestamps.len(), expect);
-        assert_eq!(page.bytes() == timestamps, expect == 0, "{} bytes", page.bytes());
-        assert!(page.bytes() * 3 < whole.bytes(), "{} of {}", page.bytes(), whole.bytes());
+        let (count, bytes) = count_above(&object, &whole, bound);
+        assert_eq!(count, expect);
+        assert_eq!(bytes == timestamps, expect == 0, "{bytes} bytes");
+        assert!(bytes * 3 < whole.bytes(), "{bytes} of {}", whole.bytes());
     }
 }
 
@@ -293,7 +299,14 @@ fn check_substrings(rows: &[Row], seed: u64, count: u64) {
     let page = pages(&object, &Columns::ALL).remove(0);
     let fetched: Vec<Bytes> = page.ranges.iter().map(|range| cut(&object, range)).collect();
     assert!(page.decode(&fetched).unwrap().lines.iter().eq(rows.iter().map(|row| &row.line[..])));
-    for number in (0..count).filter(|_| page.has_columns()) {
+    if page.has_columns() {
+        check_searches(&object, &page, rows, seed, count);
+    }
+}
+
+/// Searches the columns of `page` for `count` random parts of its `rows`, whose timestamps must ascend.
+pub(crate) fn check_searches(object: &Bytes, page: &PageRead, rows: &[Row], seed: u64, count: u64) {
+    for number in 0..count {
         let mut parts = Parts::new(seed, number);
         let line = &rows[parts.below(rows.len() as u64) as usize].line;
         let start = parts.below(line.len() as u64 + 1) as usize;
@@ -311,10 +324,10 @@ fn check_substrings(rows: &[Row], seed: u64, count: u64) {
         let (with, without): (Vec<&Row>, Vec<&Row>) = rows.iter().partition(|row| condition.matches(&row.line));
         let is_negative = parts.below(3) == 0;
         let expect = if is_negative { &without } else { &with };
-        let (found, ..) = filter(&object, &page, &condition, is_negative);
+        let (found, ..) = filter(object, page, &condition, is_negative);
         assert!(found.into_iter().eq(expect.iter().map(|row| row.timestamp)), "{condition}");
 
-        let (read, fetched) = staged(&object, &page, |page, fetched| page.missing(fetched, Need::Search(&condition)));
+        let (read, fetched) = staged(object, page, |page, fetched| page.missing(fetched, Need::Search(&condition)));
         let mut columns = read.open(&fetched).unwrap().unwrap();
         columns.search(&condition).unwrap();
         let kept = columns.selection.timestamps();

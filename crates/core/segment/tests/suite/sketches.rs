@@ -11,9 +11,9 @@ use crate::support::*;
 
 /// A sink whose fields are the slots of a shape, followed by one for all metadata.
 #[derive(Default)]
-struct Sketches(BTreeMap<u32, (Vec<String>, HyperLogLog)>);
+pub(crate) struct Sketches(pub(crate) BTreeMap<u32, (Vec<String>, HyperLogLog)>);
 
-const METADATA: u32 = 1000;
+pub(crate) const METADATA: u32 = 1000;
 
 impl ValueSink for Sketches {
     fn slots(&mut self, _: &Labels, _: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>> {
@@ -65,7 +65,7 @@ fn folded(rows: impl Iterator<Item = Row>, page_bytes: usize) -> Bytes {
 }
 
 /// Returns what the sketches of `object` tell, the number of pages left to read, and the errors.
-fn summarise(object: &Bytes) -> (Sketches, usize, Vec<SegmentError>) {
+pub(crate) fn summarise(object: &Bytes) -> (Sketches, usize, Vec<SegmentError>) {
     let index = index(object, &directory(object).sections[0]);
     let mut pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
     let (plan, mut sink) = (SketchPlan::new(&index, &pages, |_| true).unwrap(), Sketches::default());
