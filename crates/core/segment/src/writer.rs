@@ -210,6 +210,13 @@ impl<W: Write> ObjectWriter<W> {
         self.position
     }
 
+    /// Estimates the size of the object so far: its pages, the indexes of the ended sections, and the streams of the open
+    /// one as if they did not compress. With few rows in each stream, the indexes are most of an object.
+    pub fn object_bytes(&self) -> u64 {
+        let indexes: usize = self.ended.iter().map(|(_, region)| region.len()).sum();
+        self.position + indexes as u64 + self.open.as_ref().map_or(0, |section| section.stream_bytes)
+    }
+
     /// Returns the number of chunks written so far. Each takes space in a section's index, which readers keep in memory
     /// in full.
     pub fn chunks_written(&self) -> usize {

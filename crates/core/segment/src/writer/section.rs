@@ -16,6 +16,9 @@ use crate::{
     streams::StreamMeta,
 };
 
+/// Bytes of a stream in the index beside its labels: their codes, and its rows, times and size.
+const STREAM_RECORD_BYTES: u64 = 40;
+
 /// The streams, pages and keys of the section being written.
 #[derive(Debug)]
 pub(super) struct OpenSection {
@@ -29,6 +32,8 @@ pub(super) struct OpenSection {
     pub(super) is_verbatim: bool,
     pub(super) data_start: u64,
     pub(super) streams: Vec<StreamMeta>,
+    /// Size of `streams` in the index, if they shared no label and nothing were compressed.
+    pub(super) stream_bytes: u64,
     pub(super) pages: Vec<PageMeta>,
     pub(super) keys: Vec<Arc<str>>,
     /// Shapes of the lines in columnar pages.
@@ -57,6 +62,7 @@ impl OpenSection {
             is_verbatim: true,
             data_start,
             streams: Vec::new(),
+            stream_bytes: 0,
             pages: Vec::new(),
             keys: Vec::new(),
             shapes: SectionShapes::default(),
@@ -129,6 +135,8 @@ impl OpenSection {
     fn begin_stream(&mut self, labels: &Labels, timestamp: i64) {
         let first_row = self.streams.last().map_or(0, |s| s.first_row + s.rows);
         let at = Timestamp(timestamp);
+        let label_bytes: usize = labels.iter().map(|(name, value)| name.len() + value.len()).sum();
+        self.stream_bytes += label_bytes as u64 + STREAM_RECORD_BYTES;
         self.streams.push(StreamMeta { labels: labels.clone(), rows: 0, first_row, tmin: at, tmax: at, raw_bytes: 0 });
     }
 

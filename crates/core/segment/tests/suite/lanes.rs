@@ -136,6 +136,27 @@ fn the_open_group_counts_as_written_and_is_all_that_is_held() {
 }
 
 #[test]
+fn the_estimate_of_an_object_includes_the_labels_of_many_streams() {
+    for format in [SegmentFormat::V1, SegmentFormat::V2] {
+        let mut rows = skald_model::RowsBuilder::new();
+        for pod in 0..2000u128 {
+            let name = format!("{pod:04}-{:032x}", pod.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
+            let labels = skald_model::Labels::from_pairs([("pod", name)]);
+            rows.push(&labels, key("fake").window_start, 0, b"", None::<(&str, &[u8])>);
+        }
+        let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::default().in_format(format)).unwrap();
+        writer.begin_section(key("fake"), Level::FOLDED, 1, sources()).unwrap();
+        writer.push(&rows.finish()).unwrap();
+        let while_open = writer.object_bytes();
+        writer.end_section().unwrap();
+        let (pages, when_ended) = (writer.bytes_written(), writer.object_bytes());
+        let size = writer.finish(None).unwrap().0.len() as u64;
+        assert!(pages * 10 < size && size <= while_open, "{pages} {size} {while_open}");
+        assert!((when_ended..when_ended + 1024).contains(&size), "{size} {when_ended}");
+    }
+}
+
+#[test]
 fn a_bad_byte_of_the_data_loses_at_most_one_page() {
     for level in [Level::FOLDED, Level::FLUSHED] {
         let object = section(&requests(400), level, 4 << 10);

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{error::CompactError, ids::RandomIds, rules::LimitsOf};
 
-/// Size of its pages at which a pack is closed. Including the last slice, the pack stays below the limit of one PUT.
+/// Size of its pages and indexes at which a pack is closed. Including the last slice, the pack stays below the limit of one PUT.
 /// This also bounds a job's use of the disk, or of memory if there is no disk.
 pub(super) const PACK_BYTES: u64 = 48 << 20;
 
@@ -141,7 +141,7 @@ impl Packs {
         StoredSection { entry, data, index }: StoredSection,
     ) -> Result<(), CompactError> {
         self.section = None;
-        if let Some(full) = self.open.take_if(|writer| writer.bytes_written() + entry.stored_bytes > PACK_BYTES) {
+        if let Some(full) = self.open.take_if(|writer| writer.object_bytes() + entry.stored_bytes > PACK_BYTES) {
             self.close(full).await?;
         }
         let mut writer = self.take()?;
@@ -168,7 +168,7 @@ impl Packs {
 
     /// Keeps `writer` open, or uploads its pack if that is full.
     pub(super) async fn put_back(&mut self, writer: PackWriter) -> Result<(), CompactError> {
-        if writer.bytes_written() < PACK_BYTES && writer.chunks_written() < PACK_CHUNKS {
+        if writer.object_bytes() < PACK_BYTES && writer.chunks_written() < PACK_CHUNKS {
             self.open = Some(writer);
             return Ok(());
         }

@@ -42,7 +42,7 @@ impl StreamSize {
     }
 }
 
-/// The sorted streams of several sections with their sizes, including their share of the page tables.
+/// The sorted streams of several sections with their sizes, including their labels and their share of the page tables.
 pub(super) fn sizes(indexes: &[Arc<SectionIndex>]) -> Vec<StreamSize> {
     let mut sizes = Vec::new();
     let mut distinct = 0;
@@ -61,7 +61,10 @@ pub(super) fn sizes(indexes: &[Arc<SectionIndex>]) -> Vec<StreamSize> {
             distinct = sizes.len();
         }
     }
-    added_up(sizes)
+    let mut sizes = added_up(sizes);
+    // A pack closes only between slices, so the labels of a slice must fit into it too.
+    sizes.iter_mut().for_each(|size| size.raw_bytes += size.labels.heap_bytes() as u64);
+    sizes
 }
 
 /// Sorts `sizes`, and joins those of each stream.

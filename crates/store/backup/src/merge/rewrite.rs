@@ -119,7 +119,7 @@ impl<'a> Rewrite<'a> {
             Ok::<_, WriteError>(pack)
         });
         let pack = self.pack.insert(written.await?.map_err(ImportError::from)?);
-        if pack.bytes_written() >= PACK_BYTES {
+        if pack.object_bytes() >= PACK_BYTES {
             self.commit().await?;
         }
         Ok(())
