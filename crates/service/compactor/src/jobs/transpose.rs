@@ -34,6 +34,9 @@ const REVIEW_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3600);
 /// Bytes of the newest days' parts whose checksums a review verifies. All parts are a twelfth of the bucket.
 const VERIFIED_BYTES_MAX: u64 = 256 << 20;
 
+/// Time from the review at the start to the first that verifies. A new process needs the bucket for its empty caches.
+const VERIFICATION_DELAY: Duration = Duration::from_secs(3600);
+
 /// Returns whether this compactor keeps window filters. If not, the review of summaries deletes them.
 pub(super) async fn is_enabled(context: &Context) -> Result<bool, CompactError> {
     Ok(context.config.segment_format.settle(context.state.catalog()).await? >= SegmentFormat::V2)
@@ -54,6 +57,8 @@ pub(crate) struct TransposeJob {
     finished: u64,
     /// Bytes that the current review may still verify.
     verifiable: u64,
+    /// The time of the first review of this process.
+    first_review: Option<Duration>,
     replan: Schedule,
     review: Schedule,
 }
@@ -64,6 +69,7 @@ impl TransposeJob {
             known: BTreeMap::new(),
             finished: 0,
             verifiable: 0,
+            first_review: None,
             replan: Schedule::every(REPLAN_INTERVAL),
             review: Schedule::every(REVIEW_INTERVAL),
         }
@@ -81,8 +87,14 @@ impl TransposeJob {
         if generation == 0 || !is_enabled(context).await? {
             return Ok(None);
         }
-        if forced || self.review.is_due(started) {
+        let is_delayed = self.first_review.is_none_or(|first| started < first + VERIFICATION_DELAY);
+        let verifies = forced || (!is_delayed && self.review.is_due(started));
+        if verifies || self.first_review.is_none() {
             self.begin_review(context).await?;
+            self.first_review = self.first_review.or(Some(started));
+        }
+        if verifies {
+            self.verifiable = VERIFIED_BYTES_MAX;
             self.review.restart(started);
         }
         if generation == self.finished && !self.replan.is_due(started) {
@@ -111,7 +123,6 @@ impl TransposeJob {
         }
         self.known.values_mut().for_each(|digest| *digest = None);
         self.finished = 0;
-        self.verifiable = VERIFIED_BYTES_MAX;
         Ok(())
     }
 
