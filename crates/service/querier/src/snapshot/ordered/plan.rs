@@ -36,6 +36,7 @@ const FIRST_SIEVE_FACTOR: u64 = 256;
 const FIRST_SIEVE_PART: usize = 8;
 
 /// If all rows match, the sieve takes this many times more bytes to pay off: many of the first pages are needed anyway.
+/// That does not hold for pages in lanes, each of which takes many requests and several times its bytes.
 const UNFILTERED_SIEVE_FACTOR: u64 = 4;
 
 /// If all rows match, the estimate of the reach has failed once this many steps were needed.
@@ -135,7 +136,8 @@ impl OrderedRead {
             let pages = section.pages.iter().filter(|page| is_sieved(page, &section.condition, section.asks_rows));
             bytes += pages.map(|page| page.page.bytes()).sum::<u64>();
         }
-        let factor = if reach.is_some() { UNFILTERED_SIEVE_FACTOR } else { 1 };
+        let has_lanes = sections.iter().filter_map(|section| section.pages.first()).any(|page| page.page.is_in_lanes());
+        let factor = if reach.is_some() && !has_lanes { UNFILTERED_SIEVE_FACTOR } else { 1 };
         if bytes <= self.context.attempt.storage.fetcher.staged_bytes_min.saturating_mul(factor) {
             return Vec::new();
         }
