@@ -20,7 +20,7 @@
 //! - `parse`, `matcher`: find the values of a line, for the writers in `format1` and `format2`.
 //! - `directory`: the shapes and heads of format 1, which are a block of the index.
 //! - `description`, `analysis`: those of format 2, which belong to each page, and what a query has found out about them.
-//! - `layout`: the places of the columns in a head, which the index keeps for later queries.
+//! - `offsets`: the start of each column in a head, which the index keeps for later queries.
 //! - `places`: the shapes and columns of a page in which a searched text may be.
 //!
 //! The writers verify each page by restoring it before they store it.
@@ -30,8 +30,8 @@ pub(crate) mod description;
 mod directory;
 pub(crate) mod encoding;
 pub(crate) mod ending;
-mod layout;
 pub(crate) mod matcher;
+mod offsets;
 pub(crate) mod parse;
 mod places;
 mod read;
@@ -42,7 +42,7 @@ use hashbrown::HashMap;
 use crate::hasher::BuildSliceHasher;
 pub(crate) use analysis::Needs;
 pub(crate) use directory::{FieldsDirectory, PageFields, PlannedFields};
-pub(crate) use layout::{Layout, SharedLayout};
+pub(crate) use offsets::{HeadOffsets, SharedOffsets};
 pub(crate) use read::{Destination, HeadSummary, KeyedGroups, KeyedPartition, OpenPage, Outcomes, Partition};
 pub use read::{Selection, ValueSink};
 pub(crate) use shapes::SectionShapes;

@@ -20,7 +20,7 @@ use crate::{
     codec::Codec,
     entry::{SectionEntry, SectionKey},
     error::{Fault, SegmentError},
-    fields::{FieldsDirectory, Layout, PlannedFields, SharedLayout},
+    fields::{FieldsDirectory, HeadOffsets, PlannedFields, SharedOffsets},
     filter::FilterDirectory,
     format,
     format1::{page_table, streams::decode_streams},
@@ -62,7 +62,7 @@ pub struct SectionIndex {
     parts: Option<Arc<StreamIndex>>,
     pub(crate) pages: Arc<[PageMeta]>,
     /// In format 2, one for each page.
-    pub(crate) layouts: Arc<[SharedLayout]>,
+    pub(crate) head_offsets: Arc<[SharedOffsets]>,
     /// The first row of each columnar page.
     columnar: Vec<u64>,
     pub(crate) keys: Vec<Arc<str>>,
@@ -207,7 +207,7 @@ impl SectionIndex {
             streams,
             columnar: pages.iter().filter(|page| page.encoding == PAGE_FIELDS).map(|page| page.first_row).collect(),
             parts,
-            layouts: pages.iter().filter(|_| root.is_some()).map(|_| SharedLayout::default()).collect(),
+            head_offsets: pages.iter().filter(|_| root.is_some()).map(|_| SharedOffsets::default()).collect(),
             pages: pages.into(),
             keys,
             keys_by_name,
@@ -328,9 +328,10 @@ impl SectionIndex {
         let histogram =
             self.histogram.as_ref().map_or(0, |h| h.block.stored.len() + h.block.raw_len as usize * CELL_GROWTH);
         // A page has about as many columns as chunks.
-        let layouts = self.pages.iter().take(self.layouts.len()).map(|page| Layout::heap_bytes(page.chunks.len()));
+        let head_offsets =
+            self.pages.iter().take(self.head_offsets.len()).map(|page| HeadOffsets::heap_bytes(page.chunks.len()));
         self.streams.heap_bytes()
-            + layouts.sum::<usize>()
+            + head_offsets.sum::<usize>()
             + self.parts.as_ref().map_or(0, |parts| parts.heap_bytes())
             + self.page_table_bytes()
             + filters

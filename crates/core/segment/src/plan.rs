@@ -115,9 +115,9 @@ pub fn plan_streams(index: &SectionIndex, selected: &StreamSet, times: &TimeSet,
             encoding: page.encoding,
             fields: index.fields_of(page),
             shapes: index
-                .layouts
+                .head_offsets
                 .get(number)
-                .and_then(|layout| PlannedShapes::new(&page.head, layout))
+                .and_then(|offsets| PlannedShapes::new(&page.head, offsets))
                 .filter(|_| page.encoding == PAGE_SHAPES),
             reads_lines: columns.lines != LineSelection::None,
             rows: page.rows as usize,

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use skald_model::{SegmentFormat, varint::Reader};
 
-use super::{analysis::Analysis, directory::PageFields, layout::SharedLayout, shapes::SectionShapes};
+use super::{analysis::Analysis, directory::PageFields, offsets::SharedOffsets, shapes::SectionShapes};
 use crate::{codec, error::Fault, format::EXPANDED_BYTES_MAX};
 
 const MALFORMED: Fault = Fault::Malformed("description of a page");
@@ -28,25 +28,25 @@ pub(crate) struct Description {
     shapes: SectionShapes,
     /// The heads of the codes and the columns.
     columns: Bytes,
-    layout: SharedLayout,
+    offsets: SharedOffsets,
     analysis: OnceLock<Analysis>,
 }
 
 impl Description {
-    /// `layout` must only ever be used with these `bytes`.
-    pub(crate) fn decode(bytes: &Bytes, layout: SharedLayout) -> Option<Self> {
+    /// `offsets` must only ever be used with these `bytes`.
+    pub(crate) fn decode(bytes: &Bytes, offsets: SharedOffsets) -> Option<Self> {
         let mut reader = Reader::new(bytes);
         let flags = reader.u8().filter(|&flags| flags <= HAS_WHOLE_LINES | HAS_SKETCHES)?;
         let shapes = SectionShapes::decode_page(&mut reader, flags & HAS_WHOLE_LINES != 0)?;
-        Some(Self { flags, shapes, columns: bytes.slice(reader.position()..), layout, analysis: OnceLock::new() })
+        Some(Self { flags, shapes, columns: bytes.slice(reader.position()..), offsets, analysis: OnceLock::new() })
     }
 
     pub(crate) fn page(&self) -> PageFields<'_> {
-        let Self { flags, shapes, columns, layout, analysis } = self;
+        let Self { flags, shapes, columns, offsets, analysis } = self;
         PageFields {
             shapes,
             head: columns,
-            layout: Some(&**layout),
+            offsets: Some(&**offsets),
             format: SegmentFormat::V2,
             flags: *flags,
             analysis: Some(analysis),
@@ -58,7 +58,7 @@ impl Description {
 #[derive(Clone, Debug)]
 pub(crate) struct PlannedShapes {
     head: Bytes,
-    layout: SharedLayout,
+    offsets: SharedOffsets,
     decoded: OnceLock<Arc<Description>>,
 }
 
@@ -71,8 +71,8 @@ struct InPayload {
 
 impl PlannedShapes {
     /// Returns `None` for the empty head of a page in which all lines are whole.
-    pub(crate) fn new(head: &Bytes, layout: &SharedLayout) -> Option<Self> {
-        (!head.is_empty()).then(|| Self { head: head.clone(), layout: layout.clone(), decoded: OnceLock::new() })
+    pub(crate) fn new(head: &Bytes, offsets: &SharedOffsets) -> Option<Self> {
+        (!head.is_empty()).then(|| Self { head: head.clone(), offsets: offsets.clone(), decoded: OnceLock::new() })
     }
 
     /// Returns the number of the payload that has the description, unless the head has it.
@@ -89,7 +89,7 @@ impl PlannedShapes {
 
     /// Decodes the description if the head has it. The result is not kept, since plans have many pages.
     pub(crate) fn in_head(&self) -> Option<Description> {
-        Description::decode(&(self.head[0] == IN_HEAD).then(|| self.head.slice(1..))?, self.layout.clone())
+        Description::decode(&(self.head[0] == IN_HEAD).then(|| self.head.slice(1..))?, self.offsets.clone())
     }
 
     /// Forgets the decoded description if it takes more than `bytes_max`. Returns the bytes that remain.
@@ -111,7 +111,7 @@ impl PlannedShapes {
     pub(crate) fn description(&self, payload: Option<&Bytes>) -> Result<&Description, Fault> {
         let description = match self.in_payload().zip(payload) {
             Some((place, stored)) => {
-                Description::decode(&codec::decompress(place.codec, stored, place.raw_len)?, self.layout.clone())
+                Description::decode(&codec::decompress(place.codec, stored, place.raw_len)?, self.offsets.clone())
             }
             None => self.in_head(),
         };

@@ -8,16 +8,16 @@ use skald_model::{
     varint::{self, Reader},
 };
 
-use super::{analysis::Analysis, layout::Layout, shapes::SectionShapes};
+use super::{analysis::Analysis, offsets::HeadOffsets, shapes::SectionShapes};
 
-/// Memory of a [`Head`] apart from its bytes, with the layout of a typical number of columns.
-const HEAD_OVERHEAD_BYTES: usize = size_of::<Bytes>() + Layout::heap_bytes(24);
+/// Memory of a [`Head`] apart from its bytes, with the offsets of a typical number of columns.
+const HEAD_OVERHEAD_BYTES: usize = size_of::<Bytes>() + HeadOffsets::heap_bytes(24);
 
 /// The encoded head of a page.
 #[derive(Debug)]
 struct Head {
     bytes: Bytes,
-    layout: OnceLock<Layout>,
+    offsets: OnceLock<HeadOffsets>,
 }
 
 /// Shapes and page heads of a section. Pages share the shapes, so each is decoded once.
@@ -41,7 +41,7 @@ pub(crate) struct PageFields<'a> {
     /// The shapes of the section, or in format 2 those of the page.
     pub(crate) shapes: &'a SectionShapes,
     pub(crate) head: &'a [u8],
-    pub(super) layout: Option<&'a OnceLock<Layout>>,
+    pub(super) offsets: Option<&'a OnceLock<HeadOffsets>>,
     pub(super) format: SegmentFormat,
     /// The flags of a [description](super::description).
     pub(super) flags: u8,
@@ -57,13 +57,13 @@ impl<'a> PageFields<'a> {
 
     /// Describes a page that is in no index.
     pub(crate) fn new(shapes: &'a SectionShapes, head: &'a [u8]) -> Self {
-        Self { shapes, head, layout: None, format: SegmentFormat::V1, flags: 0, analysis: None }
+        Self { shapes, head, offsets: None, format: SegmentFormat::V1, flags: 0, analysis: None }
     }
 }
 
 impl PlannedFields {
     pub(crate) fn page(&self) -> PageFields<'_> {
-        PageFields { layout: Some(&self.head.layout), ..PageFields::new(&self.shapes, &self.head.bytes) }
+        PageFields { offsets: Some(&self.head.offsets), ..PageFields::new(&self.shapes, &self.head.bytes) }
     }
 }
 
@@ -103,5 +103,5 @@ impl FieldsDirectory {
 fn take_head(reader: &mut Reader<'_>, block: &Bytes) -> Option<Arc<Head>> {
     let len = reader.bytes()?.len();
     let end = reader.position();
-    Some(Arc::new(Head { bytes: block.slice(end - len..end), layout: OnceLock::new() }))
+    Some(Arc::new(Head { bytes: block.slice(end - len..end), offsets: OnceLock::new() }))
 }

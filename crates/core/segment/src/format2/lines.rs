@@ -32,7 +32,7 @@ use crate::{
     error::WriteError,
     extract::Extractor,
     fields::{
-        CELLS_MAX, ONE_BYTE_SHAPES_MAX, OpenPage, Selection, SharedLayout,
+        CELLS_MAX, ONE_BYTE_SHAPES_MAX, OpenPage, Selection, SharedOffsets,
         description::{Description, HAS_SKETCHES, HAS_WHOLE_LINES, IN_HEAD, IN_PAYLOAD},
         encoding::{POOLED, Payloads},
     },
@@ -156,7 +156,7 @@ fn put_columns<'l>(
 
 /// Returns whether a description and its payloads restore exactly `lines`.
 fn restores(description: &Bytes, payloads: &[Payload], lines: &ColumnBuilder, timestamps: &[i64]) -> bool {
-    let Some(description) = Description::decode(description, SharedLayout::default()) else { return false };
+    let Some(description) = Description::decode(description, SharedOffsets::default()) else { return false };
     let chunks = payloads.iter().map(|payload| Some((payload.stored.clone().into(), crc32fast::hash(&payload.stored))));
     let all = Selection::all(timestamps.to_vec());
     OpenPage::described(description.page(), Payloads::numbered(chunks), all.len(), lines.bytes.len() as u64)

@@ -8,14 +8,14 @@ use crate::fields::{
     description::HAS_SKETCHES,
     directory::PageFields,
     encoding::{ColumnHead, HeadPlace, HeadReader, POOLED},
-    layout::Layout,
+    offsets::HeadOffsets,
 };
 
 /// The head of each column of a page.
 pub(super) struct ColumnHeads<'a> {
     bytes: &'a [u8],
     format: SegmentFormat,
-    pub(super) layout: Cow<'a, Layout>,
+    pub(super) offsets: Cow<'a, HeadOffsets>,
     heads: Vec<OnceCell<ColumnHead<'a>>>,
     /// The values of all pooled columns, one column after the other.
     pub(super) pool: Option<ColumnHead<'a>>,
@@ -43,7 +43,7 @@ impl<'a> ColumnHeads<'a> {
         let has_pool = heads.iter().any(|column| matches!(column, ColumnHead::Pooled(_)));
         let pool_place = if has_pool { Some(head.begin_column()?) } else { None };
         let pool = if has_pool { Some(ColumnHead::take(&mut head)?) } else { None };
-        let layout = Layout {
+        let offsets = HeadOffsets {
             columns: places.into_boxed_slice(),
             pool: pool_place,
             sketch_keys: sketch_keys.into_boxed_slice(),
@@ -52,17 +52,17 @@ impl<'a> ColumnHeads<'a> {
         };
         let heads = heads.into_iter().map(|column| within_pool(column, pool.as_ref()).map(OnceCell::from));
         let heads = heads.collect::<Option<Vec<_>>>()?;
-        Some(Self { bytes: fields.head, format: fields.format, layout: Cow::Owned(layout), heads, pool })
+        Some(Self { bytes: fields.head, format: fields.format, offsets: Cow::Owned(offsets), heads, pool })
     }
 
-    /// Returns the columns of a head whose `layout` an earlier [`ColumnHeads::read`] has found.
-    pub(super) fn of_layout(fields: PageFields<'a>, layout: &'a Layout) -> Option<Self> {
-        let pool = match layout.pool {
+    /// Returns the columns of a head whose `offsets` an earlier [`ColumnHeads::read`] has found.
+    pub(super) fn of_offsets(fields: PageFields<'a>, offsets: &'a HeadOffsets) -> Option<Self> {
+        let pool = match offsets.pool {
             Some(place) => Some(decode(fields.head, fields.format, place)?),
             None => None,
         };
-        let heads = layout.columns.iter().map(|_| OnceCell::new()).collect();
-        Some(Self { bytes: fields.head, format: fields.format, layout: Cow::Borrowed(layout), heads, pool })
+        let heads = offsets.columns.iter().map(|_| OnceCell::new()).collect();
+        Some(Self { bytes: fields.head, format: fields.format, offsets: Cow::Borrowed(offsets), heads, pool })
     }
 
     pub(super) fn len(&self) -> usize {
@@ -75,12 +75,12 @@ impl<'a> ColumnHeads<'a> {
 
     /// Returns whether the values of a column lie in the pool.
     pub(super) fn is_pooled(&self, column: usize) -> bool {
-        self.bytes.get(self.layout.columns[column].position as usize) == Some(&POOLED)
+        self.bytes.get(self.offsets.columns[column].position as usize) == Some(&POOLED)
     }
 
     /// Returns the number of the payload of format 2 that has the values of `column`, unless the description has them.
     pub(super) fn chunk_of(&self, column: usize) -> Option<usize> {
-        let place = if self.is_pooled(column) { self.layout.pool? } else { self.layout.columns[column] };
+        let place = if self.is_pooled(column) { self.offsets.pool? } else { self.offsets.columns[column] };
         place.chunk.map(|chunk| chunk as usize)
     }
 }
@@ -91,7 +91,7 @@ impl<'a> Index<usize> for ColumnHeads<'a> {
     #[inline]
     fn index(&self, column: usize) -> &ColumnHead<'a> {
         self.heads[column].get_or_init(|| {
-            let head = decode(self.bytes, self.format, self.layout.columns[column]);
+            let head = decode(self.bytes, self.format, self.offsets.columns[column]);
             let head = head.and_then(|head| within_pool(head, self.pool.as_ref()));
             head.expect("the first reader of a head checks its columns")
         })

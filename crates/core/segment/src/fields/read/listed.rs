@@ -56,7 +56,7 @@ impl PageFields<'_> {
         let head = PageHead::read(self, data_len)?;
         // The keys of a page without sketches could be those of other pages in its batch.
         let has_sketches =
-            !head.is_described() || !head.columns.layout.sketch_keys.is_empty() || head.columns.is_empty();
+            !head.is_described() || !head.columns.offsets.sketch_keys.is_empty() || head.columns.is_empty();
         let mut summary =
             HeadSummary { is_complete: has_sketches, unlisted: Vec::new(), whole_lines_end: head.whole_lines_end() };
 
@@ -74,7 +74,7 @@ impl PageFields<'_> {
                     let destination = field.map_or(Destination::Varies, Destination::from);
                     let is_quoted = shape.is_quoted(slot);
                     let known = columns[column].get_or_insert(ColumnUse {
-                        key: head.columns.layout.sketch_keys.get(column).copied().unwrap_or(key),
+                        key: head.columns.offsets.sketch_keys.get(column).copied().unwrap_or(key),
                         destination,
                         all_quoted: true,
                         any_quoted: false,

@@ -146,7 +146,7 @@ impl<'a> OpenPage<'a> {
 
     /// Returns whether a column is stored relative to the timestamps of its rows.
     pub(crate) fn reads_timestamps(&self) -> bool {
-        self.head.columns.layout.reads_timestamps
+        self.head.columns.offsets.reads_timestamps
     }
 
     /// Refuses to load such columns from now on, because the timestamps of selections are only approximate.

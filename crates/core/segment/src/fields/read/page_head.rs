@@ -12,7 +12,7 @@ use crate::{
         description::HAS_WHOLE_LINES,
         directory::PageFields,
         encoding::{ColumnHead, HeadReader, Payload, Payloads},
-        layout::Layout,
+        offsets::HeadOffsets,
         shapes::Shape,
     },
     format::EXPANDED_BYTES_MAX,
@@ -42,20 +42,20 @@ impl<'a> PageHead<'a> {
         };
         let codes_chunk = head.begin_column()?.chunk.map(|chunk| chunk as usize);
         let codes = take_codes(&mut head, shapes.len() - 1, !slot_columns[WHOLE_LINE].is_empty())?;
-        let known = fields.layout.and_then(OnceLock::get);
+        let known = fields.offsets.and_then(OnceLock::get);
         let columns = match known {
-            Some(layout) => ColumnHeads::of_layout(fields, layout)?,
+            Some(offsets) => ColumnHeads::of_offsets(fields, offsets)?,
             None => ColumnHeads::read(fields, head, slot_columns.all().iter().max().map_or(0, |last| last + 1))?,
         };
         let page = Self { fields, shapes, slot_columns, codes, codes_chunk, columns };
         // The offset of a payload is the sum of the lengths before it, so the lengths must add up to the chunk.
-        if !page.is_described() && page.columns.layout.data_len != data_len {
+        if !page.is_described() && page.columns.offsets.data_len != data_len {
             return None;
         }
         if known.is_none() {
             page.check_texts()?;
-            if let Some(shared) = fields.layout.filter(|_| page.columns.len() <= Layout::COLUMNS_MAX) {
-                shared.get_or_init(|| Layout::clone(&page.columns.layout));
+            if let Some(shared) = fields.offsets.filter(|_| page.columns.len() <= HeadOffsets::COLUMNS_MAX) {
+                shared.get_or_init(|| HeadOffsets::clone(&page.columns.offsets));
             }
         }
         Some(page)

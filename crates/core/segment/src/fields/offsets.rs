@@ -1,18 +1,18 @@
-//! The places of the columns in the head of a page.
+//! The offsets of the columns in the head of a page.
 //!
-//! The first reader of a head checks all of it, and leaves its layout with the index. Later queries decode only the heads
+//! The first reader of a head checks all of it, and leaves the offsets with the index. Later queries decode only the heads
 //! of the few columns that they read.
 
 use std::sync::{Arc, OnceLock};
 
 use super::encoding::HeadPlace;
 
-/// The layout of a page, once it has been read.
-pub(crate) type SharedLayout = Arc<OnceLock<Layout>>;
+/// The offsets in the head of a page, once that has been read.
+pub(crate) type SharedOffsets = Arc<OnceLock<HeadOffsets>>;
 
 /// The findings of one pass over a head.
 #[derive(Clone, Debug)]
-pub(crate) struct Layout {
+pub(crate) struct HeadOffsets {
     pub(super) columns: Box<[HeadPlace]>,
     pub(super) pool: Option<HeadPlace>,
     /// In format 2, the key of each column's sketch, if the page has sketches.
@@ -23,11 +23,11 @@ pub(crate) struct Layout {
     pub(super) data_len: usize,
 }
 
-impl Layout {
-    /// The index keeps no layout with more columns. In format 2, it need not have the head itself.
+impl HeadOffsets {
+    /// The index keeps no offsets of more columns. In format 2, it need not have the head itself.
     pub(super) const COLUMNS_MAX: usize = 1024;
 
-    /// Returns the memory of a [`SharedLayout`] with this many columns.
+    /// Returns the memory of a [`SharedOffsets`] with this many columns.
     pub(crate) const fn heap_bytes(columns: usize) -> usize {
         size_of::<OnceLock<Self>>() + columns * (size_of::<HeadPlace>() + size_of::<u32>())
     }
