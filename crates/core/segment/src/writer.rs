@@ -32,6 +32,14 @@ use crate::{
 pub use options::{Arrivals, WriterOptions};
 use section::OpenSection;
 
+/// Size of its pages and indexes at which a pack is closed. With the last slice, it stays below the limit of one PUT.
+/// This also bounds the disk or the memory that holds it meanwhile.
+pub const PACK_BYTES: u64 = 48 << 20;
+
+/// Number of column chunks at which a pack is closed. Ordinary packs have thousands, but lines that each have a
+/// metadata key of their own yield one per row. Readers hold about 64 bytes per chunk.
+const PACK_CHUNKS: usize = 1 << 18;
+
 /// Maximum page size. Larger pages would approach the limit of `u32` offsets.
 const PAGE_BYTES_MAX: usize = 64 << 20;
 
@@ -217,10 +225,9 @@ impl<W: Write> ObjectWriter<W> {
         self.position + indexes as u64 + self.open.as_ref().map_or(0, |section| section.stream_bytes)
     }
 
-    /// Returns the number of chunks written so far. Each takes space in a section's index, which readers keep in memory
-    /// in full.
-    pub fn chunks_written(&self) -> usize {
-        self.chunks
+    /// Returns whether the object is to be closed, as a pack of `pack_bytes`. That is usually [`PACK_BYTES`].
+    pub fn is_full(&self, pack_bytes: u64) -> bool {
+        self.object_bytes() >= pack_bytes || self.chunks >= PACK_CHUNKS
     }
 
     /// Returns the number of rows dropped as duplicates of their predecessor.

@@ -98,7 +98,7 @@ pub struct Budgets {
 impl Default for Budgets {
     fn default() -> Self {
         Self {
-            pack_bytes: 48 << 20,
+            pack_bytes: skald_segment::PACK_BYTES,
             slice_bytes: 12 << 20,
             sort_bytes: 32 << 20,
             chunk_memory_bytes: 32 << 20,

@@ -148,6 +148,7 @@ fn the_estimate_of_an_object_includes_the_labels_of_many_streams() {
         writer.begin_section(key("fake"), Level::FOLDED, 1, sources()).unwrap();
         writer.push(&rows.finish()).unwrap();
         let while_open = writer.object_bytes();
+        assert!(writer.is_full(2000 * 32) && !writer.is_full(while_open + 1), "{while_open}");
         writer.end_section().unwrap();
         let (pages, when_ended) = (writer.bytes_written(), writer.object_bytes());
         let size = writer.finish(None).unwrap().0.len() as u64;

@@ -6,12 +6,12 @@ use futures::future::{try_join, try_join_all};
 use skald_copies::Overlaps;
 use skald_retention::{Retention, Visible};
 use skald_runtime::blocking;
-use skald_segment::{LabelFilter, Level, SectionEntry, SectionIndex, is_worth_adopting, verify_checksums};
+use skald_segment::{LabelFilter, Level, PACK_BYTES, SectionEntry, SectionIndex, is_worth_adopting, verify_checksums};
 
 use super::{
     copies::Indexed,
     group::{Group, Input},
-    pack::{PACK_BYTES, Packs, StoredSection},
+    pack::{Packs, StoredSection},
     pages::INPUT_READS_MAX,
     reader::Reader,
 };

@@ -8,7 +8,9 @@ use skald_catalog::{Entry, Shard, WrittenFormat, keys};
 use skald_limits::ChunkEncoding;
 use skald_model::{CommitVector, SegmentFormat, Timestamp};
 use skald_runtime::blocking;
-use skald_segment::{Codec, Level, ObjectWriter, SectionEntry, SectionIndex, SectionKey, WriteError, WriterOptions};
+use skald_segment::{
+    Codec, Level, ObjectWriter, PACK_BYTES, SectionEntry, SectionIndex, SectionKey, WriteError, WriterOptions,
+};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
@@ -16,14 +18,6 @@ use super::{
     spool::{Body, Spool},
 };
 use crate::{error::CompactError, ids::RandomIds, rules::LimitsOf};
-
-/// Size of its pages and indexes at which a pack is closed. Including the last slice, the pack stays below the limit of one PUT.
-/// This also bounds a job's use of the disk, or of memory if there is no disk.
-pub(super) const PACK_BYTES: u64 = 48 << 20;
-
-/// Number of column chunks at which a pack is closed. Ordinary packs have thousands, but lines that each have a
-/// metadata key of their own yield one per row. Readers hold about 64 bytes per chunk.
-const PACK_CHUNKS: usize = 1 << 18;
 
 /// Packs that are uploaded from the disk while the next one is written.
 const UPLOADS_MAX: usize = 4;
@@ -168,7 +162,7 @@ impl Packs {
 
     /// Keeps `writer` open, or uploads its pack if that is full.
     pub(super) async fn put_back(&mut self, writer: PackWriter) -> Result<(), CompactError> {
-        if writer.object_bytes() < PACK_BYTES && writer.chunks_written() < PACK_CHUNKS {
+        if !writer.is_full(PACK_BYTES) {
             self.open = Some(writer);
             return Ok(());
         }

@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use skald_model::Timestamp;
-use skald_segment::SectionIndex;
+use skald_segment::{PACK_BYTES, SectionIndex};
 
 use super::{
     group::{Group, Input},
-    pack::PACK_BYTES,
     slices::{Slice, StreamSize, cut_by_time},
 };
 

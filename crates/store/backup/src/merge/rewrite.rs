@@ -10,13 +10,10 @@ use skald_import::{Destination, Existing, ImportError, deletes_applied};
 use skald_model::{CommitVector, LogPosition, Rows, Stretch, Timestamp, imported};
 use skald_retention::Visible;
 use skald_runtime::blocking;
-use skald_segment::{Level, ObjectWriter, SectionEntry, WriteError};
+use skald_segment::{Level, ObjectWriter, PACK_BYTES, SectionEntry, WriteError};
 
 use super::{live::Live, reader::SectionReader, selection::Merged};
 use crate::{error::Result, manifest::Fault};
-
-/// Size at which a pack is committed, as in compactors. It is held in memory.
-const PACK_BYTES: u64 = 48 << 20;
 
 /// Restores objects into the cluster as it was last refreshed.
 pub(super) struct Rewrite<'a> {
@@ -119,7 +116,7 @@ impl<'a> Rewrite<'a> {
             Ok::<_, WriteError>(pack)
         });
         let pack = self.pack.insert(written.await?.map_err(ImportError::from)?);
-        if pack.object_bytes() >= PACK_BYTES {
+        if pack.is_full(PACK_BYTES) {
             self.commit().await?;
         }
         Ok(())

@@ -17,9 +17,6 @@ const INPUT_FACTOR: u64 = 16;
 /// Chunk parts in a pack. Bounds its journal record, and the table of streams that the writer holds.
 const PARTS_MAX: usize = 50_000;
 
-/// Columns of pages in a pack. Readers need about 64 bytes for each.
-const COLUMNS_MAX: usize = 1 << 18;
-
 /// A pack that is being written. `push` and `finish` block.
 pub(super) struct OpenPack {
     context: Arc<Context>,
@@ -80,10 +77,7 @@ impl OpenPack {
 
     pub(super) fn is_full(&self) -> bool {
         let pack_bytes = self.context.settings.budgets.pack_bytes;
-        self.writer.bytes_written() >= pack_bytes
-            || self.input_bytes >= pack_bytes * INPUT_FACTOR
-            || self.parts >= PARTS_MAX
-            || self.writer.chunks_written() >= COLUMNS_MAX
+        self.writer.is_full(pack_bytes) || self.input_bytes >= pack_bytes * INPUT_FACTOR || self.parts >= PARTS_MAX
     }
 
     pub(super) fn finish(self) -> Result<Pack> {
