@@ -1,6 +1,6 @@
-//! The disk tier, between memory and network: one local file per value.
+//! The disk tier, between memory and network: one local file per value, or per bundle of pages that arrive together.
 //!
-//! An in-memory table tracks the values and chooses evictions. As in the memory tier, frequently used values survive a
+//! An in-memory table tracks the files and chooses evictions. As in the memory tier, frequently used values survive a
 //! large scan. Files are recovered after a restart. Nothing is synced: a value truncated by a crash fails its checksum
 //! and is a miss.
 //!
@@ -8,6 +8,7 @@
 //!
 //! On a disk that runs low, the cache shrinks to the [room](DiskConfig::spare_bytes) that other data leaves.
 
+mod bundles;
 mod files;
 
 use std::{
@@ -29,7 +30,13 @@ use parking_lot::Mutex;
 use quick_cache::{Lifecycle, Weighter};
 use skald_runtime::restarting_thread;
 
-use crate::{Cache, CacheStats, Found, VALUE_BYTES_MAX, counters::Counters, table::Table};
+use crate::{
+    Cache, CacheStats, Found, VALUE_BYTES_MAX,
+    counters::Counters,
+    envelope,
+    table::{Part, Table},
+};
+use bundles::{Bundles, Place};
 use files::{Files, Name};
 
 const TIER: &str = "disk";
@@ -39,10 +46,16 @@ const TIER: &str = "disk";
 const QUEUE_VALUES_MAX: usize = 4096;
 const QUEUE_BYTES_MAX: u64 = 32 << 20;
 
+/// Limits of a bundle, in bytes and as a fraction of the cache. It is kept or evicted as a whole.
+const BUNDLE_BYTES_MAX: u64 = 1 << 20;
+const BUNDLE_PART: u64 = 1024;
+/// Time for which pages wait for the next one of their bundle.
+const BUNDLE_WAIT: Duration = Duration::from_millis(5);
+
 /// Allocation unit of file systems.
 const BLOCK_BYTES: u64 = 4096;
 
-/// Maximum time between two looks at the room on the disk. Each write looks too.
+/// Maximum time between two looks at the room on the disk. Each file that is written looks too.
 const ROOM_INTERVAL: Duration = Duration::from_secs(5);
 /// Significant bits of a reduced size. Rounding keeps every write to the disk from resizing the table.
 const SIZE_BITS: u32 = 5;
@@ -108,7 +121,8 @@ enum Write {
 
 struct Shared {
     files: Files,
-    /// File size of each value.
+    bundles: Mutex<Bundles>,
+    /// Size of each file.
     table: Table<Name, u64, ByBlocks, Evictions>,
     evictions: Evictions,
     bytes_max: u64,
@@ -131,7 +145,7 @@ impl Weighter<Name, u64> for ByBlocks {
     }
 }
 
-/// The values that the table has evicted, until their files are removed.
+/// The files that the table has evicted, until they are removed.
 #[derive(Clone, Default)]
 struct Evictions(Arc<Mutex<Vec<Name>>>);
 
@@ -166,6 +180,7 @@ impl DiskCache {
             bytes_max: config.bytes_max,
             size: AtomicU64::new(config.bytes_max),
             spare_bytes: config.spare_bytes.clone(),
+            bundles: Mutex::default(),
             files: Files::new(config.directory.clone()),
             value_bytes_max: config.value_bytes_max,
             queued_bytes: AtomicU64::new(0),
@@ -199,20 +214,36 @@ impl DiskCache {
 impl Shared {
     fn run(&self, writes: &mpsc::Receiver<Write>) {
         self.recover();
+        let mut pages = Vec::new();
         loop {
-            let write = writes.recv_timeout(ROOM_INTERVAL);
-            self.fit_to_disk();
-            match write {
+            match writes.recv_timeout(if pages.is_empty() { ROOM_INTERVAL } else { BUNDLE_WAIT }) {
                 Ok(Write::Put(key, value)) => {
                     self.queued_bytes.fetch_sub(value.len() as u64, Relaxed);
-                    self.write(&key, &value);
+                    self.accept(key, value, &mut pages);
                 }
                 #[cfg(test)]
-                Ok(Write::Done(done)) => done.send(()).unwrap(),
-                Err(mpsc::RecvTimeoutError::Timeout) => {}
-                Err(mpsc::RecvTimeoutError::Disconnected) => return,
+                Ok(Write::Done(done)) => {
+                    self.write(&std::mem::take(&mut pages));
+                    done.send(()).unwrap();
+                }
+                Err(mpsc::RecvTimeoutError::Timeout) => self.write(&std::mem::take(&mut pages)),
+                Err(mpsc::RecvTimeoutError::Disconnected) => return self.write(&pages),
             }
         }
+    }
+
+    /// Writes a value, or adds it to the `pages` of the next bundle. Only pages never change, so that it does no harm if a
+    /// restart finds one in an earlier bundle.
+    fn accept(&self, key: String, value: Bytes, pages: &mut Vec<(String, Bytes)>) {
+        if Part::of(&key) != Part::Pages {
+            return self.write(&[(key, value)]);
+        }
+        let bytes = pages.iter().map(|(_, page)| page.len()).sum::<usize>() + value.len();
+        let bytes_max = BUNDLE_BYTES_MAX.min(self.size.load(Relaxed) / BUNDLE_PART);
+        if bytes as u64 > bytes_max || pages.len() == bundles::VALUES_MAX {
+            self.write(&std::mem::take(pages));
+        }
+        pages.push((key, value));
     }
 
     /// Limits the cache to the room on the disk.
@@ -228,28 +259,60 @@ impl Shared {
     /// Finds the files of an earlier run.
     fn recover(&self) {
         for found in self.files.list() {
-            match found {
-                Ok((name, bytes)) => self.insert(name, bytes),
-                Err(error) => {
-                    self.counters.failed();
-                    tracing::debug!(%error, "cannot list files of the disk cache");
-                }
+            if let Err(error) = found.and_then(|(name, bytes)| self.recover_file(name, bytes)) {
+                self.counters.failed();
+                tracing::debug!(%error, "cannot recover a file of the disk cache");
             }
         }
     }
 
-    fn write(&self, key: &str, value: &[u8]) {
-        if value.len() as u64 >= self.size.load(Relaxed) {
-            return self.counters.dropped(1);
+    fn recover_file(&self, name: Name, bytes: u64) -> io::Result<()> {
+        if name.is_bundle() {
+            let members = self.files.open(name).and_then(|file| bundles::read_members(file, bytes));
+            let members = members.inspect_err(|_| self.files.remove(name))?;
+            self.bundles.lock().add(name, &members);
         }
+        self.insert(name, bytes);
+        Ok(())
+    }
+
+    /// Looks at the room on the disk, and writes one file with all `values`.
+    fn write(&self, values: &[(String, Bytes)]) {
+        self.fit_to_disk();
+        if values.is_empty() {
+            return;
+        }
+        if values.iter().map(|(_, value)| value.len() as u64).sum::<u64>() >= self.size.load(Relaxed) {
+            return self.counters.dropped(values.len());
+        }
+        let written = match values {
+            [(key, value)] => self.write_alone(key, value),
+            _ => self.write_bundle(values),
+        };
+        if let Err(error) = written {
+            self.counters.failed();
+            tracing::debug!(%error, "a file of the disk cache was not written");
+        }
+    }
+
+    fn write_alone(&self, key: &str, value: &[u8]) -> io::Result<()> {
         let name = Name::of(key);
-        match self.files.write(name, key, value) {
-            Ok(bytes) => self.insert(name, bytes),
-            Err(error) => {
-                self.counters.failed();
-                tracing::debug!(%error, "a value was not written to the disk cache");
-            }
+        let sealed = envelope::seal(key, value);
+        self.files.write(name, &sealed)?;
+        self.bundles.lock().release(name);
+        self.insert(name, sealed.len() as u64);
+        Ok(())
+    }
+
+    fn write_bundle(&self, values: &[(String, Bytes)]) -> io::Result<()> {
+        let (name, members, content) = bundles::encode(values);
+        self.files.write(name, &content)?;
+        for &(replaced, _) in members.iter().filter(|(member, _)| self.has(*member)) {
+            self.remove(replaced);
         }
+        self.bundles.lock().add(name, &members);
+        self.insert(name, content.len() as u64);
+        Ok(())
     }
 
     /// Inserts a file into the table, and removes the files that it evicts.
@@ -261,27 +324,42 @@ impl Shared {
     fn remove_evicted(&self) {
         let evicted = std::mem::take(&mut *self.evictions.0.lock());
         // A replaced value is reported as evicted, but its file now holds the new value.
-        evicted.into_iter().filter(|name| !self.has(*name)).for_each(|name| self.files.remove(name));
+        evicted.into_iter().filter(|name| !self.has(*name)).for_each(|name| self.remove(name));
+    }
+
+    fn remove(&self, file: Name) {
+        self.files.remove(file);
+        self.forget(file);
+    }
+
+    fn forget(&self, file: Name) {
+        self.table.part(file.part()).remove(&file);
+        self.bundles.lock().remove(file);
+    }
+
+    /// Returns the place of a value, if the cache has it.
+    fn find(&self, key: &str) -> Option<Place> {
+        let name = Name::of(key);
+        let place = self.bundles.lock().place(name);
+        self.has(place.file).then_some(place)
     }
 
     fn has(&self, name: Name) -> bool {
         self.table.part(name.part()).contains_key(&name)
     }
 
-    fn read(&self, key: &str) -> Option<Bytes> {
-        let name = Name::of(key);
-        self.table.part(name.part()).get(&name)?;
-        match self.files.read(name, key) {
+    fn read(&self, key: &str, Place { file, range }: Place) -> Option<Bytes> {
+        self.table.part(file.part()).get(&file)?;
+        match self.files.read(file, range).map(|sealed| envelope::open(key, &sealed)) {
             Ok(Some(value)) => return Some(value),
             // Evicted since the lookup.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) if error.kind() == io::ErrorKind::NotFound => self.forget(file),
             damaged => {
                 self.counters.failed();
                 tracing::debug!(?damaged, "a file of the disk cache does not hold what was put");
-                self.files.remove(name);
+                self.remove(file);
             }
         }
-        self.table.part(name.part()).remove(&name);
         None
     }
 }
@@ -296,11 +374,13 @@ fn round_down(bytes: u64) -> u64 {
 impl Cache for DiskCache {
     async fn get_many(&self, keys: &[String]) -> Vec<Option<Found>> {
         let mut values: Vec<Option<Bytes>> = vec![None; keys.len()];
-        let cached = keys.iter().enumerate().filter(|(_, key)| self.shared.has(Name::of(key)));
-        let cached: Vec<(usize, String)> = cached.map(|(i, key)| (i, key.clone())).collect();
+        let cached =
+            keys.iter().enumerate().filter_map(|(i, key)| self.shared.find(key).map(|place| (i, key.clone(), place)));
+        let cached: Vec<(usize, String, Place)> = cached.collect();
         if !cached.is_empty() {
             let shared = self.shared.clone();
-            let read = move || cached.into_iter().map(|(i, key)| (i, shared.read(&key))).collect::<Vec<_>>();
+            let read =
+                move || cached.into_iter().map(|(i, key, place)| (i, shared.read(&key, place))).collect::<Vec<_>>();
             // If the reads cannot run, all keys are misses.
             for (i, value) in skald_runtime::blocking(read).await.unwrap_or_default() {
                 values[i] = value;

@@ -23,10 +23,14 @@ fn checksum(key: &str, value: &[u8]) -> u32 {
 
 pub(crate) fn seal(key: &str, value: &[u8]) -> Bytes {
     let mut sealed = BytesMut::with_capacity(HEADER_BYTES + value.len());
-    sealed.put_slice(MAGIC);
-    sealed.put_u32_le(checksum(key, value));
-    sealed.put_slice(value);
+    put_sealed(&mut sealed, key, value);
     sealed.freeze()
+}
+
+pub(crate) fn put_sealed(out: &mut impl BufMut, key: &str, value: &[u8]) {
+    out.put_slice(MAGIC);
+    out.put_u32_le(checksum(key, value));
+    out.put_slice(value);
 }
 
 pub(crate) fn open(key: &str, sealed: &Bytes) -> Option<Bytes> {

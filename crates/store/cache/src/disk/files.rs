@@ -1,32 +1,45 @@
 //! Files of the disk cache, at `<directory>/ab/<rest of the name>`. Each is written atomically.
 
 use std::{
-    fs, io,
+    fs::{self, File},
+    io,
+    ops::Range,
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
 
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::{envelope, table::Part};
+use crate::table::Part;
 
 /// Name of the temporary file. One is enough, since there is one writer thread.
 const TEMPORARY: &str = "unfinished";
 
-/// These bits are zero in the names of values other than pages, so that a restart finds the part of each file.
+/// These bits are zero in the names of values other than pages, so that a restart finds the part of each file. They
+/// are all set in the names of bundles.
 const PART_BITS: u128 = 0xffff;
 
-/// The hash of a key: the name of its file.
+/// The name of a file: the hash of its key, or of the header of a bundle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Name(u128);
+pub(super) struct Name(pub(super) u128);
 
 impl Name {
     pub(super) fn of(key: &str) -> Self {
         let hash = xxh3_128(key.as_bytes());
         match Part::of(key) {
+            Part::Pages if Self(hash).is_bundle() => Self(hash - 1),
             Part::Pages => Self(hash),
             Part::Others => Self(hash & !PART_BITS),
         }
+    }
+
+    pub(super) fn of_bundle(header: &[u8]) -> Self {
+        Self(xxh3_128(header) | PART_BITS)
+    }
+
+    pub(super) fn is_bundle(self) -> bool {
+        self.0 & PART_BITS == PART_BITS
     }
 
     pub(super) fn part(self) -> Part {
@@ -54,24 +67,29 @@ impl Files {
         self.directory.join(&text[..2]).join(&text[2..])
     }
 
-    /// Writes or replaces a value, and returns the size of its file.
-    pub(super) fn write(&self, name: Name, key: &str, value: &[u8]) -> io::Result<u64> {
+    /// Writes or replaces a file.
+    pub(super) fn write(&self, name: Name, content: &[u8]) -> io::Result<()> {
         let (temporary, path) = (self.directory.join(TEMPORARY), self.path(name));
-        let sealed = envelope::seal(key, value);
-        fs::write(&temporary, &sealed)?;
+        fs::write(&temporary, content)?;
         match fs::rename(&temporary, &path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 path.parent().map_or(Ok(()), fs::create_dir_all)?;
-                fs::rename(&temporary, &path)?;
+                fs::rename(&temporary, &path)
             }
-            done => done?,
+            done => done,
         }
-        Ok(sealed.len() as u64)
     }
 
-    /// Reads a value. Returns `None` if the file is corrupt or belongs to another key.
-    pub(super) fn read(&self, name: Name, key: &str) -> io::Result<Option<Bytes>> {
-        Ok(envelope::open(key, &fs::read(self.path(name))?.into()))
+    pub(super) fn open(&self, name: Name) -> io::Result<File> {
+        File::open(self.path(name))
+    }
+
+    /// Reads `range` of a file, or all of it.
+    pub(super) fn read(&self, name: Name, range: Option<Range<u64>>) -> io::Result<Bytes> {
+        let Some(range) = range else { return Ok(fs::read(self.path(name))?.into()) };
+        let mut bytes = vec![0; (range.end - range.start) as usize];
+        self.open(name)?.read_exact_at(&mut bytes, range.start)?;
+        Ok(bytes.into())
     }
 
     pub(super) fn remove(&self, name: Name) {

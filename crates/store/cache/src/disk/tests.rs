@@ -133,3 +133,75 @@ async fn damage_is_a_miss() {
     }
     assert_eq!(cache.stats()[0].errors, 3);
 }
+
+fn page(i: usize) -> (String, Bytes) {
+    (crate::cache_key(crate::PAGE_KIND, "t", "o", &i.to_string()), value(i))
+}
+
+/// Returns the numbers of the first `count` pages that the cache has, and checks their bytes.
+async fn pages_in(cache: &DiskCache, count: usize) -> Vec<usize> {
+    let keys: Vec<String> = (0..count).map(|i| page(i).0).collect();
+    let found = cache.get_many(&keys).await.into_iter().enumerate();
+    found.filter_map(|(i, found)| found.map(|found| assert_eq!(found.value, value(i))).map(|()| i)).collect()
+}
+
+/// Writes the pages as if they had arrived together.
+fn put_together(cache: &DiskCache, numbers: std::ops::Range<usize>) {
+    cache.wait_for_writes();
+    let mut pages = Vec::new();
+    numbers.map(page).for_each(|(key, value)| cache.shared.accept(key, value, &mut pages));
+    cache.shared.write(&pages);
+}
+
+#[tokio::test]
+async fn pages_that_arrive_together_share_files_and_survive_a_restart() {
+    // The size of the cache, and the files of 250 pages.
+    for (bytes_max, expected) in [(1 << 30, 3), (100 << 20, 25), (16 << 20, 250)] {
+        let directory = tempfile::tempdir().unwrap();
+        let cache = open(directory.path(), bytes_max);
+        put_together(&cache, 0..250);
+        assert_eq!(files(directory.path()).len(), expected);
+        let (key, value) = page(250);
+        cache.put(&key, value).await;
+        cache.close();
+        let cache = open(directory.path(), bytes_max);
+        cache.wait_for_writes();
+        assert!(pages_in(&cache, 260).await.into_iter().eq(0..251));
+    }
+}
+
+#[tokio::test]
+async fn a_page_is_read_from_its_latest_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let cache = open(directory.path(), 1 << 30);
+    cache.wait_for_writes();
+    let wrong = |i: usize| (page(i).0, value(99));
+    cache.shared.write(&[wrong(0), wrong(1), page(2)]);
+    cache.shared.write(&[wrong(3)]);
+    cache.shared.write(&[page(0)]);
+    cache.shared.write(&[page(1), page(3)]);
+    assert_eq!((pages_in(&cache, 4).await, files(directory.path()).len()), (vec![0, 1, 2, 3], 3));
+}
+
+#[tokio::test]
+async fn a_bundle_goes_as_a_whole() {
+    let damages: [fn(&Path); 3] = [
+        |path| std::fs::write(path, [0xff; 100]).unwrap(),
+        |path| std::fs::File::options().write(true).open(path).unwrap().set_len(5_000).unwrap(),
+        |path| std::fs::remove_file(path).unwrap(),
+    ];
+    for (damage, restarts) in damages.into_iter().flat_map(|damage| [(damage, false), (damage, true)]) {
+        let directory = tempfile::tempdir().unwrap();
+        let mut cache = open(directory.path(), 1 << 30);
+        put_together(&cache, 0..10);
+        damage(&files(directory.path())[0]);
+        if restarts {
+            cache.close();
+            cache = open(directory.path(), 1 << 30);
+            cache.wait_for_writes();
+        }
+        assert!(pages_in(&cache, 10).await.is_empty() && files(directory.path()).is_empty());
+        assert_eq!(cache.stats()[0].size_bytes, 0);
+        assert!(cache.shared.bundles.lock().place(Name::of(&page(9).0)).range.is_none());
+    }
+}
