@@ -139,6 +139,9 @@ impl ColumnPage<'_> {
         }
         let mut projection = early.unwrap_or_else(|| self.fields.project(&self.selection, reader));
         self.fields.find_exceptions(&self.selection, &mut projection, reader).map_err(|fault| self.fail(fault))?;
+        self.fields
+            .search_tested(&mut self.selection, condition, &projection, reader)
+            .map_err(|fault| self.fail(fault))?;
         let outcomes = self.fields.test(&mut self.selection, &projection, reader).map_err(|fault| self.fail(fault))?;
         self.fields
             .search_costly(&mut self.selection, condition, &projection, reader)

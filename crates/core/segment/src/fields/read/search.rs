@@ -19,7 +19,7 @@ use crate::{
     buffer::OutputBuffer,
     error::Fault,
     fields::{
-        encoding::LoadedColumn,
+        encoding::{ColumnHead, LoadedColumn},
         places::{ColumnSearch, Cuts, Hit, Places},
     },
 };
@@ -61,6 +61,31 @@ impl OpenPage<'_> {
         });
         let is_costly: Vec<bool> = is_costly.collect();
         self.hits(selection, condition, Goal::NarrowBy(projection), &|code| is_costly[code])?.narrow(selection);
+        Ok(())
+    }
+
+    /// Like [`OpenPage::search`], only for the rows whose label filters would test addresses, identifiers or texts one by
+    /// one. A search of their column is many times faster.
+    pub(crate) fn search_tested(
+        &mut self,
+        selection: &mut Selection,
+        condition: &LineCondition,
+        projection: &Projection,
+        reader: &dyn FieldReader,
+    ) -> Result<(), Fault> {
+        if !(self.head.is_described() && reader.drops_by_value() && reader.line_tests().is_empty()) {
+            return Ok(());
+        }
+        let is_searched = projection.0.iter().zip(self.head.slot_columns.iter()).map(|(used, columns)| {
+            use ColumnHead::{Addresses, Identifiers, Instants, Numbers, Pooled, Texts};
+            let tested = used.iter().flat_map(|used| &used.tested);
+            let mut heads = tested.map(|tested| &self.head.columns[columns[tested.slot]]);
+            // A search would print numbers, which their test need not.
+            !heads.clone().any(|head| matches!(head, Numbers { .. } | Instants { .. }))
+                && heads.any(|head| matches!(head, Addresses(_) | Identifiers { .. } | Texts { .. } | Pooled(_)))
+        });
+        let is_searched: Vec<bool> = is_searched.collect();
+        self.hits(selection, condition, Goal::NarrowBy(projection), &|code| is_searched[code])?.narrow(selection);
         Ok(())
     }
 
@@ -185,10 +210,19 @@ impl Search<'_, '_> {
             // Each distinct value is tested once.
             LoadedColumn::Dictionary { texts, codes } => literal.touched_entries(texts, head, cuts).map(|touched| {
                 let codes = &codes[..];
+                // Without the lookup of rows and without branches, the loop is several times faster.
+                if hits.len() == codes.len() && matches!(*cells, Cells::All) {
+                    let raised = touched.map(|is_touched| if is_touched { if_touched } else { Hit::No });
+                    hits.iter_mut().zip(codes).for_each(|(hit, &code)| *hit = raised[usize::from(code)].max(*hit));
+                    return Ok(());
+                }
                 self.raise(&cells, hits, if_touched, |position| {
                     codes.get(position).map(|&code| touched[usize::from(code)])
                 })
             }),
+            LoadedColumn::Addresses(addresses) if cuts.is_empty() && !literal.may_be_within_addresses(addresses) => {
+                Some(Ok(()))
+            }
             // One search through the whole column is faster than one for each selected value.
             LoadedColumn::Texts { ends, texts } => literal.touched(texts, ends, cuts).map(|touched| {
                 if !touched.contains(&true) {
