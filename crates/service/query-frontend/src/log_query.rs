@@ -1,8 +1,10 @@
 //! Log queries: split by time and run in the query's direction until the limit is reached.
 
+mod parts;
+
 use std::{num::NonZeroU64, time::Instant};
 
-use futures::{StreamExt, TryStreamExt, future::BoxFuture, stream};
+use futures::{FutureExt, future::BoxFuture};
 use skald_logql::{LogEntries, LogExpr};
 use skald_model::{Stretch, hull};
 use skald_wire::task::{INDEXED_BYTES_MAX, LogTask, TooLarge, requested_range};
@@ -19,6 +21,7 @@ use crate::{
     stats::Stats,
     tree,
 };
+use parts::{Found, limit_of_part, run_in_order};
 
 /// Page size in lines for a query with an interval, unless its limit is larger. One task can then find several entries
 /// if lines are sparse, and a page still fits in memory.
@@ -27,11 +30,29 @@ const SPACED_PAGE: u64 = 1000;
 /// Read limit of a log task that spans several splits, if the tenant has no such limit.
 const LOG_BYTES_MAX: NonZeroU64 = NonZeroU64::new(600 << 20).expect("not zero");
 
-/// Read limit of a log task that spans several days. More is worth spreading over queriers.
+/// Read limit of a log task that spans several days, or runs ahead. More is worth spreading over queriers.
 const RUN_BYTES_MAX: NonZeroU64 = NonZeroU64::new(64 << 20).expect("not zero");
 
 /// Usual number of a querier's slots. One log task keeps several cores busy, so a search needs only one for each querier.
 const SLOTS_PER_QUERIER: usize = 4;
+
+/// A log query, with the limit of the parts in question.
+#[derive(Clone, Copy)]
+struct Search<'a> {
+    request: &'a RequestContext,
+    range: &'a RangeRequest,
+    limit: u64,
+}
+
+impl Search<'_> {
+    fn interval_ns(&self) -> i64 {
+        self.request.limits.split_queries_by_interval.as_nanos()
+    }
+
+    fn task(&self, split: Stretch, bytes_max: Option<NonZeroU64>) -> LogTask {
+        LogTask { limit: self.limit, bytes_max, ..task_for(self.range, split) }
+    }
+}
 
 impl Engine {
     /// Runs a log query and returns the first entries in its direction.
@@ -54,22 +75,19 @@ impl Engine {
         let mut stats = Stats { splits: splits.len() as u64, ..Stats::default() };
         self.metrics.partitions.inc_by(stats.splits);
         let mut runs = split::log_runs(&splits);
+        let search = Search { request, range, limit: range.limit };
         // Without a filter the first split very likely fills the limit. With a filter that is unpredictable.
         let mut parallel = if expr.stages.is_empty() { 1 } else { request.parallelism };
         let mut merge = LogMerge::new(range.limit);
         while !runs.is_empty() && !merge.is_full() {
             let later = runs.split_off(parallel.min(runs.len()));
             let now = std::mem::replace(&mut runs, later);
-            let parts = now.into_iter().map(move |run| self.log_run(request, range, run, interval_ns, parallel));
-            let mut parts = stream::iter(parts).buffered(parallel);
-            // Once the limit is reached, the remaining splits are cancelled.
-            while !merge.is_full()
-                && let Some((entries, part)) = parts.try_next().await?
-            {
-                entries.into_iter().for_each(|entries| merge.add(entries));
-                stats.merge(&part);
-                stats.splits += part.splits;
-            }
+            let wanted = range.limit - merge.count() as u64;
+            let run = move |splits, is_ahead| self.log_run(search, splits, parallel, is_ahead).boxed();
+            let found = run_in_order(&now, wanted, parallel, run).await?;
+            found.entries.into_iter().for_each(|entries| merge.add(entries));
+            stats.merge(&found.stats);
+            stats.splits += found.stats.splits;
             parallel = (parallel * 2).min(request.parallelism);
         }
         stats.entries = merge.count() as u64;
@@ -115,49 +133,37 @@ impl Engine {
     /// Runs consecutive splits as one task. If that is too large, runs `parallel` of them at a time.
     async fn log_run(
         &self,
-        request: &RequestContext,
-        range: &RangeRequest,
+        search: Search<'_>,
         splits: Vec<Stretch>,
-        interval_ns: i64,
         parallel: usize,
-    ) -> Result<(Vec<LogEntries>, Stats), QueryError> {
+        is_ahead: bool,
+    ) -> Result<Found, QueryError> {
         let mut stats = Stats::default();
-        if let [first, .., last] = splits[..] {
-            let all = hull([first, last]);
-            let bytes_max = request.task_bytes_max().unwrap_or(RUN_BYTES_MAX).min(RUN_BYTES_MAX);
-            let task = LogTask { bytes_max: Some(bytes_max), ..task_for(range, all) };
-            if let Limited::Complete(entries) = self.log_task(request, task, &mut stats).await? {
-                return Ok((vec![entries], stats));
+        let limit = limit_of_part(search.limit, is_ahead);
+        if splits.len() > 1 || limit < search.limit {
+            let bytes_max = search.request.task_bytes_max().unwrap_or(RUN_BYTES_MAX).min(RUN_BYTES_MAX);
+            let task = search.task(hull(splits.iter().copied()), Some(bytes_max));
+            if let Limited::Complete(entries) = self.log_task(search.request, task, &mut stats).await? {
+                return Ok(Found::new(entries, stats));
             }
         }
-        let parts = splits.into_iter().map(|split| self.log_part(request, range, split, interval_ns));
-        let mut parts = stream::iter(parts).buffered(parallel);
-        let mut found: Vec<LogEntries> = Vec::new();
-        while (found.iter().map(LogEntries::len).sum::<usize>() as u64) < range.limit
-            && let Some((entries, part)) = parts.try_next().await?
-        {
-            found.extend(entries);
-            stats.merge(&part);
-            stats.splits += part.splits;
-        }
-        Ok((found, stats))
+        let run = move |split, is_ahead| self.log_subpart(Search { limit, ..search }, split, true, is_ahead);
+        let mut found = run_in_order(&splits, limit, parallel, run).await?;
+        found.add_cost(&stats);
+        Ok(found.under(limit, search.limit))
     }
 
     /// Runs one split of a log query as one task, or as several if that task is too large. A split within a single
     /// split interval is always one task.
-    async fn log_part(
-        &self,
-        request: &RequestContext,
-        range: &RangeRequest,
-        split: Stretch,
-        interval_ns: i64,
-    ) -> Result<(Vec<LogEntries>, Stats), QueryError> {
+    async fn log_part(&self, search: Search<'_>, split: Stretch) -> Result<Found, QueryError> {
+        let Search { request, range, limit } = search;
+        let interval_ns = search.interval_ns();
         let mut stats = Stats::default();
         let is_short = split::log_splits(split, interval_ns, range.direction).len() == 1;
         let bytes_max = request.task_bytes_max().unwrap_or(LOG_BYTES_MAX);
-        let task = LogTask { bytes_max: (!is_short).then_some(bytes_max), ..task_for(range, split) };
+        let task = search.task(split, (!is_short).then_some(bytes_max));
         let bytes = match self.log_task(request, task, &mut stats).await? {
-            Limited::Complete(entries) => return Ok((vec![entries], stats)),
+            Limited::Complete(entries) => return Ok(Found::new(entries, stats)),
             Limited::TooLarge(TooLarge::Bytes(bytes)) => bytes,
             Limited::TooLarge(_) => return Err(unexpected_outcome()),
         };
@@ -176,36 +182,30 @@ impl Engine {
         stats.splits = splits.len() as u64 - 1;
         self.metrics.partitions.inc_by(stats.splits);
         let may_divide = is_unpruned && splits.len() > 1;
-        let parts = splits.into_iter().map(|split| self.log_subpart(request, range, split, interval_ns, may_divide));
-        let mut parts = stream::iter(parts).buffered(request.parallelism);
-        let (mut found, mut count) = (Vec::new(), 0);
-        while count < range.limit
-            && let Some((entries, part)) = parts.try_next().await?
-        {
-            count += entries.iter().map(LogEntries::len).sum::<usize>() as u64;
-            found.extend(entries);
-            stats.merge(&part);
-            stats.splits += part.splits;
-        }
-        Ok((found, stats))
+        let run = move |split, is_ahead| self.log_subpart(search, split, may_divide, is_ahead);
+        let mut found = run_in_order(&splits, limit, request.parallelism, run).await?;
+        found.add_cost(&stats);
+        Ok(found)
     }
 
-    /// Runs a part of a split that was too large: like a split if it `may_divide` again, and otherwise as one task.
+    /// Runs a part of a task that was too large: like a split if it `may_divide` again, and otherwise as one task.
     fn log_subpart<'a>(
         &'a self,
-        request: &'a RequestContext,
-        range: &'a RangeRequest,
+        search: Search<'a>,
         part: Stretch,
-        interval_ns: i64,
         may_divide: bool,
-    ) -> BoxFuture<'a, Result<(Vec<LogEntries>, Stats), QueryError>> {
+        is_ahead: bool,
+    ) -> BoxFuture<'a, Result<Found, QueryError>> {
         Box::pin(async move {
-            if may_divide {
-                return self.log_part(request, range, part, interval_ns).await;
-            }
-            let mut stats = Stats::default();
-            let entries = self.log_task(request, task_for(range, part), &mut stats).await?.complete()?;
-            Ok((vec![entries], stats))
+            let own = Search { limit: limit_of_part(search.limit, is_ahead), ..search };
+            let found = if may_divide {
+                self.log_part(own, part).await?
+            } else {
+                let mut stats = Stats::default();
+                let entries = self.log_task(own.request, own.task(part, None), &mut stats).await?.complete()?;
+                Found::new(entries, stats)
+            };
+            Ok(found.under(own.limit, search.limit))
         })
     }
 

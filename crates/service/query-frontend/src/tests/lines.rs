@@ -55,6 +55,37 @@ async fn log_queries_too_large_for_a_querier_are_cut() {
     assert_eq!(lengths, [10, 2, 2, 2, 2, 2]);
 }
 
+/// Of four large days with 180 matches each, only the first looks for the whole limit at once.
+#[tokio::test]
+async fn large_parts_that_run_ahead_stop_early_and_run_again_if_they_are_needed() {
+    const GAP: i64 = 8 * 60 * SECOND;
+    let end = NOW - 22 * HOUR;
+    // The limit, and the limit of the first task that reads the second day.
+    for (limit, ahead) in [(90, 90), (200, 100), (500, 125), (700, 175), (1000, 250)] {
+        let world = World::new(Limits::default(), |task| {
+            let Task::Log(task) = task else { panic!("not a log task: {task:?}") };
+            if (1..=64 << 20).contains(&task.bytes_max) {
+                return Ok(Outcome::Shards(pb::ShardsOutcome { bytes: 100 << 20, ..Default::default() }));
+            }
+            let times = (task.from_ns / GAP..task.to_ns / GAP).rev().take(task.limit as usize);
+            let rows: Vec<Row<'_>> = times.map(|gaps| ("x", gaps * GAP, "l", [].as_slice())).collect();
+            let entries = answer("{app=\"x\"}", Direction::Backward, &rows).encode().into();
+            Ok(Outcome::Log(pb::LogOutcome { entries, next_hash: None }))
+        });
+        let range = format!("start={}&end={end}&limit={limit}", end - 96 * HOUR);
+        let (status, body) =
+            world.get(&format!("/loki/api/v1/query_range?query={{app=%22x%22}}|=%22l%22&{range}"), &[]).await;
+        let values: Vec<_> = (1..=limit.min(720)).map(|gaps| format!("[\"{}\",\"l\"]", end - gaps * GAP)).collect();
+        assert!(status == 200 && body.contains(&format!("\"values\":[{}]", values.join(","))), "{limit}: {body}");
+        let of_second_day = world.take_tasks().into_iter().find_map(|task| match task {
+            Task::Log(task) if task.to_ns == end - 24 * HOUR && task.bytes_max > 64 << 20 => Some(task.limit),
+            _ => None,
+        });
+        // The first day may have filled the limit before that task was sent.
+        assert!(of_second_day.map_or(limit <= 180, |sent| sent == ahead), "{limit}: {of_second_day:?}");
+    }
+}
+
 /// The interval applies across splits and pages, in both directions.
 #[tokio::test]
 async fn entries_an_interval_apart() {
