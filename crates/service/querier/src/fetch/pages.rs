@@ -26,6 +26,7 @@ pub(crate) struct Lookup<'a> {
     units: Vec<Range<u64>>,
     /// The value of each unit, if the cache has it.
     found: Vec<Option<Bytes>>,
+    /// The units to fetch: those that the cache lacks, then any for other tasks.
     missing: Vec<Unit>,
 }
 
@@ -40,9 +41,7 @@ impl Fetcher {
         ranges: &'a [Range<u64>],
     ) -> Lookup<'a> {
         let units = kind.covering(ranges);
-        let key_kind = if matches!(kind, Units::IndexParts) { "index" } else { PAGE_KIND };
-        let keys: Vec<String> =
-            units.iter().map(|unit| cache_key(key_kind, tenant.as_str(), object.name, &range_text(unit))).collect();
+        let keys: Vec<String> = units.iter().map(|unit| unit_key(&kind, tenant, &object, unit)).collect();
         cost.page_cache.requested(keys.len() as u64);
         let cached = self.cache_for(&object).get_many(&keys).await;
         let mut found = Vec::with_capacity(units.len());
@@ -59,7 +58,24 @@ impl Fetcher {
     }
 }
 
+fn unit_key(kind: &Units, tenant: &TenantId, object: &Object<'_>, unit: &Range<u64>) -> String {
+    let key_kind = if matches!(kind, Units::IndexParts) { "index" } else { PAGE_KIND };
+    cache_key(key_kind, tenant.as_str(), object.name, &range_text(unit))
+}
+
 impl Lookup<'_> {
+    /// Also fetches and caches up to `factor` times as many bytes between the missing ones, which other tasks will need.
+    pub(crate) fn with_gaps(mut self, factor: u64) -> Self {
+        for block in self.kind.between(&self.missing_ranges(), factor) {
+            // Blocks that were found may lie between missing ones.
+            if self.units.binary_search_by_key(&block.start, |unit| unit.start).is_err() {
+                let key = unit_key(&self.kind, self.tenant, &self.object, &block);
+                self.missing.push((block, key));
+            }
+        }
+        self
+    }
+
     /// Returns the bytes that the result will keep in memory.
     pub(crate) fn held_bytes(&self) -> u64 {
         total_bytes(&self.units)
@@ -67,7 +83,9 @@ impl Lookup<'_> {
 
     /// Returns the bytes that must be transferred, with the gaps between them.
     pub(crate) fn missing_bytes(&self) -> u64 {
-        total_bytes(&self.kind.requests(&self.missing_ranges()))
+        let mut ranges = self.missing_ranges();
+        ranges.sort_unstable_by_key(|range| range.start);
+        total_bytes(&self.kind.requests(&ranges))
     }
 
     /// Returns the bytes of the ranges, in their order. All requests are sent at once.

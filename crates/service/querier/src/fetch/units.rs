@@ -11,6 +11,10 @@ const BLOCK_BYTES: u64 = 32 << 10;
 /// Gaps between blocks are fetched, the smallest first, up to one byte for this many bytes of blocks.
 const BYTES_PER_GAP_BYTE: u64 = 2;
 
+/// Widest gap that is fetched for the other tasks of a query. If they run elsewhere, it must cost no more than the requests
+/// that it saves.
+const SHARED_GAP_BYTES_MAX: u64 = 2 * RANGE_JOIN_GAP_BYTES;
+
 /// The way in which ranges of a section are cached.
 #[derive(Clone, Debug)]
 pub(crate) enum Units {
@@ -36,9 +40,19 @@ impl Units {
     pub(super) fn requests(&self, units: &[Range<u64>]) -> Vec<Range<u64>> {
         let gap = match self {
             Self::Ranges | Self::IndexParts => RANGE_JOIN_GAP_BYTES,
-            Self::Blocks(_) => widest_affordable_gap(units),
+            Self::Blocks(_) => widest_gap(units, RANGE_JOIN_GAP_BYTES, total_bytes(units) / BYTES_PER_GAP_BYTE),
         };
         join_ranges(units, gap, RANGE_JOIN_BYTES_MAX)
+    }
+
+    /// Returns the blocks in the smallest gaps between the ascending `units`, of up to `factor` times their bytes.
+    pub(super) fn between(&self, units: &[Range<u64>], factor: u64) -> Vec<Range<u64>> {
+        if factor == 0 || !matches!(self, Self::Blocks(_)) {
+            return Vec::new();
+        }
+        let widest = widest_gap(units, SHARED_GAP_BYTES_MAX, total_bytes(units) * factor);
+        let gaps = units.windows(2).map(|pair| pair[0].end..pair[1].start);
+        self.covering(&gaps.filter(|gap| gap.end - gap.start <= widest).collect::<Vec<_>>())
     }
 
     /// Returns the bytes of `ranges`, from the `units` that cover them and their `values`. A range that leaves the area
@@ -58,12 +72,11 @@ fn block_starts(area: &Range<u64>, range: &Range<u64>) -> impl Iterator<Item = u
     (first..end).step_by(BLOCK_BYTES as usize)
 }
 
-/// Returns the widest gap between the ascending `blocks` that is worth fetching. Each saves a request.
-fn widest_affordable_gap(blocks: &[Range<u64>]) -> u64 {
+/// Returns the widest gap between the ascending `blocks`, up to `gap_max`, that fits into `room` with all narrower ones.
+fn widest_gap(blocks: &[Range<u64>], gap_max: u64, mut room: u64) -> u64 {
     let mut gaps: Vec<u64> = blocks.windows(2).map(|pair| pair[1].start - pair[0].end).collect();
-    gaps.retain(|gap| (1..=RANGE_JOIN_GAP_BYTES).contains(gap));
+    gaps.retain(|gap| (1..=gap_max).contains(gap));
     gaps.sort_unstable();
-    let mut room = total_bytes(blocks) / BYTES_PER_GAP_BYTE;
     let mut widest = 0;
     for equal in gaps.chunk_by(|a, b| a == b) {
         let Some(left) = room.checked_sub(equal.iter().sum()) else { break };
@@ -112,6 +125,24 @@ mod tests {
             let blocks = units.covering(&pair);
             assert!(blocks.iter().all(|block| pair.iter().any(|r| r.start < block.end && block.start < r.end)));
             assert_eq!(units.cut(&pair, &blocks, blocks.iter().map(bytes).collect()), pair.each_ref().map(bytes));
+        }
+    }
+
+    #[test]
+    fn blocks_for_other_tasks_fill_the_smallest_gaps() {
+        // The numbers of the blocks, the factor, and the numbers of the further blocks.
+        type Case<'a> = (&'a [u64], u64, &'a [u64]);
+        let cases: [Case<'_>; 5] = [
+            (&[0, 2], 0, &[]),
+            (&[0, 1, 3], 1, &[2]),
+            (&[0, 3, 10], 1, &[1, 2]),
+            (&[0, 3, 10], 3, &[1, 2, 4, 5, 6, 7, 8, 9]),
+            (&[0, 18], 15, &[]),
+        ];
+        let blocks = |numbers: &[u64]| numbers.iter().map(|number| number * B..(number + 1) * B).collect::<Vec<_>>();
+        for (numbers, factor, expected) in cases {
+            assert_eq!(Units::Blocks(0..u64::MAX).between(&blocks(numbers), factor), blocks(expected), "{numbers:?}");
+            assert!(Units::Ranges.between(&blocks(numbers), factor).is_empty());
         }
     }
 

@@ -56,7 +56,7 @@ impl PageBatch {
     ) -> Result<(Vec<FetchedPage>, Lease), Failure> {
         let Self { section, pages, condition, asks_rows } = self;
         let ranges: Vec<_> = pages.iter().flat_map(|page| page.ranges.iter().cloned()).collect();
-        let mut reader = StepReader { context: &context, section: &section, lease: &mut lease, widens: true };
+        let mut reader = StepReader::of_scan(&context, &section, &mut lease);
         let mut fetched = reader.fetch(&ranges).await?.into_iter();
         let pages = pages.into_iter().map(|page| FetchedPage::take(page, &mut fetched, &condition, asks_rows));
         Ok((pages.collect(), lease))

@@ -6,6 +6,7 @@
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
+use skald_model::{Stretch, common};
 use skald_server::TimeSlice;
 
 use super::{FetchedPage, window::Lease};
@@ -18,6 +19,9 @@ use crate::{
 
 /// Larger shapes of a page are decoded again in each stage. They would fill the window in place of its columns.
 pub(crate) const KEPT_SHAPES_BYTES_MAX: usize = 64 << 10;
+
+/// A task with a smaller part of a section only touches it with the windows of its first steps.
+const SHARED_PARTS_MAX: u64 = 16;
 
 /// A page of a staged read, with the reader's `state` for it.
 pub(crate) struct StagedPage<T> {
@@ -48,9 +52,17 @@ pub(crate) struct StepReader<'a> {
     pub(crate) lease: &'a mut Lease,
     /// Whether later steps will probably be needed too, so that a miss of the cache widens the window.
     pub(crate) widens: bool,
+    /// See [`Lookup::with_gaps`](crate::fetch::Lookup::with_gaps).
+    pub(crate) gap_factor: u64,
 }
 
-impl StepReader<'_> {
+impl<'a> StepReader<'a> {
+    /// Creates the reader for a step of a scan. All its other steps will be read, and so will the other tasks of its query.
+    pub(crate) fn of_scan(context: &'a Arc<ReadContext>, section: &'a Section, lease: &'a mut Lease) -> Self {
+        let gap_factor = read_by_others(section.entry.times(), context.scope.range, context.attempt.cost.query_ns);
+        Self { context, section, lease, widens: true, gap_factor: if section.unfolded { 0 } else { gap_factor } }
+    }
+
     /// Returns the bytes of `ranges`, which the lease then holds.
     pub(crate) async fn fetch(&mut self, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, Failure> {
         let attempt = &self.context.attempt;
@@ -58,10 +70,14 @@ impl StepReader<'_> {
         let wanted = crate::fetch::total_bytes(ranges);
         self.lease.grow(wanted).await;
         let _timer = Timer::start(&attempt.cost.times.fetch);
-        let lookup = self.section.look_up(attempt, ranges).await;
+        let mut lookup = self.section.look_up(attempt, ranges).await.with_gaps(self.gap_factor);
         let held = lookup.held_bytes();
         let missing = lookup.missing_bytes();
-        self.lease.grow(held.max(missing).saturating_sub(wanted)).await;
+        let has_waited = self.lease.grow(held.max(missing).saturating_sub(wanted)).await;
+        if has_waited && missing > 0 {
+            // Another task may have fetched them meanwhile.
+            lookup = self.section.look_up(attempt, ranges).await.with_gaps(self.gap_factor);
+        }
         if missing > 0 && self.widens {
             self.lease.widen();
         }
@@ -102,6 +118,39 @@ impl StepReader<'_> {
                 return Ok((stages, pages));
             }
             arrived = self.fetch(&ranges).await?;
+        }
+    }
+}
+
+/// Estimates how many times as much of a `section` the other tasks of a query over `query_ns` read as the one for `task`.
+/// A lane has the pages of each stream in the order of time, so theirs lie between its own.
+fn read_by_others(section: Stretch, task: Stretch, query_ns: u64) -> u64 {
+    let length = |(from, to): Stretch| to.0.saturating_sub(from.0).max(0) as u64;
+    let own_ns = length(common(section, task));
+    let others_ns = (length(section) - own_ns).min(query_ns.saturating_sub(length(task)));
+    let factor = (others_ns as f64 / own_ns.max(1) as f64).round() as u64;
+    if factor < SHARED_PARTS_MAX { factor } else { 0 }
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_model::stretch_ns;
+
+    use super::*;
+
+    #[test]
+    fn a_task_reads_for_others_only_where_they_share_its_section() {
+        // The range of the task, the length of the query, and the factor in a section from 0 to 240.
+        for (task, query_ns, expected) in [
+            ((0, 20), 0, 0),
+            ((0, 20), 20, 0),
+            ((0, 20), 60, 2),
+            ((100, 120), 1000, 11),
+            ((-5, 240), 1000, 0),
+            ((235, 260), 1000, 0),
+            ((300, 320), 1000, 0),
+        ] {
+            assert_eq!(read_by_others(stretch_ns(0, 240), stretch_ns(task.0, task.1), query_ns), expected, "{task:?}");
         }
     }
 }

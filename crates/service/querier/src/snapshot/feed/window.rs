@@ -115,10 +115,10 @@ impl Lease {
         self.window.bytes_max / parts as u64
     }
 
-    /// Waits until the window has room for `more` bytes, and takes them.
-    pub(crate) async fn grow(&mut self, more: u64) {
+    /// Waits until the window has room for `more` bytes, and takes them. Returns whether it had to wait.
+    pub(crate) async fn grow(&mut self, more: u64) -> bool {
         if more == 0 {
-            return;
+            return false;
         }
         let (window, number) = (&*self.window, self.number);
         let taken = window.wait_for(|state| {
@@ -139,6 +139,7 @@ impl Lease {
         if has_waited {
             self.window.changed.notify_waiters();
         }
+        has_waited
     }
 
     /// Gives back all but `bytes`.

@@ -35,7 +35,7 @@ impl OrderedRead {
         let PlannedPages { section, mut pages, condition, asks_rows } = batch;
         pages.retain(|planned| !self.request.horizon.excludes(planned.span));
         let ranges: Vec<_> = pages.iter().flat_map(|planned| planned.page.ranges.iter().cloned()).collect();
-        let mut reader = StepReader { context: &self.context, section: &section, lease, widens };
+        let mut reader = StepReader { context: &self.context, section: &section, lease, widens, gap_factor: 0 };
         let mut fetched = reader.fetch(&ranges).await?.into_iter();
         self.compute(move |read, time_slice| {
             let mut decoded = Decoded::default();

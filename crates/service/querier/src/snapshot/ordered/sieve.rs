@@ -118,8 +118,13 @@ impl OrderedRead {
             pages.push(StagedPage { page, missing: Vec::new(), state: planned });
         }
         let sieve = Sieve { read: self.clone(), section: batch.section.clone(), progress, kept: Vec::new() };
-        let mut reader =
-            StepReader { context: &self.context, section: &batch.section, lease: &mut lease, widens: true };
+        let mut reader = StepReader {
+            context: &self.context,
+            section: &batch.section,
+            lease: &mut lease,
+            widens: true,
+            gap_factor: 0,
+        };
         let (sieve, _) = reader.run(sieve, pages).await?;
         batch.pages = sieve.kept;
         Ok(batch)

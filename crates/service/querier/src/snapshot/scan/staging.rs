@@ -103,7 +103,7 @@ pub(super) async fn fetch(
         StagedPage { page: FetchedPage::deferred(page, &condition, asks_rows), missing: Vec::new(), state }
     });
     let pages = pages.collect();
-    let mut reader = StepReader { context: &context, section: &section, lease: &mut lease, widens: true };
+    let mut reader = StepReader::of_scan(&context, &section, &mut lease);
     let (_, pages) = reader.run(Scanning(request), pages).await?;
     Ok((pages.into_iter().map(|staged| staged.page).collect(), lease))
 }
