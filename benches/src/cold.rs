@@ -1,5 +1,6 @@
 //! `skald-bench cold`: the wait for queries over lines that lie only in the bucket.
 
+mod kept;
 mod queries;
 mod relay;
 
@@ -10,10 +11,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::Args;
 use reqwest::StatusCode;
-use skald_testkit::s3::S3Server;
+use skald_testkit::s3::{S3Handle, S3Server};
 
 use crate::{
     load::Pusher,
@@ -21,6 +22,7 @@ use crate::{
     push::{self, Plan},
     server, table,
 };
+use kept::Pushed;
 use queries::{Query, Target, count_rows};
 use relay::{Mode, Relay};
 
@@ -60,6 +62,9 @@ pub(crate) struct Options {
     /// Minutes to wait before the last merges. Windows are merged only once no fold has added to them for 15.
     #[arg(long, default_value_t = 16)]
     rest_minutes: u64,
+    /// Keep a copy of the merged bucket in this folder. If it has one, ask that, and push nothing.
+    #[arg(long)]
+    keep: Option<PathBuf>,
     /// Run only the queries whose names contain this text.
     #[arg(long, default_value = "")]
     only: String,
@@ -76,21 +81,11 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     let relay = Relay::start(bucket.address()).await?;
     let process = Process::new(options.skald.clone(), &format!("http://{}", relay.address), &settings(&options))?;
     let mut run = Run { process, relay, latency: Duration::from_millis(options.latency_ms) };
-    let span = options.hours * 3600;
-    let end = push::now()?;
-    let bodies = options.megabytes;
-    let plan = Plan { streams: 400, streams_per_body: 20, body_bytes: BODY_BYTES, start: end - span, span, bodies };
+    let Pushed { megabytes, hours, end } = run.fill(&bucket.handle, &options).await?;
 
     run.process.start().await?;
-    run.push(&plan).await?;
-    // The flush has ended once the server has stopped.
-    run.process.restart_cold().await?;
-    run.fold().await?;
-    tokio::time::sleep(Duration::from_secs(options.rest_minutes * 60)).await;
-    run.fold().await?;
-
-    let target = Target::new(&run.process.url, end, span);
-    let title = format!("{bodies} MB over {} h, {} ms a request", options.hours, options.latency_ms);
+    let target = Target::new(&run.process.url, end, hours * 3600);
+    let title = format!("{megabytes} MB over {hours} h, {} ms a request", options.latency_ms);
     print!("{}", table::head(&title, &COLUMNS));
     let mut waits = Vec::new();
     for query in target.queries().await?.iter().filter(|query| query.name.contains(&options.only)) {
@@ -117,6 +112,38 @@ fn settings(options: &Options) -> Vec<(&'static str, String)> {
 }
 
 impl Run {
+    /// Fills `bucket` with merged lines, from a kept copy if there is one. The server does not run before or after.
+    async fn fill(&mut self, bucket: &S3Handle, options: &Options) -> Result<Pushed> {
+        let Some(folder) = &options.keep else { return self.push_and_merge(options).await };
+        let context = || format!("--keep {}", folder.display());
+        if let Some(pushed) = kept::load(folder, bucket).with_context(context)? {
+            // Merges that have become due must not run during a query.
+            self.process.start().await?;
+            self.fold().await?;
+            self.process.stop().await?;
+            return Ok(pushed);
+        }
+        let pushed = self.push_and_merge(options).await?;
+        kept::save(folder, bucket, pushed).with_context(context)?;
+        Ok(pushed)
+    }
+
+    async fn push_and_merge(&mut self, options: &Options) -> Result<Pushed> {
+        let span = options.hours * 3600;
+        let end = push::now()?;
+        let bodies = options.megabytes;
+        let plan = Plan { streams: 400, streams_per_body: 20, body_bytes: BODY_BYTES, start: end - span, span, bodies };
+        self.process.start().await?;
+        self.push(&plan).await?;
+        // The flush has ended once the server has stopped.
+        self.process.restart_cold().await?;
+        self.fold().await?;
+        tokio::time::sleep(Duration::from_secs(options.rest_minutes * 60)).await;
+        self.fold().await?;
+        self.process.stop().await?;
+        Ok(Pushed { megabytes: bodies, hours: options.hours, end })
+    }
+
     async fn push(&self, plan: &Plan) -> Result<()> {
         let pusher = Arc::new(Pusher::new(&self.process.url, None)?);
         for first in (0..plan.bodies).step_by(BODIES_AHEAD as usize) {

@@ -53,7 +53,7 @@ impl Objects {
         found.ok_or_else(|| s3_error!(NoSuchKey))
     }
 
-    fn write(
+    pub(super) fn write(
         &self,
         bucket: &str,
         key: &str,

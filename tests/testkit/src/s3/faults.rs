@@ -141,6 +141,12 @@ impl S3Handle {
         self.objects.body(bucket, key)
     }
 
+    /// Stores an object without a request.
+    pub fn put_object(&self, bucket: &str, key: &str, body: Bytes) -> anyhow::Result<()> {
+        self.objects.write(bucket, key, body, None, None).map_err(|error| anyhow::anyhow!("{error:?}"))?;
+        Ok(())
+    }
+
     pub(super) fn backend(&self) -> Backend {
         Backend::new(self.objects.clone())
     }
