@@ -43,7 +43,9 @@ use crate::hasher::BuildSliceHasher;
 pub(crate) use analysis::Needs;
 pub(crate) use directory::{FieldsDirectory, PageFields, PlannedFields};
 pub(crate) use offsets::{HeadOffsets, SharedOffsets};
-pub(crate) use read::{Destination, HeadSummary, KeyedGroups, KeyedPartition, OpenPage, Outcomes, Partition};
+pub(crate) use read::{
+    Destination, HeadSummary, KeyedGroups, KeyedPartition, KnownLines, OpenPage, Outcomes, Partition,
+};
 pub use read::{Selection, ValueSink};
 pub(crate) use shapes::SectionShapes;
 

@@ -81,7 +81,7 @@ pub use label_filter::LabelFilter;
 pub use merge::{Merge, MergeStats, RowSource, merge};
 pub use page::{Chunk, Column, PageMeta};
 pub use plan::{Columns, LineSelection, MetadataSelection, ReadPlan, SketchPlan, plan_read, plan_streams};
-pub use read::{ColumnPage, Matching, MetadataPage, Need, PageFeatures, PageRead, Reduction, RowTest};
+pub use read::{ColumnPage, KnownFields, Matching, MetadataPage, Need, PageFeatures, PageRead, Reduction, RowTest};
 pub use sketch::{SketchHashes, ValueSketch};
 pub use sort::{SortedRows, sort_rows};
 pub use streams::{Grouping, LabelTest, Stream, StreamBlock, StreamMeta, StreamSet, Streams};

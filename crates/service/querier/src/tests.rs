@@ -26,6 +26,7 @@ mod counting;
 mod damage;
 mod dashboards;
 mod demoted;
+mod detected_fields;
 mod fakes;
 mod fields;
 mod floors;

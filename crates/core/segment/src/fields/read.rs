@@ -8,7 +8,8 @@
 //! - `page_shape`: a shape as a query sees it.
 //! - `projection`: the slots that a query reads, and thus the payloads to fetch.
 //! - `needs`: the same for format 2, and the shapes that filters rule out.
-//! - `listed`: the values that the head lists.
+//! - `naming`, `listed`: the detected fields of the slots, and the values that the head lists.
+//! - `known`: the shapes and values that a survey has read.
 //!
 //! An [`OpenPage`] loads columns on demand. Each of its operations takes a [`Selection`] of rows:
 //!
@@ -28,11 +29,13 @@ mod filter;
 mod group;
 mod hits;
 mod keyed;
+mod known;
 mod lengths;
 mod listed;
 mod literal;
 mod locator;
 mod members;
+mod naming;
 mod needs;
 mod open;
 mod outcomes;
@@ -50,6 +53,7 @@ mod summary;
 mod template;
 
 pub(crate) use keyed::{KeyedGroups, KeyedPartition};
+pub(crate) use known::KnownLines;
 pub(crate) use listed::{Destination, HeadSummary};
 pub(crate) use open::OpenPage;
 pub(crate) use outcomes::Outcomes;

@@ -144,6 +144,24 @@ impl ColumnPage<'_> {
     /// # Errors
     /// As [`PageRead::decode`].
     pub fn values(&mut self, sink: &mut dyn ValueSink) -> Result<(), SegmentError> {
+        self.feed(sink, true)
+    }
+
+    /// Like [`ColumnPage::values`], for the metadata alone.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn metadata_values(&mut self, sink: &mut dyn ValueSink) -> Result<(), SegmentError> {
+        self.feed(sink, false)
+    }
+
+    /// Returns whether selected lines of one shape may differ in their keys. The rows must be located, as they are after
+    /// [`ColumnPage::values`].
+    pub fn hides_keys(&self) -> bool {
+        self.fields.hides_keys(&self.selection)
+    }
+
+    fn feed(&mut self, sink: &mut dyn ValueSink, with_lines: bool) -> Result<(), SegmentError> {
         self.locate_rows()?;
         let rows = self.selection.rows().to_vec();
         // The sink already has the rest from the head and the sketches.
@@ -163,7 +181,9 @@ impl ColumnPage<'_> {
                 continue;
             }
             let selection = self.selection.gather(&indexes);
-            self.fields.values(&selection, labels, sink, &mut whole).map_err(|fault| self.fail(fault))?;
+            if with_lines {
+                self.fields.values(&selection, labels, sink, &mut whole).map_err(|fault| self.fail(fault))?;
+            }
             for (planned, values) in &metadata {
                 // Queries show this metadata as a stream label, not as a field.
                 if planned.key.as_ref().is_some_and(|key| labels.get(key) == Some(DEMOTED_VALUE)) {

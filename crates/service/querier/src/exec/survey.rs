@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use skald_logql::LogEntries;
 use skald_model::Rows;
-use skald_segment::{ColumnPage, PageRead, ValueSink};
+use skald_segment::{ColumnPage, KnownFields, PageRead, ValueSink};
 use skald_server::TimeSlice;
 use skald_wire::{
     pb,
@@ -45,6 +45,11 @@ trait Survey: Send + 'static {
 
     /// Returns a sink for the heads and sketches of pages, if the survey can take these in place of the pages.
     fn sketch_sink(&mut self) -> Option<&mut dyn ValueSink> {
+        None
+    }
+
+    /// Returns the fields that were read so far, if the survey skims the shared pages that have no others.
+    fn known_fields(&self) -> Option<&KnownFields> {
         None
     }
 

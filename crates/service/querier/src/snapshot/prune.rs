@@ -48,6 +48,21 @@ pub(crate) struct SectionPages {
     is_exempt: Vec<bool>,
 }
 
+impl SectionPages {
+    /// Returns some `pages` that were taken out of these, for a separate read.
+    pub(crate) fn with_pages(&self, pages: Vec<PageRead>) -> Self {
+        Self {
+            section: self.section.clone(),
+            pages,
+            condition: self.condition.clone(),
+            asks_rows: self.asks_rows,
+            planned_bytes: self.planned_bytes,
+            skipped: self.skipped,
+            is_exempt: Vec::new(),
+        }
+    }
+}
+
 /// Returns the pages of each slice that may contain a matching line. Counts the others as skipped.
 pub(crate) async fn pages(
     context: &Arc<ReadContext>,

@@ -2,16 +2,18 @@
 //!
 //! - `sketches`: replaces pages by their heads and sketches.
 //! - `choose`: samples the other pages if there are too many.
+//! - `shared`: skims the pages that have few selected rows.
 //!
 //! Columns, heads and sketches are yielded only if the query has no stages and the plan need not ask the rows.
 
 mod choose;
+mod shared;
 mod sketches;
 
 use std::sync::Arc;
 
 use skald_planner::Need;
-use skald_segment::{Columns, PageRead, RowSource, ValueSink};
+use skald_segment::{Columns, KnownFields, PageRead, RowSource, ValueSink};
 
 use super::{
     Snapshot,
@@ -36,11 +38,16 @@ pub(crate) trait SampleConsumer: Consumer {
     /// Number of bytes of columnar lines that cost as much as one byte of text.
     const COLUMN_BYTES: u64;
 
-    /// Sets the number of rows that each row of the following batches stands for. It starts at 1.
+    /// Sets the number of rows that each row of the following batches stands for. It starts at 1, and is 0 for
+    /// pages that are skimmed.
     fn set_weight(&mut self, weight: f64);
 
     /// Returns a sink for the heads and sketches of pages, if the consumer can take these in place of the pages.
     fn sketch_sink(&mut self) -> Option<&mut dyn ValueSink>;
+
+    /// Returns the fields that were read so far, if the consumer needs no weights, and only a few of the shared pages
+    /// that have no other fields.
+    fn known_fields(&self) -> Option<&KnownFields>;
 }
 
 /// The extent of a sample.
@@ -49,6 +56,15 @@ pub(crate) struct Coverage {
     pub(crate) sampled: bool,
     /// Bytes of the pages from which the sample was drawn.
     pub(crate) stored_bytes: u64,
+}
+
+/// The ways in which a consumer does without reading pages.
+#[derive(Clone, Copy)]
+struct Shortcuts {
+    /// See [`SampleConsumer::sketch_sink`].
+    takes_sketches: bool,
+    /// See [`SampleConsumer::known_fields`].
+    skims: bool,
 }
 
 /// The pages to read.
@@ -68,7 +84,8 @@ impl Snapshot<AllRows> {
         mut consumer: C,
     ) -> Result<(C, Coverage), Failure> {
         assert_eq!(self.query.content(), Content::Whole, "samples consist of whole rows");
-        let takes_sketches = consumer.sketch_sink().is_some();
+        let shortcuts =
+            Shortcuts { takes_sketches: consumer.sketch_sink().is_some(), skims: consumer.known_fields().is_some() };
         let begun = self.begin_read(|context, layout, time_slice| {
             let need = if context.scope.takes_every_row() { Need::Columns } else { Need::Lines };
             Plan::new(context, layout, need, time_slice)
@@ -92,7 +109,7 @@ impl Snapshot<AllRows> {
             }
             coverage.sampled |= self.deliver_merged(&plan, recent, budget, &mut delivery).await?;
             let share = (u128::from(budget) * u128::from(bytes + 1)).div_ceil(u128::from(total + 1)) as u64;
-            let part = sample_pages(&self.context, &plan, share, takes_sketches, &mut delivery).await?;
+            let part = sample_pages(&self.context, &plan, share, shortcuts, &mut delivery).await?;
             coverage.sampled |= part.sampled;
             coverage.stored_bytes += part.stored_bytes;
         }
@@ -127,7 +144,7 @@ async fn sample_pages<C: SampleConsumer>(
     context: &Arc<ReadContext>,
     plan: &Plan,
     budget: u64,
-    takes_sketches: bool,
+    Shortcuts { takes_sketches, skims }: Shortcuts,
     delivery: &mut Delivery<C>,
 ) -> Result<Coverage, Failure> {
     let mut sections = prune::pages(context, plan.unique(), &Columns { arrivals: false, ..Columns::ALL }).await?;
@@ -135,13 +152,17 @@ async fn sample_pages<C: SampleConsumer>(
     if takes_sketches {
         sections = sketches::summarise(context, sections, delivery).await?;
     }
-    let PageSample { mut sections, weights, coverage } =
+    let PageSample { mut sections, weights, mut coverage } =
         delivery.run(move |outlet| choose_pages(sections, budget, outlet)).await?;
     // Sketches have no times, so a consumer that takes them needs none.
     for section in sections.iter_mut().filter(|section| takes_sketches && takes_all_rows(context, section.asks_rows)) {
         section.pages.iter_mut().for_each(PageRead::skip_times);
     }
-    read_pages(context, sections, weights, delivery).await?;
+    if skims {
+        coverage.sampled |= shared::skim(context, sections, budget, delivery).await?;
+    } else {
+        read_pages(context, sections, weights, delivery).await?;
+    }
     Ok(coverage)
 }
 

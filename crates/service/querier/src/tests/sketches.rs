@@ -61,14 +61,14 @@ async fn worlds(row: fn(usize) -> Row) -> [World; 2] {
     [at(Location::Memory(0)).await, at(Location::Folded).await]
 }
 
-fn task(query: &str, name: Option<&str>) -> pb::SurveyTask {
+pub(super) fn task(query: &str, name: Option<&str>) -> pb::SurveyTask {
     let fields = pb::FieldsRequest { name: name.map(str::to_owned), limit: 1000, accepts_sketches: true };
     let question = Some(Question::Fields(fields));
     pb::SurveyTask { query: query.into(), from_ns: WINDOW, to_ns: time(ROWS), bytes_max: 1 << 30, question }
 }
 
 /// Returns the outcome and the number of pages read.
-async fn survey(world: &World, task: &pb::SurveyTask) -> (pb::SurveyOutcome, u64) {
+pub(super) async fn survey(world: &World, task: &pb::SurveyTask) -> (pb::SurveyOutcome, u64) {
     match world.outcome(Task::Survey(task.clone())).await {
         pb::TaskOutcome { outcome: Some(Outcome::Survey(outcome)), stats: Some(stats), .. } => {
             (outcome, stats.pages_read)
@@ -86,7 +86,7 @@ async fn compare([in_memory, folded]: &[World; 2], task: &pb::SurveyTask) -> u64
     pages
 }
 
-fn shown(fields: &[pb::DetectedField]) -> Vec<(&str, &'static str, u64)> {
+pub(super) fn shown(fields: &[pb::DetectedField]) -> Vec<(&str, &'static str, u64)> {
     let count = |field: &pb::DetectedField| {
         Distinct::from_parts(&field.least_hashes, HyperLogLog::decode(&field.hyper_log_log)).count()
     };

@@ -65,12 +65,13 @@ impl PageFields<'_> {
         let mut columns: Vec<Option<ColumnUse>> = vec![None; head.columns.len()];
         for (code, number) in head.shapes.iter().enumerate() {
             let Some((number, shape)) = number.zip(head.shape(code)) else { continue };
+            summary.is_complete &= !head.hides_keys(code);
             for labels in streams {
                 let named = head.slot_fields(code, labels, sink);
-                summary.is_complete &= named.is_some();
+                summary.is_complete &= named.as_ref().is_some_and(|named| named.strings.is_empty());
                 for (slot, (&column, &key)) in head.slot_columns[code].iter().zip(self.shapes.keys(number)).enumerate()
                 {
-                    let field = named.as_ref().and_then(|named| named.get(slot).copied());
+                    let field = named.as_ref().and_then(|named| named.slots.get(slot).copied());
                     let destination = field.map_or(Destination::Varies, Destination::from);
                     let is_quoted = shape.is_quoted(slot);
                     let known = columns[column].get_or_insert(ColumnUse {

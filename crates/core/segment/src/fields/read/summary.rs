@@ -5,49 +5,28 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use skald_model::Labels;
+use skald_model::{Excerpt, Labels, ShapeUse};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{
     open::{Cells, CodeColumns, OpenPage},
     page_head::PageHead,
+    projection::Projection,
     selection::Selection,
     sink::{ColumnValues, ValueSink},
 };
 use crate::{
     error::Fault,
     fields::{WHOLE_LINE, directory::PageFields, encoding::ColumnHead, ending::Ending, shapes::Shape},
+    sketch::parsed_value,
 };
 
 /// Lines are unusual only if they are at most this part of their page.
 const UNUSUAL_ROWS_DIVISOR: usize = 16;
 
 impl PageHead<'_> {
-    fn shape_feature(&self, code: usize) -> Option<u64> {
+    pub(super) fn shape_feature(&self, code: usize) -> Option<u64> {
         Some(xxh3_64(self.fields.shapes.shapes.written(self.shapes[code]?)))
-    }
-
-    /// Returns the field of each slot of the shape with this `code`, or `None` if the sink needs such lines whole.
-    pub(super) fn slot_fields(
-        &self,
-        code: usize,
-        labels: &Labels,
-        sink: &mut dyn ValueSink,
-    ) -> Option<Arc<[Option<u32>]>> {
-        let shape = self.shape(code).filter(Shape::shows_fields)?;
-        let texts = (0..shape.slots.len()).map(|slot| shape.before(slot)).chain([shape.after()]);
-        let is_array = |slot: usize| shape.slots.get(slot).is_some_and(|slot| slot.ending == Ending::Array);
-        if !(0..shape.slots.len()).any(is_array) {
-            return sink.slots(labels, shape.kind, &texts.collect::<Vec<_>>());
-        }
-        // The brackets of an array are in its slot. The sink must see them, since they keep it from being a field.
-        let texts = texts.enumerate().map(|(slot, text)| {
-            let close: &[u8] = if slot.checked_sub(1).is_some_and(is_array) { b"]" } else { b"" };
-            [close, text, if is_array(slot) { b"[" } else { b"" }].concat()
-        });
-        let texts: Vec<Vec<u8>> = texts.collect();
-        let fields = sink.slots(labels, shape.kind, &texts.iter().map(Vec::as_slice).collect::<Vec<_>>())?;
-        fields.iter().enumerate().all(|(slot, field)| field.is_none() || !is_array(slot)).then_some(fields)
     }
 
     /// Returns the values of a column if the head lists them.
@@ -168,12 +147,15 @@ impl OpenPage<'_> {
         // For each column the codes that read it, ascending, with their fields.
         let mut fields: Vec<Vec<(usize, u32)>> = vec![Vec::new(); self.columns.len()];
         let mut is_named = vec![false; self.head.shapes.len()];
+        let mut strings = vec![Vec::new(); self.head.shapes.len()];
         let mut required = Vec::new();
         for code in self.codes_of(selection) {
             let named = self.head.slot_fields(code, labels, sink);
-            is_named[code] = named.is_some();
+            is_named[code] = named.is_some() && !self.head.hides_keys(code);
+            let (slots, cut) = named.map(|named| (named.slots, named.strings)).unwrap_or_default();
+            strings[code] = cut;
             let mut columns = Vec::new();
-            for (&column, field) in self.head.slot_columns[code].iter().zip(named.as_deref().unwrap_or_default()) {
+            for (&column, field) in self.head.slot_columns[code].iter().zip(slots.iter()) {
                 if let Some(field) = *field {
                     fields[column].push((code, field));
                     columns.push(column);
@@ -181,7 +163,7 @@ impl OpenPage<'_> {
             }
             required.push(CodeColumns { code, columns });
         }
-        // If the sink cannot name the slots of a shape, it has to parse those lines itself.
+        // If the slots of a shape are not all its fields, the sink has to parse those lines itself.
         selection.rows().iter().for_each(|&row| whole[row as usize] |= !is_named[self.code(row)]);
 
         // The head lists the values of all rows, so it can replace a column only if all rows are selected.
@@ -203,7 +185,40 @@ impl OpenPage<'_> {
                 }
             }
         }
+        while strings.iter().any(|of_code| !of_code.is_empty()) {
+            self.emit_strings(selection, strings.iter_mut().map(Vec::pop).collect(), sink, whole)?;
+        }
         Ok(())
+    }
+
+    /// Restores one string of several slots for each code that has one in `strings`, and feeds them to `sink`.
+    fn emit_strings(
+        &mut self,
+        selection: &Selection,
+        strings: Vec<Option<(u32, Excerpt)>>,
+        sink: &mut dyn ValueSink,
+        whole: &mut [bool],
+    ) -> Result<(), Fault> {
+        let field = |index: u32| Some(strings[self.code(selection.rows()[index as usize])].as_ref()?.0);
+        let (indexes, fields): (Vec<u32>, Vec<u32>) =
+            (0..selection.len() as u32).filter_map(|index| Some((index, field(index)?))).unzip();
+        let excerpts = strings.into_iter().map(|string| {
+            string.map(|(_, excerpt)| Arc::new(ShapeUse { excerpt: Some(excerpt), ..ShapeUse::default() }))
+        });
+        let rows = selection.gather(&indexes);
+        let values = self.examples(&rows, &Projection(excerpts.collect()))?;
+        for ((&row, field), value) in rows.rows().iter().zip(fields).zip(values.iter()) {
+            match parsed_value(value, true).as_deref().map(str::from_utf8) {
+                Some(Ok(value)) => sink.parsed(field, value),
+                _ => whole[row as usize] = true,
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether some selected lines may differ in their keys, although they have the same shape.
+    pub(crate) fn hides_keys(&self, selection: &Selection) -> bool {
+        self.head.is_described() && self.codes_of(selection).into_iter().any(|code| self.head.hides_keys(code))
     }
 
     /// Feeds all values of a column to `sink` if the head lists them and they are of one field. Returns false if the

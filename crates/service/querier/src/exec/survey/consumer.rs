@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use skald_logql::{Budget, LogEvaluator, LogExpr, LogParams};
 use skald_model::{Direction, Rows, Stretch, Timestamp};
-use skald_segment::ValueSink;
+use skald_segment::{KnownFields, ValueSink};
 use skald_server::TimeSlice;
 
 use super::Survey;
@@ -72,5 +72,9 @@ impl<S: Survey> SampleConsumer for SurveyConsumer<S> {
 
     fn sketch_sink(&mut self) -> Option<&mut dyn ValueSink> {
         self.survey.sketch_sink()
+    }
+
+    fn known_fields(&self) -> Option<&KnownFields> {
+        self.survey.known_fields()
     }
 }

@@ -5,7 +5,7 @@ use std::{collections::HashSet, sync::Arc};
 use skald_logql::LogEntries;
 use skald_model::{Labels, LineKind, Rows};
 use skald_patterns::{Examples, Line, fields::Fields};
-use skald_segment::{ColumnPage, PageRead, SketchHashes, ValueSink, ValueSketch};
+use skald_segment::{ColumnPage, KnownFields, PageRead, SketchHashes, ValueSink, ValueSketch};
 use skald_wire::pb;
 
 use super::Survey;
@@ -27,13 +27,8 @@ struct Thinning {
 }
 
 impl Thinning {
-    fn new(bytes_max: u64) -> Self {
-        Self {
-            bytes_per_stride: (bytes_max / UNTHINNED).max(1),
-            bytes: 0,
-            features: HashSet::new(),
-            has_thinned: false,
-        }
+    fn new(bytes_per_stride: u64) -> Self {
+        Self { bytes_per_stride: bytes_per_stride.max(1), bytes: 0, features: HashSet::new(), has_thinned: false }
     }
 
     fn stride(&mut self) -> u64 {
@@ -59,13 +54,24 @@ impl Thinning {
 pub(super) struct FieldSurvey {
     fields: Fields,
     restored: Thinning,
+    /// For lines whose shapes hide keys. Any of them may have a new one, so they are restored as far as text is read.
+    restored_for_keys: Thinning,
     parsed: Thinning,
+    /// `None` if values are listed, since any page may have a new one.
+    known: Option<KnownFields>,
+    has_skimmed: bool,
 }
 
 impl FieldSurvey {
     pub(super) fn new(name: Option<String>, limit: u64, bytes_max: u64) -> Self {
-        let fields = Fields::new(name, usize::try_from(limit).unwrap_or(usize::MAX));
-        Self { fields, restored: Thinning::new(bytes_max), parsed: Thinning::new(bytes_max) }
+        Self {
+            known: name.is_none().then(KnownFields::default),
+            fields: Fields::new(name, usize::try_from(limit).unwrap_or(usize::MAX)),
+            restored: Thinning::new(bytes_max / UNTHINNED),
+            restored_for_keys: Thinning::new(bytes_max),
+            parsed: Thinning::new(bytes_max / UNTHINNED),
+            has_skimmed: false,
+        }
     }
 }
 
@@ -79,6 +85,9 @@ impl ValueSink for FieldSurvey {
     }
 
     fn metadata(&mut self, labels: &Labels, key: &str) -> Option<u32> {
+        if let Some(known) = &mut self.known {
+            known.add_metadata(labels, key);
+        }
         self.fields.of_metadata(labels, key)
     }
 
@@ -112,9 +121,19 @@ impl Survey for FieldSurvey {
         Ok(())
     }
 
-    fn columns(&mut self, page: &mut ColumnPage<'_>, _: f64) -> Result<(Rows, f64), Failure> {
-        page.values(self)?;
-        self.restored.rows(page)
+    fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(Rows, f64), Failure> {
+        let has_new_lines = self.known.as_mut().map_or(Ok(true), |known| known.add_lines(page))?;
+        if has_new_lines || weight > 0.0 {
+            page.values(self)?;
+        } else {
+            self.has_skimmed = true;
+            if self.known.as_ref().is_some_and(|known| known.has_metadata(page)) {
+                return Ok((Rows::default(), weight));
+            }
+            page.metadata_values(self)?;
+        }
+        let thinning = if page.hides_keys() { &mut self.restored_for_keys } else { &mut self.restored };
+        thinning.rows(page)
     }
 
     fn head(&mut self, page: &PageRead) {
@@ -123,6 +142,10 @@ impl Survey for FieldSurvey {
 
     fn sketch_sink(&mut self) -> Option<&mut dyn ValueSink> {
         Some(self)
+    }
+
+    fn known_fields(&self) -> Option<&KnownFields> {
+        self.known.as_ref()
     }
 
     fn finish(self) -> pb::SurveyOutcome {
@@ -143,7 +166,8 @@ impl Survey for FieldSurvey {
                 values: field.values.into_iter().collect(),
             }
         });
-        let sampled = self.restored.has_thinned || self.parsed.has_thinned;
+        let sampled =
+            self.has_skimmed || [self.restored, self.restored_for_keys, self.parsed].iter().any(|it| it.has_thinned);
         pb::SurveyOutcome { fields: fields.collect(), sampled, ..Default::default() }
     }
 }
@@ -156,7 +180,10 @@ pub(super) struct ExampleSurvey {
 
 impl ExampleSurvey {
     pub(super) fn new(limit: u32, bytes_max: u64) -> Self {
-        Self { examples: Examples::new(limit.min(EXAMPLES_MAX) as usize), restored: Thinning::new(bytes_max) }
+        Self {
+            examples: Examples::new(limit.min(EXAMPLES_MAX) as usize),
+            restored: Thinning::new(bytes_max / UNTHINNED),
+        }
     }
 }
 

@@ -11,7 +11,7 @@ const TRIES: u8 = 3;
 const FEATURES_MAX: usize = 1 << 17;
 
 /// Returns `0..len` in a fixed pseudo-random order.
-fn shuffled(len: usize) -> Vec<usize> {
+pub(super) fn shuffled(len: usize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..len).collect();
     order.sort_by_cached_key(|&number| xxh3_64(&(number as u64).to_le_bytes()));
     order
