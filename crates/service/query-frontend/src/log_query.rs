@@ -74,7 +74,7 @@ impl Engine {
         let splits = split::log_splits(range.times(), long_ns, range.direction);
         let mut stats = Stats { splits: splits.len() as u64, ..Stats::default() };
         self.metrics.partitions.inc_by(stats.splits);
-        let mut runs = split::log_runs(&splits);
+        let mut runs = split::log_runs(&splits, !expr.stages.is_empty());
         let search = Search { request, range, limit: range.limit };
         // Without a filter the first split very likely fills the limit. With a filter that is unpredictable.
         let mut parallel = if expr.stages.is_empty() { 1 } else { request.parallelism };

@@ -49,10 +49,12 @@ pub(crate) fn log_splits((mut from, end): Stretch, interval_ns: i64, direction: 
 }
 
 /// Groups the splits of a log query into runs that one task can take if they have few rows. The first two splits often
-/// fill the limit, so they stay alone, as do those of a short query.
-pub(crate) fn log_runs(splits: &[Stretch]) -> Vec<Vec<Stretch>> {
+/// fill the limit, so they stay alone, as do those of a short query that `has_stages`. Without stages, a task stops at the
+/// limit however long it is.
+pub(crate) fn log_runs(splits: &[Stretch], has_stages: bool) -> Vec<Vec<Stretch>> {
     const SHORT_SPLITS_MAX: usize = 8;
-    let (alone, joined) = splits.split_at(if splits.len() > SHORT_SPLITS_MAX { 2 } else { splits.len() });
+    let is_short = has_stages && splits.len() <= SHORT_SPLITS_MAX;
+    let (alone, joined) = splits.split_at(if is_short { splits.len() } else { splits.len().min(2) });
     alone.chunks(1).chain(joined.chunks((JOINED_NS_MAX / DAY_NS) as usize)).map(<[_]>::to_vec).collect()
 }
 

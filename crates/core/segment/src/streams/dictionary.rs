@@ -59,6 +59,12 @@ impl Texts {
         std::str::from_utf8(self.bytes(number)).unwrap_or_default()
     }
 
+    /// Returns false if no text equals `text`. One search of all their bytes is much faster than comparing each.
+    pub(crate) fn may_have(&self, text: &str) -> bool {
+        let Some((&(start, _), &(_, end))) = self.spans.first().zip(self.spans.last()) else { return false };
+        memchr::memmem::find(&self.bytes[start as usize..end as usize], text.as_bytes()).is_some()
+    }
+
     pub(crate) fn heap_bytes(&self) -> usize {
         self.bytes.len() + size_of_val(&*self.spans)
     }

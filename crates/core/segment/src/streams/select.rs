@@ -84,6 +84,9 @@ impl Streams {
         all.sort_by_cached_key(Verdicts::has_local);
         let mut selected = self.all();
         for mut verdicts in all {
+            if let Some([only]) = verdicts.test.values.filter(|_| !verdicts.of_missing) {
+                selected = self.near_value(selected, only, verdicts.has_local());
+            }
             selected = selected.filter(|number| {
                 let stream = self.get(number);
                 let Some(position) = verdicts.positions[stream.record.schema as usize] else {
@@ -96,6 +99,21 @@ impl Streams {
             });
         }
         selected
+    }
+
+    /// Narrows `selected` to the blocks in which a label may have `value`, or be demoted. Most sections lack a given pod.
+    fn near_value(&self, selected: StreamSet, value: &str, may_be_local: bool) -> StreamSet {
+        let dictionary = self.dictionary();
+        if dictionary.placeholder.is_some() || dictionary.values.may_have(value) {
+            return selected;
+        }
+        let mut near = StreamSet::default();
+        for numbers in self.loaded().filter(|numbers| may_be_local && selected.overlaps(numbers.clone())) {
+            if self.try_get(numbers.start).is_some_and(|first| first.block.texts().may_have(value)) {
+                near.push(numbers);
+            }
+        }
+        selected.intersection(&near)
     }
 
     /// Returns the distinct values of the label `name` in the `selected` streams, or their distinct label names if

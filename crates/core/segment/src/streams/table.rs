@@ -188,7 +188,7 @@ impl Streams {
     }
 
     /// Returns the streams of each loaded block.
-    fn loaded(&self) -> impl Iterator<Item = Range<usize>> + Clone {
+    pub(super) fn loaded(&self) -> impl Iterator<Item = Range<usize>> + Clone {
         self.0.blocks.iter().enumerate().filter_map(|(number, block)| {
             let first = number << self.0.shift;
             Some(first..first + block.as_ref()?.codes.records.len())

@@ -134,6 +134,17 @@ fn entries_that_are_left_out_take_no_memory() {
 }
 
 #[tokio::test]
+async fn a_week_shares_a_task_only_without_stages() {
+    for (stages, tasks) in [("", 3..=3), ("|=%22l%22", 7..=8)] {
+        let world = World::new(Limits::default(), hourly);
+        let uri = format!("/loki/api/v1/query_range?query={{app=%22x%22}}{stages}&limit=500&since=168h");
+        let (status, body) = world.get(&uri, &[]).await;
+        assert_eq!((status, body.matches("\"l\"").count()), (200, 168));
+        assert!(tasks.contains(&world.take_tasks().len()), "{stages}");
+    }
+}
+
+#[tokio::test]
 async fn thin_days_share_a_task() {
     for (is_large, tasks) in [(false, 3), (true, 12)] {
         let world = World::new(Limits::default(), move |task| match task {
