@@ -10,7 +10,7 @@ use std::{
 
 use skald_config::LimitsHandle;
 use skald_memory::Part;
-use skald_model::{Labels, StreamBatch, TenantId};
+use skald_model::{StreamBatch, TenantId};
 use skald_ring::RingConfig;
 use skald_runtime::Clock;
 use skald_wal::{Wal, WalDir};
@@ -145,12 +145,7 @@ impl Shared {
     }
 
     /// Calls [`Streams::admit`] for the streams of `batches` and counts the new ones in the metrics.
-    pub(crate) fn admit_streams(
-        &self,
-        tenant: &TenantId,
-        batches: &[StreamBatch],
-        limit: usize,
-    ) -> Vec<Option<Labels>> {
+    pub(crate) fn admit_streams(&self, tenant: &TenantId, batches: &[StreamBatch], limit: usize) -> Vec<bool> {
         let labels = batches.iter().map(StreamBatch::labels);
         let (admitted, created) = self.streams.admit(tenant, labels, limit, self.clock.now_ns());
         self.count_new_streams(tenant, created);

@@ -1,9 +1,12 @@
-//! Active streams per tenant, for enforcing the stream limit and interning label sets.
+//! Active streams per tenant, for enforcing the stream limit.
 //!
 //! A stream is active if it has received rows recently, even if they have been flushed, so the count does not drop at
-//! every flush. All memtables share the label sets stored here.
+//! every flush. Streams are known by hashes: their labels would take half a kilobyte each, which no flush frees.
 
-use std::hash::BuildHasher;
+use std::{
+    hash::{BuildHasher, Hash, Hasher},
+    num::NonZeroU64,
+};
 
 use hashbrown::{DefaultHashBuilder, HashMap, HashTable};
 use parking_lot::Mutex;
@@ -20,43 +23,44 @@ pub(crate) struct Streams {
 struct Stream {
     /// [`Labels::hash64`].
     hash: u64,
-    /// `None` while the stream has only been in standby frames.
-    labels: Option<Labels>,
+    /// See [`Streams::fingerprint`]. `None` while the stream has only been in standby frames.
+    fingerprint: Option<NonZeroU64>,
     last_ns: i64,
 }
 
 impl Stream {
-    fn is(&self, labels: &Labels) -> bool {
-        self.hash == labels.hash64() && self.labels.as_ref().is_none_or(|known| known == labels)
+    fn is(&self, hash: u64, fingerprint: NonZeroU64) -> bool {
+        self.hash == hash && self.fingerprint.is_none_or(|known| known == fingerprint)
     }
 }
 
 impl Streams {
-    /// Admits the streams of a push and returns their interned label sets, with the number of new streams.
+    /// Returns for each stream of a push whether it is admitted, and the number of new streams.
     ///
-    /// A new stream gets `None` if the tenant already has `limit` active streams. A limit of 0 means unlimited.
+    /// A new stream is refused if the tenant already has `limit` active streams. A limit of 0 means unlimited.
     pub(crate) fn admit<'a>(
         &self,
         tenant: &TenantId,
         streams: impl Iterator<Item = &'a Labels>,
         limit: usize,
         now_ns: i64,
-    ) -> (Vec<Option<Labels>>, u64) {
+    ) -> (Vec<bool>, u64) {
+        let streams: Vec<_> = streams.map(|labels| (labels.hash64(), self.fingerprint(labels))).collect();
         let mut tenants = self.tenants.lock();
         let active = tenants.entry_ref(tenant).or_default();
         let mut created = 0;
-        let admitted = streams.map(|labels| {
-            let hash = labels.hash64();
-            if let Some(stream) = active.find_mut(self.hasher.hash_one(hash), |stream| stream.is(labels)) {
+        let admitted = streams.into_iter().map(|(hash, fingerprint)| {
+            if let Some(stream) = active.find_mut(self.hasher.hash_one(hash), |stream| stream.is(hash, fingerprint)) {
                 stream.last_ns = now_ns;
-                return Some(stream.labels.get_or_insert_with(|| labels.clone()).clone());
+                stream.fingerprint = Some(fingerprint);
+                return true;
             }
             if limit > 0 && active.len() >= limit {
-                return None;
+                return false;
             }
             created += 1;
-            self.insert(active, Stream { hash, labels: Some(labels.clone()), last_ns: now_ns });
-            Some(labels.clone())
+            self.insert(active, Stream { hash, fingerprint: Some(fingerprint), last_ns: now_ns });
+            true
         });
         (admitted.collect(), created)
     }
@@ -85,9 +89,16 @@ impl Streams {
             return None;
         }
         for &hash in &new {
-            self.insert(active, Stream { hash, labels: None, last_ns: now_ns });
+            self.insert(active, Stream { hash, fingerprint: None, last_ns: now_ns });
         }
         Some(new.len() as u64)
+    }
+
+    /// Returns a hash of `labels` that clients cannot choose, so that they cannot pass many streams off as one.
+    fn fingerprint(&self, labels: &Labels) -> NonZeroU64 {
+        let mut hasher = self.hasher.build_hasher();
+        labels.iter().for_each(|pair| pair.hash(&mut hasher));
+        NonZeroU64::MIN | hasher.finish()
     }
 
     fn insert(&self, active: &mut HashTable<Stream>, stream: Stream) {
@@ -133,8 +144,7 @@ mod tests {
         let labels = |v: &str| Labels::from_pairs([("app", v)]);
         let admit = |names: &[&str], now| {
             let pushed: Vec<Labels> = names.iter().map(|n| labels(n)).collect();
-            let (admitted, created) = streams.admit(&tenant, pushed.iter(), 2, now);
-            (admitted.iter().map(Option::is_some).collect::<Vec<_>>(), created)
+            streams.admit(&tenant, pushed.iter(), 2, now)
         };
         assert_eq!(admit(&["a", "b", "c"], 1), (vec![true, true, false], 2));
         assert_eq!(admit(&["b", "c"], 5), (vec![true, false], 0));
@@ -153,7 +163,7 @@ mod tests {
         {
             assert_eq!(streams.admit_hashes(&tenant, frame.into_iter().map(Labels::hash64), limit, 2), created);
         }
-        assert_eq!(streams.admit(&tenant, [&b, &c].into_iter(), 2, 3), (vec![Some(b.clone()), None], 0));
+        assert_eq!(streams.admit(&tenant, [&b, &c].into_iter(), 2, 3), (vec![true, false], 0));
         assert_eq!(streams.expire(2), [(tenant, 0, 2)]);
     }
 

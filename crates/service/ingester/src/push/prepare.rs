@@ -127,12 +127,13 @@ impl PushBuilder {
         if decoded.iter().any(has_row_too_large) {
             return Err(RpcError::Invalid(format!("a row of more than {ROW_BYTES_MAX} bytes cannot be stored")));
         }
-        let interned = self.shared.admit_streams(&self.push.tenant, &decoded, self.stream_limit);
+        let verdicts = self.shared.admit_streams(&self.push.tenant, &decoded, self.stream_limit);
         let mut admitted = Vec::with_capacity(decoded.len());
-        for (place, (batch, labels)) in (first_batch..).zip(decoded.into_iter().zip(interned)) {
-            match labels {
-                Some(labels) => admitted.push(batch.with_interned_labels(labels)),
-                None => self.reject(place, &batch),
+        for (place, (batch, is_admitted)) in (first_batch..).zip(decoded.into_iter().zip(verdicts)) {
+            if is_admitted {
+                admitted.push(batch);
+            } else {
+                self.reject(place, &batch);
             }
         }
         Ok(admitted)
