@@ -49,8 +49,8 @@ pub(crate) struct Admitted {
 /// Estimated encoded size of an entry without its line: timestamp, lengths and level.
 const ENTRY_BYTES: usize = 14;
 
-/// Estimated encoded size of a stream without its entries, mostly labels.
-const STREAM_BYTES: usize = 192;
+/// Estimated encoded size of a stream without its entries and the texts of its pushed labels.
+const STREAM_BYTES: usize = 128;
 
 /// The tenant of a push, its state, and the time.
 #[derive(Clone, Copy)]
@@ -69,7 +69,10 @@ pub(crate) struct Context<'p> {
 /// Checks every stream and entry, and adds the rejected ones to `rejections`.
 pub(crate) fn admit(streams: &[PushStream<'_>], rejections: Rejections, context: Context<'_>) -> Admitted {
     let entries = streams.iter().flat_map(|stream| &stream.entries);
-    let bytes = entries.map(|entry| entry.line.len() + ENTRY_BYTES).sum::<usize>() + streams.len() * STREAM_BYTES;
+    let pairs = streams.iter().flat_map(|stream| &stream.labels);
+    let bytes = entries.map(|entry| entry.line.len() + ENTRY_BYTES).sum::<usize>()
+        + pairs.map(|(name, value)| name.len() + value.len()).sum::<usize>()
+        + streams.len() * STREAM_BYTES;
     let out = Admitted { accepted: BatchEncoder::with_capacity(bytes), rejections, ..Admitted::default() };
     let limits = context.limits;
     let levels = LevelDetector::of_tenant(limits, context.origin);

@@ -20,6 +20,9 @@ const EXPANSION_MAX: usize = 16;
 /// Streams with more labels are left to the lenient parser, since sorting them could exceed that limit.
 const LABELS_MAX: usize = 256;
 
+/// Streams of Kubernetes have up to about this many labels.
+const USUAL_LABELS: usize = 12;
+
 pub(super) fn parse<'a>(bytes: &'a [u8], allowance: &'a Allowance) -> Result<PushBody<'a>, PushBodyError> {
     match try_strict(EXPANSION_MAX * bytes.len(), allowance, || strict(bytes).ok()) {
         Some(body) => Ok(body),
@@ -119,10 +122,11 @@ impl<'de: 'a, 'a> Visitor<'de> for Labels<'a> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self, A::Error> {
         let Self(mut pairs) = self;
+        pairs.reserve_exact(USUAL_LABELS);
         while let Some((Text(name), value)) = map.next_entry::<Text<'a>, &'a RawValue>()? {
             let value = value.get();
             let value = match value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
-                Some(content) if content.contains('\\') => {
+                Some(content) if has_escape(content) => {
                     serde_json::from_str::<Text<'a>>(value).map_err(de::Error::custom)?.0
                 }
                 content => Cow::Borrowed(content.unwrap_or(value)),
@@ -134,11 +138,17 @@ impl<'de: 'a, 'a> Visitor<'de> for Labels<'a> {
         }
         // The sort is stable, so the last value of a name then comes first, and stays.
         pairs.reverse();
-        pairs.sort_by(|a, b| a.0.cmp(&b.0));
+        // Most names differ in their first byte, which is compared without a call.
+        pairs.sort_by(|(a, _), (b, _)| a.as_bytes().first().cmp(&b.as_bytes().first()).then_with(|| a.cmp(b)));
         pairs.dedup_by(|a, b| a.0 == b.0);
         pairs.shrink_to_fit();
         Ok(Self(pairs))
     }
+}
+
+/// Unlike a search, this has no branches, and so is faster for short texts.
+fn has_escape(text: &str) -> bool {
+    text.bytes().fold(false, |found, byte| found | (byte == b'\\'))
 }
 
 /// Appends the pairs of an object whose values are strings.
