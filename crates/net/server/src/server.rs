@@ -103,7 +103,8 @@ impl Server {
         for warning in warnings.into_iter().chain(tls.warnings()) {
             tracing::warn!(%warning, "configuration");
         }
-        let logins = Logins::start(&parts.config.auth, &parts.metrics, parts.lifecycle.shutdown_token());
+        let logins =
+            Logins::start(&parts.config.auth, &parts.metrics, tls.reloader(), parts.lifecycle.shutdown_token());
         let logins = logins.await.map_err(ServerError::Auth)?;
         let (health, _) = tonic_health::server::health_reporter();
         let starting = Router::new().fallback(|| async { ApiError::unavailable("starting", Duration::from_secs(1)) });

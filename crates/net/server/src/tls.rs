@@ -84,6 +84,10 @@ impl Tls {
         warnings
     }
 
+    pub(crate) fn reloader(&self) -> &Reloader {
+        &self.reloader
+    }
+
     /// Returns a dialer for the HTTP ports of other processes.
     pub fn dialer(&self) -> Dialer {
         self.dialer.clone()

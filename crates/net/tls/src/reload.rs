@@ -139,6 +139,14 @@ impl Reloader {
         self.load(vec![source], move |contents| parse(&contents[0]), |_| None).await
     }
 
+    /// Calls `poll` once a second until it returns false, on the thread that reads the other files. It may block.
+    ///
+    /// # Errors
+    /// If that thread cannot be started.
+    pub fn poll(&self, poll: impl FnMut() -> bool + Send + 'static) -> io::Result<()> {
+        self.poller.add(Box::new(poll))
+    }
+
     async fn load<T: Send + Sync + 'static>(
         &self,
         sources: Vec<Source>,

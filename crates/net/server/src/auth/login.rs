@@ -18,15 +18,19 @@ use skald_access::{
     new_token,
 };
 use skald_config::AuthConfig;
-use skald_runtime::{Clock, restarting};
-use tokio::time::{Instant, sleep};
+use skald_runtime::restarting;
+use skald_tls::Reloader;
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep},
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{
     denial::Denial,
     passwords::Passwords,
     provider::Provider,
-    source::{FILE_PERIOD, Loaded, Source, USERS_FILE},
+    source::{Loaded, Source, USERS_FILE},
 };
 use crate::{MetricRegistry, Metrics, logging::AUDIT_TARGET};
 
@@ -114,6 +118,7 @@ impl Logins {
     pub(crate) async fn start(
         config: &AuthConfig,
         metrics: &Metrics,
+        reloader: &Reloader,
         shutdown: CancellationToken,
     ) -> Result<Option<Arc<Self>>, String> {
         if !config.has_users() {
@@ -128,7 +133,7 @@ impl Logins {
         let logins = Arc::new(Self {
             users: ArcSwap::default(),
             passwords: Arc::default(),
-            provider: Provider::start(&config.jwt, &loaded, shutdown.clone()).await?,
+            provider: Provider::start(&config.jwt, &loaded, reloader, shutdown.clone()).await?,
             // `Authorization` is read anyway, and may also hold a password.
             token_header: config.jwt.token_header.parse().ok().filter(|name| *name != header::AUTHORIZATION),
             ruler: Arc::new(User::ruler()),
@@ -139,17 +144,18 @@ impl Logins {
         if !config.users_file.as_os_str().is_empty() {
             let mut file = Source::file(USERS_FILE, &config.users_file, &loaded);
             logins.users.store(Arc::new(file.load(Users::parse).await?));
-            let state = (Arc::clone(&logins), file);
-            let reloading = restarting("users file", state, |(logins, file)| Box::pin(logins.follow_users(file)));
+            let changes = file.changes(reloader)?.unwrap_or_default();
+            let state = (Arc::clone(&logins), file, changes);
+            let reloading =
+                restarting("users file", state, |(logins, file, changes)| Box::pin(logins.follow_users(file, changes)));
             tokio::spawn(shutdown.run_until_cancelled_owned(reloading));
         }
         Ok(Some(logins))
     }
 
-    async fn follow_users(&self, file: &mut Source) {
-        let mut ticks = Clock::system().ticks(FILE_PERIOD);
+    async fn follow_users(&self, file: &mut Source, changes: &Notify) {
         loop {
-            ticks.tick().await;
+            changes.notified().await;
             if let Some(users) = file.reload(Users::parse).await {
                 self.users.store(Arc::new(users));
             }

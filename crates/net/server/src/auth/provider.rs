@@ -9,8 +9,9 @@ use skald_access::{
 };
 use skald_config::JwtConfig;
 use skald_runtime::{Clock, blocking, restarting};
+use skald_tls::Reloader;
 use tokio::{
-    sync::{Mutex, Semaphore},
+    sync::{Mutex, Notify, Semaphore},
     time::{Instant, sleep, timeout},
 };
 use tokio_util::sync::CancellationToken;
@@ -18,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     denial::Denial,
     recent::Recent,
-    source::{FILE_PERIOD, JWKS_FILE, Loaded, Source},
+    source::{JWKS_FILE, Loaded, Source},
 };
 
 /// Interval between fetches of the keys. A revoked key stays trusted for up to this long.
@@ -52,18 +53,20 @@ impl Provider {
     pub(super) async fn start(
         config: &JwtConfig,
         loaded: &Loaded,
+        reloader: &Reloader,
         shutdown: CancellationToken,
     ) -> Result<Option<Arc<Self>>, String> {
         if config.issuer.is_empty() {
             return Ok(None);
         }
-        let (source, keys, period) = if config.jwks_url.is_empty() {
+        let (source, keys) = if config.jwks_url.is_empty() {
             let mut file = Source::file(JWKS_FILE, &config.jwks_file, loaded);
             let keys = file.load(Keys::parse).await?;
-            (file, Some(keys), FILE_PERIOD)
+            (file, Some(keys))
         } else {
-            (Source::url(config, loaded).await?, None, URL_PERIOD)
+            (Source::url(config, loaded).await?, None)
         };
+        let changes = source.changes(reloader)?;
         let provider = Arc::new(Self {
             rules: rules(config.clone()),
             current: ArcSwapOption::new(keys.map(KeySet::new)),
@@ -71,16 +74,21 @@ impl Provider {
             checks: Arc::new(Semaphore::new(CHECKS_MAX)),
             clock: Clock::system(),
         });
+        let state = (Arc::clone(&provider), changes);
         let reloading =
-            restarting("signing keys", Arc::clone(&provider), move |this| Box::pin(this.reload_every(period)));
+            restarting("signing keys", state, |(this, changes)| Box::pin(this.follow_keys(changes.as_deref())));
         tokio::spawn(shutdown.run_until_cancelled_owned(reloading));
         Ok(Some(provider))
     }
 
-    async fn reload_every(&self, period: Duration) {
+    /// Reloads the keys at the `changes` of their file, or regularly from their URL.
+    async fn follow_keys(&self, changes: Option<&Notify>) {
         loop {
             self.reload(&mut self.source.lock().await.0).await;
-            sleep(period).await;
+            match changes {
+                Some(changes) => changes.notified().await,
+                None => sleep(URL_PERIOD).await,
+            }
         }
     }
 

@@ -6,6 +6,7 @@ use std::{
     fs::File,
     io::Read,
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
@@ -13,16 +14,14 @@ use prometheus_client::metrics::{family::Family, gauge::Gauge};
 use skald_access::{Users, jwt::Keys};
 use skald_config::{AuthConfig, JwtConfig};
 use skald_runtime::blocking;
-use skald_tls::ClientFiles;
+use skald_tls::{ClientFiles, Reloader};
+use tokio::sync::{Notify, watch};
 
 pub(super) const USERS_FILE: &str = "auth.users_file";
 pub(super) const JWKS_FILE: &str = "auth.jwt.jwks_file";
 const JWKS_URL: &str = "auth.jwt.jwks_url";
 const CA_FILE: &str = "auth.jwt.jwks_ca_file";
 const TOKEN_FILE: &str = "auth.jwt.jwks_bearer_token_file";
-
-/// Polling interval for files. It is short, so that a removed user soon loses access.
-pub(super) const FILE_PERIOD: Duration = Duration::from_secs(1);
 
 /// A changed file must stay the same for this long. A half-written entry may be valid but lack its selectors.
 const SETTLE_DELAY: Duration = Duration::from_millis(200);
@@ -42,7 +41,7 @@ pub(super) struct Source {
     setting: &'static str,
     origin: Origin,
     /// The last content or read error, so that neither is parsed or logged twice.
-    last: Option<Result<String, String>>,
+    last: watch::Sender<Option<Result<String, String>>>,
     loaded: Gauge,
 }
 
@@ -76,7 +75,31 @@ impl Source {
     }
 
     fn new(setting: &'static str, origin: Origin, loaded: &Loaded) -> Self {
-        Self { setting, origin, last: None, loaded: loaded.get_or_create_owned(&[("setting", setting)]) }
+        Self {
+            setting,
+            origin,
+            last: watch::Sender::new(None),
+            loaded: loaded.get_or_create_owned(&[("setting", setting)]),
+        }
+    }
+
+    /// Returns a signal that comes each second while the file differs from what was last parsed, or `None` for a URL.
+    /// Reading it from a task would wake three threads.
+    pub(super) fn changes(&self, reloader: &Reloader) -> Result<Option<Arc<Notify>>, String> {
+        let Origin::File(path) = &self.origin else { return Ok(None) };
+        let path = path.clone();
+        let last = self.last.subscribe();
+        let changes = Arc::new(Notify::new());
+        let signal = Arc::clone(&changes);
+        let polling = reloader.poll(move || {
+            let text = read(&path);
+            if last.borrow().as_ref() != Some(&text) {
+                signal.notify_one();
+            }
+            last.has_changed().is_ok()
+        });
+        polling.map_err(|error| format!("{}: no thread can watch it: {error}", self.setting))?;
+        Ok(Some(changes))
     }
 
     /// Loads the initial content.
@@ -88,7 +111,7 @@ impl Source {
     /// Returns the content if it has changed and is valid. An emptied file withdraws all that it held.
     pub(super) async fn reload<T: Default + Send + 'static>(&mut self, mut parse: Parse<T>) -> Option<T> {
         let text = self.origin.read().await;
-        if self.last.as_ref() == Some(&text) {
+        if self.last.borrow().as_ref() == Some(&text) {
             return None;
         }
         if let Origin::File(_) = self.origin {
@@ -108,7 +131,7 @@ impl Source {
     async fn parse<T: Send + 'static>(&mut self, text: Result<String, String>, parse: Parse<T>) -> Result<T, String> {
         let copy = text.clone();
         let content = blocking(move || parse(&copy?)).await.unwrap_or_else(|error| Err(error.to_string()));
-        self.last = Some(text);
+        self.last.send_replace(Some(text));
         self.loaded.set(content.is_ok().into());
         if content.is_ok() {
             tracing::info!(setting = self.setting, "loaded");
