@@ -2,8 +2,15 @@
 
 use bytes::Bytes;
 use skald_model::{CommitVector, Labels, StreamRange, Writer, varint::Reader};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{RpcError, pb};
+
+/// Returns the hash of a stream in [`pb::StreamTotals`], given its labels in order. Unlike [`Labels::hash64`], it needs no
+/// label set to be built.
+pub fn stream_hash<'a, V: AsRef<[u8]>>(labels: impl Iterator<Item = (&'a str, V)>) -> u64 {
+    labels.fold(0, |hash, (name, value)| xxh3_64_with_seed(value.as_ref(), xxh3_64_with_seed(name.as_bytes(), hash)))
+}
 
 impl From<&CommitVector> for pb::CommitVector {
     fn from(vector: &CommitVector) -> Self {

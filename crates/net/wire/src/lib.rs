@@ -17,7 +17,7 @@ mod replica;
 mod slots;
 pub mod task;
 
-pub use convert::{keep_largest, labels_from_bytes, labels_to_bytes};
+pub use convert::{keep_largest, labels_from_bytes, labels_to_bytes, stream_hash};
 pub use error::RpcError;
 pub use replica::StandbyRequest;
 pub use skald_model::MESSAGE_BYTES_MAX;

@@ -144,6 +144,8 @@ pub enum Listing {
     /// The sizes of [`Listing::Streams`], summed by the labels with these names. A querier of release 0.6.1 returns the
     /// streams instead.
     Sums(Vec<String>),
+    /// The values of each label of [`Listing::Streams`]. A querier of release 0.6.1 returns the streams instead.
+    AllValues,
     /// Names of the streams' labels.
     LabelNames,
     /// Values of the label with this name.
@@ -159,7 +161,7 @@ impl Listing {
     /// Inverse of [`Listing::labels`]; `None` for listings of streams.
     pub fn label_name(&self) -> Option<&str> {
         match self {
-            Self::Streams | Self::Counts | Self::Totals | Self::Sums(_) => None,
+            Self::Streams | Self::Counts | Self::Totals | Self::Sums(_) | Self::AllValues => None,
             Self::LabelNames => Some(""),
             Self::LabelValues(name) => Some(name),
         }
@@ -168,7 +170,7 @@ impl Listing {
     /// Returns the names of the labels whose values are listed, or `None` for all.
     pub fn labels_used(&self) -> Option<Vec<Arc<str>>> {
         match self {
-            Self::Streams | Self::Counts | Self::Totals => None,
+            Self::Streams | Self::Counts | Self::Totals | Self::AllValues => None,
             Self::Sums(names) => Some(names.iter().map(|name| name.as_str().into()).collect()),
             Self::LabelNames => Some(Vec::new()),
             Self::LabelValues(name) => Some(vec![name.as_str().into()]),

@@ -12,11 +12,11 @@ use skald_http_formats::params::Params;
 use skald_logql::{Expr, ParseError};
 
 use crate::{
-    check, context::RequestContext, detected, engine::Engine, error::QueryError, largest, request::StreamsRequest,
-    response, sending::ResponseBody,
+    check, context::RequestContext, engine::Engine, error::QueryError, largest, request::StreamsRequest, response,
+    sending::ResponseBody,
 };
 
-use explore::{contrast, fields, index_stats, labels, patterns, streams, volume};
+use explore::{contrast, detected_labels, fields, index_stats, labels, patterns, streams, volume};
 use query::{export, instant, legacy_query, range};
 
 /// An endpoint of the read API.
@@ -88,11 +88,7 @@ pub(crate) async fn handle(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
             encode(&engine, move || Ok(response::series_body(uses.keys()))).await
         }
         Endpoint::IndexStats => index_stats(&engine, &call).await,
-        Endpoint::DetectedLabels => {
-            let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;
-            let uses = streams(&engine, &call, parameters).await?;
-            encode(&engine, move || Ok(response::detected_labels_body(&detected::labels(&uses)))).await
-        }
+        Endpoint::DetectedLabels => detected_labels(&engine, &call).await,
         Endpoint::DetectedFields => fields(&engine, &call, None, response::detected_fields_body).await,
         Endpoint::DetectedFieldValues(name) => fields(&engine, &call, Some(name), response::detected_values_body).await,
         Endpoint::DrilldownLimits => Ok(response::drilldown_limits_body(&call.request.limits).into()),

@@ -141,6 +141,12 @@ fn add_streams(
         let labels = labels_to_bytes(&label.put_on(&label_set(&stream.labels)?));
         sum.streams.push(pb::StreamUse { labels, ..stream });
     }
+    if !more.values.is_empty() {
+        sum.values.push(pb::ValuesOfLabel { name: TENANT.to_owned(), values: Vec::from_iter(label.value.clone()) });
+    }
+    for pb::ValuesOfLabel { name, values } in more.values {
+        sum.values.push(pb::ValuesOfLabel { name: if name == TENANT { ORIGINAL.to_owned() } else { name }, values });
+    }
     match listing.label_name() {
         _ if more.labels.is_empty() => {}
         Some("") => {

@@ -1,6 +1,6 @@
 //! Queries that read mostly indexes: streams, labels, and the size of another query.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use futures::{StreamExt, TryStreamExt, future::try_join_all, stream};
 use skald_model::{Direction, LabelTexts, Labels, WINDOW_NS};
@@ -23,6 +23,9 @@ use crate::{
 /// Rows and bytes by stream.
 pub(crate) type StreamSizes = BTreeMap<Labels, (u64, u64)>;
 
+/// Distinct values by label name.
+pub(crate) type AllValues = BTreeMap<String, HashSet<String>>;
+
 impl Engine {
     /// Returns the streams that match any selector.
     pub(crate) async fn streams(
@@ -34,6 +37,31 @@ impl Engine {
         self.work(move || {
             let streams = outcomes.into_iter().flat_map(|outcome| outcome.streams);
             streams.map(|stream| Ok((label_set(&stream.labels)?, (stream.rows, stream.bytes)))).collect()
+        })
+        .await
+    }
+
+    /// Returns the distinct values of each label of the matching streams.
+    pub(crate) async fn all_values(
+        &self,
+        request: &RequestContext,
+        parameters: &StreamsRequest,
+    ) -> Result<AllValues, QueryError> {
+        let outcomes = self.selected(request, selections(parameters, &Listing::AllValues)).await?;
+        self.work(move || {
+            let mut all = AllValues::new();
+            for outcome in outcomes {
+                for label in outcome.values {
+                    all.entry(label.name).or_default().extend(label.values);
+                }
+                // A querier of release 0.6.1 returns the streams.
+                for stream in outcome.streams {
+                    for (name, value) in label_set(&stream.labels)?.iter() {
+                        all.entry(name.to_owned()).or_default().insert(value.to_owned());
+                    }
+                }
+            }
+            Ok(all)
         })
         .await
     }
@@ -149,7 +177,7 @@ impl Engine {
     }
 }
 
-/// Joins the outcomes of different times. Labels and hashes may repeat.
+/// Joins the outcomes of different times. Labels, values and hashes may repeat.
 fn added_up(outcomes: impl Iterator<Item = Limited<pb::StreamsOutcome>>) -> Result<pb::StreamsOutcome, QueryError> {
     let mut all = pb::StreamsOutcome::default();
     let mut streams = BTreeMap::new();
@@ -157,6 +185,7 @@ fn added_up(outcomes: impl Iterator<Item = Limited<pb::StreamsOutcome>>) -> Resu
         let outcome = outcome.complete()?;
         all.chunks += outcome.chunks;
         all.labels.extend(outcome.labels);
+        all.values.extend(outcome.values);
         if let Some(more) = outcome.totals {
             totals::add(all.totals.get_or_insert_default(), more);
         }

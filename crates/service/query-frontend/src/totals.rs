@@ -1,6 +1,6 @@
 //! Totals of streams, for index statistics. A stream is known by its hash, so that several tasks can count it once.
 
-use skald_wire::pb;
+use skald_wire::{pb, stream_hash};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{error::QueryError, merge::label_set};
@@ -48,7 +48,7 @@ pub(crate) fn add(sum: &mut pb::StreamTotals, more: pb::StreamTotals) {
 fn of_outcome(outcome: pb::StreamsOutcome) -> Result<pb::StreamTotals, QueryError> {
     let mut totals = outcome.totals.unwrap_or_default();
     for stream in outcome.streams {
-        totals.hashes.push(label_set(&stream.labels)?.hash64());
+        totals.hashes.push(stream_hash(label_set(&stream.labels)?.iter()));
         totals.rows += stream.rows;
         totals.bytes += stream.bytes;
     }
@@ -66,7 +66,8 @@ mod tests {
     fn a_stream_counts_once_for_each_tenant_whichever_querier_answers() {
         let [a, b] = ["a", "b"].map(|app| Labels::from_pairs([("app", app)]));
         let with = |totals| pb::StreamsOutcome { totals: Some(totals), chunks: 1, ..Default::default() };
-        let new = with(pb::StreamTotals { hashes: vec![a.hash64(), b.hash64()], rows: 3, bytes: 30 });
+        let new =
+            with(pb::StreamTotals { hashes: vec![stream_hash(a.iter()), stream_hash(b.iter())], rows: 3, bytes: 30 });
         let streams = vec![pb::StreamUse { labels: labels_to_bytes(&a), rows: 1, bytes: 5 }];
         let old = pb::StreamsOutcome { streams, chunks: 1, ..Default::default() };
         let joined = |tenant, outcome: &pb::StreamsOutcome| with(of_tenant(tenant, outcome.clone()).unwrap());

@@ -330,7 +330,7 @@ impl<'a> Stream<'a> {
     }
 
     /// Returns the names and values that [`Stream::labels`] has.
-    fn pairs(self) -> impl Iterator<Item = (&'a str, &'a [u8])> {
+    pub fn pairs(self) -> impl Iterator<Item = (&'a str, &'a [u8])> {
         let pairs = self.codes().map(move |(slot, value)| (self.table.dictionary.name(slot), self.bytes(slot, value)));
         pairs.filter(|(_, value)| !value.is_empty())
     }

@@ -101,6 +101,7 @@ impl TryFrom<pb::LeafTask> for LeafTask {
 impl From<pb::Selection> for StreamsTask {
     fn from(message: pb::Selection) -> Self {
         let streams = match (message.counts, message.sums) {
+            (false, None) if message.all_values => Listing::AllValues,
             (false, None) => Listing::Streams,
             (false, Some(sums)) => Listing::Sums(sums.names),
             (true, None) => Listing::Counts,

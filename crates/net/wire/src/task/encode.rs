@@ -71,6 +71,7 @@ fn streams(task: StreamsTask) -> pb::Selection {
     let StreamsTask { selector, range: (from, to), listing, divisible } = task;
     let labels = listing.label_name().map(|name| pb::LabelsRequest { name: name.to_owned(), seen_from_ns: 0 });
     let counts = matches!(listing, Listing::Counts | Listing::Totals);
+    let all_values = listing == Listing::AllValues;
     let sums = match listing {
         Listing::Sums(names) => Some(pb::SumsRequest { names }),
         Listing::Totals => Some(pb::SumsRequest::default()),
@@ -84,6 +85,7 @@ fn streams(task: StreamsTask) -> pb::Selection {
         labels,
         counts,
         sums,
+        all_values,
         divisible,
         standby: None,
     }

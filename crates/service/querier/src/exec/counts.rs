@@ -47,5 +47,5 @@ fn finish(_: &Attempt, counts: StreamCounts, _: &TimeSlice) -> Result<pb::Stream
     });
     let Size { rows, bytes } = counts.unlabelled_size;
     let totals = (!counts.unlabelled.is_empty()).then_some(pb::StreamTotals { hashes: counts.unlabelled, rows, bytes });
-    Ok(pb::StreamsOutcome { streams: streams.collect(), chunks: counts.chunks, labels: Vec::new(), totals })
+    Ok(pb::StreamsOutcome { streams: streams.collect(), chunks: counts.chunks, totals, ..Default::default() })
 }

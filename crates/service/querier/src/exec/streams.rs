@@ -49,6 +49,13 @@ fn finish(_: &Attempt, found: FoundStreams, _: &TimeSlice) -> Result<pb::Streams
             labels.retain(|text| name.is_empty() || text != DEMOTED_VALUE);
             return Ok(pb::StreamsOutcome { labels, ..Default::default() });
         }
+        FoundStreams::AllValues(all) => {
+            let values = all
+                .by_name
+                .into_iter()
+                .map(|(name, values)| pb::ValuesOfLabel { name, values: Vec::from_iter(values) });
+            return Ok(pb::StreamsOutcome { values: values.collect(), ..Default::default() });
+        }
         FoundStreams::Sizes { uses, chunks, by } => (uses, chunks, by),
     };
     let sizes = uses.into_iter().map(|(labels, usage)| (labels, usage.total()));

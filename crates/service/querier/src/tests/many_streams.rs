@@ -1,6 +1,9 @@
 //! Sections of so many streams that their indexes are read in parts.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use skald_memory::{Memory, Part};
 use skald_model::{Labels, SegmentFormat};
@@ -98,6 +101,14 @@ async fn answers_equal_those_of_the_rows() {
     assert_eq!(names, ["app", "filename", "namespace", "pod", "service_name"]);
     let pods = listed(&world, pb::Selection { labels: values("pod"), ..listing(r#"{service_name="s-8"}"#) }).await;
     assert_eq!(pods.labels.len(), visible().filter(|number| number % 24 == 8).count());
+
+    let mut pairs = BTreeSet::new();
+    for stream in listed(&world, listing(r#"{namespace=~"n-0|n-3"}"#)).await.streams {
+        pairs.extend(labels_from_bytes(&stream.labels).unwrap().iter().map(|(name, value)| format!("{name}={value}")));
+    }
+    let all = listed(&world, pb::Selection { all_values: true, ..listing(r#"{namespace=~"n-0|n-3"}"#) }).await.values;
+    let all = all.iter().flat_map(|label| label.values.iter().map(|value| format!("{}={value}", label.name)));
+    assert_eq!(BTreeSet::from_iter(all), pairs);
 
     let mut sizes: BTreeMap<Labels, (u64, u64)> = BTreeMap::new();
     for stream in listed(&world, listing("{}")).await.streams {

@@ -37,7 +37,7 @@ async fn check_totals(world: &World, selection: pb::Selection, sizes: &Sizes) {
     assert!(outcome.streams.is_empty());
     let mut totals = outcome.totals.unwrap_or_default();
     totals.hashes.sort_unstable();
-    let mut hashes: Vec<u64> = sizes.keys().map(Labels::hash64).collect();
+    let mut hashes: Vec<u64> = sizes.keys().map(|labels| skald_wire::stream_hash(labels.iter())).collect();
     hashes.sort_unstable();
     let (rows, bytes) = sizes.values().fold((0, 0), |sum, size| (sum.0 + size.0, sum.1 + size.1));
     assert_eq!(totals, pb::StreamTotals { hashes, rows, bytes });

@@ -104,6 +104,16 @@ pub(super) async fn streams(
     }
 }
 
+/// Serves `detected_labels`.
+pub(super) async fn detected_labels(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
+    let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;
+    let values = match checked_streams_request(engine, call, parameters).await? {
+        Some(parameters) => engine.all_values(&call.request, &parameters).await?,
+        None => Default::default(),
+    };
+    encode(engine, move || Ok(response::detected_labels_body(&detected::labels(&values)))).await
+}
+
 /// Serves `index/stats`.
 pub(super) async fn index_stats(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
     let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;

@@ -10,6 +10,7 @@ use skald_model::{Labels, Rows};
 use skald_planner::Size;
 use skald_segment::Stream;
 use skald_server::TimeSlice;
+use skald_wire::stream_hash;
 
 use crate::{
     error::Failure,
@@ -60,6 +61,11 @@ struct Sum {
 }
 
 impl Sum {
+    fn add(&mut self, rows: i64, bytes: f64) {
+        self.rows += rows;
+        self.bytes += bytes;
+    }
+
     /// Returns `None` if no row is left.
     fn size(&self) -> Option<Size> {
         (self.rows > 0).then(|| Size { rows: self.rows as u64, bytes: self.bytes.round() as u64 })
@@ -118,7 +124,12 @@ impl Tally {
 
     /// Adds `rows` rows of a stream's mean size.
     pub(super) fn add_part(&mut self, stream: Stream<'_>, rows: u64) {
-        self.add(stream.labels(), rows as i64, bytes_of_part(stream, rows));
+        let sum = if self.detail == Detail::Hashes && !stream.has_demoted() {
+            self.by_hash.entry(stream_hash(stream.pairs())).or_default()
+        } else {
+            self.sum_of(stream.labels())
+        };
+        sum.add(rows as i64, bytes_of_part(stream, rows));
     }
 
     /// Returns the streams that have rows, with the sections as chunks.
@@ -161,17 +172,15 @@ impl Tally {
         let label_bytes: usize = demoted::names(stored).filter_map(|name| original.get(name)).map(str::len).sum();
         let bytes = bytes - (label_bytes * rows) as f64;
         let listed = if original == *stored { original } else { self.restored.entry(stored, original) };
-        self.add(listed, sign * rows as i64, sign as f64 * bytes);
+        self.sum_of(listed).add(sign * rows as i64, sign as f64 * bytes);
     }
 
-    fn add(&mut self, labels: Labels, rows: i64, bytes: f64) {
+    fn sum_of(&mut self, labels: Labels) -> &mut Sum {
         let labels = demoted::without(labels);
-        let sum = match self.detail {
+        match self.detail {
             Detail::Labels => self.by_labels.entry(labels).or_default(),
-            Detail::Hashes => self.by_hash.entry(labels.hash64()).or_default(),
-        };
-        sum.rows += rows;
-        sum.bytes += bytes;
+            Detail::Hashes => self.by_hash.entry(stream_hash(labels.iter())).or_default(),
+        }
     }
 }
 

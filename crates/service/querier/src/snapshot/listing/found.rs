@@ -1,9 +1,12 @@
 //! The result of a listing.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+};
 
 use skald_logql::{Reservation, demoted};
-use skald_model::{LabelTexts, Labels};
+use skald_model::{DEMOTED_VALUE, LabelTexts, Labels};
 use skald_planner::{Presence, Size};
 use skald_segment::{Stream, Streams};
 use skald_wire::task::Listing;
@@ -14,7 +17,11 @@ use crate::error::Failure;
 /// The result of a listing.
 pub(crate) enum FoundStreams {
     /// The values of the label `name`, or all label names if it is empty.
-    Labels { name: String, texts: LabelTexts },
+    Labels {
+        name: String,
+        texts: LabelTexts,
+    },
+    AllValues(AllValues),
     Sizes {
         uses: BTreeMap<Labels, Usage>,
         /// Number of sections and ingesters that have rows of the streams.
@@ -23,6 +30,35 @@ pub(crate) enum FoundStreams {
         /// stream until the end, because each stream has its own largest replica.
         by: Option<Vec<Arc<str>>>,
     },
+}
+
+/// The distinct values of each label.
+#[derive(Default)]
+pub(crate) struct AllValues {
+    pub(crate) by_name: BTreeMap<String, HashSet<String>>,
+    /// Memory of the values: here, and in the message that carries them.
+    bytes: u64,
+}
+
+impl AllValues {
+    /// Upper bound on the memory of one value.
+    fn bytes_of(value: &str) -> u64 {
+        3 * (size_of::<String>() + value.len()) as u64
+    }
+
+    fn add<'a>(&mut self, name: &str, values: impl IntoIterator<Item = &'a str>) {
+        let mut values = values.into_iter().filter(|&value| !value.is_empty() && value != DEMOTED_VALUE).peekable();
+        if values.peek().is_none() {
+            return;
+        }
+        let known = self.by_name.entry(name.to_owned()).or_default();
+        for value in values {
+            if !known.contains(value) {
+                known.insert(value.to_owned());
+                self.bytes += Self::bytes_of(value);
+            }
+        }
+    }
 }
 
 /// Sizes of one stream, from sources that may duplicate each other.
@@ -47,6 +83,7 @@ impl FoundStreams {
     pub(super) fn new(listing: &Listing) -> Self {
         match listing.label_name() {
             Some(name) => Self::Labels { name: name.to_owned(), texts: LabelTexts::of(name) },
+            None if *listing == Listing::AllValues => Self::AllValues(AllValues::default()),
             None => Self::Sizes { uses: BTreeMap::new(), chunks: 0, by: listing.labels_used() },
         }
     }
@@ -74,6 +111,15 @@ impl FoundStreams {
                 streams.texts_of(&added, name).into_iter().for_each(|text| texts.add_text(text));
                 return Ok(());
             }
+            Self::AllValues(all) => {
+                let added = added.map(|presence| presence.stream).collect();
+                for name in streams.texts_of(&added, "") {
+                    let values = streams.texts_of(&added, name);
+                    reservation.grow_to(all.bytes + values.iter().copied().map(AllValues::bytes_of).sum::<u64>())?;
+                    all.add(name, values);
+                }
+                return Ok(());
+            }
             Self::Sizes { uses, chunks, by } => {
                 *chunks += u64::from(presences.iter().any(|presence| presence.is_listed));
                 (uses.len(), by.clone().filter(|_| replica.is_none()))
@@ -99,6 +145,7 @@ impl FoundStreams {
     pub(super) fn add(&mut self, labels: &Labels, replica: Option<&str>, size: Size) {
         match self {
             Self::Labels { texts, .. } => texts.add(labels),
+            Self::AllValues(all) => labels.iter().for_each(|(name, value)| all.add(name, [value])),
             Self::Sizes { uses, .. } => {
                 let usage = uses.entry(demoted::without(labels.clone())).or_default();
                 match replica {
