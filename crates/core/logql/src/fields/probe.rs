@@ -269,8 +269,7 @@ impl Probe {
         let is_partial = parsed.is_partial || !objects.is_empty();
         // The mark of an object is in a label if a path selects all of it.
         let entered = objects.iter().filter(|(slot, _)| occurrences.binary_search(slot).is_err());
-        let members =
-            entered.filter_map(|(slot, path)| Some(Members { slot: *slot, keys: members_read(plan, path.last()?)? }));
+        let members = entered.filter_map(|(slot, path)| Some(Members { slot: *slot, keys: members_read(plan, path)? }));
         let mut used = ShapeUse { members: members.collect(), ..ShapeUse::default() };
         let mut read: Vec<usize> = objects.iter().map(|(slot, _)| *slot).collect();
         read.extend(&occurrences);

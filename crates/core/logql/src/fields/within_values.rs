@@ -73,11 +73,17 @@ pub(super) fn logfmt_keys(plan: &FieldPlan) -> Option<Vec<String>> {
     Some(keys)
 }
 
-/// Returns the keys that paths select in the JSON object under `key`, or `None` if the query may read any.
-pub(super) fn members_read(plan: &FieldPlan, key: &str) -> Option<Vec<String>> {
+/// Returns the keys that the query reads in the JSON object at `path`, or `None` if it may read any. For a label, that is the
+/// letters and digits after those of the path, by which storage compares keys.
+pub(super) fn members_read(plan: &FieldPlan, path: &[&str]) -> Option<Vec<String>> {
+    let key = *path.last()?;
     let mut members = Vec::new();
     for parser in plan.parsers.values().filter(|parser| parser.input != Input::Formatted) {
-        for extraction in parser.json_paths().filter(|paths| !paths.is_empty() && parser.input == Input::Stored)? {
+        let extractions = parser.json_paths().filter(|_| parser.input == Input::Stored)?;
+        if extractions.is_empty() {
+            members.extend(labels_within(plan, path)?);
+        }
+        for extraction in extractions {
             for pair in path::parse(&extraction.source).ok()?.windows(2) {
                 match pair {
                     [Step::Field(outer), Step::Field(member)] if outer == key => members.push(member.clone()),
@@ -88,10 +94,17 @@ pub(super) fn members_read(plan: &FieldPlan, key: &str) -> Option<Vec<String>> {
     }
     members.sort_unstable();
     members.dedup();
-    let is_plain = |member: &String| {
-        member.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_') && !member.contains(['"', '\\'])
-    };
-    (plan.sample != Sample::Length && members.iter().all(is_plain)).then_some(members)
+    (plan.sample != Sample::Length).then_some(members)
+}
+
+/// Returns the letters and digits that follow those of `path` in the used labels, or `None` if that tells nothing.
+fn labels_within(plan: &FieldPlan, path: &[&str]) -> Option<Vec<String>> {
+    if path.iter().any(|key| key.contains('\\')) {
+        return None;
+    }
+    let path_len = path.iter().flat_map(|key| kept_bytes(key.as_bytes())).count();
+    let names = plan.used_labels()?.map(|(name, _)| name).filter(|name| may_begin_with(name, path));
+    Some(names.map(|name| kept_bytes(name.as_bytes()).skip(path_len).map(char::from).collect()).collect())
 }
 
 /// Returns a condition that every line with a used pair meets, or `None` if no `logfmt` reads stored lines.

@@ -46,17 +46,27 @@ impl Page {
     /// Checks that `query` gets the answer of the rows from at most `groups_max` lines.
     #[track_caller]
     fn check(&self, query: &str, groups_max: usize) {
+        self.stored.iter().for_each(|stored| self.check_in(stored, query, groups_max));
+    }
+
+    /// Like [`Page::check`], for lines that format 1 may keep as text.
+    #[track_caller]
+    fn check_format_2(&self, query: &str, groups_max: usize) {
+        self.check_in(&self.stored[1], query, groups_max);
+    }
+
+    #[track_caller]
+    fn check_in(&self, stored: &Stored, query: &str, groups_max: usize) {
         let expect = answer(query, |evaluator| evaluator.push(0, &self.rows));
         assert!(expect.contains("labels"), "{query} finds nothing: {expect}");
-        for (stored, format) in self.stored.iter().zip(FORMATS) {
-            let got = answer(query, |evaluator| push_stored(stored, evaluator, &Cell::new(0)));
-            assert_eq!(got, expect, "{format:?} {query}");
+        assert_eq!(answer(query, |evaluator| push_stored(stored, evaluator, &Cell::new(0))), expect, "{query}");
 
-            let need = evaluator(query).needs()[0].clone();
-            let mut reader = FieldQuery::new(need.fields.clone().expect(query)).unwrap();
-            let grouped = stored.groups(&stored.pages_of(&need)[0], &need, &mut reader).expect("the page has columns");
-            assert!(grouped.examples.len() <= groups_max, "{format:?} {query}: {} groups", grouped.examples.len());
-        }
+        let need = evaluator(query).needs()[0].clone();
+        let mut reader = FieldQuery::new(need.fields.clone().expect(query)).unwrap();
+        let page = &stored.pages_of(&need)[0];
+        let grouped = stored.groups(page, &need, &mut reader).expect("the page has columns");
+        let count = grouped.examples.len();
+        assert!(count <= groups_max, "{query}: {count} groups; format 2: {}", page.is_in_lanes());
     }
 
     /// Checks that a row is in the same series whether it comes from columns or as a line.
@@ -134,7 +144,34 @@ fn a_path_into_an_irregular_object_reads_one_member() {
     });
     page.check(&count_by("a", "| json a=`request.headers.H1[0]`"), 3);
     page.check(&count_by("a, b", r#"| json a=`request.headers["H6"][0]`, b=`request.headers.H6`"#), 4);
+    page.check(&count_by("request_headers_H1", "| json"), 3);
     page.check(&count_by("a", "| json a=`request.headers`, b=`request.headers.H1` | b != ``"), ROWS);
+}
+
+#[test]
+fn a_label_from_an_irregular_object_reads_the_members_that_can_give_it() {
+    let page = Page::new(|random| {
+        let agent = random.pick(&[
+            r#""User-Agent":"a""#,
+            r#""User_Agent":"b""#,
+            r#""User":{"Agent":"c"}"#,
+            r#""":{"User.Agent":4}"#,
+        ]);
+        let mut members: Vec<String> = (0..5).map(|name| format!(r#""h{name}":{}"#, random.below(1000))).collect();
+        members.push((*agent).to_owned());
+        members.push(format!(r#""rare{}":{}"#, random.below(200), random.below(2)));
+        members.sort_by_cached_key(|_| random.below(100));
+        format!(r#"{{"request":{{"headers":{{{}}}}},"n":{}}}"#, members.join(","), random.below(9))
+    });
+    let filtered = "| json | request_headers_h1 > 500 | request_headers_User_Agent != `a`";
+    for (label, stages, examples_max) in [
+        ("request_headers_User_Agent", "| json", 12),
+        ("request_headers_rare7", "| json", 12),
+        ("a", "| json a=`request.headers.User.Agent`", 12),
+        ("n", filtered, ROWS),
+    ] {
+        page.check_format_2(&count_by(label, stages), examples_max);
+    }
 }
 
 /// Lines in which some sets of labels repeat, also with other escapes.

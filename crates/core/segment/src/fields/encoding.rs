@@ -2,6 +2,7 @@
 //!
 //! - `column_head`: reads the head, and loads the payloads that it locates.
 //! - `column`: a loaded column, which prints the value at any position.
+//! - `objects`: JSON objects, with a column for each of their frequent keys.
 //! - `payload`: the stored bytes, with their codecs and checksums.
 //! - `integers`: the layouts of a sequence of integers.
 //! - `alphabet`, `entries`: the bytes of texts, and the values of a dictionary, as a head lists them.
@@ -14,6 +15,7 @@ mod decimal;
 mod entries;
 mod instant;
 pub(crate) mod integers;
+mod objects;
 pub(crate) mod packed;
 mod payload;
 pub(crate) mod typed;
@@ -22,6 +24,7 @@ pub(crate) use alphabet::Alphabet;
 pub(crate) use column::LoadedColumn;
 pub(crate) use column_head::ColumnHead;
 pub(crate) use instant::TimeFormat;
+pub(crate) use objects::{KeyTable, OBJECT_END, Objects};
 pub(crate) use payload::{HeadPlace, HeadReader, HeadText, INLINE, INLINE_MAX, Payload, Payloads, STORED};
 
 /// Maximum values of a dictionary in a head.
@@ -47,3 +50,5 @@ pub(crate) const TEXTS: u8 = 6;
 pub(crate) const CODED: u8 = 7;
 /// Texts in the page's pool, which the columns with few values share. Only in format 2.
 pub(crate) const POOLED: u8 = 8;
+/// JSON objects, with a column for each frequent key. Only in format 2.
+pub(crate) const OBJECTS: u8 = 9;

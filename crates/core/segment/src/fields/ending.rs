@@ -5,7 +5,7 @@
 
 mod nested;
 
-pub(crate) use nested::member_end;
+pub(crate) use nested::each_member;
 use skald_model::{
     ByteSet, LineKind, json,
     swar::{self, below, equal},

@@ -17,7 +17,7 @@
 //! - `filter`, `outcomes`: deselect the rows that line filters and label filters drop.
 //! - `group`, `partition`: group the rows by the values that a query reads.
 //! - `keyed`: lets groups that differ only in the labels of their series share an example.
-//! - `members`: cuts objects down to the members that a query reads.
+//! - `members`: cuts objects down to the members that a query reads, and searches those of a column of objects.
 //! - `digest`: hashes the values that only tell series apart.
 //! - `restore`, `lengths`: restore the lines, or only their lengths.
 //! - `summary`, `sink`: report features and values, for patterns and detected fields.

@@ -9,6 +9,7 @@
 //! - `shapes`, `keys`: give each row its shape, and each slot the key of its column.
 //! - `columns`: finds constant slots, gathers the cells of each column, and pools the columns with few of them.
 //! - `values`, `integers`, `output`: encode one column.
+//! - `objects`: gives the frequent keys of objects in one slot columns of their own.
 //! - `sketch`: adds the values to the sketches of the section.
 
 mod columns;
@@ -17,6 +18,7 @@ mod frames;
 mod generalise;
 mod integers;
 mod keys;
+mod objects;
 mod output;
 mod shapes;
 mod skeleton;
@@ -45,8 +47,10 @@ use output::Output;
 use shapes::Shaped;
 use values::Form;
 
-/// Longer descriptions are payloads. They would weigh on the index, which every query reads.
+/// Descriptions that exceed both this size and this part of their lines are payloads. They would weigh on the index, which
+/// every query reads.
 const HEAD_BYTES_MAX: usize = 8 << 10;
+const HEAD_BYTES_DIVISOR: usize = 128;
 /// Shapes do not pay off if less than this part of the bytes has one.
 const SHAPED_BYTES_DIVISOR: usize = 4;
 
@@ -103,7 +107,7 @@ pub(crate) fn encode(
         debug_assert!(false, "the columns do not restore the lines");
         return Ok(None);
     }
-    if description.len() > HEAD_BYTES_MAX {
+    if description.len() > HEAD_BYTES_MAX.max(lines.bytes.len() / HEAD_BYTES_DIVISOR) {
         return with_description_apart(&description, out).map(Some);
     }
     if has_sketches {
@@ -138,8 +142,10 @@ fn put_columns<'l>(
             out.head.push(POOLED);
             pool.extend_from_slice(&column.texts);
             Form::Texts
+        } else if column.has_objects && objects::put(&column.texts, out)? {
+            Form::Texts
         } else {
-            values::put(&column.texts, &|position| timestamps[column.rows[position] as usize], out)?
+            values::put(&column.texts, Some(&|position| timestamps[column.rows[position] as usize]), out)?
         };
         if has_sketches && form != Form::Listed {
             varint::put_u64(&mut out.head, sketch::key(column).into());

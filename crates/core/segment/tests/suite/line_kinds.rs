@@ -81,7 +81,7 @@ impl Parts {
 /// A generator of lines.
 pub(crate) type Kind = fn(&mut Parts) -> String;
 
-pub(crate) const KINDS: [(&str, Kind); 9] = [
+pub(crate) const KINDS: [(&str, Kind); 10] = [
     ("access", access),
     ("syslog", |p| format!("Jan  1 {} host sshd[{}]: {}", p.time(), 900 + p.row / 7, p.sentence())),
     ("stack traces", stack_traces),
@@ -109,6 +109,7 @@ pub(crate) const KINDS: [(&str, Kind); 9] = [
             (0..4).map(|key| format!(r#","{}_{key}":"{}""#, p.name(90), p.pick(&["", "x", "7"]))).collect();
         format!(r#"{{"status":{}{members}}}"#, p.pick(&["200", "404"]))
     }),
+    ("headers", headers),
     ("wide", |p| {
         format!("{{{}}}", (0..200).map(|key| format!(r#""k{key}":{}"#, p.below(5 + key))).collect::<Vec<_>>().join(","))
     }),
@@ -146,6 +147,23 @@ fn documents(p: &mut Parts) -> String {
     let attributes =
         format!(r#"{{"millis":{},"command":{},"hosts":[{}]}}"#, p.below(300), p.document(3), list.join(", "));
     format!(r#"{{"c":"{}", "attr":{attributes}}}"#, p.pick(&["COMMAND", "REPL"]))
+}
+
+/// Objects of which some keys are frequent and come in any order. A few are spaced as Python writes them.
+pub(crate) fn headers(p: &mut Parts) -> String {
+    let mut members = vec![
+        format!(r#""User-Agent":["Agent/{} (like {})"]"#, p.below(20), p.name(20)),
+        format!(r#""Accept":"{}""#, p.pick(&["*/*", "text/html, \u{212a}", r#"\"a\":{"#])),
+        format!(r#""Length":["{}"]"#, p.below(5000)),
+        format!(r#""Trace":"{}""#, p.identifier(1)),
+        format!(r#""Peer":{{"port":{}}}"#, p.below(9)),
+        r#""Cookie":null"#.to_owned(),
+        format!(r#""{}":{}"#, p.name(300), p.below(9)),
+    ];
+    members.sort_by_cached_key(|_| p.below(100));
+    members.truncate(p.below(12) as usize);
+    let separator = if p.below(40) == 0 { " , " } else { "," };
+    format!(r#"{{"request":{{"method":"GET","headers":{{{}}}}},"size":{}}}"#, members.join(separator), p.below(900))
 }
 
 /// Returns `count` rows of a kind, a tenth of a second apart.

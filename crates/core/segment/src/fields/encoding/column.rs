@@ -175,6 +175,11 @@ impl LoadedColumn {
         }
     }
 
+    /// Returns the bytes of all values of a column of texts, and 0 for any other.
+    pub(crate) fn texts_len(&self) -> usize {
+        if let Self::Texts { texts, .. } = self { texts.len() } else { 0 }
+    }
+
     /// Returns the `count` texts from position `first` on.
     pub(crate) fn part_of_texts(&self, first: usize, count: usize) -> Option<Self> {
         let Self::Texts { ends, texts } = self else { return None };

@@ -5,7 +5,7 @@ use std::ops::{Range, RangeInclusive};
 use skald_model::{ByteSet, SegmentFormat};
 
 use super::{
-    ADDRESSES, CODED, CONSTANT, DICTIONARY, ENTRIES_MAX, IDENTIFIERS, INSTANTS, NUMBERS, POOLED, TEXTS,
+    ADDRESSES, CODED, CONSTANT, DICTIONARY, ENTRIES_MAX, IDENTIFIERS, INSTANTS, NUMBERS, OBJECTS, POOLED, TEXTS,
     alphabet::Alphabet,
     column::LoadedColumn,
     decimal::decimal_len,
@@ -66,6 +66,11 @@ pub(crate) enum ColumnHead<'a> {
     },
     /// Texts that lie in the page's pool, and the alphabet of that.
     Pooled(Alphabet<'a>),
+    /// JSON objects. The `parts` are the table of their keys, and the stored parts of the keys' columns.
+    Objects {
+        alphabet: Alphabet<'a>,
+        parts: Box<[Payload<'a>; 2]>,
+    },
 }
 
 impl<'a> ColumnHead<'a> {
@@ -85,6 +90,10 @@ impl<'a> ColumnHead<'a> {
                 Self::Coded { len, entries, codes: Integers::take(head)? }
             }
             (POOLED, SegmentFormat::V2) => Self::Pooled(Alphabet::ANY),
+            (OBJECTS, SegmentFormat::V2) => {
+                let alphabet = Alphabet::decode(&mut head.reader)?;
+                Self::Objects { alphabet, parts: Box::new([head.payload()?, head.payload()?]) }
+            }
             (tag, _) => Self::take_bytes(tag, head)?,
         })
     }
@@ -141,7 +150,7 @@ impl<'a> ColumnHead<'a> {
     #[inline]
     pub(crate) fn alphabet(&self) -> Option<Alphabet<'a>> {
         match self.values() {
-            Self::Texts { alphabet, .. } | Self::Pooled(alphabet) => Some(*alphabet),
+            Self::Texts { alphabet, .. } | Self::Pooled(alphabet) | Self::Objects { alphabet, .. } => Some(*alphabet),
             _ => None,
         }
     }
@@ -212,7 +221,7 @@ impl<'a> ColumnHead<'a> {
             Self::Numbers { .. } | Self::Addresses(_) => const { ByteSet::of(b"0123456789.") },
             Self::Identifiers { .. } => const { ByteSet::of(b"0123456789abcdefABCDEF-") },
             Self::Instants { format, .. } => format.bytes(),
-            Self::Texts { alphabet, .. } | Self::Pooled(alphabet) => alphabet.bytes(),
+            Self::Texts { alphabet, .. } | Self::Pooled(alphabet) | Self::Objects { alphabet, .. } => alphabet.bytes(),
             Self::Constant(_) | Self::Dictionary { .. } | Self::Coded { .. } => ByteSet::ALL,
         }
     }
@@ -232,7 +241,9 @@ impl<'a> ColumnHead<'a> {
             Self::Addresses(_) => pieces.all(|octet| octet.len() <= 3),
             Self::Identifiers { kind, .. } => *kind == ids::UUID || !part.contains(&b'-'),
             Self::Instants { format, .. } => format.may_write(part),
-            Self::Texts { alphabet, .. } | Self::Pooled(alphabet) => alphabet.may_have_pairs(part),
+            Self::Texts { alphabet, .. } | Self::Pooled(alphabet) | Self::Objects { alphabet, .. } => {
+                alphabet.may_have_pairs(part)
+            }
             Self::Constant(_) | Self::Dictionary { .. } | Self::Coded { .. } => true,
         }
     }
@@ -251,7 +262,7 @@ impl<'a> ColumnHead<'a> {
     /// Returns the byte range of the column's payloads in the chunk of a page of format 1.
     pub(crate) fn range(&self) -> Option<Range<usize>> {
         match self {
-            Self::Constant(_) | Self::Coded { .. } | Self::Pooled(_) => None,
+            Self::Constant(_) | Self::Coded { .. } | Self::Pooled(_) | Self::Objects { .. } => None,
             Self::Dictionary { codes: payload, .. } | Self::Identifiers { digits: payload, .. } => payload.range(),
             Self::Numbers { numbers, .. } | Self::Instants { differences: numbers, .. } | Self::Addresses(numbers) => {
                 numbers.range()
@@ -263,8 +274,8 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
-    /// Decodes the `count` values of a column that is not pooled. Given ascending `positions`, the values at all others
-    /// may be wrong.
+    /// Decodes the `count` values of a column that is neither pooled nor of objects. Given ascending `positions`, the
+    /// values at all others may be wrong.
     pub(crate) fn load(
         &self,
         payloads: &mut Payloads,
@@ -316,7 +327,7 @@ impl<'a> ColumnHead<'a> {
                 let entries = Box::new(entries.load(payloads, *len, None)?);
                 LoadedColumn::Coded { entries, len: *len, codes }
             }
-            Self::Pooled(_) => return Err(MALFORMED),
+            Self::Pooled(_) | Self::Objects { .. } => return Err(MALFORMED),
         })
     }
 

@@ -108,6 +108,11 @@ impl<'a> HeadReader<'a> {
         Self { bytes, reader, at: 0, entries_len: None, chunk_ends: Vec::new(), chunk: None, format }
     }
 
+    /// Creates a reader for heads that lie within a column of format 2. Their stored parts are in [`Payloads::nested`].
+    pub(super) fn nested(bytes: &'a [u8]) -> Self {
+        Self { chunk: Some(0), ..Self::new(bytes, SegmentFormat::V2) }
+    }
+
     /// Creates a reader for the one column at `place`, which a reader of the same `bytes` has recorded.
     pub(crate) fn of_column(bytes: &'a [u8], format: SegmentFormat, place: HeadPlace) -> Option<Self> {
         let mut head = Self::new(bytes, format);
@@ -217,6 +222,17 @@ impl Payloads {
         Self { chunks, ..Self::new(Vec::new()) }
     }
 
+    /// Takes the stored parts of the columns within a column, which the checksum of that has covered.
+    pub(super) fn nested(bytes: Bytes, budget: u64) -> Self {
+        Self { chunks: vec![Some(FetchedChunk { bytes, crc: None })], budget, ..Self::new(Vec::new()) }
+    }
+
+    /// Takes `bytes` from the budget.
+    pub(crate) fn charge(&mut self, bytes: u64) -> Result<(), Fault> {
+        self.budget = self.budget.checked_sub(bytes).ok_or(Fault::Malformed("fields expand too far"))?;
+        Ok(())
+    }
+
     /// Returns whether every chunk of a page of format 2 was fetched.
     pub(crate) fn has_all_chunks(&self) -> bool {
         self.has_exact_times && self.chunks.iter().all(Option::is_some)
@@ -239,7 +255,7 @@ impl Payloads {
                     return Ok(bytes);
                 }
                 // Charged first, so that a corrupt length cannot cause a large allocation.
-                self.budget = self.budget.checked_sub(*raw_len).ok_or(Fault::Malformed("fields expand too far"))?;
+                self.charge(*raw_len)?;
                 let stored = match *chunk {
                     ChunkOf::Fields { crc } => self.in_fields(range, crc)?,
                     ChunkOf::Numbered(number) => self.in_chunk(number, range)?,

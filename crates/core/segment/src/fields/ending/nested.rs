@@ -77,8 +77,25 @@ fn list_end(
     }
 }
 
-/// Returns the end of the member of such an object whose key begins at `start`.
-pub(crate) fn member_end(line: &[u8], start: usize) -> Option<usize> {
+/// Calls `visit` with each member of `object`, and the length of its text before the value. A member is all that lies
+/// between two of the object's braces and commas. Returns `None` for `{ }`, whose space belongs to no member.
+#[inline]
+pub(crate) fn each_member<'o>(object: &'o [u8], mut visit: impl FnMut(&'o [u8], usize)) -> Option<()> {
+    if object == b"{}" {
+        return Some(());
+    }
+    let mut start = after(object, 0, b'{')?;
+    loop {
+        let value = value_start(object, whitespace_end(object, start))?;
+        let end = whitespace_end(object, value_end(object, value, TREE_DEPTH_MAX)?);
+        visit(&object[start..end], value - start);
+        let Some(next) = after(object, end, b',') else { return (object[end..] == *b"}").then_some(()) };
+        start = next;
+    }
+}
+
+/// Returns the end of the member whose key begins at `start`, in an object without inner ones.
+fn member_end(line: &[u8], start: usize) -> Option<usize> {
     let value = value_start(line, start)?;
     list_end(line, value, *b"[]", scalar_end).or_else(|| scalar_end(line, value))
 }

@@ -60,9 +60,9 @@ impl OpenPage<'_> {
     fn reads_unique_values(&self, code: usize, projection: &Projection) -> bool {
         let Some(used) = &projection.0[code] else { return true };
         used.compared.iter().any(|&slot| {
-            use ColumnHead::{Identifiers, Instants, Pooled, Texts};
+            use ColumnHead::{Identifiers, Instants, Objects, Pooled, Texts};
             let column = &self.head.columns[self.head.slot_columns[code][slot]];
-            matches!(column, Identifiers { .. } | Instants { .. } | Pooled(_) | Texts { .. })
+            matches!(column, Identifiers { .. } | Instants { .. } | Objects { .. } | Pooled(_) | Texts { .. })
         })
     }
 

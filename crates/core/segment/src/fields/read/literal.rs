@@ -282,7 +282,7 @@ impl Literal {
         }
     }
 
-    fn is_absent_from(&self, text: &[u8]) -> bool {
+    pub(super) fn is_absent_from(&self, text: &[u8]) -> bool {
         self.fold(text).is_some_and(|text| self.finder.find(&text).is_none())
     }
 

@@ -17,7 +17,7 @@ use crate::{
     fields::{
         CELLS_MAX, WHOLE_LINE,
         directory::PageFields,
-        encoding::{ColumnHead, LoadedColumn, Payloads},
+        encoding::{ColumnHead, LoadedColumn, Objects, Payloads},
     },
     format::EXPANDED_BYTES_MAX,
 };
@@ -191,6 +191,11 @@ impl<'a> OpenPage<'a> {
                     let LoadedPool { texts, firsts } = self.pool()?;
                     texts.part_of_texts(firsts[column], count).ok_or(MALFORMED)?
                 }
+                ColumnHead::Objects { parts, .. } => {
+                    let objects = Objects::open(parts, &mut self.payloads)?.restore(count, |_| true)?;
+                    self.payloads.charge(objects.texts_len() as u64)?;
+                    objects
+                }
                 own => own.load(&mut self.payloads, count, None)?,
             });
         }
@@ -218,7 +223,8 @@ impl<'a> OpenPage<'a> {
         selection: &Selection,
         read: impl FnOnce(&mut Self) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
-        let is_own = |column: usize| !self.head.columns.is_pooled(column);
+        let is_own =
+            |column: usize| !matches!(self.head.columns[column], ColumnHead::Pooled(_) | ColumnHead::Objects { .. });
         let unloaded = (0..self.columns.len()).filter(|&column| self.columns[column].is_none());
         let partial: Vec<usize> = unloaded.filter(|&column| self.is_dense(column) && is_own(column)).collect();
         let budget = self.payloads.budget;

@@ -195,10 +195,7 @@ impl Search<'_, '_> {
         let ColumnSearch { column, cuts, if_touched, .. } = *search;
         let mut is_required = vec![false; is_open.len()];
         search.codes.iter().for_each(|&code| is_required[code] = is_open[code]);
-        // Most columns of texts are ruled out without their numbers, at half the cost of loading them.
-        if !is_required.contains(&true)
-            || cuts.is_empty() && self.page.peek_texts(column)?.is_some_and(|texts| !literal.may_be_within(&texts))
-        {
+        if !is_required.contains(&true) || cuts.is_empty() && self.is_ruled_out(column, literal)? {
             return Ok(());
         }
         self.page.load(column)?;
@@ -256,6 +253,15 @@ impl Search<'_, '_> {
             }
         };
         marked.unwrap_or_else(|| self.raise(&cells, hits, Hit::Maybe, |_| Some(true)))
+    }
+
+    /// Returns true if a column that is not loaded cannot have `literal` within a value. Most are ruled out without their
+    /// numbers, at half the cost of loading them.
+    fn is_ruled_out(&mut self, column: usize, literal: &Literal) -> Result<bool, Fault> {
+        match self.page.peek_texts(column)? {
+            Some(texts) => Ok(!literal.may_be_within(&texts)),
+            None => self.page.objects_lack(column, literal),
+        }
     }
 
     /// Returns, by code, whether the literal touches one of the `entries` of a large dictionary.

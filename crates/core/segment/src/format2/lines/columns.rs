@@ -37,6 +37,7 @@ pub(super) struct PageColumn<'l> {
     pub(super) rows: Vec<u32>,
     pub(super) is_pooled: bool,
     pub(super) is_quoted: bool,
+    pub(super) has_objects: bool,
     /// Whether parsers may detect its values as a field.
     pub(super) has_keys: bool,
     /// The number of cells, or 0 for a constant.
@@ -107,6 +108,7 @@ impl<'l> Columns<'l> {
                     key: key.hash,
                     texts,
                     is_quoted: text.is_quoted(slot),
+                    has_objects: matches!(text.slots[slot].ending, Ending::Object | Ending::Tree),
                     ..PageColumn::default()
                 });
             }

@@ -52,6 +52,20 @@ impl<'a> Output<'a> {
         Ok(())
     }
 
+    /// Adds two parts to the current column: the heads that `write` adds, and the stored parts of these.
+    pub(super) fn put_nested(
+        &mut self,
+        write: impl FnOnce(&mut Self) -> Result<(), WriteError>,
+    ) -> Result<(), WriteError> {
+        let outer_head = std::mem::take(&mut self.head);
+        let outer_data = std::mem::take(&mut self.data);
+        write(self)?;
+        let heads = std::mem::replace(&mut self.head, outer_head);
+        let data = std::mem::replace(&mut self.data, outer_data);
+        self.put(&heads, self.tools.codec)?;
+        self.put(&data, Codec::None)
+    }
+
     /// Ends the current column, and puts its parts into a payload.
     pub(super) fn end_column(&mut self, content: Content) {
         let is_small = self.data.len() < OWN_PAYLOAD_BYTES_MIN && content != Content::Shapes;

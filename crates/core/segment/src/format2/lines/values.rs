@@ -39,10 +39,13 @@ pub(super) enum Form<'l> {
     Coded(Vec<&'l [u8]>),
 }
 
-/// Writes a column of at least one text. `timestamp` returns that of the row at a position.
+/// Returns the timestamp of the row at a position of a column.
+pub(super) type Timestamps<'t> = &'t dyn Fn(usize) -> i64;
+
+/// Writes a column of at least one text. Those within objects have no `timestamp`, and no type but numbers.
 pub(super) fn put<'l>(
     texts: &[&'l [u8]],
-    timestamp: &dyn Fn(usize) -> i64,
+    timestamp: Option<Timestamps<'_>>,
     out: &mut Output<'_>,
 ) -> Result<Form<'l>, WriteError> {
     let first = texts[0];
@@ -111,12 +114,13 @@ impl<'a, 'l> SmallDictionary<'a, 'l> {
 }
 
 /// Writes the values as integers if they share a type. Returns whether they do.
-fn put_typed(texts: &[&[u8]], timestamp: &dyn Fn(usize) -> i64, out: &mut Output<'_>) -> Result<bool, WriteError> {
+fn put_typed(texts: &[&[u8]], timestamp: Option<Timestamps<'_>>, out: &mut Output<'_>) -> Result<bool, WriteError> {
+    let Some(timestamp) = timestamp else { return put_numbers(texts, out) };
     // Instants come first, because seconds since the epoch would also pass as decimals.
     Ok(put_instants(texts, timestamp, out)? || put_addresses(texts, out)? || put_numbers(texts, out)?)
 }
 
-fn put_instants(texts: &[&[u8]], timestamp: &dyn Fn(usize) -> i64, out: &mut Output<'_>) -> Result<bool, WriteError> {
+fn put_instants(texts: &[&[u8]], timestamp: Timestamps<'_>, out: &mut Output<'_>) -> Result<bool, WriteError> {
     let Some((format, suffix, instants)) = instants(texts, timestamp(0)) else { return Ok(false) };
     let differences = instants.iter().enumerate().map(|(at, &instant)| format.to_stored(instant as i64, timestamp(at)));
     let relative = Sequence::of(differences.collect::<Vec<_>>());
