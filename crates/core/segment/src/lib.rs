@@ -87,7 +87,7 @@ pub use sort::{SortedRows, sort_rows};
 pub use streams::{Grouping, LabelTest, Stream, StreamBlock, StreamMeta, StreamSet, Streams};
 pub use summary::{Resolution, SectionSpan, Summary, SummaryBuilder, is_worth_summarising};
 pub use verify::{Verification, verify, verify_checksums};
-pub use writer::{Arrivals, ObjectWriter, PACK_BYTES, WriterOptions};
+pub use writer::{Arrivals, GROWN_PAGE_BYTES, ObjectWriter, PACK_BYTES, WriterOptions};
 
 /// Number of bytes that a reader first fetches from the end of an unknown object. They contain the directory and the
 /// index regions of most objects.

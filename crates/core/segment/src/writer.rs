@@ -6,6 +6,7 @@
 
 mod options;
 mod page;
+mod page_size;
 mod section;
 mod tables;
 
@@ -30,6 +31,8 @@ use crate::{
     histogram::CellWriter,
 };
 pub use options::{Arrivals, WriterOptions};
+pub use page_size::GROWN_PAGE_BYTES;
+use page_size::{PageSize, fitting};
 use section::OpenSection;
 
 /// Size of its pages and indexes at which a pack is closed. With the last slice, it stays below the limit of one PUT.
@@ -74,8 +77,7 @@ pub struct ObjectWriter<W> {
     /// The groups of the open section. `None` in format 1.
     groups: Option<GroupWriter>,
     page: RowsAppender,
-    /// Bytes of lines at which the current page is full.
-    page_bytes: usize,
+    page_size: PageSize,
     filters: Option<FilterWriter>,
     cells: Option<CellWriter>,
     extractor: Extractor,
@@ -104,7 +106,7 @@ impl<W: Write> ObjectWriter<W> {
             open: None,
             groups: None,
             page: RowsAppender::default(),
-            page_bytes: options.page_bytes,
+            page_size: PageSize::new(options.page_bytes),
             filters: FilterWriter::new(options.text_filters, options.format),
             cells: options.histogram.then(CellWriter::new),
             extractor: Extractor::default(),
@@ -128,7 +130,7 @@ impl<W: Write> ObjectWriter<W> {
         sources: CommitVector,
     ) -> Result<(), WriteError> {
         self.end_section()?;
-        self.page_bytes = self.options.page_bytes;
+        self.page_size = PageSize::new(self.options.page_bytes);
         self.open = Some(OpenSection::new(key, level, run_id, sources, self.position));
         self.begin_groups(if level == Level::FLUSHED { Policy::Width } else { Policy::Column });
         Ok(())
@@ -250,8 +252,8 @@ impl<W: Write> ObjectWriter<W> {
                 }
             }
             let section = self.open.as_mut().expect("rows belong to a section");
-            let room = self.page_bytes.saturating_sub(self.page.lines.bytes.len());
-            let mut len = fitting(&rows.lines, at, range.end, room).min(PAGE_ROWS_MAX - self.page.len());
+            let room = self.page_size.room(self.page.len(), self.page.lines.bytes.len(), &rows.lines, at, range.end);
+            let mut len = room.min(PAGE_ROWS_MAX - self.page.len());
             for column in rows.metadata.columns() {
                 len = len.min(fitting(&column.values, at, range.end, self.options.page_bytes));
             }
@@ -327,17 +329,10 @@ impl<W: Write> ObjectWriter<W> {
 
     fn page_is_full(&self) -> bool {
         self.page.len() >= PAGE_ROWS_MAX
-            || self.page.lines.bytes.len() >= self.page_bytes
+            || self.page_size.is_reached(self.page.len(), self.page.lines.bytes.len())
             || self.page.metadata.has_reached(self.options.page_bytes)
             || self.page.metadata.is_wide(PAGE_CELLS_MAX)
     }
-}
-
-/// Returns the number of values from `at` needed to fill `room` bytes: at least one, and none past `end`.
-fn fitting(column: &LineColumn, at: usize, end: usize, room: usize) -> usize {
-    let start = column.start(at);
-    let below = column.ends()[at..end].partition_point(|&e| (e as usize - start) < room);
-    (below + 1).min(end - at)
 }
 
 fn check_lengths(column: &LineColumn) -> Result<(), WriteError> {

@@ -2,6 +2,7 @@
 
 use skald_model::SegmentFormat;
 
+use super::page_size::PAGE_BYTES;
 use crate::{codec::Codec, filter::TextFilters};
 
 /// The arrival numbers that an object keeps.
@@ -19,7 +20,8 @@ pub struct WriterOptions {
     /// The format of the sections.
     pub format: SegmentFormat,
     /// Bytes of lines, or of one metadata key's values, that fill a page. At most 64 MiB. Larger pages compress
-    /// slightly better, and smaller ones make reading a single row cheaper. Flushed sections may get smaller pages.
+    /// slightly better, and smaller ones make reading a single row cheaper. Flushed sections may get smaller pages,
+    /// and long lines in format 2 larger ones.
     pub page_bytes: usize,
     /// Codec for lines and metadata.
     pub codec: Codec,
@@ -57,7 +59,7 @@ impl Default for WriterOptions {
     fn default() -> Self {
         Self {
             format: SegmentFormat::V1,
-            page_bytes: 1 << 20,
+            page_bytes: PAGE_BYTES,
             codec: Codec::default(),
             keep_arrivals: Arrivals::All,
             text_filters: TextFilters::None,

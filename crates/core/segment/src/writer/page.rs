@@ -119,6 +119,8 @@ impl<W: Write> ObjectWriter<W> {
         }
         let chunks = chunks.stored.chunks;
         self.chunks += chunks.len();
+        let stored_bytes = shaped.as_ref().map(|_| chunks.iter().map(|chunk| chunk.stored_len).sum());
+        self.page_size.learn(page.lines.bytes.len(), stored_bytes);
         section.sketches.end_page(self.position - section.data_start);
         if let Some(filters) = filters {
             filters.add(&page.lines, page.metadata.columns());
@@ -142,7 +144,8 @@ impl<W: Write> ObjectWriter<W> {
         // Rows with equal timestamps may continue in the next page, which must then keep their arrivals.
         section.before_page = next.and(page.timestamps.last().copied());
         page.clear();
-        self.page_bytes = self.options.page_bytes.min(if awaits_fields { STRUCTURED_PAGE_BYTES } else { usize::MAX });
+        self.page_size.bytes =
+            self.options.page_bytes.min(if awaits_fields { STRUCTURED_PAGE_BYTES } else { usize::MAX });
         Ok(())
     }
 }

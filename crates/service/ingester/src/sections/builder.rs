@@ -6,7 +6,7 @@ use skald_memory::Part;
 use skald_memtable::Memtable;
 use skald_model::{LogPosition, SegmentFormat, TenantId};
 use skald_runtime::blocking;
-use skald_segment::FLUSHED_GROUP_BYTES;
+use skald_segment::{FLUSHED_GROUP_BYTES, GROWN_PAGE_BYTES};
 use skald_wal::WalDir;
 use tokio::time::Interval;
 use tokio_util::sync::CancellationToken;
@@ -26,6 +26,8 @@ use crate::{
 const MEMTABLE_SECTION_BYTES_MAX: u64 = ROWS_BYTES_MAX / 4;
 /// Memory for the buffers of the object writer, without its open group.
 const WRITER_BYTES: u64 = 8 << 20;
+/// Further memory for each byte of a page that has grown: its lines, and the places of their values.
+const GROWN_PAGE_FACTOR: u64 = 2;
 
 /// State of the job.
 pub(crate) struct Builder {
@@ -89,8 +91,9 @@ impl Builder {
         let bytes_max = self.room(memtable).min(2 * (offsets.end - offsets.start));
         let reservation = self.tables.memory.share(Part::Rows);
         let format = self.sections.format.get();
-        let group_bytes = if format == SegmentFormat::V1 { 0 } else { FLUSHED_GROUP_BYTES.min(bytes_max) };
-        if !reservation.hold_if_free(WRITER_BYTES + group_bytes + bytes_max) {
+        let page_bytes = GROWN_PAGE_FACTOR * (offsets.end - offsets.start).min(GROWN_PAGE_BYTES as u64);
+        let held_bytes = if format == SegmentFormat::V1 { 0 } else { FLUSHED_GROUP_BYTES.min(bytes_max) + page_bytes };
+        if !reservation.hold_if_free(WRITER_BYTES + held_bytes + bytes_max) {
             return None;
         }
         let id = random128(&self.entropy);
