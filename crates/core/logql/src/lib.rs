@@ -7,7 +7,7 @@
 //!    [`demoted`] applies matchers to labels that are stored as metadata, and restores their streams. [`label_names`]
 //!    has the rules for naming and renaming extracted labels.
 //! 2. [`syntax`]: from text to a tree and back.
-//! 3. `required`: the literals that a line must contain to match a filter.
+//! 3. `ip`: the addresses of `ip()`. `required`: the literals that a line must contain to match a filter.
 //! 4. `stage`: the compiled stages, one file each, working on a `row`. [`PatternFilter`] is the `|>` filter on its own,
 //!    and [`LineTest`] any line filter.
 //! 5. [`parse()`] and its variants: parsing plus validation of the stages. [`anchoring`] has the meaning of `|>` where
@@ -31,6 +31,7 @@ mod error;
 pub mod eval;
 mod fields;
 pub mod inner;
+mod ip;
 pub mod label_names;
 mod line_regex;
 mod line_test;

@@ -5,24 +5,30 @@ mod regex;
 use skald_go_compat::text::REPLACEMENT;
 use skald_model::LineCondition;
 
-use crate::syntax::{
-    ast::{LineFilter, LineFilterOp, LineFilterText},
-    pattern,
+use crate::{
+    ip::IpMatcher,
+    syntax::{
+        ast::{LineFilter, LineFilterOp, LineFilterText},
+        pattern,
+    },
 };
 
 pub(crate) use self::regex::{equivalent_condition, only_texts, regex_condition};
 
 /// Returns a condition met by every line in which `filter` finds a match, even if the filter then drops the line.
 pub(crate) fn found_by(filter: &LineFilter) -> LineCondition {
-    LineCondition::any(filter.alternatives.iter().map(|text| match (filter.op, text) {
-        (_, LineFilterText::Ip(_)) => LineCondition::Always,
-        (LineFilterOp::Contains | LineFilterOp::NotContains, LineFilterText::Text(text)) => {
-            LineCondition::all(text.split(REPLACEMENT).map(|part| LineCondition::literal(part.as_bytes())))
-        }
-        (LineFilterOp::Regex | LineFilterOp::NotRegex, LineFilterText::Text(pattern)) => regex_condition(pattern),
-        (LineFilterOp::Pattern | LineFilterOp::NotPattern, LineFilterText::Text(pattern))
-        | (_, LineFilterText::Anchored(pattern)) => {
-            LineCondition::all(pattern::literals(pattern).into_iter().map(LineCondition::literal))
+    LineCondition::any(filter.alternatives.iter().map(|text| {
+        match (filter.op, text) {
+            (_, LineFilterText::Ip(pattern)) => IpMatcher::compile(pattern)
+                .map_or(LineCondition::Always, |ip| LineCondition::literal(ip.literal().into_bytes())),
+            (LineFilterOp::Contains | LineFilterOp::NotContains, LineFilterText::Text(text)) => {
+                LineCondition::all(text.split(REPLACEMENT).map(|part| LineCondition::literal(part.as_bytes())))
+            }
+            (LineFilterOp::Regex | LineFilterOp::NotRegex, LineFilterText::Text(pattern)) => regex_condition(pattern),
+            (LineFilterOp::Pattern | LineFilterOp::NotPattern, LineFilterText::Text(pattern))
+            | (_, LineFilterText::Anchored(pattern)) => {
+                LineCondition::all(pattern::literals(pattern).into_iter().map(LineCondition::literal))
+            }
         }
     }))
 }

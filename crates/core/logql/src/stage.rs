@@ -7,7 +7,6 @@
 pub(crate) mod arrays;
 mod decolorize;
 mod drop_keep;
-mod ip;
 mod json;
 mod json_expressions;
 mod json_text;

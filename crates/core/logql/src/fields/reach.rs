@@ -4,20 +4,24 @@
 //! occurrence of that literal and the next other byte in the text of the shape. In an access log, that leaves out the
 //! URL, the referrer and the user agent, whose columns are the costly ones.
 
-use std::cmp::Reverse;
+use std::{borrow::Cow, cmp::Reverse};
 
 use memchr::memmem::{self, Finder};
 use regex_syntax::hir::{Class, Hir, HirKind};
 use skald_go_compat::regex_dialect::tree;
-use skald_model::{ExampleLine, LineShape};
+use skald_model::{ExampleLine, LineCondition, LineShape};
 
-use crate::syntax::{
-    ast::{LineFilter, LineFilterOp, LineFilterText},
-    pattern::{PatternToken, tokens},
+use crate::{
+    ip::IpMatcher,
+    required::regex_condition,
+    syntax::{
+        ast::{LineFilter, LineFilterOp, LineFilterText},
+        pattern::{PatternToken, tokens},
+    },
 };
 
 /// Limits on the work per shape and page.
-const FILTERS_MAX: usize = 4;
+const MATCHES_MAX: usize = 16;
 const ANCHORS_MAX: usize = 3;
 const LITERALS_MAX: usize = 16;
 /// Shorter literals occur in most lines.
@@ -30,7 +34,7 @@ type Alphabet = [bool; 256];
 #[derive(Debug)]
 pub(super) struct Reach(Vec<Matches>);
 
-/// The parts of a line that decide one test.
+/// The parts of a line that decide one test, or one of its alternatives.
 #[derive(Debug)]
 enum Matches {
     /// Those that a match can reach from every one of its anchors.
@@ -42,7 +46,9 @@ enum Matches {
 /// A literal that every match has, and the bytes on either side of it.
 #[derive(Debug)]
 struct Anchor {
+    /// Lowercase if the anchor ignores case.
     finder: Finder<'static>,
+    ignores_case: bool,
     /// `None` if the expression begins with the literal.
     before: Option<Alphabet>,
     /// `None` if it ends with it.
@@ -52,10 +58,16 @@ struct Anchor {
 impl Reach {
     /// Returns `None` if a filter has no anchor.
     pub(super) fn of(filters: &[LineFilter]) -> Option<Self> {
-        if filters.len() > FILTERS_MAX {
-            return None;
+        let mut all = Vec::new();
+        for filter in filters {
+            for text in &filter.alternatives {
+                all.extend(Matches::of_alternative(filter.op, text)?);
+                if all.len() > MATCHES_MAX {
+                    return None;
+                }
+            }
         }
-        filters.iter().map(Matches::of_filter).collect::<Option<_>>().map(Self)
+        Some(Self(all))
     }
 
     /// Returns `None` if the expression has no anchor.
@@ -101,6 +113,18 @@ impl Reach {
 }
 
 impl Anchor {
+    /// Creates an anchor that may be anywhere in a match of bytes from `alphabet`.
+    fn within(literal: &[u8], ignores_case: bool, mut alphabet: Alphabet) -> Self {
+        let mut literal = literal.to_vec();
+        if ignores_case {
+            literal.make_ascii_lowercase();
+            for letter in b'a'..=b'z' {
+                alphabet[usize::from(letter)] |= alphabet[usize::from(letter.to_ascii_uppercase())];
+            }
+        }
+        Self { finder: Finder::new(&literal).into_owned(), ignores_case, before: Some(alphabet), after: Some(alphabet) }
+    }
+
     fn literal(&self) -> &[u8] {
         self.finder.needle()
     }
@@ -108,9 +132,15 @@ impl Anchor {
     /// Returns for each value of `line` whether a match can reach it.
     fn reached(&self, shape: &dyn LineShape, line: &ExampleLine) -> Vec<bool> {
         skald_job::spend(line.text.len());
-        let touching = shape.slots_touching(self.literal(), false);
+        let touching = shape.slots_touching(self.literal(), self.ignores_case);
         let is_touched: Vec<bool> =
             line.values.iter().map(|value| touching.binary_search(&value.slot).is_ok()).collect();
+        // All values of a shape are touched if its text has other letters that fold to ASCII.
+        let mut line = Cow::Borrowed(line);
+        if self.ignores_case {
+            line.to_mut().text.make_ascii_lowercase();
+        }
+        let line = &*line;
         let forward = self.after.as_ref().map(|after| self.forward(after, line, &is_touched));
         let backward = self.before.as_ref().map(|before| self.backward(before, line, &is_touched));
         let mut is_reached = is_touched;
@@ -159,20 +189,42 @@ fn includes<'t>(alphabet: &Alphabet, mut text: impl Iterator<Item = &'t u8>) -> 
 }
 
 impl Matches {
-    fn of_filter(filter: &LineFilter) -> Option<Self> {
-        let [LineFilterText::Text(text)] = &filter.alternatives[..] else { return None };
-        match filter.op {
-            LineFilterOp::Contains | LineFilterOp::NotContains => Self::of_expression(&Hir::literal(text.as_bytes())),
-            LineFilterOp::Regex | LineFilterOp::NotRegex => Self::of_expression(&tree(text)?),
-            LineFilterOp::Pattern | LineFilterOp::NotPattern => {
-                let literals = tokens(text).ok()?.into_iter().filter_map(|token| match token {
-                    PatternToken::Literal(literal) => Some(literal),
-                    PatternToken::Capture(_) => None,
-                });
-                let literals: Vec<Vec<u8>> = literals.collect();
-                (literals.len() <= LITERALS_MAX).then_some(Self::Literals(literals))
+    fn of_alternative(op: LineFilterOp, text: &LineFilterText) -> Option<Vec<Self>> {
+        let only = match (text, op) {
+            (LineFilterText::Text(text), LineFilterOp::Contains | LineFilterOp::NotContains) => {
+                Self::of_expression(&Hir::literal(text.as_bytes()))?
             }
+            (LineFilterText::Text(text), LineFilterOp::Regex | LineFilterOp::NotRegex) => return Self::of_regex(text),
+            (LineFilterText::Text(text), LineFilterOp::Pattern | LineFilterOp::NotPattern) => Self::of_pattern(text)?,
+            (LineFilterText::Ip(pattern), _) => {
+                let ip = IpMatcher::compile(pattern).ok()?;
+                let alphabet = std::array::from_fn(|byte| ip.is_in_word(byte as u8));
+                Self::Around(vec![Anchor::within(ip.literal().as_bytes(), false, alphabet)])
+            }
+            (LineFilterText::Anchored(_), _) => return None,
+        };
+        Some(vec![only])
+    }
+
+    fn of_pattern(text: &str) -> Option<Self> {
+        let literals = tokens(text).ok()?.into_iter().filter_map(|token| match token {
+            PatternToken::Literal(literal) => Some(literal),
+            PatternToken::Capture(_) => None,
+        });
+        let literals: Vec<Vec<u8>> = literals.collect();
+        (literals.len() <= LITERALS_MAX).then_some(Self::Literals(literals))
+    }
+
+    /// An expression such as `(?i)\b(error|fatal)\b` has no literal of its own, but each match has one of a few.
+    fn of_regex(text: &str) -> Option<Vec<Self>> {
+        let tree = tree(text)?;
+        if let Some(matches) = Self::of_expression(&tree) {
+            return Some(vec![matches]);
         }
+        let alphabet = alphabet(&[&tree])?;
+        let condition = regex_condition(text);
+        let around = |(literal, ignores_case)| Self::Around(vec![Anchor::within(literal, ignores_case, alphabet)]);
+        Some(alternatives(&condition)?.into_iter().map(around).collect())
     }
 
     fn of_expression(tree: &Hir) -> Option<Self> {
@@ -187,11 +239,24 @@ impl Matches {
         literals.sort_by_key(|(_, literal)| Reverse((literal.len(), literal.iter().any(u8::is_ascii_alphabetic))));
         let anchors = literals.into_iter().take(ANCHORS_MAX).map(|(at, literal)| Anchor {
             finder: Finder::new(literal).into_owned(),
+            ignores_case: false,
             before: alphabet(&parts[..at]),
             after: alphabet(&parts[at + 1..]),
         });
         let anchors: Vec<Anchor> = anchors.collect();
         (!anchors.is_empty()).then_some(Self::Around(anchors))
+    }
+}
+
+/// Returns literals of which every text that meets `condition` has one, each with whether it ignores case.
+fn alternatives(condition: &LineCondition) -> Option<Vec<(&[u8], bool)>> {
+    match condition {
+        LineCondition::Always => None,
+        LineCondition::Literal { bytes, case_insensitive } => Some(vec![(&bytes[..], *case_insensitive)]),
+        LineCondition::Any(parts) => Some(parts.iter().map(alternatives).collect::<Option<Vec<_>>>()?.concat()),
+        LineCondition::All(parts) => {
+            parts.iter().filter_map(alternatives).max_by_key(|part| part.iter().map(|(literal, _)| literal.len()).min())
+        }
     }
 }
 

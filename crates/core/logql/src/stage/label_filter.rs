@@ -5,8 +5,9 @@
 
 use skald_go_compat::{bytes, cast::parse_float, duration, literal::quote};
 
-use super::{arrays::elements, ip::IpMatcher, text_test::TextTest};
+use super::{arrays::elements, text_test::TextTest};
 use crate::{
+    ip::IpMatcher,
     matcher::{MatchOp, Matcher},
     row::{NameId, Names, RowLabels, StreamView},
     syntax::ast::{Comparison, LabelFilter},

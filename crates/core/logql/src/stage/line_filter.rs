@@ -9,12 +9,12 @@ use skald_go_compat::text::REPLACEMENT;
 use skald_model::{LineColumn, LineCondition};
 
 use super::{
-    ip::IpMatcher,
     many_texts::many_texts,
     pattern_filter::PatternFilter,
     prefilter::{Prefilter, keep},
 };
 use crate::{
+    ip::IpMatcher,
     line_regex::LineRegex,
     plain_texts::plain_texts,
     required,

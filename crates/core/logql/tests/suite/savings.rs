@@ -135,6 +135,25 @@ fn a_regexp_over_json_reads_the_values_that_it_can_reach() {
 }
 
 #[test]
+fn addresses_and_words_in_any_case_are_filtered_in_the_values_that_they_can_reach() {
+    let page = Page::new(|random| {
+        let word = random.pick(&["Error", "errors", "fatal:", "x1.error", "\u{212a}illed", "fine"]);
+        let (near, far) = (random.below(3), random.below(256));
+        format!("{word} from 10.{near}.0.{far}. via 1{near}0.1.0.7:80 and fe80::{far:x} id={}", random.below(1 << 40))
+    });
+    for filter in [
+        "|= ip(`10.1.0.0/17`)",
+        "!= ip(`10.1.0.0-10.1.0.99`)",
+        "|= ip(`96.0.0.0/5`) or `fatal`",
+        "|= ip(`fe80::/121`)",
+        r"|~ `(?i)\b(error|killed)\b`",
+        r"!~ `(?i)^(fatal|error)s?:? ` |= `10.1` or `10.2`",
+    ] {
+        page.check_format_2(&count_by("", filter), 1);
+    }
+}
+
+#[test]
 fn a_path_into_an_irregular_object_reads_one_member() {
     let page = Page::new(|random| {
         let mut headers: Vec<String> = (0..7).map(|name| format!(r#""H{name}":["v{}"]"#, random.below(3))).collect();

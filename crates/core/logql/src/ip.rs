@@ -11,7 +11,7 @@ pub(crate) struct IpMatcher {
 }
 
 impl IpMatcher {
-    pub(super) fn compile(pattern: &str) -> Result<Self, String> {
+    pub(crate) fn compile(pattern: &str) -> Result<Self, String> {
         let error = || format!("ip: invalid pattern: {}", quote(pattern));
         if let Some((address, bits)) = pattern.split_once('/') {
             let address: IpAddr = address.trim().parse().map_err(|_| error())?;
@@ -32,17 +32,34 @@ impl IpMatcher {
         address.is_ipv4() == self.low.is_ipv4() && self.low <= address && address <= self.high
     }
 
+    /// Returns a text that every matching address has: the first numbers of IPv4, or else a separator.
+    pub(crate) fn literal(&self) -> String {
+        let (IpAddr::V4(low), IpAddr::V4(high)) = (self.low, self.high) else { return ":".to_owned() };
+        if low == high {
+            return low.to_string();
+        }
+        let shared = low.octets().into_iter().zip(high.octets()).take_while(|(low, high)| low == high);
+        let numbers: Vec<String> = shared.map(|(number, _)| number.to_string()).collect();
+        numbers.join(".") + "."
+    }
+
+    /// Returns whether `byte` belongs to a word that may be an address.
+    #[inline]
+    pub(crate) fn is_in_word(&self, byte: u8) -> bool {
+        byte.is_ascii_digit() || byte == b'.' || self.low.is_ipv6() && (byte.is_ascii_hexdigit() || byte == b':')
+    }
+
     /// Returns whether any address in `text` matches.
-    pub(super) fn finds(&self, text: &[u8]) -> bool {
+    pub(crate) fn finds(&self, text: &[u8]) -> bool {
         skald_job::spend(text.len());
-        let v4 = self.low.is_ipv4();
-        let part =
-            |b: u8| if v4 { b.is_ascii_digit() || b == b'.' } else { b.is_ascii_hexdigit() || b == b':' || b == b'.' };
-        text.split(|b| !part(*b)).any(|word| {
+        let (separator, separators_min) = if self.low.is_ipv4() { (b'.', 3) } else { (b':', 2) };
+        // Parsing a word costs far more than counting its separators, and nearly all words have too few.
+        let has_separators = |word: &&[u8]| word.iter().filter(|&&byte| byte == separator).count() >= separators_min;
+        text.split(|&byte| !self.is_in_word(byte)).filter(has_separators).any(|word| {
             // An address may be followed by a full stop or by `:port`.
             let Ok(word) = std::str::from_utf8(word) else { return false };
             let plain = word.trim_matches('.');
-            let candidates = [Some(word), Some(plain), plain.rsplit_once(':').map(|(address, _)| address)];
+            let candidates = [Some(plain), plain.rsplit_once(':').map(|(address, _)| address)];
             candidates.into_iter().flatten().any(|c| c.parse().is_ok_and(|address| self.holds(address)))
         })
     }
@@ -76,11 +93,20 @@ mod tests {
             ("10.0.0.1-10.0.0.9", "10.0.0.5", true),
             ("10.0.0.1-10.0.0.9", "10.0.0.10", false),
             ("0.0.0.0/0", "no address 1.2.3", false),
+            ("8.0.0.0/6", "..11.2.3.4", true),
+            ("10.0.0.0/8", "010.0.0.1", false),
             ("::1", "at ::1 now", true),
             ("2001:db8::/32", "[2001:db8::42]:443", true),
         ];
         for (pattern, text, expect) in cases {
-            assert_eq!(IpMatcher::compile(pattern).unwrap().finds(text.as_bytes()), expect, "{pattern} in {text}");
+            let matcher = IpMatcher::compile(pattern).unwrap();
+            assert_eq!(matcher.finds(text.as_bytes()), expect, "{pattern} in {text}");
+            assert!(!expect || text.contains(&matcher.literal()), "{pattern} in {text}");
+        }
+        for (pattern, literal) in
+            [("1.2.3.4", "1.2.3.4"), ("66.249.64.0/19", "66.249."), ("0.0.0.0/1", "."), ("::1", ":")]
+        {
+            assert_eq!(IpMatcher::compile(pattern).unwrap().literal(), literal);
         }
         for pattern in ["x", "1.2.3.4/33", "1.2.3.4-::1", "9.9.9.9-1.1.1.1", ""] {
             assert!(IpMatcher::compile(pattern).is_err(), "{pattern}");
