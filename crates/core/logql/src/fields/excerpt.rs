@@ -7,13 +7,14 @@ use skald_model::{
     json::{string_end, whitespace_end},
 };
 
-use super::{marks::MarkedLine, outline::value_end};
+use super::{
+    marks::MarkedLine,
+    outline::{NOT_JSON, value_end},
+};
 use crate::stage::logfmt::{Token, tokens};
 
 /// Deeper objects are not cut.
 const DEPTH_MAX: usize = 64;
-/// The start of excerpts that are not JSON. `json` rejects it, and `logfmt` ignores it.
-const NOT_JSON: &[u8] = b"_";
 
 /// Returns the part of `line` that has the ascending slots `read`, and the keys with `null` if it `keeps_nulls`. Of a
 /// line that is not JSON, it also has the pairs whose value is one of `labels`.

@@ -15,6 +15,8 @@ use crate::stage::path::{self, Step};
 
 /// Stands for a slot. It occurs in no valid UTF-8.
 const SLOT: u8 = 0xff;
+/// The start of lines that stand for all but JSON. `json` rejects it, and `logfmt` ignores it.
+pub(super) const NOT_JSON: &[u8] = b"_";
 /// Objects that are nested deeper are kept whole.
 const DEPTH_MAX: usize = 16;
 
@@ -60,6 +62,11 @@ impl Outline {
     }
 }
 
+/// Returns false if `json` rejects a line at its first byte, regardless of the rest.
+pub(super) fn resembles_json(line: &[u8]) -> bool {
+    line.first().is_none_or(|first| matches!(first, 0..=b' ' | b'{' | b'[' | b'"'))
+}
+
 fn text_of(shape: &dyn LineShape) -> Vec<u8> {
     shape.line(&mut |_, line| line.push(SLOT))
 }
@@ -98,11 +105,15 @@ impl VisibleMembers {
         Some(visible)
     }
 
-    /// Returns the outline of a JSON shape with only these members, and the numbers that its slots have in `shape`.
+    /// Returns the outline of a shape with only these members, and the numbers that its slots have in `shape`.
     pub(super) fn outline(&self, shape: &dyn LineShape) -> Option<(Outline, Vec<usize>)> {
         let text = text_of(shape);
+        if shape.kind() != LineKind::Json {
+            let rejected = Outline { kind: LineKind::Text, text: NOT_JSON.to_vec(), slots: Vec::new() };
+            return (!resembles_json(&text)).then_some((rejected, Vec::new()));
+        }
         // A parser may fail at an invalid escape in any key.
-        if shape.kind() != LineKind::Json || !escapes::are_valid(&text) {
+        if !escapes::are_valid(&text) {
             return None;
         }
         skald_job::spend(text.len());

@@ -13,7 +13,7 @@ use skald_model::{Excerpt, HashedString, Labels, LineCondition, LineKind, Member
 use super::{
     excerpt::excerpt,
     marks::{MarkedLine, SLOTS_MAX, escaped_excerpt, has_only_own_marks, only_slot, slots_in},
-    outline::{Outline, VisibleMembers, renumbered},
+    outline::{Outline, VisibleMembers, renumbered, resembles_json},
     pairs::PairConditions,
     parser::{Input, Parser},
     plan::{FieldPlan, Role},
@@ -244,9 +244,7 @@ impl Probe {
         }
         let kind = shape.kind;
         let line = MarkedLine::new(shape, &[]);
-        // `json` rejects most non-JSON lines at their first byte, regardless of the rest.
-        let resembles_json = kind != LineKind::Json
-            && line.text.first().is_none_or(|first| matches!(first, 0..=b' ' | b'{' | b'[' | b'"'));
+        let resembles_json = kind != LineKind::Json && resembles_json(&line.text);
         let is_stored_json = |parser: &Parser| parser.json_paths().is_some() && parser.input == Input::Stored;
         let is_unknown = resembles_json && plan.parsers.values().any(is_stored_json);
         if shape.slots.len() > SLOTS_MAX || is_unknown || !has_only_own_marks(&line) {
