@@ -29,7 +29,7 @@ pub(crate) use grid::{Grid, Steps};
 pub(crate) use growth::Growth;
 pub(crate) use identity::{as_hashed, with_identity};
 pub(crate) use label_replace::label_replace;
-pub(crate) use label_sets::{LabelEncoder, LabelSets, encoded_pairs};
+pub(crate) use label_sets::{LabelEncoder, LabelSets, encoded_pairs, spread};
 pub(crate) use matching::vector_with_vector;
 pub(crate) use range::{RangeStore, RunSeries, RunValues, new_store};
 pub(crate) use series::{ABSENT, StepSeries, TrimmedValues, is_absent};

@@ -14,7 +14,7 @@ use crate::{
     budget::Account,
     error::QueryError,
     label_names,
-    metric::{LabelEncoder, LabelSets, Members},
+    metric::{LabelEncoder, LabelSets, Members, spread},
     row::{NameId, Names, RowLabels, StreamView, label_hash},
 };
 
@@ -37,7 +37,8 @@ pub(super) struct HashedSeries {
     pub(super) sets: LabelSets,
     /// The identity of a series is the hash of all its labels.
     pub(super) members: Members,
-    numbers: HashTable<u32>,
+    /// A short hash and the number of each series. With it, the table grows without reading the identities again.
+    numbers: HashTable<(u32, u32)>,
     hasher: rapidhash::fast::RandomState,
     encoder: LabelEncoder,
 }
@@ -126,8 +127,10 @@ impl HashedSeries {
 
     #[inline]
     fn find(&self, hash: u128) -> Option<u32> {
-        let is_same = |&number: &u32| self.members.identities[number as usize] == hash;
-        self.numbers.find(self.hasher.hash_one(hash), is_same).copied()
+        let short = self.hasher.hash_one(hash) as u32;
+        let is_same =
+            |&(other, number): &(u32, u32)| other == short && self.members.identities[number as usize] == hash;
+        self.numbers.find(spread(short), is_same).map(|&(_, number)| number)
     }
 
     #[inline]
@@ -137,8 +140,8 @@ impl HashedSeries {
         let number = members.sets.len() as u32;
         members.sets.push(set);
         members.identities.push(hash);
-        let hash_of = |&number: &u32| hasher.hash_one(members.identities[number as usize]);
-        numbers.insert_unique(hasher.hash_one(hash), number, hash_of);
+        let short = hasher.hash_one(hash) as u32;
+        numbers.insert_unique(spread(short), (short, number), |&(short, _)| spread(short));
         Ok(number)
     }
 }

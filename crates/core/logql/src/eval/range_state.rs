@@ -1,6 +1,7 @@
 //! The state of one range aggregation: turns rows into samples and assigns them to series.
 
 mod groups;
+mod keys;
 mod rows;
 
 use std::sync::Arc;

@@ -141,6 +141,12 @@ impl LabelledSeries {
         }
         Ok(number)
     }
+
+    /// Like [`LabelledSeries::number`] for each of `all`, and faster if there are many series.
+    pub(super) fn numbers(&mut self, all: &[&[u8]], account: &mut Account) -> Result<Vec<u32>, QueryError> {
+        let known = self.sets.find_all(all).into_iter().zip(all);
+        known.map(|(known, encoded)| known.map_or_else(|| self.number(encoded, account), Ok)).collect()
+    }
 }
 
 /// The values that identify a row. Inline if they are as short as the name of a pod.

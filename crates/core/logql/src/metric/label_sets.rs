@@ -7,7 +7,7 @@ use std::{cmp::Ordering, hash::BuildHasher};
 
 use hashbrown::HashTable;
 use skald_model::{
-    Labels, SERVICE_NAME_LABEL,
+    Labels, SERVICE_NAME_LABEL, prefetch,
     varint::{self, Reader},
 };
 
@@ -46,6 +46,19 @@ impl LabelSets {
         (number, true)
     }
 
+    /// Returns the numbers of those of `all` that it has, though it may miss a few. Each step is taken for all sets before
+    /// the next, so that their misses of the cache overlap.
+    pub(crate) fn find_all(&self, all: &[&[u8]]) -> Vec<Option<u32>> {
+        let hashes: Vec<u32> = all.iter().map(|&encoded| self.hasher.hash_one(encoded) as u32).collect();
+        let by_hash = |&hash: &u32| Some(self.numbers.find(spread(hash), |&(other, _)| other == hash)?.1);
+        let mut numbers: Vec<Option<u32>> = hashes.iter().map(by_hash).collect();
+        numbers.iter().flatten().for_each(|&number| prefetch(self.get(number)));
+        for (number, &encoded) in numbers.iter_mut().zip(all) {
+            *number = number.filter(|&number| self.get(number) == encoded);
+        }
+        numbers
+    }
+
     #[inline]
     pub(crate) fn get(&self, number: u32) -> &[u8] {
         let start = number.checked_sub(1).map_or(0, |previous| self.ends[previous as usize]);
@@ -59,7 +72,7 @@ impl LabelSets {
 }
 
 /// The table reads the lowest and the highest bits of a hash.
-fn spread(hash: u32) -> u64 {
+pub(crate) fn spread(hash: u32) -> u64 {
     u64::from(hash) << u32::BITS | u64::from(hash)
 }
 

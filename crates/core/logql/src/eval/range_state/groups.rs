@@ -2,7 +2,10 @@
 
 use skald_model::{GroupedRows, KeyedValues, Labels, Rows};
 
-use super::{RangeState, SampleKind, Samples};
+use super::{
+    RangeState, SampleKind, Samples,
+    keys::{Kept, Keys},
+};
 use crate::{
     error::QueryError,
     eval::{
@@ -10,13 +13,8 @@ use crate::{
         hashed_series::HashedLabels,
         series::{Keying, SeriesTable},
     },
-    metric::{LabelEncoder, LabelSets, encoded_pairs},
     pipeline::runs,
-    row::{Names, label_hash},
 };
-
-/// The series and the sample of each example or group whose rows pass the stages.
-type Kept<Series> = Vec<Option<(Series, f64)>>;
 
 impl RangeState {
     /// Adds pre-counted rows. Only for counting aggregations.
@@ -99,17 +97,7 @@ impl RangeState {
         let (SeriesTable::Labelled(series), Some(plan)) = (&mut self.series, &self.fields) else {
             return Err(QueryError::Internal("keyed values for a query without keyed labels".to_owned()));
         };
-        let keys = Keys { names: plan.keyed_labels(), keyed };
-        let mut of_groups = Vec::with_capacity(keyed.examples.len());
-        for (group, &example) in keyed.examples.iter().enumerate() {
-            let Some((base, sample)) = kept[example as usize] else {
-                of_groups.push(None);
-                continue;
-            };
-            let encoded = keys.replace(series.sets.get(base), group, &mut self.encoder, |_, _, _| ());
-            of_groups.push(Some((series.number(encoded, &mut self.account)?, sample)));
-        }
-        Ok(of_groups)
+        Keys::new(plan.keyed_labels(), keyed).series(kept, series, &mut self.account)
     }
 
     /// Adds the rows of the groups that have a series and a value in `kept`. A row's digest completes that series.
@@ -120,8 +108,7 @@ impl RangeState {
         let mut bases: Kept<HashedLabels> =
             kept.iter().map(|kept| kept.map(|(base, sample)| (series.get(base), sample))).collect();
         if let Some(keyed) = &rows.keyed {
-            let keys = Keys { names: plan.keyed_labels(), keyed };
-            let (of_groups, grown) = keys.rehash(&bases, &mut series.sets, &mut self.encoder);
+            let (of_groups, grown) = Keys::new(plan.keyed_labels(), keyed).rehash(&bases, &mut series.sets);
             self.account.add(grown)?;
             bases = of_groups;
         }
@@ -133,62 +120,5 @@ impl RangeState {
             self.account.add(self.store.add(number, timestamp, rows.sample(row).unwrap_or(value)))?;
         }
         Ok(())
-    }
-}
-
-/// The values that groups have for the keyed labels.
-struct Keys<'a> {
-    names: &'a [String],
-    keyed: &'a KeyedValues,
-}
-
-impl Keys<'_> {
-    /// Returns the encoded labels `base` with the values of a group. `replaced` gets the number of each keyed label
-    /// that changes, with its old and its new value.
-    #[inline]
-    fn replace<'e>(
-        &self,
-        base: &[u8],
-        group: usize,
-        encoder: &'e mut LabelEncoder,
-        mut replaced: impl FnMut(usize, &[u8], &[u8]),
-    ) -> &'e [u8] {
-        encoder.clear();
-        for (name, old) in encoded_pairs(base) {
-            let key = self.names.iter().position(|label| label.as_bytes() == name);
-            match key.and_then(|key| Some((key, self.keyed.get(group, key)?))) {
-                Some((key, new)) => {
-                    replaced(key, old, new);
-                    encoder.push(name, new);
-                }
-                None => encoder.push(name, old),
-            }
-        }
-        let encoded = encoder.finish();
-        skald_job::spend(encoded.len());
-        encoded
-    }
-
-    /// Returns the labels of each group, given those of the examples, and the bytes by which `sets` has grown.
-    fn rehash(
-        &self,
-        bases: &Kept<HashedLabels>,
-        sets: &mut LabelSets,
-        encoder: &mut LabelEncoder,
-    ) -> (Kept<HashedLabels>, usize) {
-        let name_hashes: Vec<u64> = self.names.iter().map(|name| Names::hash_of(name)).collect();
-        let mut grown = 0;
-        let of_group = |(group, &example): (usize, &u32)| {
-            let (HashedLabels { mut hash, set }, sample) = bases[example as usize]?;
-            let encoded = self.replace(sets.get(set), group, encoder, |key, old, new| {
-                hash = hash.wrapping_sub(label_hash(name_hashes[key], old));
-                hash = hash.wrapping_add(label_hash(name_hashes[key], new));
-            });
-            let (set, is_new) = sets.insert(encoded);
-            grown += usize::from(is_new) * LabelSets::bytes_of(encoded);
-            Some((HashedLabels { hash, set }, sample))
-        };
-        let of_groups = self.keyed.examples.iter().enumerate().map(of_group).collect();
-        (of_groups, grown)
     }
 }
