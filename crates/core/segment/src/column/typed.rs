@@ -154,13 +154,16 @@ pub(crate) fn take(encoding: u8, bytes: &[u8], rows: usize) -> Result<LineColumn
             })?;
         }
         UUIDS => fill(&mut out, &present, |bytes| {
-            let start = bytes.len();
-            print_hex(bytes, reader.take(16)?);
-            DASHES.into_iter().for_each(|at| bytes.insert(start + at, b'-'));
+            print_hex(bytes, reader.take(4)?);
+            for len in [2, 2, 2, 6] {
+                bytes.push(b'-');
+                print_hex(bytes, reader.take(len)?);
+            }
             Some(())
         })?,
         HEX => {
             let len = reader.u8().ok_or(TRUNCATED)?;
+            out.bytes.reserve(2 * reader.remaining());
             fill(&mut out, &present, |bytes| {
                 print_hex(bytes, reader.take(len.into())?);
                 Some(())
@@ -189,8 +192,13 @@ fn fill(
 }
 
 fn print_hex(out: &mut Vec<u8>, bytes: &[u8]) {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    out.extend(bytes.iter().flat_map(|&byte| [DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 15)]]));
+    // Computed digits are vectorised, unlike those from a table.
+    let digit = |half: u8| half + if half < 10 { b'0' } else { b'a' - 10 };
+    let start = out.len();
+    out.resize(start + 2 * bytes.len(), 0);
+    for (pair, &byte) in out[start..].as_chunks_mut::<2>().0.iter_mut().zip(bytes) {
+        *pair = [digit(byte >> 4), digit(byte & 15)];
+    }
 }
 
 #[cfg(test)]

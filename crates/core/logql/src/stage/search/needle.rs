@@ -44,9 +44,13 @@ fn fold(text: &[u8], out: &mut Vec<u8>) {
     }
     for chunk in text.utf8_chunks() {
         for character in chunk.valid().chars() {
+            if character.is_ascii() {
+                out.push(character.to_ascii_lowercase() as u8);
+                continue;
+            }
             let mut lower = character.to_lowercase();
             let is_simple = lower.len() == 1;
-            let lower = lower.next().filter(|lower| is_simple && lower.is_ascii() == character.is_ascii());
+            let lower = lower.next().filter(|lower| is_simple && !lower.is_ascii());
             out.extend_from_slice(lower.unwrap_or(character).encode_utf8(&mut [0; 4]).as_bytes());
         }
         out.extend_from_slice(chunk.invalid());
