@@ -13,7 +13,7 @@
 //! - `inner_shape`, `slot_bytes`: the shape of the text within a JSON string.
 //! - `captures`: the slots that `pattern` turns into used labels.
 //! - `regexp_forms`, `shape_regex`, `regex_groups`: the same for `regexp`.
-//! - `reach`: the slots that the matches of a regular expression or of `|>` can reach.
+//! - `reach`: the slots that the matches of a regular expression, of `|>` or of `search` can reach.
 //! - `excerpt`: a shape without the keys that the query ignores.
 
 mod captures;
@@ -143,7 +143,7 @@ impl FieldReader for FieldQuery {
     }
 
     fn reads_label(&self, name: &str) -> bool {
-        self.plan.role(name, &self.taken).is_some()
+        self.plan.role(name, &self.taken).is_some() || self.plan.is_searched(name)
     }
 
     fn metadata_use(&self, name: &str) -> MetadataUse {
@@ -178,6 +178,7 @@ impl FieldReader for FieldQuery {
             // All lines of the shape are dropped, which any one of them shows.
             return Some(Arc::default());
         }
+        used.compared.extend(plan.searches.iter().flat_map(|search| search.slots(shape)));
         used.compared.sort_unstable();
         used.compared.dedup();
         // The rows of a group agree in a compared slot, so its example line already gives their sample.

@@ -41,6 +41,7 @@ use logfmt::Logfmt;
 pub(crate) use needed::Needed;
 pub use pattern_filter::PatternFilter;
 pub(crate) use prefilter::{Prefilter, TEXT_BYTES_MIN, TEXTS_MAX, keep};
+pub(crate) use search::{Piece, pieces_of};
 pub use search::{SearchCondition, SearchHits};
 pub use step::{Step, StepKind};
 pub(crate) use text_test::wildcard_bytes_min;

@@ -83,6 +83,9 @@ pub(super) struct VisibleMembers {
 impl VisibleMembers {
     /// Returns `None` if the query may see any member, or the text of a line.
     pub(super) fn of(plan: &FieldPlan) -> Option<Self> {
+        if plan.parses_text() {
+            return None;
+        }
         let mut visible = Self::default();
         for parser in plan.parsers.values().filter(|parser| parser.input != Input::Formatted) {
             match (parser.json_paths()?, &parser.input) {

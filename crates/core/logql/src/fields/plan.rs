@@ -4,7 +4,7 @@ mod backward;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skald_model::{HashedSlot, KeyedSlot, LineTest, MetadataRole, MetadataUse, ShapeUse, TestedSlot};
+use skald_model::{DETECTED_LEVEL, HashedSlot, KeyedSlot, LineTest, MetadataRole, MetadataUse, ShapeUse, TestedSlot};
 
 use super::{
     label_test::LabelTest,
@@ -82,6 +82,8 @@ pub struct FieldPlan {
     pub(super) parsers: BTreeMap<usize, Parser>,
     /// Those that also see the text between the values of a shape, each with the line that it reads.
     pub(super) text_parsers: Vec<(Input, TextParser)>,
+    /// The `search` stages. They read the stored line, all stream labels and all metadata but the level.
+    pub(super) searches: Vec<Reach>,
     /// The labels that the query names.
     labels: BTreeMap<String, LabelUse>,
     /// The role of all further labels, if they identify a series.
@@ -124,14 +126,19 @@ impl FieldPlan {
         self.line_tests.iter().all(|test| test.is_exact)
     }
 
-    /// Returns whether a parser sees the text between the values of stored lines.
+    /// Returns whether a parser or a search sees the text between the values of stored lines.
     pub(super) fn parses_text(&self) -> bool {
-        !self.text_parsers.is_empty()
+        !self.text_parsers.is_empty() || !self.searches.is_empty()
     }
 
-    /// Returns whether a parser reads stored lines.
+    /// Returns whether a search reads the stream label or the metadata with this `name`.
+    pub(super) fn is_searched(&self, name: &str) -> bool {
+        !self.searches.is_empty() && name != DETECTED_LEVEL
+    }
+
+    /// Returns whether a parser or a search reads stored lines.
     pub(super) fn parses_lines(&self) -> bool {
-        self.parsers.values().any(|parser| parser.input == Input::Stored)
+        !self.searches.is_empty() || self.parsers.values().any(|parser| parser.input == Input::Stored)
     }
 
     /// Returns the labels whose values storage passes beside its groups, in the order of their numbers.
@@ -159,7 +166,10 @@ impl FieldPlan {
         let sources = label.iter().flat_map(|label| &label.sources);
         let is_changed = sources.clone().any(|position| !self.parsers.contains_key(position));
         let may_be_removed = label.is_none() && self.stages.iter().any(|stage| matches!(stage, Stage::Keep(_)));
-        if label_names::may_be_generated(name) || role.is_some() && (is_changed || may_be_removed) {
+        if self.is_searched(name)
+            || label_names::may_be_generated(name)
+            || role.is_some() && (is_changed || may_be_removed)
+        {
             return MetadataUse::COMPARED;
         }
         let role = match role {

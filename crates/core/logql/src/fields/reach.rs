@@ -1,4 +1,4 @@
-//! The slots of a shape that a match of a line filter or a `regexp` can reach.
+//! The slots of a shape that a match of a line filter, a `regexp` or a `search` can reach.
 //!
 //! Every match of `" 5\d\d ` has the literal `" 5`, with only digits and spaces after it. So it lies between an
 //! occurrence of that literal and the next other byte in the text of the shape. In an access log, that leaves out the
@@ -14,8 +14,9 @@ use skald_model::{ExampleLine, LineCondition, LineShape};
 use crate::{
     ip::IpMatcher,
     required::regex_condition,
+    stage::{Piece, pieces_of},
     syntax::{
-        ast::{LineFilter, LineFilterOp, LineFilterText},
+        ast::{LineFilter, LineFilterOp, LineFilterText, Search},
         pattern::{PatternToken, tokens},
     },
 };
@@ -30,7 +31,7 @@ const WORD_BYTES_MIN: usize = 4;
 /// For each byte, whether it may occur.
 type Alphabet = [bool; 256];
 
-/// The line filters of a query, or one regular expression.
+/// The line filters of a query, one regular expression, or one search.
 #[derive(Debug)]
 pub(super) struct Reach(Vec<Matches>);
 
@@ -75,6 +76,16 @@ impl Reach {
         Some(Self(vec![Matches::of_expression(tree)?]))
     }
 
+    /// Returns `None` if the search tests a field, or has too many words.
+    pub(super) fn of_search(search: &Search) -> Option<Self> {
+        let around = |Piece { text, any_case, has_wildcard }| {
+            let alphabet = has_wildcard.then(|| std::array::from_fn(|byte| !(byte as u8).is_ascii_whitespace()));
+            Matches::Around(vec![Anchor::within(&text, any_case, alphabet)])
+        };
+        let pieces = pieces_of(search).filter(|pieces| pieces.len() <= MATCHES_MAX)?;
+        Some(Self(pieces.into_iter().map(around).collect()))
+    }
+
     /// Returns whether every match has a literal that is long enough to be rare.
     pub(super) fn has_words(&self) -> bool {
         self.0.iter().any(|matches| match matches {
@@ -113,16 +124,18 @@ impl Reach {
 }
 
 impl Anchor {
-    /// Creates an anchor that may be anywhere in a match of bytes from `alphabet`.
-    fn within(literal: &[u8], ignores_case: bool, mut alphabet: Alphabet) -> Self {
+    /// Creates an anchor that may be anywhere in a match of bytes from `alphabet`. Without one, it is the whole match.
+    fn within(literal: &[u8], ignores_case: bool, mut alphabet: Option<Alphabet>) -> Self {
         let mut literal = literal.to_vec();
         if ignores_case {
             literal.make_ascii_lowercase();
+        }
+        if let Some(alphabet) = alphabet.as_mut().filter(|_| ignores_case) {
             for letter in b'a'..=b'z' {
                 alphabet[usize::from(letter)] |= alphabet[usize::from(letter.to_ascii_uppercase())];
             }
         }
-        Self { finder: Finder::new(&literal).into_owned(), ignores_case, before: Some(alphabet), after: Some(alphabet) }
+        Self { finder: Finder::new(&literal).into_owned(), ignores_case, before: alphabet, after: alphabet }
     }
 
     fn literal(&self) -> &[u8] {
@@ -137,7 +150,7 @@ impl Anchor {
             line.values.iter().map(|value| touching.binary_search(&value.slot).is_ok()).collect();
         // All values of a shape are touched if its text has other letters that fold to ASCII.
         let mut line = Cow::Borrowed(line);
-        if self.ignores_case {
+        if self.ignores_case && (self.before.is_some() || self.after.is_some()) {
             line.to_mut().text.make_ascii_lowercase();
         }
         let line = &*line;
@@ -199,7 +212,7 @@ impl Matches {
             (LineFilterText::Ip(pattern), _) => {
                 let ip = IpMatcher::compile(pattern).ok()?;
                 let alphabet = std::array::from_fn(|byte| ip.is_in_word(byte as u8));
-                Self::Around(vec![Anchor::within(ip.literal().as_bytes(), false, alphabet)])
+                Self::Around(vec![Anchor::within(ip.literal().as_bytes(), false, Some(alphabet))])
             }
             (LineFilterText::Anchored(_), _) => return None,
         };
@@ -221,7 +234,7 @@ impl Matches {
         if let Some(matches) = Self::of_expression(&tree) {
             return Some(vec![matches]);
         }
-        let alphabet = alphabet(&[&tree])?;
+        let alphabet = alphabet(&[&tree]);
         let condition = regex_condition(text);
         let around = |(literal, ignores_case)| Self::Around(vec![Anchor::within(literal, ignores_case, alphabet)]);
         Some(alternatives(&condition)?.into_iter().map(around).collect())

@@ -94,7 +94,7 @@ pub(super) fn members_read(plan: &FieldPlan, path: &[&str]) -> Option<Vec<String
     }
     members.sort_unstable();
     members.dedup();
-    (plan.sample != Sample::Length).then_some(members)
+    (plan.sample != Sample::Length && !plan.parses_text()).then_some(members)
 }
 
 /// Returns the letters and digits that follow those of `path` in the used labels, or `None` if that tells nothing.

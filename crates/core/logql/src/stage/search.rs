@@ -13,6 +13,7 @@ mod tests;
 use skald_model::Labels;
 
 pub use condition::{SearchCondition, SearchHits};
+pub(crate) use needle::Piece;
 
 use super::RowContext;
 use crate::syntax::ast::Search;
@@ -22,6 +23,14 @@ use node::Node;
 
 /// Memory of a compiled search for each byte of its text. Each piece of a word has a searcher for each spelling.
 pub(super) const BYTES_PER_TEXT_BYTE: usize = 2 << 10;
+
+/// Returns the texts whose occurrences in a line decide `search`, or `None` if it parses the line for a field.
+pub(crate) fn pieces_of(search: &Search) -> Option<Vec<Piece>> {
+    let mut leaves = Vec::new();
+    Node::compile(&search.term, &mut leaves);
+    let of_leaves: Vec<Vec<Piece>> = leaves.iter().map(Leaf::pieces).collect::<Option<_>>()?;
+    Some(of_leaves.into_iter().flatten().collect())
+}
 
 /// A compiled search.
 #[derive(Clone, Debug)]

@@ -154,6 +154,35 @@ fn addresses_and_words_in_any_case_are_filtered_in_the_values_that_they_can_reac
 }
 
 #[test]
+fn a_search_reads_labels_and_metadata_and_the_values_that_its_words_can_reach() {
+    let text = Page::with_metadata(|random| {
+        let word = random.pick(&["Timeout", "time out", "retry-timeout", "\u{212a}illed", "killed", "fine"]);
+        let metadata = vec![("zone", (*random.pick(&["east", "west", "timeouts"])).to_owned())];
+        (
+            format!("{} request {} ended: {word} in 1.{}ms", level(random), random.below(1 << 40), random.below(9)),
+            metadata,
+        )
+    });
+    let json = Page::new(|random| {
+        let (message, id) = (random.pick(&["Timeout", "a \\\"time out\\\"", "killed"]), random.below(1 << 40));
+        format!(r#"{{"level":"{}","id":{id},"message":"{message}"}}"#, level(random))
+    });
+    for (page, words) in [
+        (&text, "timeout"),
+        (&text, "-killed east"),
+        (&text, "re*out OR \"time out\""),
+        (&json, "timeout OR killed"),
+        (&json, "-\"time out\" warn"),
+    ] {
+        let examples_max = STREAMS * 2 * 6 * 3;
+        page.check_format_2(&count_by("zone", &format!("| search `{words}`")), examples_max);
+        page.check_format_2(&count_by("level", &format!("| search `{words}` | json | drop __error__")), examples_max);
+    }
+    // The first is in a label, and the second begins in the text of a shape.
+    text.check_format_2(&count_by("pod", "| search `3 \"in 1.3\"`"), ROWS);
+}
+
+#[test]
 fn a_path_into_an_irregular_object_reads_one_member() {
     let page = Page::new(|random| {
         let mut headers: Vec<String> = (0..7).map(|name| format!(r#""H{name}":["v{}"]"#, random.below(3))).collect();

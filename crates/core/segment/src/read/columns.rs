@@ -144,7 +144,7 @@ impl ColumnPage<'_> {
             .map_err(|fault| self.fail(fault))?;
         let outcomes = self.fields.test(&mut self.selection, &projection, reader).map_err(|fault| self.fail(fault))?;
         self.fields
-            .search_costly(&mut self.selection, condition, &projection, reader)
+            .search_costly(&mut self.selection, condition, &projection, reader, labels.compares_many())
             .map_err(|fault| self.fail(fault))?;
         let whole_rows = self.fields.whole_rows(&self.selection, &projection, &restored);
         if self.selection.is_empty() {

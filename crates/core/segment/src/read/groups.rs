@@ -9,7 +9,7 @@ use skald_model::{FieldReader, GroupedRows, Labels, LineColumn, MetadataRole, Me
 
 use super::{PageRead, PlannedChunk};
 use crate::{
-    column::MetadataValues,
+    column::{DICTIONARY, MetadataValues},
     error::SegmentError,
     fields::{KeyedGroups, KeyedPartition, Outcomes, Partition, Selection},
 };
@@ -118,6 +118,13 @@ impl<'a> LabelColumns<'a> {
             self.keys.push(ReadKey { planned, used, values });
         }
         Ok(())
+    }
+
+    /// Returns whether the rows of a group must agree in a key that no test has read, and that has many values.
+    pub(super) fn compares_many(&self) -> bool {
+        self.pending
+            .iter()
+            .any(|(planned, used)| used.role == MetadataRole::Compared && planned.chunk.encoding != DICTIONARY)
     }
 
     /// Groups the selected rows for a query that parses no lines. `lengths` are its samples, if it reads those.

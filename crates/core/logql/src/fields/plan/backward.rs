@@ -133,7 +133,7 @@ impl Pass {
                 self.parser(stage)
             }
             Stage::LineFilter(_) | Stage::Decolorize => self.reads_line = true,
-            Stage::Search(_) => return None,
+            Stage::Search(search) => self.plan.searches.push(Reach::of_search(search)?),
             Stage::Result(_) => {}
         }
         Some(())

@@ -54,6 +54,8 @@ fn each_label_gets_its_role_and_its_sources() {
         ("by (a)", "| json | line_format `{{div 1 .l}}` | json", "lines"),
         ("by (a)", "| json | label_format l=b | line_format `{{.l}}` | json", "lines"),
         ("by (a)", "| label_format a=`{{__line__}}`", "lines"),
+        ("by (a)", "| search `x -y*z` | json", "a Keyed {1}"),
+        ("by (a)", "| search `x:y`", "lines"),
         ("by (a)", "| unpack", "lines"),
         ("by (a)", "| decolorize | json", "lines"),
     ];

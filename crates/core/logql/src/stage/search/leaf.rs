@@ -3,7 +3,7 @@
 use memchr::memmem;
 use skald_model::{DETECTED_LEVEL, LineCondition, UNKNOWN_SERVICE};
 
-use super::needle::{Haystack, Needle};
+use super::needle::{Haystack, Needle, Piece};
 use crate::{
     label_names::stem,
     stage::{line_fields::line_fields, unwrap::convert},
@@ -77,6 +77,11 @@ impl Leaf {
     /// Returns whether the values of the label or metadata `name` matter.
     pub(super) fn reads(&self, name: &str) -> bool {
         has_own_words(name) || self.field.as_ref().is_some_and(|field| field.is_named(name))
+    }
+
+    /// Returns the pieces of all its spellings, or `None` if it tests a field.
+    pub(super) fn pieces(&self) -> Option<Vec<Piece>> {
+        self.field.is_none().then(|| self.spellings.iter().flat_map(Needle::pieces).collect())
     }
 
     /// Looks at a label or a value of metadata.

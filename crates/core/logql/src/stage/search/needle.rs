@@ -57,6 +57,14 @@ fn fold(text: &[u8], out: &mut Vec<u8>) {
     }
 }
 
+/// A piece of a [`Needle`] that is not empty.
+pub(crate) struct Piece {
+    pub(crate) text: Vec<u8>,
+    pub(crate) any_case: bool,
+    /// True if a wildcard joins it to others, so that the whole word around it matters.
+    pub(crate) has_wildcard: bool,
+}
+
 /// Pieces of text in a fixed order, with wildcards between them.
 #[derive(Clone, Debug)]
 pub(super) struct Needle {
@@ -112,6 +120,11 @@ impl Needle {
             false => LineCondition::literal(piece.needle()),
         };
         LineCondition::all(self.pieces.iter().map(literal))
+    }
+
+    pub(super) fn pieces(&self) -> impl Iterator<Item = Piece> {
+        let texts = self.pieces.iter().map(Finder::needle).filter(|text| !text.is_empty());
+        texts.map(|text| Piece { text: text.to_vec(), any_case: self.any_case, has_wildcard: self.pieces.len() > 1 })
     }
 
     /// Returns whether `text` has the pieces in their order.

@@ -44,20 +44,21 @@ impl OpenPage<'_> {
     }
 
     /// Like [`OpenPage::search`], only for the rows that would be costly to group: whole lines, and those with many
-    /// values that no label filter has tested.
+    /// values that no label filter has tested. All rows have these if the query `compares_many` values of metadata.
     pub(crate) fn search_costly(
         &mut self,
         selection: &mut Selection,
         condition: &LineCondition,
         projection: &Projection,
         reader: &dyn FieldReader,
+        compares_many: bool,
     ) -> Result<(), Fault> {
         let is_costly = projection.0.iter().zip(self.head.slot_columns.iter()).map(|(used, columns)| {
             let Some(used) = used else { return true };
             // The text of a line filter is part of the condition, and may be in slots that are not read.
             reader.line_tests().is_empty()
                 && used.tested.is_empty()
-                && used.compared.iter().any(|&slot| !self.head.is_listed(columns[slot]))
+                && (compares_many || used.compared.iter().any(|&slot| !self.head.is_listed(columns[slot])))
         });
         let is_costly: Vec<bool> = is_costly.collect();
         self.hits(selection, condition, Goal::NarrowBy(projection), &|code| is_costly[code])?.narrow(selection);
