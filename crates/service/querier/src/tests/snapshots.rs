@@ -6,7 +6,7 @@ use skald_limits::{Limits, Period, StreamRetention};
 use skald_logql::{MetricEvaluator, MetricParams};
 use skald_model::Timestamp;
 use skald_retention::Retention;
-use skald_segment::ValueSink;
+use skald_segment::{KnownFields, ValueSink};
 use skald_server::TimeSlice;
 use skald_wire::task::LogTask;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -49,6 +49,10 @@ impl SampleConsumer for Recorder {
     }
 
     fn sketch_sink(&mut self) -> Option<&mut dyn ValueSink> {
+        None
+    }
+
+    fn known_fields(&self) -> Option<&KnownFields> {
         None
     }
 }
