@@ -59,15 +59,18 @@ pub(super) fn array_of(steps: &[Step]) -> Option<u64> {
     Some(rapidhash_v3(format!("{:?}", &steps[..last]).as_bytes()))
 }
 
-/// Appends a JSON value as text: strings unescaped, `null` as nothing, and anything else verbatim.
-pub(super) fn write_value(value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
+/// Appends a JSON value as text: strings unescaped, `null` as nothing, and anything else verbatim. As in Loki, a string
+/// with an invalid escape is nothing too.
+pub(super) fn write_value(value: &[u8], out: &mut Vec<u8>) {
     match value {
-        b"null" => Ok(()),
-        [b'"', body @ .., b'"'] => unescape(body, out),
-        raw => {
-            out.extend_from_slice(raw);
-            Ok(())
+        b"null" => {}
+        [b'"', body @ .., b'"'] => {
+            let start = out.len();
+            if unescape(body, out).is_err() {
+                out.truncate(start);
+            }
         }
+        raw => out.extend_from_slice(raw),
     }
 }
 
@@ -82,8 +85,7 @@ pub(crate) fn elements(array: &[u8]) -> Vec<String> {
             return elements;
         }
         let mut text = Vec::new();
-        // As for a single value, an invalid escape leaves the text before it.
-        let _ = write_value(&array[start..scanner.at], &mut text);
+        write_value(&array[start..scanner.at], &mut text);
         elements.push(String::from_utf8_lossy(&text).into_owned());
         if !scanner.accept(b',') {
             return elements;

@@ -46,7 +46,7 @@ impl Expressions {
             row.scratch.clear();
             let found = match array {
                 Some(_) => write_array(line, steps, row.scratch),
-                None => lookup(line, steps).map(|value| value.map(|value| _ = write_value(value, row.scratch))),
+                None => lookup(line, steps).map(|value| value.map(|value| write_value(value, row.scratch))),
             };
             if let Some(Err(details)) = found {
                 row.labels.replace_error(ERROR_VALUE, details.to_owned());
@@ -199,8 +199,7 @@ mod tests {
         ];
         for (path, expect) in cases {
             let mut out = Vec::new();
-            let found =
-                lookup(line, &path::parse(path).unwrap()).map(|value| write_value(value.unwrap(), &mut out).unwrap());
+            let found = lookup(line, &path::parse(path).unwrap()).map(|value| write_value(value.unwrap(), &mut out));
             assert_eq!(found.map(|()| String::from_utf8(out).unwrap()).as_deref(), expect, "{path}");
         }
     }
