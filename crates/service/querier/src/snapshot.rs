@@ -34,6 +34,7 @@ mod ingester_query;
 mod ingesters;
 mod layout;
 mod listing;
+mod listing_bounds;
 mod loki_imports;
 mod memory_sections;
 mod ordered;

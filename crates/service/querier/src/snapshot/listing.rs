@@ -26,18 +26,12 @@ use super::{
     Snapshot,
     context::ReadContext,
     ingester_query::StreamList,
+    listing_bounds::OPTIONAL_ROWS_MAX,
     portions::{self, Portion},
     section::Section,
     summaries::{ValidSummary, span_of},
 };
 use crate::{cost::add, cpu::Compute, error::Failure};
-
-/// Maximum number of rows to read only to complete the labels of streams. The size check of every query lists streams,
-/// so this must stay a fraction of a second.
-pub(super) const OPTIONAL_ROWS_MAX: u64 = 2_000_000;
-
-/// Memory of a listed stream with typical labels: in the result, and in the message that carries it.
-pub(super) const LISTED_STREAM_BYTES: u64 = 800;
 
 /// A listing in progress.
 struct Lister {

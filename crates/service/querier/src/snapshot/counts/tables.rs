@@ -15,7 +15,7 @@ use crate::{
         context::ReadContext,
         delivery::Outlet,
         layout::Layout,
-        listing::OPTIONAL_ROWS_MAX,
+        listing_bounds::OPTIONAL_ROWS_MAX,
         plan::Plan,
         prune::SectionPages,
         section::{Section, SectionSlice},

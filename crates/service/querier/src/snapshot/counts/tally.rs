@@ -16,7 +16,7 @@ use crate::{
     error::Failure,
     snapshot::{
         delivery::{Batch, Consumer},
-        listing::LISTED_STREAM_BYTES,
+        listing_bounds::LISTED_STREAM_BYTES,
         section::Section,
     },
 };

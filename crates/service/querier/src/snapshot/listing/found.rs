@@ -11,8 +11,7 @@ use skald_planner::{Presence, Size};
 use skald_segment::{Stream, Streams};
 use skald_wire::task::Listing;
 
-use super::LISTED_STREAM_BYTES;
-use crate::error::Failure;
+use crate::{error::Failure, snapshot::listing_bounds::LISTED_STREAM_BYTES};
 
 /// The result of a listing.
 pub(crate) enum FoundStreams {

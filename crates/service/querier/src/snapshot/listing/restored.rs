@@ -8,13 +8,14 @@ use skald_planner::{Need, Size, presence};
 use skald_segment::{Columns, LineSelection, MetadataSelection};
 use skald_server::TimeSlice;
 
-use super::{FoundStreams, Lister, OPTIONAL_ROWS_MAX, Source, restores};
+use super::{FoundStreams, Lister, Source, restores};
 use crate::{
     error::Failure,
     snapshot::{
         context::ReadContext,
         delivery::{Batch, Consumer, Delivery},
         layout::Layout,
+        listing_bounds::OPTIONAL_ROWS_MAX,
         prune,
         section::{Section, SectionSlice},
     },
