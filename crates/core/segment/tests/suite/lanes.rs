@@ -151,9 +151,10 @@ fn the_estimate_of_an_object_includes_the_labels_of_many_streams() {
         assert!(writer.is_full(2000 * 32) && !writer.is_full(while_open + 1), "{while_open}");
         writer.end_section().unwrap();
         let (pages, when_ended) = (writer.bytes_written(), writer.object_bytes());
-        let size = writer.finish(None).unwrap().0.len() as u64;
+        let (object, directory) = writer.finish(None).unwrap();
+        let size = object.len() as u64;
         assert!(pages * 10 < size && size <= while_open, "{pages} {size} {while_open}");
-        assert!((when_ended..when_ended + 1024).contains(&size), "{size} {when_ended}");
+        assert_eq!(directory.sections[0].index.end, when_ended, "only the directory is left out");
     }
 }
 
