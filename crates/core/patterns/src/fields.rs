@@ -62,6 +62,8 @@ pub struct Fields {
     metadata_hash: u64,
     /// Hashes of the keys of the lines that were parsed.
     key_sets: HashSet<u64>,
+    /// Hashes of the words that begin with a key of `logfmt`, up to the end of that.
+    keys: HashSet<u64, rapidhash::fast::RandomState>,
     /// Lines of JSON that were searched in vain for the path of a field.
     paths_missed: usize,
 }

@@ -6,12 +6,15 @@ use skald_logql::{
     label_names::{self, ERROR_NAME},
 };
 use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::{CACHED_MAX, Fields, json_paths::JsonPaths};
+use super::{CACHED_MAX, FIELDS_MAX, Fields, json_paths::JsonPaths};
 
 /// Parsers that are tried on a line, in this order.
 pub const PARSERS: [&str; 2] = ["json", "logfmt"];
+
+/// Maximum number of tracked keys. Not all of them become fields.
+const KEYS_MAX: usize = 2 * FIELDS_MAX;
 
 /// A line, with the names that a parser finds taken.
 pub(super) struct Input<'a> {
@@ -22,7 +25,7 @@ pub(super) struct Input<'a> {
 }
 
 impl Fields {
-    /// Adds the fields of entries. Parses about one line in `stride`, and every line with a new set of keys.
+    /// Adds the fields of entries. Parses about one line in `stride`, and every line with a new key or set of keys.
     ///
     /// # Errors
     /// When a parser fails to evaluate.
@@ -49,6 +52,11 @@ impl Fields {
         Ok(())
     }
 
+    /// Returns whether parsing `entry` can tell anything. It also names the parser of the labels that stages have made.
+    pub fn may_have_fields(entry: LogEntry<'_>) -> bool {
+        memchr::memchr2(b'=', b'{', entry.line()).is_some() || entry.parsed().next().is_some()
+    }
+
     /// Registers a field that `parser` found in the line of `paths`, and returns its index.
     pub(super) fn found(&mut self, name: &str, parser: Option<&'static str>, paths: &mut JsonPaths<'_>) -> Option<u32> {
         let number = self.number(name)?;
@@ -63,9 +71,29 @@ impl Fields {
     }
 
     fn is_parsed(&mut self, entry: LogEntry<'_>, stride: u64) -> bool {
+        if !Self::may_have_fields(entry) {
+            return false;
+        }
         stride <= 1
+            || self.add_keys(entry.line())
             || self.key_sets.len() < CACHED_MAX && self.key_sets.insert(keys(entry))
             || xxh3_64_with_seed(entry.line(), entry.timestamp().0 as u64).is_multiple_of(stride)
+    }
+
+    /// Notes the keys that `logfmt` may find in a line that is not JSON. Returns whether one is new. The sets of [`keys`]
+    /// do not tell `/a?id=` from `/b?id=`, which are different fields.
+    fn add_keys(&mut self, line: &[u8]) -> bool {
+        let mut has_new = false;
+        if line.first() == Some(&b'{') {
+            return has_new;
+        }
+        for end in memchr::memchr_iter(b'=', line) {
+            let before = line[..end].iter().rposition(|&byte| matches!(byte, b' ' | b'='));
+            if self.keys.len() < KEYS_MAX && before.is_none_or(|at| line[at] == b' ') {
+                has_new |= self.keys.insert(xxh3_64(&line[before.map_or(0, |at| at + 1)..end]));
+            }
+        }
+        has_new
     }
 }
 

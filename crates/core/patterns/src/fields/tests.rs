@@ -99,6 +99,8 @@ fn a_stride_skips_no_line_with_new_keys() {
         500 => "n=1 rare=1".to_owned(),
         501 => r#"{"a":1}"#.to_owned(),
         502 => r#"{"b":1}"#.to_owned(),
+        503 => "GET /a?id=1".to_owned(),
+        504 => "GET /b?id=1".to_owned(),
         _ => format!("n={i}"),
     };
     let lines: Vec<String> = (0..1000).map(line).collect();
@@ -106,7 +108,7 @@ fn a_stride_skips_no_line_with_new_keys() {
     let mut fields = Fields::new(None, 10);
     fields.add_entries(&answer("{app=\"x\"}", &rows), 100).unwrap();
     let fields = fields.finish();
-    assert_eq!(fields.keys().collect::<Vec<_>>(), ["a", "b", "n", "rare"]);
+    assert_eq!(fields.keys().collect::<Vec<_>>(), ["_a_id", "_b_id", "a", "b", "n", "rare"]);
     assert!((3..30).contains(&fields["n"].distinct.count()));
 }
 

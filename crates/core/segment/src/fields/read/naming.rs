@@ -51,6 +51,12 @@ impl PageHead<'_> {
         }
     }
 
+    /// Returns whether lines of `code` are plain text of format 2, which has no field without a `=`.
+    pub(super) fn is_plain_text(&self, code: usize) -> bool {
+        self.is_described()
+            && self.shape(code).is_some_and(|shape| shape.kind == LineKind::Text && !may_be_json(&shape))
+    }
+
     /// Returns whether a slot of plain text may have a `key=value` of its own, as the query of a URL has.
     fn may_assign(&self, code: usize, shape: &Shape<'_>, slot: usize) -> bool {
         if shape.slots[slot].ending == Ending::Digits || shape.before(slot).ends_with(b"=\"") {

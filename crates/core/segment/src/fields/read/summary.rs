@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use skald_model::{Excerpt, Labels, ShapeUse};
+use skald_model::{Excerpt, Labels, LineCondition, ShapeUse};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{
@@ -164,7 +164,7 @@ impl OpenPage<'_> {
             required.push(CodeColumns { code, columns });
         }
         // If the slots of a shape are not all its fields, the sink has to parse those lines itself.
-        selection.rows().iter().for_each(|&row| whole[row as usize] |= !is_named[self.code(row)]);
+        self.mark_unnamed(selection, &is_named, whole)?;
 
         // The head lists the values of all rows, so it can replace a column only if all rows are selected.
         if selection.len() == self.rows {
@@ -187,6 +187,28 @@ impl OpenPage<'_> {
         }
         while strings.iter().any(|of_code| !of_code.is_empty()) {
             self.emit_strings(selection, strings.iter_mut().map(Vec::pop).collect(), sink, whole)?;
+        }
+        Ok(())
+    }
+
+    /// Marks in `whole` the selected rows whose code is not named, except plain text without a `=`.
+    fn mark_unnamed(&mut self, selection: &Selection, is_named: &[bool], whole: &mut [bool]) -> Result<(), Fault> {
+        let is_searched =
+            is_named.iter().enumerate().map(|(code, is_named)| !is_named && self.head.is_plain_text(code));
+        let is_searched: Vec<bool> = is_searched.collect();
+        let mut indexes = Vec::new();
+        for (&row, index) in selection.rows().iter().zip(0..) {
+            let code = self.code(row);
+            if is_searched[code] {
+                indexes.push(index);
+            } else {
+                whole[row as usize] |= !is_named[code];
+            }
+        }
+        if !indexes.is_empty() {
+            let mut searched = selection.gather(&indexes);
+            self.search(&mut searched, &LineCondition::literal(*b"="))?;
+            searched.rows().iter().for_each(|&row| whole[row as usize] = true);
         }
         Ok(())
     }

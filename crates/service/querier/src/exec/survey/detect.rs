@@ -117,7 +117,8 @@ impl Survey for FieldSurvey {
 
     fn entries(&mut self, entries: &LogEntries, _: f64) -> Result<(), Failure> {
         self.fields.add_entries(entries, self.parsed.stride()).map_err(Failure::internal)?;
-        self.parsed.bytes += entries.iter().map(|entry| entry.line().len() as u64).sum::<u64>();
+        let parsable = entries.iter().filter(|&entry| Fields::may_have_fields(entry));
+        self.parsed.bytes += parsable.map(|entry| entry.line().len() as u64).sum::<u64>();
         Ok(())
     }
 
