@@ -1,7 +1,7 @@
 //! Format 2 finds the fields that the lines have and that format 1 finds, although its shapes hide more.
 
 use skald_model::SegmentFormat;
-use skald_wire::pb;
+use skald_wire::pb::{self, survey_task::Question};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
@@ -83,8 +83,11 @@ async fn format_2_finds_the_fields_of_the_lines_and_of_format_1() {
         let format_1 = world(SegmentFormat::V1, Location::Folded, rows()).await;
         let format_2 = world(SegmentFormat::V2, Location::Folded, rows()).await;
         for name in listed.iter().copied().map(Some).chain([None]) {
-            let expect = survey(&lines, &task(ALL, name)).await.0.fields;
-            let found = survey(&format_2, &task(ALL, name)).await.0.fields;
+            // A list that is cut off would depend on the order in which the values are met.
+            let fields = pb::FieldsRequest { name: name.map(str::to_owned), limit: ROWS, accepts_sketches: true };
+            let uncut = pb::SurveyTask { question: Some(Question::Fields(fields)), ..task(ALL, None) };
+            let expect = survey(&lines, &uncut).await.0.fields;
+            let found = survey(&format_2, &uncut).await.0.fields;
             assert!(!expect.is_empty(), "{name:?}");
             assert!(found == expect, "{name:?}: {:?} instead of {:?}", shown(&found), shown(&expect));
         }
@@ -103,7 +106,7 @@ fn pod(i: u64) -> Row {
     let is_selected = number % 10 == 3;
     let line: Generator = match (number, i % 100) {
         (213, 50) => |_, _| "level=info rare=1".to_owned(),
-        // The pod 333 has it too, but these lie in more pages.
+        // Only the last of these pods is selected.
         (1 | 81 | 161 | 241 | 333, 7) => |_, _| "level=info shared=true".to_owned(),
         (122, 9) => |_, _| "level=info foreign=1".to_owned(),
         _ => |_, n| format!("level=info path=/items/{} took={}ms request={n:016x}", n % 900, n % 400),
