@@ -338,7 +338,9 @@ pub(crate) fn check_searches(object: &Bytes, page: &PageRead, rows: &[Row], seed
 /// Only long columns have their numbers extracted, and their pairs of bytes listed.
 #[test]
 fn substrings_are_found_in_long_columns() {
-    for (_, kind) in KINDS.into_iter().filter(|(name, _)| ["stack traces", "logfmt", "documents"].contains(name)) {
+    for (_, kind) in
+        KINDS.into_iter().filter(|(name, _)| ["stack traces", "logfmt", "documents", "headers"].contains(name))
+    {
         check_substrings(&rows_of(kind, 2, 1200), 2, 30);
     }
 }

@@ -17,6 +17,8 @@ use crate::{
 
 /// A section of one page for each kind of lines, in all codecs.
 const LINES: &[u8] = include_bytes!("../samples/format-2-lines.seg");
+/// The lines of [`line_with_headers`], in a column of objects.
+const WITH_OBJECTS: &[u8] = include_bytes!("../samples/format-2-objects.seg");
 /// Each encoding of metadata, with ranges, filters and runs of minutes.
 const WITH_METADATA: &[u8] = include_bytes!("../samples/format-2-metadata.seg");
 /// A draft, a complete section with several groups, and a draft of format 1.
@@ -120,6 +122,30 @@ fn searches_in_columns_agree_with_the_lines() {
         }
     }
     assert_eq!(searched, 16);
+}
+
+/// Returns a line whose members have each type of column, in a varying order and number.
+fn line_with_headers(number: usize) -> String {
+    let mut members = [
+        format!(r#""Agent":["agent {} (like any other)"]"#, number % 5),
+        format!(r#""Length":["{}"]"#, number * 37 % 1009),
+        format!(r#""Path":"/items/{}/all""#, "ab".repeat(number % 40)),
+        format!(r#""Trace":"t-{}-x{}""#, number * 7919, number % 3 * 50),
+        format!(r#""Peer":{{"port":{}}}"#, number % 3),
+        r#""Cookie":null"#.to_owned(),
+        format!(r#" "k{}": {number}"#, number % 97),
+    ];
+    members.rotate_left(number % 7);
+    format!(r#"{{"request":{{"headers":{{{}}}}},"n":{number}}}"#, members[..(number % 11).min(7)].join(","))
+}
+
+#[test]
+fn a_column_of_objects_is_restored_and_searched() {
+    assert_eq!(verify(&Bytes::from_static(WITH_OBJECTS)).faults, []);
+    let section = Section::all(WITH_OBJECTS).remove(0);
+    let lines = section.rows.iter().map(|row| String::from_utf8_lossy(&row.line).into_owned());
+    assert!(lines.eq((0..400).map(line_with_headers)));
+    check_searches(&section.object, &section.pages[0], &section.rows, 0, 300);
 }
 
 #[test]
