@@ -174,7 +174,8 @@ fn a_search_reads_labels_and_metadata_and_the_values_that_its_words_can_reach() 
         (&json, "timeout OR killed"),
         (&json, "-\"time out\" warn"),
     ] {
-        let examples_max = STREAMS * 2 * 6 * 3;
+        // A shape whose own text has a Kelvin sign is read in all its values, which is a sixth of the rows.
+        let examples_max = ROWS / 3;
         page.check_format_2(&count_by("zone", &format!("| search `{words}`")), examples_max);
         page.check_format_2(&count_by("level", &format!("| search `{words}` | json | drop __error__")), examples_max);
     }
