@@ -139,7 +139,8 @@ impl Engine {
         is_ahead: bool,
     ) -> Result<Found, QueryError> {
         let mut stats = Stats::default();
-        let limit = limit_of_part(search.limit, is_ahead);
+        // A run of several splits keeps the whole limit, or all of them might have to run twice.
+        let limit = limit_of_part(search.limit, is_ahead && splits.len() == 1);
         if splits.len() > 1 || limit < search.limit {
             let bytes_max = search.request.task_bytes_max().unwrap_or(RUN_BYTES_MAX).min(RUN_BYTES_MAX);
             let task = search.task(hull(splits.iter().copied()), Some(bytes_max));
