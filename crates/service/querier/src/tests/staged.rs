@@ -128,7 +128,7 @@ async fn a_query_takes_few_requests_for_only_the_columns_that_it_asks_about() {
         (log("|= `172.16.99.123`", true, 100), 20, 24),
         (log("", true, 30), 20, 24),
         (log("!= `:404`", true, 30), 25, 30),
-        (log("| search `404`", true, 30), 25, 30),
+        (log("| search `404`", true, 30), 40, 20),
     ] {
         let world = world(SegmentFormat::V2, &rows, 0).await;
         let stats = world.stats(task.clone()).await;
