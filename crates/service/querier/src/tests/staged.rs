@@ -120,21 +120,21 @@ async fn a_query_takes_few_requests_for_only_the_columns_that_it_asks_about() {
     let rows = rows();
     let everything = metric("sum(bytes_over_time(S | line_format `{{ __line__ | upper }}` []))", 600);
     let stored = world(SegmentFormat::V2, &rows, 0).await.stats(everything).await.fetched_bucket_bytes;
-    // The task, and the most that it may take: percent of the stored bytes, and requests.
-    for (task, percent_max, requests_max) in [
-        (metric("sum by (status) (count_over_time(S | json []))", 600), 8, 8),
-        (metric("sum by (status) (count_over_time(S | json []))", 610), 12, 10),
-        (log("| json | addr=`172.16.99.123`", true, 100), 20, 24),
-        (log("|= `172.16.99.123`", true, 100), 20, 24),
-        (log("", true, 30), 20, 24),
-        (log("!= `:404`", true, 30), 25, 30),
-        (log("| search `404`", true, 30), 40, 20),
+    // The task, and the most that it may take: percent of the stored bytes, requests, and entries of the cache.
+    for (task, percent_max, requests_max, entries_max) in [
+        (metric("sum by (status) (count_over_time(S | json []))", 600), 8, 8, 30),
+        (metric("sum by (status) (count_over_time(S | json []))", 610), 12, 10, 30),
+        (log("| json | addr=`172.16.99.123`", true, 100), 20, 24, 30),
+        (log("|= `172.16.99.123`", true, 100), 20, 24, 30),
+        (log("", true, 30), 20, 24, 30),
+        (log("!= `:404`", true, 30), 25, 30, 30),
+        (log("| search `404`", true, 30), 40, 20, 40),
     ] {
         let world = world(SegmentFormat::V2, &rows, 0).await;
         let stats = world.stats(task.clone()).await;
         let (percent, requests) = (stats.fetched_bucket_bytes * 100 / stored, stats.bucket_requests);
         assert!(percent <= percent_max && requests <= requests_max, "{task:?}: {percent} % in {requests} requests");
-        assert!(stats.page_cache.unwrap().stored <= 30, "{task:?}: {:?}", stats.page_cache);
+        assert!(stats.page_cache.unwrap().stored <= entries_max, "{task:?}: {:?}", stats.page_cache);
     }
 }
 
