@@ -206,7 +206,7 @@ pub struct HashedString {
 pub struct Members {
     /// The slot.
     pub slot: usize,
-    /// Their distinct keys. Each begins with a letter, a digit or `_`, and has no quote or backslash.
+    /// Their keys. Storage keeps each member whose key's letters and digits begin those of one of these.
     pub keys: Vec<String>,
 }
 
