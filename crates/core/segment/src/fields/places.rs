@@ -1,6 +1,6 @@
 //! The places in a page at which a searched text may be. They follow from the head, so a staged read finds them once.
 
-/// Whether a line meets a condition.
+/// Outcome of testing a line against a condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Hit {
     No,

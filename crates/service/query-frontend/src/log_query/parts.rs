@@ -19,7 +19,7 @@ const AHEAD_LIMIT_MIN: u64 = 100;
 pub(super) struct Found {
     pub(super) entries: Vec<LogEntries>,
     pub(super) stats: Stats,
-    /// Whether they have stopped at a reduced limit.
+    /// True if the parts have stopped at a reduced limit.
     pub(super) is_cut: bool,
 }
 
