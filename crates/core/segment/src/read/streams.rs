@@ -107,7 +107,7 @@ impl PageStreams {
 
     /// True if [`PageStreams::by_names`] has at most one group.
     pub(crate) fn share_names(&self) -> bool {
-        self.streams().map(|stream| stream.names_key()).is_sorted_by(PartialEq::eq)
+        self.streams().map(|stream| stream.names_key()).is_sorted_by(|a, b| a.0 == b.0 && a.1.iter().eq(&b.1))
     }
 
     /// True if one of the streams has demoted its label `name`.

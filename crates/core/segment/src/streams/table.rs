@@ -283,6 +283,9 @@ impl<'a> Stream<'a> {
     /// Returns a key that is equal only for streams of the table with the same label names, and the same of them demoted.
     pub(crate) fn names_key(&self) -> (u32, Vec<u32>) {
         let dictionary = &*self.table.dictionary;
+        if dictionary.placeholder.is_none() {
+            return (self.record.schema, Vec::new());
+        }
         let demoted = self.codes().filter(|&(slot, value)| dictionary.is_placeholder(slot, value));
         (self.record.schema, demoted.map(|(slot, _)| slot.name).collect())
     }

@@ -52,8 +52,9 @@ pub(super) async fn skim<C: SampleConsumer>(
     Ok(has_skipped)
 }
 
-/// Leaves a random sample of the shared pages in `sections`, with about `line_bytes`. Returns the others, shuffled.
-fn take_surplus(context: &ReadContext, sections: &mut [SectionPages], mut line_bytes: u64) -> Vec<SharedPage> {
+/// Leaves a random sample of the shared pages in `sections`: as many as fit into `line_bytes`, but at least one. Returns
+/// the others, shuffled.
+fn take_surplus(context: &ReadContext, sections: &mut [SectionPages], line_bytes: u64) -> Vec<SharedPage> {
     let mut shared = Vec::new();
     for (number, section) in sections.iter_mut().enumerate() {
         if takes_all_rows(context, section.asks_rows) {
@@ -61,11 +62,12 @@ fn take_surplus(context: &ReadContext, sections: &mut [SectionPages], mut line_b
         }
     }
     let mut surplus = Vec::new();
+    let mut sampled_bytes = 0;
     for (number, page) in shuffled(shared.len()).into_iter().filter_map(|at| shared[at].take()) {
-        if line_bytes == 0 {
+        if sampled_bytes > 0 && sampled_bytes + page.line_bytes() > line_bytes {
             surplus.push((number, page));
         } else {
-            line_bytes = line_bytes.saturating_sub(page.line_bytes());
+            sampled_bytes += page.line_bytes();
             sections[number].pages.push(page);
         }
     }
