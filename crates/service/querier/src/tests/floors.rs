@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skald_limits::Period;
+use skald_limits::{Limits, LimitsTable, Period};
 use skald_ring::{floor_name, floor_slot};
 
 use super::*;
