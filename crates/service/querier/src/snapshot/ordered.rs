@@ -141,7 +141,7 @@ impl Snapshot<FirstRows> {
                 let mut plan = plan.await?;
                 plan.pieces.record(&self.context.attempt.cost);
                 read.plan_pages(span, &mut plan).await?;
-                read.run_steps(plan, &mut delivery).await?;
+                read.run_plan(plan, &mut delivery).await?;
             }
         }
         Ok(delivery.finish())

@@ -81,6 +81,8 @@ async fn stages_and_the_size_of_the_window_change_no_result() {
         "| json | addr=`172.16.99.123`",
         "| json | status=500",
         "| json | took > 997",
+        "| json | took > 990",
+        "|= `:99` | line_format `{{ __line__ | upper }}` |= `GGG`",
         "|= `:500` | line_format `{{ __line__ | upper }}` |= `GGG`",
     ] {
         tasks.extend([(true, 30), (false, 400)].map(|(backward, limit)| log(stages, backward, limit)));

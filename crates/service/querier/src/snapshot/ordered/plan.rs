@@ -14,6 +14,7 @@ use super::{
     OrderedRead, STEPS_AHEAD,
     pages::{PlannedPage, PlannedPages},
     reach::{Reach, rank},
+    sieve::Sieved,
     time_spans,
 };
 use crate::{
@@ -61,6 +62,8 @@ pub(super) enum StepInput {
 pub(super) struct SpanPlan {
     pub(super) pieces: Plan,
     pub(super) steps: Vec<ReadStep>,
+    /// Steps that the others will probably make unnecessary. None of them is fetched before those are done.
+    pub(super) unlikely_steps: Vec<ReadStep>,
     /// Bytes of lines in the merged streams of sections that are not folded yet.
     unfolded_bytes: u64,
 }
@@ -80,7 +83,7 @@ impl OrderedRead {
         }
         let unfolded = merged.iter().filter(|slice| slice.section.unfolded);
         let unfolded_bytes = unfolded.flat_map(SectionSlice::streams).map(|stream| stream.raw_bytes).sum();
-        SpanPlan { pieces, steps, unfolded_bytes }
+        SpanPlan { pieces, steps, unlikely_steps: Vec::new(), unfolded_bytes }
     }
 
     /// Adds the steps for all other rows of `span`, and sorts the plan in the query's direction.
@@ -101,23 +104,31 @@ impl OrderedRead {
 
         let mut steps = Vec::new();
         if !sieved.is_empty() {
-            let kept = self.sieve(self.sieve_batches(sieved)).await?;
-            let batches = kept.into_iter().flat_map(|pages| pages.batches(next_batch));
-            steps.extend(batches.map(|batch| {
-                let is_needed = batch.pages.iter().all(|page| page.is_observed || page.matching.is_some());
-                self.step(batch, is_needed)
-            }));
+            let first = self.reach(&sieved, FIRST_SIEVE_FACTOR);
+            let Sieved { likely, unlikely } = self.sieve(sieve_batches(sieved, first), first).await?;
+            steps = self.sieved_steps(likely);
+            plan.unlikely_steps = self.sieved_steps(unlikely);
         }
         for section in sections {
             self.add_steps(section, reach, &mut steps);
         }
         steps.append(&mut plan.steps);
-        steps.sort_by_key(|step| rank(step.span, self.request.horizon.direction));
+        plan.steps = steps;
         // The first steps often fill the limit. If they have not, it may take any number.
         let first_steps = if reach.is_some() { UNFILTERED_FIRST_STEPS } else { STEPS_AHEAD };
-        steps.iter_mut().skip(first_steps).for_each(|step| step.widens = true);
-        plan.steps = steps;
+        for steps in [&mut plan.steps, &mut plan.unlikely_steps] {
+            steps.sort_by_key(|step| rank(step.span, self.request.horizon.direction));
+            steps.iter_mut().skip(first_steps).for_each(|step| step.widens = true);
+        }
         Ok(())
+    }
+
+    fn sieved_steps(&self, kept: Vec<PlannedPages>) -> Vec<ReadStep> {
+        let step = |batch: PlannedPages| {
+            let is_needed = batch.pages.iter().all(|page| page.is_observed || page.matching.is_some());
+            self.step(batch, is_needed)
+        };
+        kept.into_iter().flat_map(|pages| pages.batches(next_batch)).map(step).collect()
     }
 
     /// Estimates the pages that have `factor` times the limit in rows.
@@ -146,20 +157,6 @@ impl OrderedRead {
             section.extract(|page| is_sieved(page, &condition, asks_rows))
         };
         sections.iter_mut().map(take).collect()
-    }
-
-    /// Divides the pages for the sieve into batches.
-    fn sieve_batches(&self, sections: Vec<PlannedPages>) -> Vec<PlannedPages> {
-        let first = self.reach(&sections, FIRST_SIEVE_FACTOR);
-        let mut batches = Vec::new();
-        for mut batch in sections.into_iter().flat_map(|section| section.batches(next_columns)) {
-            let first_count = batch.pages.iter().filter(|page| first.includes(page.span)).count();
-            if first_count > 0 && first_count * FIRST_SIEVE_PART <= batch.pages.len() {
-                batches.push(batch.extract(|page| first.includes(page.span)));
-            }
-            batches.push(batch);
-        }
-        batches
     }
 
     /// Groups the pages of `section` into fetches.
@@ -193,6 +190,19 @@ impl OrderedRead {
         let rows = merged.iter().map(|slice| matching_rows(slice, span)).sum();
         time_spans::slices(span, rows, self.request.limit, self.request.horizon.direction)
     }
+}
+
+/// Divides the pages for the sieve into batches.
+fn sieve_batches(sections: Vec<PlannedPages>, first: Reach) -> Vec<PlannedPages> {
+    let mut batches = Vec::new();
+    for mut batch in sections.into_iter().flat_map(|section| section.batches(next_columns)) {
+        let first_count = batch.pages.iter().filter(|page| first.includes(page.span)).count();
+        if first_count > 0 && first_count * FIRST_SIEVE_PART <= batch.pages.len() {
+            batches.push(batch.extract(|page| first.includes(page.span)));
+        }
+        batches.push(batch);
+    }
+    batches
 }
 
 /// Counts the rows of a section's selected streams that overlap the span.

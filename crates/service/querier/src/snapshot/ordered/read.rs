@@ -36,16 +36,32 @@ enum Prefetched {
 }
 
 impl OrderedRead {
-    /// Delivers the rows of a span, up to the first step that is beyond the horizon.
-    pub(super) async fn run_steps<C: Consumer>(
+    /// Delivers the rows of a span that are within the horizon.
+    pub(super) async fn run_plan<C: Consumer>(
         self: &Arc<Self>,
         plan: SpanPlan,
         delivery: &mut Delivery<C>,
     ) -> Result<(), Failure> {
-        let has_merges = plan.steps.iter().any(|step| matches!(step.input, StepInput::Merge(_)));
+        let SpanPlan { pieces, steps, mut unlikely_steps, .. } = plan;
+        let pieces = Arc::new(pieces);
+        self.run_steps(steps, pieces.clone(), delivery).await?;
+        unlikely_steps.retain(|step| !self.request.horizon.excludes(step.span));
+        if unlikely_steps.is_empty() {
+            return Ok(());
+        }
+        self.run_steps(unlikely_steps, pieces, delivery).await
+    }
+
+    /// Delivers the rows of sorted `steps`, up to the first that is beyond the horizon.
+    async fn run_steps<C: Consumer>(
+        self: &Arc<Self>,
+        steps: Vec<ReadStep>,
+        pieces: Arc<Plan>,
+        delivery: &mut Delivery<C>,
+    ) -> Result<(), Failure> {
+        let has_merges = steps.iter().any(|step| matches!(step.input, StepInput::Merge(_)));
         // Without filters the first merge usually fills the limit.
         let ahead = if has_merges && self.context.scope.takes_every_row() { 1 } else { STEPS_AHEAD };
-        let pieces = Arc::new(plan.pieces);
         let read = self.clone();
         let prefetch = move |step: ReadStep, mut lease: Lease| {
             let (read, pieces) = (read.clone(), pieces.clone());
@@ -56,7 +72,7 @@ impl OrderedRead {
                 Ok((span, prefetched, lease))
             }
         };
-        let mut steps = window_for(&self.context, ahead).run(stream::iter(plan.steps), prefetch);
+        let mut steps = window_for(&self.context, ahead).run(stream::iter(steps), prefetch);
         let mut waiting = Vec::new();
         let mut waiting_bytes = 0;
         while let Some(step) = steps.next().await {

@@ -1,10 +1,10 @@
 //! A first pass over many pages that fetches only what decides whether they have a row of the result.
 //!
 //! - If all rows match, that is their timestamps, which move the horizon.
-//! - Otherwise it is the columns that the filters test. A rare value needs no timestamps. Once the limit may be
-//!   reached, they are read too, so that the horizon ends the pass.
-//! - If the columns only tell which rows may match, their timestamps move a provisional horizon. That ends the pass too,
-//!   but drops no page.
+//! - Otherwise it is the columns that the filters test. If the first pages may fill the limit, their timestamps are read
+//!   too, so that the horizon ends the pass. Those of later pages would cost more than they save.
+//! - All matches move a provisional horizon, also those whose times are unknown or that the columns cannot decide. That
+//!   ends the pass too, but drops no page.
 //!
 //! The steps of the read then fetch the lines of the pages that are left.
 
@@ -14,7 +14,7 @@ use std::sync::{
 };
 
 use futures::{StreamExt, stream};
-use skald_model::{LineCondition, Stretch, Timestamp};
+use skald_model::{Direction, LineCondition, Stretch, Timestamp};
 use skald_segment::{Need, PageRead};
 use skald_server::TimeSlice;
 
@@ -23,7 +23,7 @@ use super::{
     columns::ColumnFilter,
     horizon::Horizon,
     pages::{PlannedPage, PlannedPages},
-    reach::rank,
+    reach::{Reach, rank},
 };
 use crate::{
     cost::{RowPath, Timer, add},
@@ -49,6 +49,16 @@ struct Progress {
     matches: AtomicU64,
     /// The horizon if all rows that may match do.
     provisional: Horizon,
+    /// The pages whose timestamps may be read.
+    first: Reach,
+}
+
+/// The pages that the sieve has not ruled out.
+pub(super) struct Sieved {
+    /// Those that will probably fill the limit, if any do.
+    pub(super) likely: Vec<PlannedPages>,
+    /// Those beyond the provisional horizon.
+    pub(super) unlikely: Vec<PlannedPages>,
 }
 
 /// The state of a page after one stage.
@@ -70,13 +80,17 @@ impl OrderedRead {
         page.is_in_lanes() && page.has_columns() && is_decided_by_few
     }
 
-    /// Returns the pages of `batches` that may have rows of the result.
-    pub(super) async fn sieve(self: &Arc<Self>, mut batches: Vec<PlannedPages>) -> Result<Vec<PlannedPages>, Failure> {
+    /// Returns the pages of `batches` that may have rows of the result. A common value fills the limit within `first`.
+    pub(super) async fn sieve(
+        self: &Arc<Self>,
+        mut batches: Vec<PlannedPages>,
+        first: Reach,
+    ) -> Result<Sieved, Failure> {
         let horizon = &self.request.horizon;
         batches.sort_by_key(|batch| rank(batch.span(), horizon.direction));
         let read = self.clone();
         let provisional = Horizon::new(horizon.direction, self.request.limit as usize);
-        let progress = Arc::new(Progress { matches: AtomicU64::new(0), provisional });
+        let progress = Arc::new(Progress { matches: AtomicU64::new(0), provisional, first });
         let shared = progress.clone();
         let sieve = move |batch, lease| read.clone().sieve_batch(batch, shared.clone(), lease);
         let mut sieved = window_for(&self.context, STEPS_AHEAD).run(stream::iter(batches), sieve);
@@ -88,11 +102,9 @@ impl OrderedRead {
         for batch in &mut kept {
             batch.pages.retain(|page| !horizon.excludes(page.span));
             batch.pages.sort_by_key(|planned| planned.page.page);
-            // They must not share a fetch with the pages that will probably fill the limit.
             unlikely.push(batch.extract(|page| progress.provisional.excludes(page.span)));
         }
-        kept.append(&mut unlikely);
-        Ok(kept)
+        Ok(Sieved { likely: kept, unlikely })
     }
 
     async fn sieve_batch(
@@ -185,9 +197,11 @@ impl Sieve {
             if request.limit > EARLY_BOUND_ROWS_MAX {
                 return Ok(Verdict::Kept);
             }
-            let ranges = std::mem::take(&mut page.ranges);
-            page.clone_from(&planned.page);
-            page.ranges = ranges;
+            if self.progress.first.includes(planned.span) {
+                let ranges = std::mem::take(&mut page.ranges);
+                page.clone_from(&planned.page);
+                page.ranges = ranges;
+            }
         }
         *missing = match &request.filter {
             Some(filter) => filter.missing(page, fetched, condition)?,
@@ -206,7 +220,9 @@ impl Sieve {
         let matching = columns.selection;
         self.progress.matches.fetch_add(matching.len() as u64, Relaxed);
         let is_needed = if page.ignores_times() {
-            rows = (rows as f64 * share_within(page, planned.span)).round() as u64;
+            let share = share_within(page, planned.span);
+            rows = (rows as f64 * share).round() as u64;
+            self.observe_without_times(planned.span, (matching.len() as f64 * share) as u64);
             !matching.is_empty()
         } else {
             let is_exact = request.filter.is_some() && self.read.may_bound_early(*asks_rows);
@@ -221,11 +237,26 @@ impl Sieve {
     fn observe(&self, planned: &mut PlannedPage, timestamps: &[i64], is_exact: bool) -> bool {
         let Some((&first, &last)) = timestamps.iter().min().zip(timestamps.iter().max()) else { return false };
         let horizon = &self.read.request.horizon;
-        let moved = if is_exact { horizon } else { &self.progress.provisional };
-        moved.observe(timestamps);
+        self.progress.provisional.observe(timestamps);
+        if is_exact {
+            horizon.observe(timestamps);
+        }
         planned.is_observed = is_exact;
         planned.span = (Timestamp(first), Timestamp(last).next());
         !horizon.excludes(planned.span)
+    }
+
+    /// Moves the provisional horizon as if all `matches` in a span were at its far end.
+    fn observe_without_times(&self, (from, to): Stretch, matches: u64) {
+        let request = &self.read.request;
+        if matches == 0 || request.limit > EARLY_BOUND_ROWS_MAX {
+            return;
+        }
+        let far_end = match request.horizon.direction {
+            Direction::Forward => to.0.saturating_sub(1),
+            Direction::Backward => from.0,
+        };
+        self.progress.provisional.observe(&vec![far_end; matches.min(request.limit) as usize]);
     }
 }
 
