@@ -68,6 +68,9 @@ pub(crate) struct Options {
     /// Run only the queries whose names contain this text.
     #[arg(long, default_value = "")]
     only: String,
+    /// A LogQL query to ask over the whole range, in place of the standard ones. May be repeated.
+    #[arg(long = "query", value_name = "LOGQL")]
+    queries: Vec<String>,
 }
 
 struct Run {
@@ -87,9 +90,10 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     let target = Target::new(&run.process.url, end, hours * 3600);
     let title = format!("{megabytes} MB over {hours} h, {} ms a request", options.latency_ms);
     print!("{}", table::head(&title, &COLUMNS));
+    let queries = if options.queries.is_empty() { target.queries().await? } else { Query::numbered(&options.queries) };
     let mut waits = Vec::new();
-    for query in target.queries().await?.iter().filter(|query| query.name.contains(&options.only)) {
-        waits.push((query.name, run.measure(&target, query).await?));
+    for query in queries.iter().filter(|query| query.name.contains(&options.only)) {
+        waits.push((query.name.as_str(), run.measure(&target, query).await?));
     }
     ensure!(!waits.is_empty(), "--only: no name of a query contains {:?}", options.only);
     let mean = (waits.iter().map(|(_, wait)| wait.ln()).sum::<f64>() / waits.len() as f64).exp();
@@ -200,7 +204,7 @@ impl Run {
             format!("{:.1}", again.bytes as f64 / 1e6),
             format!("{:.0}", server::resident_mib(id)?.1 * 1.048_576),
         ];
-        print!("{}", table::row(query.name, cells.into_iter()));
+        print!("{}", table::row(&query.name, cells.into_iter()));
         Ok(seconds)
     }
 }

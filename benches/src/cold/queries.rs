@@ -22,9 +22,22 @@ enum Times {
 
 /// A named query.
 pub(super) struct Query {
-    pub(super) name: &'static str,
+    pub(super) name: String,
     text: String,
     times: Times,
+}
+
+impl Query {
+    fn new(name: &str, text: String, times: Times) -> Self {
+        Self { name: name.to_owned(), text, times }
+    }
+
+    /// Numbers the user's queries, which ask about the whole range.
+    pub(super) fn numbered(texts: &[String]) -> Vec<Self> {
+        let query =
+            |(number, text): (usize, &String)| Self::new(&format!("query {number}"), text.clone(), Times::Whole);
+        (1..).zip(texts).map(query).collect()
+    }
 }
 
 /// The range of the pushed lines on one server, in seconds since the epoch.
@@ -44,15 +57,15 @@ impl Target {
         Self { http: reqwest::Client::new(), url: url.to_owned(), start: end - span, end, step }
     }
 
-    /// Returns all queries. Those for rare values take them from one stored line.
+    /// Returns the standard queries. Those for rare values take them from one stored line.
     pub(super) async fn queries(&self) -> Result<Vec<Query>> {
-        let sample = self.run(&Query { name: "a line", text: JSON.to_owned(), times: Times::FirstHalf }).await?;
+        let sample = self.run(&Query::new("a line", JSON.to_owned(), Times::FirstHalf)).await?;
         let stream = sample.first().context("no lines are stored")?;
         let line: Value = serde_json::from_str(stream["values"][0][1].as_str().context("a stream without lines")?)?;
         let (id, address, pod) = (&line["trace_id"], &line["remote_addr"], &stream["stream"]["pod"]);
         ensure!([id, address, pod].iter().all(|value| value.is_string()), "the line lacks a field: {line}");
         let (step, range) = (self.step, self.end - self.start);
-        let whole = |name, text| Query { name, text, times: Times::Whole };
+        let whole = |name, text| Query::new(name, text, Times::Whole);
         Ok(vec![
             whole("identifier in one line", format!("{ALL} |= {id}")),
             whole("identifier in no line", format!("{ALL} |= `7c1e94b0d35a4f68b2e07a9c51d8f346`")),
@@ -64,7 +77,7 @@ impl Target {
             whole("rare regular expression", format!(r"{ALL} |~ `authorised \(id 0000[0-9a-f]{{28}}`")),
             whole("slow requests", format!("{JSON} | json | request_time > 1.999")),
             whole("latest 1000 of all", ALL.to_owned()),
-            Query { name: "latest 1000, half the range ago", text: ALL.to_owned(), times: Times::FirstHalf },
+            Query::new("latest 1000, half the range ago", ALL.to_owned(), Times::FirstHalf),
             whole("latest 1000 of a pod", format!("{{pod={pod}}}")),
             whole("volume by level", format!("sum by (detected_level) (count_over_time({ALL} [{step}s]))")),
             whole("rate of a common word", format!("sum(rate({ALL} |= `exhausted` [{step}s]))")),
@@ -72,11 +85,11 @@ impl Target {
                 "count by status",
                 format!("sum by (status) (count_over_time({JSON} | json | __error__=`` [{step}s]))"),
             ),
-            Query {
-                name: "top paths, instant",
-                text: format!("topk(5, sum by (path) (count_over_time({JSON} | json [{range}s])))"),
-                times: Times::Instant,
-            },
+            Query::new(
+                "top paths, instant",
+                format!("topk(5, sum by (path) (count_over_time({JSON} | json [{range}s])))"),
+                Times::Instant,
+            ),
             whole(
                 "p99 by path",
                 format!("quantile_over_time(0.99, {JSON} | json | unwrap request_time [{step}s]) by (path)"),
@@ -95,7 +108,7 @@ impl Target {
         let mut url = Url::parse(&format!("{}/loki/api/v1/{endpoint}", self.url))?;
         let parameters = parameters.into_iter().map(|(name, value)| (name, value.to_string()));
         url.query_pairs_mut().append_pair("query", &query.text).extend_pairs(parameters);
-        let response = self.http.get(url).send().await.context(query.name)?;
+        let response = self.http.get(url).send().await.with_context(|| query.name.clone())?;
         let status = response.status();
         let text = response.text().await?;
         ensure!(status.is_success(), "{}: {text}", query.name);
