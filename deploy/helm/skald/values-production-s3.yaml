@@ -53,45 +53,47 @@ components:
 sizes:
   small:
     gateway: {replicas: 2, resources: {requests: {cpu: 100m, memory: 64Mi}, limits: {memory: 256Mi}}}
-    distributor: {replicas: 2}
+    distributor: {replicas: 2, resources: {requests: {cpu: 150m}}}
     ingester:
       replicas: 3
       volume: {size: 20Gi}
-      resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 2Gi}}
-    querier: {replicas: 2}
-    queryFrontend: {replicas: 2}
+      resources: {requests: {cpu: 250m, memory: 1Gi}, limits: {memory: 2Gi}}
+    querier: {replicas: 2, resources: {requests: {cpu: 250m}}}
+    queryFrontend: {replicas: 2, resources: {requests: {cpu: 100m}}}
+    indexGateway: {resources: {requests: {cpu: 100m}}}
+    compactor: {resources: {requests: {cpu: 250m}}}
   medium:
     gateway: {replicas: 3, resources: {requests: {cpu: 250m, memory: 128Mi}, limits: {memory: 512Mi}}}
     distributor:
       autoscaling: {enabled: true, minReplicas: 3, maxReplicas: 9}
-      resources: {requests: {cpu: "1", memory: 512Mi}, limits: {memory: 2Gi}}
+      resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
     ingester:
       replicas: 6
       volume: {size: 50Gi}
-      resources: {requests: {cpu: "2", memory: 2Gi}, limits: {memory: 4Gi}}
+      resources: {requests: {cpu: 500m, memory: 2Gi}, limits: {memory: 4Gi}}
     querier:
-      autoscaling: {enabled: true, minReplicas: 4, maxReplicas: 16}
-      resources: {requests: {cpu: "2", memory: 3Gi}, limits: {memory: 6Gi}}
+      autoscaling: {enabled: true, minReplicas: 3, maxReplicas: 16}
+      resources: {requests: {cpu: "1", memory: 3Gi}, limits: {memory: 6Gi}}
     queryFrontend: {replicas: 2}
-    compactor: {replicas: 2, resources: {requests: {cpu: "1", memory: 2Gi}, limits: {memory: 4Gi}}}
+    compactor: {replicas: 2, resources: {requests: {cpu: 500m, memory: 2Gi}, limits: {memory: 4Gi}}}
   large:
     gateway: {replicas: 4, resources: {requests: {cpu: 500m, memory: 256Mi}, limits: {memory: 512Mi}}}
     distributor:
       autoscaling: {enabled: true, minReplicas: 6, maxReplicas: 24}
-      resources: {requests: {cpu: "2", memory: 1Gi}, limits: {memory: 3Gi}}
+      resources: {requests: {cpu: "1", memory: 1Gi}, limits: {memory: 3Gi}}
     ingester:
       replicas: 15
       volume: {size: 100Gi}
-      resources: {requests: {cpu: "4", memory: 4Gi}, limits: {memory: 8Gi}}
+      resources: {requests: {cpu: "1", memory: 4Gi}, limits: {memory: 8Gi}}
     querier:
-      autoscaling: {enabled: true, minReplicas: 12, maxReplicas: 60}
-      resources: {requests: {cpu: "4", memory: 6Gi}, limits: {memory: 12Gi}}
+      autoscaling: {enabled: true, minReplicas: 6, maxReplicas: 60}
+      resources: {requests: {cpu: "2", memory: 6Gi}, limits: {memory: 12Gi}}
     queryFrontend: {replicas: 4}
     queryScheduler: {resources: {requests: {cpu: 500m, memory: 256Mi}, limits: {memory: 1Gi}}}
     indexGateway: {replicas: 3, resources: {requests: {cpu: "1", memory: 2Gi}, limits: {memory: 4Gi}}}
     compactor:
       autoscaling: {enabled: true, minReplicas: 2, maxReplicas: 4}
-      resources: {requests: {cpu: "4", memory: 4Gi}, limits: {memory: 8Gi}}
+      resources: {requests: {cpu: 2500m, memory: 4Gi}, limits: {memory: 8Gi}}
   xlarge:
     gateway: {replicas: 6, resources: {requests: {cpu: 500m, memory: 256Mi}, limits: {memory: 512Mi}}}
     distributor:
@@ -100,13 +102,13 @@ sizes:
     ingester:
       replicas: 24
       volume: {size: 100Gi}
-      resources: {requests: {cpu: "4", memory: 4Gi}, limits: {memory: 8Gi}}
+      resources: {requests: {cpu: 1250m, memory: 4Gi}, limits: {memory: 8Gi}}
     querier:
       autoscaling: {enabled: true, minReplicas: 12, maxReplicas: 60}
-      resources: {requests: {cpu: "4", memory: 6Gi}, limits: {memory: 12Gi}}
+      resources: {requests: {cpu: "2", memory: 6Gi}, limits: {memory: 12Gi}}
     queryFrontend: {replicas: 4}
     queryScheduler: {resources: {requests: {cpu: 500m, memory: 256Mi}, limits: {memory: 1Gi}}}
     indexGateway: {replicas: 3, resources: {requests: {cpu: "1", memory: 2Gi}, limits: {memory: 4Gi}}}
     compactor:
       autoscaling: {enabled: true, minReplicas: 3, maxReplicas: 6}
-      resources: {requests: {cpu: "4", memory: 8Gi}, limits: {memory: 16Gi}}
+      resources: {requests: {cpu: 3500m, memory: 8Gi}, limits: {memory: 16Gi}}
