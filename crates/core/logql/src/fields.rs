@@ -36,6 +36,7 @@ mod within_values;
 use std::{
     any::Any,
     borrow::Cow,
+    net::Ipv4Addr,
     ops::{ControlFlow, RangeInclusive},
     sync::Arc,
 };
@@ -226,6 +227,10 @@ impl FieldReader for FieldQuery {
 
     fn test_numbers(&self, number: usize, values: &[f64]) -> Option<Vec<Outcome>> {
         self.plan.label_tests[number].of_numbers(values)
+    }
+
+    fn test_addresses(&self, number: usize, values: &[Ipv4Addr]) -> Option<Vec<Outcome>> {
+        self.plan.label_tests[number].of_addresses(values)
     }
 
     fn drops_numbers(&self, number: usize, range: RangeInclusive<f64>) -> bool {

@@ -28,7 +28,9 @@ impl IpMatcher {
         Ok(Self { low: address, high: address })
     }
 
-    fn holds(&self, address: IpAddr) -> bool {
+    /// Returns whether `address` matches.
+    #[inline]
+    pub(crate) fn holds(&self, address: IpAddr) -> bool {
         address.is_ipv4() == self.low.is_ipv4() && self.low <= address && address <= self.high
     }
 

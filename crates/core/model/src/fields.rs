@@ -9,6 +9,7 @@
 
 use std::{
     any::Any,
+    net::Ipv4Addr,
     ops::{Range, RangeInclusive},
     sync::Arc,
 };
@@ -319,6 +320,11 @@ pub trait FieldReader {
 
     /// Like [`FieldReader::test`], for plain decimal numbers; `None`: the test needs their text.
     fn test_numbers(&self, _number: usize, _values: &[f64]) -> Option<Vec<Outcome>> {
+        None
+    }
+
+    /// Like [`FieldReader::test`], for addresses; `None`: the test needs their text.
+    fn test_addresses(&self, _number: usize, _values: &[Ipv4Addr]) -> Option<Vec<Outcome>> {
         None
     }
 

@@ -1,11 +1,12 @@
 //! The filters on one label, applied to stored values without parsing their lines.
 
-use std::{ops::RangeInclusive, sync::OnceLock};
+use std::{net::Ipv4Addr, ops::RangeInclusive, sync::OnceLock};
 
 use skald_model::Outcome;
 
 use crate::{
     analysis::value_prefixes,
+    ip::IpMatcher,
     matcher::MatchOp,
     row::Names,
     stage::{LabelFilterExec, wildcard_bytes_min},
@@ -84,6 +85,25 @@ impl LabelTest {
         Some(passed.into_iter().map(|passed| self.outcome(passed)).collect())
     }
 
+    /// Returns the outcome of each address, or `None` if a comparison needs their text.
+    pub(super) fn of_addresses(&self, addresses: &[Ipv4Addr]) -> Option<Vec<Outcome>> {
+        skald_job::spend(addresses.len());
+        let mut passed = vec![0; addresses.len()];
+        for (bit, comparison) in self.comparisons.iter().enumerate() {
+            match comparison {
+                LabelFilter::Ip { negative, pattern, .. } => {
+                    let matcher = IpMatcher::compile(pattern).ok()?;
+                    for (passed, &address) in passed.iter_mut().zip(addresses) {
+                        *passed |= u8::from(matcher.holds(address.into()) != *negative) << bit;
+                    }
+                }
+                _ if passes_any_value(comparison) => passed.iter_mut().for_each(|passed| *passed |= 1 << bit),
+                _ => return None,
+            }
+        }
+        Some(passed.into_iter().map(|passed| self.outcome(passed)).collect())
+    }
+
     /// Returns whether the query drops every number in `range`.
     pub(super) fn drops_all_in(&self, range: &RangeInclusive<f64>) -> bool {
         self.comparisons.iter().enumerate().any(|(bit, comparison)| match comparison {
@@ -153,6 +173,22 @@ impl LabelTestExec {
 mod tests {
     use super::*;
     use crate::matcher::Matcher;
+
+    #[test]
+    fn addresses_decide_ip_as_their_text_would() {
+        let stored = ["0.0.0.0", "10.0.255.255", "10.1.0.0", "10.1.2.3", "10.1.2.30", "10.2.0.0", "255.255.255.255"];
+        let addresses = stored.map(|text| text.parse().unwrap());
+        for pattern in ["10.1.2.3", "10.1.0.0/16", "10.1.0.0-10.1.2.3", "0.0.0.0/0", "::/0", "::ffff:10.1.2.3"] {
+            let mut test = LabelTest::new("peer");
+            for negative in [false, true] {
+                test.add(&LabelFilter::Ip { name: "peer".into(), negative, pattern: pattern.into() }, false);
+                let of_texts = stored.map(|text| LabelTestExec::default().outcome(&test, text.as_bytes()));
+                assert_eq!(test.of_addresses(&addresses), Some(of_texts.to_vec()), "{pattern}");
+            }
+            test.add(&LabelFilter::Matcher(Matcher::new("peer", MatchOp::Re, ".*3").unwrap()), true);
+            assert_eq!(test.of_addresses(&addresses), None);
+        }
+    }
 
     #[test]
     fn numbers_decide_a_comparison_with_text_as_their_own_text_would() {

@@ -154,6 +154,19 @@ fn addresses_and_words_in_any_case_are_filtered_in_the_values_that_they_can_reac
 }
 
 #[test]
+fn a_column_of_addresses_has_one_group_for_each_outcome_of_ip() {
+    let page = Page::new(|random| {
+        let (level, network) = (level(random), random.below(4));
+        format!(r#"{{"level":"{level}","peer":"10.{network}.{}.{}"}}"#, random.below(256), random.below(256))
+    });
+    page.check(&count_by("", "| json | peer = ip(`10.1.0.0/17`)"), 2);
+    page.check(&count_by("", "| json | level = `WARN` | peer != `` | peer != ip(`10.2.0.0-10.3.9.9`)"), 2);
+    page.check(&count_by("", "| json | peer = ip(`10.1.0.0/16`) or peer = ip(`10.3.0.0/16`)"), 3);
+    // A row with an error passes, whatever its address.
+    page.check(&count_by("", "| json | level > 1 | peer = ip(`10.1.0.0/16`) | drop __error__"), ROWS);
+}
+
+#[test]
 fn a_search_reads_labels_and_metadata_and_the_values_that_its_words_can_reach() {
     let text = Page::with_metadata(|random| {
         let word = random.pick(&["Timeout", "time out", "retry-timeout", "\u{212a}illed", "killed", "fine"]);

@@ -3,6 +3,8 @@
 //! Grouping by a field with many values, such as a duration, would leave one row in each group. A filter only sorts
 //! those values into a few classes, and the rows that it drops need no group at all.
 
+use std::net::Ipv4Addr;
+
 use skald_model::{FieldReader, Outcome};
 
 use super::{
@@ -137,9 +139,7 @@ impl OpenPage<'_> {
         let mut of_rows = None;
         for (column, cells) in self.cells(selection, required)? {
             let of_rows = of_rows.get_or_insert_with(|| vec![UNTESTED; self.rows]);
-            if let Some(numbers) = self.floats(column, &cells, selection)?
-                && let Some(outcomes) = reader.test_numbers(test, &numbers)
-            {
+            if let Some(outcomes) = self.test_typed(test, column, &cells, selection, reader)? {
                 let mut outcomes = outcomes.into_iter().map(encode);
                 let rows = selection.rows();
                 cells.each(selection, |index, _| {
@@ -157,6 +157,26 @@ impl OpenPage<'_> {
             selection.retain_rows(|row| of_rows[row] != DROPPED);
         }
         Ok(of_rows)
+    }
+
+    /// Returns the outcome of each cell, if they are numbers or addresses that the test takes without their text.
+    fn test_typed(
+        &self,
+        test: usize,
+        column: usize,
+        cells: &Cells,
+        selection: &Selection,
+        reader: &dyn FieldReader,
+    ) -> Result<Option<Vec<Outcome>>, Fault> {
+        if let Some(numbers) = self.floats(column, cells, selection)? {
+            return Ok(reader.test_numbers(test, &numbers));
+        }
+        let LoadedColumn::Addresses(stored) = self.column(column)? else { return Ok(None) };
+        let mut addresses = Vec::with_capacity(selection.len());
+        cells.each(selection, |_, position| {
+            stored.get(position).map(|&bits| addresses.push(Ipv4Addr::from_bits(bits as u32)))
+        })?;
+        Ok(reader.test_addresses(test, &addresses))
     }
 
     /// Writes the outcome of each cell to `of_rows`. For a dictionary, `known` has the outcome of each code.
