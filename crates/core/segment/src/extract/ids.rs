@@ -57,6 +57,11 @@ pub(crate) fn is_digit(byte: u8) -> bool {
     DIGIT[usize::from(byte)] < 16
 }
 
+/// Returns the value of a lowercase hexadecimal digit.
+pub(crate) fn digit_value(byte: u8) -> Option<u8> {
+    is_digit(byte).then(|| DIGIT[usize::from(byte)])
+}
+
 /// Like [`is_digit`], but without a table or a branch, so that loops over it are vectorised.
 #[inline(always)]
 pub(crate) fn is_digit_branchless(byte: u8) -> bool {

@@ -13,7 +13,7 @@
 //!
 //! An [`OpenPage`] loads columns on demand. Each of its operations takes a [`Selection`] of rows:
 //!
-//! - `search`, `hits`: find the rows that contain a text.
+//! - `search`, `typed_search`, `hits`: find the rows that contain a text.
 //! - `filter`, `outcomes`: deselect the rows that line filters and label filters drop.
 //! - `group`, `partition`: group the rows by the values that a query reads.
 //! - `keyed`: lets groups that differ only in the labels of their series share an example.
@@ -51,6 +51,7 @@ mod sink;
 mod slot_columns;
 mod summary;
 mod template;
+mod typed_search;
 
 pub(crate) use keyed::{KeyedGroups, KeyedPartition};
 pub(crate) use known::KnownLines;

@@ -183,8 +183,7 @@ impl TimeFormat {
 
     /// Prints an instant as a time of day, after its date if the format has one.
     fn write_civil(self, instant: i64, out: &mut OutputBuffer) -> Option<()> {
-        let seconds = shifted(instant, self.digits);
-        let fraction = instant.wrapping_sub(seconds.wrapping_mul(self.units()));
+        let (seconds, fraction) = self.split(instant);
         let days = seconds.div_euclid(DAY);
         let second = seconds.rem_euclid(DAY);
         // The digits are written in place: copying them right after such small writes would stall the processor.
@@ -283,6 +282,23 @@ impl TimeFormat {
         part.iter().filter(|&&byte| byte == b'.').count() <= points_max
             && part.split(|byte| !byte.is_ascii_digit()).all(|number| number.len() <= digits_max)
             && words.all(|word| self.date == Date::Log && is_in_month(word))
+    }
+
+    /// Returns the only number in a printed `instant` that can have more than four digits: all of it, or its fraction.
+    /// Returns `None` if a digit joins its date and its time.
+    #[inline]
+    pub(crate) fn long_number(self, instant: i64) -> Option<u64> {
+        if self.is_number() {
+            return Some(instant as u64);
+        }
+        (!self.between.is_ascii_digit()).then(|| self.split(instant).1.unsigned_abs())
+    }
+
+    /// Returns the seconds of `instant`, and its fraction.
+    #[inline(always)]
+    fn split(self, instant: i64) -> (i64, i64) {
+        let seconds = shifted(instant, self.digits);
+        (seconds, instant.wrapping_sub(seconds.wrapping_mul(self.units())))
     }
 
     /// Returns whether `byte` may separate the numbers of an instant, ignoring case.

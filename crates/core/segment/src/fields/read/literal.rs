@@ -3,7 +3,7 @@
 //! An occurrence is either within one text of the template, or it *touches* a value: it is inside the value or crosses
 //! one of its ends. Replacing one untouched value with another changes no occurrence.
 
-use std::{borrow::Cow, net::Ipv4Addr};
+use std::borrow::Cow;
 
 use memchr::memmem::{self, Finder};
 
@@ -237,21 +237,6 @@ impl Literal {
         self.fold(texts).is_none_or(|texts| parts.iter().all(|part| memmem::find(&texts, part).is_some()))
     }
 
-    /// Returns whether the literal may be within one of the `addresses`. Only those are printed that have the number
-    /// between its last two dots.
-    pub(super) fn may_be_within_addresses(&self, addresses: &[u64]) -> bool {
-        /// With more than this fraction of candidates, printing the whole column is faster.
-        const CANDIDATES_PART: usize = 8;
-        let mut parts = self.finder.needle().rsplit(|&byte| byte == b'.').skip(1);
-        let Some((inner, _)) = parts.next().zip(parts.next()) else { return true };
-        let Some(octet) = str::from_utf8(inner).ok().and_then(|inner| inner.parse::<u8>().ok()) else { return false };
-        let has_octet = |address: &u64| (address >> 8) as u8 == octet || (address >> 16) as u8 == octet;
-        let candidates: Vec<u64> = addresses.iter().copied().filter(has_octet).collect();
-        let is_within =
-            |&address: &u64| self.finder.find(Ipv4Addr::from(address as u32).to_string().as_bytes()).is_some();
-        candidates.len() * CANDIDATES_PART > addresses.len() || candidates.iter().any(is_within)
-    }
-
     /// Returns false if the slot of `step` holds texts whose ending rules out that the literal touches them.
     pub(super) fn fits_slot(&self, head: &PageHead<'_>, code: usize, step: &Step, cuts: Cuts) -> bool {
         let Some(shape) = head.shape(code).filter(|_| head.columns[step.column].alphabet().is_some()) else {
@@ -288,7 +273,7 @@ impl Literal {
 
     /// Returns whether some part of the literal, delimited by its ends or by cuts, `fits` a typed value. Typed values
     /// are never empty.
-    fn has_part(&self, cuts: Cuts, fits: impl Fn(&[u8]) -> bool) -> bool {
+    pub(super) fn has_part(&self, cuts: Cuts, fits: impl Fn(&[u8]) -> bool) -> bool {
         let literal = self.finder.needle();
         positions(cuts.starts | 1).any(|start| {
             let end = positions(cuts.ends).find(|&end| end > start).unwrap_or(literal.len());
@@ -304,22 +289,6 @@ mod tests {
     fn touches(literal: &Literal, value: &str, cuts: Cuts) -> bool {
         let texts = [HeadText { start: 0, end: value.len() }];
         literal.touched_entries(&texts, value.as_bytes(), cuts).is_none_or(|touched| touched[0])
-    }
-
-    #[test]
-    fn an_address_is_ruled_out_only_if_it_lacks_the_literal() {
-        let mut addresses = [0; 9];
-        for address in [Ipv4Addr::new(10, 21, 3, 145), Ipv4Addr::new(192, 168, 168, 1)] {
-            addresses[4] = u32::from(address).into();
-            let may_be_within =
-                |text: &str| Literal::new(text.as_bytes(), false).unwrap().may_be_within_addresses(&addresses);
-            let text = address.to_string();
-            for (start, end) in (0..text.len()).flat_map(|start| (start + 1..=text.len()).map(move |end| (start, end)))
-            {
-                assert!(may_be_within(&text[start..end]), "{}", &text[start..end]);
-            }
-            assert!(!["10.21.3.146", "10.22.3.145", "21.03.1", "1..1", "2.256.1"].into_iter().any(may_be_within));
-        }
     }
 
     #[test]

@@ -14,6 +14,7 @@ use super::{
     projection::Projection,
     search_plan::{Goal, Node, Searched},
     selection::Selection,
+    typed_search::may_be_within,
 };
 use crate::{
     buffer::OutputBuffer,
@@ -204,6 +205,9 @@ impl Search<'_, '_> {
         let selection = self.selection;
         let cells = LazyCell::new(|| self.page.cells_in(column, selection, &is_required));
         let head = self.page.head.fields.head;
+        let fits_typed_value = |part: &[u8]| {
+            self.page.head.columns[column].may_print(part) && may_be_within(part, values, selection, || &cells)
+        };
         let marked = match values {
             // Each distinct value is tested once.
             LoadedColumn::Dictionary { texts, codes } => literal.touched_entries(texts, head, cuts).map(|touched| {
@@ -218,9 +222,6 @@ impl Search<'_, '_> {
                     codes.get(position).map(|&code| touched[usize::from(code)])
                 })
             }),
-            LoadedColumn::Addresses(addresses) if cuts.is_empty() && !literal.may_be_within_addresses(addresses) => {
-                Some(Ok(()))
-            }
             // One search through the whole column is faster than one for each selected value.
             LoadedColumn::Texts { ends, texts } => literal.touched(texts, ends, cuts).map(|touched| {
                 if !touched.contains(&true) {
@@ -238,6 +239,7 @@ impl Search<'_, '_> {
                     })
                 })
             }
+            _ if !literal.has_part(cuts, fits_typed_value) => Some(Ok(())),
             // Typed values have no text to search, so the selected ones are printed first.
             _ => {
                 let mut texts = OutputBuffer::new(1024);
