@@ -135,7 +135,8 @@ impl PageRead {
         self.check_encoding()?;
         let all = self.all_timestamps(fetched)?;
         let selected = self.selected_ranges(&all, self.passing(fetched)?.as_deref());
-        Ok(selected.into_iter().flat_map(|(_, range)| &all[range]).copied().collect())
+        let parts: Vec<&[i64]> = selected.into_iter().map(|(_, range)| &all[range]).collect();
+        Ok(parts.concat())
     }
 
     /// Restricts the read to rows in `times`.

@@ -6,20 +6,10 @@ use bytes::Bytes;
 use skald_model::{FieldReader, TimeSet, Timestamp};
 
 use super::PageRead;
-use crate::{
-    fields::Selection,
-    page::{Column, PAGE_SHAPES},
-};
+use crate::page::{Column, PAGE_SHAPES};
 
 /// Maximum number of ranges per page, because each becomes a cache entry.
 const RANGES_MAX: usize = 8;
-
-impl Selection {
-    /// Keeps the rows that are also in `other`, a selection of the same page.
-    pub fn intersect(&mut self, other: &Self) {
-        self.retain_rows(|row| other.rows().binary_search(&(row as u32)).is_ok());
-    }
-}
 
 impl PageRead {
     /// Returns whether each column may lie elsewhere, next to the same column of other pages.

@@ -2,6 +2,9 @@
 
 use std::ops::Range;
 
+/// A selection that fills less than this fraction of its memory gives back the rest.
+const SPARSE_PART: usize = 4;
+
 /// Rows of a page in ascending order, with their timestamps.
 #[derive(Clone, Debug, Default)]
 pub struct Selection {
@@ -78,6 +81,17 @@ impl Selection {
         }
         self.rows.truncate(kept);
         self.timestamps.truncate(kept);
+        // A search keeps the few matches of thousands of pages. Unlike shrinking in place, a copy frees whole blocks.
+        if kept * SPARSE_PART < self.rows.capacity() {
+            *self = self.clone();
+        }
+    }
+
+    /// Returns the rows that are also in `other`, a selection of the same page.
+    #[must_use]
+    pub fn intersection(&self, other: &Self) -> Self {
+        let found = other.rows.iter().filter_map(|row| self.rows.binary_search(row).ok());
+        self.gather(&found.map(|index| index as u32).collect::<Vec<_>>())
     }
 
     /// Returns the rows at these ascending indexes of the selection.
@@ -86,6 +100,26 @@ impl Selection {
         Self {
             rows: indexes.iter().map(|&index| self.rows[index as usize]).collect(),
             timestamps: indexes.iter().map(|&index| self.timestamps[index as usize]).collect(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn multiples(of: usize) -> Selection {
+        let mut selection = Selection::all((1000..6000).collect());
+        selection.retain_rows(|row| row % of == 0);
+        selection
+    }
+
+    #[test]
+    fn few_rows_of_a_page_take_little_memory() {
+        for selection in [multiples(2100), multiples(3).intersection(&multiples(700))] {
+            assert_eq!(selection.rows, [0, 2100, 4200]);
+            assert_eq!(selection.timestamps, [1000, 3100, 5200]);
+            assert_eq!((selection.rows.capacity(), selection.timestamps.capacity()), (3, 3));
         }
     }
 }

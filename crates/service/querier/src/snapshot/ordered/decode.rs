@@ -77,7 +77,7 @@ impl OrderedRead {
             add(rows_from_columns, rows as u64);
         } else if let Some(matching) = matching.filter(|_| is_deferred) {
             add(rows_from_columns, rows as u64);
-            selection.intersect(&matching);
+            selection = selection.intersection(&matching);
         } else {
             let mut columns = page.page.reopen(&page.fetched, selection)?;
             let whole_rows = match &self.request.filter {
@@ -110,7 +110,7 @@ impl OrderedRead {
             // Every row matches, so the timestamps alone may show that the lines need not be decompressed.
             let timestamps = page.timestamps(&fetched)?;
             self.request.horizon.observe(&timestamps);
-            if !timestamps.into_iter().any(|timestamp| self.request.horizon.includes(timestamp)) {
+            if !self.request.horizon.includes_any(&timestamps) {
                 return Ok(Rows::default());
             }
             page.narrow(&self.request.horizon.times());

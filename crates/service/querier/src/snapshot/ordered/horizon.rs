@@ -38,6 +38,12 @@ impl Horizon {
         self.direction.compare(timestamp, self.last.load(Ordering::Relaxed)).is_le()
     }
 
+    /// Returns whether a row with one of these timestamps can still enter the result.
+    pub(super) fn includes_any(&self, timestamps: &[i64]) -> bool {
+        let last = self.rank(self.last.load(Ordering::Relaxed));
+        timestamps.iter().any(|&timestamp| self.rank(timestamp) <= last)
+    }
+
     /// Moves the horizon to `last` if that is nearer.
     pub(crate) fn set(&self, last: Timestamp) {
         match self.direction {
@@ -50,8 +56,11 @@ impl Horizon {
     /// of them, they move the horizon, before any of their lines is decoded.
     pub(super) fn observe(&self, timestamps: &[i64]) {
         let mut best = self.best_timestamps.lock();
-        best.extend(timestamps.iter().map(|&timestamp| self.rank(timestamp)));
-        if (1..=best.len()).contains(&self.limit) {
+        let known = best.len();
+        // Once the result is full, most pages have no row that could enter it.
+        let last = self.rank(self.last.load(Ordering::Relaxed));
+        best.extend(timestamps.iter().map(|&timestamp| self.rank(timestamp)).filter(|&rank| rank <= last));
+        if best.len() > known && (1..=best.len()).contains(&self.limit) {
             let worst = *best.select_nth_unstable(self.limit - 1).1;
             best.truncate(self.limit);
             self.set(Timestamp(self.rank(worst)));

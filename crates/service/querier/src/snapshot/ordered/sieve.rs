@@ -235,8 +235,11 @@ impl Sieve {
     /// Moves the horizon by the `timestamps` of a page's matching rows, and narrows the page's span to them. Returns
     /// whether any is within the horizon. Rows that are not known to match exactly move only the provisional one.
     fn observe(&self, planned: &mut PlannedPage, timestamps: &[i64], is_exact: bool) -> bool {
-        let Some((&first, &last)) = timestamps.iter().min().zip(timestamps.iter().max()) else { return false };
         let horizon = &self.read.request.horizon;
+        if !horizon.includes_any(timestamps) {
+            return false;
+        }
+        let Some((&first, &last)) = timestamps.iter().min().zip(timestamps.iter().max()) else { return false };
         self.progress.provisional.observe(timestamps);
         if is_exact {
             horizon.observe(timestamps);
