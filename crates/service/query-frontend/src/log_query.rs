@@ -75,7 +75,6 @@ impl Engine {
         let mut stats = Stats { splits: splits.len() as u64, ..Stats::default() };
         self.metrics.partitions.inc_by(stats.splits);
         let mut runs = split::log_runs(&splits, !expr.stages.is_empty());
-        let search = Search { request, range, limit: range.limit };
         // Without a filter the first split very likely fills the limit. With a filter that is unpredictable.
         let mut parallel = if expr.stages.is_empty() { 1 } else { request.parallelism };
         let mut merge = LogMerge::new(range.limit);
@@ -83,7 +82,9 @@ impl Engine {
             let later = runs.split_off(parallel.min(runs.len()));
             let now = std::mem::replace(&mut runs, later);
             let wanted = range.limit - merge.count() as u64;
-            let run = move |splits, is_ahead| self.log_run(search, splits, parallel, is_ahead).boxed();
+            let run = move |splits, limit, is_ahead| {
+                self.log_run(Search { request, range, limit }, splits, parallel, is_ahead).boxed()
+            };
             let found = run_in_order(&now, wanted, parallel, run).await?;
             found.entries.into_iter().for_each(|entries| merge.add(entries));
             stats.merge(&found.stats);
@@ -148,7 +149,7 @@ impl Engine {
                 return Ok(Found::new(entries, stats));
             }
         }
-        let run = move |split, is_ahead| self.log_subpart(Search { limit, ..search }, split, true, is_ahead);
+        let run = move |split, limit, is_ahead| self.log_subpart(Search { limit, ..search }, split, true, is_ahead);
         let mut found = run_in_order(&splits, limit, parallel, run).await?;
         found.add_cost(&stats);
         Ok(found.under(limit, search.limit))
@@ -183,7 +184,8 @@ impl Engine {
         stats.splits = splits.len() as u64 - 1;
         self.metrics.partitions.inc_by(stats.splits);
         let may_divide = is_unpruned && splits.len() > 1;
-        let run = move |split, is_ahead| self.log_subpart(search, split, may_divide, is_ahead);
+        let run =
+            move |split, limit, is_ahead| self.log_subpart(Search { limit, ..search }, split, may_divide, is_ahead);
         let mut found = run_in_order(&splits, limit, request.parallelism, run).await?;
         found.add_cost(&stats);
         Ok(found)

@@ -9,7 +9,8 @@ use skald_logql::LogEntries;
 
 use crate::{error::QueryError, stats::Stats};
 
-/// A large part that runs ahead looks for this fraction of the limit. So at most as many parts of a query run twice.
+/// A large part that runs ahead looks for this fraction of the entries that are still wanted. If it runs twice, it
+/// has at least that many, so few parts of a query do.
 const AHEAD_LIMIT_PART: u64 = 4;
 /// A smaller limit would save little.
 const AHEAD_LIMIT_MIN: u64 = 100;
@@ -50,19 +51,19 @@ pub(super) fn limit_of_part(limit: u64, is_ahead: bool) -> u64 {
 }
 
 /// Runs `parallel` of the `parts` at a time, until they have `wanted` entries. Then it cancels the others. `run` is told
-/// whether a part is ahead. If not, its result must not be cut.
+/// the number of entries that are still wanted, and whether a part is ahead. If not, its result must not be cut.
 pub(super) async fn run_in_order<'a, P: Clone>(
     mut parts: &[P],
     wanted: u64,
     parallel: usize,
-    run: impl Fn(P, bool) -> BoxFuture<'a, Result<Found, QueryError>>,
+    run: impl Fn(P, u64, bool) -> BoxFuture<'a, Result<Found, QueryError>>,
 ) -> Result<Found, QueryError> {
     let mut all = Found::default();
     let mut count = 0;
     while !parts.is_empty() && count < wanted {
         let mut pending = Vec::with_capacity(parts.len());
         for (number, part) in parts.iter().enumerate() {
-            pending.push(run(part.clone(), number > 0 && parallel > 1));
+            pending.push(run(part.clone(), wanted - count, number > 0 && parallel > 1));
         }
         let mut results = stream::iter(pending).buffered(parallel);
         while count < wanted

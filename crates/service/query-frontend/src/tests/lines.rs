@@ -60,8 +60,10 @@ async fn log_queries_too_large_for_a_querier_are_cut() {
 async fn large_parts_that_run_ahead_stop_early_and_run_again_if_they_are_needed() {
     const GAP: i64 = 8 * 60 * SECOND;
     let end = NOW - 22 * HOUR;
-    // The limit, and the limit of the first task that reads the second day.
-    for (limit, ahead) in [(90, 90), (200, 100), (500, 125), (700, 175), (1000, 250)] {
+    // The limit, and those of the tasks that read the second day. A second one looks only for the missing entries.
+    let cases: [(i64, &[u64]); 5] =
+        [(90, &[90]), (200, &[100]), (500, &[125, 320]), (700, &[175, 520]), (1000, &[250])];
+    for (limit, expected) in cases {
         let world = World::new(Limits::default(), |task| {
             let Task::Log(task) = task else { panic!("not a log task: {task:?}") };
             if (1..=64 << 20).contains(&task.bytes_max) {
@@ -77,12 +79,13 @@ async fn large_parts_that_run_ahead_stop_early_and_run_again_if_they_are_needed(
             world.get(&format!("/loki/api/v1/query_range?query={{app=%22x%22}}|=%22l%22&{range}"), &[]).await;
         let values: Vec<_> = (1..=limit.min(720)).map(|gaps| format!("[\"{}\",\"l\"]", end - gaps * GAP)).collect();
         assert!(status == 200 && body.contains(&format!("\"values\":[{}]", values.join(","))), "{limit}: {body}");
-        let of_second_day = world.take_tasks().into_iter().find_map(|task| match task {
+        let of_second_day = world.take_tasks().into_iter().filter_map(|task| match task {
             Task::Log(task) if task.to_ns == end - 24 * HOUR && task.bytes_max > 64 << 20 => Some(task.limit),
             _ => None,
         });
-        // The first day may have filled the limit before that task was sent.
-        assert!(of_second_day.map_or(limit <= 180, |sent| sent == ahead), "{limit}: {of_second_day:?}");
+        let sent: Vec<u64> = of_second_day.collect();
+        // The first day may have filled the limit before any was sent.
+        assert!(sent == expected || sent.is_empty() && limit <= 180, "{limit}: {sent:?}");
     }
 }
 
