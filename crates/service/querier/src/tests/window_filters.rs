@@ -100,6 +100,33 @@ async fn searches_open_only_the_sections_that_can_match() {
     }
 }
 
+#[tokio::test]
+async fn a_plain_search_takes_no_more_requests_than_a_line_filter() {
+    FORMAT.set(SegmentFormat::V2);
+    let mut requests = Vec::new();
+    for stage in ["|=", "| search"] {
+        let world = world(&rows()).await;
+        world.write_window_filters(NO_RUN).await;
+        let (found, stats) = search(&world, &format!("{stage} `{}`", identifier(1900))).await;
+        assert_eq!(found, [1900]);
+        requests.push(stats.bucket_requests);
+    }
+    assert_eq!(requests[0], requests[1]);
+}
+
+#[tokio::test]
+async fn a_word_in_the_labels_of_another_stream_costs_no_page() {
+    FORMAT.set(SegmentFormat::V2);
+    let mut rows = rows();
+    let word = identifier(30_000);
+    rows.push((row(&word, WINDOW + 2000 * SECOND, 9999, "x"), rows[2000].1.clone()));
+    let world = world(&rows).await;
+    world.write_window_filters(NO_RUN).await;
+    let (_, absent) = search(&world, &format!("| search `{}`", identifier(99_999))).await;
+    let (found, stats) = search(&world, &format!("| search `{word}`")).await;
+    assert_eq!((found, stats.sections, stats.pages_read), (vec![], absent.sections + 1, absent.pages_read));
+}
+
 in_both_formats!(missing_and_damaged_filters_change_no_result);
 async fn missing_and_damaged_filters_change_no_result() {
     let rows = rows();

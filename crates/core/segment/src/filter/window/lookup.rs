@@ -257,7 +257,9 @@ impl<'q, F: Fn(PageFacts<'_>) -> Requirement<'q>> Tests<'_, F> {
                 verdict.passing.push(number);
                 // The words that long identifiers make needless are all that some pages have.
                 let has_only_words = page.tables.ids.bits == 0 && page.tables.words.bits > 0;
-                verdict.is_final &= *is_strictest && !has_only_words;
+                // The label may be that of a stream in another page.
+                let needs_labels = !with_labels.holds_if(&in_page);
+                verdict.is_final &= *is_strictest && !has_only_words && !needs_labels;
             }
             cursor.skip(&page.tables)?;
         }

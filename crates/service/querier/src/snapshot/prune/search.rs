@@ -53,10 +53,11 @@ pub(super) async fn prune(
     sections: Vec<SectionPages>,
 ) -> Result<Vec<SectionPages>, Failure> {
     let condition = search.clone();
-    let job = context.compute(move |_, time_slice| {
+    let job = context.compute(move |context, time_slice| {
         let begin = |pruned| {
             time_slice.check()?;
-            Ok(Section::new(&condition, pruned))
+            let verdict = if is_judged(context, &pruned) { Verdict::Read } else { Verdict::Open };
+            Ok(Section::new(&condition, pruned, verdict))
         };
         sections.into_iter().map(begin).collect()
     });
@@ -65,6 +66,12 @@ pub(super) async fn prune(
     let sections = look_up(context, search, sections).await?;
     let search = search.clone();
     context.compute(move |_, _| Ok(sections.into_iter().map(|section| section.finish(&search)).collect())).await
+}
+
+/// Returns whether a window filter has left only pages that would also pass the filters of their section.
+fn is_judged(context: &ReadContext, SectionPages { section, .. }: &SectionPages) -> bool {
+    let verdict = context.verdicts.on(&section.object, &section.entry);
+    section.index.filters_cover_metadata() && verdict.is_some_and(|verdict| verdict.is_final)
 }
 
 /// Decides the open pages by the text filters.
@@ -142,12 +149,12 @@ async fn examine(
 }
 
 impl Section {
-    fn new(search: &SearchCondition, pruned: SectionPages) -> Self {
+    fn new(search: &SearchCondition, pruned: SectionPages, verdict: Verdict) -> Self {
         let begin = |read: &PageRead| {
             let mut hits = search.no_hits();
             read.stream_labels().for_each(|labels| search.add_labels(&labels, &mut hits));
             let has_unseen_metadata = read.metadata_keys().any(|key| search.reads(key));
-            Searched { verdict: Verdict::Open, hits, has_unseen_metadata }
+            Searched { verdict, hits, has_unseen_metadata }
         };
         Self { pages: pruned.pages.iter().map(begin).collect(), pruned }
     }
