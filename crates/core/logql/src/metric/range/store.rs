@@ -1,6 +1,7 @@
 //! The buckets of all series of one aggregation, and their merging into step values.
 
 mod buckets;
+mod samples;
 
 use std::borrow::Cow;
 
@@ -26,15 +27,7 @@ pub(crate) trait RangeStore: SeriesValues {
     fn add_run(&mut self, series: RunSeries<'_>, timestamps: &[i64], selected: &[u32], values: RunValues<'_>) -> usize;
 
     /// Adds the rows of the groups that have a series and a value in `kept`.
-    fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {
-        let mut grown = 0;
-        for (row, (&timestamp, &group)) in rows.timestamps.iter().zip(&rows.groups).enumerate() {
-            if let Some((series, value)) = kept[group as usize] {
-                grown += self.add(series, timestamp, rows.sample(row).unwrap_or(value));
-            }
-        }
-        grown
-    }
+    fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize;
 
     /// Like [`RangeStore::add_groups`], with the value 1 for each row. Only for counting aggregations.
     fn count_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize;
@@ -246,6 +239,10 @@ impl<B: Bucket> RangeStore for Store<B> {
             start = end;
         }
         self.grow(0)
+    }
+
+    fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {
+        self.add_samples(rows, kept)
     }
 
     fn count_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {
