@@ -11,6 +11,11 @@ use mimalloc::MiMalloc;
 /// Size of the largest block that comes from mimalloc.
 const SMALL_BYTES_MAX: usize = 8 << 10;
 
+/// Large blocks take multiples of this, with the word that glibc puts before each. It finds a free block by walking a list
+/// of their distinct sizes, under a lock, and the gaps between the values of a cache would have thousands.
+const LARGE_STEP_BYTES: usize = 1 << 10;
+const HEADER_BYTES: usize = size_of::<usize>();
+
 #[global_allocator]
 static ALLOCATOR: BySize = BySize;
 
@@ -21,33 +26,50 @@ fn is_small(bytes: usize) -> bool {
     bytes <= SMALL_BYTES_MAX
 }
 
+/// Returns the layout with which the system allocates a large block: with the same alignment, and at least as large.
+#[inline(always)]
+fn padded(layout: Layout) -> Layout {
+    let bytes = (layout.size() + HEADER_BYTES).next_multiple_of(LARGE_STEP_BYTES) - HEADER_BYTES;
+    Layout::from_size_align(bytes, layout.align()).unwrap_or(layout)
+}
+
 // SAFETY: callers name a block's current size in every call, and that alone selects the allocator. So each block goes
-// back to the allocator that it came from, which gets the caller's guarantees unchanged.
+// back to the allocator that it came from, which gets the caller's guarantees unchanged. The system sees only the
+// `padded` form of each layout, which is valid and depends on nothing else.
 unsafe impl GlobalAlloc for BySize {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         // SAFETY: see above.
-        unsafe { if is_small(layout.size()) { alloc_small(layout) } else { System.alloc(layout) } }
+        unsafe { if is_small(layout.size()) { alloc_small(layout) } else { System.alloc(padded(layout)) } }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         // SAFETY: see above.
-        unsafe { if is_small(layout.size()) { MiMalloc.alloc_zeroed(layout) } else { System.alloc_zeroed(layout) } }
+        unsafe {
+            if is_small(layout.size()) { MiMalloc.alloc_zeroed(layout) } else { System.alloc_zeroed(padded(layout)) }
+        }
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         // SAFETY: see above.
-        unsafe { if is_small(layout.size()) { MiMalloc.dealloc(block, layout) } else { System.dealloc(block, layout) } }
+        unsafe {
+            if is_small(layout.size()) {
+                MiMalloc.dealloc(block, layout)
+            } else {
+                System.dealloc(block, padded(layout))
+            }
+        }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
         // SAFETY: see above. The caller guarantees that `new_size` is valid with the alignment of `layout`. Both blocks
         // have the bytes that are copied, and they do not overlap, because both are allocated.
         unsafe {
+            let new_layout = Layout::from_size_align_unchecked(new_size, layout.align());
             match (is_small(layout.size()), is_small(new_size)) {
                 (true, true) => MiMalloc.realloc(block, layout, new_size),
-                (false, false) => System.realloc(block, layout, new_size),
+                (false, false) => System.realloc(block, padded(layout), padded(new_layout).size()),
                 _ => {
-                    let moved = self.alloc(Layout::from_size_align_unchecked(new_size, layout.align()));
+                    let moved = self.alloc(new_layout);
                     if !moved.is_null() {
                         moved.copy_from_nonoverlapping(block, layout.size().min(new_size));
                         self.dealloc(block, layout);
@@ -77,7 +99,15 @@ unsafe fn alloc_small(layout: Layout) -> *mut u8 {
 
 #[cfg(test)]
 mod tests {
-    use super::SMALL_BYTES_MAX;
+    use super::*;
+
+    #[test]
+    fn large_blocks_are_padded_to_few_sizes() {
+        let largest = isize::MAX as usize;
+        for (bytes, expected) in [(8193, 9208), (9208, 9208), (9209, 10_232), (32_768, 33_784), (largest, largest)] {
+            assert_eq!(padded(Layout::array::<u8>(bytes).unwrap()).size(), expected);
+        }
+    }
 
     #[repr(align(256))]
     #[derive(Clone, Copy, PartialEq)]
