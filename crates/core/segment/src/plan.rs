@@ -181,8 +181,7 @@ fn ranges(
 ) -> (Vec<Range<u64>>, Vec<PlannedChunk>) {
     let selected =
         page.chunks.iter().filter(|chunk| is_selected(index, chunk, columns) || demoted.contains(&chunk.column));
-    let mut chunks = Vec::with_capacity(selected.clone().count());
-    chunks.extend(selected.map(|chunk| planned(index, chunk)));
+    let chunks: Vec<PlannedChunk> = selected.map(|chunk| planned(index, chunk)).collect();
     // In format 2, the gaps hold other pages, and only the caller knows which of these it reads too.
     let gap = if index.format() == SegmentFormat::V1 { JOIN_GAP_BYTES } else { 0 };
     let ranges = joined_ranges(&chunks, gap);
