@@ -9,7 +9,7 @@ use memchr::memmem::{self, Finder};
 use super::{open::Cells, selection::Selection};
 use crate::{extract::ids, fields::encoding::LoadedColumn};
 
-/// Shorter runs of digits occur in most columns, and in the dates of instants.
+/// Shorter runs of digits occur in most columns. It must exceed the digits of a year, because dates are not searched.
 const DIGITS_MIN: usize = 5;
 
 /// With more than this fraction of candidates, printing all addresses is faster.

@@ -2,6 +2,7 @@
 //!
 //! A page is looked up in the text filters without the words that its labels have. If that excludes it, and the filters
 //! do not cover metadata, its metadata is read, and it is looked up again without the words found there.
+//! Pages with the final verdict of a window filter need no lookup.
 
 use std::{collections::HashMap, sync::Arc};
 
