@@ -31,6 +31,17 @@ fn companions_reuse_the_release_build() {
     }
 }
 
+/// `cargo install` builds one package after the other.
+#[test]
+fn each_program_alone_has_the_features_of_both() {
+    let both = tree(&["--edges=no-dev"]);
+    for program in ["skald", "skaldctl"] {
+        let alone = tree(&["--edges=no-dev", "-p", program]);
+        let rebuilt: Vec<_> = alone.difference(&both).collect();
+        assert!(rebuilt.is_empty(), "{program} lacks features that the other program gives these: {rebuilt:#?}");
+    }
+}
+
 #[test]
 fn the_crate_of_features_has_all_that_the_workspace_enables() {
     let all = tree(&TESTED);
