@@ -33,6 +33,10 @@ impl<const KEY_BITS: u32> KeySet<KEY_BITS> {
         let bitmap = &mut *self.bitmap;
         let mut count = 0;
         for (upper, bucket) in (0u32..).zip(&mut self.buckets) {
+            // A small page leaves most buckets empty, and clearing the bitmap for each would cost more than its keys.
+            if bucket.is_empty() {
+                continue;
+            }
             for &key in &*bucket {
                 let word = &mut bitmap[usize::from(key >> 6)];
                 // Branchless: always write the key, and advance only if it is new.

@@ -49,14 +49,15 @@ impl Scanner {
         self.find_breaks(lines, count + 1);
         self.phrases.clear();
         let (whole, rest) = lines.bytes.as_chunks::<BLOCK>();
-        // The blocks after this one repeat it, which is harmless because they are all breaks.
         let mut last = [0; BLOCK];
         last[..rest.len()].copy_from_slice(rest);
         let mut text = [0; _];
         let mut classes = BatchClasses::new();
         let mut grams = 0;
         for first in (0..count).step_by(BATCH) {
-            for (block, lower) in Text::as_mut_slice(&mut text).as_chunks_mut().0.iter_mut().enumerate() {
+            // The blocks after the last one keep earlier text, which is harmless because they are all breaks.
+            let blocks = Text::as_mut_slice(&mut text).as_chunks_mut().0.iter_mut().take(whole.len() + 1 - first);
+            for (block, lower) in blocks.enumerate() {
                 classes.set(block, lanes.fold(whole.get(first + block).unwrap_or(&last), lower));
             }
             let starts =
