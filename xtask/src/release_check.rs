@@ -21,10 +21,10 @@ use crate::{
 };
 
 /// The commit of the last release.
-const LAST_RELEASE: &str = "3958cc34";
+const LAST_RELEASE: &str = "03cd6b9c";
 
 /// The segment format that the last release does not know, if there is one.
-const NEWER_FORMAT: Option<&str> = Some("2");
+const NEWER_FORMAT: Option<&str> = None;
 
 /// With these words, a section of the changelog rules out the way back.
 const NO_WAY_BACK: &str = "Going back is not possible";

@@ -43,6 +43,15 @@ pub struct Operation<'a> {
     item: &'a Value,
 }
 
+impl<'a> Operation<'a> {
+    /// Returns the parameters of its path, and then its own.
+    fn parameters(&self, document: &'a Value) -> Result<Vec<&'a Value>> {
+        let lists = [&self.item["parameters"], &self.node["parameters"]];
+        let parameters = lists.into_iter().filter_map(Value::as_sequence).flatten();
+        parameters.map(|parameter| resolved(document, parameter)).collect()
+    }
+}
+
 /// Reads the OpenAPI document.
 ///
 /// # Errors
@@ -63,6 +72,29 @@ pub fn operations(document: &Value) -> Vec<Operation<'_>> {
             })
         })
         .collect()
+}
+
+/// Returns each method with each of its paths, and each operation with each of its parameters.
+///
+/// # Errors
+/// If the document is not valid.
+pub fn routes() -> Result<Vec<String>> {
+    let document = document()?;
+    let mut routes = Vec::new();
+    for operation in operations(&document) {
+        let Operation { method, path, node, item } = operation;
+        let mut methods = [vec![method], names(&node["x-methods"])].concat();
+        methods.extend((node["x-form"].as_bool() == Some(true)).then_some("post"));
+        for path in [vec![path], names(&item["x-paths"])].concat() {
+            routes.extend(methods.iter().map(|method| format!("{} {path}", method.to_uppercase())));
+        }
+        let route = format!("{} {path}", method.to_uppercase());
+        for parameter in operation.parameters(&document)? {
+            routes.push(format!("{route} {}", text(parameter, "name")?));
+        }
+        routes.extend(form(node).into_iter().map(|(name, _)| format!("{route} {name}")));
+    }
+    Ok(routes)
 }
 
 /// Generates the page.
@@ -154,10 +186,8 @@ fn describe(out: &mut String, document: &Value, operation: &Operation<'_>) -> Re
 }
 
 fn parameters(out: &mut String, document: &Value, operation: &Operation<'_>) -> Result<()> {
-    let lists = [&operation.item["parameters"], &operation.node["parameters"]];
     let mut rows = String::new();
-    for parameter in lists.into_iter().filter_map(Value::as_sequence).flatten() {
-        let parameter = resolved(document, parameter)?;
+    for parameter in operation.parameters(document)? {
         let needed = if parameter["required"].as_bool() == Some(true) { ", required" } else { "" };
         writeln!(rows, "| `{}`{needed} | {} |", text(parameter, "name")?, text(parameter, "description")?)?;
     }

@@ -3,6 +3,7 @@
 //! - [`tools`]: helm and the validator of Kubernetes objects, which `cargo xtask` installs.
 //! - [`chart`]: renders the chart with a case of values into objects.
 //! - [`promql`]: extracts the metrics from an expression.
+//! - [`names`]: lists the routes, settings, metrics and commands, which later releases must keep.
 //! - [`pages`]: extracts and runs the commands in documentation pages.
 //! - [`settings`], [`http_api`], [`loki_keys`] and [`monitoring`]: generate the reference pages in `docs/` from the code.
 
@@ -10,6 +11,7 @@ pub mod chart;
 pub mod http_api;
 pub mod loki_keys;
 pub mod monitoring;
+pub mod names;
 pub mod pages;
 pub mod promql;
 pub mod settings;

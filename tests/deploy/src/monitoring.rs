@@ -57,6 +57,15 @@ pub fn page() -> Result<String> {
     Ok(out)
 }
 
+/// Returns the name of each metric with its type.
+///
+/// # Errors
+/// If the sources cannot be read.
+pub fn names() -> Result<Vec<String>> {
+    let all = metrics()?.into_values().flatten();
+    Ok(all.map(|Metric { name, kind, .. }| format!("{name} {}", kind.unwrap_or_default())).collect())
+}
+
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_sequence().into_iter().flatten()
 }

@@ -63,6 +63,30 @@ pub fn page() -> Result<String> {
     Ok(page.text)
 }
 
+/// Returns the path of each setting and block, also within the entries of lists and maps.
+///
+/// # Errors
+/// If the sources cannot be read.
+pub fn paths() -> Result<Vec<String>> {
+    let blocks = source::blocks()?;
+    let mut unvisited = vec![(String::new(), blocks.get("Config").context("no struct Config")?)];
+    let mut paths = Vec::new();
+    while let Some((prefix, block)) = unvisited.pop() {
+        for field in &block.fields {
+            let path = format!("{prefix}{}", field.name);
+            let inner_prefix = if field.flattened { prefix.clone() } else { format!("{path}.") };
+            unvisited.extend(blocks.get(inner_type(field)).map(|inner| (inner_prefix, inner)));
+            paths.extend((!field.flattened).then_some(path));
+        }
+    }
+    Ok(paths)
+}
+
+/// Returns the type within an `Option` or a list, that of a map's values, or else the field's own.
+fn inner_type(field: &Field) -> &str {
+    field.kind.trim_end_matches('>').rsplit(['<', ' ']).next().unwrap_or_default()
+}
+
 /// The page while it is written.
 struct Page<'a> {
     blocks: &'a BTreeMap<String, Block>,
@@ -100,9 +124,7 @@ impl<'a> Page<'a> {
         let path = format!("{table}{key}");
         let (default, description) = comment::split(&field.doc, value).with_context(|| path.clone())?;
         write!(self.text, "| `{key}` | {default} | {}", description.replace('|', "\\|"))?;
-        // The inner type of an `Option` or a list, or the value type of a map.
-        let inner_type = field.kind.trim_end_matches('>').rsplit(['<', ' ']).next().unwrap_or_default();
-        if let Some(block) = self.blocks.get(inner_type) {
+        if let Some(block) = self.blocks.get(inner_type(field)) {
             let anchor = self.appendix_path(block, path).replace('.', "");
             write!(self.text, " See [the keys](#in-{anchor}).")?;
         }

@@ -1,4 +1,5 @@
-//! The reference pages match the code: they are up to date, list every route, and their examples work.
+//! The reference pages match the code: they are up to date, list every route, and their examples work. No name of the
+//! last release is gone.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -7,7 +8,7 @@ use reqwest::Url;
 use serde_json::Value;
 use skald_deploy_tests::{
     http_api::{self, example::Example},
-    monitoring, read, root,
+    monitoring, names, read, root,
 };
 use skald_testkit::{Cluster, load::now};
 
@@ -18,6 +19,18 @@ fn they_are_up_to_date() -> Result<()> {
     for (page, text) in skald_deploy_tests::references()? {
         ensure!(read(page)? == text, "{page} is out of date: cargo run -p skald-deploy-tests");
     }
+    Ok(())
+}
+
+#[test]
+fn every_name_of_the_last_release_is_kept() -> Result<()> {
+    let (released, ours) = (read(names::RELEASED)?, names::all()?);
+    for kind in ["route ", "setting ", "metric ", "command "] {
+        let count = released.lines().filter(|name| name.starts_with(kind)).count();
+        ensure!(count > 100, "{} has only {count} of the kind {kind}", names::RELEASED);
+    }
+    let gone = Vec::from_iter(released.lines().filter(|name| !ours.contains(*name)));
+    ensure!(gone.is_empty(), "users of the last release rely on {gone:#?}");
     Ok(())
 }
 
