@@ -6,6 +6,10 @@ use std::{ops::Range, thread};
 
 use skald_sim::{Summary, Variant, Violations, run};
 
+/// The program's allocator for small blocks. The C library's would take a tenth of these tests' time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Histories of the real protocol, which a longer run multiplies.
 const HISTORIES: u64 = 200;
 

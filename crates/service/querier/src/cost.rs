@@ -45,6 +45,7 @@ pub(crate) struct TaskCost {
     pub(crate) memcached_bytes: AtomicU64,
     pub(crate) bucket_bytes: AtomicU64,
     pub(crate) bucket_requests: AtomicU64,
+    pub(crate) staged: StagedReads,
     pub(crate) page_cache: CacheUse,
     pub(crate) index_cache: CacheUse,
     pub(crate) times: Times,
@@ -59,6 +60,17 @@ pub(crate) enum RowPath {
     Counted,
     Unmerged,
     Merged,
+}
+
+/// Numbers of reads that fetch one part to learn which others they need.
+#[derive(Debug, Default)]
+pub(crate) struct StagedReads {
+    /// Indexes whose streams are loaded by block.
+    pub(crate) indexes: AtomicU64,
+    /// Batches of pages in scans.
+    pub(crate) scans: AtomicU64,
+    /// Batches of pages in the sieves of log queries.
+    pub(crate) sieves: AtomicU64,
 }
 
 /// Nanoseconds, see [`pb::TaskTimes`].

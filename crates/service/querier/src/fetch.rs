@@ -8,6 +8,7 @@ mod indexes;
 mod pages;
 mod stripes;
 mod summaries;
+mod thresholds;
 mod units;
 mod whole_sections;
 mod window_filters;
@@ -35,9 +36,10 @@ use filter_blocks::FilterBlocks;
 use flights::Flights;
 pub(crate) use from_ingester::Object;
 use indexes::IndexCache;
-pub(crate) use indexes::{CachedPart, Decoded, IndexRead, PartName, WHOLE_STREAMS_MAX, first_read};
+pub(crate) use indexes::{CachedPart, Decoded, IndexRead, PartName};
 pub(crate) use pages::Lookup;
 use summaries::SummaryCache;
+pub use thresholds::FetchThresholds;
 pub(crate) use units::{Units, total_bytes};
 use whole_sections::FetchCounts;
 pub(crate) use window_filters::UnitRequest;
@@ -53,22 +55,6 @@ const FILTER_LOCKS: usize = 256;
 
 /// Concurrent requests of a process for indexes, summaries and stripes of filters. Each takes a connection.
 const SMALL_READS_MAX: usize = 256;
-
-/// Bounds of [`Fetcher::portion_bytes`]. Decoded, the indexes take about nine times as much.
-const PORTION_BYTES_MIN: u64 = 1 << 20;
-const PORTION_BYTES_MAX: u64 = 8 << 20;
-/// Upper bound of [`Fetcher::undivided_bytes`]: the indexes of about 800 000 streams.
-const UNDIVIDED_BYTES_MAX: u64 = 32 << 20;
-/// A portion is at most this fraction of the process's memory.
-const PORTION_PART: u64 = 64;
-
-/// Default of [`Fetcher::staged_bytes_min`]. Fewer bytes arrive in less time than another round trip takes.
-const STAGED_BYTES_MIN: u64 = 2 << 20;
-
-/// Maximum of [`Fetcher::window_bytes`]. At 30 ms a round trip, it lets a task read 800 MB a second.
-const WINDOW_BYTES_MAX: u64 = 24 << 20;
-/// A window is at most this fraction of the process's memory.
-const WINDOW_PART: u64 = 32;
 
 /// Reads ranges of immutable objects through the cache.
 pub(crate) struct Fetcher {
@@ -86,15 +72,8 @@ pub(crate) struct Fetcher {
     pub(crate) comparisons: Comparisons,
     pub(crate) summaries: SummaryCache,
     pub(crate) window_filters: WindowFilters,
-    /// Stored bytes of the indexes that one task loads at a time.
-    pub(crate) portion_bytes: u64,
-    /// Stored bytes of indexes up to which a read that groups many streams by their codes stays one portion.
-    pub(crate) undivided_bytes: u64,
-    /// Pages of up to this many bytes in all are fetched whole, and not in stages.
-    pub(crate) staged_bytes_min: u64,
-    /// Bytes of pages that one read may fetch ahead.
-    pub(crate) window_bytes: u64,
-    /// The budget in which these are reserved.
+    pub(crate) thresholds: FetchThresholds,
+    /// The budget in which pages that are fetched ahead are reserved.
     pub(crate) memory: Memory,
     flights: Arc<Flights>,
     fetch_counts: FetchCounts,
@@ -136,8 +115,7 @@ impl Fetcher {
     pub(crate) fn new(store: Arc<dyn BlobStore>, cache: Arc<dyn Cache>, memory: u64, workers: Workers) -> Self {
         Self {
             flights: Flights::new(store.clone(), cache.clone()),
-            staged_bytes_min: STAGED_BYTES_MIN,
-            window_bytes: WINDOW_BYTES_MAX.min(memory / WINDOW_PART),
+            thresholds: FetchThresholds::for_memory(memory),
             memory: Memory::unlimited(),
             store,
             workers,
@@ -149,8 +127,6 @@ impl Fetcher {
             cache,
             comparisons: Comparisons::new(memory),
             summaries: SummaryCache::new(memory),
-            portion_bytes: (memory / PORTION_PART).clamp(PORTION_BYTES_MIN, PORTION_BYTES_MAX),
-            undivided_bytes: (memory / PORTION_PART).min(UNDIVIDED_BYTES_MAX),
             fetch_counts: FetchCounts::new(),
             small_reads: Arc::new(Semaphore::new(SMALL_READS_MAX)),
             filter_locks: [const { Mutex::const_new(()) }; FILTER_LOCKS],
@@ -165,13 +141,7 @@ impl Fetcher {
     /// Returns a fetcher that reads everything from the bucket, and replaces the cached bytes with it.
     pub(crate) fn refreshing(&self) -> Self {
         let uncached = Self::new(self.store.clone(), Arc::new(WriteOnly(self.cache.clone())), 0, self.workers.clone());
-        Self {
-            portion_bytes: self.portion_bytes,
-            undivided_bytes: self.undivided_bytes,
-            window_bytes: self.window_bytes,
-            memory: self.memory.clone(),
-            ..uncached
-        }
+        Self { thresholds: self.thresholds, memory: self.memory.clone(), ..uncached }
     }
 
     /// Returns `ranges` of a section's text filters or sketches, which occupy `area`. Blocks fetched in the gaps are

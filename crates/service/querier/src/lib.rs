@@ -39,6 +39,7 @@ mod tests;
 mod worker;
 
 pub use cluster::Cluster;
+pub use fetch::FetchThresholds;
 pub use laggards::Laggards;
 pub use service::{Querier, QuerierParts};
 pub use tenant_lists::TenantLists;

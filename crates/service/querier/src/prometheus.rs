@@ -9,7 +9,7 @@ use prometheus_client::{
 use skald_server::MetricRegistry;
 use skald_wire::pb;
 
-use crate::cost::{RowPath, TaskCost};
+use crate::cost::{RowPath, StagedReads, TaskCost};
 
 /// The querier's metrics.
 #[derive(Debug)]
@@ -25,6 +25,7 @@ pub(crate) struct PrometheusMetrics {
     duplicates: Counter,
     ingester_rows: Counter,
     unfolded_rows: Family<[(&'static str, &'static str); 1], Counter>,
+    staged_reads: Family<[(&'static str, &'static str); 1], Counter>,
     fetched_bytes: Family<[(&'static str, &'static str); 1], Counter>,
 }
 
@@ -47,6 +48,7 @@ impl PrometheusMetrics {
             duplicates: registry.metric("loki_logql_querystats_duplicates", "Copies of rows dropped"),
             ingester_rows: registry.metric("loki_logql_querystats_ingester_sent_lines", "Rows sent by ingesters"),
             unfolded_rows: registry.metric("skald_querier_unfolded_rows", "Rows read before their fold, by path"),
+            staged_reads: registry.metric("skald_querier_staged_reads", "Reads that fetch in stages, by kind"),
             fetched_bytes: registry.metric("loki_querier_fetched_bytes", fetched_bytes),
         }
     }
@@ -65,6 +67,10 @@ impl PrometheusMetrics {
             ("recent", &cost.ingester_rows),
         ] {
             self.unfolded_rows.get_or_create(&[("path", path)]).inc_by(rows.load(Relaxed));
+        }
+        let StagedReads { indexes, scans, sieves } = &cost.staged;
+        for (kind, reads) in [("index", indexes), ("scan", scans), ("log", sieves)] {
+            self.staged_reads.get_or_create(&[("kind", kind)]).inc_by(reads.load(Relaxed));
         }
         for (tier, bytes) in [
             ("memory", stats.fetched_memory_bytes),

@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     cluster::Cluster,
     executor::Executor,
-    fetch::Fetcher,
+    fetch::{FetchThresholds, Fetcher},
     prometheus::PrometheusMetrics,
     tail::{self, TailHub},
     worker::{self, Schedulers},
@@ -35,6 +35,8 @@ pub struct QuerierParts<'a> {
     pub store: Arc<dyn BlobStore>,
     /// Cache in front of the bucket.
     pub cache: Arc<dyn Cache>,
+    /// Sizes at which reads change their way of fetching.
+    pub thresholds: FetchThresholds,
     /// Thread pool for CPU-bound query work.
     pub workers: Workers,
     /// Schedulers to take tasks from.
@@ -70,6 +72,7 @@ impl Querier {
         let stop = parts.shutdown.child_token();
         let clock = parts.cluster.clock.clone();
         let mut fetcher = Fetcher::new(parts.store, parts.cache, parts.memory.limit(), parts.workers.clone());
+        fetcher.thresholds = parts.thresholds;
         fetcher.window_filters.may_exist = parts.has_window_filters;
         let executor = Arc::new(Executor {
             id: parts.id,

@@ -60,6 +60,10 @@ use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 
 use fakes::{Location, Row, SECOND, WINDOW, World, row};
 
+/// The program's allocator for small blocks. The C library's would take a tenth of these tests' time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// A log task over two windows.
 fn log_task(backward: bool, limit: u64) -> pb::LogTask {
     let query = "{app=~\".+\"}".to_owned();

@@ -12,11 +12,14 @@ pub(crate) const WINDOW_FILTER_READ: &str = "reads of window filters";
 pub(crate) const CUTOFF: &str = "cutoffs";
 
 /// The services' own counters of mechanisms.
-pub(crate) const METRICS: [&str; 4] = [
+pub(crate) const METRICS: [&str; 7] = [
     "loki_query_frontend_result_cache_hits_total",
     "skald_compactor_deleted_rows_total",
     "skald_compactor_expired_rows_total",
     "skald_compactor_duplicates_total",
+    r#"skald_querier_staged_reads_total{kind="index"}"#,
+    r#"skald_querier_staged_reads_total{kind="scan"}"#,
+    r#"skald_querier_staged_reads_total{kind="log"}"#,
 ];
 
 pub(crate) type Counts = BTreeMap<String, u64>;

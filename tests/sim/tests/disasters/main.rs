@@ -5,7 +5,8 @@
 //! distributor's push route, pass real WALs on simulated disks, and leave through a real frontend's query routes. That
 //! costs more time per history, so each has a single disaster, or a single period of faults.
 //!
-//! - `scenario`: retention rules, deletes, demoted labels, retries, memory sections, summaries and the results cache.
+//! - `scenario`: retention rules, deletes, demoted labels, retries, memory sections, summaries, the results cache and
+//!   the thresholds for fetching.
 //! - `disaster`: volumes and buckets that are put back, damaged files and objects, and reused addresses.
 //! - `fault`: sick processes, wrong clocks and full disks. `history`: the steps around either. `seeded`: the tests.
 //! - `client`: pushes, deletes and queries. `question` checks each answer against the `reference`, a list of `line`s.
@@ -45,6 +46,10 @@ use crate::{
     reference::Removal,
     scenario::Scenario,
 };
+
+/// The program's allocator for small blocks. The C library's would take a tenth of these tests' time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Shows that the check of answers can fail.
 #[test]

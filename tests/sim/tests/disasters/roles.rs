@@ -216,6 +216,7 @@ impl Start {
     pub(crate) async fn querier(self) -> Result<Started> {
         self.roster().await?;
         let environment = &self.environment;
+        let mut registry = Registry::default();
         let querier = Querier::start(QuerierParts {
             has_window_filters: true,
             id: self.role.id(),
@@ -234,14 +235,16 @@ impl Start {
             },
             store: self.store(),
             cache: Arc::new(MemoryCache::new(MemoryConfig::default())),
+            thresholds: environment.scenario.thresholds,
             workers: Workers::new(WORKERS),
             schedulers: self.schedulers(),
             retention_enabled: true,
             max_concurrent: 4,
             memory: Memory::unlimited(),
             shutdown: CancellationToken::new(),
-            registry: &mut Registry::default(),
+            registry: &mut registry,
         });
+        environment.coverage.watch(registry);
         keep(Arc::clone(&querier));
         Ok(Started::serving(querier.router()))
     }

@@ -6,6 +6,7 @@ use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use skald_catalog::MergePolicy;
 use skald_limits::{ByteSize, DemoteLabels, Limits, Period, StreamRetention};
 use skald_model::SegmentFormat;
+use skald_querier::FetchThresholds;
 
 use crate::line::{Label, Line};
 
@@ -65,6 +66,7 @@ pub(crate) struct Scenario {
     pub(crate) caches_results: bool,
     splits_queries: bool,
     pub(crate) formats: Formats,
+    pub(crate) thresholds: FetchThresholds,
 }
 
 impl Scenario {
@@ -95,6 +97,7 @@ impl Scenario {
             splits_queries: rng.random(),
             formats: [Formats::Only(SegmentFormat::V2), Formats::Changing, Formats::Only(SegmentFormat::V1)]
                 [rng.random_range(0..3)],
+            thresholds: any_thresholds(&mut rng),
         }
     }
 
@@ -142,5 +145,20 @@ impl Scenario {
     pub(crate) fn merge_policy(&self) -> MergePolicy {
         let usual = MergePolicy::default();
         if self.has_many_sections { MergePolicy { open_runs_max: UNMERGED_RUNS, ..usual } } else { usual }
+    }
+}
+
+/// Each threshold is the shipped one, one that some reads of a history pass, or one that all pass.
+fn any_thresholds(rng: &mut SmallRng) -> FetchThresholds {
+    let shipped = FetchThresholds::for_memory(u64::MAX);
+    let mut any = |values: [u64; 3]| values[rng.random_range(0..3)];
+    FetchThresholds {
+        portion_bytes: any([shipped.portion_bytes, 256 << 10, 32 << 10]),
+        undivided_bytes: any([shipped.undivided_bytes, 512 << 10, 0]),
+        whole_streams_max: any([shipped.whole_streams_max, 2, 0]),
+        first_read_bytes: any([shipped.first_read_bytes, 256, 32]),
+        staged_bytes_min: any([shipped.staged_bytes_min, 1 << 10, 0]),
+        unstaged_pages_max: any([shipped.unstaged_pages_max as u64, 1, 0]) as usize,
+        window_bytes: any([shipped.window_bytes, 16 << 10, 1]),
     }
 }

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
 use skald_model::SegmentFormat;
-use skald_querier::{Cluster, Laggards, Querier, QuerierParts, TenantLists};
+use skald_querier::{Cluster, FetchThresholds, Laggards, Querier, QuerierParts, TenantLists};
 use tokio_util::sync::CancellationToken;
 
 use crate::{process::Process, schedulers};
@@ -37,6 +37,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             cluster,
             store,
             cache,
+            thresholds: FetchThresholds::for_memory(shared.memory.limit()),
             workers: shared.workers.clone(),
             schedulers: {
                 let shared = Arc::clone(&shared);

@@ -19,24 +19,13 @@ use crate::{
     error::Failure,
 };
 
-/// An index of up to this many streams is read whole. Their blocks cost less than a further request.
-pub(crate) const WHOLE_STREAMS_MAX: u64 = 4096;
-/// The first read of any other index. It has the list of blocks, and mostly the head.
-const FIRST_READ_BYTES: u64 = 256 << 10;
-
-/// Returns the range that the first read of a section's index needs.
-pub(crate) fn first_read(entry: &SectionEntry) -> Range<u64> {
-    let Range { start, end } = entry.index;
-    if entry.streams <= WHOLE_STREAMS_MAX { start..end } else { start..end.min(start + FIRST_READ_BYTES) }
-}
-
 /// The index of one section, and the task that needs it.
 pub(crate) struct IndexRead<'a> {
     pub(crate) cost: &'a Arc<TaskCost>,
     pub(crate) tenant: &'a TenantId,
     pub(crate) object: &'a Object<'a>,
     pub(crate) entry: &'a SectionEntry,
-    /// The range to fetch on a miss: its [`first_read`], and adjacent ones that are also needed.
+    /// The range to fetch on a miss: its first read, and adjacent ones that are also needed.
     pub(crate) around: Range<u64>,
     /// Grows by the memory of an index that this task decodes, before it does.
     pub(crate) reservation: &'a Reservation,
@@ -51,9 +40,9 @@ impl Fetcher {
             Box::pin(self.decode_head(&read)).await
         };
         let section = SectionId::of(read.object.name, read.entry);
-        let head = self.decoded.head(section, read.entry.streams > WHOLE_STREAMS_MAX, decode).await?;
+        let head = self.decoded.head(section, read.entry.streams > self.thresholds.whole_streams_max, decode).await?;
         if was_cached {
-            let Range { start, end } = first_read(read.entry);
+            let Range { start, end } = self.thresholds.first_read(read.entry);
             read.cost.index_cache.requested(1);
             read.cost.found(&read.cost.index_cache, "memory", end - start);
         }
@@ -62,8 +51,8 @@ impl Fetcher {
 
     async fn decode_head(self: &Arc<Self>, read: &IndexRead<'_>) -> Result<Arc<CachedPart>, Failure> {
         let region_len = read.entry.index.end - read.entry.index.start;
-        let mut bytes = self.index_bytes(read, first_read(read.entry), read.around.clone()).await?;
-        let mut len = FIRST_READ_BYTES;
+        let mut bytes = self.index_bytes(read, self.thresholds.first_read(read.entry), read.around.clone()).await?;
+        let mut len = self.thresholds.first_read_bytes;
         let size = loop {
             if let Some(size) = IndexSize::of(read.entry, &bytes)? {
                 break size;

@@ -38,7 +38,7 @@ use window::Window;
 /// Returns a read-ahead window for a read of `context`, which begins with `steps`.
 pub(super) fn window_for(context: &ReadContext, steps: usize) -> Arc<Window> {
     let fetcher = &context.attempt.storage.fetcher;
-    Window::new(steps, fetcher.window_bytes, fetcher.memory.share(Part::Queries))
+    Window::new(steps, fetcher.thresholds.window_bytes, fetcher.memory.share(Part::Queries))
 }
 
 /// Message from a fetching task. A channel that closes without `End` was cancelled.

@@ -81,7 +81,8 @@ impl Snapshot<StreamList> {
         let mut unloaded = take(&mut self.unloaded);
         unloaded.retain(|section| !lister.summarised.contains(&span_of(section).id));
         // A listing compares no rows, so any sections can form a portion.
-        let count = portions::weight(&unloaded).div_ceil(self.context.attempt.storage.fetcher.portion_bytes).max(1);
+        let count =
+            portions::weight(&unloaded).div_ceil(self.context.attempt.storage.fetcher.thresholds.portion_bytes).max(1);
         let length = unloaded.len().div_ceil(count as usize);
         loop {
             let sections = unloaded.split_off(unloaded.len().saturating_sub(length));

@@ -7,7 +7,7 @@ use skald_model::{Stretch, TimeSet, Timestamp};
 use skald_segment::{Level, Resolution};
 
 use super::section::Listed;
-use crate::fetch::WHOLE_STREAMS_MAX;
+use crate::fetch::FetchThresholds;
 
 /// A smaller index counts as this large.
 const INDEX_BYTES_MIN: u64 = 16 << 10;
@@ -25,9 +25,9 @@ impl Portion {
     }
 
     /// True if its sections have many streams on average, as where pods come and go.
-    pub(super) fn has_many_streams(&self) -> bool {
+    pub(super) fn has_many_streams(&self, thresholds: &FetchThresholds) -> bool {
         let streams = self.sections.iter().fold(0u64, |sum, (_, entry)| sum.saturating_add(entry.streams));
-        streams > WHOLE_STREAMS_MAX * self.sections.len() as u64
+        streams > thresholds.whole_streams_max * self.sections.len() as u64
     }
 
     /// Returns portions of about `bytes_max` that have each row once. The first has all `memory_times`, because the

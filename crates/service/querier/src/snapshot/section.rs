@@ -19,7 +19,7 @@ use super::{
 use crate::{
     cost::{RowPath, TaskCost, Timer, add},
     error::Failure,
-    fetch::{CachedPart, Decoded, IndexRead, Lookup, SectionId, Units, first_read},
+    fetch::{CachedPart, Decoded, FetchThresholds, IndexRead, Lookup, SectionId, Units},
 };
 
 /// Number of index regions that one task fetches concurrently. Hides the bucket's latency but leaves connections for
@@ -209,7 +209,7 @@ pub(super) async fn load(
 ) -> Result<Vec<Section>, Failure> {
     let _timer = Timer::start(&attempt.cost.times.indexes);
     let listed: Vec<Listed> = listed.into_iter().filter(|(_, entry)| may_hold(entry, &need.matchers, range)).collect();
-    let around = neighbours(&listed);
+    let around = neighbours(&listed, &attempt.storage.fetcher.thresholds);
     let loads = listed.into_iter().zip(around).map(|(listed, around)| load_one(attempt, listed, around, need));
     stream::iter(loads).buffered(INDEXES_AT_ONCE).try_collect().await
 }
@@ -251,17 +251,17 @@ async fn load_one(
 }
 
 /// Returns for each section the byte range that covers the first read of its index, and nearby ones of other sections.
-fn neighbours(listed: &[Listed]) -> Vec<Range<u64>> {
+fn neighbours(listed: &[Listed], thresholds: &FetchThresholds) -> Vec<Range<u64>> {
     let mut objects: HashMap<&str, Vec<Range<u64>>> = HashMap::new();
     for (reference, entry) in listed {
-        objects.entry(&reference.object).or_default().push(first_read(entry));
+        objects.entry(&reference.object).or_default().push(thresholds.first_read(entry));
     }
     for regions in objects.values_mut() {
         *regions = join_ranges(regions, RANGE_JOIN_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
     }
     let mut around = Vec::with_capacity(listed.len());
     for (reference, entry) in listed {
-        let index = &first_read(entry);
+        let index = &thresholds.first_read(entry);
         let regions = &objects[&*reference.object];
         let covering = regions.iter().find(|region| region.start <= index.start && index.end <= region.end);
         around.push(covering.unwrap_or(index).clone());
@@ -311,7 +311,7 @@ mod tests {
         };
         let sections = [("o", 70..90), ("p", 90..95), ("o", 10..70), ("o", FAR..FAR + 5), ("o", 95..99)];
         let expect = [10..99, 90..95, 10..99, FAR..FAR + 5, 10..99];
-        assert_eq!(neighbours(&sections.map(listed)), expect);
+        assert_eq!(neighbours(&sections.map(listed), &FetchThresholds::for_memory(u64::MAX)), expect);
     }
 
     #[test]

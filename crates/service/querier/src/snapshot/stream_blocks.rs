@@ -11,6 +11,7 @@ use tokio::sync::Mutex;
 
 use super::attempt::Attempt;
 use crate::{
+    cost::add,
     cpu::Compute,
     error::Failure,
     fetch::{CachedPart, Decoded, PartName, SectionId, Units},
@@ -83,6 +84,7 @@ impl BlockLoad<'_> {
         head: Arc<SectionIndex>,
         need: &Arc<StreamNeed>,
     ) -> Result<(Arc<SectionIndex>, Vec<Arc<CachedPart>>), Failure> {
+        add(&self.attempt.cost.staged.indexes, 1);
         let lookups = self.load(with_tests(&need.matchers, |tests| self.parts.lookups(tests)), Kind::Lookup).await?;
         let wanted = if need.is_quick() {
             need.blocks(self.parts, &lookups)?

@@ -71,12 +71,12 @@ impl<Q: IngesterQuery> Snapshot<Q> {
     /// Divides `all` into at least one portion.
     pub(super) async fn divide(&mut self, mut all: Portion) -> Result<Vec<Portion>, Failure> {
         assert!(!self.windows.is_abridged, "an abridged view lacks rows");
-        let fetcher = &self.context.attempt.storage.fetcher;
-        let bytes_max = fetcher.portion_bytes;
+        let thresholds = &self.context.attempt.storage.fetcher.thresholds;
+        let bytes_max = thresholds.portion_bytes;
         let weight = portions::weight(&all.sections);
         // Codes take a third of the memory of labels. Parts would each plan and read the sections at their borders again.
-        let uses_codes = self.context.scope.labels.is_some() && all.has_many_streams();
-        if weight <= bytes_max || (uses_codes && weight <= fetcher.undivided_bytes) {
+        let uses_codes = self.context.scope.labels.is_some() && all.has_many_streams(thresholds);
+        if weight <= bytes_max || (uses_codes && weight <= thresholds.undivided_bytes) {
             return Ok(vec![all]);
         }
         let memory_times = self.memory_times.clone();

@@ -48,7 +48,7 @@ const INGESTERS: usize = 3;
 
 thread_local! {
     /// The segment format of all objects that the running test writes. Set by `in_both_formats!`.
-    pub(super) static FORMAT: Cell<SegmentFormat> = const { Cell::new(SegmentFormat::V1) };
+    pub(super) static FORMAT: Cell<SegmentFormat> = const { Cell::new(SegmentFormat::NEWEST) };
     /// The size of their pages.
     pub(super) static PAGE_BYTES: Cell<usize> = const { Cell::new(512) };
 }
@@ -167,9 +167,20 @@ impl World {
         let mut world = Self { executor, bucket, rings, health, ingesters, gateway };
         if FORMAT.get() == SegmentFormat::V2 {
             // The sections of tests are too small to be read in stages otherwise.
-            world.fetcher_mut().staged_bytes_min = 0;
+            world.fetcher_mut().thresholds.staged_bytes_min = 0;
         }
         world
+    }
+
+    /// Returns a world for each format, so that a test computes a costly reference once for both.
+    pub(super) async fn of_each_format(rows: &[(Row, Vec<Location>)]) -> Vec<(SegmentFormat, Self)> {
+        let mut worlds = Vec::new();
+        for format in [SegmentFormat::V1, SegmentFormat::V2] {
+            let usual = FORMAT.replace(format);
+            worlds.push((format, Self::new(rows).await));
+            FORMAT.set(usual);
+        }
+        worlds
     }
 
     /// Returns the fetcher, to change its limits before the first task.

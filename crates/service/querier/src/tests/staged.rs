@@ -40,7 +40,7 @@ async fn world(format: SegmentFormat, rows: &[(Row, Vec<Location>)], staged_byte
     FORMAT.set(format);
     PAGE_BYTES.set(64 << 10);
     let mut world = World::new(rows).await;
-    world.fetcher_mut().staged_bytes_min = staged_bytes_min;
+    world.fetcher_mut().thresholds.staged_bytes_min = staged_bytes_min;
     world
 }
 
@@ -100,7 +100,7 @@ async fn stages_and_the_size_of_the_window_change_no_result() {
     let mut worlds = vec![world(SegmentFormat::V1, &rows, u64::MAX).await];
     for (format, window_bytes) in [(SegmentFormat::V1, 1 << 20), (SegmentFormat::V2, 1 << 30), (SegmentFormat::V2, 1)] {
         let mut staged = world(format, &rows, 0).await;
-        staged.fetcher_mut().window_bytes = window_bytes;
+        staged.fetcher_mut().thresholds.window_bytes = window_bytes;
         worlds.push(staged);
     }
     for deletes in [false, true] {

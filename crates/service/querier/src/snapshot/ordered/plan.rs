@@ -149,7 +149,7 @@ impl OrderedRead {
         }
         let has_lanes = sections.iter().filter_map(|section| section.pages.first()).any(|page| page.page.is_in_lanes());
         let factor = if reach.is_some() && !has_lanes { UNFILTERED_SIEVE_FACTOR } else { 1 };
-        if bytes <= self.context.attempt.storage.fetcher.staged_bytes_min.saturating_mul(factor) {
+        if bytes <= self.context.attempt.storage.fetcher.thresholds.staged_bytes_min.saturating_mul(factor) {
             return Vec::new();
         }
         let take = |section: &mut PlannedPages| {

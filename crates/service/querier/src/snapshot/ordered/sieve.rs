@@ -118,6 +118,7 @@ impl OrderedRead {
         if batch.pages.is_empty() {
             return Ok(batch);
         }
+        add(&self.context.attempt.cost.staged.sieves, 1);
         // Each page may move the horizon, and so spare the next.
         batch.pages.sort_by_key(|page| rank(page.span, horizon.direction));
         let mut pages = Vec::with_capacity(batch.pages.len());

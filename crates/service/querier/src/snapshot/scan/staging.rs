@@ -22,11 +22,7 @@ use crate::{
     },
 };
 
-/// In a section with no more selected pages, the columns are chosen while it is planned. Two more jobs for its stages
-/// would cost as much as reading them.
-const UNSTAGED_PAGES_MAX: usize = 16;
-
-/// Limit of the shapes that such pages keep, for the sections that are planned together.
+/// Limit of the shapes that pages keep if their columns are chosen in the plan, for the sections that are planned together.
 const UNSTAGED_SHAPES_BYTES_MAX: usize = 4 << 20;
 
 /// The next thing to do for a page.
@@ -51,13 +47,14 @@ pub(super) fn narrow(
     sections: &mut [SectionPages],
     time_slice: &TimeSlice,
 ) -> Result<(), Failure> {
+    let thresholds = &context.attempt.storage.fetcher.thresholds;
     let pages = sections.iter().flat_map(|section| &section.pages);
-    let is_large = pages.map(PageRead::bytes).sum::<u64>() > context.attempt.storage.fetcher.staged_bytes_min;
+    let is_large = pages.map(PageRead::bytes).sum::<u64>() > thresholds.staged_bytes_min;
     let mut readers = if request.reads_fields() { request.field_readers()? } else { Vec::new() };
     let mut shapes_bytes = 0;
     for SectionPages { pages, condition, asks_rows, .. } in sections {
         let is_grouped = request.fields.is_some() && !*asks_rows;
-        let is_small = !is_large || pages.len() <= UNSTAGED_PAGES_MAX;
+        let is_small = !is_large || pages.len() <= thresholds.unstaged_pages_max;
         for page in pages {
             time_slice.check()?;
             if !page.is_in_lanes() {
@@ -96,6 +93,7 @@ pub(super) async fn fetch(
     if batch.pages.iter().all(|page| !page.ranges.is_empty()) {
         return batch.fetch(context, lease).await;
     }
+    add(&context.attempt.cost.staged.scans, 1);
     let PageBatch { section, pages, condition, asks_rows } = batch;
     let first = if request.fields.is_some() && !asks_rows { Stage::Groups } else { Stage::Search };
     let pages = pages.into_iter().map(|page| {

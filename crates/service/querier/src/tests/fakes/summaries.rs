@@ -40,6 +40,6 @@ impl World {
 
     /// Makes tasks load about two indexes at a time.
     pub(crate) fn shrink_portions(&mut self) {
-        self.fetcher_mut().portion_bytes = 32 << 10;
+        self.fetcher_mut().thresholds.portion_bytes = 32 << 10;
     }
 }
