@@ -110,26 +110,26 @@ fn survey(random: &mut Random) -> Task {
     Task::Survey(pb::SurveyTask { query, from_ns: WINDOW, to_ns: END, bytes_max: 1 << 30, question })
 }
 
-in_both_formats!(log_queries_agree);
+#[tokio::test]
 async fn log_queries_agree() {
     compare(&Worlds::new(1).await, 1, 150, log).await;
 }
 
-in_both_formats!(metric_queries_and_volumes_agree);
+#[tokio::test]
 async fn metric_queries_and_volumes_agree() {
     let worlds = Worlds::new(2).await;
     compare(&worlds, 2, 300, metric).await;
     compare(&worlds, 3, 30, volume).await;
 }
 
-in_both_formats!(streams_labels_fields_and_patterns_agree);
+#[tokio::test]
 async fn streams_labels_fields_and_patterns_agree() {
     let worlds = Worlds::new(3).await;
     compare(&worlds, 4, 100, |random| Task::Streams(listing(random))).await;
     compare(&worlds, 5, 40, survey).await;
 }
 
-in_both_formats!(delete_requests_hide_the_same_rows);
+#[tokio::test]
 async fn delete_requests_hide_the_same_rows() {
     let worlds = Worlds::new(4).await;
     let all = || Task::Log(log_task(false, 5_000));
@@ -147,7 +147,7 @@ async fn delete_requests_hide_the_same_rows() {
     compare(&worlds, 8, 40, |random| Task::Streams(listing(random))).await;
 }
 
-in_both_formats!(retention_hides_the_same_rows);
+#[tokio::test]
 async fn retention_hides_the_same_rows() {
     let worlds = Worlds::new(5).await;
     let rule = |selector: &str, priority, minutes: u64| StreamRetention {
@@ -181,10 +181,17 @@ async fn retention_hides_the_same_rows() {
     }
 }
 
-in_both_formats!(shards_make_up_the_whole);
+#[tokio::test]
 async fn shards_make_up_the_whole() {
-    let (worlds, mut random) = (Worlds::new(6).await, Random(9));
-    let (world, mut merged_count, mut unmergeable) = (&worlds.demoted[2].1, 0, 0);
+    let worlds = Worlds::new(6).await;
+    for name in ["folded in format 1", "folded in format 2"] {
+        let (_, world) = worlds.demoted.iter().find(|(layout, _)| layout == name).unwrap();
+        compare_shards(world, &worlds.ordinary).await;
+    }
+}
+
+async fn compare_shards(world: &World, ordinary: &World) {
+    let (mut random, mut merged_count, mut unmergeable) = (Random(9), 0, 0);
     for _ in 0..120 {
         let task = metric_task(&mut random);
         let Ok(Expr::Metric(expr)) = skald_logql::parse_allow_empty(&task.query) else { panic!("{task:?}") };
@@ -212,7 +219,7 @@ async fn shards_make_up_the_whole() {
         };
         let series = distribution.combine(&params, vec![merged]).unwrap().into_series().into_iter();
         let series = series.map(|series| pb::MetricSeries::new(&series.labels, series.points)).collect();
-        let expect = shown(worlds.ordinary.run(Task::Metric(task.clone())).await);
+        let expect = shown(ordinary.run(Task::Metric(task.clone())).await);
         assert_eq!(shown(Outcome::Metric(pb::MetricOutcome { scalar: false, series })), expect, "{task:?}");
         merged_count += 1;
     }

@@ -1,6 +1,6 @@
 //! Fields from the heads and sketches of pages equal those from the lines, whatever the read budget.
 
-use skald_model::HyperLogLog;
+use skald_model::{HyperLogLog, SegmentFormat};
 use skald_patterns::fields::{Distinct, Kind};
 use skald_wire::pb::{self, query_task::Task, survey_task::Question, task_outcome::Outcome};
 use xxhash_rust::xxh3::xxh3_64;
@@ -55,10 +55,16 @@ fn backslashes(i: usize) -> Row {
     row("a", time(i), i as u64, &line)
 }
 
-/// Returns the same rows in memory and folded.
-async fn worlds(row: fn(usize) -> Row) -> [World; 2] {
-    let at = async |location| World::new(&(0..ROWS).map(|i| (row(i), vec![location])).collect::<Vec<_>>()).await;
-    [at(Location::Memory(0)).await, at(Location::Folded).await]
+/// The same rows in memory, and folded in each format.
+struct Worlds {
+    in_memory: World,
+    folded: Vec<(SegmentFormat, World)>,
+}
+
+async fn worlds(row: fn(usize) -> Row) -> Worlds {
+    let at = |location| Vec::from_iter((0..ROWS).map(|i| (row(i), vec![location])));
+    let in_memory = World::new(&at(Location::Memory(0))).await;
+    Worlds { in_memory, folded: World::of_each_format(&at(Location::Folded)).await }
 }
 
 pub(super) fn task(query: &str, name: Option<&str>) -> pb::SurveyTask {
@@ -77,13 +83,16 @@ pub(super) async fn survey(world: &World, task: &pb::SurveyTask) -> (pb::SurveyO
     }
 }
 
-/// Checks that both worlds have the same fields. Returns the number of pages that the second one read.
-async fn compare([in_memory, folded]: &[World; 2], task: &pb::SurveyTask) -> u64 {
-    let expect = survey(in_memory, &pb::SurveyTask { bytes_max: 1 << 30, ..task.clone() }).await.0.fields;
-    let (found, pages) = survey(folded, task).await;
-    assert!(!expect.is_empty() && !found.sampled, "{task:?}");
-    assert!(found.fields == expect, "{task:?}: {:?} instead of {:?}", shown(&found.fields), shown(&expect));
-    pages
+/// Checks that all worlds have the same fields, and returns them.
+async fn compare(worlds: &Worlds, task: &pb::SurveyTask) -> Vec<pb::DetectedField> {
+    let expect = survey(&worlds.in_memory, &pb::SurveyTask { bytes_max: 1 << 30, ..task.clone() }).await.0.fields;
+    for (format, folded) in &worlds.folded {
+        let (found, _) = survey(folded, task).await;
+        let case = format!("{task:?} in format {format}");
+        assert!(!expect.is_empty() && !found.sampled, "{case}");
+        assert!(found.fields == expect, "{case}: {:?} instead of {:?}", shown(&found.fields), shown(&expect));
+    }
+    expect
 }
 
 pub(super) fn shown(fields: &[pb::DetectedField]) -> Vec<(&str, &'static str, u64)> {
@@ -93,16 +102,18 @@ pub(super) fn shown(fields: &[pb::DetectedField]) -> Vec<(&str, &'static str, u6
     fields.iter().map(|field| (&*field.name, Kind::from_code(field.kind).name(), count(field))).collect()
 }
 
-in_both_formats!(a_small_budget_finds_every_field_with_its_type_and_number_of_values);
+#[tokio::test]
 async fn a_small_budget_finds_every_field_with_its_type_and_number_of_values() {
     let worlds = worlds(json).await;
     let examples = pb::SurveyTask { question: Some(Question::Examples(10)), ..task(ALL, None) };
-    let (_, all) = survey(&worlds[1], &examples).await;
     let small = pb::SurveyTask { bytes_max: 100_000, ..task(ALL, None) };
-    let read = compare(&worlds, &small).await;
-    assert!(read * 100 < all, "{read} of {all}");
+    for (format, folded) in &worlds.folded {
+        let (_, all) = survey(folded, &examples).await;
+        let (_, read) = survey(folded, &small).await;
+        assert!(read * 100 < all, "{read} of {all} in format {format}");
+    }
 
-    let found = survey(&worlds[1], &small).await.0.fields;
+    let found = compare(&worlds, &small).await;
     let expect = [
         ("at", "int", 40_000),
         ("bytes", "float", 101),
@@ -123,18 +134,19 @@ async fn a_small_budget_finds_every_field_with_its_type_and_number_of_values() {
     }
 }
 
-in_both_formats!(sketches_never_count_rows_that_the_query_does_not_see);
+#[tokio::test]
 async fn sketches_never_count_rows_that_the_query_does_not_see() {
     let worlds = worlds(json).await;
     for rows in [0..FLOAT, FLOAT + 1..ROWS, RARE..RARE + 2000] {
         compare(&worlds, &pb::SurveyTask { from_ns: time(rows.start), to_ns: time(rows.end), ..task(ALL, None) }).await;
     }
     compare(&worlds, &task("{app=\"a\"} != \"0.5\"", None)).await;
-    worlds.iter().for_each(|world| world.delete(ALL, time(FLOAT), time(FLOAT)));
+    let all = worlds.folded.iter().map(|(_, world)| world).chain([&worlds.in_memory]);
+    all.for_each(|world| world.delete(ALL, time(FLOAT), time(FLOAT)));
     compare(&worlds, &task(ALL, None)).await;
 }
 
-in_both_formats!(values_are_listed_from_the_columns_that_heads_do_not_list);
+#[tokio::test]
 async fn values_are_listed_from_the_columns_that_heads_do_not_list() {
     let worlds = worlds(json).await;
     for name in ["bytes", "said", "detected_level"] {
@@ -142,7 +154,7 @@ async fn values_are_listed_from_the_columns_that_heads_do_not_list() {
     }
 }
 
-in_both_formats!(keys_that_are_several_fields_are_read_from_their_columns);
+#[tokio::test]
 async fn keys_that_are_several_fields_are_read_from_their_columns() {
     let worlds = worlds(ambiguous).await;
     for query in [ALL, "{app=\"b\"}", "{app=~\"a|d\"}"] {
@@ -150,7 +162,7 @@ async fn keys_that_are_several_fields_are_read_from_their_columns() {
     }
 }
 
-in_both_formats!(backslashes_are_read_as_parsers_read_them);
+#[tokio::test]
 async fn backslashes_are_read_as_parsers_read_them() {
     let worlds = worlds(backslashes).await;
     for name in [None, Some("dir"), Some("user"), Some("both"), Some("said")] {

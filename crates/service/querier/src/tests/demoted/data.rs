@@ -16,7 +16,7 @@ pub(super) const END: i64 = WINDOW + 200 * MINUTE;
 /// The same rows with ordinary labels, and with demoted labels in several layouts.
 pub(super) struct Worlds {
     pub(super) ordinary: World,
-    pub(super) demoted: [(&'static str, World); 4],
+    pub(super) demoted: Vec<(String, World)>,
 }
 
 impl Worlds {
@@ -24,15 +24,17 @@ impl Worlds {
         let mut random = Random(seed);
         let rows: Vec<Row> = (0..ROWS).map(|i| random.row(i)).collect();
         let ordinary = rows.iter().map(|row| (Row { demoted: Vec::new(), ..row.clone() }, vec![Location::Memory(0)]));
-        let at = async |locations: fn(usize) -> Vec<Location>| {
-            World::new(&rows.iter().cloned().zip((0..).map(locations)).collect::<Vec<_>>()).await
-        };
-        let demoted = [
-            ("memory", at(|_| vec![Location::Memory(0)]).await),
-            ("flushed", at(|_| vec![Location::Flushed(0)]).await),
-            ("folded", at(|_| vec![Location::Folded]).await),
-            ("mixed", at(|i| if i < ROWS / 3 { vec![Location::Folded] } else { mixed_locations(i) }).await),
-        ];
+        let at = |locations: fn(usize) -> Vec<Location>| Vec::from_iter(rows.iter().cloned().zip((0..).map(locations)));
+        let mut demoted = vec![("memory".to_owned(), World::new(&at(|_| vec![Location::Memory(0)])).await)];
+        for (layout, rows) in [
+            ("flushed", at(|_| vec![Location::Flushed(0)])),
+            ("folded", at(|_| vec![Location::Folded])),
+            ("mixed", at(|i| if i < ROWS / 3 { vec![Location::Folded] } else { mixed_locations(i) })),
+        ] {
+            for (format, world) in World::of_each_format(&rows).await {
+                demoted.push((format!("{layout} in format {format}"), world));
+            }
+        }
         let worlds = Self { ordinary: World::new(&ordinary.collect::<Vec<_>>()).await, demoted };
         for world in worlds.all() {
             world
