@@ -81,7 +81,7 @@ impl Table {
             window_start: Timestamp(0),
             window_len: END as u64,
         };
-        let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::complete(false)).unwrap();
+        let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::complete(true)).unwrap();
         writer.begin_section(key, Level::FOLDED, 1, CommitVector::new()).unwrap();
         writer.push(&rows).unwrap();
         let (object, directory) = writer.finish(None).unwrap();

@@ -30,7 +30,10 @@ use axum::{
 };
 use skald_catalog::LogObject;
 use skald_limits::ChunkEncoding;
-use skald_model::Writer;
+use skald_model::{
+    SegmentFormat::{V1, V2},
+    Writer,
+};
 use skald_segment::Level;
 use tower::ServiceExt;
 
@@ -190,15 +193,17 @@ async fn runs_of_a_window_become_one_and_late_rows_join_it() {
 
 #[tokio::test]
 async fn fields_become_columns_where_that_is_switched_on() {
-    for field_columns in [false, true] {
+    for (format, field_columns) in [(V1, false), (V1, true), (V2, false), (V2, true)] {
         let mut cluster = Cluster::new();
-        cluster.field_columns = field_columns;
-        let lines: Vec<Line> =
-            (0..50).map(|i| ("t", "x", i, i as u64, format!("level=info took={i}ms msg=\"is done\""))).collect();
+        cluster.set_format(format);
+        cluster.config.field_columns = field_columns;
+        let lines: Vec<Line> = (0..50)
+            .map(|i| ("t", "x", i, i as u64, format!("level=info took={}ms msg=\"is done\"", i * i * 7919 % 1000)))
+            .collect();
         cluster.flush("a", 1, &lines).await;
         cluster.compactor().run_now().await.unwrap();
         let encodings = cluster.line_encodings().await;
-        assert_eq!(encodings[0].starts_with("columns"), field_columns, "{encodings:?}");
+        assert_eq!(encodings[0].contains("columns"), field_columns, "{encodings:?}");
         let expect = lines.iter().map(|line| format!("t x {} {}", line.2, line.4));
         assert!(cluster.folded().await.concat().into_iter().eq(expect));
     }
@@ -206,9 +211,18 @@ async fn fields_become_columns_where_that_is_switched_on() {
 
 #[tokio::test]
 async fn lines_use_the_tenants_current_codec() {
+    for (format, field_columns) in [(V1, false), (V2, false), (V2, true)] {
+        let mut cluster = Cluster::new();
+        cluster.set_format(format);
+        cluster.config.field_columns = field_columns;
+        fold_with_each_codec(&cluster).await;
+    }
+}
+
+async fn fold_with_each_codec(cluster: &Cluster) {
     const DAY: i64 = 24 * 3600 * 1_000_000_000;
-    let cluster = Cluster::new();
-    let line = |day: i64, i: i64| ("t", "x", day * DAY + i, i as u64, "request is done, and all is well".to_owned());
+    let text = |i: i64| format!("msg={} request is done, and all is well", "very".repeat(i as usize));
+    let line = |day: i64, i: i64| ("t", "x", day * DAY + i, i as u64, text(i));
     let cases = [
         (ChunkEncoding::Zstd, "zstd"),
         (ChunkEncoding::Lz4, "lz4"),
@@ -222,10 +236,14 @@ async fn lines_use_the_tenants_current_codec() {
         cluster.limits.lock().chunk_encoding = *encoding;
         compactor.run_now().await.unwrap();
     }
-    let encodings = cluster.line_encodings().await;
-    assert_eq!(encodings.len(), cases.len());
-    for (encoding, (_, codec)) in encodings.iter().zip(cases) {
-        assert!(encoding.ends_with(&format!("/{codec}")), "{encoding}: expected {codec}");
+    let sizes = Vec::from_iter(cluster.content().await.entries().map(|entry| entry.section.stored_bytes));
+    let [zstd, lz4, snappy, none] = sizes[..] else { panic!("{sizes:?}") };
+    assert!(zstd < lz4 && lz4 < snappy && snappy < none, "{sizes:?}");
+    // Only for text does the index name the codec.
+    if !cluster.config.field_columns {
+        for (encoding, (_, codec)) in cluster.line_encodings().await.iter().zip(cases) {
+            assert!(encoding.ends_with(&format!("/{codec}")), "{encoding}: expected {codec}");
+        }
     }
     let rows = cluster.folded().await.concat();
     assert_eq!(rows.len(), 200);

@@ -113,7 +113,7 @@ impl World {
             limits: Limits { max_global_streams_per_user: 0, ..Limits::default() },
             memtable_bytes: 64 << 20,
             field_columns: true,
-            format: SegmentFormat::V1,
+            format: SegmentFormat::NEWEST,
             object_bytes_max: OBJECT_BYTES_MAX,
             flush_disk: Arc::new(RealDisk),
             frozen_bytes_max: 1 << 30,

@@ -84,7 +84,7 @@ impl WrittenFormat {
 
 impl Default for WrittenFormat {
     fn default() -> Self {
-        Self::fixed(SegmentFormat::V1)
+        Self::fixed(SegmentFormat::NEWEST)
     }
 }
 

@@ -58,7 +58,7 @@ impl WriterOptions {
 impl Default for WriterOptions {
     fn default() -> Self {
         Self {
-            format: SegmentFormat::V1,
+            format: SegmentFormat::NEWEST,
             page_bytes: PAGE_BYTES,
             codec: Codec::default(),
             keep_arrivals: Arrivals::All,

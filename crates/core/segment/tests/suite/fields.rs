@@ -1,11 +1,11 @@
-//! Tests that columnar pages give every reader the same rows as text pages.
+//! Tests that the columnar pages of format 1 give every reader the same rows as text pages.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use proptest::prelude::*;
 use skald_model::{
-    Excerpt, FieldReader, Labels, LineCondition, LineKind, LineShape, Rows, ShapeUse, TimeSet, Timestamp,
+    Excerpt, FieldReader, Labels, LineCondition, LineKind, LineShape, Rows, SegmentFormat, ShapeUse, TimeSet, Timestamp,
 };
 use skald_segment::*;
 
@@ -13,14 +13,14 @@ use crate::support::*;
 
 fn folded(batches: &[Rows], page_bytes: usize, fields: bool) -> Bytes {
     let options = WriterOptions { page_bytes, fields, text_filters: TextFilters::Full, ..WriterOptions::default() };
-    let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
+    let mut writer = ObjectWriter::new(Vec::new(), options.in_format(SegmentFormat::V1)).unwrap();
     writer.begin_section(key("fake"), Level::FOLDED, 1, sources()).unwrap();
     batches.iter().for_each(|rows| writer.push(rows).unwrap());
     writer.finish(None).unwrap().0.into()
 }
 
 fn draft(rows: &[Row]) -> Bytes {
-    let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::complete(true)).unwrap();
+    let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::complete(true).in_format(SegmentFormat::V1)).unwrap();
     writer.begin_draft(key("fake"), 1, sources()).unwrap();
     writer.push(&to_rows(rows)).unwrap();
     writer.finish(Some(commit())).unwrap().0.into()

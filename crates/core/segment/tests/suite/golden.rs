@@ -19,7 +19,8 @@ fn sample_rows() -> Rows {
 }
 
 fn sample_object() -> Vec<u8> {
-    let options = WriterOptions { codec: Codec::None, ..WriterOptions::default() };
+    let options =
+        WriterOptions { codec: Codec::None, ..WriterOptions::default().in_format(skald_model::SegmentFormat::V1) };
     let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
     let key = SectionKey { window_start: Timestamp(0), window_len: 7_200_000_000_000, ..key("fake") };
     writer.begin_section(key, Level::FLUSHED, 5, sources()).unwrap();
@@ -68,7 +69,11 @@ fn columnar_rows() -> Rows {
 
 #[test]
 fn the_documented_columns_are_written_and_read() {
-    let options = WriterOptions { codec: Codec::None, fields: true, ..WriterOptions::default() };
+    let options = WriterOptions {
+        codec: Codec::None,
+        fields: true,
+        ..WriterOptions::default().in_format(skald_model::SegmentFormat::V1)
+    };
     let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
     let key = SectionKey { window_start: Timestamp(0), window_len: 7_200_000_000_000, ..key("fake") };
     writer.begin_section(key, Level::FOLDED, 5, sources()).unwrap();

@@ -11,7 +11,7 @@ use skald_segment::*;
 
 thread_local! {
     /// Set by `in_both_formats!`.
-    pub(crate) static FORMAT: Cell<SegmentFormat> = const { Cell::new(SegmentFormat::V1) };
+    pub(crate) static FORMAT: Cell<SegmentFormat> = const { Cell::new(SegmentFormat::NEWEST) };
 }
 
 /// Returns the format that the running test is about.

@@ -4,7 +4,7 @@ use rand::{RngExt, SeedableRng, rngs::StdRng};
 use skald_catalog::{Entry, keys};
 use skald_limits::{ChunkEncoding, Period, StreamRetention};
 use skald_model::{Labels, RowsBuilder, Timestamp, Writer};
-use skald_segment::{Directory, Located, WriterOptions, sort_rows, verify};
+use skald_segment::{Directory, Located, SectionEntry, SectionIndex, WriterOptions, sort_rows, verify};
 
 use super::{
     cluster::Cluster,
@@ -15,7 +15,7 @@ use crate::rewrite::{CopyProbe, Input};
 
 fn cluster() -> Cluster {
     let mut cluster = Cluster::new();
-    cluster.flush_options = WriterOptions::complete(false);
+    cluster.flush_options = WriterOptions::complete(true);
     cluster
 }
 
@@ -85,7 +85,7 @@ async fn a_section_that_the_fold_would_change_is_encoded_again() {
         ("none", (3, 2)),
         ("no filters", (0, 2)),
         ("codec", (0, 2)),
-        ("columns", (0, 2)),
+        ("no columns", (0, 2)),
         ("classes", (0, 2)),
         ("expired", (0, 0)),
         ("delete", (0, 1)),
@@ -98,7 +98,7 @@ async fn a_section_that_the_fold_would_change_is_encoded_again() {
         match cause {
             "no filters" => cluster.flush_options = WriterOptions::default(),
             "codec" => cluster.limits.lock().chunk_encoding = ChunkEncoding::Lz4,
-            "columns" => cluster.flush_options = WriterOptions::complete(true),
+            "no columns" => cluster.flush_options = WriterOptions::complete(false),
             "classes" => cluster.limits.lock().retention_stream = vec![rule],
             "expired" => {
                 cluster.limits.lock().retention_period = Period::days(1);
@@ -122,6 +122,17 @@ async fn a_section_that_the_fold_would_change_is_encoded_again() {
     }
 }
 
+/// Returns an offset in `object` at which a flipped bit damages the histogram alone.
+fn within_histogram(section: &SectionEntry, object: &[u8]) -> usize {
+    let region = section.index.start as usize..section.index.end as usize;
+    let hits = |at: &usize| {
+        let mut index = object[region.clone()].to_vec();
+        index[at - region.start] ^= 1;
+        SectionIndex::decode(section, &index.into()).is_ok_and(|index| index.histogram().is_err())
+    };
+    region.clone().rfind(hits).unwrap()
+}
+
 #[tokio::test]
 async fn damage_is_not_copied_into_a_pack() {
     for is_in_page in [true, false] {
@@ -130,8 +141,8 @@ async fn damage_is_not_copied_into_a_pack() {
         let store = cluster.catalog.store();
         let Entry { object, section, .. } = flushed(&cluster, "i").await;
         let mut bytes = store.get(&object).await.unwrap().to_vec();
-        // The histogram lies before the two bytes of settings.
-        bytes[if is_in_page { section.data.start } else { section.index.end - 3 } as usize] ^= 1;
+        let at = if is_in_page { section.data.start as usize } else { within_histogram(&section, &bytes) };
+        bytes[at] ^= 1;
         store.put(&object, bytes.into()).await.unwrap();
         let summary = cluster.compactor().run_now().await.unwrap();
         assert_eq!(summary.adopted_rows, 0);

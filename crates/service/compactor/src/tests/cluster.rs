@@ -12,10 +12,10 @@ use std::{
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use skald_blob::{BlobStore, MemoryStore};
-use skald_catalog::{Catalog, Content, FlushBody, FlushOutcome, RootCursor};
+use skald_catalog::{Catalog, Content, FlushBody, FlushOutcome, RootCursor, WrittenFormat};
 use skald_limits::{DeletionMode, Limits};
 use skald_memory::Memory;
-use skald_model::{DEMOTED_VALUE, Labels, LogPosition, Rows, RowsBuilder, TenantId, Timestamp, Writer};
+use skald_model::{DEMOTED_VALUE, Labels, LogPosition, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp, Writer};
 use skald_ring::{COMPACTOR_RING, INGESTER_RING, Instance, RingConfig, Rings, State};
 use skald_runtime::{Clock, MonotonicClock};
 use skald_segment::{
@@ -34,6 +34,12 @@ pub(super) type Line = (&'static str, &'static str, i64, u64, String);
 /// Reading of the compactors' wall clocks.
 pub(super) const NOW_MS: u64 = 1_800_000_000_000;
 
+/// Buckets have both, and the same damage hits other parts of each.
+pub(super) const FORMATS: [SegmentFormat; 2] = [SegmentFormat::V1, SegmentFormat::V2];
+
+/// The offset in an object at which the timestamps of its first page begin.
+pub(super) const FIRST_PAGE_BYTE: usize = 8;
+
 pub(super) struct Cluster {
     store: Arc<dyn BlobStore>,
     pub(super) catalog: Catalog,
@@ -46,8 +52,6 @@ pub(super) struct Cluster {
     pub(super) filter_only: Arc<Mutex<Option<&'static str>>>,
     /// Window length of flushed sections.
     pub(super) window_ns: i64,
-    /// Whether compactors store fields as columns.
-    pub(super) field_columns: bool,
     /// Options of flushed objects.
     pub(super) flush_options: WriterOptions,
     pub(super) config: CompactorConfig,
@@ -82,7 +86,6 @@ impl Cluster {
             limits: Arc::default(),
             filter_only: Arc::default(),
             window_ns: 1000,
-            field_columns: false,
             flush_options: WriterOptions::default(),
             config: CompactorConfig { interval: Duration::from_secs(3600), ..CompactorConfig::default() },
             cancel_period: Duration::ZERO,
@@ -92,6 +95,12 @@ impl Cluster {
             gateway: None,
             next_id: Arc::new(AtomicU64::new(1)),
         }
+    }
+
+    /// Sets the format of later flushes, and of compactors that start later.
+    pub(super) fn set_format(&mut self, format: SegmentFormat) {
+        self.config.segment_format = WrittenFormat::fixed(format);
+        self.flush_options.format = format;
     }
 
     /// Starts a compactor with retention enabled. It runs only on request.
@@ -120,7 +129,6 @@ impl Cluster {
         let parts = CompactorParts {
             config: CompactorConfig {
                 retention_enabled,
-                field_columns: self.field_columns,
                 delete_cancel_period: self.cancel_period,
                 delete_settle: Duration::ZERO,
                 ..self.config.clone()
@@ -212,7 +220,7 @@ impl Cluster {
         self.content().await.entries().map(|entry| entry.object.clone()).collect()
     }
 
-    /// Encoding and compression of the lines of each folded section, in time order.
+    /// Kind of chunk, encodings and compressions of the lines of each folded section, in time order.
     pub(super) async fn line_encodings(&self) -> Vec<String> {
         let mut encodings = Vec::new();
         for entry in self.content().await.entries() {
@@ -220,9 +228,9 @@ impl Cluster {
             let index = SectionIndex::decode(&entry.section, &bytes).unwrap();
             let directory = Directory { sections: vec![entry.section.clone()], commit: None };
             let columns = describe(&directory, &[index]).sections.remove(0).1.unwrap();
-            encodings.push(
-                columns.into_iter().find(|column| ["lines", "fields"].contains(&&*column.column)).unwrap().encodings,
-            );
+            let lines =
+                columns.into_iter().find(|share| share.column.ends_with("lines") || share.column == "fields").unwrap();
+            encodings.push(format!("{}: {}", lines.column, lines.encodings));
         }
         encodings
     }

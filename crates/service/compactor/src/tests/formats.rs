@@ -8,7 +8,7 @@ use axum::{
 };
 use serde_json::Value;
 use skald_blob::{BlobStore, MemoryStore, MeteredStore, Operation};
-use skald_catalog::{LossState, WrittenFormat, format_range};
+use skald_catalog::{LossState, format_range};
 use skald_model::SegmentFormat::{self, V1, V2};
 use skald_segment::{Column, SectionIndex, WriterOptions};
 use tower::ServiceExt;
@@ -21,11 +21,6 @@ use super::{
 use crate::Compactor;
 
 const DAY: i64 = 24 * 3600 * 1_000_000_000;
-
-fn set_format(cluster: &mut Cluster, format: SegmentFormat) {
-    cluster.config.segment_format = WrittenFormat::fixed(format);
-    cluster.flush_options.format = format;
-}
 
 /// Returns the format of each folded section, in time order.
 async fn formats(cluster: &Cluster) -> Vec<SegmentFormat> {
@@ -54,7 +49,7 @@ async fn progress(compactor: &Compactor, method: &str, query: &str) -> [u64; 5] 
 /// Returns a site with three days in `format`, each in an object of its own.
 async fn three_days(format: SegmentFormat) -> Site {
     let mut site = Site::new();
-    set_format(&mut site.cluster, format);
+    site.cluster.set_format(format);
     for day in [2, 0, 1] {
         site.write((0..20).map(|i| day * DAY + i)).await;
         site.round().await;
@@ -68,7 +63,7 @@ async fn days_are_rewritten_oldest_first_in_either_direction() {
         let mut site = three_days(old).await;
         site.write([3 * DAY]).await;
         assert_eq!(site.cluster.catalog.latest_format(&*site.cluster.content().await).await.unwrap(), old);
-        set_format(&mut site.cluster, new);
+        site.cluster.set_format(new);
         // One object for each step.
         site.cluster.config.merge.job_sections_max = 1;
         let compactor = site.cluster.compactor();
@@ -93,7 +88,7 @@ async fn days_are_rewritten_oldest_first_in_either_direction() {
 #[tokio::test]
 async fn bad_requests_rewrite_nothing() {
     let mut site = three_days(V1).await;
-    set_format(&mut site.cluster, V2);
+    site.cluster.set_format(V2);
     let compactor = site.cluster.compactor();
     for (query, status, text) in [
         ("format=1", 409, "compactor.segment_format"),
@@ -112,7 +107,7 @@ async fn a_damaged_object_is_reported_and_holds_up_no_other() {
         let mut site = three_days(V2).await;
         let oldest = site.cluster.content().await.entries().next().unwrap().object.clone();
         site.harm(&oldest, harm).await;
-        set_format(&mut site.cluster, V1);
+        site.cluster.set_format(V1);
         let compactor = site.cluster.compactor();
         progress(&compactor, "POST", "").await;
         assert_eq!(progress(&compactor, "POST", "").await[..4], [2, 0, 0, 1], "{harm:?}");
@@ -124,8 +119,8 @@ async fn only_sections_of_the_written_format_are_adopted() {
     let lines: Vec<Line> = (0..30).map(|i| ("t", "x", i, 1, i.to_string().repeat(50_000))).collect();
     for (flushed, written) in [(V1, V1), (V1, V2), (V2, V1), (V2, V2)] {
         let mut cluster = Cluster::new();
-        set_format(&mut cluster, written);
-        cluster.flush_options = WriterOptions::complete(false).in_format(flushed);
+        cluster.set_format(written);
+        cluster.flush_options = WriterOptions::complete(true).in_format(flushed);
         cluster.flush("a", 1, &lines).await;
         let summary = cluster.compactor().run_now().await.unwrap();
         assert_eq!(summary.adopted_rows, if flushed == written { 30 } else { 0 }, "{flushed} to {written}");
@@ -137,13 +132,13 @@ async fn only_sections_of_the_written_format_are_adopted() {
 async fn a_merge_of_lanes_takes_few_requests() {
     let store = Arc::new(MeteredStore::new(Arc::new(MemoryStore::new())));
     let mut cluster = Cluster::on(store.clone());
-    set_format(&mut cluster, V2);
-    (cluster.field_columns, cluster.window_ns) = (true, DAY);
+    cluster.set_format(V2);
+    cluster.window_ns = DAY;
     let line = |i: i64| format!(r#"{{"status":{},"took":{},"id":"{}"}}"#, 200 + i % 3, i * 31 % 997, digits(i as u64));
     cluster.flush("a", 1, &(0..12_000).map(|i| ("t", "x", i, 1, line(i))).collect::<Vec<_>>()).await;
     cluster.compactor().run_now().await.unwrap();
     let rows = cluster.folded().await;
-    set_format(&mut cluster, V1);
+    cluster.set_format(V1);
     let before = store.stats().of(Operation::GetRange).requests;
     assert_eq!(progress(&cluster.compactor(), "POST", "").await, [1, 0, 0, 0, 1]);
     let requests = store.stats().of(Operation::GetRange).requests - before;
@@ -154,7 +149,7 @@ async fn a_merge_of_lanes_takes_few_requests() {
 #[tokio::test]
 async fn damaged_runs_of_minutes_are_healed_without_a_copy() {
     let mut site = Site::new();
-    set_format(&mut site.cluster, V2);
+    site.cluster.set_format(V2);
     site.cluster.window_ns = DAY;
     site.write((1..500).map(|i| i * i * i)).await;
     site.round().await;

@@ -191,7 +191,7 @@ async fn a_replaced_ingester_leaves_only_its_end_in_the_root() {
     assert_eq!(site.rows().await, site.written);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn rows_of_archived_delete_requests_stay_deleted() {
     let mut site = Site::new();
     site.cluster.gateway = Some(Arc::new(SickGateway::default()));

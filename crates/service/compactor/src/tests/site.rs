@@ -12,7 +12,7 @@ use skald_blob::{BlobStore, FaultStore, MemoryStore};
 use skald_catalog::{Audit, GRACE, Loss, LossState, Repair, Step, check_object};
 use skald_runtime::Clock;
 
-use super::cluster::{Cluster, NOW_MS};
+use super::cluster::{Cluster, FIRST_PAGE_BYTE, NOW_MS};
 use crate::Compactor;
 
 pub(super) const ROOTS: &str = "cat/0/r/";
@@ -104,7 +104,8 @@ impl Site {
         match harm {
             Harm::Delete => return self.store.delete(&[key.to_owned()]).await.unwrap(),
             Harm::Cut => body.truncate(body.len() / 2),
-            // In a root, this is the generation. In a flushed or folded object, it is the first page.
+            Harm::Flip if body.starts_with(b"SKLDSEG") => body[FIRST_PAGE_BYTE] ^= 0x20,
+            // In a root, this is the generation.
             Harm::Flip => body[14] ^= 0x20,
         }
         self.store.put(key, body.into()).await.unwrap();

@@ -87,7 +87,7 @@ async fn only_the_times_of_possible_copies_are_inexact() {
             let store: std::sync::Arc<dyn BlobStore> = std::sync::Arc::new(MemoryStore::new());
             let first = section(&*store, 0, 1, &["a pod=1 1 x -", "a pod=1 5 x -", "a pod=1 9 x -"]).await;
             let second = section(&*store, 1, run, &[text]).await;
-            let output = Output { store: &store, format: SegmentFormat::V1, memory: &Memory::unlimited() };
+            let output = Output { store: &store, format: SegmentFormat::NEWEST, memory: &Memory::unlimited() };
             if is_continued {
                 assert!(update_summary(output, "s", &[&first]).await.unwrap());
             }

@@ -111,7 +111,7 @@ async fn gateways_get_the_directory_of_an_earlier_upload_with_other_bytes() {
     let encoding = Encoding {
         position: file.position.clone(),
         run_id: file.flush_id,
-        format: SegmentFormat::V1,
+        format: SegmentFormat::NEWEST,
         field_columns: true,
         bytes_max: u64::MAX,
     };

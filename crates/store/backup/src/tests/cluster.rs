@@ -61,7 +61,7 @@ impl Cluster {
             limits: LimitsTable::new(Limits::default()),
             retention_enabled: true,
             field_columns: true,
-            segment_format: SegmentFormat::V1,
+            segment_format: SegmentFormat::NEWEST,
             clock: Clock::fixed(Timestamp::from_secs(100).0),
             monotonic: monotonic(),
             seed: unique(),

@@ -77,7 +77,7 @@ impl World {
             limits: LimitsTable::default(),
             retention_enabled: false,
             field_columns: true,
-            segment_format: SegmentFormat::V1,
+            segment_format: SegmentFormat::NEWEST,
             clock: Clock::fixed(NOW),
             monotonic: MonotonicClock::new(|| Duration::ZERO),
             seed: 0,
