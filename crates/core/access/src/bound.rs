@@ -141,6 +141,11 @@ mod tests {
                 (false, false),
             ),
             (
+                r#"{app="a", env="prod"} | __in__=`id in ({app="b"})`"#,
+                r#"{app="a", env="prod"} | id in ({app="b", env="prod"})"#,
+                (false, true),
+            ),
+            (
                 r#"absent_over_time({app="a"}[1m])"#,
                 r#"absent_over_time({app="a", env="prod", env!=""}[1m])"#,
                 (false, true),

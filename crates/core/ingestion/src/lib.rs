@@ -9,6 +9,7 @@
 //!
 //! The crate is pure. It does not decode pushes, read a clock or wait.
 
+mod aliases;
 mod backlog;
 mod cardinality;
 mod demotion;
@@ -23,6 +24,7 @@ mod selector;
 mod serials;
 mod throttle;
 
+pub use aliases::new_rule_problems;
 pub use backlog::{Backlog, BacklogQueues, Deferral, Reservation};
 pub use cardinality::Cardinality;
 pub use demotion::{Demotion, displaced_name};

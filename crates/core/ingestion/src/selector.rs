@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use skald_logql::{
-    LineTest, Matcher, parse_log_selector_allow_empty,
+    LineTest, Matcher, parse_stored,
     syntax::ast::{LabelFilter, Stage},
 };
 use skald_model::Labels;
@@ -28,7 +28,7 @@ enum FieldTest {
 
 impl Selector {
     pub(crate) fn compile(query: &str) -> Result<Self, String> {
-        let mut log = parse_log_selector_allow_empty(query).map_err(|error| error.to_string())?;
+        let mut log = parse_stored(query).map_err(|error| error.to_string())?;
         log.anchor_patterns();
         let mut selector = Self { matchers: log.matchers, ..Self::default() };
         for stage in log.stages {
@@ -99,6 +99,8 @@ mod tests {
             (r#"{} |> "/healthz <_>" or "<_>/healthz <_>""#, true),
             (r#"{} | user="bob" or user=~"a.*""#, true),
             (r#"{} | user="ann" and team!="""#, false),
+            (r#"{} | __search__="GET""#, false),
+            (r#"{} | __search__!="GET""#, true),
         ] {
             let selector = Selector::compile(query).unwrap();
             let got = selector.matches_stream(&labels) && selector.matches_line(b"GET /healthz 10.0.0.7", field);

@@ -6,7 +6,7 @@
 use std::collections::HashSet;
 
 use crate::{
-    parse::parse_log_selector_allow_empty,
+    parse::parse_stored,
     syntax::{
         ast::{LineFilter, LineFilterOp, LineFilterText, LogExpr, Stage},
         pattern::{PatternToken, tokens},
@@ -49,7 +49,7 @@ impl LogExpr {
 
 /// Returns the text of a query that, once anchored, selects what `query` selects as a query. An invalid one is unchanged.
 pub fn widened(query: &str) -> String {
-    let Ok(mut log) = parse_log_selector_allow_empty(query) else { return query.to_owned() };
+    let Ok(mut log) = parse_stored(query) else { return query.to_owned() };
     if log.widen_patterns() { log.to_string() } else { query.to_owned() }
 }
 
@@ -82,7 +82,7 @@ mod tests {
     use crate::stage::LineFilterExec;
 
     fn passes(query: &str, is_anchored: bool, line: &str) -> bool {
-        let mut log = parse_log_selector_allow_empty(query).unwrap();
+        let mut log = parse_stored(query).unwrap();
         if is_anchored {
             log.anchor_patterns();
         }

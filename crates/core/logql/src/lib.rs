@@ -62,7 +62,7 @@ pub use matcher::{MatchOp, Matcher};
 pub use metric::Counted;
 pub use parse::{
     TASK_BYTES_MAX, parse, parse_allow_empty, parse_log_selector, parse_log_selector_allow_empty, parse_log_task,
-    parse_matchers, parse_matchers_allow_empty, parse_task,
+    parse_matchers, parse_matchers_allow_empty, parse_stored, parse_task,
 };
 pub use pipeline::Pipeline;
 pub use plain::PlainSearch;

@@ -6,7 +6,7 @@ use crate::{
     matcher::Matcher,
     stage::{self, INNER_QUERY_UNSUPPORTED},
     syntax::{
-        self, ParseError, RangeUnit,
+        self, Aliases, ParseError, RangeUnit,
         ast::{Expr, LogExpr, ResultStage, Stage},
     },
 };
@@ -22,7 +22,7 @@ pub const TASK_BYTES_MAX: usize = 896 << 10;
 /// # Errors
 /// The first error in the query.
 pub fn parse(query: &str) -> Result<Expr, ParseError> {
-    let expr = parse_unchecked(query)?;
+    let expr = parse_unchecked(query, Aliases::Expanded)?;
     validate(&expr)?;
     Ok(expr)
 }
@@ -44,14 +44,14 @@ fn validate(expr: &Expr) -> Result<(), ParseError> {
 }
 
 /// Like [`parse_allow_empty`], for the query of a task. It may be longer than a user's, and its ranges need not be
-/// whole milliseconds.
+/// whole milliseconds. The frontend has expanded its aliases.
 ///
 /// # Errors
 /// The first syntax error in the query.
 pub fn parse_task(query: &str) -> Result<Expr, ParseError> {
     // Room for a user's selector, and for what a frontend puts around a query.
     check_length(query, TASK_BYTES_MAX + QUERY_BYTES_MAX)?;
-    syntax::parse(query, RangeUnit::Nanosecond, stage::check_stage)
+    syntax::parse(query, RangeUnit::Nanosecond, Aliases::Literal, stage::check_stage)
 }
 
 /// Like [`parse_task`], for a log query.
@@ -70,7 +70,7 @@ pub fn parse_log_task(query: &str) -> Result<LogExpr, ParseError> {
 /// # Errors
 /// The first syntax error in the query.
 pub fn parse_allow_empty(query: &str) -> Result<Expr, ParseError> {
-    parse_unchecked(query)
+    parse_unchecked(query, Aliases::Expanded)
 }
 
 /// Parses and validates a log query.
@@ -86,7 +86,16 @@ pub fn parse_log_selector(query: &str) -> Result<LogExpr, ParseError> {
 /// # Errors
 /// The first syntax error in the query, or it is a metric query.
 pub fn parse_log_selector_allow_empty(query: &str) -> Result<LogExpr, ParseError> {
-    log_selector(parse_unchecked(query)?)
+    log_selector(parse_unchecked(query, Aliases::Expanded)?)
+}
+
+/// Like [`parse_log_selector_allow_empty`], for a delete request or an ingestion rule. Aliases such as `__search__`
+/// stay label filters, so that every version selects the same lines.
+///
+/// # Errors
+/// The first syntax error in the query, or it is a metric query.
+pub fn parse_stored(query: &str) -> Result<LogExpr, ParseError> {
+    log_selector(parse_unchecked(query, Aliases::Literal)?)
 }
 
 /// Parses a selector without a pipeline. At least one matcher must reject the empty value.
@@ -122,15 +131,15 @@ fn log_selector(expr: Expr) -> Result<LogExpr, ParseError> {
 }
 
 fn bare_selector(query: &str) -> Result<LogExpr, ParseError> {
-    match parse_unchecked(query)? {
+    match parse_unchecked(query, Aliases::Expanded)? {
         Expr::Log(log) if log.stages.is_empty() => Ok(log),
         _ => Err(ParseError::wrong_kind("only label matchers are supported")),
     }
 }
 
-fn parse_unchecked(query: &str) -> Result<Expr, ParseError> {
+fn parse_unchecked(query: &str, aliases: Aliases) -> Result<Expr, ParseError> {
     check_length(query, QUERY_BYTES_MAX)?;
-    let expr = syntax::parse(query, RangeUnit::Millisecond, stage::check_stage)?;
+    let expr = syntax::parse(query, RangeUnit::Millisecond, aliases, stage::check_stage)?;
     // Services send each other the canonical text, which may be longer than the original.
     check_length(&expr.to_string(), QUERY_BYTES_MAX)?;
     Ok(expr)
@@ -185,6 +194,9 @@ fn check_ranking(log: &LogExpr) -> Result<(), ParseError> {
         None => Ok(()),
     }
 }
+
+#[cfg(test)]
+mod alias_tests;
 
 #[cfg(test)]
 mod tests {

@@ -4,6 +4,7 @@
 //! [`pretty()`] prints a multi-line layout. `validate` has the semantic checks that run during parsing. The entry point
 //! is [`crate::parse()`], which also validates the stages.
 
+mod alias;
 pub mod ast;
 mod display;
 mod lexer;
@@ -14,6 +15,8 @@ mod search;
 mod token;
 mod validate;
 
+pub(crate) use alias::Aliases;
+pub use alias::may_have_alias;
 pub(crate) use lexer::RangeUnit;
 pub(crate) use parser::parse;
 pub use pretty::pretty;

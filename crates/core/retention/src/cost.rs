@@ -1,7 +1,7 @@
 //! Limits on the cost of a delete request, whose stages run in every query of its tenant.
 
 use skald_job::{Limits, limited};
-use skald_logql::{LogExpr, Matcher, Pipeline, parse_log_selector_allow_empty, syntax::ast::Stage};
+use skald_logql::{LogExpr, Matcher, Pipeline, parse_stored, syntax::ast::Stage};
 use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
 
 /// Limits on parsing a stored request, and on compiling it.
@@ -36,7 +36,7 @@ fn row_operations(rows: &Rows, covered: &[u32]) -> usize {
 /// The limit that it exceeds, or the reason why it is invalid.
 pub fn check_cost(query: &str, pending: &[String]) -> Result<(), String> {
     let check = || {
-        let mut log = parse_log_selector_allow_empty(query).map_err(|error| error.to_string())?;
+        let mut log = parse_stored(query).map_err(|error| error.to_string())?;
         if log.matchers.iter().map(Matcher::weight).sum::<usize>() > SELECTOR_WEIGHT_MAX {
             return Err(format!("the selector's regular expressions have more than {SELECTOR_WEIGHT_MAX} states"));
         }
@@ -54,7 +54,7 @@ pub fn check_cost(query: &str, pending: &[String]) -> Result<(), String> {
 }
 
 fn compile(query: &str) -> Option<(Pipeline, LogExpr)> {
-    let log = parse_log_selector_allow_empty(query).ok()?;
+    let log = parse_stored(query).ok()?;
     Some((Pipeline::compile(&log, Timestamp(0)).ok()?, log))
 }
 

@@ -4,7 +4,7 @@
 //! fails. Rows outside its selector and time range are not affected.
 
 use skald_job::{TooCostly, limited};
-use skald_logql::{LogExpr, Matcher, ParseError, Pipeline, QueryError, demoted, parse_log_selector_allow_empty};
+use skald_logql::{LogExpr, Matcher, ParseError, Pipeline, QueryError, demoted, parse_stored};
 use skald_model::{Labels, Rows, Stretch, Timestamp};
 
 use crate::cost;
@@ -59,7 +59,7 @@ impl Deletion {
     /// # Errors
     /// When the query is invalid.
     pub fn new(query: &str, from: Timestamp, through: Timestamp) -> Result<Self, DeletionError> {
-        let (matchers, pipeline) = match limited(cost::COMPILING, || parse_log_selector_allow_empty(query)) {
+        let (matchers, pipeline) = match limited(cost::COMPILING, || parse_stored(query)) {
             Ok(Err(error)) if error.message.contains(TOO_LARGE) => (Vec::new(), Some(Err(TOO_LARGE_LIMIT))),
             Ok(log) => {
                 let mut log = log?;
@@ -241,6 +241,24 @@ mod tests {
         ] {
             let mut hidden = [false; 3];
             Deletion::new(&query, Timestamp(0), Timestamp(9)).unwrap().mark(&rows, &mut hidden).unwrap();
+            assert_eq!(hidden, expect, "{query}");
+        }
+    }
+
+    #[test]
+    fn the_name_of_an_alias_is_a_label() {
+        let mut rows = RowsBuilder::new();
+        let labels = Labels::from_pairs([("app", "a")]);
+        rows.push(&labels, Timestamp(1), 0, b"card", []);
+        rows.push(&labels, Timestamp(2), 0, b"other", [("__search__", b"card".as_slice())]);
+        let rows = rows.finish();
+        for (query, expect) in [
+            ("{} | __search__=`card`", [false, true]),
+            ("{} | __search__!=`card`", [true, false]),
+            ("{} | __last__=`1`", [false, false]),
+        ] {
+            let mut hidden = [false; 2];
+            Deletion::new(query, Timestamp(0), Timestamp(9)).unwrap().mark(&rows, &mut hidden).unwrap();
             assert_eq!(hidden, expect, "{query}");
         }
     }

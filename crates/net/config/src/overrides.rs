@@ -125,6 +125,20 @@ pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<
     }
 }
 
+/// Checks that `table`, which was read from `file`, may replace the `current` one of a running process.
+///
+/// # Errors
+/// The problems of its new ingestion rules.
+pub fn check_change(file: &str, table: &LimitsTable, current: &LimitsTable) -> Result<(), ConfigError> {
+    let mut problems = Vec::new();
+    for (tenant, limits) in table.tenants() {
+        let current_rules = &current.for_tenant(tenant).ingestion_rules;
+        let texts = skald_ingestion::new_rule_problems(&limits.ingestion_rules, current_rules);
+        problems.extend(texts.iter().map(|text| Problem::new(file, format!("overrides.{tenant}.{text}"))));
+    }
+    if problems.is_empty() { Ok(()) } else { Err(problems.into()) }
+}
+
 /// The entries of a block, which may be empty.
 fn entries(value: Value, file: &str) -> Result<Vec<(String, Value)>, ConfigError> {
     let mapping = match value {

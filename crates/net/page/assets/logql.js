@@ -153,9 +153,10 @@ export function picker(query) {
     // Inner queries are in parentheses.
     depth += Number(text === '(') - Number(text === ')');
     const isStage = all[at - 1]?.text === '|' && (all[at + 1]?.kind === 'number' || all[at + 1]?.text === 'per');
-    return depth === 0 && isStage && ['top', 'bottom', 'first', 'last'].includes(text);
+    const isAlias = all[at - 1]?.text === '|' && /^__(top|bottom|first|last)__$/.test(text);
+    return depth === 0 && (isAlias || (isStage && ['top', 'bottom', 'first', 'last'].includes(text)));
   });
-  return found?.text ?? '';
+  return found?.text.replaceAll('_', '') ?? '';
 }
 
 /** Returns the labels after each `by` of a metric query. @param {string} query */

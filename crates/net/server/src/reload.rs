@@ -23,6 +23,8 @@ pub struct Overrides {
     /// The last content read, so that an unchanged file is not parsed again and its error is not logged again.
     /// `None` after a read error, so that the file counts as changed once it is readable.
     last: Option<Arc<str>>,
+    /// False during the first load, which cannot tell new settings from old ones.
+    is_started: bool,
 }
 
 /// Failure to load the overrides.
@@ -54,10 +56,12 @@ impl Overrides {
             base,
             metrics,
             last: None,
+            is_started: false,
         };
         if !this.file.as_os_str().is_empty() {
             this.reload().await?;
         }
+        this.is_started = true;
         Ok(this)
     }
 
@@ -110,9 +114,13 @@ impl Overrides {
             return Ok(false);
         }
         let (base, handle, file) = (self.base.clone(), self.handle.clone(), name.clone());
+        let is_started = self.is_started;
         // Thousands of tenants take tenths of a second to parse, which would delay requests on the runtime's threads.
         let parsed = blocking(move || {
             let (table, warnings) = overrides::parse(&file, &text, &base)?;
+            if is_started {
+                overrides::check_change(&file, &table, &handle.current())?;
+            }
             let tenants = table.tenants().count();
             handle.replace(table);
             Ok::<_, ConfigError>((tenants, warnings))
@@ -168,5 +176,27 @@ mod tests {
         write("overrides: {a: {max_query_series: 8}}");
         assert!(overrides.reload().await.unwrap());
         assert!(metrics.encode().contains("loki_runtime_config_last_reload_successful 1"));
+    }
+
+    #[tokio::test]
+    async fn only_a_new_ingestion_rule_with_an_alias_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut config = Config::default();
+        config.runtime_config.file = dir.path().join("overrides.yaml");
+        let write = |text: &str| std::fs::write(&config.runtime_config.file, text).unwrap();
+        let rules = "{ingestion_rules: [{name: r, action: drop, selector: '{} | __search__!=`x`'}]}";
+        let mistake = "ingestion_rules[0].selector: __search__ works only in queries";
+
+        let first = format!("overrides:\n a: {rules}");
+        let (_, warnings) = overrides::parse("", &first, &config.limits_config).unwrap();
+        assert!(warnings[0].to_string().contains(mistake));
+        write(&first);
+        let mut overrides = Overrides::load(&config, Metrics::default()).await.unwrap();
+        write(&format!("{first}\n b: {{max_query_series: 8}}"));
+        assert!(overrides.reload().await.unwrap());
+
+        write(&format!("{first}\n b: {rules}"));
+        assert!(overrides.reload().await.unwrap_err().to_string().contains(&format!("overrides.b.{mistake}")));
+        assert!(overrides.handle().for_tenant(&TenantId::new("b").unwrap()).ingestion_rules.is_empty());
     }
 }

@@ -4,6 +4,8 @@ use skald_go_compat::regexp::{TextRegex, backslash_mistake};
 use skald_limits::IngestionRule;
 use skald_logql::anchoring;
 
+use crate::aliases::alias_mistake;
+
 const BACKSPACE: &str = r"it has a backspace, which is what \b means in double quotes; use single quotes or \\b";
 const LAST_LINE_BREAK: &str = r"it ends with a line break, as a YAML block does; begin the block with |- or >-";
 const LINE_BREAK: &str =
@@ -46,6 +48,7 @@ pub fn rule_warnings(rules: &[IngestionRule]) -> Vec<String> {
             ),
             ("relabel_configs", steps.as_array().into_iter().flatten().find_map(in_relabel_step)),
         ];
+        warnings.extend(alias_mistake(index, rule));
         for (key, text) in doubts {
             warnings.extend(text.map(|text| format!("ingestion_rules[{index}].{key}: {text} (rule '{}')", rule.name)));
         }

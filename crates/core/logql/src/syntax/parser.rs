@@ -1,5 +1,6 @@
 //! A recursive descent parser. This file has the token cursor and its errors, and the submodules have the grammar.
 
+mod alias;
 mod label_filter;
 mod membership;
 mod metric;
@@ -9,7 +10,7 @@ mod selector;
 mod stage;
 
 use super::{
-    ParseError,
+    Aliases, ParseError,
     ast::{Expr, Stage},
     lexer::{RangeUnit, Token, Value, tokens},
     token::{Kind, function},
@@ -33,13 +34,14 @@ type StageCheck = fn(&Stage) -> Result<(), String>;
 
 /// Parses a whole query. Calls `check_stage` on each `regexp` and `pattern` stage as soon as it is parsed, because Loki
 /// reports their errors before any later syntax error.
-pub(crate) fn parse(query: &str, range_unit: RangeUnit, check_stage: StageCheck) -> Parsed<Expr> {
+pub(crate) fn parse(query: &str, range_unit: RangeUnit, aliases: Aliases, check_stage: StageCheck) -> Parsed<Expr> {
     let mut parser = Parser {
         tokens: tokens(query, range_unit),
         at: 0,
         depth: 0,
         height: 0,
         regex_size: 0,
+        aliases,
         check_stage,
         inner_queries: 0,
         filter_depth: 0,
@@ -58,6 +60,7 @@ pub(super) struct Parser {
     height: usize,
     /// Total size of the regular expressions so far.
     regex_size: usize,
+    aliases: Aliases,
     check_stage: StageCheck,
     /// Number of inner queries so far.
     inner_queries: usize,

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use skald_access::Bound;
 use skald_catalog::DeleteRequest;
 use skald_limits::{DeletionMode, Period};
-use skald_logql::{anchoring, parse_log_selector_allow_empty, syntax::ast::Stage};
+use skald_logql::{Expr, anchoring, parse_stored, syntax::ast::Stage};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Deletion, check_cost};
 use skald_server::{ApiError, Bounded, JobError};
@@ -80,7 +80,7 @@ impl Api {
 }
 
 fn covers(bound: &Bound, query: &str) -> bool {
-    skald_logql::parse_allow_empty(query).is_ok_and(|expr| bound.covers(&expr))
+    parse_stored(query).is_ok_and(|log| bound.covers(&Expr::Log(log)))
 }
 
 /// Restricts `query` to the user's selector `bound`.
@@ -192,13 +192,16 @@ impl Params {
         if self.query.is_empty() {
             return Err("query not set".into());
         }
-        let log = parse_log_selector_allow_empty(&self.query).map_err(|_| invalid_query(&self.query))?;
+        let log = parse_stored(&self.query).map_err(|_| invalid_query(&self.query))?;
         // A request is kept for good, and every version must read it.
         if log.stages.iter().any(Stage::reads_arrays) {
             return Err("a delete request cannot use [*]".into());
         }
         if log.stages.iter().any(|stage| matches!(stage, Stage::Search(_))) {
             return Err("a delete request cannot have a search stage: use line filters and label filters".into());
+        }
+        if let Some(name) = log.literal_alias() {
+            return Err(format!("a delete request cannot use {name}, which works only in queries"));
         }
         if self.start.is_empty() {
             return Err("start time not set".into());
@@ -292,6 +295,8 @@ mod tests {
             ("{app=", "", "", "", "invalid query expression"),
             ("rate({a=\"b\"}[1m])", "", "", "", "invalid query expression"),
             ("{a=\"b\"} | regexp \"(\"", "1600000000", "", "", "invalid query expression"),
+            ("{} | __search__!=`x`", "", "", "", "a delete request cannot use __search__, which works only in queries"),
+            ("{} | a=`b` or __in__=`x`", "", "", "", "a delete request cannot use __in__, which works only in queries"),
             (good, "", "", "", "start time not set"),
             (good, "16000000000", "", "", "invalid start time: require unix seconds or RFC3339 format"),
             (good, "1600000000", "yesterday", "", "invalid end time: require unix seconds or RFC3339 format"),
@@ -321,5 +326,10 @@ mod tests {
             assert_eq!(checked.clone().err().unwrap_or_default(), expect, "{params:?}");
             assert!(checked.is_err() || checked.unwrap().0 == Timestamp::from_secs(1_600_000_000));
         }
+    }
+
+    #[test]
+    fn a_stored_request_with_the_name_of_an_alias_stays_visible() {
+        assert!(covers(&Bound::parse("{app=`x`}").unwrap(), "{app=`x`} | __search__!=`y`"));
     }
 }

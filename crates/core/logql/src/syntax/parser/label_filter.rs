@@ -57,6 +57,9 @@ impl Parser {
         if self.kind() != Kind::Identifier {
             return self.unexpected(&[Kind::Identifier, Kind::OpenParen]);
         }
+        if let Some(alias) = self.alias() {
+            return self.filter_alias(alias);
+        }
         if self.is_at_membership() {
             return self.membership();
         }

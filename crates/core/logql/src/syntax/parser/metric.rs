@@ -2,9 +2,10 @@
 
 use super::{Kind, ParseError, Parsed, Parser, Value};
 use crate::syntax::{
+    alias::DISTINCT,
     ast::{
-        Binary, BinaryOp, Conversion, Expr, Group, Grouping, LabelReplace, MetricExpr, RangeAggregation, RangeOp,
-        Unwrap, VectorAggregation, VectorMatching, VectorOp,
+        Binary, BinaryOp, Conversion, Expr, Group, Grouping, LabelReplace, LogRange, MetricExpr, RangeAggregation,
+        RangeOp, Unwrap, VectorAggregation, VectorMatching, VectorOp,
     },
     validate,
 };
@@ -160,9 +161,17 @@ impl Parser {
         if param.is_none() && !matches!(self.kind(), Kind::OpenBrace | Kind::OpenParen) {
             return self.unexpected(&[Kind::Number, Kind::OpenBrace, Kind::OpenParen]);
         }
-        let range = self.log_range()?;
+        let (range, distinct) = self.log_range()?;
         self.expect(Kind::CloseParen)?;
         let grouping = self.grouping()?;
+        if let Some(distinct) = distinct {
+            let is_count = op == RangeOp::CountOverTime && param.is_none() && grouping.is_none();
+            return if is_count {
+                distinct_count(distinct.label, range, distinct.grouping)
+            } else {
+                Err(misplaced_distinct())
+            };
+        }
         let aggregation = RangeAggregation { op, param, range, grouping };
         validate::range_aggregation(&aggregation)?;
         Ok(MetricExpr::Range(Box::new(aggregation)))
@@ -172,14 +181,13 @@ impl Parser {
     fn count_distinct(&mut self) -> Parsed<MetricExpr> {
         let label = self.expect_text(Kind::Identifier)?;
         self.expect(Kind::Comma)?;
-        let mut range = self.log_range()?;
+        let (range, distinct) = self.log_range()?;
         self.expect(Kind::CloseParen)?;
         let grouping = self.grouping()?;
-        if range.unwrap.replace(Unwrap { label, conversion: Conversion::Hash, filters: Vec::new() }).is_some() {
-            return Err(ParseError::general("invalid aggregation approx_count_distinct with unwrap"));
+        if distinct.is_some() {
+            return Err(misplaced_distinct());
         }
-        let op = RangeOp::ApproxCountDistinct;
-        Ok(MetricExpr::Range(Box::new(RangeAggregation { op, param: None, range, grouping })))
+        distinct_count(label, range, grouping)
     }
 
     fn vector_aggregation(&mut self, op: VectorOp) -> Parsed<MetricExpr> {
@@ -201,7 +209,7 @@ impl Parser {
         Ok(MetricExpr::Vector(Box::new(VectorAggregation { op, k, inner, grouping })))
     }
 
-    fn grouping(&mut self) -> Parsed<Option<Grouping>> {
+    pub(super) fn grouping(&mut self) -> Parsed<Option<Grouping>> {
         let without = match self.kind() {
             Kind::By => false,
             Kind::Without => true,
@@ -210,6 +218,20 @@ impl Parser {
         self.advance();
         Ok(Some(Grouping { without, labels: self.names_in_parens()? }))
     }
+}
+
+fn distinct_count(label: String, mut range: LogRange, grouping: Option<Grouping>) -> Parsed<MetricExpr> {
+    if range.unwrap.replace(Unwrap { label, conversion: Conversion::Hash, filters: Vec::new() }).is_some() {
+        return Err(ParseError::general("invalid aggregation approx_count_distinct with unwrap"));
+    }
+    let op = RangeOp::ApproxCountDistinct;
+    Ok(MetricExpr::Range(Box::new(RangeAggregation { op, param: None, range, grouping })))
+}
+
+fn misplaced_distinct() -> ParseError {
+    ParseError::general(format!(
+        "{DISTINCT} works only in count_over_time, and holds the grouping, as in: `user by (country)`"
+    ))
 }
 
 fn combine(

@@ -1,17 +1,20 @@
 //! Log ranges: a selector with `[range]`, `offset` and `unwrap`.
 
-use super::{Kind, Parsed, Parser, Value};
+use super::{
+    Kind, Parsed, Parser, Value,
+    stage::{Distinct, Stages},
+};
 use crate::syntax::ast::{Conversion, LogExpr, LogRange, Unwrap};
 
 impl Parser {
-    /// Parses a selector with a range in any of the allowed positions.
-    pub(super) fn log_range(&mut self) -> Parsed<LogRange> {
+    /// Parses a selector with a range in any of the allowed positions. Also returns the value of `__distinct__`.
+    pub(super) fn log_range(&mut self) -> Parsed<(LogRange, Option<Distinct>)> {
         let selector = LogExpr { matchers: Vec::new(), stages: Vec::new() };
-        let mut parts = RangeParts { selector, range: None, unwrap: None };
+        let mut parts = RangeParts { selector, range: None, unwrap: None, distinct: None };
         self.range_parts(&mut parts)?;
         match parts {
-            RangeParts { selector, range: Some((range_ns, offset_ns)), unwrap } => {
-                Ok(LogRange { selector, range_ns, offset_ns, unwrap })
+            RangeParts { selector, range: Some((range_ns, offset_ns)), unwrap, distinct } => {
+                Ok((LogRange { selector, range_ns, offset_ns, unwrap }, distinct))
             }
             RangeParts { unwrap: Some(_), .. } => self.unexpected(&[Kind::Range, Kind::Pipe]),
             RangeParts { .. } => self.unexpected(&[]),
@@ -40,7 +43,9 @@ impl Parser {
             self.range(parts)?;
         }
         // Grafana draws the volume of a log query by wrapping it in `count_over_time`, which counts all matches.
-        (parts.selector.stages, _) = self.stages()?;
+        let Stages { list, result: _, distinct } = self.stages()?;
+        parts.selector.stages = list;
+        parts.distinct = distinct;
         parts.unwrap = self.unwrap()?;
         if parts.range.is_none() && self.kind() == Kind::Range {
             self.range(parts)?;
@@ -105,4 +110,5 @@ struct RangeParts {
     /// Range and offset in nanoseconds.
     range: Option<(i64, i64)>,
     unwrap: Option<Unwrap>,
+    distinct: Option<Distinct>,
 }

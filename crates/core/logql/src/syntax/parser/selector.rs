@@ -1,16 +1,22 @@
 //! Stream selectors: `{name="value", …}`.
 
-use super::{Kind, ParseError, Parsed, Parser};
+use super::{Kind, ParseError, Parsed, Parser, stage::Stages};
 use crate::{
     matcher::{MatchOp, Matcher},
-    syntax::ast::{LogExpr, Stage},
+    syntax::ast::{LabelFilter, LogExpr, Stage},
 };
 
 impl Parser {
     /// Parses a selector and all its stages.
     pub(super) fn log_pipeline(&mut self) -> Parsed<LogExpr> {
         let matchers = self.selector()?;
-        let (mut stages, result) = self.stages()?;
+        let Stages { list: mut stages, result, distinct } = self.stages()?;
+        // Grafana sends the pipeline of a metric query alone, for samples of the lines that it counts.
+        if let Some(distinct) = distinct {
+            let has_value =
+                LabelFilter::one_of(&distinct.label, true, &[String::new()]).map_err(ParseError::general)?;
+            stages.push(Stage::LabelFilter(has_value));
+        }
         stages.extend(result.map(Stage::Result));
         // Stages stop at a pipe only before `unwrap`, so the error points at that word instead of the pipe.
         if self.accept(Kind::Pipe) {

@@ -2,33 +2,55 @@
 
 use super::{Kind, ParseError, Parsed, Parser};
 use crate::syntax::ast::{
-    Extraction, LabelFormat, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, NameOrMatcher, ResultStage,
-    Search, Stage,
+    Extraction, Grouping, LabelFormat, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, NameOrMatcher,
+    ResultStage, Search, Stage,
 };
+
+/// The stages of a pipeline, with those apart whose place does not matter.
+#[derive(Default)]
+pub(super) struct Stages {
+    pub(super) list: Vec<Stage>,
+    pub(super) result: Option<ResultStage>,
+    pub(super) distinct: Option<Distinct>,
+}
+
+/// The value of `__distinct__`.
+pub(super) struct Distinct {
+    pub(super) label: String,
+    /// It stands here because Grafana's query builder drops a grouping after `count_over_time`.
+    pub(super) grouping: Option<Grouping>,
+}
+
+impl Stages {
+    pub(super) fn set_result(&mut self, stage: ResultStage) -> Parsed<()> {
+        if self.result.replace(stage).is_some() {
+            let text = "a query can have only one of the stages top, bottom, first, last and context";
+            return Err(ParseError::general(text));
+        }
+        Ok(())
+    }
+}
 
 impl Parser {
     /// Parses stages up to the end of the pipeline or an `unwrap`. A result stage may stand anywhere among them,
     /// because Grafana appends stages to what its user has typed.
-    pub(super) fn stages(&mut self) -> Parsed<(Vec<Stage>, Option<ResultStage>)> {
-        let mut stages = Vec::new();
-        let mut result = None;
+    pub(super) fn stages(&mut self) -> Parsed<Stages> {
+        let mut stages = Stages::default();
         loop {
             if let Some(op) = line_filter_op(self.kind()) {
                 self.advance();
-                stages.extend(self.line_filter(op)?);
+                stages.list.extend(self.line_filter(op)?);
             } else if self.kind() == Kind::Pipe && self.kind_after() != Kind::Unwrap {
                 self.advance();
+                if self.stage_alias(&mut stages)? {
+                    continue;
+                }
                 match self.result_stage()? {
-                    None => stages.push(self.stage()?),
-                    first if result.is_none() => result = first,
-                    Some(_) => {
-                        return Err(ParseError::general(
-                            "a query can have only one of the stages top, bottom, first, last and context",
-                        ));
-                    }
+                    Some(result) => stages.set_result(result)?,
+                    None => stages.list.push(self.stage()?),
                 }
             } else {
-                return Ok((stages, result));
+                return Ok(stages);
             }
         }
     }
