@@ -54,7 +54,16 @@ impl Caller {
 
     /// Returns whether the request evaluates a rule.
     pub(crate) fn is_ruler(&self) -> bool {
-        self.tags.split(',').any(|tag| tag.trim().eq_ignore_ascii_case("source=ruler"))
+        self.has_tag("source=ruler")
+    }
+
+    /// Returns whether the request draws the histogram above the lines in Grafana's Explore.
+    pub(crate) fn is_histogram(&self) -> bool {
+        self.has_tag("source=logvolhist")
+    }
+
+    fn has_tag(&self, wanted: &str) -> bool {
+        self.tags.split(',').any(|tag| tag.trim().eq_ignore_ascii_case(wanted))
     }
 
     /// Adds the other possible sources of a limit to an error that names one.

@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use skald_http_formats::params::Params;
-use skald_logql::{Expr, ParseError};
+use skald_logql::{Expr, ParseError, syntax::may_have_alias};
 
 use crate::{
-    check, context::RequestContext, engine::Engine, error::QueryError, largest, request::StreamsRequest, response,
-    sending::ResponseBody,
+    check, context::RequestContext, engine::Engine, error::QueryError, grafana, largest, request::StreamsRequest,
+    response, sending::ResponseBody,
 };
 
 use explore::{contrast, detected_labels, fields, index_stats, labels, patterns, streams, volume};
@@ -104,9 +104,18 @@ pub(crate) async fn handle(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
     body.map(ResponseBody::Whole)
 }
 
-/// Parses a query on the query workers and checks it against the request's limits.
-async fn parsed(engine: &Engine, call: &Call, text: &str) -> Result<Expr, QueryError> {
-    parsed_with(engine, call, text, skald_logql::parse).await
+/// Parses a query on the query workers and checks it against the request's limits. `text` becomes the query for
+/// tasks and cache keys, which has no aliases.
+async fn parsed(engine: &Engine, call: &Call, text: &mut String) -> Result<Expr, QueryError> {
+    let mut expr = parsed_with(engine, call, text, skald_logql::parse).await?;
+    let is_histogram = call.request.caller.is_histogram();
+    if is_histogram && let Expr::Metric(metric) = &mut expr {
+        grafana::count_all_lines(metric);
+    }
+    if is_histogram || may_have_alias(text) {
+        *text = expr.to_string();
+    }
+    Ok(expr)
 }
 
 async fn parsed_with(

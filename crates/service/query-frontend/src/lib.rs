@@ -36,6 +36,7 @@ mod error;
 mod explain;
 mod export;
 mod freshness;
+mod grafana;
 mod inner;
 mod join;
 mod largest;

@@ -25,6 +25,7 @@ use futures::{SinkExt, StreamExt};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use skald_access::Bound;
 use skald_http_formats::params::Params;
+use skald_logql::syntax::may_have_alias;
 use skald_memory::{Memory, Owner, Part};
 use skald_server::{
     ApiError, Bounded, Dialer, Duplex, ORG_ID, REQUEST_ID, TRACEPARENT, TailClient, TailEnd, TailHandshake, Workers,
@@ -150,18 +151,18 @@ async fn tail(
     })
 }
 
-/// Returns the path and parameters for the querier. The bound is added to the query, so that any querier version
-/// enforces it.
+/// Returns the path and parameters for the querier. The bound is added to the query and its aliases are expanded,
+/// so that any querier version reads it alike.
 async fn bounded_path(workers: &Workers, uri: Uri, bound: Bound) -> Result<String, String> {
-    if bound.is_open() {
+    let params = Params::parse("", uri.query().unwrap_or(""))?;
+    if bound.is_open() && !may_have_alias(params.get("query")) {
         return Ok(uri.path_and_query().map_or("", |p| p.as_str()).to_owned());
     }
-    workers.run(move |_| rewrite_path(&uri, &bound)).await.map_err(|error| error.to_string())?
+    workers.run(move |_| rewrite_path(&uri, &params, &bound)).await.map_err(|error| error.to_string())?
 }
 
 /// Adds `bound` to the `query` parameter of `uri`. CPU-bound.
-fn rewrite_path(uri: &Uri, bound: &Bound) -> Result<String, String> {
-    let params = Params::parse("", uri.query().unwrap_or(""))?;
+fn rewrite_path(uri: &Uri, params: &Params, bound: &Bound) -> Result<String, String> {
     let mut expr = skald_logql::parse_log_selector(params.get("query")).map_err(|error| error.to_string())?;
     bound.apply_to(&mut expr);
     let query = expr.to_string();

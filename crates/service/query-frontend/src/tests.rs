@@ -4,6 +4,7 @@ mod callers;
 mod endpoints;
 mod exploring;
 mod failures;
+mod grafana;
 mod instants;
 mod limits;
 mod lines;

@@ -42,6 +42,7 @@ impl TailParams {
             regexp => format!("{} |~ {}", params.get("query"), quote(regexp)),
         };
         let expr = skald_logql::parse_log_selector(&query).map_err(|error| error.to_string())?;
+        let query = if skald_logql::syntax::may_have_alias(&query) { expr.to_string() } else { query };
         let start_ns = params::time(params.get("start"), now_ns.saturating_sub(SINCE_DEFAULT_NS))?;
         let limit = params::integer(params.get("limit"), LIMIT_DEFAULT)?;
         let limit = u64::try_from(limit).ok().filter(|&l| l > 0).ok_or("limit must be a positive value")?;
@@ -126,6 +127,8 @@ mod tests {
         let now = 7_200_000_000_000;
         let parsed = TailParams::parse("query={a=\"b\"}", now).unwrap();
         assert_eq!((parsed.limit, parsed.start_ns, parsed.delay_secs), (100, now / 2, 0));
+        let parsed = TailParams::parse("query={a=`b`}|__search__=`c`", now).unwrap();
+        assert_eq!(parsed.query, r#"{a="b"} | search "c""#);
         for (query_string, expect) in [
             ("query={a=\"b\"}&limit=0", "limit must be a positive value"),
             ("query={a=\"b\"}&delay_for=6", "delay_for can't be greater than 5"),

@@ -12,6 +12,7 @@ use crate::{
     detected,
     engine::Engine,
     error::QueryError,
+    grafana::widen_instant,
     request::{FieldsRequest, RangeRequest, StreamsRequest},
     response,
     streams::StreamSizes,
@@ -86,7 +87,8 @@ pub(super) async fn labels(
     name: Option<String>,
     body: fn(&BTreeSet<&str>) -> Vec<u8>,
 ) -> Result<Bytes, QueryError> {
-    let texts = match checked_streams_request(engine, call, StreamsRequest::parse(&call.params, call.now_ns)?).await? {
+    let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;
+    let texts = match checked_streams_request(engine, call, widen_instant(parameters)).await? {
         Some(parameters) => engine.labels(&call.request, &parameters, &name.unwrap_or_default()).await?,
         None => Vec::new(),
     };
@@ -98,7 +100,7 @@ pub(super) async fn streams(
     call: &Call,
     parameters: StreamsRequest,
 ) -> Result<StreamSizes, QueryError> {
-    match checked_streams_request(engine, call, parameters).await? {
+    match checked_streams_request(engine, call, widen_instant(parameters)).await? {
         Some(parameters) => engine.streams(&call.request, &parameters).await,
         None => Ok(Default::default()),
     }
@@ -107,7 +109,7 @@ pub(super) async fn streams(
 /// Serves `detected_labels`.
 pub(super) async fn detected_labels(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
     let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;
-    let values = match checked_streams_request(engine, call, parameters).await? {
+    let values = match checked_streams_request(engine, call, widen_instant(parameters)).await? {
         Some(parameters) => engine.all_values(&call.request, &parameters).await?,
         None => Default::default(),
     };

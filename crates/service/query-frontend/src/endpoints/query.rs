@@ -24,8 +24,8 @@ use crate::{
 };
 
 pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, QueryError> {
-    let range = RangeRequest::parse(&call.params, call.now_ns)?;
-    let mut expr = parsed(engine, call, &range.query).await?;
+    let mut range = RangeRequest::parse(&call.params, call.now_ns)?;
+    let mut expr = parsed(engine, call, &mut range.query).await?;
     let limits = &call.request.limits;
     if matches!(expr, Expr::Log(_)) {
         check::entries(range.limit, limits)?;
@@ -108,7 +108,7 @@ async fn page(engine: &Engine, call: &Call, mut query: LinesQuery, values: Optio
 pub(super) async fn export(engine: Arc<Engine>, call: Call) -> Result<ResponseBody, QueryError> {
     let format = Format::parse(call.params.get("format"), call.params.get("columns"))?;
     let mut range = RangeRequest::parse(&call.params, call.now_ns)?;
-    let Expr::Log(expr) = parsed(&engine, &call, &range.query).await? else {
+    let Expr::Log(expr) = parsed(&engine, &call, &mut range.query).await? else {
         return Err(QueryError::bad_request("only log queries can be exported"));
     };
     if call.params.get("limit").is_empty() {
@@ -134,7 +134,7 @@ pub(super) async fn export(engine: Arc<Engine>, call: Call) -> Result<ResponseBo
 
 pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
     let mut instant = InstantRequest::parse(&call.params, call.now_ns)?;
-    let mut expr = parsed(engine, call, &instant.query).await?;
+    let mut expr = parsed(engine, call, &mut instant.query).await?;
     let Expr::Metric(metric) = &expr else {
         let text = "log queries are not supported as an instant query type, please change your query to a range query \
                     type";
@@ -179,8 +179,8 @@ pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, Query
 }
 
 pub(super) async fn legacy_query(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
-    let range = RangeRequest::parse_legacy(&call.params, call.now_ns)?;
-    let expr = parsed(engine, call, &range.query).await?;
+    let mut range = RangeRequest::parse_legacy(&call.params, call.now_ns)?;
+    let expr = parsed(engine, call, &mut range.query).await?;
     let limits = &call.request.limits;
     let Expr::Log(expr) = expr else {
         return Err(QueryError::bad_request("legacy endpoints only support streams result type"));

@@ -55,7 +55,7 @@ async fn common_label(engine: &Engine, call: &Call) -> Result<Option<String>, Qu
 /// Serves the reasons why a query finds nothing, or groups by a label that no line has.
 pub(super) async fn reasons(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
     let range = request::time_range(&call.params, call.now_ns)?;
-    let expr = parsed(engine, call, call.params.get("query")).await?;
+    let expr = parsed(engine, call, &mut call.params.get("query").to_owned()).await?;
     let reasons = Inquiry::new(engine, &call.request, call.now_ns, range).reasons(expr).await?;
     Ok(json!({"status": "success", "data": reasons}).to_string().into())
 }

@@ -194,3 +194,15 @@ async fn rejections_give_a_reason() {
     assert_eq!(status, 502);
     assert!(text.starts_with("cannot reach a querier for the live tail: "), "{text}");
 }
+
+#[tokio::test]
+async fn the_querier_gets_no_alias() {
+    let (querier, mut accepted) = querier().await;
+    let (address, _frontend) = frontend(&format!("http://{querier}")).await;
+    let uri = format!("ws://{address}/loki/api/v1/tail?query=%7Ba=%22b%22%7D%7C__search__=%22c%22");
+    let mut request = uri.into_client_request().unwrap();
+    request.headers_mut().insert("x-scope-orgid", "t".parse().unwrap());
+    let _socket = tokio_tungstenite::connect_async(request).await.unwrap();
+    let (uri, ..) = accepted.recv().await.unwrap();
+    assert_eq!(uri.query(), Some("query=%7Ba%3D%22b%22%7D%20%7C%20search%20%22c%22"));
+}
