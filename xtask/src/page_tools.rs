@@ -1,5 +1,5 @@
-//! Installs the tools for the search page tests. Chromium and its driver come from the distribution. A type checker and
-//! a linter come from npm and go below the target directory.
+//! Installs the tools for the search page tests. Chromium and its driver come from the distribution. A type checker,
+//! a linter and Grafana's grammar of LogQL come from npm and go below the target directory.
 
 use std::path::Path;
 
@@ -15,5 +15,5 @@ pub(crate) fn ensure(root: &Path) -> Result<()> {
     // The driver's package depends on the browser.
     ensure_program("chromedriver", "chromium-driver")?;
     let folder = target(root).join("page-tools");
-    ensure_npm_packages(&root.join("tests/page"), &folder, "tsc, biome")
+    ensure_npm_packages(&root.join("tests/page"), &folder, "tsc, biome, lezer-logql")
 }

@@ -57,7 +57,7 @@ fn announce(missing: &[&str], target: &Path, long: bool) {
     println!("  time      {time}, on two cores");
     println!("  disk      up to 10 GB below {}", target.display());
     println!("  installs  there: helm, kubernetes-validate, gcp-storage-emulator, ruff, mypy (PyPI); tsc, biome,");
-    println!("            azurite (npm); OpenTelemetry's SDKs and Elasticsearch's clients (both);");
+    println!("            lezer-logql, azurite (npm); OpenTelemetry's SDKs and Elasticsearch's clients (both);");
     println!("            nextest, MinIO (conda-forge)");
     println!("            with apt-get: {packages}\n");
 }

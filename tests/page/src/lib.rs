@@ -2,7 +2,7 @@
 //!
 //! - [`Browser`]: Chromium, controlled through WebDriver.
 //! - [`Skald`]: the all-in-one binary on a loopback address.
-//! - [`tools`]: the type checker and the linter of the page's files.
+//! - [`tools`]: the type checker and the linter of the page's files, and Grafana's grammar.
 
 mod browser;
 mod page;
@@ -13,7 +13,7 @@ pub use browser::{Browser, Key};
 pub use server::{Skald, now};
 
 /// Creates an HTTP client.
-fn client() -> reqwest::Client {
+pub fn client() -> reqwest::Client {
     // A client needs a crypto provider. This fails only if one is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
     reqwest::Client::new()

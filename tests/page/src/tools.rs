@@ -1,5 +1,5 @@
-//! Runs the type checker and the linter for the page's files. `cargo xtask test` and `cargo xtask page-tools` install
-//! them from npm below the target directory.
+//! Runs the type checker and the linter for the page's files, and Grafana's grammar. `cargo xtask test` and
+//! `cargo xtask page-tools` install them from npm below the target directory.
 
 use std::{path::PathBuf, process::Command};
 
@@ -31,4 +31,20 @@ pub fn run(program: &str, arguments: &[&str]) -> Result<()> {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     ensure!(output.status.success(), "{}{}", text(&output.stdout), text(&output.stderr));
     Ok(())
+}
+
+/// Returns those of `queries` in which Grafana's grammar finds an error.
+///
+/// # Errors
+/// If the grammar or Node is not installed.
+pub fn refused_by_grafana(queries: &[String]) -> Result<Vec<String>> {
+    const PRINT_TREES: &str = "process.argv.slice(2).map(q => require(process.argv[1]).parser.parse(q)).join('\\n')";
+    const ERROR_NODE: char = '⚠';
+    let grammar = installed("page-tools", "node_modules/@grafana/lezer-logql/index.cjs")?;
+    let output =
+        Command::new("node").args(["--print", PRINT_TREES]).arg(grammar).args(queries).output().context("node")?;
+    let trees = String::from_utf8(output.stdout)?;
+    ensure!(trees.lines().count() == queries.len(), "{trees}{}", String::from_utf8_lossy(&output.stderr));
+    let refused = queries.iter().zip(trees.lines()).filter(|(_, tree)| tree.contains(ERROR_NODE));
+    Ok(refused.map(|(query, _)| query.clone()).collect())
 }

@@ -46,6 +46,8 @@ async fn words_and_identifiers_become_logql() -> Result<()> {
     browser.search("{app=`web`} | logfmt | top 3 by took").await?;
     browser.shows("#summary", "Top 3 of 600 lines").await?;
     browser.shows("#lines li:first-child", "took=599ms").await?;
+    browser.search("{app=`web`} | logfmt | __top__=`2 by took`").await?;
+    browser.shows("#summary", "Top 2 of 600 lines").await?;
     browser.search("{app=`sshd`} |= `0.2` | context 1").await?;
     browser.shows("#lines .context", "10.0.0.1").await?;
     browser.shows("#summary", "1 line ").await

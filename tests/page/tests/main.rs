@@ -1,9 +1,10 @@
-//! End-to-end tests of the search page, each with a browser and its own server.
+//! End-to-end tests of the search page, each with a browser and its own server, and of Grafana's requests.
 
 mod exploring;
 mod files;
 mod finding;
 mod following;
+mod grafana;
 mod looking;
 mod notices;
 mod numbers;
