@@ -41,6 +41,12 @@ pub fn read(text: &str) -> Result<u64, String> {
 
 /// Formats a size so that it parses back exactly: `1.5MB`, `20kB`, `4KiB`, `1537B`.
 pub fn format(bytes: u64) -> String {
+    // `4.1MB` is one byte short of 4 100 000, since the product of the floats is truncated.
+    with_unit(bytes).filter(|text| parse(text) == Some(bytes)).unwrap_or_else(|| format!("{bytes}B"))
+}
+
+/// Formats a size with a larger unit than bytes, if that needs no rounding.
+fn with_unit(bytes: u64) -> Option<String> {
     const DECIMAL: &[(&str, u64)] = &[
         ("PB", 1_000_000_000_000_000),
         ("TB", 1_000_000_000_000),
@@ -54,16 +60,14 @@ pub fn format(bytes: u64) -> String {
         let (whole, rest) = (bytes / size, bytes % size);
         // Loki writes one decimal below ten units and none above.
         if whole < 10 && rest.is_multiple_of(size / 10) {
-            return format!("{whole}.{}{unit}", rest / (size / 10));
+            return Some(format!("{whole}.{}{unit}", rest / (size / 10)));
         }
         if rest == 0 {
-            return format!("{whole}{unit}");
+            return Some(format!("{whole}{unit}"));
         }
     }
-    match BINARY.iter().find(|(_, size)| bytes >= *size && bytes.is_multiple_of(*size)) {
-        Some((unit, size)) => format!("{}{unit}", bytes / size),
-        None => format!("{bytes}B"),
-    }
+    let (unit, size) = BINARY.iter().find(|(_, size)| bytes >= *size && bytes.is_multiple_of(*size))?;
+    Some(format!("{}{unit}", bytes / size))
 }
 
 #[cfg(test)]
@@ -100,6 +104,7 @@ mod tests {
             (1024, "1KiB"),
             (1_500_000, "1.5MB"),
             (1_550_000, "1550000B"),
+            (4_100_000, "4100000B"),
             (15_000_000, "15MB"),
             (5 << 20, "5MiB"),
             (3_000_000_000, "3.0GB"),

@@ -107,7 +107,9 @@ impl LogExpr {
     #[must_use]
     pub fn without_errors(mut self) -> Self {
         let names = [ERROR_NAME, ERROR_DETAILS_NAME].map(|name| NameOrMatcher::Name(name.to_owned()));
+        let result = self.take_result_stage();
         self.stages.push(Stage::Drop(names.into()));
+        self.stages.extend(result.map(Stage::Result));
         self
     }
 }

@@ -12,7 +12,7 @@
 //!    and [`LineTest`] any line filter.
 //! 5. [`parse()`] and its variants: parsing plus validation of the stages. [`anchoring`] has the meaning of `|>` where
 //!    it destroys lines. [`PlainSearch`] turns plain words into a query with a `search` stage.
-//!    [`inner`] replaces inner queries with their values.
+//!    [`inner`] replaces inner queries with their values. [`nameable()`] lets a query test a label that is a keyword.
 //! 6. `analysis`: facts about a query that storage can prune with, such as [`LineConditions`].
 //! 7. [`Pipeline`]: runs the stages over a batch of rows. [`FieldPlan`] and [`FieldQuery`] find the fields that a query
 //!    reads from lines stored as columns.
@@ -37,6 +37,7 @@ mod line_regex;
 mod line_test;
 mod matcher;
 mod metric;
+mod nameable;
 mod parse;
 mod pipeline;
 mod plain;
@@ -60,6 +61,7 @@ pub use fields::{FieldPlan, FieldQuery};
 pub use line_test::LineTest;
 pub use matcher::{MatchOp, Matcher};
 pub use metric::Counted;
+pub use nameable::nameable;
 pub use parse::{
     TASK_BYTES_MAX, parse, parse_allow_empty, parse_log_selector, parse_log_selector_allow_empty, parse_log_task,
     parse_matchers, parse_matchers_allow_empty, parse_stored, parse_task,
@@ -74,4 +76,4 @@ pub use syntax::{
 };
 
 /// Version of the meaning of queries. Raise it when a query gets another result, so that no cache mixes the two.
-pub const SEMANTICS_VERSION: u32 = 1;
+pub const SEMANTICS_VERSION: u32 = 2;

@@ -12,6 +12,7 @@ mod parser;
 pub(crate) mod pattern;
 mod pretty;
 mod search;
+mod separator;
 mod token;
 mod validate;
 

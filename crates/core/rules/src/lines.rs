@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use skald_logql::{
-    Expr, LogExpr, MatchOp, Matcher, MetricExpr, parse,
-    syntax::ast::{Binary, BinaryOp, Grouping, LabelFilter, RangeAggregation, RangeOp, Stage},
+    Expr, LogExpr, MatchOp, Matcher, MetricExpr, nameable, parse,
+    syntax::ast::{Binary, BinaryOp, Grouping, LabelFilter, NameOrMatcher, RangeAggregation, RangeOp, Stage},
 };
 use skald_model::Labels;
 use skald_template::{LineResults, LogLine, Sample};
@@ -131,15 +131,22 @@ fn operands<'a>(binary: &'a Binary, mut series: Series<'a>) -> Vec<(&'a RangeAgg
 
 fn log_query(range: &RangeAggregation, series: &Series<'_>) -> LogExpr {
     let mut query = range.range.selector.clone();
-    let mut matchers: Vec<_> =
-        series.labels.iter().map(|(name, value)| Matcher::new(name, MatchOp::Eq, value)).collect();
+    let mut tests: Vec<_> = series.labels.iter().map(|(name, value)| (*name, MatchOp::Eq, *value)).collect();
     if let Some(unwrap) = &range.range.unwrap {
         query.stages.extend(unwrap.filters.iter().cloned().map(Stage::LabelFilter));
-        matchers.push(Matcher::new(&unwrap.label, MatchOp::Ne, ""));
+        tests.push((&unwrap.label, MatchOp::Ne, ""));
     }
-    // Only regular expressions can be invalid.
-    query.stages.extend(matchers.into_iter().flatten().map(LabelFilter::Matcher).map(Stage::LabelFilter));
+    query.stages.extend(tests.into_iter().flat_map(|(name, op, value)| stages_of_test(name, op, value)));
     query
+}
+
+/// The stages that test a label, which may be named like a keyword.
+fn stages_of_test(name: &str, op: MatchOp, value: &str) -> Vec<Stage> {
+    let (label, copy) = nameable(name);
+    // Only regular expressions can be invalid.
+    let filter = Matcher::new(&label, op, value).ok().map(LabelFilter::Matcher).map(Stage::LabelFilter);
+    let removal = copy.is_some().then(|| Stage::Drop(vec![NameOrMatcher::Name(label)]));
+    [copy, filter, removal].into_iter().flatten().collect()
 }
 
 #[cfg(test)]
@@ -164,6 +171,7 @@ mod tests {
             ("rate(A[1m]) * on (x) group_right (pod) rate(B[1m])", &["B"]),
             ("label_replace(rate(A[1m]), `pod`, `$1`, `x`, `(.*)`)", &["A"]),
             ("max_over_time(A | json | unwrap t | __error__=`` [1m]) by (pod)", &["A | json | __error__=`` P | t!=``"]),
+            ("rate(A | drop x | last 1 != `y` [1m])", &["A | drop x |= `` != `y` P"]),
             ("absent_over_time(A[1m]) or vector(1)", &[]),
         ];
         let expand =
@@ -174,6 +182,14 @@ mod tests {
             let expect: Vec<_> = expect.iter().map(|text| parse(&expand(text)).unwrap()).collect();
             assert_eq!(got, expect, "{rule}");
         }
+    }
+
+    #[test]
+    fn a_label_of_the_sample_may_be_a_keyword() {
+        let sample = Sample { labels: Labels::from_pairs([("offset", "7")]), value: 1.0 };
+        let queries = line_queries("rate({a=`b`} | json [1m])", &[sample], 0);
+        let expect = "{a=`b`} | json | label_format offset_=`{{.offset}}` | offset_=`7` | drop offset_";
+        assert_eq!(parse(&queries[0].text).unwrap(), parse(expect).unwrap());
     }
 
     #[test]

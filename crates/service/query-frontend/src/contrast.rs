@@ -179,10 +179,10 @@ impl Engine {
         }
         if let Some(filters) = filters {
             let mut selected = parts.all[0].clone();
-            // A value that is no number fails a comparison. Before the filters, the test keeps `!= "x"` apart from `drop`.
+            // A value that is no number fails a comparison.
             let no_error = Matcher::new(ERROR_NAME, MatchOp::Eq, "").map_err(QueryError::internal)?;
             let no_error = Stage::LabelFilter(LabelFilter::Matcher(no_error));
-            selected.log.stages.extend([no_error.clone()].into_iter().chain(filters).chain([no_error]));
+            selected.log.stages.extend(filters.into_iter().chain([no_error]));
             parts.all.insert(0, selected);
             parts.overlap = true;
         }

@@ -42,6 +42,8 @@ impl TenantLabel {
             let keeps = |by: &Grouping| by.labels.iter().any(|name| name == TENANT) != by.without;
             label.value = label.value.filter(|_| vector.grouping.as_ref().is_some_and(keeps));
             vector.grouping.iter_mut().for_each(regroup);
+            // The parser reads `by ()` as no grouping.
+            vector.grouping.take_if(|grouping| !grouping.without && grouping.labels.is_empty());
         }
         let mut selected = Ok(false);
         metric.for_each_range_mut(&mut |range| {

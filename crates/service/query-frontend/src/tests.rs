@@ -9,6 +9,7 @@ mod instants;
 mod limits;
 mod lines;
 mod picks;
+pub(crate) mod rewrites;
 mod shards;
 mod steps;
 mod surveys;

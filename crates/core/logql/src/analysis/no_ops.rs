@@ -66,11 +66,9 @@ fn reduce(filter: &mut LabelFilter, may_have_error: bool) -> bool {
         }
         LabelFilter::And(parts) => {
             parts.retain_mut(|part| reduce(part, may_have_error));
-            let left = parts.len();
-            if left == 1 {
-                *filter = parts.remove(0);
-            }
-            left > 0
+            let Some(left) = std::mem::take(parts).into_iter().reduce(LabelFilter::and) else { return false };
+            *filter = left;
+            true
         }
         _ => true,
     }

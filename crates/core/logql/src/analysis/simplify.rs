@@ -42,10 +42,6 @@ fn simplify(stages: &mut Vec<Stage>, used: Used) {
     if stages.len() < before {
         no_ops::remove(stages);
     }
-    // Ingesters get the text of the stages, in which `| drop a != "b"` would read as one.
-    for run in stages.split_mut(|stage| !matches!(stage, Stage::Drop(_) | Stage::Keep(_) | Stage::LineFilter(_))) {
-        run.sort_by_key(|stage| !matches!(stage, Stage::LineFilter(_)));
-    }
 }
 
 #[cfg(test)]
@@ -76,7 +72,7 @@ mod tests {
             ("| line_format `{{div 1 .b}}`", None),
             ("| line_format `{{div 1 .b}}` | drop __error__", Some("")),
             ("| label_format b=a", None),
-            ("| drop b | c=~`.*` != `x`", Some("!= `x` | drop b")),
+            ("| drop b | c=~`.*` != `x`", Some("| drop b |= `` != `x`")),
         ];
         let by = Grouping { without: false, labels: vec!["a".to_owned()] };
         for (stages, expect) in cases {

@@ -10,10 +10,13 @@ use skald_go_compat::{
 };
 use skald_model::{RankOrder, Ranking};
 
-use super::ast::{
-    Binary, Conversion, Expr, Extraction, Group, Grouping, LabelFormat, LabelFormatSource, LabelReplace, LineFilter,
-    LineFilterText, LogExpr, LogRange, MetricExpr, NameOrMatcher, RangeAggregation, ResultStage, Stage, Unwrap,
-    VectorAggregation, VectorMatching,
+use super::{
+    ast::{
+        Binary, Conversion, Expr, Extraction, Group, Grouping, LabelFormat, LabelFormatSource, LabelReplace,
+        LineFilter, LineFilterText, LogExpr, LogRange, MetricExpr, NameOrMatcher, RangeAggregation, ResultStage, Stage,
+        Unwrap, VectorAggregation, VectorMatching,
+    },
+    separator::with_separators,
 };
 
 /// Writes `items` with `separator` between them.
@@ -43,11 +46,23 @@ impl Display for Expr {
 
 impl Display for LogExpr {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str("{")?;
-        join(f, &self.matchers, ", ", |f, matcher| matcher.fmt(f))?;
-        f.write_str("}")?;
-        self.stages.iter().try_for_each(|stage| write!(f, " {stage}"))
+        write_log(f, self, |f, stage| stage.fmt(f))
     }
+}
+
+fn write_log(
+    f: &mut Formatter<'_>,
+    log: &LogExpr,
+    write_stage: impl Fn(&mut Formatter<'_>, &Stage) -> fmt::Result,
+) -> fmt::Result {
+    f.write_str("{")?;
+    join(f, &log.matchers, ", ", |f, matcher| matcher.fmt(f))?;
+    f.write_str("}")?;
+    for stage in with_separators(&log.stages) {
+        f.write_str(" ")?;
+        write_stage(f, stage)?;
+    }
+    Ok(())
 }
 
 impl Display for Stage {

@@ -6,6 +6,7 @@ use skald_go_compat::{duration::format_prometheus, literal::quote};
 use super::{
     ast::{Binary, BinaryOp, Expr, Grouping, LogExpr, LogRange, MetricExpr, Stage},
     display::{GroupingText, Modifiers},
+    separator::with_separators,
 };
 
 /// Maximum length in bytes of a part that stays on one line, excluding the indent.
@@ -32,7 +33,7 @@ fn log_lines(log: &LogExpr, level: usize) -> String {
     let mut lines = vec![selector.to_string()];
     // Consecutive line filters share a line until one does not fit.
     let (mut in_a_row, mut shares) = (false, false);
-    for stage in &log.stages {
+    for stage in with_separators(&log.stages) {
         let text = stage.to_string();
         let filters = matches!(stage, Stage::LineFilter(_));
         let last = lines.last_mut().expect("the selector is always the first line");

@@ -1,19 +1,26 @@
-//! Generated syntax trees must round-trip through both the one-line and the pretty format.
+//! Generated syntax trees must round-trip through both the one-line and the pretty format, also after rewrites.
 
 use proptest::prelude::*;
 use skald_logql::{
-    Expr, LogExpr, MatchOp, Matcher, MetricExpr, parse, pretty,
+    Expr, LogExpr, MatchOp, Matcher, MetricEvaluator, MetricExpr, MetricParams, filters_of, parse, parse_task,
+    plan::Distribution,
+    pretty,
     syntax::ast::{
-        Binary, BinaryOp, CompareOp, Comparison, Conversion, Extraction, Group, Grouping, LabelFilter, LabelFormat,
-        LabelFormatSource, LabelReplace, LineFilter, LineFilterOp, LineFilterText, LogRange, NameOrMatcher,
-        RangeAggregation, RangeOp, Stage, Unwrap, VectorAggregation, VectorMatching, VectorOp,
+        Binary, BinaryOp, CompareOp, Comparison, Conversion, Extraction, Group, Grouping, InnerQuery, LabelFilter,
+        LabelFormat, LabelFormatSource, LabelReplace, LineFilter, LineFilterOp, LineFilterText, LogRange,
+        NameOrMatcher, RangeAggregation, RangeOp, ResultStage, Search, Stage, Unwrap, VectorAggregation,
+        VectorMatching, VectorOp,
     },
 };
+use skald_model::{RankOrder, Ranking, Timestamp};
 
-const SECOND: i64 = 1_000_000_000;
+use crate::compare::{SECOND, cases};
+
+/// Label names that have another meaning in some places.
+const WORDS: &[&str] = &["sum", "rate", "ip", "bytes", "top", "last", "per", "context", "search", "in", "not"];
 
 fn name() -> impl Strategy<Value = String> {
-    prop_oneof!["[a-z_][a-z0-9_]{1,6}", Just("sum".to_owned()), Just("rate".to_owned())]
+    prop_oneof!["[a-z_][a-z0-9_]{1,6}", prop::sample::select(WORDS).prop_map(str::to_owned)]
         .prop_filter("keywords are no names", |name| parse(&format!("{{{name}=\"x\"}}")).is_ok())
 }
 
@@ -25,7 +32,7 @@ fn matcher() -> impl Strategy<Value = Matcher> {
     prop_oneof![
         (name(), prop_oneof![Just(MatchOp::Eq), Just(MatchOp::Ne)], text())
             .prop_map(|(n, op, v)| Matcher::new(&n, op, &v).unwrap()),
-        (name(), prop_oneof![Just(MatchOp::Re), Just(MatchOp::NotRe)], "[a-z]{1,4}(\\.\\*|\\\\d)?")
+        (name(), prop_oneof![Just(MatchOp::Re), Just(MatchOp::NotRe)], r"[a-z`\r\n]{1,4}(\.\*|\\d)?|\.[*+]")
             .prop_map(|(n, op, v)| Matcher::new(&n, op, &v).unwrap()),
     ]
 }
@@ -39,17 +46,17 @@ fn number() -> impl Strategy<Value = f64> {
     prop_oneof![(-1000i32..1000).prop_map(f64::from), (0.0..1e9f64), Just(1e30), Just(1.5e-7)]
 }
 
+fn size() -> impl Strategy<Value = u64> {
+    prop_oneof![0u64..10_000_000_000, (1u64..100, 0u32..5).prop_map(|(tenths, unit)| tenths * 100 * 1000u64.pow(unit))]
+}
+
 fn label_filter() -> impl Strategy<Value = LabelFilter> {
     let leaf = prop_oneof![
         matcher().prop_map(LabelFilter::Matcher),
         (name(), compare(), number()).prop_map(|(name, op, value)| LabelFilter::Number(Comparison { name, op, value })),
         (name(), compare(), -100_000 * SECOND..100_000 * SECOND)
             .prop_map(|(name, op, value)| LabelFilter::Duration(Comparison { name, op, value })),
-        (name(), compare(), 0u64..10_000_000_000).prop_map(|(name, op, value)| LabelFilter::Bytes(Comparison {
-            name,
-            op,
-            value
-        })),
+        (name(), compare(), size()).prop_map(|(name, op, value)| LabelFilter::Bytes(Comparison { name, op, value })),
         (name(), any::<bool>()).prop_map(|(name, negative)| LabelFilter::Ip {
             name,
             negative,
@@ -130,21 +137,57 @@ fn stage() -> impl Strategy<Value = Stage> {
     ]
 }
 
-fn log() -> impl Strategy<Value = LogExpr> {
-    (prop::collection::vec(matcher(), 0..3), prop::collection::vec(stage(), 0..4)).prop_map(|(mut matchers, mut stages)| {
+/// Stages whose texts may join, and those between them that rewrites remove.
+fn adjoining_stage() -> impl Strategy<Value = Stage> {
+    let texts = ["| drop a", "| keep a", "!= `x`", "!~ `x`", "|= ``", "| a=~`.*` and (b=`1` and c=`2`) and d=`3`"];
+    let stages = texts.map(|text| parse_task(&format!("{{}} {text}")).unwrap().selectors()[0].stages[0].clone());
+    prop::sample::select(stages.to_vec())
+}
+
+/// Log queries without inner queries and result stages.
+fn pipeline() -> BoxedStrategy<LogExpr> {
+    let search = text().prop_map(|text| Stage::Search(Search::parse(&text).unwrap()));
+    let stages = prop::collection::vec(prop_oneof![6 => stage(), 6 => adjoining_stage(), 1 => search], 0..6);
+    let log = (prop::collection::vec(matcher(), 0..3), stages).prop_map(|(mut matchers, stages)| {
         matchers.push(Matcher::new("app", MatchOp::Eq, "x").unwrap());
-        // Remove stages that cannot be written: `| keep a != "b"` parses as one stage with a matcher.
-        let mut after_names = false;
-        stages.retain(|stage| {
-            let ambiguous = after_names
-                && matches!(stage, Stage::LineFilter(filter) if matches!(filter.op, LineFilterOp::NotContains | LineFilterOp::NotRegex));
-            if !ambiguous {
-                after_names = matches!(stage, Stage::Drop(_) | Stage::Keep(_));
-            }
-            !ambiguous
-        });
         LogExpr { matchers, stages }
-    })
+    });
+    log.boxed()
+}
+
+fn ranking() -> impl Strategy<Value = ResultStage> {
+    let order = prop_oneof![
+        Just(RankOrder::First),
+        Just(RankOrder::Last),
+        name().prop_map(RankOrder::Top),
+        name().prop_map(RankOrder::Bottom)
+    ];
+    (order, 1u32..=1_000_000, prop::collection::vec(name(), 0..3))
+        .prop_map(|(order, count, per)| ResultStage::Ranked(Ranking { order, count, per }))
+}
+
+fn with_result((mut log, stage): (LogExpr, Option<ResultStage>)) -> LogExpr {
+    log.stages.extend(stage.map(Stage::Result));
+    log
+}
+
+/// Log queries without result stages.
+fn log() -> BoxedStrategy<LogExpr> {
+    let inner = (name(), any::<bool>(), (pipeline(), prop::option::of(ranking())).prop_map(with_result))
+        .prop_map(|(name, negative, log)| LabelFilter::In(Box::new(InnerQuery { name, negative, log })));
+    let outer =
+        (pipeline(), inner, prop::option::of(label_filter()), 0usize..6).prop_map(|(mut log, inner, other, at)| {
+            let filter = other.into_iter().fold(inner, LabelFilter::or);
+            log.stages.insert(at.min(log.stages.len()), Stage::LabelFilter(filter));
+            log
+        });
+    prop_oneof![5 => pipeline(), 1 => outer].boxed()
+}
+
+fn query() -> impl Strategy<Value = Expr> {
+    let context = (0u32..=1000, 0u32..=1000).prop_map(|(before, after)| ResultStage::Context { before, after });
+    let log = (log(), prop::option::of(prop_oneof![ranking(), context])).prop_map(with_result);
+    prop_oneof![log.prop_map(Expr::Log), metric().prop_map(Expr::Metric)]
 }
 
 fn grouping() -> impl Strategy<Value = Grouping> {
@@ -228,15 +271,60 @@ fn metric() -> impl Strategy<Value = MetricExpr> {
     })
 }
 
+/// Returns the queries that frontends and queriers derive from `expr`, if its inner queries find `values`.
+fn rewrites(mut expr: Expr, values: &[String]) -> Vec<Expr> {
+    let mut logs: Vec<LogExpr> = expr.all_selectors().into_iter().map(|log| log.clone().without_errors()).collect();
+    expr.resolve_inner(vec![values.to_vec(); expr.inner_queries().len()]).unwrap();
+    for log in expr.selectors() {
+        let mut lines = log.clone();
+        lines.take_result_stage();
+        logs.extend([lines, log.filtering(), filters_of(log)]);
+    }
+    let mut rewritten = vec![expr.clone()];
+    if let Expr::Metric(metric) = &expr {
+        rewritten.extend(Distribution::of(metric).leaves().iter().map(|leaf| Expr::Metric(leaf.expr.clone())));
+        let params = MetricParams { start: Timestamp(0), end: Timestamp(0), step_ns: 0, max_series: 1 };
+        let evaluator = MetricEvaluator::new(&expr, params).unwrap();
+        logs.extend(evaluator.needs().iter().map(|need| need.selector.clone()));
+    }
+    rewritten.extend(logs.into_iter().map(Expr::Log));
+    rewritten
+}
+
+#[test]
+fn stages_are_separated_in_plain_logql() {
+    for (stages, expect) in [
+        ("| drop a | last 1 != `b`", r#"| drop a |= "" != "b" | last 1"#),
+        ("| keep a | last 1 !~ `b`", r#"| keep a |= "" !~ "b" | last 1"#),
+        ("| drop a |= `` != `b`", r#"| drop a |= "" != "b""#),
+        ("| drop a |= `` |= `` != `b`", r#"| drop a |= "" |= "" != "b""#),
+        ("| drop a != `b` != `c`", r#"| drop a!="b" != "c""#),
+        ("| drop a !> `b`", r#"| drop a !> "b""#),
+    ] {
+        assert_eq!(parse_task(&format!("{{}} {stages}")).unwrap().to_string(), format!("{{}} {expect}"));
+    }
+}
+
+#[test]
+fn long_filters_around_and_within_an_inner_query_round_trip() {
+    let others = " or a=`1`".repeat(300);
+    let expr = parse(&format!("{{a=`b`}} | a in ({{a=`b`}} | a=`0`{others}){others}")).unwrap();
+    assert_eq!(parse(&expr.to_string()), Ok(expr));
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: cases(400), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn trees_round_trip(expr in prop_oneof![log().prop_map(Expr::Log), metric().prop_map(Expr::Metric)]) {
+    fn trees_round_trip(expr in query(), values in prop::collection::vec(text(), 0..3)) {
         let text = expr.to_string();
         prop_assert_eq!(parse(&text), Ok(expr.clone()), "{}", text);
         let laid_out = pretty(&expr);
-        prop_assert_eq!(parse(&laid_out), Ok(expr), "{}", laid_out);
+        prop_assert_eq!(parse(&laid_out), Ok(expr.clone()), "{}", laid_out);
+        for rewritten in rewrites(expr, &values) {
+            let text = rewritten.to_string();
+            prop_assert_eq!(parse_task(&text), Ok(rewritten), "{}", text);
+        }
     }
 
     #[test]

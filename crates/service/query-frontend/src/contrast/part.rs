@@ -97,13 +97,11 @@ impl Part {
     }
 }
 
-/// Returns a label that has the value of `field`, and the stages that set it. A keyword such as `offset` is no label
-/// name in LogQL, but templates can read it.
+/// Like [`skald_logql::nameable()`], with the stage as text.
 pub(super) fn nameable(field: &str) -> (String, String) {
-    match skald_logql::parse_task(&format!("sum by ({field}) (vector(1))")) {
-        Ok(_) => (field.to_owned(), String::new()),
-        Err(_) => (format!("{field}_"), format!("| label_format {field}_=`{{{{.{field}}}}}` ")),
-    }
+    let (label, stage) = skald_logql::nameable(field);
+    // Users see this text, and the template has no backquote or escape.
+    (label, stage.map_or_else(String::new, |stage| format!("{stage} ").replace('"', "`")))
 }
 
 impl Engine {

@@ -94,3 +94,23 @@ fn aggregation_of(leaf: &mut MetricExpr) -> Option<&mut RangeAggregation> {
         _ => None,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use skald_logql::{Expr, parse_task};
+
+    use super::*;
+    use crate::tests::rewrites::log_queries;
+
+    #[test]
+    fn pieces_have_the_pipeline_of_their_leaf() {
+        for log in log_queries() {
+            let whole = parse_task(&format!("sum(rate({log} [1d]))")).unwrap();
+            let Expr::Metric(expr) = whole.clone() else { panic!("{log}") };
+            let pieces = Pieces::of(&Leaf { expr, merge: Merge::Sum, kept: None }, DAY_NS + 7, DAY_NS / 24).unwrap();
+            for task in pieces.ends.into_iter().chain([pieces.intervals.unwrap()]) {
+                assert_eq!(parse_task(&task.query).unwrap().selectors(), whole.selectors());
+            }
+        }
+    }
+}

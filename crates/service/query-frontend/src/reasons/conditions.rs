@@ -116,7 +116,21 @@ fn with(log: &LogExpr, stage: Stage) -> LogExpr {
 
 #[cfg(test)]
 mod tests {
+    use skald_logql::{Expr, parse_task};
+
     use super::*;
+
+    #[test]
+    fn the_queries_of_conditions_round_trip() {
+        for text in crate::tests::rewrites::log_queries() {
+            let Ok(Expr::Log(log)) = parse_task(&text) else { panic!("{text}") };
+            for Condition { alone, field, .. } in of(&log, 9) {
+                for query in field.map(|field| field.present).into_iter().chain([alone]) {
+                    assert_eq!(parse_task(&query.to_string()), Ok(Expr::Log(query)));
+                }
+            }
+        }
+    }
 
     #[test]
     fn each_condition_keeps_the_stages_that_it_needs() {

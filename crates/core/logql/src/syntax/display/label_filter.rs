@@ -7,11 +7,11 @@ use std::fmt::{self, Display, Formatter};
 
 use skald_go_compat::{bytes, duration, literal::quote};
 
-use super::join;
+use super::{join, write_log};
 use crate::{
     matcher::MatchOp,
     syntax::{
-        ast::{Comparison, LabelFilter},
+        ast::{Comparison, InnerQuery, LabelFilter, Stage},
         parser::DEPTH_MAX,
     },
 };
@@ -27,6 +27,13 @@ fn depth_in_pairs(filter: &LabelFilter) -> usize {
     match filter {
         LabelFilter::And(operands) | LabelFilter::Or(operands) => {
             operands.len() + operands.iter().map(depth_in_pairs).max().unwrap_or(0)
+        }
+        LabelFilter::In(inner) => {
+            let depths = inner.log.stages.iter().map(|stage| match stage {
+                Stage::LabelFilter(filter) => depth_in_pairs(filter),
+                _ => 0,
+            });
+            1 + depths.max().unwrap_or(0)
         }
         _ => 0,
     }
@@ -45,9 +52,7 @@ fn write(f: &mut Formatter<'_>, filter: &LabelFilter, in_pairs: bool) -> fmt::Re
         LabelFilter::Ip { name, negative, pattern } => {
             write!(f, "{name}{}ip({})", if *negative { "!=" } else { "=" }, quote(pattern))
         }
-        LabelFilter::In(inner) => {
-            write!(f, "{} {} ({})", inner.name, if inner.negative { "not in" } else { "in" }, inner.log)
-        }
+        LabelFilter::In(inner) => write_inner(f, inner, in_pairs),
         LabelFilter::And(operands) if in_pairs => write_pairs(f, operands, " , "),
         LabelFilter::Or(operands) if in_pairs => write_pairs(f, operands, " or "),
         // `and` binds tighter than `or`, and both are left-associative.
@@ -56,6 +61,19 @@ fn write(f: &mut Formatter<'_>, filter: &LabelFilter, in_pairs: bool) -> fmt::Re
         }
         LabelFilter::Or(operands) => write_chain(f, operands, " or ", |operand| matches!(operand, LabelFilter::Or(_))),
     }
+}
+
+/// Writes an inner query. Its filters share the nesting limit of the filter around it.
+fn write_inner(f: &mut Formatter<'_>, inner: &InnerQuery, in_pairs: bool) -> fmt::Result {
+    write!(f, "{} {} (", inner.name, if inner.negative { "not in" } else { "in" })?;
+    write_log(f, &inner.log, |f, stage| match stage {
+        Stage::LabelFilter(filter) => {
+            f.write_str("| ")?;
+            write(f, filter, in_pairs)
+        }
+        other => other.fmt(f),
+    })?;
+    f.write_str(")")
 }
 
 fn compare<T>(f: &mut Formatter<'_>, c: &Comparison<T>, value: &str) -> fmt::Result {

@@ -1,9 +1,12 @@
 //! The stages of a pipeline.
 
 use super::{Kind, ParseError, Parsed, Parser};
-use crate::syntax::ast::{
-    Extraction, Grouping, LabelFormat, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, NameOrMatcher,
-    ResultStage, Search, Stage,
+use crate::syntax::{
+    ast::{
+        Extraction, Grouping, LabelFormat, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, NameOrMatcher,
+        ResultStage, Search, Stage,
+    },
+    separator::without_separators,
 };
 
 /// The stages of a pipeline, with those apart whose place does not matter.
@@ -50,6 +53,7 @@ impl Parser {
                     None => stages.list.push(self.stage()?),
                 }
             } else {
+                stages.list = without_separators(stages.list);
                 return Ok(stages);
             }
         }
