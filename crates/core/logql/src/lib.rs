@@ -5,7 +5,7 @@
 //!
 //! 1. Go's literals, durations, sizes and regex dialect, from [`skald_go_compat`]. [`Matcher`] builds on them.
 //!    [`demoted`] applies matchers to labels that are stored as metadata, and restores their streams. [`label_names`]
-//!    has the rules for naming and renaming extracted labels.
+//!    has the rules for naming and renaming extracted labels. [`Number`] compares large integers exactly.
 //! 2. [`syntax`]: from text to a tree and back.
 //! 3. `ip`: the addresses of `ip()`. `required`: the literals that a line must contain to match a filter.
 //! 4. `stage`: the compiled stages, one file each, working on a `row`. [`PatternFilter`] is the `|>` filter on its own,
@@ -38,6 +38,7 @@ mod line_test;
 mod matcher;
 mod metric;
 mod nameable;
+mod number;
 mod parse;
 mod pipeline;
 mod plain;
@@ -62,6 +63,7 @@ pub use line_test::LineTest;
 pub use matcher::{MatchOp, Matcher};
 pub use metric::Counted;
 pub use nameable::nameable;
+pub use number::Number;
 pub use parse::{
     TASK_BYTES_MAX, parse, parse_allow_empty, parse_log_selector, parse_log_selector_allow_empty, parse_log_task,
     parse_matchers, parse_matchers_allow_empty, parse_stored, parse_task,

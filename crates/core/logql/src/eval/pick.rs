@@ -21,6 +21,7 @@ use crate::{
     budget::{Account, Budget},
     entries::{LogEntries, LogEntry},
     error::QueryError,
+    number::Number,
     pipeline::{Passed, Program, runs},
     row::{NameId, Names, label_hash},
     stage::{Needed, unwrap::convert},
@@ -29,7 +30,7 @@ use crate::{
 
 /// Sort key of a row, best first: its rank, its directed timestamp, its place, its hash and the hash of its group. The
 /// first two are 0 for [`Pick::Near`].
-type Key = (u64, i64, Place, u64, u128);
+type Key = (u128, i64, Place, u64, u128);
 
 /// Chooses lines of one log query. The rows must be free of duplicates.
 #[derive(Debug)]
@@ -134,8 +135,8 @@ impl Picker {
     /// Leaves the rows with the largest hash to the next page, unless there are no others.
     fn drop_last_hash(&mut self) -> Result<Option<u64>, QueryError> {
         let has_more = matches!(self.pick, Pick::HashedFrom(_)) && self.keys.len() == self.params.limit;
-        let Some(last) = self.keys.iter().map(|key| key.0).max().filter(|_| has_more) else { return Ok(None) };
-        self.params.limit = self.keys.iter().filter(|key| key.0 < last).count();
+        let Some(last) = self.keys.iter().map(|key| key.0 as u64).max().filter(|_| has_more) else { return Ok(None) };
+        self.params.limit = self.keys.iter().filter(|key| key.0 < u128::from(last)).count();
         if self.params.limit == 0 {
             return Ok(last.checked_add(1));
         }
@@ -165,7 +166,9 @@ impl Picker {
                         let value = self.label.and_then(|label| passed.labels.get_text(passed.view, label));
                         rank_of(&ranking.order, value.as_deref())
                     }
-                    Pick::HashedFrom(first) => Some(content_hash(&shown, rows, row)).filter(|hash| hash >= first),
+                    Pick::HashedFrom(first) => {
+                        Some(content_hash(&shown, rows, row)).filter(|hash| hash >= first).map(u128::from)
+                    }
                     Pick::Near { .. } => Some(0),
                 };
                 let time = if is_near { 0 } else { directed(direction, place.timestamp) };
@@ -237,7 +240,7 @@ pub fn merge_picked(parts: Vec<LogEntries>, pick: &Pick, direction: Direction, l
     let Pick::Ranked(ranking) = pick else { return LogEntries::interleave(parts, direction) };
     let mut all = LogEntries::interleave(parts, ranking.order.direction(direction));
     if let Some(label) = ranking.order.label() {
-        all.sort_by_key(|entry| rank_of(&ranking.order, Some(value_of(entry, label))).unwrap_or(u64::MAX));
+        all.sort_by_key(|entry| rank_of(&ranking.order, Some(value_of(entry, label))).unwrap_or(u128::MAX));
     }
     let groups = all.iter().map(|entry| ranking.per.iter().map(|label| value_of(entry, label)).collect::<Vec<_>>());
     let is_best: Vec<bool> = groups.map(group_quota(ranking)).collect();
@@ -274,7 +277,7 @@ fn group_hash(per: &[(NameId, u64)], passed: &Passed<'_>) -> u128 {
 }
 
 /// Returns the rank of a line whose ranking label has `value`, smaller for better lines, or `None` if it is left out.
-fn rank_of(order: &RankOrder, value: Option<&str>) -> Option<u64> {
+fn rank_of(order: &RankOrder, value: Option<&str>) -> Option<u128> {
     match order {
         RankOrder::First | RankOrder::Last => Some(0),
         RankOrder::Top(_) => value_rank(value?),
@@ -308,10 +311,13 @@ fn lists(items: &[NameOrMatcher], name: &str, value: &str) -> bool {
 }
 
 /// Maps a number, duration or size to an integer that is smaller for larger values.
-fn value_rank(text: &str) -> Option<u64> {
+fn value_rank(text: &str) -> Option<u128> {
     let conversions = [Conversion::Number, Conversion::Duration, Conversion::Bytes];
     let value = conversions.into_iter().find_map(|kind| convert(kind, text).ok()).filter(|value| !value.is_nan())?;
-    Some(if value.is_sign_negative() { value.to_bits() } else { i64::MAX as u64 - value.to_bits() })
+    let Number { rounded, remainder } = Number::new(text, value);
+    let high = if rounded.is_sign_negative() { rounded.to_bits() } else { i64::MAX as u64 - rounded.to_bits() };
+    let low = i16::MAX.abs_diff(remainder);
+    Some((u128::from(high) << u16::BITS) | u128::from(low))
 }
 
 /// Returns a hash that all copies of a row share, even if one has a demoted label among its metadata.

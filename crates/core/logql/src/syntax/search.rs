@@ -15,7 +15,7 @@ use super::{
     ParseError,
     ast::{CompareOp, FieldTest, Search, SearchTerm, SearchText, Unit},
 };
-use crate::label_names::sanitize;
+use crate::{label_names::sanitize, number::Number};
 
 /// Limit on the words, operators and parentheses of a search. It also bounds the depth of its tree.
 const TOKENS_MAX: usize = 256;
@@ -216,8 +216,8 @@ fn comparison(text: &str) -> Option<FieldTest> {
     let number = limit.parse::<f64>().ok().filter(|number| number.is_finite()).map(|n| (Unit::Number, n));
     let seconds = || duration::read_go(limit).ok().map(|ns| (Unit::Duration, duration::seconds(ns)));
     let size = || bytes::read(limit).ok().map(|bytes| (Unit::Bytes, bytes as f64));
-    let (unit, limit) = number.or_else(seconds).or_else(size)?;
-    Some(FieldTest::Compare(op, unit, limit))
+    let (unit, rounded) = number.or_else(seconds).or_else(size)?;
+    Some(FieldTest::Compare(op, unit, Number::new(limit, rounded)))
 }
 
 /// Writes the term as a plain search.
@@ -252,7 +252,7 @@ mod tests {
             SearchTerm::Field { name, test: FieldTest::Has(searched), .. } => format!("{name} has {}", text(searched)),
             SearchTerm::Field { name, test: FieldTest::Equals(value), .. } => format!("{name} is {value}"),
             SearchTerm::Field { name, test: FieldTest::Compare(op, kind, limit), .. } => {
-                format!("{name} {} {limit} {kind:?}", op.symbol())
+                format!("{name} {} {} {kind:?}", op.symbol(), limit.rounded)
             }
             SearchTerm::Not(term) => format!("not[{}]", shown(term)),
             SearchTerm::All(terms) => format!("all[{}]", list(terms)),

@@ -215,6 +215,49 @@ fn rankings_agree_with_the_reference() {
     });
 }
 
+/// Returns a row for each line, a second apart.
+fn rows_of(lines: impl IntoIterator<Item = String>) -> Vec<Row> {
+    let stream = Map::from([("app".to_owned(), "a".to_owned())]);
+    let row = |(line, at)| Row { stream: stream.clone(), time: at * SECOND, arrival: 0, line, metadata: Map::new() };
+    lines.into_iter().zip(1i64..).map(row).collect()
+}
+
+#[test]
+fn integers_of_64_bits_compare_exactly() {
+    const CENTRES: [i128; 7] = [0, 1 << 53, -(1 << 53), 1_790_000_000_000_000_000, 1 << 63, -(1 << 63), 1 << 64];
+    run(cases(50), |seed, coverage| {
+        let choices = &mut Choices::new(&seed.query, coverage);
+        let centre = choices.pick(&CENTRES);
+        let numbers: Vec<i128> =
+            (0..30).map(|_| centre + choices.pick(&[0, 1, -1, 2, -2, 129, -1024, -1025])).collect();
+        let form = choices.pick(&["n=N", r#"{"n":N}"#, r#"{"n":"N"}"#, "n=N.0"]);
+        let line = |number: &i128| form.replace('N', &number.to_string());
+        let rows = rows_of(numbers.iter().map(line));
+        let request = LogRequest { start: 0, end: 60 * SECOND, direction: Direction::Forward, limit: 99, interval: 0 };
+        let limit = numbers[0];
+        let search = |op| format!("| search `n:{op}{limit}` | first 99");
+        let passing = |holds: fn(&i128, &i128) -> bool| numbers.iter().filter(|n| holds(n, &limit)).map(line).collect();
+        let mut sorted = numbers.clone();
+        sorted.sort_unstable();
+        let table: [(String, Vec<String>); 6] = [
+            ("| bottom 9 by n".to_owned(), sorted.iter().take(9).map(line).collect()),
+            ("| top 9 by n per app".to_owned(), sorted.iter().rev().take(9).map(line).collect()),
+            (search(">"), passing(i128::gt)),
+            (search(">="), passing(i128::ge)),
+            (search("<"), passing(i128::lt)),
+            (search("<="), passing(i128::le)),
+        ];
+        for (stages, expect) in table {
+            let Ok(Expr::Log(mut log)) = parse(&format!("{{app=`a`}} | json | logfmt {stages}")) else { panic!() };
+            let Some(ResultStage::Ranked(ranking)) = log.take_result_stage() else { panic!("{stages}") };
+            let got = ranked(&log, &ranking, &request, &rows, &seed.cuts);
+            let got: Vec<_> = got.iter().map(|entry| String::from_utf8_lossy(entry.line())).collect();
+            assert_eq!(got, expect, "{stages}");
+        }
+        Ok(())
+    });
+}
+
 #[test]
 fn the_groups_of_a_ranking_cost_no_memory() {
     let Expr::Log(mut log) = parse("{app=`a`} | logfmt | last 1 per user").unwrap() else { panic!() };

@@ -6,6 +6,7 @@ use skald_model::{DETECTED_LEVEL, LineCondition, UNKNOWN_SERVICE};
 use super::needle::{Haystack, Needle, Piece};
 use crate::{
     label_names::stem,
+    number::Number,
     stage::{line_fields::line_fields, unwrap::convert},
     syntax::ast::{CompareOp, Conversion, FieldTest, SearchText, Unit},
 };
@@ -33,7 +34,7 @@ struct Field {
 enum ValueTest {
     Has(Needle),
     Equals(String),
-    Compare(CompareOp, Conversion, f64),
+    Compare(CompareOp, Conversion, Number),
 }
 
 /// The findings of a leaf in the parts of a record that it has seen.
@@ -139,8 +140,9 @@ impl Field {
         seen.has_value = match &self.test {
             ValueTest::Has(needle) => needle.is_whole_in(value),
             ValueTest::Equals(text) => value.bytes == text.as_bytes(),
-            ValueTest::Compare(op, conversion, limit) => str::from_utf8(value.bytes)
-                .is_ok_and(|text| convert(*conversion, text).is_ok_and(|number| op.holds(&number, limit))),
+            ValueTest::Compare(op, conversion, limit) => str::from_utf8(value.bytes).is_ok_and(|text| {
+                convert(*conversion, text).is_ok_and(|rounded| op.holds(&Number::new(text, rounded), limit))
+            }),
         };
     }
 }

@@ -69,7 +69,7 @@ fn holds(test: &FieldTest, value: &str) -> bool {
                 Unit::Duration => quantity::duration(value).map(|ns| ns / 1e9),
                 Unit::Bytes => quantity::bytes(value),
             };
-            number.is_some_and(|number| op.holds(&number, limit))
+            number.is_some_and(|number| op.holds(&number, &limit.rounded))
         }
         FieldTest::Has(text @ (SearchText::Word(typed) | SearchText::Phrase(typed))) => {
             let whole = regex(&format!("^{}$", pattern(text, typed, "(?s:.*)")));

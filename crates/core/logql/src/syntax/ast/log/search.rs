@@ -1,6 +1,7 @@
 //! `| search "…"`: plain search over the whole record.
 
 use super::label_filter::CompareOp;
+use crate::number::Number;
 
 /// A plain search. It tests the record as it was stored, so its place in a pipeline does not matter.
 #[derive(Clone, Debug, PartialEq)]
@@ -50,7 +51,7 @@ pub enum FieldTest {
     /// `name:=text`: the value is exactly this.
     Equals(String),
     /// `name:>500`: the value converts to a number that compares so with the limit.
-    Compare(CompareOp, Unit, f64),
+    Compare(CompareOp, Unit, Number),
 }
 
 /// The unit of the limit in a comparison. Values are converted to it.
