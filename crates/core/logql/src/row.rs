@@ -6,6 +6,7 @@
 
 mod labels;
 mod names;
+mod nesting;
 mod parsed;
 mod view;
 
@@ -13,6 +14,7 @@ use skald_job::Reservation;
 
 pub(crate) use labels::RowLabels;
 pub(crate) use names::{ERROR, ERROR_DETAILS, NameId, Names, label_hash};
+pub(crate) use nesting::Nesting;
 pub(crate) use view::StreamView;
 
 /// The line of a row, which some stages replace.

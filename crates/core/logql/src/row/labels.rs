@@ -7,7 +7,7 @@ use skald_job::Reservation;
 use skald_model::{Labels, LabelsBuilder};
 use smallvec::SmallVec;
 
-use super::{ERROR, ERROR_DETAILS, NameId, Names, names::is_error, parsed::ParsedLabels, view::StreamView};
+use super::{ERROR, ERROR_DETAILS, NameId, Names, Nesting, names::is_error, parsed::ParsedLabels, view::StreamView};
 
 /// Copies of a row's values that may exist before they are charged to the query: the arena, two keys and a label set.
 const COPIES: usize = 4;
@@ -25,13 +25,16 @@ pub(crate) struct RowLabels {
     details: String,
     /// Index of the row in the batch.
     row: usize,
-    /// The values in the arena that are the elements of an array, each with the number of that array.
-    arrays: Vec<(Range<u32>, u64)>,
+    /// The labels that have the elements of an array, each with its value in the arena.
+    arrays: Vec<(NameId, Range<u32>, Nesting)>,
+    /// Memory of the nestings in `arrays`.
+    nesting_bytes: usize,
 }
 
 /// The part of a row's state that changes from one element of its arrays to the next.
 pub(crate) struct Checkpoint {
     arena_len: usize,
+    arrays_len: usize,
     error: Option<&'static str>,
     details: String,
 }
@@ -46,14 +49,22 @@ impl RowLabels {
         self.details.clear();
         self.row = row;
         self.arrays.clear();
+        self.nesting_bytes = 0;
     }
 
-    /// Marks the parsed label `name` as having the elements of `array`, until it gets another value.
-    #[inline]
-    pub(crate) fn mark_array(&mut self, name: NameId, array: Option<u64>) {
-        if let Some(array) = array {
-            self.arrays.extend(self.parsed.find(name).map(|range| (range.clone(), array)));
-        }
+    /// Marks the parsed label `name` as having the elements of an array, until it gets another value.
+    pub(crate) fn mark_array(&mut self, name: NameId, nesting: Nesting) {
+        self.nesting_bytes += size_of_val(&*nesting.lens);
+        self.arrays.extend(self.parsed.find(name).map(|range| (name, range.clone(), nesting)));
+        // The next value of the label must have another range, even if both are empty.
+        self.make_room(1);
+        self.arena.push(' ');
+    }
+
+    /// Gives a label the empty value, which stands for an array without elements.
+    pub(crate) fn set_empty_array(&mut self, name: NameId) {
+        self.set_parsed(name, b"");
+        self.mark_array(name, Nesting::default());
     }
 
     /// Returns whether any label was marked as an array.
@@ -62,15 +73,15 @@ impl RowLabels {
         !self.arrays.is_empty()
     }
 
-    /// Returns the array whose elements the label has, if any.
-    pub(crate) fn array(&self, name: NameId) -> Option<u64> {
+    /// Returns the nesting of a marked label.
+    pub(crate) fn array(&self, name: NameId) -> Option<&Nesting> {
         skald_job::spend(self.arrays.len());
         let range = self.parsed.find(name)?;
-        self.arrays.iter().find(|(marked, _)| marked == range).map(|(_, array)| *array)
+        self.arrays.iter().find(|(marked, value, _)| *marked == name && value == range).map(|(.., nesting)| nesting)
     }
 
-    /// Returns the name, array and text of each marked label.
-    pub(crate) fn arrays(&self) -> impl Iterator<Item = (NameId, u64, &str)> {
+    /// Returns the name, nesting and text of each marked label.
+    pub(crate) fn arrays(&self) -> impl Iterator<Item = (NameId, &Nesting, &str)> {
         self.parsed.iter().filter_map(|(name, _)| Some((*name, self.array(*name)?, self.parsed_value(*name)?)))
     }
 
@@ -80,12 +91,18 @@ impl RowLabels {
     }
 
     pub(crate) fn checkpoint(&self) -> Checkpoint {
-        Checkpoint { arena_len: self.arena.len(), error: self.error, details: self.details.clone() }
+        Checkpoint {
+            arena_len: self.arena.len(),
+            arrays_len: self.arrays.len(),
+            error: self.error,
+            details: self.details.clone(),
+        }
     }
 
     /// Restores the error of `checkpoint`, and frees the later values. Their labels must be set again.
     pub(crate) fn rewind(&mut self, checkpoint: &Checkpoint) {
         self.arena.truncate(checkpoint.arena_len);
+        self.arrays.truncate(checkpoint.arrays_len);
         self.error = checkpoint.error;
         self.details.clone_from(&checkpoint.details);
     }
@@ -206,7 +223,7 @@ impl RowLabels {
     /// Reserves memory for a value of `bytes`, and returns its start in the arena.
     #[inline]
     fn make_room(&mut self, bytes: usize) -> usize {
-        self.reservation.grow_to(COPIES * (self.arena.len() + bytes));
+        self.reservation.grow_to(COPIES * (self.arena.len() + bytes) + self.nesting_bytes);
         self.arena.len()
     }
 

@@ -2,20 +2,20 @@
 
 use super::{
     RowContext,
-    arrays::{array_of, write_value},
+    arrays::{array_ids, write_value},
     json::ERROR_VALUE,
     json_text::{BAD_ARRAY, BAD_OBJECT, Scanner, unescape},
     path::{self, Step},
 };
 use crate::{
-    row::{NameId, Names},
+    row::{NameId, Names, Nesting},
     syntax::ast::Extraction,
 };
 
-/// The labels to extract, each with its path and, if that has `[*]`, its [array](array_of).
+/// The labels to extract, each with its path and the [arrays](array_ids) along it.
 #[derive(Clone, Debug)]
 pub(crate) struct Expressions {
-    extractions: Vec<(NameId, Vec<Step>, Option<u64>)>,
+    extractions: Vec<(NameId, Vec<Step>, Vec<u64>)>,
 }
 
 impl Expressions {
@@ -24,8 +24,8 @@ impl Expressions {
         for extraction in extractions {
             let steps = path::parse(&extraction.source)
                 .map_err(|error| format!("cannot parse expression [{}]: {error}", extraction.source))?;
-            let array = array_of(&steps);
-            compiled.push((names.id(&extraction.label), steps, array));
+            let ids = array_ids(&steps);
+            compiled.push((names.id(&extraction.label), steps, ids));
         }
         Ok(Self { extractions: compiled })
     }
@@ -41,11 +41,12 @@ impl Expressions {
                 return;
             }
         }
-        for (name, steps, array) in &self.extractions {
+        for (name, steps, ids) in &self.extractions {
             skald_job::spend(line.len());
             row.scratch.clear();
-            let found = match array {
-                Some(_) => write_array(line, steps, row.scratch),
+            let mut nesting = (!ids.is_empty()).then(|| Nesting { ids: ids[..].into(), ..Nesting::default() });
+            let found = match &mut nesting {
+                Some(nesting) => write_array(line, steps, row.scratch, nesting),
                 None => lookup(line, steps).map(|value| value.map(|value| write_value(value, row.scratch))),
             };
             if let Some(Err(details)) = found {
@@ -53,14 +54,20 @@ impl Expressions {
             }
             if found != Some(Ok(())) {
                 // Without a value, the label is still created, empty unless it already has a value.
-                if row.labels.get(row.view, *name).is_none() {
+                let value = row.labels.get(row.view, *name);
+                let is_empty_array = nesting.is_some() && found.is_none();
+                if is_empty_array && value.is_none_or(<[u8]>::is_empty) {
+                    row.labels.set_empty_array(*name);
+                } else if value.is_none() {
                     row.labels.set_parsed(*name, b"");
                 }
                 continue;
             }
             let name = row.labels.parsed_name(row.view, row.names, *name);
             row.labels.set_parsed(name, row.scratch);
-            row.labels.mark_array(name, *array);
+            if let Some(nesting) = nesting {
+                row.labels.mark_array(name, nesting);
+            }
         }
     }
 }
@@ -74,14 +81,16 @@ fn lookup<'a>(line: &'a [u8], steps: &[Step]) -> Option<Value<'a>> {
 }
 
 /// Appends the values at a path with `[*]` to `out`, each followed by a comma. An element that lacks the rest of the
-/// path gives `null`, so that the paths into one array stay aligned.
-fn collect(json: &[u8], steps: &[Step], out: &mut Vec<u8>) -> Result<(), &'static str> {
+/// path gives `null`, so that the paths into one array stay aligned. Adds the lengths of the arrays to `nesting`.
+fn collect(json: &[u8], steps: &[Step], out: &mut Vec<u8>, nesting: &mut Nesting) -> Result<(), &'static str> {
     let Some(star) = steps.iter().position(|step| *step == Step::Each) else {
         out.extend_from_slice(lookup(json, steps).unwrap_or(Ok(b"null"))?);
         out.push(b',');
         return Ok(());
     };
     skald_job::spend(json.len());
+    let len_at = nesting.lens.len();
+    nesting.lens.push(0);
     let Some(array) = lookup(json, &steps[..star]) else { return Ok(()) };
     let array = array?;
     let mut scanner = Scanner { bytes: array, at: 0 };
@@ -91,12 +100,13 @@ fn collect(json: &[u8], steps: &[Step], out: &mut Vec<u8>) -> Result<(), &'stati
         let start = scanner.at;
         scanner.skip_value()?;
         let element = &array[start..scanner.at];
+        nesting.lens[len_at] += 1;
         match &steps[star + 1..] {
             [] => {
                 out.extend_from_slice(element);
                 out.push(b',');
             }
-            deeper => collect(element, deeper, out)?,
+            deeper => collect(element, deeper, out, nesting)?,
         }
         has_more = scanner.accept(b',');
     }
@@ -104,9 +114,14 @@ fn collect(json: &[u8], steps: &[Step], out: &mut Vec<u8>) -> Result<(), &'stati
 }
 
 /// Writes the values at a path with `[*]` to `out` as a JSON array. Returns `None` if there are none.
-fn write_array(line: &[u8], steps: &[Step], out: &mut Vec<u8>) -> Option<Result<(), &'static str>> {
+fn write_array(
+    line: &[u8],
+    steps: &[Step],
+    out: &mut Vec<u8>,
+    nesting: &mut Nesting,
+) -> Option<Result<(), &'static str>> {
     out.push(b'[');
-    if let Err(details) = collect(line, steps, out) {
+    if let Err(details) = collect(line, steps, out, nesting) {
         return Some(Err(details));
     }
     out.pop_if(|last| *last == b',')?;

@@ -113,8 +113,13 @@ impl LabelFilterExec {
             Self::All(_) | Self::Any(_) => return None,
         };
         labels.array(name)?;
+        let array = labels.get(view, name)?;
+        if array.is_empty() {
+            // An empty array has no quantity. For the other tests it is the empty value.
+            return matches!(self, Self::Number(..) | Self::Duration(..) | Self::Bytes(..)).then_some(false);
+        }
         let mut unreadable = None;
-        for element in elements(labels.get(view, name)?) {
+        for element in elements(array) {
             match self.holds_for(&element) {
                 Some(true) => return Some(true),
                 None if !element.is_empty() => unreadable = unreadable.or(Some(element)),

@@ -64,9 +64,11 @@ impl LabelFormats {
                     row.scratch.clear();
                     let Some(value) = row.labels.get(row.view, *source) else { continue };
                     row.scratch.extend_from_slice(value);
-                    let array = row.labels.array(*source);
+                    let nesting = row.labels.array(*source).cloned();
                     row.labels.overwrite(*label, row.scratch);
-                    row.labels.mark_array(*label, array);
+                    if let Some(nesting) = nesting {
+                        row.labels.mark_array(*label, nesting);
+                    }
                     row.labels.delete(*source);
                 }
                 NewValue::Template(_) if rendered => {}

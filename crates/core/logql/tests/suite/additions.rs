@@ -38,6 +38,8 @@ const PARSERS: &[&str] = &[
     "| json id, took, tag=`tags[*]`, sku=`items[*].sku`, qty=`items[*].qty`",
     "| json id, took, t=`tags[*]`, qty=`items[*].qty` | label_format tag=t",
     "| json took, id=`tags[*]`, tag=`items[*].in[*]`",
+    "| json id, tag=`items[*].in[*]`, sku=`items[*].sku`, qty=`items[*].qty`",
+    "| json id, t=`items[*].in[*]`, sku=`items[*].sku`, qty=`items[*].lots[*][*]` | label_format tag=t",
     "| json",
 ];
 const FILTERS: &[&str] = &[
@@ -46,6 +48,7 @@ const FILTERS: &[&str] = &[
     "| tag!=`eu`",
     "| tag=`eu` | tag=~`v.*|a`",
     "| sku=`` or qty>1",
+    "| qty!=2",
     "| tag in (`a|b`, `.*`, `7`)",
     "| tag>1 | __error__=``",
     "| line_format `{{.tag}}` |= `\",\"`",
@@ -73,6 +76,10 @@ fn item(choices: &mut Choices<'_>) -> String {
     match choices.below(4) {
         0 => format!(r#"{{"qty":2,"in":{}}}"#, list(choices, text)),
         1 => "5".to_owned(),
+        2 => {
+            let lots = list(choices, |choices| choices.pick(&["[]", "[1]", "[2,3]", "4"]).to_owned());
+            format!(r#"{{"sku":{},"lots":{lots},"in":{}}}"#, text(choices), list(choices, text))
+        }
         _ => format!(r#"{{"sku":{},"qty":{}}}"#, text(choices), choices.below(4)),
     }
 }
@@ -279,6 +286,39 @@ fn the_groups_of_a_ranking_cost_no_memory() {
     }
     let (lines, _) = picker.finish().unwrap();
     assert_eq!(Vec::from_iter(lines.iter().map(|line| line.timestamp().0)), Vec::from_iter((49_990..50_000).rev()));
+}
+
+#[test]
+fn inner_and_empty_arrays() {
+    const PARSED: &str = "{app=`a`} | json n, x, o=`orders[*].id`, q=`orders[*].items[*].qty`";
+    let lines = [
+        r#"{"n":1,"orders":[{"id":"a","items":[{"qty":1}]},{"id":"b"},{"id":"c","items":[{"qty":10},{"qty":100}]}]}"#,
+        r#"{"n":1,"orders":[{"id":"d","items":[]}]}"#,
+        r#"{"n":1,"orders":[]}"#,
+        r#"{"n":1}"#,
+    ];
+    let rows = rows_of(lines.map(str::to_owned));
+    let request = reference::MetricRequest { start: 9 * SECOND, end: 9 * SECOND, step: 0, lenient: false };
+    for (query, expect) in [
+        ("sum by (o) (sum_over_time(Q | unwrap q [1m]))", "a=1 c=110"),
+        ("sum by (o, q) (count_over_time(Q [1m]))", "=2 a1=1 b=1 c100=1 c10=1 d=1"),
+        ("sum by (q) (count_over_time(Q [1m]))", "100=1 10=1 1=1 =3"),
+        ("sum(count_over_time(Q | q != 5 [1m]))", "=1"),
+        ("sum(count_over_time(Q | q=`` [1m]))", "=3"),
+        ("sum(count_over_time(Q | q=`` | q < 5 or q < 5s or q < 5KB [1m]))", ""),
+        ("sum(count_over_time(Q | label_format r=q | r > 5 [1m]))", "=1"),
+        ("sum by (o, q) (sum_over_time(Q | unwrap n | q < 5 [1m]))", "a1=1"),
+        // Other empty values are no numbers, as in Loki.
+        ("sum(count_over_time(Q | x > 5 | __error__!=`` | drop __error__ [1m]))", "=4"),
+        ("sum(count_over_time(Q | label_format q=`` | q > 5 | __error__!=`` | drop __error__ [1m]))", "=4"),
+    ] {
+        let Ok(Expr::Metric(expr)) = parse(&query.replace('Q', PARSED)) else { panic!("{query}") };
+        let points = metric_result(&expr, &request, &rows, &[]).unwrap().into_iter();
+        let mut got: Vec<_> =
+            points.map(|point| format!("{}={}", String::from_iter(point.labels.into_values()), point.value)).collect();
+        got.sort();
+        assert_eq!(got.join(" "), expect, "{query}");
+    }
 }
 
 #[test]

@@ -27,6 +27,7 @@ pub(super) fn label_filter(filter: &LabelFilter, record: &mut Record) -> bool {
     if !matches!(filter, LabelFilter::And(_) | LabelFilter::Or(_))
         && let [name] = filter.names()[..]
         && let Some(elements) = record.arrays.get(name)
+        && !(elements.values.is_empty() && matches!(filter, LabelFilter::Matcher(_) | LabelFilter::Ip { .. }))
     {
         return any_element(filter, name, &elements.values.clone(), record);
     }
