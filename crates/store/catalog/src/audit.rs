@@ -4,6 +4,7 @@
 //! root already exists and stays for the grace period. The caller chooses which objects to read in full
 //! ([`Audit::live`], [`check_object`]).
 
+mod deletes;
 mod finding;
 mod logs;
 mod object;
@@ -25,7 +26,6 @@ pub use self::{
 use crate::{
     client::Catalog,
     content::Content,
-    delete_ledger::DeleteLedger,
     entry::Entry,
     error::CatalogError,
     gc::RootAge,
@@ -93,8 +93,7 @@ impl Catalog {
             let root = newest.root();
             let records = self.losses(root).await?;
             let earlier = self.audit_older(&newest, &records, &mut losses).await?;
-            let ledger = DeleteLedger::load(self).await?;
-            losses.extend(ledger.damaged().map(|key| Loss::new(key, "is damaged", LossKind::DeleteRecord)));
+            losses.extend(self.audit_deletes(root, &records).await?);
             let recorded = self.recorded_watermarks(root).await?;
             let listed = self.list_all("").await?;
             losses.extend(self.gaps(root, &listed, &recorded).await?);

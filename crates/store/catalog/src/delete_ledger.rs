@@ -6,6 +6,7 @@
 
 mod archive;
 mod archiving;
+mod missing;
 mod record;
 mod standing;
 

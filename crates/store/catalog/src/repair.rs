@@ -50,8 +50,10 @@ pub enum Action {
     Rebuild,
     /// Rewrites or removes an object of the catalog.
     Mend(Flaw),
-    /// Rewrites the damaged records of delete requests from the other records and the root.
+    /// Rewrites the damaged and missing records of delete requests from the other records and the root.
     MendLedger,
+    /// Records that delete requests are lost, so that audits no longer report them.
+    Forget(LossRecord),
     /// Records damage that costs no rows and that garbage collection removes.
     Note(LossRecord),
     /// Reports the object to the compactors, which have a copy to heal it from.

@@ -30,6 +30,8 @@ pub enum LossKind {
     OlderRoot,
     /// A record of the ledger of delete requests.
     DeleteRecord,
+    /// Delete requests that the root has dropped, and whose outcome the ledger lacks.
+    DeleteRequests,
     /// A folded object, with the sections that the root expects in it.
     Folded(Vec<SectionEntry>),
     /// A flushed object or a gap that the root has not consumed.
@@ -64,6 +66,9 @@ impl Loss {
 
     /// Whether it can cost readers rows.
     pub fn costs_rows(&self) -> bool {
-        !matches!(self.kind, LossKind::Flaw(_) | LossKind::OlderRoot | LossKind::DeleteRecord)
+        !matches!(
+            self.kind,
+            LossKind::Flaw(_) | LossKind::OlderRoot | LossKind::DeleteRecord | LossKind::DeleteRequests
+        )
     }
 }

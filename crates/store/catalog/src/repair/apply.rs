@@ -63,7 +63,7 @@ impl Repair {
             Action::Rebuild => return Ok(root.is_stand_in().then(Change::default)),
             Action::Salvage(record) => return self.salvage(&step.key, record, base).await,
             Action::Mend(flaw) => flaw.record(self.now()),
-            Action::Note(record) => Some(record.clone()),
+            Action::Note(record) | Action::Forget(record) => Some(record.clone()),
             Action::Refer(record) => {
                 // Compactors examine single objects, and find the rest of a gap from its first.
                 let subject = LossSubject::Object(step.key.clone());

@@ -51,6 +51,7 @@ impl Repair {
             LossKind::Catalog => Action::Rebuild,
             LossKind::Flaw(flaw) => Action::Mend(flaw.clone()),
             LossKind::DeleteRecord => Action::MendLedger,
+            LossKind::DeleteRequests => Action::Forget(self.record(&loss.key, LossState::GivenUp, Vec::new())),
             LossKind::OlderRoot => Action::Note(self.record(&loss.key, LossState::Healed, Vec::new())),
             LossKind::Folded(sections) => self.for_folded(&loss.key, sections, root).await?,
             LossKind::Flushed(subject) => {

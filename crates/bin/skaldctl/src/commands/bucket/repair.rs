@@ -56,6 +56,9 @@ fn describe(step: &Step) -> String {
         Action::Mend(flaw) if !flaw.has_copy() => ("remove", "it has no copy, and no rows depend on it".to_owned()),
         Action::Mend(_) | Action::MendLedger => ("rewrite", "its content is known".to_owned()),
         Action::Note(_) => ("record", "no reader needs it".to_owned()),
+        Action::Forget(_) => {
+            ("forget", "these delete requests no longer apply, unless a backup returns them".to_owned())
+        }
         Action::Refer(_) => ("heal", "its rows have copies, from which a compactor heals it".to_owned()),
         Action::Salvage(_) if step.given_up().is_empty() => ("rewrite", "all its rows can be read".to_owned()),
         Action::Salvage(_) => ("give up", "these rows cannot be read; its other rows are kept".to_owned()),
