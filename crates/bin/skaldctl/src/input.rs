@@ -4,14 +4,18 @@
 
 mod decode;
 mod format;
+mod stop;
 
 use std::{
     fs::{self, File},
     io::{self, BufRead, BufReader, Read},
+    os::fd::AsFd,
     path::{Path, PathBuf},
 };
 
 use anyhow::{Context, anyhow, ensure};
+
+pub(crate) use stop::Stop;
 
 /// Size of the read buffer.
 const READ_BYTES: usize = 256 * 1024;
@@ -72,23 +76,30 @@ pub(crate) fn read(
     sources: Vec<Source>,
     code_page: Option<CodePage>,
     note: impl Fn(&str),
+    emit: impl FnMut(anyhow::Result<Chunk>) -> bool,
+) {
+    read_until(&Stop::default(), sources, code_page, note, emit);
+}
+
+/// Like [`read`]. After `stop`, it ends with the lines that it has taken from the current source.
+pub(crate) fn read_until(
+    stop: &Stop,
+    sources: Vec<Source>,
+    code_page: Option<CodePage>,
+    note: impl Fn(&str),
     mut emit: impl FnMut(anyhow::Result<Chunk>) -> bool,
 ) {
     for source in sources {
-        let done = match &source {
-            Source::Stdin => {
-                text("stdin", io::stdin(), code_page, &note).and_then(|text| chunks("stdin", text, &mut emit))
-            }
-            Source::File(path) => {
-                File::open(path).with_context(|| format!("cannot read {}", path.display())).and_then(|file| {
-                    let name = path.display().to_string();
-                    chunks(&name, text(&name, file, code_page, &note)?, &mut emit)
-                })
-            }
+        let (name, file) = match &source {
+            // The buffer of `Stdin` would hide input from a wait on its descriptor.
+            Source::Stdin => ("stdin".to_owned(), io::stdin().as_fd().try_clone_to_owned().map(File::from)),
+            Source::File(path) => (path.display().to_string(), File::open(path)),
         };
+        let input = file.and_then(|file| stop.reader(file)).with_context(|| format!("cannot read {name}"));
+        let done = input.and_then(|input| chunks(&name, text(&name, input, code_page, &note)?, &mut emit));
         match done {
-            Ok(true) => {}
-            Ok(false) => return,
+            Ok(true) if !stop.is_requested() => {}
+            Ok(_) => return,
             Err(error) => {
                 // Reading stops regardless of the result.
                 let _ = emit(Err(error));
@@ -190,6 +201,23 @@ mod tests {
         assert_eq!(sizes, [CHUNK_BYTES, CHUNK_BYTES, 160_000 - 2 * CHUNK_BYTES]);
         let error = chunks("x", io::repeat(b'x'), &mut |_| true).unwrap_err();
         assert_eq!(error.to_string(), "line 1 of x is longer than 8388608 bytes");
+    }
+
+    #[test]
+    fn a_stopped_file_ends_with_the_complete_lines_that_were_read() {
+        const LINE: &[u8] = b"0123456789\n";
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, LINE.repeat(100_000)).unwrap();
+        let stop = Stop::default();
+        let mut lines = Vec::new();
+        let emit = |chunk: anyhow::Result<Chunk>| {
+            stop.request();
+            lines.extend(chunk.unwrap_or_default());
+            true
+        };
+        read_until(&stop, vec![Source::File(file.path().to_owned())], None, |_| {}, emit);
+        assert_eq!(lines.len(), READ_BYTES / LINE.len());
+        assert!(lines.iter().all(|line| line == LINE));
     }
 
     #[test]

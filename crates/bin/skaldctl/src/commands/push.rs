@@ -5,6 +5,7 @@
 
 mod batch;
 mod entries;
+mod signals;
 mod times;
 
 use std::time::Duration;
@@ -20,7 +21,7 @@ use tokio::{
 use crate::{
     cli::PushArgs,
     client,
-    input::{self, CodePage, Source},
+    input::{self, CodePage, Source, Stop},
     notes, retry, session,
     session::Session,
     table,
@@ -44,6 +45,11 @@ const REJECTED_MAX: u64 = 10;
 /// # Errors
 /// If a file cannot be read, or the server rejects lines or stays unreachable or busy for too long.
 pub(crate) async fn run(session: &Session, args: &PushArgs) -> anyhow::Result<()> {
+    let stop = Stop::default();
+    signals::run(send(session, args, stop.clone()), &stop).await
+}
+
+async fn send(session: &Session, args: &PushArgs, stop: Stop) -> anyhow::Result<()> {
     // Check all files first, so that a typo does not leave a partial push.
     let (sources, total) = input::sources(&args.files)?;
     let batcher = Batcher::new(&args.labels);
@@ -51,7 +57,8 @@ pub(crate) async fn run(session: &Session, args: &PushArgs) -> anyhow::Result<()
         Pusher { session, batcher, flush_at: None, progress: progress(session, total), sent: Sent::default() };
     let mut entries = entries(session, args);
     let (progress, notes) = (pusher.progress.clone(), session.notes);
-    let mut chunks = read_in_background(sources, args.encoding, move |text| progress.suspend(|| notes.print(text)));
+    let mut chunks =
+        read_in_background(stop, sources, args.encoding, move |text| progress.suspend(|| notes.print(text)));
     let mut last_read = Instant::now();
     let failure = loop {
         let next = match pusher.flush_at {
@@ -114,13 +121,16 @@ fn entries(session: &Session, args: &PushArgs) -> Entries {
 }
 
 fn read_in_background(
+    stop: Stop,
     sources: Vec<Source>,
     code_page: Option<CodePage>,
     note: impl Fn(&str) + Send + 'static,
 ) -> mpsc::Receiver<anyhow::Result<input::Chunk>> {
     let (sender, chunks) = mpsc::channel(CHUNKS_MAX);
     // A plain thread, because the runtime would wait at exit for a read of stdin that never returns.
-    std::thread::spawn(move || input::read(sources, code_page, note, |chunk| sender.blocking_send(chunk).is_ok()));
+    std::thread::spawn(move || {
+        input::read_until(&stop, sources, code_page, note, |chunk| sender.blocking_send(chunk).is_ok())
+    });
     chunks
 }
 

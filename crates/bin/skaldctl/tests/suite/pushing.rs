@@ -1,8 +1,13 @@
 //! Requests of `push`, and its handling of error responses.
 
+use std::{os::unix::process::ExitStatusExt, process::Stdio};
+
 use prost::Message;
 use skald_http_formats::logproto::PushRequest;
-use tokio::process::Command;
+use tokio::{
+    io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
+    process::Command,
+};
 
 use crate::support::{Received, Server, finish};
 
@@ -30,6 +35,38 @@ async fn files_and_stdin_arrive_in_order() {
     assert_eq!(received[0].uri, "/loki/api/v1/push");
     assert_eq!(received[0].headers["content-type"], "application/x-protobuf");
     assert_eq!(received[0].headers["content-encoding"], "snappy");
+}
+
+/// Signals a push whose input stays open. Returns the signal that ended it, and the lines that it sent.
+async fn signalled(prelude: &str, signals: &[&str]) -> (Option<i32>, Vec<String>) {
+    let server = Server::start([(204, ""); 3]).await;
+    let mut command = Command::new("/bin/sh");
+    command.args([
+        "-c",
+        &format!(r#"{prelude} exec "$0" push -l app=shop --multiline"#),
+        env!("CARGO_BIN_EXE_skaldctl"),
+    ]);
+    command.env_clear().env("SKALD_ADDR", &server.addr).stdin(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.kill_on_drop(true).spawn().unwrap();
+    let mut stdin = child.stdin.take().unwrap();
+    stdin.write_all(b"1\xff\n2\n at x\nno end").await.unwrap();
+    // The warning about the invalid byte shows that the input was read.
+    let mut stderr = BufReader::new(child.stderr.take().unwrap()).lines();
+    assert!(stderr.next_line().await.unwrap().unwrap().contains("line 1 is not UTF-8"));
+    for signal in signals {
+        let kill = Command::new("kill").arg(signal).arg(child.id().unwrap().to_string()).status();
+        assert!(kill.await.unwrap().success());
+    }
+    (child.wait().await.unwrap().signal(), lines(&server.received()).concat())
+}
+
+#[tokio::test]
+async fn lines_that_were_read_are_sent_before_a_signal_ends_the_push() {
+    let expect = (Some(libc::SIGTERM), ["1\u{fffd}", "2\n at x", "no end"].map(str::to_owned).to_vec());
+    let (plain, ignoring) =
+        tokio::join!(signalled("", &["-TERM"]), signalled("trap '' HUP INT;", &["-HUP", "-INT", "-TERM"]));
+    assert_eq!(plain, expect);
+    assert_eq!(ignoring, expect);
 }
 
 #[tokio::test]
