@@ -12,11 +12,13 @@ use prometheus_client::{
     metrics::{counter::ConstCounter, gauge::ConstGauge},
 };
 use skald_cache::{
-    Cache, CacheStats, DiskCache, DiskConfig, MemoryCache, MemoryConfig, RedisCache, RedisConfig, RedisServers,
-    TieredCache,
+    Cache, CacheStats, DISK_AGE_MAX, DiskCache, DiskConfig, MemoryCache, MemoryConfig, RedisCache, RedisConfig,
+    RedisServers, TieredCache,
 };
 use skald_config::{Backend, CacheConfig, Config, Role};
 use skald_memory::Memory;
+use skald_query_frontend::RESULT_REWRITE_AGE_MAX;
+use skald_runtime::Clock;
 use skald_server::{Lifecycle, Metrics};
 use skald_tls::ClientFiles;
 
@@ -24,6 +26,13 @@ pub(crate) use self::memcached::MemcachedTls;
 
 /// Lifetime of an entry in Redis or Memcached. Dashboards repeat their queries within it, and unused entries expire.
 const SHARED_TTL: Duration = Duration::from_secs(3600);
+
+/// Maximum age of the data in a disk cache, as `docs/erasure.md` promises it. On the longest way there, a result is
+/// rewritten, then copied from Memcached to Redis, and from there to a disk. No value moves the other way.
+const DATA_AGE_MAX: Duration = Duration::from_secs(20 * 3600);
+const _: () = assert!(
+    RESULT_REWRITE_AGE_MAX.as_secs() + 2 * SHARED_TTL.as_secs() + DISK_AGE_MAX.as_secs() <= DATA_AGE_MAX.as_secs()
+);
 
 /// A slower response counts as a miss, since the bucket is hardly slower.
 const SHARED_TIMEOUT: Duration = Duration::from_millis(200);
@@ -36,6 +45,7 @@ const MEMORY_PART: u64 = 4;
 pub(crate) fn open(
     process: &Config,
     memcached_tls: MemcachedTls,
+    clock: Clock,
     memory: &Memory,
     lifecycle: &Lifecycle,
     metrics: &Metrics,
@@ -48,7 +58,7 @@ pub(crate) fn open(
         memory.add_cache(&tier);
         tiers.push(tier);
     }
-    if let Some(disk) = disk(process)? {
+    if let Some(disk) = disk(process, clock)? {
         tiers.push(Arc::new(disk));
     }
     if let Some(redis) = redis(config)? {
@@ -64,10 +74,10 @@ pub(crate) fn open(
     Ok(cache)
 }
 
-fn disk(process: &Config) -> Result<Option<DiskCache>> {
+fn disk(process: &Config, clock: Clock) -> Result<Option<DiskCache>> {
     let Some(directory) = disk_directory(process) else { return Ok(None) };
     let spare_bytes = disk_room::spare_bytes(process, directory.clone());
-    match DiskCache::open(DiskConfig { spare_bytes, ..DiskConfig::new(directory, process.cache.disk.size.0) }) {
+    match DiskCache::open(DiskConfig { spare_bytes, ..DiskConfig::new(directory, process.cache.disk.size.0, clock) }) {
         // Nobody has asked for this cache, so it must not prevent a start.
         Err(error) if process.cache.disk.directory.is_empty() => {
             tracing::warn!(%error, "nothing is cached on disk; set cache.disk.directory, or cache.disk.size to 0");

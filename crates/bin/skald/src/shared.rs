@@ -188,7 +188,8 @@ impl Shared {
         let open = || async {
             let (config, memory) = (Arc::clone(&self.config), self.memory.clone());
             let (tls, lifecycle, metrics) = (self.memcached_tls.clone(), lifecycle.clone(), metrics.clone());
-            blocking(move || cache::open(&config, tls, &memory, &lifecycle, &metrics))
+            let clock = self.clock.clone();
+            blocking(move || cache::open(&config, tls, clock, &memory, &lifecycle, &metrics))
                 .await
                 .context("opening the cache")?
         };

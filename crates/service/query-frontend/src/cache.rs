@@ -10,6 +10,7 @@ mod extents;
 mod lookup;
 
 pub(crate) use extents::Extent;
+pub use extents::RESULT_REWRITE_AGE_MAX;
 pub(crate) use lookup::CachedQuery;
 
 use skald_cache::cache_key;

@@ -6,6 +6,7 @@
 use std::{sync::Arc, time::Instant};
 
 use skald_cache::Cache;
+use skald_runtime::Clock;
 use skald_server::{TimeSlice, Workers};
 use skald_wire::api::UsageGateways;
 
@@ -17,6 +18,8 @@ pub(crate) struct Engine {
     pub(crate) gateways: UsageGateways,
     /// Results cache; `None` disables caching.
     pub(crate) cache: Option<Arc<dyn Cache>>,
+    /// The wall clock, which dates cached results.
+    pub(crate) clock: Clock,
     /// Thread pool for work that grows with the size of queries and results.
     pub(crate) workers: Workers,
     /// Whether the end of a metric query is rounded down to a step instead of up.

@@ -77,5 +77,6 @@ mod tree;
 mod usage;
 mod volume;
 
+pub use cache::RESULT_REWRITE_AGE_MAX;
 pub use service::{QueryFrontend, QueryFrontendParts};
 pub use tasks::Schedulers;

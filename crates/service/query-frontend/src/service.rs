@@ -77,6 +77,7 @@ impl QueryFrontend {
             ),
             gateways: parts.gateways,
             cache: parts.cache,
+            clock: parts.clock.clone(),
             workers: parts.workers,
             align_with_step: parts.align_queries_with_step,
             metrics,

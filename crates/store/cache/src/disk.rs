@@ -6,10 +6,12 @@
 //!
 //! One thread writes and evicts files, in queue order. A reader that finds a file missing or damaged drops its entry.
 //!
-//! On a disk that runs low, the cache shrinks to the [room](DiskConfig::spare_bytes) that other data leaves.
+//! On a disk that runs low, the cache shrinks to the [room](DiskConfig::spare_bytes) that other data leaves. No file
+//! outlives [`DISK_AGE_MAX`].
 
 mod bundles;
 mod files;
+mod sweep;
 
 use std::{
     fs::{File, TryLockError},
@@ -28,7 +30,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use quick_cache::{Lifecycle, Weighter};
-use skald_runtime::restarting_thread;
+use skald_runtime::{Clock, restarting_thread};
 
 use crate::{
     Cache, CacheStats, Found, VALUE_BYTES_MAX,
@@ -38,6 +40,7 @@ use crate::{
 };
 use bundles::{Bundles, Place};
 use files::{Files, Name};
+pub use sweep::DISK_AGE_MAX;
 
 const TIER: &str = "disk";
 
@@ -79,12 +82,14 @@ pub struct DiskConfig {
     pub value_bytes_max: usize,
     /// The room on the disk. It is called on the cache's own thread, and may block.
     pub spare_bytes: SpareBytes,
+    /// The wall clock, with which the times of the files are compared.
+    pub clock: Clock,
 }
 
 impl DiskConfig {
     /// The defaults for a directory of at most `bytes_max`.
-    pub fn new(directory: PathBuf, bytes_max: u64) -> Self {
-        Self { directory, bytes_max, value_bytes_max: VALUE_BYTES_MAX, spare_bytes: Arc::new(|| None) }
+    pub fn new(directory: PathBuf, bytes_max: u64, clock: Clock) -> Self {
+        Self { directory, bytes_max, value_bytes_max: VALUE_BYTES_MAX, spare_bytes: Arc::new(|| None), clock }
     }
 }
 
@@ -129,6 +134,7 @@ struct Shared {
     /// The current limit, which is below `bytes_max` while the disk is short of room.
     size: AtomicU64,
     spare_bytes: SpareBytes,
+    clock: Clock,
     value_bytes_max: usize,
     queued_bytes: AtomicU64,
     counters: Counters,
@@ -180,6 +186,7 @@ impl DiskCache {
             bytes_max: config.bytes_max,
             size: AtomicU64::new(config.bytes_max),
             spare_bytes: config.spare_bytes.clone(),
+            clock: config.clock.clone(),
             bundles: Mutex::default(),
             files: Files::new(config.directory.clone()),
             value_bytes_max: config.value_bytes_max,
@@ -213,9 +220,10 @@ impl DiskCache {
 
 impl Shared {
     fn run(&self, writes: &mpsc::Receiver<Write>) {
-        self.recover();
+        let mut swept_at = self.recover();
         let mut pages = Vec::new();
         loop {
+            swept_at = self.sweep_if_due(swept_at);
             match writes.recv_timeout(if pages.is_empty() { ROOM_INTERVAL } else { BUNDLE_WAIT }) {
                 Ok(Write::Put(key, value)) => {
                     self.queued_bytes.fetch_sub(value.len() as u64, Relaxed);
@@ -254,26 +262,6 @@ impl Shared {
             self.table.set_capacity(size);
             self.remove_evicted();
         }
-    }
-
-    /// Finds the files of an earlier run.
-    fn recover(&self) {
-        for found in self.files.list() {
-            if let Err(error) = found.and_then(|(name, bytes)| self.recover_file(name, bytes)) {
-                self.counters.failed();
-                tracing::debug!(%error, "cannot recover a file of the disk cache");
-            }
-        }
-    }
-
-    fn recover_file(&self, name: Name, bytes: u64) -> io::Result<()> {
-        if name.is_bundle() {
-            let members = self.files.open(name).and_then(|file| bundles::read_members(file, bytes));
-            let members = members.inspect_err(|_| self.files.remove(name))?;
-            self.bundles.lock().add(name, &members);
-        }
-        self.insert(name, bytes);
-        Ok(())
     }
 
     /// Looks at the room on the disk, and writes one file with all `values`.
@@ -328,7 +316,8 @@ impl Shared {
     }
 
     fn remove(&self, file: Name) {
-        self.files.remove(file);
+        // If this fails, a sweep finds the file.
+        let _ = self.files.remove(file);
         self.forget(file);
     }
 

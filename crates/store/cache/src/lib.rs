@@ -31,7 +31,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 
-pub use disk::{DiskCache, DiskConfig, DiskError, SpareBytes};
+pub use disk::{DISK_AGE_MAX, DiskCache, DiskConfig, DiskError, SpareBytes};
 pub use memcached::{Discover, MemcachedCache, MemcachedConfig, MemcachedServer};
 pub use memory::{MemoryCache, MemoryConfig};
 pub use read_through::ReadThrough;

@@ -1,6 +1,6 @@
 //! Cached ranges of steps, and the gaps between them. Pure.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, time::Duration};
 
 use bytes::Bytes;
 use prost::Message;
@@ -11,6 +11,10 @@ use crate::{freshness::Freshness, split::StepSplit};
 
 /// The first byte of an encoded entry.
 const VERSION: u8 = 2;
+
+/// Maximum age of the results that a rewritten cache entry takes over. They hold labels and values of lines, and the
+/// tiers count an entry's age from its last write.
+pub const RESULT_REWRITE_AGE_MAX: Duration = Duration::from_secs(2 * 3600);
 
 /// Cached result for consecutive steps of one split.
 #[derive(Clone, Debug, PartialEq)]
@@ -26,6 +30,8 @@ pub(crate) struct Extents {
     stamps: Freshness,
     /// Ascending and disjoint.
     extents: Vec<Extent>,
+    /// No extent was computed before this time. Release 1.0.0 ignores it, and its entries have 0.
+    begun_ns: i64,
 }
 
 impl Extents {
@@ -44,7 +50,19 @@ impl Extents {
             varint::put_i64(&mut out, extent.steps.end_ns);
             varint::put_bytes(&mut out, &extent.result.encode_to_vec());
         }
+        varint::put_i64(&mut out, self.begun_ns);
         out.into()
+    }
+
+    /// Begins the entry anew if it is empty, or too old to be written again. Returns true if it did.
+    pub(crate) fn restart_if_old(&mut self, now_ns: i64) -> bool {
+        let age = Duration::from_nanos(now_ns.abs_diff(self.begun_ns));
+        if age < RESULT_REWRITE_AGE_MAX && !self.extents.is_empty() {
+            return false;
+        }
+        self.extents.clear();
+        self.begun_ns = now_ns;
+        true
     }
 
     /// Replaces the stamps, and drops the steps whose rows may have changed. A step reads `before` and `after` its time.
@@ -128,7 +146,8 @@ fn decode(bytes: &Bytes) -> Option<Extents> {
         let result = pb::MetricOutcome::decode(reader.bytes()?).ok()?;
         Some(Extent { steps, result })
     });
-    Some(Extents { stamps, extents: extents.collect::<Option<_>>()? })
+    let extents = extents.collect::<Option<_>>()?;
+    Some(Extents { stamps, extents, begun_ns: reader.i64().unwrap_or_default() })
 }
 
 /// Returns the `steps` in `first_ns..=last_ns`, if there are any.
@@ -251,7 +270,7 @@ mod tests {
     fn exactly_the_steps_that_read_a_changed_time_go() {
         for (before, after) in [(10 * MS, 0), (25 * MS, 0), (5 * MS, 20 * MS), (0, 0)] {
             for changed in (70..190).step_by(5).flat_map(|ms: i64| ms * MS - 1..=ms * MS + 1) {
-                let mut extents = Extents { stamps: stamps(0), extents: vec![extent(100, 160)] };
+                let mut extents = Extents { stamps: stamps(0), extents: vec![extent(100, 160)], begun_ns: 0 };
                 assert!(extents.revalidate(stamps(changed), (before, after), 10 * MS));
                 let kept = extents.extents.iter().flat_map(|extent| extent.result.series[0].timestamps_ms.clone());
                 let mut expected: Vec<i64> = (100..=160).step_by(10).collect();
@@ -263,7 +282,7 @@ mod tests {
 
     #[test]
     fn neighbours_join_and_entries_round_trip() {
-        let mut extents = Extents { stamps: stamps(0), extents: Vec::new() };
+        let mut extents = Extents { stamps: stamps(0), extents: Vec::new(), begun_ns: 7 };
         extents.insert(extent(130, 140), 10 * MS);
         extents.insert(extent(100, 120), 10 * MS);
         extents.insert(extent(160, 160), 10 * MS);
@@ -271,6 +290,8 @@ mod tests {
         extents.insert(extent(140, 150), 10 * MS);
         assert_eq!(extents.extents, [extent(100, 140), extent(160, 160)]);
         assert_eq!(Extents::decode(&extents.encode()), extents);
+        let undated = extents.encode().slice(..extents.encode().len() - 1);
+        assert_eq!(Extents::decode(&undated), Extents { begun_ns: 0, ..extents });
         for broken in [&b""[..], b"\x07", b"\x02\x05\x01"] {
             assert_eq!(Extents::decode(&Bytes::from_static(broken)), Extents::default());
         }

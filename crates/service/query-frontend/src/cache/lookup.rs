@@ -146,7 +146,10 @@ impl Engine {
         };
         let key = key(&request.scope.sources()[0].tenant, query.hash, query.step_ns, query.interval_ns, split);
         let stored = cache.get(&key).await.unwrap_or_default();
-        let part = self.work_on(stored.len(), move || Ok(CachedSplit::of(key, &stored, query, split, stamps))).await?;
+        let bytes = stored.len();
+        let now_ns = self.clock.now_ns();
+        let decode = move || Ok(CachedSplit::of(key, &stored, query, split, stamps, now_ns));
+        let part = self.work_on(bytes, decode).await?;
         stats.cache_requested = 1;
         stats.cache_found = u64::from(!part.cached.is_empty());
         Ok((part, stats))
@@ -168,12 +171,15 @@ impl CachedSplit {
         Self { entry: None, cached: Vec::new(), gaps: vec![split] }
     }
 
-    fn of(key: String, stored: &Bytes, query: CachedQuery, split: StepSplit, stamps: Freshness) -> Self {
+    fn of(key: String, stored: &Bytes, query: CachedQuery, split: StepSplit, stamps: Freshness, now_ns: i64) -> Self {
         let mut extents = Extents::decode(stored);
         let has_changed = extents.revalidate(stamps, query.reach, query.step_ns);
         let (cached, gaps) = extents.lookup(split, query.step_ns);
-        let entry = Entry { key, extents, times: query.times_of(split) };
-        Self { entry: (has_changed || !gaps.is_empty()).then_some(entry), cached, gaps }
+        if !has_changed && gaps.is_empty() {
+            return Self { entry: None, cached, gaps };
+        }
+        let (cached, gaps) = if extents.restart_if_old(now_ns) { (Vec::new(), vec![split]) } else { (cached, gaps) };
+        Self { entry: Some(Entry { key, extents, times: query.times_of(split) }), cached, gaps }
     }
 
     /// Adds the gaps that `result` fills to the cache entry. `result` covers `steps`.
@@ -189,5 +195,31 @@ impl CachedSplit {
     pub(crate) fn into_entry(self, bases: &Bases) -> Option<(String, Bytes)> {
         let entry = self.entry.filter(|entry| bases.agree_on(entry.times))?;
         Some((entry.key, entry.extents.encode()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rewriting_an_entry_does_not_renew_its_results() {
+        const MINUTE_NS: i64 = 60_000_000_000;
+        let query = CachedQuery { hash: QueryHash::of("q"), step_ns: 1, interval_ns: 100, reach: (1, 0) };
+        let stamps = vec![pb::Stamp { from_ns: -100, to_ns: 100, fingerprint: 7 }];
+        let outcomes = [pb::FreshnessOutcome { stamps: Some(pb::Stamps { stamps }), ..Default::default() }];
+        let mut stored = Bytes::new();
+        // The minute of a query, its last step, and the first step that it computes.
+        for (minute, end_ns, computed_from) in
+            [(0, 1, Some(0)), (60, 2, Some(2)), (119, 3, Some(3)), (120, 4, Some(0)), (121, 5, Some(5)), (900, 5, None)]
+        {
+            let split = StepSplit { start_ns: 0, end_ns };
+            let stamps = Freshness::of(&outcomes, query.times_of(split));
+            let mut part = CachedSplit::of(String::new(), &stored, query, split, stamps, minute * MINUTE_NS);
+            assert_eq!(part.gaps.first().map(|gap| gap.start_ns), computed_from, "minute {minute}");
+            assert_eq!(part.entry.is_some(), computed_from.is_some(), "minute {minute}");
+            part.store(split, &pb::MetricOutcome::default(), query.step_ns);
+            stored = part.entry.map_or(stored, |entry| entry.extents.encode());
+        }
     }
 }

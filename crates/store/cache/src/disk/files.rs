@@ -6,6 +6,7 @@ use std::{
     ops::Range,
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
+    time::SystemTime,
 };
 
 use bytes::Bytes;
@@ -53,6 +54,13 @@ impl Name {
     }
 }
 
+/// A file in the directory.
+pub(super) struct Listed {
+    pub(super) name: Name,
+    pub(super) bytes: u64,
+    pub(super) modified: SystemTime,
+}
+
 pub(super) struct Files {
     directory: PathBuf,
 }
@@ -92,17 +100,21 @@ impl Files {
         Ok(bytes.into())
     }
 
-    pub(super) fn remove(&self, name: Name) {
-        // If this fails, the next start recovers the file.
-        let _ = fs::remove_file(self.path(name));
+    pub(super) fn remove(&self, name: Name) -> io::Result<()> {
+        fs::remove_file(self.path(name))
     }
 
-    /// Names and sizes of all files.
-    pub(super) fn list(&self) -> impl Iterator<Item = io::Result<(Name, u64)>> {
+    /// Removes the file that a crash or a failed write has left.
+    pub(super) fn remove_temporary(&self) -> io::Result<()> {
+        fs::remove_file(self.directory.join(TEMPORARY))
+    }
+
+    /// Lists all files.
+    pub(super) fn list(&self) -> impl Iterator<Item = io::Result<Listed>> {
         let folders = entries(&self.directory);
         folders.into_iter().flat_map(|folder| match folder {
             Ok((folder, path)) if folder.len() == 2 => {
-                entries(&path).into_iter().filter_map(|file| name_and_size(&folder, file).transpose()).collect()
+                entries(&path).into_iter().filter_map(|file| describe(&folder, file).transpose()).collect()
             }
             Ok(_) => Vec::new(),
             Err(error) => vec![Err(error)],
@@ -110,11 +122,12 @@ impl Files {
     }
 }
 
-/// Name and size of a file in `folder`, or `None` if it is not a cache file.
-fn name_and_size(folder: &str, file: io::Result<(String, PathBuf)>) -> io::Result<Option<(Name, u64)>> {
+/// Describes a file in `folder`. Returns `None` if it is not a cache file.
+fn describe(folder: &str, file: io::Result<(String, PathBuf)>) -> io::Result<Option<Listed>> {
     let (file, path) = file?;
     let Some(name) = Name::parse(folder, &file) else { return Ok(None) };
-    Ok(Some((name, fs::metadata(path)?.len())))
+    let metadata = fs::metadata(path)?;
+    Ok(Some(Listed { name, bytes: metadata.len(), modified: metadata.modified()? }))
 }
 
 /// Names and paths in a directory.

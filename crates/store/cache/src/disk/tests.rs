@@ -1,4 +1,4 @@
-use std::path::Path;
+use std::{path::Path, sync::atomic::AtomicI64};
 
 use super::*;
 
@@ -6,9 +6,13 @@ use super::*;
 const RETRY_INTERVAL: std::time::Duration = std::time::Duration::from_millis(10);
 const ATTEMPTS_MAX: usize = 6_000;
 
-/// Opens the cache, waiting for the lock. Other tests spawn processes, which inherit the lock file until they exec.
 fn open(directory: &Path, bytes_max: u64) -> DiskCache {
-    let config = DiskConfig { value_bytes_max: 100_000, ..DiskConfig::new(directory.to_owned(), bytes_max) };
+    open_at(directory, bytes_max, Clock::system())
+}
+
+/// Opens the cache, waiting for the lock. Other tests spawn processes, which inherit the lock file until they exec.
+fn open_at(directory: &Path, bytes_max: u64, clock: Clock) -> DiskCache {
+    let config = DiskConfig { value_bytes_max: 100_000, ..DiskConfig::new(directory.to_owned(), bytes_max, clock) };
     for _ in 0..ATTEMPTS_MAX {
         match DiskCache::open(config.clone()) {
             Err(DiskError::Locked(_)) => std::thread::sleep(RETRY_INTERVAL),
@@ -39,7 +43,7 @@ async fn values_survive_a_restart() {
     cache.put("large", vec![0; 100_001].into()).await;
     cache.wait_for_writes();
     assert!(matches!(
-        DiskCache::open(DiskConfig::new(directory.path().to_owned(), 1 << 20)),
+        DiskCache::open(DiskConfig::new(directory.path().to_owned(), 1 << 20, Clock::system())),
         Err(DiskError::Locked(_))
     ));
     for _ in 0..2 {
@@ -97,7 +101,10 @@ async fn the_cache_gives_way_to_other_data_on_its_disk() {
     let room = Arc::new(Mutex::new(0));
     let (path, shared_room) = (directory.path().to_owned(), Arc::clone(&room));
     let spare_bytes = Arc::new(move || Some((*shared_room.lock() - files(&path).len() as i64) * FILE_BYTES));
-    let cache = DiskConfig { spare_bytes, ..DiskConfig::new(directory.path().to_owned(), 100 * FILE_BYTES as u64) };
+    let cache = DiskConfig {
+        spare_bytes,
+        ..DiskConfig::new(directory.path().to_owned(), 100 * FILE_BYTES as u64, Clock::system())
+    };
     let cache = DiskCache::open(cache).unwrap();
     let on_disk = || files(directory.path()).len() as i64;
     for (round, files_max) in [1000, 40, 0, 1000].into_iter().enumerate() {
@@ -203,5 +210,38 @@ async fn a_bundle_goes_as_a_whole() {
         assert!(pages_in(&cache, 10).await.is_empty() && files(directory.path()).is_empty());
         assert_eq!(cache.stats()[0].size_bytes, 0);
         assert!(cache.shared.bundles.lock().place(Name::of(&page(9).0)).range.is_none());
+    }
+}
+
+#[tokio::test]
+async fn no_file_outlives_its_age_despite_hits_and_restarts() {
+    const HOUR_NS: i64 = 3_600_000_000_000;
+    // The clock's hours after the writes. At the last of them, all files are gone.
+    let histories: [&[i64]; 2] = [&[7, 14, 16], &[-1]];
+    for (hours, restarts) in histories.into_iter().flat_map(|hours| [(hours, false), (hours, true)]) {
+        let directory = tempfile::tempdir().unwrap();
+        let offset = Arc::new(AtomicI64::new(0));
+        let shared_offset = offset.clone();
+        let clock = Clock::new(move || Clock::system().now_ns() + shared_offset.load(Relaxed));
+        let mut cache = open_at(directory.path(), 1 << 30, clock.clone());
+        cache.put("result", value(0)).await;
+        put_together(&cache, 0..10);
+        cache.shared.files.write(Name::of("not in the table"), b"line").unwrap();
+        let unfinished = directory.path().join("unfinished");
+        std::fs::write(&unfinished, b"line").unwrap();
+        for hour in hours {
+            assert!(cache.get("result").await.is_some() && pages_in(&cache, 10).await.len() == 10, "before {hour}");
+            if restarts {
+                cache.close();
+                cache = open_at(directory.path(), 1 << 30, Clock::fixed(clock.now_ns() + hour * HOUR_NS));
+            } else {
+                offset.store(hour * HOUR_NS, Relaxed);
+                // Wakes the thread, as its timer would.
+                cache.wait_for_writes();
+            }
+            cache.wait_for_writes();
+        }
+        assert!(files(directory.path()).is_empty() && !unfinished.exists(), "{hours:?} {restarts}");
+        assert_eq!((cache.stats()[0].size_bytes, cache.stats()[0].errors), (0, 0));
     }
 }
