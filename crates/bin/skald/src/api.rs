@@ -2,6 +2,9 @@
 //!
 //! The source is `api/openapi.yaml`, which uses shorthands to avoid repetition. The served document has them expanded.
 
+#[cfg(test)]
+mod audit_tests;
+
 use std::sync::LazyLock;
 
 use axum::{Router, http::header, routing::get};

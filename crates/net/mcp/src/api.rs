@@ -13,7 +13,7 @@ use serde_json::Value;
 use skald_logql::Budget;
 use skald_memory::{Memory, Part};
 use skald_runtime::Clock;
-use skald_server::{Workers, current_request_id, with_request};
+use skald_server::{Audit, Workers, current_request_id, with_request};
 use tower::ServiceExt;
 
 use crate::render::timestamp;
@@ -63,8 +63,14 @@ impl Api {
     /// Calls the endpoint at `path` below `/loki/api/v1/`. An error is the text for the assistant.
     pub(crate) async fn get(&self, path: &str, range: &Range<i64>, params: &[(&str, &str)]) -> Result<Value, String> {
         let mut form = format!("start={}&end={}", timestamp(range.start), timestamp(range.end));
+        let mut audited = format!("{path} {}", form.replace('&', " "));
         for (name, value) in params {
             form += &format!("&{name}={}", encoded(value));
+            audited += &format!(" {name}={value}");
+        }
+        // A tool makes several calls, and the fields of its audit line have only the last one.
+        if let Some(audit) = self.extensions.get::<Audit>() {
+            audit.detail("call", &audited);
         }
         let request = axum::http::Request::post(format!("/loki/api/v1/{path}")).body(Body::from(form));
         let mut request = request.map_err(|error| error.to_string())?;

@@ -98,10 +98,9 @@ impl ServerHandler for Handler {
             return Err(ErrorData::invalid_params(format!("there is no tool {:?}", request.name), None));
         };
         let arguments = Value::Object(request.arguments.unwrap_or_default());
+        self.audit.detail("tool", &format!("{} {arguments}", tool.name));
         // The token is cancelled when the client disconnects.
         let answer = context.ct.run_until_cancelled(tools::run(&self.api, tool, &arguments)).await;
-        // Only now, because each query replaces the details.
-        self.audit.detail("tool", &format!("{} {arguments}", tool.name));
         let result = match answer.unwrap_or_else(|| Err("the call was cancelled".to_owned())) {
             Ok(answer) => CallToolResult::success(vec![ContentBlock::text(answer.into_text())]),
             Err(error) => CallToolResult::error(vec![ContentBlock::text(answer::shorten(&error))]),

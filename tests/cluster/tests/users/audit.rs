@@ -1,6 +1,6 @@
 //! The audit log against those whom it records.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use reqwest::Method;
 use skald_access::TokenHash;
 
@@ -11,6 +11,7 @@ async fn neither_the_level_nor_padding_nor_masks_hide_a_request() -> Result<()> 
     let skald = Skald::start(Vec::new(), &[]).await?;
     let admin = skald.as_user("admin", "t");
     let range = "/loki/api/v1/query_range";
+    let contrast = "/loki/api/v1/contrast";
     let padding = "x".repeat(200_000);
     let cut = format!("[cut from 200000 bytes, {}] match[]={{app=`series`}}", TokenHash::of(padding.as_bytes()));
     for (path, form, expect) in [
@@ -21,6 +22,10 @@ async fn neither_the_level_nor_padding_nor_masks_hide_a_request() -> Result<()> 
         (range, "query={app=`a`}&since=17m".to_owned(), "since=17m"),
         ("/loki/api/v1/query", "query=vector(1)&end=1&time=1234567".to_owned(), "time=1234567"),
         ("/loki/api/v1/series", format!("query={padding}&match[]={{app=`series`}}"), cut.as_str()),
+        ("/loki/api/v1/series", format!("match[]={padding}&match[]={{app=`second`}}"), "match[]={app=`second`}"),
+        (contrast, "query={app=`a`}&where=id+in+({app=`inner`}|json)".to_owned(), "where=id in ({app=`inner`}|json)"),
+        (contrast, "query={app=`a`}&against=9d&password=unknown-secret".to_owned(), "against=9d"),
+        (contrast, format!("query={{app=`a`}}&where={}trimmed=1", "+".repeat(200_000)), "where=trimmed=1"),
     ] {
         let request = admin.request(Method::POST, path, &[])?.body(form);
         answer(request.header("content-type", "application/x-www-form-urlencoded")).await?;
@@ -29,5 +34,7 @@ async fn neither_the_level_nor_padding_nor_masks_hide_a_request() -> Result<()> 
         });
         logged.await.with_context(|| expect.to_owned())?;
     }
-    Ok(())
+    ensure!(!skald.log().contains("unknown-secret"), "an unknown parameter is logged");
+    admin.get("/tenants/usage", &[("by", "customer")]).await?;
+    until("the usage of all tenants is logged", async || Ok(skald.log().contains("by=customer"))).await
 }

@@ -29,14 +29,26 @@ use crate::{ApiError, ORG_ID, logging::AUDIT_TARGET, tenant::Grant};
 /// The parser refuses longer queries, so every query that runs is logged whole.
 const QUERY_BYTES_MAX: usize = 128 << 10;
 
-/// Limit on the values that hold no queries.
+/// Limit on the method, the path and the tenant.
 const TEXT_BYTES_MAX: usize = 8 << 10;
 
 /// Parameters that select lines or requests. They are logged after the query, in its field.
-const SELECTING: [&str; 4] = ["match", "match[]", "regexp", "request_id"];
+const SELECTING: &[&str] = &["match", "match[]", "regexp", "request_id", "where", "streams"];
 
 /// The other parameters that are logged, besides the query. Unknown ones have no effect, and may be secrets.
-const OTHERS: [&str; 7] = ["start", "end", "time", "since", "force", "flush", "terminate"];
+const OTHERS: &[&[&str]] = &[
+    // The times that are read.
+    &["start", "end", "time", "since", "step", "against", "baseline_start", "baseline_end", "cursor", "at"],
+    // The lines, labels and fields that are returned.
+    &["limit", "line_limit", "field_limit", "direction", "interval", "by", "targetLabels", "columns"],
+    // The rules that are listed.
+    &["labels", "type", "file[]", "rule_group[]", "rule_name[]"],
+    // The kind of a change.
+    &["force", "flush", "terminate", "delete_ring_tokens", "format"],
+];
+
+/// The route for operators that reads the labels of tenants, and so counts as a query.
+const USAGE_OF_TENANTS: &str = "/tenants/usage";
 
 /// Status logged when the client disconnects, as in nginx and Loki.
 const CLIENT_CLOSED_REQUEST: u16 = 499;
@@ -45,29 +57,34 @@ const CLIENT_CLOSED_REQUEST: u16 = 499;
 #[derive(Clone, Default)]
 pub struct Audit {
     values: Arc<Mutex<Values>>,
+    details: Arc<Mutex<Vec<String>>>,
     /// Bytes of lines that the request has read.
     pub bytes: Arc<AtomicU64>,
 }
 
-type Values = BTreeMap<&'static str, Excerpt>;
+type Values = BTreeMap<&'static str, String>;
 
 impl Audit {
+    /// Returns true if the audit log has the parameter `name`.
+    pub fn logs(name: &str) -> bool {
+        logged_name(name).is_some()
+    }
+
     /// Records the request's parameters, in place of those of its URL. All values of a repeated one are kept.
     pub fn note<N: AsRef<str>, V: AsRef<str>>(&self, parameters: impl IntoIterator<Item = (N, V)>) {
         let mut values = Values::new();
         for (name, value) in parameters {
-            let mut logged = ["query"].into_iter().chain(SELECTING).chain(OTHERS);
-            let Some(name) = logged.find(|logged| *logged == name.as_ref()) else { continue };
-            let bytes_max = if OTHERS.contains(&name) { TEXT_BYTES_MAX } else { QUERY_BYTES_MAX };
-            let entry = values.entry(name).and_modify(|earlier| earlier.push(&format!(" {name}=")));
-            entry.or_insert_with(|| Excerpt::new("", bytes_max)).push(value.as_ref());
+            let Some(name) = logged_name(name.as_ref()) else { continue };
+            let value = excerpt(value.as_ref());
+            values.entry(name).and_modify(|earlier| earlier.extend([" ", name, "=", &value])).or_insert(value);
         }
         *self.values.lock() = values;
     }
 
-    /// Records a value that the handler acts on, and that is not in the URL.
+    /// Records a value that the handler acts on, and that is not in the URL. Earlier details stay.
     pub fn detail(&self, name: &'static str, value: &str) {
-        self.values.lock().insert(name, Excerpt::new(value, QUERY_BYTES_MAX));
+        let value = excerpt(value);
+        self.details.lock().push(format!("{name}={value}"));
     }
 }
 
@@ -105,6 +122,7 @@ impl Line {
         let is_audited = match need {
             _ if grant.is_err() => true,
             Need::Right(Right::Query | Right::Delete | Right::Rules | Right::ReadRules) => true,
+            Need::Right(Right::Operate) if path.ends_with(USAGE_OF_TENANTS) => true,
             Need::Right(Right::Operate) => !parts.method.is_safe() || ACTING_ON_GET.iter().any(|at| path.ends_with(at)),
             _ => false,
         };
@@ -154,14 +172,15 @@ impl AuditLine {
 impl Drop for Line {
     fn drop(&mut self) {
         let mut values = std::mem::take(&mut *self.audit.values.lock());
-        let mut query = Vec::from_iter(take(&mut values, "query"));
+        let mut query = Vec::from_iter(values.remove("query"));
         for name in SELECTING {
-            query.extend(take(&mut values, name).map(|value| format!("{name}={value}")));
+            query.extend(values.remove(name).map(|value| format!("{name}={value}")));
         }
-        let start = take(&mut values, "start").unwrap_or_default();
-        let end = take(&mut values, "end").or_else(|| take(&mut values, "time")).unwrap_or_default();
-        let since = take(&mut values, "since");
-        let details: Vec<_> = values.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let start = values.remove("start").unwrap_or_default();
+        let end = values.remove("end").or_else(|| values.remove("time")).unwrap_or_default();
+        let since = values.remove("since");
+        let mut details = std::mem::take(&mut *self.audit.details.lock());
+        details.extend(values.iter().map(|(name, value)| format!("{name}={value}")));
         tracing::info!(
             target: AUDIT_TARGET,
             user = self.user.name(),
@@ -183,8 +202,15 @@ impl Drop for Line {
     }
 }
 
-fn take(values: &mut Values, name: &str) -> Option<String> {
-    values.remove(name).map(|value| value.to_string())
+fn logged_name(name: &str) -> Option<&'static str> {
+    let all = ["query"].iter().chain(SELECTING).chain(OTHERS.iter().copied().flatten());
+    all.copied().find(|logged| *logged == name)
+}
+
+/// Bounds a value. Handlers may trim it before they check its length, so white space goes before any text does.
+fn excerpt(value: &str) -> String {
+    let value = if value.len() > QUERY_BYTES_MAX { value.trim() } else { value };
+    Excerpt::new(value, QUERY_BYTES_MAX).to_string()
 }
 
 fn decoded(text: &str) -> String {
