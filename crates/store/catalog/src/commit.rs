@@ -85,7 +85,7 @@ impl Catalog {
         base: &Content,
         mut hint: Option<u64>,
     ) -> Result<(Root, Offer), CatalogError> {
-        if spill::needs_spill(&root) {
+        if spill::needs_spill(&root) || spill::may_keep_erased_labels(&root, base.root()) {
             root = self.write_pages(&root, base).await?;
             hint = None;
         }

@@ -29,6 +29,13 @@ pub fn needs_spill(root: &Root) -> bool {
     bytes.len() > DELTA_BYTES_MAX
 }
 
+/// Returns true if `root` finishes a delete request of its `parent` while pages have removed entries. An entry has the
+/// labels of two streams, and a quiet shard may never spill for its size.
+pub(crate) fn may_keep_erased_labels(root: &Root, parent: &Root) -> bool {
+    let pending: BTreeSet<u64> = parent.deletes.iter().filter(|it| it.is_pending()).map(|it| it.number).collect();
+    !root.removed.is_empty() && root.deletes.iter().any(|it| !it.is_pending() && pending.contains(&it.number))
+}
+
 /// Indexes of the pages that the delta of `root` touches. [`spill`] needs their entries.
 pub fn touched_pages(root: &Root) -> Vec<usize> {
     if root.pages.is_empty() {
