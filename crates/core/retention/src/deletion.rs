@@ -134,6 +134,16 @@ impl Deletion {
         from < to && self.from < to && self.through >= from
     }
 
+    /// Its selector.
+    pub fn matchers(&self) -> &[Matcher] {
+        &self.matchers
+    }
+
+    /// True if it has stages, and so may cover only some lines of a stream.
+    pub fn has_stages(&self) -> bool {
+        self.pipeline.is_some()
+    }
+
     /// Names of the labels that its selector tests.
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.matchers.iter().map(Matcher::name)

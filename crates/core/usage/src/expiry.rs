@@ -7,6 +7,7 @@ use skald_model::{DEMOTED_VALUE, Labels, TenantId};
 
 use crate::{
     account::{Account, Subject, demote},
+    erasure::ERASED_VALUE,
     table::Table,
 };
 
@@ -56,8 +57,9 @@ impl Table {
     }
 }
 
-/// Returns the names with many values in the streams and selectors of `account`. A demoted label has had many.
-fn varied_names(account: &Account) -> BTreeSet<String> {
+/// Returns the names with many values in the streams and selectors of `account`. A demoted label has had many, unless
+/// an erasure has demoted it.
+pub(crate) fn varied_names(account: &Account) -> BTreeSet<String> {
     let selectors = account.rows.keys().filter_map(|subject| match subject {
         Subject::Received(_) => None,
         Subject::Read(selector) => Some(matchers(selector)),
@@ -69,7 +71,10 @@ fn varied_names(account: &Account) -> BTreeSet<String> {
     for (name, value) in of_streams.chain(of_selectors) {
         values.entry(name).or_default().insert(value);
     }
-    values.retain(|_, values| values.len() > FEW_VALUES_MAX || values.contains(DEMOTED_VALUE));
+    values.retain(|_, values| {
+        let is_erased = values.remove(ERASED_VALUE);
+        values.len() > FEW_VALUES_MAX || (values.contains(DEMOTED_VALUE) && !is_erased)
+    });
     values.into_keys().map(str::to_owned).collect()
 }
 
@@ -85,6 +90,6 @@ fn without_names(subject: &Subject, names: &BTreeSet<String>) -> Subject {
     }
 }
 
-fn matchers(selector: &str) -> Vec<Matcher> {
+pub(crate) fn matchers(selector: &str) -> Vec<Matcher> {
     parse_matchers_allow_empty(selector).unwrap_or_default()
 }

@@ -46,7 +46,8 @@ impl Table {
         out
     }
 
-    /// The ids of the increments that an `encoded` table contains, ascending. Empty if it cannot be read.
+    /// The ids of the increments that an `encoded` table contains, and its [marks](Table::marks), ascending. Empty if
+    /// it cannot be read.
     pub fn contained(encoded: &[u8]) -> Vec<u64> {
         let (ids, _) = open(encoded).map_or(&[][..], |envelope| envelope.contained).as_chunks();
         let mut ids: Vec<u64> = ids.iter().map(|id| u64::from_le_bytes(*id)).collect();

@@ -1,8 +1,8 @@
 //! Usage: bytes received, stored and read, by tenant and label.
 //!
 //! - [`Meter`]: what a distributor or a query frontend has counted since it last reported.
-//! - [`Table`]: the counts of one day, with an `account` for each tenant. `format` is its encoding, and
-//!   `expiry` applies retention to it.
+//! - [`Table`]: the counts of one day, with an `account` for each tenant. `format` is its encoding,
+//!   `expiry` applies retention to it, and `erasure` delete requests.
 //! - [`DayObjects`]: the stored tables that make up a day.
 //! - [`Report`]: the sums of many days, grouped by labels.
 //!
@@ -10,6 +10,7 @@
 
 mod account;
 mod day;
+mod erasure;
 mod expiry;
 mod format;
 mod meter;
@@ -20,6 +21,7 @@ mod table;
 mod tests;
 
 pub use day::{DayObjects, INCREMENT_ID_MIN};
+pub use erasure::{Erasure, LabelValues};
 pub use meter::Meter;
 pub use report::{Grouping, Report, Selection};
 pub use summary::{Bytes, CostlyPattern, Row, Summary};

@@ -6,7 +6,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::{BlobError, BlobStore};
 use skald_catalog::{Entry, damage_cause};
 use skald_memory::Memory;
-use skald_segment::SectionIndex;
+use skald_segment::{SectionEntry, SectionIndex};
 
 use crate::{
     error::CompactError,
@@ -30,21 +30,32 @@ pub(crate) async fn map_indexes<C, T>(
     sections: &[(&Entry, C)],
     map: impl Fn(&Entry, &C, &SectionIndex) -> Result<T, CompactError>,
 ) -> Result<Vec<Option<T>>, CompactError> {
+    let places: Vec<_> = sections.iter().map(|(entry, _)| (&entry.object, &entry.section)).collect();
+    map_sections(store, memory, &places, |at, index| map(sections[at].0, &sections[at].1, index)).await
+}
+
+/// Like [`map_indexes`], for sections of any object, also a flushed one. `map` gets the position in `sections`.
+pub(crate) async fn map_sections<T>(
+    store: &Arc<dyn BlobStore>,
+    memory: &Memory,
+    sections: &[(&Arc<str>, &SectionEntry)],
+    map: impl Fn(usize, &SectionIndex) -> Result<T, CompactError>,
+) -> Result<Vec<Option<T>>, CompactError> {
     let reader = Reader::direct(store.clone()).reserving(memory);
-    let streams = sections.iter().map(|(entry, _)| entry.section.streams).max().unwrap_or(0);
+    let streams = sections.iter().map(|(_, section)| section.streams).max().unwrap_or(0);
     let at_once = ((STREAMS_AT_ONCE / streams.max(1)) as usize).clamp(1, INDEX_READS_MAX);
-    let reads: Vec<_> = sections.iter().map(|(entry, extra)| map_index(&reader, entry, extra, &map)).collect();
+    let reads: Vec<_> = sections.iter().enumerate().map(|(at, place)| map_index(&reader, *place, at, &map)).collect();
     stream::iter(reads).buffered(at_once).try_collect().await
 }
 
-async fn map_index<C, T>(
+async fn map_index<T>(
     reader: &Reader,
-    entry: &Entry,
-    extra: &C,
-    map: &impl Fn(&Entry, &C, &SectionIndex) -> Result<T, CompactError>,
+    (object, section): (&Arc<str>, &SectionEntry),
+    at: usize,
+    map: &impl Fn(usize, &SectionIndex) -> Result<T, CompactError>,
 ) -> Result<Option<T>, CompactError> {
-    match read_index(reader, &entry.object, &entry.section).await {
-        Ok(index) => map(entry, extra, &index).map(Some),
+    match read_index(reader, object, section).await {
+        Ok(index) => map(at, &index).map(Some),
         Err(CompactError::Blob(BlobError::NotFound { .. } | BlobError::InvalidRange { .. })) => Ok(None),
         Err(CompactError::Segment { source, .. }) if damage_cause(&source).is_some() => Ok(None),
         Err(error) => Err(error),

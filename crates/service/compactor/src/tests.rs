@@ -4,6 +4,7 @@ mod cluster;
 mod damage;
 mod deletion;
 mod demoted;
+mod erasure;
 mod floors;
 mod formats;
 mod full_bucket;

@@ -1,4 +1,8 @@
-//! Merges the usage of each past day into one table, and applies retention to it. See `docs/format/usage.md`.
+//! Merges the usage of each past day into one table, and applies retention and delete requests to it. See
+//! `docs/format/usage.md`.
+
+mod erasure;
+mod stored_values;
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,6 +14,7 @@ use skald_retention::Visible;
 use skald_runtime::blocking;
 use skald_usage::{DAY_HOURS, DayObjects, HOUR_NS, Table};
 
+use self::erasure::Eraser;
 use super::context::Context;
 use crate::{error::CompactError, rules::Rules, schedule::Schedule};
 
@@ -23,6 +28,9 @@ pub(crate) struct UsageJob {
     schedule: Schedule,
     /// The days that this process has read. They are read again only if their objects or their retention change.
     seen: BTreeMap<u32, Seen>,
+    eraser: Eraser,
+    /// The trusted time of the last run.
+    last_run: Timestamp,
 }
 
 struct Seen {
@@ -54,19 +62,27 @@ impl Expiry {
 
 impl UsageJob {
     pub(crate) fn new() -> Self {
-        Self { schedule: Schedule::every(INTERVAL), seen: BTreeMap::new() }
+        Self {
+            schedule: Schedule::every(INTERVAL),
+            seen: BTreeMap::new(),
+            eraser: Eraser::default(),
+            last_run: Timestamp::MIN,
+        }
     }
 
     /// Brings all settled days up to date, if that is due or `forced`.
     pub(crate) async fn run(&mut self, context: &mut Context, forced: bool) -> Result<(), CompactError> {
-        if !forced && !self.schedule.is_due(context.clock.now()) {
+        let now = context.time.last().trusted;
+        if !forced && !self.schedule.is_due(context.clock.now()) && !self.eraser.is_due(self.last_run, now) {
             return Ok(());
         }
         self.schedule.restart(context.clock.now());
+        self.last_run = now;
+        self.eraser.follow(context).await?;
         let mut days = list(&**context.state.catalog().store(), keys::USAGE_PREFIX).await?;
         context.begin_job().await;
         let rules = context.rules();
-        days.retain(|day, _| times_of(*day).1.later_by(SETTLING) <= rules.now());
+        days.retain(|day, _| self.eraser.settles_at(*day) <= rules.now());
         self.seen.retain(|day, seen| {
             let is_current = |(tenant, expiry): &(TenantId, Expiry)| *expiry == Expiry::of(&rules, tenant, *day);
             days.get(day) == Some(&seen.objects) && seen.tenants.iter().all(is_current)
@@ -85,6 +101,7 @@ impl UsageJob {
                 Err(error) => outcome = Err(error),
             }
         }
+        Box::pin(self.eraser.run(context, &rules)).await?;
         outcome
     }
 }
