@@ -176,7 +176,8 @@ pub struct Limits {
 
     // --- retention; takes effect only while compactor.retention_enabled is true
     /// Default `0s`. Lines older than this are hidden from queries, and later removed from the bucket. This needs
-    /// `compactor.retention_enabled`. `0s` keeps lines forever.
+    /// `compactor.retention_enabled`. `0s` keeps lines forever. A period below a day gets a warning, and removes lines
+    /// only [after 24 hours of running](retention-and-deletes.md#a-period-below-a-day).
     pub retention_period: Period,
     /// Default none. These rules give some streams a period other than `retention_period`.
     pub retention_stream: Vec<StreamRetention>,

@@ -31,6 +31,11 @@ impl LimitsTable {
         self.tenants.get(tenant).unwrap_or(&self.default)
     }
 
+    /// The limits of the tenants without a set of their own.
+    pub fn defaults(&self) -> &Limits {
+        &self.default
+    }
+
     /// Tenants with a set of their own, in no order.
     pub fn tenants(&self) -> impl Iterator<Item = (&TenantId, &Arc<Limits>)> {
         self.tenants.iter()

@@ -6,18 +6,21 @@
 //! - [`Deletion`]: the rows that one delete request covers.
 //! - [`Visible`]: both at one moment. [`Visible::hiding`] decides for a stream whether none of its rows are hidden, all,
 //!   or only the rows can tell. Queries, live tails and compactors all ask it.
+//! - [`HeldPeriod`]: the period by which rows may be removed, from settings that may be mistyped.
 //! - [`TrustedTime`]: the moment by which rows may be removed, from the readings of a clock that may jump.
 //!
 //! Not here: clocks, the source of limits, and stored objects.
 
 mod cost;
 mod deletion;
+mod held_period;
 mod rules;
 mod trusted_time;
 mod visible;
 
 pub use cost::check_cost;
 pub use deletion::{Covered, Deletion, DeletionError};
+pub use held_period::{HeldPeriod, is_short};
 pub use rules::{Keep, Retention, SelectorError};
 pub use trusted_time::{Reading, TrustedTime};
 pub use visible::{Hiding, Visible};

@@ -22,7 +22,7 @@ pub enum Keep {
 
 impl Keep {
     /// `0` means for ever, as in limits.
-    fn from_period(period: Duration) -> Self {
+    pub fn from_period(period: Duration) -> Self {
         if period.is_zero() { Self::Forever } else { Self::For(period) }
     }
 
@@ -119,12 +119,20 @@ impl Rules {
 }
 
 impl Retention {
-    /// Compiles the rules in `limits`.
+    /// Compiles the rules in `limits`, by which queries hide rows.
     ///
     /// # Errors
     /// The first selector that does not parse.
     pub fn new(limits: &Limits) -> Result<Self, SelectorError> {
-        let default = Keep::from_period(limits.retention_period.0);
+        Self::with_default(limits, Keep::from_period(limits.retention_period.0))
+    }
+
+    /// Like [`Retention::new`], with `default` in place of `retention_period`. Whatever removes rows takes it from
+    /// [`HeldPeriod::for_removal`](crate::HeldPeriod::for_removal).
+    ///
+    /// # Errors
+    /// The first selector that does not parse.
+    pub fn with_default(limits: &Limits, default: Keep) -> Result<Self, SelectorError> {
         let mut fingerprint = xxh3_64_with_seed(format!("{default:?}").as_bytes(), 0);
         let mut rules = Vec::with_capacity(limits.retention_stream.len());
         for (index, stream) in limits.retention_stream.iter().enumerate() {

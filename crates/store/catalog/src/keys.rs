@@ -19,6 +19,7 @@
 //! sum/filters/<shard>/<hash>/<start>/   folder of the window filters of a day of that tenant
 //! cluster/clock                         no content; its modification time is the bucket's time
 //! cluster/time                          recent readings of that time
+//! cluster/periods                       retention periods that have held
 //! cluster/reserve                       space that a directory store keeps for commits
 //! cluster/id                            the id that ties volumes to this bucket
 //! ```
@@ -210,6 +211,9 @@ pub const CLOCK_KEY: &str = "cluster/clock";
 
 /// Key of the [`TimeRecord`](crate::TimeRecord).
 pub const TIME_KEY: &str = "cluster/time";
+
+/// Key of the [`PeriodRecord`](crate::PeriodRecord).
+pub const PERIODS_KEY: &str = "cluster/periods";
 
 /// Key of an object that is deleted to make room for commits on a full disk.
 pub const RESERVE_KEY: &str = "cluster/reserve";

@@ -18,6 +18,7 @@
 //! - [`Flaw`], [`Root::is_stand_in`]: damage to the catalog's own objects, with and without a copy.
 //! - [`LogWriter`]: an ingester's commits, and the check of its volume against the bucket.
 //! - [`WatermarkRecord`]: the end of a log, which outlasts the loss of its last objects.
+//! - [`PeriodRecord`]: the retention periods that have held.
 //! - [`TimeRecord`]: the readings of the bucket's clock, against which compactors check it.
 //! - [`WrittenFormat`]: the segment format that a process writes.
 //!
@@ -48,6 +49,7 @@ mod mend;
 mod newest;
 mod outline;
 mod page;
+mod period_record;
 mod plan;
 mod recover;
 mod repair;
@@ -86,6 +88,7 @@ pub use loss::{Extent, LossRecord, LossState, LossSubject, replicas_cover};
 pub use mend::{Flaw, FlawKind};
 pub use outline::Registration;
 pub use page::{EntryTable, PageRef, decode_page, encode_page, read_page};
+pub use period_record::{PeriodRecord, PeriodState};
 pub use plan::{
     FoldPolicy, MergeGroup, MergeJob, MergePolicy, MergeReason, UnfoldedItem, by_object, day_of, dead_bytes,
     kept_after, plan_days, plan_fold, plan_merges, plan_moves, raise_cutoffs,
