@@ -3,6 +3,7 @@
 use std::{rc::Rc, sync::atomic::Ordering::Relaxed, time::Duration};
 
 use skald_blob::{FaultPlan, Operation};
+use skald_catalog::Catalog;
 use skald_ring::State;
 use skald_runtime::InlineBlocking;
 use tokio::{
@@ -17,7 +18,7 @@ use crate::{
     flush::{flush, flusher},
     ingester::Phase,
     member, reader,
-    removal::EXPIRY_MAX,
+    removal::{EXPIRY_MAX, held_periods},
     rows::{Selector, TENANTS},
     settings::{COMPACTORS, GATEWAYS, GRACE, INGESTERS},
     startup, unfenced_gc,
@@ -83,6 +84,8 @@ pub fn run(seed: u64, variant: Variant, verbose: bool) -> (Summary, Violations) 
 
 async fn history(seed: u64, variant: Variant, verbose: bool) -> (Summary, Violations) {
     let world = World::new(seed, variant, verbose);
+    let faultless = Catalog::new(world.metered.clone(), 0);
+    faultless.store_period_record(&held_periods(&world.limits)).await.expect("a bucket in memory takes it");
     for i in 0..INGESTERS {
         spawn_local({
             let world = world.clone();

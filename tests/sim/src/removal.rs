@@ -1,11 +1,13 @@
 //! The model of retention and delete requests. Each is expressed twice: as limits and queries for the production code,
 //! and as plain tables for the checkers.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use skald_limits::{Limits, Period, StreamRetention};
+use skald_catalog::PeriodRecord;
+use skald_limits::{Limits, LimitsTable, Period, StreamRetention};
+use skald_model::TenantId;
 
-use crate::rows::Row;
+use crate::rows::{Row, TENANTS};
 
 /// Rows arrive whole hours late, and are kept a few seconds longer than whole hours. So many of them expire during a
 /// history.
@@ -31,12 +33,26 @@ fn kept_s(tenant: usize, stream: u8) -> Option<u64> {
 }
 
 /// The periods of [`kept_s`] as a tenant's limits, shortened by `less_s`.
-pub(crate) fn limits(tenant: usize, less_s: u64) -> Arc<Limits> {
+pub(crate) fn limits(tenant: usize, less_s: u64) -> Limits {
     let period = |stream| kept_s(tenant, stream).map_or(Period::ZERO, |seconds| Period::secs(seconds - less_s));
     let rule =
         |stream: u8| StreamRetention { selector: format!("{{app=\"{stream}\"}}"), priority: 1, period: period(stream) };
     let retention_stream = vec![rule(if tenant == 0 { 3 } else { 1 })];
-    Arc::new(Limits { retention_period: period(0), retention_stream, ..Limits::default() })
+    Limits { retention_period: period(0), retention_stream, ..Limits::default() }
+}
+
+/// The [`limits`] of all tenants.
+pub(crate) fn limits_table(less_s: u64) -> LimitsTable {
+    let id = |tenant: usize| TenantId::new(TENANTS[tenant]).expect("the names are valid");
+    LimitsTable::with_tenants(Limits::default(), (0..TENANTS.len()).map(|tenant| (id(tenant), limits(tenant, less_s))))
+}
+
+/// The record of a cluster in which the periods of `table` have held. A history is too short for that.
+pub(crate) fn held_periods(table: &LimitsTable) -> PeriodRecord {
+    let held = |limits: &Limits| (limits.retention_period.0, Duration::ZERO, Duration::ZERO);
+    let expiring = table.tenants().filter(|(_, limits)| !limits.retention_period.is_zero());
+    let tenants = expiring.map(|(tenant, limits)| (tenant.clone(), held(limits))).collect();
+    PeriodRecord { tenants, ..PeriodRecord::default() }
 }
 
 /// Whether `row` has expired at `now_ns`.

@@ -90,7 +90,7 @@ impl World {
             ids: Arc::new(move || ids.lock().random()),
             rings: self.network.subscribe(Listener::Compactor(i)),
             ring_config: RingConfig { heartbeat_timeout: Duration::from_secs(100_000), ..RingConfig::default() },
-            limits: Arc::new(move |tenant| limits[rows::tenant(tenant.as_str())].clone()),
+            limits: Arc::new(move || limits.clone()),
             announce: Arc::new(move |name, generation| gossip.raise_generation(name, generation)),
             mark_sealed: self.watched_marks(),
             gateways: Arc::new(move |member| {

@@ -13,7 +13,7 @@ use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use skald_blob::{FaultPlan, FaultStore, MemoryStore, MeteredStore, Operation};
 use skald_catalog::Catalog;
 use skald_gossip::Gossip;
-use skald_limits::Limits;
+use skald_limits::LimitsTable;
 use skald_retention::Retention;
 use skald_ring::RingConfig;
 use skald_runtime::{Clock, MonotonicClock};
@@ -55,7 +55,7 @@ pub(crate) struct World {
     /// The clients' delete requests.
     pub(crate) deletes: RefCell<Vec<DeleteRecord>>,
     /// Per tenant, the limits that compactors use and the retention rules that readers use.
-    pub(crate) limits: Vec<Arc<Limits>>,
+    pub(crate) limits: Arc<LimitsTable>,
     pub(crate) retention: Vec<Retention>,
     pub(crate) checks: RefCell<Checks>,
     /// Set when the fault phase has ended.
@@ -105,7 +105,7 @@ impl World {
             services: Services::new(seed),
             pushed: RefCell::default(),
             deletes: RefCell::default(),
-            limits: tenants().map(|tenant| removal::limits(tenant, early_s)).collect(),
+            limits: Arc::new(removal::limits_table(early_s)),
             retention: tenants().map(retention).collect(),
             checks: RefCell::default(),
             over: Cell::new(false),

@@ -23,6 +23,7 @@
 mod context;
 mod cut;
 mod delete;
+pub(crate) mod doubt;
 mod expire;
 mod fold;
 mod gc;

@@ -207,10 +207,11 @@ impl CompactorApi for Lanes {
         let _accepted =
             self.parts.try_acquire().map_err(|_| RpcError::Exhausted("too many parts are waiting".into()))?;
         let part = Part::from_request(&request)?;
-        let Context { rewriter, limits, config, deletions, metrics, .. } = &*self.context;
+        let Context { rewriter, limits, periods, config, deletions, metrics, .. } = &*self.context;
+        self.context.period_recorder.tick().await;
         let root = Arc::new(Root::genesis(SHARD_ZERO));
         let now = Now::at(Timestamp(request.bucket_time_ns));
-        let rules = Rules::new(limits, config, now, Vec::new(), root, deletions.clone());
+        let rules = Rules::new(limits, periods, config, now, Vec::new(), root, deletions.clone());
         let merge = Box::pin(rewriter.merge_part(&part, &rules, Timestamp(request.created_ns)));
         let outcome = self.shutdown.run_until_cancelled(merge).await;
         let written = outcome.unwrap_or(Err(CompactError::Stopping)).map_err(rpc_error)?;

@@ -8,7 +8,7 @@
 //! Modules, from the bottom up:
 //!
 //! - `time`: the trusted time. `disk`, `overlaps`: how full a disk may get, and which runs may be copies.
-//! - `rules`, `sizes`, `indexes`: retention and delete requests, and batched reads of section indexes.
+//! - `periods`, `rules`, `sizes`, `indexes`: retention and delete requests, and batched reads of section indexes.
 //! - `state`: a compactor's view of the catalog, with refresh and commit. Independent of the jobs.
 //! - `inspect`: finds the unreadable rows of an object.
 //! - `rewrite`: sections in, packs out. Selects no work and commits nothing.
@@ -25,7 +25,7 @@
 //! - A SEAL is deleted only after a root has retired its log, and a delete record only once an archive has it.
 //! - An object is never deleted while a root younger than the grace period references it, unless the store is
 //!   nearly full.
-//! - Rows are removed only by the trusted time.
+//! - Rows are removed only by the trusted time, and by a period that has held unless the disk is nearly full.
 //! - Unreadable rows leave the catalog only together with a loss record.
 //! - A job that is killed, fails or loses its generation leaves only garbage objects behind.
 
@@ -46,6 +46,7 @@ mod neighbours;
 mod notify;
 mod observation;
 mod overlaps;
+mod periods;
 mod rewrite;
 mod round;
 mod rules;
@@ -64,7 +65,7 @@ pub use disk::DiskSpace;
 pub use error::CompactError;
 pub use ids::{RandomIds, random_ids};
 pub use notify::{Announce, MarkSealed};
-pub use rules::LimitsOf;
+pub use periods::CurrentLimits;
 pub use service::{Compactor, CompactorParts};
 pub use sizes::MeasureDisk;
 pub use summary::FoldSummary;

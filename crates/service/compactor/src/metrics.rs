@@ -42,6 +42,7 @@ pub(crate) struct CompactorMetrics {
     oldest_line_age: Gauge,
     cutoff_ages: Family<[(&'static str, String); 1], Gauge>,
     pub(crate) clock_doubt: Gauge,
+    pub(crate) clock_harmless: Gauge,
     disk_used: Gauge,
     disk_size: Gauge,
     losses: Family<[(&'static str, &'static str); 1], Gauge>,
@@ -86,6 +87,10 @@ impl CompactorMetrics {
                 .metric("skald_compactor_cutoff_age_seconds", "How far back retention by size lets lines reach"),
             clock_doubt: registry
                 .metric("skald_compactor_clock_doubt_seconds", "Jump of the store's clock that removes no lines yet"),
+            clock_harmless: registry.metric(
+                "skald_compactor_clock_doubt_harmless",
+                "1 if following a jump of the clock would remove no lines",
+            ),
             disk_used: registry.metric("skald_compactor_store_disk_used_bytes", "Use of a directory store's disk"),
             disk_size: registry.metric("skald_compactor_store_disk_size_bytes", "Size of a directory store's disk"),
             losses: registry.metric("skald_compactor_losses", losses),

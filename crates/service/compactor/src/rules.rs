@@ -11,23 +11,16 @@ use skald_catalog::{DeleteChange, DeleteInForce, DeleteRequest, Entry, KeepClass
 use skald_limits::{DeletionMode, Limits};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Deletion, Keep, Retention, Visible};
-use skald_segment::SectionEntry;
+use skald_segment::{Level, SectionEntry};
 
-use crate::{config::CompactorConfig, deletions::Deletions, error::CompactError, time::Now};
+use crate::{config::CompactorConfig, deletions::Deletions, error::CompactError, periods::Periods, time::Now};
 
 /// Looks up a tenant's current limits.
-pub type LimitsOf = Arc<dyn Fn(&TenantId) -> Arc<Limits> + Send + Sync>;
+pub(crate) type LimitsOf = Arc<dyn Fn(&TenantId) -> Arc<Limits> + Send + Sync>;
 
-/// The retention rules of a tenant.
-pub(crate) fn retention(limits: &LimitsOf, enabled: bool, tenant: &TenantId) -> Retention {
-    if !enabled {
-        return Retention::forever();
-    }
-    Retention::new(&limits(tenant)).unwrap_or_else(|error| {
-        // Limits are validated when they are loaded. If these are invalid anyway, delete nothing.
-        tracing::error!(%tenant, %error, "retention rules cannot be used");
-        Retention::forever()
-    })
+/// Estimates the period of a section's rows. Folds separate the periods, so the first stream stands for all.
+pub(crate) fn likely_period(section: &SectionEntry, retention: &Retention) -> Keep {
+    if section.level == Level::FLUSHED { retention.longest() } else { retention.of(&section.first) }
 }
 
 /// Effect of retention on a section.
@@ -63,7 +56,7 @@ pub(crate) fn fate(entry: &Entry, retention: &Retention, now: Timestamp) -> Fate
 /// Snapshot of the retention rules and delete requests for one job.
 #[derive(Clone)]
 pub(crate) struct Rules {
-    limits: LimitsOf,
+    periods: Periods,
     enabled: bool,
     /// Rows go by its trusted time. Neither a fast local clock nor a jump may expire them.
     now: Now,
@@ -86,6 +79,7 @@ impl Rules {
     /// The rules at `now`, with the `requests` of `root`.
     pub(crate) fn new(
         limits: &LimitsOf,
+        periods: &Periods,
         config: &CompactorConfig,
         now: Now,
         requests: Vec<DeleteInForce>,
@@ -111,7 +105,7 @@ impl Rules {
         }
         let failed = due.extract_if(.., |request| deletions.failure(request).is_some()).collect();
         Self {
-            limits: limits.clone(),
+            periods: periods.clone(),
             enabled: config.retention_enabled,
             now,
             due,
@@ -129,8 +123,9 @@ impl Rules {
         &self.due
     }
 
+    /// The rules by which the rows of `tenant` may be removed.
     pub(crate) fn retention(&self, tenant: &TenantId) -> Retention {
-        retention(&self.limits, self.enabled, tenant)
+        if self.enabled { self.periods.for_removal(tenant) } else { Retention::forever() }
     }
 
     /// Returns the filter for a tenant's rows in `from..=through`, and the requests that it applies.
@@ -172,7 +167,14 @@ impl Rules {
     pub(crate) fn kept_bytes<'a>(&self, sections: impl IntoIterator<Item = &'a SectionEntry>) -> u64 {
         let kept = sections.into_iter().map(|section| {
             let tenant = &section.key.tenant;
-            let since = self.retention(tenant).longest().since(self.now());
+            let retention = self.retention(tenant);
+            // No expiry takes hidden rows from among those of longer periods, so a full disk has to find them.
+            let period = if self.periods.limits_hidden_rows() {
+                likely_period(section, &retention)
+            } else {
+                retention.longest()
+            };
+            let since = period.since(self.now());
             kept_after(section, section.stored_bytes, since.max(self.cutoff(tenant)))
         });
         kept.sum()

@@ -28,6 +28,7 @@ use crate::{
     metrics::CompactorMetrics,
     neighbours::Neighbours,
     notify::{Announce, MarkSealed, Notifier},
+    periods::{CurrentLimits, PeriodRecorder, Periods},
     rewrite::Rewriter,
     rules::LimitsOf,
     sizes::{MeasureDisk, Sizes},
@@ -36,8 +37,8 @@ use crate::{
     time::TrustedClock,
 };
 
-/// Time for which a start or a shutdown waits for the time record.
-const TIME_RECORD_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time for which a start or a shutdown waits for the time record or the period record.
+const RECORD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Dependencies and settings of a [`Compactor`].
 pub struct CompactorParts {
@@ -58,7 +59,7 @@ pub struct CompactorParts {
     /// Settings for reading the rings.
     pub ring_config: RingConfig,
     /// Per-tenant limits, including retention periods and the deletion mode.
-    pub limits: LimitsOf,
+    pub limits: CurrentLimits,
     /// Announces new root generations and floors through gossip.
     pub announce: Announce,
     /// Marks a forgotten ingester as sealed in the ring, so that it no longer counts as missing.
@@ -80,6 +81,7 @@ pub struct Compactor {
     lanes: Lanes,
     api: Arc<Api>,
     time: TrustedClock,
+    period_recorder: Arc<PeriodRecorder>,
 }
 
 impl Compactor {
@@ -91,8 +93,14 @@ impl Compactor {
             parts.config;
         let local_clock = parts.measure_disk.is_some().then(|| parts.wall_clock.clone());
         let time = TrustedClock::new(catalog.clone(), parts.clock.clone(), local_clock, metrics.clock_doubt.clone());
+        let periods = Periods::new(parts.limits.clone());
+        let recorder =
+            PeriodRecorder::new(periods.clone(), retention_enabled, catalog.clone(), time.clone(), parts.clock.clone());
+        let period_recorder = Arc::new(recorder);
+        let limits: LimitsOf = Arc::new(move |tenant| (parts.limits)().for_tenant(tenant).clone());
         let sizes = Sizes {
-            limits: parts.limits.clone(),
+            limits: limits.clone(),
+            periods: periods.clone(),
             measure_disk: parts.measure_disk,
             disk_policy: DiskPolicy { limit: disk_percent, refusal: parts.config.refusal_percent },
             merge: parts.config.merge.clone(),
@@ -115,14 +123,14 @@ impl Compactor {
         let deletions = Deletions::new(workers, metrics.failed_delete_requests.clone());
         let api = Arc::new(Api {
             requests: RequestStore::new(catalog.clone(), cursor, time.clone(), parts.ids.clone(), notifier.clone()),
-            limits: parts.limits.clone(),
+            limits: limits.clone(),
             deletions: deletions.clone(),
             sizes: sizes.clone(),
             memory: parts.memory.clone(),
             retention_enabled,
             cancel_period: delete_cancel_period,
         });
-        let rewriter = Rewriter::new(&catalog, &parts.config, parts.ids.clone(), parts.limits.clone(), parts.memory);
+        let rewriter = Rewriter::new(&catalog, &parts.config, parts.ids.clone(), limits.clone(), parts.memory);
         let (wall_clock, clock) = (parts.wall_clock, parts.clock);
         let state =
             CatalogState::new(catalog, &parts.config, wall_clock.clone(), clock.clone(), parts.ids, metrics.clone());
@@ -137,20 +145,22 @@ impl Compactor {
             rewriting: Arc::default(),
             configured: Arc::new(parts.config.clone()),
             config: parts.config,
-            limits: parts.limits,
+            limits,
+            periods,
+            period_recorder: period_recorder.clone(),
             metrics,
             wall_clock,
             clock,
             bucket_time: Timestamp::MIN,
             time: time.clone(),
         };
-        Arc::new(Self { lanes: Lanes::start(context, notifier, parts.shutdown), api, time })
+        Arc::new(Self { lanes: Lanes::start(context, notifier, parts.shutdown), api, time, period_recorder })
     }
 
     /// Returns a source of the trusted time that costs no request. Waits briefly until it has one.
     pub async fn trusted_time(&self) -> Arc<dyn Fn() -> Option<Timestamp> + Send + Sync> {
         // The lanes load it later if this fails.
-        let _ = timeout(TIME_RECORD_TIMEOUT, self.time.prepare()).await;
+        let _ = timeout(RECORD_TIMEOUT, self.time.prepare()).await;
         let time = self.time.clone();
         Arc::new(move || time.estimate())
     }
@@ -178,6 +188,8 @@ impl Compactor {
     pub async fn shutdown(&self) {
         self.lanes.shutdown().await;
         // Without it, the next start takes the last minutes of this run for a jump.
-        let _ = timeout(TIME_RECORD_TIMEOUT, self.time.save()).await;
+        let _ = timeout(RECORD_TIMEOUT, self.time.save()).await;
+        // Without this, a short period only takes some minutes longer to hold.
+        let _ = timeout(RECORD_TIMEOUT, self.period_recorder.save()).await;
     }
 }

@@ -14,7 +14,8 @@ use crate::{
     disk::{DiskPolicy, DiskSpace},
     error::CompactError,
     overlaps::{Overlap, find_overlaps, stored_bytes},
-    rules::{Fate, LimitsOf, fate, retention},
+    periods::Periods,
+    rules::{Fate, LimitsOf, fate},
     time::Now,
 };
 
@@ -34,6 +35,7 @@ pub type MeasureDisk = Arc<dyn Fn() -> Option<DiskSpace> + Send + Sync>;
 #[derive(Clone)]
 pub(crate) struct Sizes {
     pub(crate) limits: LimitsOf,
+    pub(crate) periods: Periods,
     pub(crate) measure_disk: Option<MeasureDisk>,
     pub(crate) disk_policy: DiskPolicy,
     pub(crate) merge: MergePolicy,
@@ -127,7 +129,7 @@ impl Sizes {
         self.disk_policy.limit > 0 || (self.limits)(tenant).retention_size.bytes() > 0
     }
 
-    /// The `entries` of each tenant with a limit. Those that only a doubted time has expired still take space.
+    /// The `entries` of each tenant with a limit. Those that are hidden but may not be removed yet still take space.
     fn limited<'a>(
         &self,
         entries: impl IntoIterator<Item = &'a Entry>,
@@ -137,7 +139,7 @@ impl Sizes {
         entries.into_iter().for_each(|entry| tenants.entry(entry.tenant()).or_default().push(entry));
         tenants.retain(|tenant, _| self.has_limit(tenant));
         for (tenant, entries) in &mut tenants {
-            let periods = retention(&self.limits, true, tenant);
+            let periods = self.periods.for_removal(tenant);
             entries.retain(|entry| fate(entry, &periods, now.trusted) != Fate::Expired);
         }
         tenants

@@ -11,7 +11,7 @@ use crate::{
     error::CompactError,
     jobs::{
         Context, CutJob, DeleteJob, ExpireJob, FoldJob, GcJob, HealJob, MendJob, MergeJob, ReviewJob, SealJob,
-        SummariseJob, TidyJob, TransposeJob, UsageJob,
+        SummariseJob, TidyJob, TransposeJob, UsageJob, doubt,
     },
     notify::{Announcer, Notifier},
     observation::{Findings, Observation},
@@ -129,9 +129,13 @@ impl Worker {
             return Ok(FoldSummary::default());
         }
         Box::pin(self.context.time.prepare()).await;
+        self.context.period_recorder.tick().await;
         let outcome = Box::pin(self.run_jobs(scope)).await;
         if self.lane == Lane::Fold {
             self.context.state.report_unfolded();
+            // After a failure, the view may lack rows.
+            let is_harmless = outcome.is_ok() && Box::pin(doubt::is_harmless(&self.context)).await;
+            self.context.metrics.clock_harmless.set(is_harmless.into());
             if self.context.division.is_leader {
                 self.context.metrics.losses(&self.context.state.view().root().losses);
             }

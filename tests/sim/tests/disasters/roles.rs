@@ -196,7 +196,7 @@ impl Start {
             ids: Arc::new(move || u128::from(entropy.random())),
             rings: environment.gossip.subscribe(),
             ring_config: environment.ring,
-            limits: Arc::new(move |tenant| limits.for_tenant(tenant)),
+            limits: Arc::new(move || limits.current()),
             announce: Arc::new(move |name, generation| announcing.raise_generation(name, generation)),
             mark_sealed: Arc::new(move |id, stamp| marking.mark_sealed(INGESTER_RING, id, stamp)),
             gateways: environment.network.gateway_clients(),

@@ -69,7 +69,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         ids: random_ids(),
         rings: shared.gossip.subscribe(),
         ring_config: shared.ring,
-        limits: Arc::new(move |tenant| limits.for_tenant(tenant)),
+        limits: Arc::new(move || limits.current()),
         announce: Arc::new(move |name, generation| announcing.raise_generation(name, generation)),
         mark_sealed: Arc::new(move |id, stamp| marking.mark_sealed(INGESTER_RING, id, stamp)),
         gateways: shared.peers.gateways(),

@@ -17,7 +17,8 @@ use crate::{
     disk::DiskSpace,
     error::CompactError,
     indexes::map_indexes,
-    rules::{self, Fate, LimitsOf, fate},
+    periods::Periods,
+    rules::{Fate, fate},
     time::Now,
 };
 
@@ -55,7 +56,8 @@ pub(super) async fn retention(
     let cutoffs = api.sizes.cutoffs(catalog, &content, now).await.map_err(catalog_error)?;
     let disk = api.sizes.disk().await;
     let warning = disk.and_then(|disk| api.sizes.warning(disk, api.retention_enabled)).or_else(|| now.warning());
-    let tenants = preview(catalog, &api.memory, &content, &cutoffs, &api.limits, at).await.map_err(catalog_error)?;
+    let tenants =
+        preview(catalog, &api.memory, &content, &cutoffs, &api.sizes.periods, at).await.map_err(catalog_error)?;
     Ok(Json(Preview { enabled: api.retention_enabled, at: Seconds(at), tenants, disk, warning }))
 }
 
@@ -89,7 +91,7 @@ async fn preview(
     memory: &Memory,
     content: &Content,
     cutoffs: &Cutoffs,
-    limits: &LimitsOf,
+    periods: &Periods,
     now: Timestamp,
 ) -> Result<Vec<TenantPreview>, CompactError> {
     let mut tenants: BTreeMap<&TenantId, _> = BTreeMap::new();
@@ -98,7 +100,7 @@ async fn preview(
         let id = entry.tenant();
         let (rules, tenant) = tenants.entry(id).or_insert_with(|| {
             let cutoff = cutoffs.get(id).copied().map(Seconds);
-            (rules::retention(limits, true, id), TenantPreview { tenant: id.to_string(), cutoff, ..Default::default() })
+            (periods.configured(id), TenantPreview { tenant: id.to_string(), cutoff, ..Default::default() })
         });
         let since = rules.longest().since(now);
         match fate(entry, rules, now) {

@@ -17,6 +17,7 @@ use crate::{
     error::CompactError,
     inspect::{Damage, inspect},
     metrics::CompactorMetrics,
+    periods::{PeriodRecorder, Periods},
     rewrite::{Group, Rewriter},
     rules::{LimitsOf, Rules},
     sizes::Sizes,
@@ -45,6 +46,8 @@ pub(crate) struct Context {
     /// The settings as they were given.
     pub(crate) configured: Arc<CompactorConfig>,
     pub(crate) limits: LimitsOf,
+    pub(crate) periods: Periods,
+    pub(crate) period_recorder: Arc<PeriodRecorder>,
     pub(crate) metrics: CompactorMetrics,
     /// Used for object keys and merge plans, never for expiry.
     pub(crate) wall_clock: Clock,
@@ -97,12 +100,24 @@ impl Context {
         let root = self.state.view().root();
         Rules::new(
             &self.limits,
+            &self.periods,
             &self.config,
             self.now(),
             self.deletes.in_force(root),
             root.clone(),
             self.deletions.clone(),
         )
+    }
+
+    pub(super) fn flushed_sections(&self) -> impl Iterator<Item = Entry> {
+        let objects = self.state.view().unfolded().filter_map(|(_, _, object)| object);
+        objects
+            .flat_map(|object| object.directory.sections.iter().map(|section| Entry::flushed(&object.object, section)))
+    }
+
+    /// The folded and the flushed sections.
+    pub(super) fn stored_sections(&self) -> Vec<Entry> {
+        self.state.view().content().entries().cloned().chain(self.flushed_sections()).collect()
     }
 
     /// Finds the damage to the sections `entries` of `object`, within the memory of a job.

@@ -21,7 +21,7 @@ use crate::{
     error::CompactError,
     indexes::{INDEXES_MAX, map_indexes},
     rewrite::Group,
-    rules::{Fate, fate, retention},
+    rules::{Fate, fate},
     schedule::Schedule,
     summary::FoldSummary,
 };
@@ -83,8 +83,7 @@ impl ExpireJob {
         let own: Vec<&Entry> = base.entries().filter(|entry| context.division.owns_day(&entry.section.key)).collect();
         for entry in &own {
             if !rules.contains_key(entry.tenant()) {
-                let retention = retention(&context.limits, context.config.retention_enabled, entry.tenant());
-                rules.insert(entry.tenant().clone(), retention);
+                rules.insert(entry.tenant().clone(), context.periods.for_removal(entry.tenant()));
             }
         }
         if base.root().cutoffs.is_empty() && rules.values().all(|retention| retention.shortest() == Keep::Forever) {

@@ -4,13 +4,14 @@
 //! rows, then copies, and only then the oldest rows. Each step fits into the space that is left. It has a task of its
 //! own, because the jobs of a lane may run for minutes.
 
+mod hidden;
 mod reserve;
 mod shrink;
 
 use std::{sync::Arc, time::Duration};
 
-use skald_catalog::Entry;
 use skald_model::Timestamp;
+use skald_retention::Keep;
 use tokio::{sync::Mutex, time::sleep};
 
 use self::reserve::Reserve;
@@ -149,6 +150,8 @@ impl ReliefJob {
         context.division = self.notifier.division().undivided();
         context.time.load().await?;
         self.reserve.release(context, disk).await?;
+        context.period_recorder.tick().await;
+        context.periods.limit_hidden_rows(Keep::Forever);
         context.state.refresh().await?;
         context.state.observe(&context.division, &self.notifier.neighbours.watermarks(), true).await?;
         context.refresh_bucket_time().await?;
@@ -174,10 +177,14 @@ impl ReliefJob {
     }
 
     async fn first_that_helps(&mut self, now: Now, disk: DiskSpace) -> Result<Option<FoldSummary>, CompactError> {
+        let mut can_shrink = true;
         for step in [Step::Shrink, Step::Fold, Step::Merge, Step::Cut, Step::CutWholeObject] {
             match Box::pin(take(step, &mut self.context, now, disk)).await {
                 Ok(None) => {}
-                Err(error) if error.is_full() => tracing::debug!(?step, %error, "a step does not fit on the disk"),
+                Err(error) if error.is_full() => {
+                    can_shrink &= !matches!(step, Step::Shrink);
+                    tracing::debug!(?step, %error, "a step does not fit on the disk");
+                }
                 Err(error) => {
                     let object = error.unreadable_object().map(str::to_owned).ok_or(error)?;
                     self.context.state.suspect(object);
@@ -185,7 +192,9 @@ impl ReliefJob {
                 Ok(summary) => return Ok(summary),
             }
         }
-        Ok(None)
+        // If the rows that may go cannot be removed, giving up more would not help.
+        let has_given_up = can_shrink && hidden::give_up_oldest(&mut self.context, disk);
+        Ok(has_given_up.then(FoldSummary::default))
     }
 }
 
@@ -197,25 +206,26 @@ async fn take(
     disk: DiskSpace,
 ) -> Result<Option<FoldSummary>, CompactError> {
     let has_limit = context.disk_policy().limit > 0;
+    let are_rows_at_stake = has_limit || context.periods.has_pending();
     match step {
         Step::Shrink => shrink::run(context, disk).await,
-        Step::Fold if has_limit || has_expired_unfolded_rows(context, now.trusted) => {
+        Step::Fold if are_rows_at_stake || has_expired_unfolded_rows(context, now.trusted) => {
             let mut fold = FoldJob::new(&context.config);
             fold.run(context, true).await
         }
-        Step::Merge if has_limit => {
+        Step::Merge if are_rows_at_stake => {
             let mut overlaps = find_overlaps(context.state.view().content().entries(), &context.configured.merge);
             overlaps.retain(|overlap| disk.has_room_for(stored_bytes(&overlap.group.inputs)));
             cut::merge_first(context, &mut overlaps.into_iter()).await
         }
         Step::Cut if has_limit => {
-            let stored = stored_sections(context);
+            let stored = context.stored_sections();
             let cutoffs = context.sizes.disk_cutoffs(context.state.catalog(), context.state.content(), stored, now);
             let cutoffs = cutoffs.await?;
             cut::commit(context, cutoffs).await
         }
         Step::CutWholeObject if has_limit => {
-            match shrink::cutoffs_past_obstacle(context, &stored_sections(context), now, disk) {
+            match shrink::cutoffs_past_obstacle(context, &context.stored_sections(), now, disk) {
                 Some(cutoffs) => cut::commit(context, cutoffs).await,
                 None => Ok(None),
             }
@@ -224,19 +234,9 @@ async fn take(
     }
 }
 
-fn flushed_sections(context: &Context) -> impl Iterator<Item = Entry> {
-    let objects = context.state.view().unfolded().filter_map(|(_, _, object)| object);
-    objects.flat_map(|object| object.directory.sections.iter().map(|section| Entry::flushed(&object.object, section)))
-}
-
-/// The folded sections, and the flushed ones that there was no room to fold.
-fn stored_sections(context: &Context) -> Vec<Entry> {
-    context.state.view().content().entries().cloned().chain(flushed_sections(context)).collect()
-}
-
 fn has_expired_unfolded_rows(context: &Context, now: Timestamp) -> bool {
     let rules = context.rules();
-    flushed_sections(context).any(|entry| {
+    context.flushed_sections().any(|entry| {
         fate(&entry, &rules.retention(entry.tenant()), now) != Fate::Kept
             || rules.kept_bytes([&entry.section]) < entry.section.stored_bytes
     })

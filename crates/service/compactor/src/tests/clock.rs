@@ -72,6 +72,30 @@ async fn a_jump_removes_nothing_until_it_has_held_and_says_so() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_jump_is_harmless_unless_it_would_remove_rows() {
+    // retention is enabled, days kept, days of the jump, a request is pending | harmless
+    for case @ (is_enabled, kept, jump, has_request, expect) in [
+        (false, 31, 365, false, 1),
+        (true, 0, 365, false, 1),
+        (true, 31, 27, false, 1),
+        (true, 31, 28, false, 0),
+        (true, 0, 1, true, 0),
+    ] {
+        let (mut site, _) = four_days().await;
+        site.cluster.limits.lock().retention_period = Period::days(kept);
+        site.cluster.cancel_period = Period::days(1).0;
+        if has_request {
+            request_delete(&site.cluster.compactor()).await;
+        }
+        set_error(&site, jump * DAY_S);
+        let mut registry = Registry::default();
+        site.cluster.start("c", is_enabled, &mut registry).run_now().await.unwrap();
+        assert!(metric(&registry, "clock_doubt_seconds") > 0, "{case:?}");
+        assert_eq!(metric(&registry, "clock_doubt_harmless"), expect, "{case:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn running_time_is_summed_over_kills_and_further_gaps() {
     let site = month().await;
     for (day, rows) in [(40, 4), (41, 4), (42, 0)] {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use skald_blob::{BlobStore, MemoryStore};
 use skald_catalog::{Catalog, Content, FlushBody, FlushOutcome, RootCursor, WrittenFormat};
-use skald_limits::{DeletionMode, Limits};
+use skald_limits::{DeletionMode, Limits, LimitsTable, Period};
 use skald_memory::Memory;
 use skald_model::{DEMOTED_VALUE, Labels, LogPosition, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp, Writer};
 use skald_ring::{COMPACTOR_RING, INGESTER_RING, Instance, RingConfig, Rings, State};
@@ -48,6 +48,8 @@ pub(super) struct Cluster {
     /// Reading of the compactors' monotonic clocks.
     pub(super) seconds: Arc<AtomicU64>,
     pub(super) limits: Arc<Mutex<Limits>>,
+    /// The `retention_period` in the overrides of the tenant `t`.
+    pub(super) own_period: Arc<Mutex<Option<Period>>>,
     /// The tenant whose delete requests only hide rows.
     pub(super) filter_only: Arc<Mutex<Option<&'static str>>>,
     /// Window length of flushed sections.
@@ -84,6 +86,7 @@ impl Cluster {
             ring: RingConfig::default(),
             seconds: Arc::default(),
             limits: Arc::default(),
+            own_period: Arc::default(),
             filter_only: Arc::default(),
             window_ns: 1000,
             flush_options: WriterOptions::default(),
@@ -116,13 +119,14 @@ impl Cluster {
     pub(super) fn start(&self, id: &str, retention_enabled: bool, registry: &mut Registry) -> Arc<Compactor> {
         let started = self.started.clone();
         let (seconds, limits, rings) = (self.seconds.clone(), self.limits.clone(), self.rings.clone());
-        let filter_only = self.filter_only.clone();
-        let limits_of = move |tenant: &TenantId| {
-            let mut limits = limits.lock().clone();
-            if *filter_only.lock() == Some(tenant.as_str()) {
-                limits.deletion_mode = DeletionMode::FilterOnly;
-            }
-            Arc::new(limits)
+        let (filter_only, own_period) = (self.filter_only.clone(), self.own_period.clone());
+        let current_limits = move || {
+            let limits = limits.lock().clone();
+            let hiding = Limits { deletion_mode: DeletionMode::FilterOnly, ..limits.clone() };
+            let hiding = filter_only.lock().map(|tenant| (tenant, hiding));
+            let own = own_period.lock().map(|retention_period| ("t", Limits { retention_period, ..limits.clone() }));
+            let tenants = hiding.into_iter().chain(own).map(|(name, own)| (TenantId::new(name).unwrap(), own));
+            Arc::new(LimitsTable::with_tenants(limits, tenants))
         };
         let next_id = self.next_id.clone();
         let (announced, gateway) = (self.announced.clone(), self.gateway.clone());
@@ -140,7 +144,7 @@ impl Cluster {
             ids: Arc::new(move || u128::from(next_id.fetch_add(1, Ordering::Relaxed))),
             rings: self.rings.subscribe(),
             ring_config: self.ring,
-            limits: Arc::new(limits_of),
+            limits: Arc::new(current_limits),
             announce: Arc::new(move |name, generation| _ = announced.lock().raise_generation(name, generation, 0)),
             mark_sealed: Arc::new(move |id, stamp| {
                 rings.send_modify(|rings| _ = Arc::make_mut(rings).mark_sealed(INGESTER_RING, id, stamp, 1));

@@ -11,7 +11,7 @@ use std::{
 use futures::executor::block_on;
 use skald_blob::BlobStore;
 use skald_catalog::{GRACE, keys::RESERVE_KEY};
-use skald_limits::Period;
+use skald_limits::{Period, StreamRetention};
 use skald_ring::PROTOCOL;
 
 use super::{
@@ -127,6 +127,41 @@ async fn without_a_limit_only_a_shorter_period_frees_rows() {
     compactor.run_now().await.unwrap();
     assert!(disk.percent() <= 85, "{}", disk.percent());
     assert_eq!(disk.days_kept().await, 5);
+}
+
+#[tokio::test]
+async fn a_period_that_has_not_held_gives_up_only_the_oldest_rows_that_the_disk_needs() {
+    // limit, app with a longer period, percent filled | percent afterwards
+    for (limit, app, filled, expect) in [
+        (0, None, 84, 84..=84),
+        (0, None, 91, 80..=85),
+        (0, Some("y"), 91, 80..=85),
+        (0, Some("x"), 91, 91..=91),
+        (80, None, 91, 72..=80),
+    ] {
+        let disk = Mounted::new((1..=DAYS).rev(), 25, limit).await;
+        disk.site.settle().await;
+        let rule =
+            |app| StreamRetention { selector: format!("{{app=\"{app}\"}}"), priority: 1, period: Period::days(99) };
+        disk.site.cluster.limits.lock().retention_stream = app.into_iter().map(rule).collect();
+        disk.site.cluster.limits.lock().retention_period = Period::minutes(3);
+        let used_bytes = disk.size_bytes * (filled * 10 + 5) / 1000;
+        disk.others.store(used_bytes - object_bytes(&disk.site.cluster.catalog), Relaxed);
+        disk.site.round().await;
+        let case = format!("{limit} {app:?} {filled}: {}", disk.percent());
+        assert!(expect.contains(&disk.percent()), "{case}");
+        assert_eq!(disk.days_kept().await == DAYS, expect.contains(&filled), "{case}");
+    }
+}
+
+#[tokio::test]
+async fn a_period_that_has_not_held_frees_a_disk_before_the_first_fold() {
+    let disk = Mounted::new((1..=DAYS).rev(), 97, 0).await;
+    disk.site.cluster.limits.lock().retention_period = Period::minutes(3);
+    disk.site.round().await;
+    assert!(disk.percent() <= 85, "{}", disk.percent());
+    let kept = disk.days_kept().await;
+    assert!((15..DAYS).contains(&kept), "{kept}");
 }
 
 #[tokio::test]

@@ -54,10 +54,10 @@ async fn past_days_are_merged_once_and_lose_their_pods_with_their_lines() {
     compactor.run_now().await.unwrap();
     assert_eq!(stored(&site, day(5)).await, (1, 900, 900));
 
-    for (days, pods) in [(6, 900), (3, 1)] {
-        site.cluster.limits.lock().retention_period = Period::days(days);
+    for (period, pods) in [(Period::days(6), 900), (Period::minutes(3), 900), (Period::days(3), 1)] {
+        site.cluster.limits.lock().retention_period = period;
         compactor.run_now().await.unwrap();
-        assert_eq!(stored(&site, day(5)).await, (1, 900, pods), "{days} days");
+        assert_eq!(stored(&site, day(5)).await, (1, 900, pods), "{period}");
     }
 }
 

@@ -11,7 +11,7 @@ use super::{GcJob, KEYS_PER_DELETE, roots::Roots};
 use crate::{
     error::CompactError,
     jobs::context::Context,
-    rules::{Fate, fate, retention},
+    rules::{Fate, fate},
     summary::FoldSummary,
     time::Now,
 };
@@ -46,8 +46,7 @@ async fn expire(context: &mut Context, now: Now) -> Result<(), CompactError> {
     packs.retain(|_, entries| {
         entries.iter().all(|entry| {
             let rule = rules.entry(entry.tenant().clone());
-            let rule =
-                rule.or_insert_with(|| retention(&context.limits, context.config.retention_enabled, entry.tenant()));
+            let rule = rule.or_insert_with(|| context.periods.for_removal(entry.tenant()));
             let cutoff = cutoffs.get(entry.tenant()).filter(|&&cutoff| !now.is_ahead(cutoff));
             fate(entry, rule, now.trusted) == Fate::Expired || cutoff.is_some_and(|&cutoff| entry.section.tmax < cutoff)
         })
