@@ -35,3 +35,18 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{alertname="SkaldClockInDoubt", namespace="behind"}', value: 1}]
       - {expr: *firing, eval_time: 25m}
+  # Compactors of 1.0.0 do not say whether a jump is harmless.
+  - interval: 5m
+    input_series:
+      - {series: 'skald_compactor_clock_doubt_seconds{namespace="old"}', values: 86400+0x2}
+      - {series: 'skald_compactor_clock_doubt_seconds{namespace="removing"}', values: 86400+0x2}
+      - {series: 'skald_compactor_clock_doubt_harmless{namespace="removing"}', values: 0+0x2}
+      - {series: 'skald_compactor_clock_doubt_seconds{namespace="keeping"}', values: 86400+0x2}
+      - {series: 'skald_compactor_clock_doubt_harmless{namespace="keeping"}', values: 1+0x2}
+    promql_expr_test:
+      - expr: count by (namespace, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{namespace="old", severity="critical"}', value: 1}
+          - {labels: '{namespace="removing", severity="critical"}', value: 1}
+          - {labels: '{namespace="keeping", severity="warning"}', value: 1}

@@ -140,7 +140,8 @@ fn alerts_say_what_to_do() -> Result<()> {
     for group in rules()?.groups {
         for rule in group.rules {
             let alert = &rule.alert;
-            ensure!(seen.insert(alert.clone()) && alert.starts_with("Skald"), "{}: {alert}", group.name);
+            let is_new = seen.insert((alert.clone(), rule.labels.get("severity").cloned()));
+            ensure!(is_new && alert.starts_with("Skald"), "{}: {alert}", group.name);
             ensure!(rule.wait.is_empty() || is_duration(&rule.wait), "{alert}: for {}", rule.wait);
             let severity = rule.labels.get("severity").map_or("", String::as_str);
             ensure!(["critical", "warning", "info"].contains(&severity), "{alert}: severity {severity:?}");

@@ -192,12 +192,20 @@ groups:
           description: 'Retention by size has removed the older ones. Raise retention_size, enlarge the disk, or send fewer lines.'
           runbook: docs/runbooks.md#skaldretentioncutshort
       - alert: SkaldClockInDoubt
-        expr: max by (namespace) (skald_compactor_clock_doubt_seconds) > 0
+        expr: max by (namespace) (skald_compactor_clock_doubt_seconds unless skald_compactor_clock_doubt_harmless == 1) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: 'The clock of the store has jumped {{ $value | humanizeDuration }} ahead'
           description: 'Unless the compactors were off for so long, correct the clock or stop them. After two hours, retention removes lines by the new time.'
+          runbook: docs/runbooks.md#skaldclockindoubt
+      - alert: SkaldClockInDoubt
+        expr: max by (namespace) (skald_compactor_clock_doubt_seconds and skald_compactor_clock_doubt_harmless == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The clock of the store has jumped {{ $value | humanizeDuration }} ahead'
+          description: 'Unless the compactors were off for so long, correct the clock. The new time would remove none of the stored lines.'
           runbook: docs/runbooks.md#skaldclockindoubt
       - alert: SkaldStoreDiskFilling
         expr: |
