@@ -3,11 +3,12 @@
 use std::{
     collections::HashMap,
     hash::{BuildHasher, Hash, RandomState},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-use skald_limits::Limits;
+use skald_limits::{Limits, Period};
 use skald_model::Timestamp;
+use skald_retention::{HeldPeriod, Keep};
 use skald_syslog::{Message, Sequencer};
 
 use super::{
@@ -35,12 +36,14 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 pub(super) struct Placement {
     sequencer: Sequencer,
     streams: Streams,
+    period: ObservedPeriod,
 }
 
 impl Placement {
     pub(super) fn place(&mut self, listener: &Listener, limits: &Limits, received: Received) -> Placed {
         let message = skald_syslog::parse(&received.raw.bytes);
-        let timestamp = match sent_at(listener, limits, &message, received.at) {
+        let removed_after = self.period.observe(limits.retention_period, Instant::now());
+        let timestamp = match sent_at(listener, limits, removed_after, &message, received.at) {
             Some(sent) => self.sequencer.sent_at(received.source.ip, sent),
             None => self.sequencer.received_at(received.at),
         };
@@ -54,12 +57,37 @@ impl Placement {
     }
 }
 
+/// The tenant's retention period. Distributors do not read the bucket, so a short one holds by their own running time.
+#[derive(Default)]
+struct ObservedPeriod {
+    held: HeldPeriod,
+    last_seen: Option<Instant>,
+}
+
+impl ObservedPeriod {
+    /// Returns the age at which lines may be removed, if there is one.
+    fn observe(&mut self, configured: Period, now: Instant) -> Option<Duration> {
+        let last_seen = self.last_seen.replace(now).unwrap_or(now);
+        self.held = self.held.after(now.saturating_duration_since(last_seen), configured);
+        match self.held.for_removal(configured) {
+            Keep::For(period) => Some(period),
+            Keep::Forever => None,
+        }
+    }
+}
+
 /// Returns the message's own timestamp if it should be used.
-fn sent_at(listener: &Listener, limits: &Limits, message: &Message<'_>, now: Timestamp) -> Option<Timestamp> {
+fn sent_at(
+    listener: &Listener,
+    limits: &Limits,
+    removed_after: Option<Duration>,
+    message: &Message<'_>,
+    now: Timestamp,
+) -> Option<Timestamp> {
     let time = message.time.filter(|_| listener.use_incoming_timestamp)?;
-    let rejected_after = limits.reject_old_samples.then_some(limits.reject_old_samples_max_age);
-    let ages = rejected_after.into_iter().chain([limits.retention_period]).filter(|age| !age.is_zero());
-    let oldest = ages.map(|age| now.earlier_by(age.0 - AGE_MARGIN.min(age.0 / 2))).fold(OLDEST, Timestamp::max);
+    let rejected_after = limits.reject_old_samples.then_some(limits.reject_old_samples_max_age.0);
+    let ages = rejected_after.into_iter().chain(removed_after).filter(|age| !age.is_zero());
+    let oldest = ages.map(|age| now.earlier_by(age - AGE_MARGIN.min(age / 2))).fold(OLDEST, Timestamp::max);
     let plausible = oldest..=now.later_by(limits.creation_grace_period.0);
     let sent = time.resolve(&listener.zone, now).filter(|sent| plausible.contains(sent));
     listener.metrics.replaced_timestamps.inc_by(sent.is_none().into());
@@ -101,6 +129,14 @@ impl Streams {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_short_period_counts_after_a_day() {
+        let (mut period, start) = (ObservedPeriod::default(), Instant::now());
+        let short = Period::hours(6);
+        let ages = [0, 23, 24].map(|hours| period.observe(short, start + Period::hours(hours).0));
+        assert_eq!(ages, [None, None, Some(short.0)]);
+    }
 
     #[test]
     fn silent_streams_make_room() {

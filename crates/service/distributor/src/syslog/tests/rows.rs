@@ -108,6 +108,7 @@ async fn wrong_clocks_lose_no_line() {
         (listener(), limits(), "Feb 30 12:00:00", None),
         (listener(), any_age(), "Feb  1 12:00:00", Some(-28 * 24 * HOUR)),
         (listener(), Limits { retention_period: Period::days(14), ..any_age() }, "Feb  1 12:00:00", None),
+        (listener(), Limits { retention_period: Period::minutes(3), ..any_age() }, "Mar  1 11:00:00", Some(-HOUR)),
         (listener(), any_age(), "1970-01-01T00:00:07Z", None),
     ] {
         let after_start = store(config, limits, format!("<13>{sent} web app: text")).await[0].timestamp - START;
