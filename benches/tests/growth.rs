@@ -56,7 +56,8 @@ fn tenants_with_limits_of_their_own() {
     let read = |n: usize| {
         let mut text = "overrides:\n".to_owned();
         (0..n).for_each(|i| writeln!(text, "  tenant-{i}:\n    max_query_series: {i}").unwrap());
-        let work = || drop(skald_config::overrides::parse("overrides.yaml", &text, &Limits::default()).unwrap());
+        let work =
+            || drop(skald_config::overrides::parse("overrides.yaml", &text, &skald_config::Config::default()).unwrap());
         allocation_counter::measure(work).bytes_total as f64
     };
     read(1);

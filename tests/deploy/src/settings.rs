@@ -21,8 +21,9 @@ const HEAD: &str = "\
 <!-- Written by `cargo run -p skald-deploy-tests` from the comments in crates/net/config/src/blocks and crates/core/limits. -->
 
 Skald reads one YAML file (`-config.file`), whose keys have Loki's names. Without a file, all roles run in one process,
-with one tenant and with data in `./data`. `skald -verify-config` reports the errors in a file, and `/config` shows the
-settings of a running process. [Loki's keys](loki-keys.md) covers the keys that are not listed here.
+with one tenant and with data in `./data`. `skald -verify-config` reports the errors in a file, and warns of settings
+that another one switches off. `/config` shows the settings of a running process.
+[Loki's keys](loki-keys.md) covers the keys that are not listed here.
 
 Dots in a key stand for nested blocks. Write sizes as `64MB` or `1GB` (powers of 1024), and durations as `30s`, `5m`,
 `24h` or `7d`. [Concepts](concepts.md#words) explains the words.

@@ -5,14 +5,21 @@ use skald_page_tests::{Browser, Skald};
 use skald_testkit::cluster::workspace_root;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_first_file_and_lokis_data_are_explained() -> Result<()> {
+async fn a_first_file_lokis_data_and_a_short_period_are_explained() -> Result<()> {
     let volume = tempfile::tempdir()?;
     let (file, index) = (volume.path().join("loki.yaml"), volume.path().join("chunks/index"));
     std::fs::create_dir(volume.path().join("chunks"))?;
     std::os::unix::fs::symlink(workspace_root().join("docs/example-loki/chunks/index"), &index)?;
     let schema = "schema_config: {configs: [{object_store: filesystem}]}";
     std::fs::write(&file, format!("{schema}\ncommon: {{path_prefix: {}}}", volume.path().display()))?;
-    let server = Skald::start(&[&format!("-config.file={}", file.display())]).await?;
+    let overrides = volume.path().join("overrides.yaml");
+    std::fs::write(&overrides, "overrides: {fake: {retention_period: 12h}}")?;
+    let server = Skald::start(&[
+        &format!("-config.file={}", file.display()),
+        &format!("-runtime_config.file={}", overrides.display()),
+        "-compactor.retention_enabled=true",
+    ])
+    .await?;
 
     let browser = Browser::start(1280, 900).await?;
     browser.open(&server.url()).await?;
@@ -20,6 +27,7 @@ async fn a_first_file_and_lokis_data_are_explained() -> Result<()> {
     browser.shows("#notice code", "auth_enabled: false").await?;
     browser.write("fake").await?;
     browser.click("#notice button", "Apply").await?;
+    browser.shows("#warning", "retention_period is 12h, less than a day").await?;
     let command = format!("skaldctl import loki --config {0} --config.file {0}", file.display());
     browser.shows(".finding pre", &command).await?;
 

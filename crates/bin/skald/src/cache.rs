@@ -3,7 +3,7 @@
 mod disk_room;
 mod memcached;
 
-use std::{fs, path::PathBuf, sync::Arc, time::Duration};
+use std::{fs, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result};
 use prometheus_client::{
@@ -15,7 +15,7 @@ use skald_cache::{
     Cache, CacheStats, DISK_AGE_MAX, DiskCache, DiskConfig, MemoryCache, MemoryConfig, RedisCache, RedisConfig,
     RedisServers, TieredCache,
 };
-use skald_config::{Backend, CacheConfig, Config, Role};
+use skald_config::{CacheConfig, Config};
 use skald_memory::Memory;
 use skald_query_frontend::RESULT_REWRITE_AGE_MAX;
 use skald_runtime::Clock;
@@ -75,7 +75,7 @@ pub(crate) fn open(
 }
 
 fn disk(process: &Config, clock: Clock) -> Result<Option<DiskCache>> {
-    let Some(directory) = disk_directory(process) else { return Ok(None) };
+    let Some(directory) = process.disk_cache_directory() else { return Ok(None) };
     let spare_bytes = disk_room::spare_bytes(process, directory.clone());
     match DiskCache::open(DiskConfig { spare_bytes, ..DiskConfig::new(directory, process.cache.disk.size.0, clock) }) {
         // Nobody has asked for this cache, so it must not prevent a start.
@@ -85,21 +85,6 @@ fn disk(process: &Config, clock: Clock) -> Result<Option<DiskCache>> {
         }
         opened => opened.map(Some).context("cache.disk.directory"),
     }
-}
-
-/// Returns the directory of the disk tier, if the process has one.
-fn disk_directory(process: &Config) -> Option<PathBuf> {
-    let disk = &process.cache.disk;
-    if disk.size.0 == 0 {
-        return None;
-    }
-    if !disk.directory.is_empty() {
-        return Some(disk.directory.clone().into());
-    }
-    // The processes of a cluster may share `path_prefix`, or have no volume for it.
-    let is_single = process.is_standalone() && Role::ALL.iter().all(|role| process.roles().contains(role));
-    let has_bucket = !matches!(process.storage_config.backend, Backend::Auto | Backend::Filesystem | Backend::InMemory);
-    (is_single && has_bucket).then(|| process.common.path_prefix.join("cache"))
 }
 
 fn redis(config: &CacheConfig) -> Result<Option<RedisCache>> {
@@ -174,6 +159,8 @@ impl Collector for CacheCollector {
 mod tests {
     use prometheus_client::{encoding::text, registry::Registry};
 
+    use skald_config::Backend;
+
     use super::*;
 
     #[test]
@@ -192,7 +179,7 @@ mod tests {
             config.common.path_prefix = "/data".into();
             config.storage_config.backend = Backend::S3;
             change(&mut config);
-            assert_eq!(disk_directory(&config), expected.map(PathBuf::from), "case {number}");
+            assert_eq!(config.disk_cache_directory(), expected.map(Into::into), "case {number}");
         }
     }
 

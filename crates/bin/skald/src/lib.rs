@@ -142,7 +142,7 @@ fn verify(loaded: &Loaded) -> ExitCode {
         let name = file.display().to_string();
         let parsed = std::fs::read_to_string(file)
             .map_err(|error| ConfigError::from(vec![Problem::new(&name, error.to_string())]))
-            .and_then(|text| overrides::parse(&name, &text, &loaded.config.limits_config));
+            .and_then(|text| overrides::parse(&name, &text, &loaded.config));
         match parsed {
             Ok((_, warnings)) => warn(&warnings),
             Err(error) => {

@@ -2,6 +2,7 @@
 
 mod loki;
 mod notice;
+mod retention;
 mod tenants;
 
 use std::{sync::Arc, time::Duration};
@@ -9,6 +10,7 @@ use std::{sync::Arc, time::Duration};
 use axum::{Json, Router, routing::get};
 use serde_json::{Value, json};
 use skald_config::{Loaded, Role};
+use skald_server::Queryable;
 use tokio::time::timeout;
 
 use crate::process::Process;
@@ -34,12 +36,15 @@ pub(crate) async fn add(process: &mut Process, loaded: &Loaded) {
         loki = Some(data);
     }
     let tenants = tenants::notice(loaded).map(Notice::into_json);
-    let list = move || async move {
+    let limits = loaded.config.compactor.retention_enabled.then(|| process.shared.limits.clone());
+    let list = move |Queryable(own): Queryable| async move {
+        let period = limits.and_then(|limits| retention::notice(&limits, &own));
         let found = match &loki {
             Some(loki) => timeout(STORE_WAIT, loki.notice()).await.ok().flatten(),
             None => None,
         };
-        let notices: Vec<Value> = tenants.into_iter().chain(found.map(Notice::into_json)).collect();
+        let current = found.into_iter().chain(period).map(Notice::into_json);
+        let notices: Vec<Value> = tenants.into_iter().chain(current).collect();
         Json(json!({ "notices": notices }))
     };
     process.route(Router::new().route("/loki/api/v1/status/notices", get(list)));

@@ -109,11 +109,12 @@ pub(crate) async fn destination(
     } else {
         let name = file.display().to_string();
         let text = fs::read_to_string(file).with_context(|| format!("Skald's runtime_config.file {name}"))?;
-        overrides::parse(&name, &text, &config.limits_config)?.0
+        overrides::parse(&name, &text, config)?.0
     };
     let catalog = Catalog::new(store, SHARD_ZERO);
     Ok(Destination {
         segment_format: segment_format(&catalog, args, config).await?,
+        periods: catalog.period_record().await?,
         catalog,
         ingesters: None,
         limits,

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::{Backend, Config, Problem, Role};
+use crate::{Backend, Config, Problem, Role, short_period_warning};
 
 /// Fills in the derived settings that were not set explicitly.
 pub(crate) fn derive(config: &mut Config, replicas_are_set: bool) {
@@ -56,12 +56,7 @@ pub(crate) fn hints(config: &Config) -> Vec<Problem> {
     let limits = &config.limits_config;
     let doubts = skald_ingestion::rule_warnings(&limits.ingestion_rules);
     hints.extend(doubts.iter().map(|text| Problem::new("", format!("limits_config.{text}"))));
-    let expires = !limits.retention_period.is_zero() || !limits.retention_stream.is_empty();
-    if expires && !config.compactor.retention_enabled {
-        let text = "limits_config.retention_period and retention_stream say how long lines are kept, but \
-                    compactor.retention_enabled is false: everything is kept";
-        hints.push(Problem::new("", text));
-    }
+    hints.extend(short_period_warning(limits).map(|text| Problem::new("", format!("limits_config.{text}"))));
     if !config.ingester.wal.fsync {
         hints.push(Problem::new("", "ingester.wal.fsync is off: a power cut may lose acknowledged lines"));
     }

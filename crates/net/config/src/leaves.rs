@@ -74,6 +74,14 @@ impl Locations {
         self.0.insert(0, (path.to_owned(), location));
     }
 
+    /// Returns true if `name` is an explicit setting, a block around one, or a part of one.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        let is_within = |inner: &str, outer: &str| {
+            inner.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+        };
+        self.0.iter().any(|(path, _)| is_within(path, name) || is_within(name, path))
+    }
+
     /// The location of the first explicit setting that `text` names. Falls back to the last setting in the block
     /// closest to the first name in `text`.
     pub(crate) fn of_text(&self, text: &str) -> Option<&str> {

@@ -5,6 +5,7 @@
 //! - `keys/`: classifies keys as Skald's, Loki's without effect (counted, warned about, or rejected if ignoring them
 //!   is dangerous), or unknown (rejected, with the nearest known name).
 //! - `validate`, `derive`, `ruler`: checks across settings, and derived defaults.
+//! - `switched_off`, `short_period`: warnings about valid settings that miss their aim.
 //! - [`LimitsHandle`]: the current limits. [`overrides`] parses a new set.
 //!
 //! This crate watches no files (`skald-server` reloads them), opens no sockets, and has no machine-dependent defaults.
@@ -27,8 +28,10 @@ mod load_tests;
 mod loki_tests;
 pub mod overrides;
 mod ruler;
+mod short_period;
 mod steps;
 mod store;
+mod switched_off;
 mod text;
 #[cfg(test)]
 mod tls_tests;
@@ -45,4 +48,5 @@ pub use keys::{
     foreign::{Condition, Severity, foreign_keys},
 };
 pub use load::{FileTraits, Loaded};
+pub use short_period::short_period_warning;
 pub use skald_limits::{Secret, mask_urls};

@@ -13,7 +13,7 @@ use crate::{
     env, flag_names, flags,
     keys::{
         aliases,
-        backends::{Backends, order_rings, overridden_store},
+        backends::{Backends, order_rings},
         client_tls, foreign,
         ineffective::{Context, Findings, Ineffective, classify},
         leaf::Leaf,
@@ -23,6 +23,7 @@ use crate::{
     leaves::{Locations, add, in_order, with_leaves},
     ruler,
     store::StoreChoice,
+    switched_off,
     text::{first_existing, parse_yaml, read_file},
 };
 
@@ -234,8 +235,9 @@ impl Inputs {
         }
         let mut disabled = backends.apply(&mut config);
         disabled.extend(ruler::choose_rules_directory(&mut config.ruler, &self.ineffective));
-        disabled.extend(ruler::hints(&config.ruler));
+        disabled.extend(ruler::webhook_hint(&config.ruler));
         derive(&mut config, replicas_are_set);
+        disabled.extend(switched_off::in_config(&config, &locations).into_iter().map(|text| Problem::new("", text)));
         let context = Context {
             has_store,
             is_standalone: config.is_standalone(),
@@ -247,7 +249,6 @@ impl Inputs {
         findings.problems.extend(config.validate());
         findings.problems = findings.problems.into_iter().map(|problem| locations.locate(problem)).collect();
         findings.warnings.extend(disabled.into_iter().chain(hints(&config)).map(|hint| locations.locate(hint)));
-        findings.harmless.extend(overridden_store(&config).map(|note| locations.locate(note)));
         (Some(config), findings)
     }
 }

@@ -195,7 +195,7 @@ fn errors_keep_their_warnings() {
     assert_eq!((error.problems.len(), error.warnings[0].location.as_str()), (1, "c.yaml line 1"), "{error:?}");
 
     let text = "configs: {}\noverrides: {t: {ingestion_rate: 4}}";
-    let error = overrides::parse("o.yaml", text, &Config::default().limits_config).unwrap_err();
+    let error = overrides::parse("o.yaml", text, &Config::default()).unwrap_err();
     assert_eq!((error.problems.len(), error.warnings.len()), (1, 1), "{error:?}");
 }
 
@@ -410,7 +410,7 @@ fn shipped_files_are_valid_without_warnings() {
 
     let name = file("overrides.yaml");
     let text = std::fs::read_to_string(&name).unwrap();
-    let (table, warnings) = overrides::parse(&name, &text, &single.config.limits_config).unwrap();
+    let (table, warnings) = overrides::parse(&name, &text, &Config { auth_enabled: true, ..single.config }).unwrap();
     assert_eq!(warnings, []);
     assert_eq!(table.tenants().count(), 4);
 }

@@ -174,7 +174,6 @@ fn dangerous_keys_are_rejected() {
 #[test]
 fn dangerous_keys_are_harmless_unless_their_condition_applies() {
     for (flags, file) in [
-        ("", "common: {ring: {kvstore: {store: consul}}}\nmemberlist: {join_members: [a]}"),
         ("", "frontend_worker: {frontend_address: 'f:9095'}"),
         ("-target=querier -ring.store=consul", "frontend_worker: {frontend_address: 'f:9095'}"),
         ("-target=querier", "frontend_worker: {frontend_address: 'f:9095'}\nmemberlist: {join_members: [a]}"),
@@ -195,10 +194,10 @@ fn dangerous_keys_are_harmless_unless_their_condition_applies() {
 #[test]
 fn replaced_keys_warn_with_their_replacement() {
     let cases = [
-        ("", "limits_config:\n  retention_period: 744h", "c.yaml line 2: limits_config.retention_period and"),
+        ("", "limits_config:\n  retention_period: 744h", "c.yaml line 2: limits_config.retention_period has no effect"),
         (
             "",
-            "ruler: {alertmanager_client: {tls_ca_path: /c, tls_min_version: VersionTLS13}}",
+            "ruler: {alertmanager_url: 'https://a', alertmanager_client: {tls_ca_path: /c, tls_min_version: VersionTLS13}}",
             "tls_min_version has no",
         ),
         (

@@ -12,7 +12,7 @@
 use std::collections::HashSet;
 
 use skald_limits::{Limits, LimitsTable};
-use skald_model::TenantId;
+use skald_model::{NO_AUTH_TENANT, TenantId};
 use yaml_serde::Value;
 
 use crate::{
@@ -24,6 +24,8 @@ use crate::{
         walk::Walk,
     },
     leaves::{Locations, in_order, with_leaves},
+    short_period_warning,
+    switched_off::{self, WITHOUT_TENANTS},
     text::parse_yaml,
     validate::{limits_problems, rule_problems},
 };
@@ -37,11 +39,12 @@ const FOREIGN: [(&str, &str); 2] = [
     ("multi_kv_config", "both stores of common.ring.kvstore.multi are always read and written"),
 ];
 
-/// Parses the overrides in `text` and applies them to `base`. `file` is used in messages.
+/// Parses the overrides in `text` and applies them to the limits of `config`. `file` is used in messages.
 ///
 /// # Errors
 /// All problems in the file. The caller should keep its current table.
-pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<Problem>), ConfigError> {
+pub fn parse(file: &str, text: &str, config: &Config) -> Result<(LimitsTable, Vec<Problem>), ConfigError> {
+    let base = &config.limits_config;
     let tree = schema::of(&Config { limits_config: base.clone(), ..Config::default() });
     let base_limits = schema::node(&tree, &[LIMITS.to_owned()]).expect("the configuration has this block");
     let mut walk = Walk::new(&tree, file, text);
@@ -107,9 +110,14 @@ pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<
                 let doubts = skald_ingestion::rule_warnings(&limits.ingestion_rules);
                 warnings.extend(doubts.iter().map(|text| Problem::new(&location, format!("overrides.{name}.{text}"))));
             }
-            for text in problems {
-                let location = locations.of_text(&text).unwrap_or(&location);
-                walk.problems.push(Problem::new(location, format!("{}.{text}", written.join("."))));
+            let locate = |text: String| {
+                Problem::new(locations.of_text(&text).unwrap_or(&location), format!("overrides.{name}.{text}"))
+            };
+            walk.problems.extend(problems.into_iter().map(locate));
+            warnings.extend(short_period_warning(&limits).filter(|_| locations.has("retention_period")).map(locate));
+            warnings.extend(switched_off::in_overrides(&limits, config, &locations).into_iter().map(locate));
+            if !config.auth_enabled && name != NO_AUTH_TENANT {
+                warnings.push(Problem::new(&location, format!("overrides.{name} has no effect {WITHOUT_TENANTS}")));
             }
             tenants.push((tenant, limits));
         }
@@ -170,7 +178,7 @@ mod tests {
         {
             let flags = flags.iter().map(|flag| (*flag).to_owned());
             let loaded = Config::load_with(flags, |_| None, |_| Err(std::io::ErrorKind::NotFound.into())).unwrap();
-            let (table, _) = parse("o.yaml", text, &loaded.config.limits_config).unwrap();
+            let (table, _) = parse("o.yaml", text, &loaded.config).unwrap();
             let of = |tenant| table.for_tenant(&TenantId::new(tenant).unwrap()).max_instant_query_series;
             assert_eq!(["a", "b", "c", "d"].map(of), expect);
         }
@@ -180,7 +188,8 @@ mod tests {
     fn tenants_start_from_the_base() {
         let base = Limits { max_query_series: 9, ..Limits::default() };
         let text = "overrides:\n  a: {ingestion_rate_mb: 20, max_streams_per_user: 1}\n  29:\n    max_line_size: 1MB\n  c:\nconfigs:\n  a: {log_push_request: true}\n";
-        let (table, warnings) = parse("o.yaml", text, &base).unwrap();
+        let config = Config { limits_config: base.clone(), ..Config::default() };
+        let (table, warnings) = parse("o.yaml", text, &config).unwrap();
         let of = |name: &str| table.for_tenant(&TenantId::new(name).unwrap()).clone();
         assert_eq!((of("a").ingestion_rate_mb, of("a").max_query_series), (20.0, 9));
         assert_eq!(of("29").max_line_size, ByteSize::mib(1));
@@ -200,7 +209,7 @@ mod tests {
         for tenant in 0..tenants {
             text.push_str(&format!("  team-{tenant}:\n{settings}"));
         }
-        steps::measure(|| drop(parse("o.yaml", &text, &Limits::default())))
+        steps::measure(|| drop(parse("o.yaml", &text, &Config::default())))
     }
 
     #[test]
@@ -237,9 +246,9 @@ mod tests {
             ("overrides: [\n", "o.yaml"),
         ];
         for (text, expect) in cases {
-            let error = parse("o.yaml", text, &Limits::default()).unwrap_err().to_string();
+            let error = parse("o.yaml", text, &Config::default()).unwrap_err().to_string();
             assert!(error.contains(expect), "{text}: {error}");
         }
-        assert!(parse("o.yaml", "", &Limits::default()).is_ok());
+        assert!(parse("o.yaml", "", &Config::default()).is_ok());
     }
 }

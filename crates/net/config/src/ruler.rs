@@ -1,4 +1,4 @@
-//! The choice between the ruler's stores, and warnings about its settings that have no effect.
+//! The choice between the ruler's stores, and the warning about the format of its webhook.
 
 use std::path::PathBuf;
 
@@ -32,25 +32,12 @@ pub(crate) fn choose_rules_directory(ruler: &mut RulerConfig, ineffective: &[Ine
     (!unread.as_os_str().is_empty() && unread != *local).then(|| Problem::new("", text))
 }
 
-/// Warnings about links and webhooks.
-pub(crate) fn hints(ruler: &RulerConfig) -> Vec<Problem> {
+/// The warning about a webhook whose service needs another format.
+pub(crate) fn webhook_hint(ruler: &RulerConfig) -> Option<Problem> {
     let receivers = &ruler.alertmanager;
-    let has_default_format = receivers.webhook_format == WebhookFormat::Alertmanager;
-    let (has_grafana, has_webhook) = (!ruler.external_url.is_empty(), !receivers.webhook_url.is_empty());
-    let idle = [
-        ("search_page_url", !ruler.search_page_url.is_empty() && has_grafana, "beside ruler.external_url"),
-        ("datasource_uid", !ruler.datasource_uid.is_empty() && !has_grafana, "without ruler.external_url"),
-        ("webhook_format", !has_default_format && !has_webhook, "without ruler.webhook_url"),
-        ("webhook_headers", !receivers.webhook_headers.is_empty() && !has_webhook, "without ruler.webhook_url"),
-    ];
-    let idle = idle.into_iter().filter(|(_, is_idle, _)| *is_idle);
-    let mut texts: Vec<String> = idle.map(|(key, _, reason)| format!("ruler.{key} has no effect {reason}")).collect();
-    if has_default_format && let Some(format) = format_of(receivers.webhook_url.reveal()) {
-        texts.push(format!(
-            "ruler.webhook_url names a service that may refuse alerts: set ruler.webhook_format: {format}"
-        ));
-    }
-    texts.into_iter().map(|text| Problem::new("", text)).collect()
+    let format = format_of(receivers.webhook_url.reveal())?;
+    let text = format!("ruler.webhook_url names a service that may refuse alerts: set ruler.webhook_format: {format}");
+    (receivers.webhook_format == WebhookFormat::Alertmanager).then(|| Problem::new("", text))
 }
 
 /// The format that the service at `url` needs, if its domain is known.

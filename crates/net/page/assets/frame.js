@@ -29,6 +29,7 @@ export const parts = {
   paused: part('paused'),
   end: part('end'),
   notice: part('notice'),
+  warning: part('warning'),
   progress: part('progress'),
 };
 

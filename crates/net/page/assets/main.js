@@ -20,6 +20,7 @@ import { Live } from './live.js';
 import { findsLines, groupedBy, isCount } from './logql.js';
 import { Metric } from './metric.js';
 import { more } from './more.js';
+import { warnOfRetention } from './notices.js';
 import { now } from './now.js';
 import { count } from './numbers.js';
 import { patterns } from './patterns.js';
@@ -173,6 +174,7 @@ async function run(isRefresh = false) {
     const isIdle = document.activeElement === editor.area && editor.value === state.query;
     if (isIdle && parts.lines.checkVisibility() && list.lines.length) leaveEditor();
   };
+  warnOfRetention(signal);
   try {
     await present(text, signal, shown, found);
     learnLimit();

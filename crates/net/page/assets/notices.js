@@ -2,6 +2,7 @@
 
 import { ask } from './api.js';
 import { copy, el } from './dom.js';
+import { parts } from './frame.js';
 
 /** @typedef {{ kind: string, text: string, remedy: string }} Notice */
 
@@ -20,6 +21,15 @@ export async function lokiNotices(signal) {
   return about.map(({ kind, text, remedy }) =>
     el('div', { class: 'finding' }, command(TITLES[kind], remedy, el('p', null, text))),
   );
+}
+
+/** Shows above every view that the tenant's retention period is below a day. @param {AbortSignal} signal */
+export async function warnOfRetention(signal) {
+  const notice = (await notices(signal)).find(({ kind }) => kind === 'retention');
+  if (signal.aborted) return;
+  parts.warning.hidden = !notice;
+  // Screen readers would repeat a text that is set again.
+  if (notice && notice.text !== parts.warning.textContent) parts.warning.textContent = notice.text;
 }
 
 /** @param {string} title @param {string} text @param {import('./dom.js').Child} [explanation] */

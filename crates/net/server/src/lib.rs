@@ -90,7 +90,7 @@ pub use server::{Mount, Server, ServerError};
 pub use skald_model::NO_AUTH_TENANT;
 pub use syslog_tls::{SyslogAcceptor, SyslogTls, SyslogTlsStream};
 pub use tail::{TailClient, TailEnd, TailHandshake};
-pub use tenant::{Bounded, ORG_ID, Tenant, Tenants};
+pub use tenant::{Bounded, ORG_ID, Queryable, Tenant, Tenants};
 pub use tls::Tls;
 pub use workers::{Cancelled, JobError, TimeSlice, Workers};
 

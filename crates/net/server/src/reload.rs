@@ -5,7 +5,7 @@
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
 use skald_config::{Config, ConfigError, LimitsHandle, overrides};
-use skald_limits::{Limits, LimitsTable};
+use skald_limits::LimitsTable;
 use skald_runtime::blocking;
 use tokio_util::sync::CancellationToken;
 
@@ -17,7 +17,7 @@ const PERIOD: Duration = Duration::from_secs(10);
 /// Watches the overrides file and updates a [`LimitsHandle`].
 pub struct Overrides {
     file: PathBuf,
-    base: Limits,
+    config: Arc<Config>,
     handle: LimitsHandle,
     metrics: Metrics,
     /// The last content read, so that an unchanged file is not parsed again and its error is not logged again.
@@ -49,11 +49,10 @@ impl Overrides {
     /// # Errors
     /// If the file is unreadable or invalid. The process must not start with the wrong limits.
     pub async fn load(config: &Config, metrics: Metrics) -> Result<Self, OverridesError> {
-        let base = config.limits_config.clone();
         let mut this = Self {
             file: config.runtime_config.file.clone(),
-            handle: LimitsHandle::new(LimitsTable::new(base.clone())),
-            base,
+            handle: LimitsHandle::new(LimitsTable::new(config.limits_config.clone())),
+            config: Arc::new(config.clone()),
             metrics,
             last: None,
             is_started: false,
@@ -113,11 +112,11 @@ impl Overrides {
         if last.is_some_and(|last| last == text) {
             return Ok(false);
         }
-        let (base, handle, file) = (self.base.clone(), self.handle.clone(), name.clone());
+        let (config, handle, file) = (self.config.clone(), self.handle.clone(), name.clone());
         let is_started = self.is_started;
         // Thousands of tenants take tenths of a second to parse, which would delay requests on the runtime's threads.
         let parsed = blocking(move || {
-            let (table, warnings) = overrides::parse(&file, &text, &base)?;
+            let (table, warnings) = overrides::parse(&file, &text, &config)?;
             if is_started {
                 overrides::check_change(&file, &table, &handle.current())?;
             }

@@ -3,11 +3,11 @@
 //! [`Tenant`], [`Bounded`] and [`Tenants`] are axum extractors. They read the policy that the server adds to the
 //! extensions of every request.
 
-use std::sync::Arc;
+use std::{convert::Infallible, sync::Arc};
 
 use axum::extract::FromRequestParts;
 use http::{HeaderMap, StatusCode, request::Parts};
-use skald_access::Bound;
+use skald_access::{Bound, Right, User};
 use skald_config::Config;
 use skald_model::{NO_AUTH_TENANT, TenantId, TenantIdError};
 
@@ -128,6 +128,23 @@ pub struct Bounded(pub TenantId, pub Bound);
 /// The sorted tenants of a query (at least one), each with the bound on the streams that the query may see.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tenants(pub Vec<(TenantId, Bound)>);
+
+/// The tenants of a request if its user may query them, or else none. For routes that need only a login.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Queryable(pub Vec<TenantId>);
+
+impl<S: Sync> FromRequestParts<S> for Queryable {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        let policy = policy(parts);
+        let reach = match parts.extensions.get::<Arc<User>>() {
+            Some(user) => policy.named(&parts.headers).ok().and_then(|named| user.authorize(Right::Query, named).ok()),
+            None => policy.reach(None, &parts.headers).ok(),
+        };
+        Ok(Self(reach.into_iter().flatten().map(|(tenant, _)| tenant).collect()))
+    }
+}
 
 impl<S: Sync> FromRequestParts<S> for Tenant {
     type Rejection = ApiError;

@@ -222,6 +222,7 @@ async fn stored_rows(distributor: &Distributor, stored: &Stored) -> Vec<String> 
 /// Parses limits. Nothing is derived from lines or labels unless `yaml` asks for it.
 fn limits(yaml: &str) -> Limits {
     let base = Limits { discover_log_levels: false, discover_service_name: Vec::new(), ..Limits::default() };
+    let base = skald_config::Config { limits_config: base, ..skald_config::Config::default() };
     let parsed = skald_config::overrides::parse("test", &format!("overrides: {{t: {{{yaml}}}}}"), &base);
     let (table, _) = parsed.unwrap_or_else(|error| panic!("{error}"));
     Limits::clone(table.tenants().next().expect("one tenant").1)

@@ -55,6 +55,7 @@ pub async fn restore(
     reserve(&target, id).await?;
     target.delete(&keys::root_copy_key(root.shard)).await?;
     target.delete(keys::SEALS_KEY).await?;
+    target.delete(keys::PERIODS_KEY).await?;
     // Left over from the lost bucket, they would deny that it was put back.
     for watermark in target.list(keys::WATERMARKS_PREFIX).await? {
         target.delete(&watermark.key).await?;
@@ -129,7 +130,7 @@ fn expiring_tenants(content: &Content, destination: &Destination) -> Result<BTre
     let now = Timestamp(destination.clock.now_ns());
     let mut expiring = BTreeSet::new();
     for (tenant, time) in oldest {
-        if time < destination.retention(tenant)?.shortest().since(now) {
+        if time < destination.configured_retention(tenant)?.shortest().since(now) {
             expiring.insert(tenant.clone());
         }
     }

@@ -15,7 +15,7 @@ use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
 use crate::{
     error::Result,
     report::{Event, Observer},
-    settings::{Destination, Settings, retention},
+    settings::{Destination, Settings},
     sort::Sorter,
     source::{Client, Source},
 };
@@ -68,7 +68,7 @@ impl Context {
     }
 
     pub(crate) fn loki_retention(&self, tenant: &TenantId) -> Result<Retention> {
-        retention(self.source.retention.as_ref(), tenant)
+        self.destination.retention_under(self.source.retention.as_ref(), tenant)
     }
 
     pub(crate) fn emit(&self, event: Event) {

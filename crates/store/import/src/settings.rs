@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 
-use skald_catalog::Catalog;
-use skald_limits::{ChunkEncoding, LimitsTable};
+use skald_catalog::{Catalog, PeriodRecord};
+use skald_limits::{ChunkEncoding, LimitsTable, Period};
 use skald_logql::Matcher;
 use skald_model::{SegmentFormat, Stretch, TenantId, Timestamp};
-use skald_retention::Retention;
+use skald_retention::{HeldPeriod, Keep, Retention};
 use skald_runtime::{Clock, MonotonicClock};
 use skald_segment::{Codec, TextFilters, WriterOptions};
 
@@ -117,6 +117,8 @@ pub struct Destination {
     pub ingesters: Option<Arc<dyn Ingesters>>,
     /// Its tenants' limits, for retention, compression, ingestion rules and the age of pushed rows.
     pub limits: LimitsTable,
+    /// The retention periods that have held in it.
+    pub periods: PeriodRecord,
     /// `compactor.retention_enabled`.
     pub retention_enabled: bool,
     /// `compactor.field_columns`.
@@ -153,16 +155,33 @@ impl Destination {
         }
     }
 
-    /// The retention rules of a tenant.
+    /// The retention rules by which its queries hide the rows of a tenant.
+    ///
+    /// # Errors
+    /// If a rule is invalid.
+    pub fn configured_retention(&self, tenant: &TenantId) -> Result<Retention> {
+        compile(self.retention_enabled.then_some(&self.limits), tenant, |period| Keep::from_period(period.0))
+    }
+
+    /// The retention rules by which the rows of a tenant may be left out.
     ///
     /// # Errors
     /// If a rule is invalid.
     pub fn retention(&self, tenant: &TenantId) -> Result<Retention> {
-        retention(self.retention_enabled.then_some(&self.limits), tenant)
+        self.retention_under(self.retention_enabled.then_some(&self.limits), tenant)
+    }
+
+    /// The same under other `limits`. Loki's may come from the same file, with the same mistake.
+    pub(crate) fn retention_under(&self, limits: Option<&LimitsTable>, tenant: &TenantId) -> Result<Retention> {
+        let held = HeldPeriod::from_parts(self.periods.of(tenant));
+        compile(limits, tenant, |period| held.for_removal(period))
     }
 }
 
-pub(crate) fn retention(limits: Option<&LimitsTable>, tenant: &TenantId) -> Result<Retention> {
-    let Some(limits) = limits else { return Ok(Retention::forever()) };
-    Retention::new(limits.for_tenant(tenant)).map_err(|error| ImportError::Retention(format!("{tenant}: {error}")))
+/// Compiles a tenant's rules. `default` interprets its `retention_period`.
+fn compile(limits: Option<&LimitsTable>, tenant: &TenantId, default: impl Fn(Period) -> Keep) -> Result<Retention> {
+    let Some(table) = limits else { return Ok(Retention::forever()) };
+    let limits = table.for_tenant(tenant);
+    Retention::with_default(limits, default(limits.retention_period))
+        .map_err(|error| ImportError::Retention(format!("{tenant}: {error}")))
 }

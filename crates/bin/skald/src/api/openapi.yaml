@@ -1005,7 +1005,7 @@ paths:
     get:
       tags: [Process status]
       summary: List what the start has found
-      responses: {"200": {description: "`notices`, each with `kind`, `text` and `remedy`: Loki's data in the store, or tenants that a configuration file has turned on.", content: {application/json: {}}}}
+      responses: {"200": {description: "`notices`, each with `kind`, `text` and `remedy`: Loki's data in the store, tenants that a configuration file has turned on, or a retention period below a day of the request's tenant.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
   /loki/api/v1/whoami:
     x-needs: login

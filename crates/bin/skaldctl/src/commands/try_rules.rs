@@ -55,7 +55,9 @@ fn tenant_limits(config: &Config, tenant: &str, args: &TryRulesArgs) -> anyhow::
     }
     let name = file.display().to_string();
     let text = fs::read_to_string(file).with_context(|| format!("cannot read {name}, see --overrides"))?;
-    let (table, warnings) = overrides::parse(&name, &text, &config.limits_config)?;
+    // Overrides alone are meant for a server with tenants.
+    let config = Config { auth_enabled: config.auth_enabled || args.config_file.is_none(), ..config.clone() };
+    let (table, warnings) = overrides::parse(&name, &text, &config)?;
     warnings.iter().for_each(|warning| notes::print(&format!("warning: {warning}")));
     let own = table.tenants().find(|(id, _)| id.as_str() == tenant).map(|(_, limits)| Limits::clone(limits));
     Ok(own.unwrap_or_else(|| config.limits_config.clone()))

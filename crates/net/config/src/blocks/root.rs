@@ -1,5 +1,7 @@
 //! The top level of the configuration file.
 
+use std::path::PathBuf;
+
 use serde::{Deserialize, Serialize};
 use skald_limits::Limits;
 
@@ -112,5 +114,21 @@ impl Config {
         let named = |role: &Role| self.target.iter().any(|target| target.roles().contains(role));
         let kafka = named(&Role::Kafka) || (self.target.contains(&Target::All) && !self.kafka.topics.is_empty());
         Role::ALL.into_iter().filter(named).chain(kafka.then_some(Role::Kafka)).collect()
+    }
+
+    /// Returns the directory of the disk cache, if the process has one.
+    pub fn disk_cache_directory(&self) -> Option<PathBuf> {
+        let disk = &self.cache.disk;
+        if disk.size.0 == 0 {
+            return None;
+        }
+        if !disk.directory.is_empty() {
+            return Some(disk.directory.clone().into());
+        }
+        // The processes of a cluster may share `path_prefix`, or have no volume for it.
+        let is_single = self.is_standalone() && Role::ALL.iter().all(|role| self.roles().contains(role));
+        let has_bucket =
+            !matches!(self.storage_config.backend, Backend::Auto | Backend::Filesystem | Backend::InMemory);
+        (is_single && has_bucket).then(|| self.common.path_prefix.join("cache"))
     }
 }

@@ -54,12 +54,3 @@ pub(crate) fn order_rings(leaves: &mut [Leaf]) {
     let blocks = ["common.ring.kvstore.", "ingester.lifecycler.ring.kvstore."];
     leaves.sort_by_key(|leaf| blocks.iter().position(|block| leaf.written.starts_with(block)));
 }
-
-/// A note if gossip overrides the selected store, as it does in Loki.
-pub(crate) fn overridden_store(config: &Config) -> Option<Problem> {
-    let store = config.common.ring.kvstore.store.as_str();
-    let is_overridden = config.gossips() && store != "multi" && !KvStoreConfig::NO_STORE.contains(&store);
-    let text = "common.ring.kvstore.store: only gossip is used while memberlist.join_members is set, unless the store \
-                is multi";
-    is_overridden.then(|| Problem::new("", text))
-}

@@ -70,11 +70,23 @@ query_range:
         for (flags, file, servers, for_results, warning) in [
             ("", CHART.to_owned(), "dnssrvnoa+_client._tcp.chunks.svc", "dnssrvnoa+_client._tcp.results.svc", ""),
             ("", "cache: {memcached: {addresses: ['a:1', '[::1]']}}".to_owned(), "a:1 [::1]", "", ""),
-            ("", chunks("addresses: 'dns+a:1,b:2', host: ignored, max_item_size: 1048576"), "dns+a:1 b:2", "", ""),
+            (
+                "",
+                chunks("addresses: 'dns+a:1,b:2', host: ignored, max_item_size: 1048576"),
+                "dns+a:1 b:2",
+                "",
+                "host has no effect",
+            ),
             ("", chunks("host: m.svc, service: client"), "dnssrvnoa+_client._tcp.m.svc", "", ""),
             ("", chunks("host: '', addresses: '', service: memcached, max_item_size: 0"), "", "", ""),
             ("-store.chunks-cache.memcached.hostname=m", String::new(), "dnssrvnoa+_memcached._tcp.m", "", ""),
-            ("-frontend.memcached.addresses=r:1 -frontend.memcached.batchsize=4", String::new(), "", "r:1", ""),
+            (
+                "-frontend.memcached.addresses=r:1 -frontend.memcached.batchsize=4",
+                String::new(),
+                "",
+                "r:1",
+                "cache_results is false",
+            ),
             ("", chunks("addresses: '${MEMCACHED}'"), "", "", "line 1: cache.memcached.addresses must list"),
             ("", chunks("addresses: a, tls_insecure_skip_verify: true"), "a", "", "always verified"),
         ] {

@@ -12,7 +12,7 @@ use skald_access::{PasswordHash, TokenHash};
 use skald_config::Config;
 
 use super::*;
-use crate::{Bounded, Lifecycle, Metrics, Mount, Server, ServerParts, Tenant, logging::LogHandle};
+use crate::{Bounded, Lifecycle, Metrics, Mount, Queryable, Server, ServerParts, Tenant, logging::LogHandle};
 
 const PREFIX: &str = "/logs";
 
@@ -45,6 +45,7 @@ impl Fixture {
             .route("/loki/api/v1/labels", tenant.clone())
             .route("/loki/api/v1/push", tenant.clone())
             .route("/ruler/groups", tenant.clone())
+            .route("/loki/api/v1/status/notices", any(async |Queryable(all): Queryable| all.len().to_string()))
             .route("/mcp", tenant.clone())
             .route("/unlisted", tenant);
         server.mount(Mount { http, ..Mount::default() }).await;
@@ -104,6 +105,8 @@ async fn requests_need_a_user_with_the_right_and_the_tenant() {
         (get("/metrics"), "401 "),
         (get("/nothing"), "401 "),
         (get("/nothing").bearer_auth("alice"), "404 "),
+        (get("/loki/api/v1/status/notices").bearer_auth("alice"), "200 1"),
+        (get("/loki/api/v1/status/notices").bearer_auth("alice").header(crate::ORG_ID, "b"), "200 0"),
         (get("/unlisted").bearer_auth("(ruler)"), "403 no right is stated"),
         (query().header("authorization", "Digest x"), "401 the header Authorization holds neither"),
         (query().basic_auth("alice", Some("a:b")), "200 a{x=\"y\"}"),

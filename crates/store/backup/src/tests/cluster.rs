@@ -59,6 +59,7 @@ impl Cluster {
             catalog: self.catalog.clone(),
             ingesters: None,
             limits: LimitsTable::new(Limits::default()),
+            periods: skald_catalog::PeriodRecord::default(),
             retention_enabled: true,
             field_columns: true,
             segment_format: SegmentFormat::NEWEST,

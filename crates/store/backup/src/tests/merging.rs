@@ -79,7 +79,8 @@ async fn deleted_and_expired_rows_are_left_out_and_counted() {
     site.cluster.change_deletes(DeleteChange::Forget(request.number)).await;
 
     let limits = LimitsTable::new(Limits { retention_period: Period::secs(90), ..Limits::default() });
-    let destination = Destination { limits, ..site.cluster.destination() };
+    let mut destination = Destination { limits, ..site.cluster.destination() };
+    destination.periods.default.0 = Period::secs(90).0;
     let merged = merge(&site.repository, &id, &destination, &Selection::default()).await.unwrap();
     assert_eq!(merged.lines["a"], LineCounts { restored: 2, present: 1, deleted: 1, expired: 1 });
     assert!(merged.deletes.contains_key(&request.id()));
@@ -88,6 +89,18 @@ async fn deleted_and_expired_rows_are_left_out_and_counted() {
     site.merge(&Selection { undo: vec![request.api_id()], ..Selection::default() }).await;
     assert_eq!(site.cluster.rows().await, "a1 a17 a20 a30 a77");
     assert_eq!(site.cluster.requests_in_force().await, 0, "merges would remove the row again");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_period_that_has_not_held_leaves_no_row_out() {
+    let site = Site::new();
+    site.cluster.rewrite("a1 a30").await;
+    let id = site.create().await.id;
+    site.cluster.rewrite("a30").await;
+    let limits = LimitsTable::new(Limits { retention_period: Period::secs(90), ..Limits::default() });
+    let destination = Destination { limits, ..site.cluster.destination() };
+    merge(&site.repository, &id, &destination, &Selection::default()).await.unwrap();
+    assert_eq!(site.cluster.rows().await, "a1 a30");
 }
 
 #[tokio::test(start_paused = true)]

@@ -167,6 +167,23 @@ async fn the_shorter_retention_applies_and_sections_expire_whole() {
 }
 
 #[tokio::test]
+async fn a_period_below_a_day_leaves_out_only_what_the_held_one_does() {
+    for (held, chunks) in [(Period::ZERO, 10), (Period::days(5), 5), (Period::minutes(3), 0)] {
+        let mut world = World::new();
+        for day in 0..10 {
+            world.chunk("acme", A, &entries(DAY + day * DAY_NS, HOUR, 2));
+        }
+        world.flush(true).await;
+        world.destination.limits =
+            LimitsTable::new(Limits { retention_period: Period::minutes(3), ..Limits::default() });
+        world.destination.periods.default.0 = held.0;
+        world.destination.retention_enabled = true;
+        world.loki_retention = Some(world.destination.limits.clone());
+        assert_eq!(world.import().await.requests.chunk_reads, chunks, "{held}");
+    }
+}
+
+#[tokio::test]
 async fn damage_costs_only_the_damaged_objects_and_only_until_they_are_restored() {
     let mut world = World::new();
     world.chunk("acme", A, &entries(DAY, 1, 5));

@@ -75,6 +75,7 @@ impl World {
             catalog: skald.catalog.clone(),
             ingesters: None,
             limits: LimitsTable::default(),
+            periods: skald_catalog::PeriodRecord::default(),
             retention_enabled: false,
             field_columns: true,
             segment_format: SegmentFormat::NEWEST,

@@ -1,0 +1,84 @@
+//! The settings of ports, gossip, sources of lines, and the compactor.
+
+use skald_model::NO_AUTH_TENANT;
+
+use super::{Found, WITHOUT_RETENTION, WITHOUT_TENANTS};
+use crate::{Config, KafkaFormat, SyslogProtocol};
+
+pub(super) fn check(found: &mut Found<'_>, config: &Config) {
+    if !config.auth_enabled {
+        off!(found, "querier.", &config.querier, [multi_tenant_queries_enabled], WITHOUT_TENANTS);
+    }
+    if !config.compactor.retention_enabled {
+        off!(
+            found,
+            "compactor.",
+            &config.compactor,
+            [retention_disk_percent, delete_request_cancel_period],
+            WITHOUT_RETENTION
+        );
+    }
+    if !config.common.instance_addr.is_empty() {
+        off!(found, "common.", &config.common, [instance_interface_names], "beside common.instance_addr");
+    }
+    if !config.gossips() {
+        off!(
+            found,
+            "memberlist.",
+            &config.memberlist,
+            [bind_addr, bind_port, keys_file],
+            "without memberlist.join_members"
+        );
+    }
+    for (index, listener) in config.syslog.listeners.iter().enumerate() {
+        let path = &format!("syslog.listeners[{index}].");
+        if listener.listen_protocol == SyslogProtocol::Udp {
+            off!(found, path, listener, [max_connections, idle_timeout], "while listen_protocol is udp");
+        }
+        if !listener.use_incoming_timestamp {
+            off!(found, path, listener, [timezone], "while use_incoming_timestamp is false");
+        }
+    }
+    tls(found, config);
+    kafka(found, config);
+}
+
+fn tls(found: &mut Found<'_>, config: &Config) {
+    let server = &config.server;
+    let has_syslog_tls = config.syslog.listeners.iter().any(|it| !it.tls_config.cert_file.as_os_str().is_empty());
+    if !config.has_tls() && !has_syslog_tls {
+        off!(found, "server.", server, [tls_min_version], "while no port has a certificate");
+    }
+    if !config.cluster_tls.enabled {
+        off!(found, "cluster_tls.", &config.cluster_tls, [server_name], "while cluster_tls.enabled is false");
+    }
+    for (path, port) in
+        [("server.http_tls_config.", &server.http_tls_config), ("server.grpc_tls_config.", &server.grpc_tls_config)]
+    {
+        if !port.client_auth_type.verifies() {
+            off!(found, path, port, [client_ca_file, client_ca], "on clients while client_auth_type verifies nothing");
+        }
+    }
+}
+
+fn kafka(found: &mut Found<'_>, config: &Config) {
+    let kafka = &config.kafka;
+    if kafka.topics.is_empty() {
+        let reason = "without kafka.topics";
+        off!(found, "kafka.", kafka, [brokers, group_id, assignor, initial_offset, authentication, properties], reason);
+    } else if kafka.authentication.tls_config.insecure_skip_verify {
+        off!(found, "kafka.", kafka, [authentication.tls_config.ca_file], "while insecure_skip_verify is true");
+    }
+    for (index, topic) in kafka.topics.iter().enumerate() {
+        let path = &format!("kafka.topics[{index}].");
+        if !config.auth_enabled && !matches!(topic.tenant.as_str(), "" | NO_AUTH_TENANT) {
+            found.add(path, "tenant", WITHOUT_TENANTS);
+        }
+        if !config.auth_enabled && topic.tenant_from.is_some() {
+            found.add(path, "tenant_from", WITHOUT_TENANTS);
+        }
+        if topic.format != KafkaFormat::Json && topic.timestamp_fields.is_some() {
+            found.add(path, "timestamp_fields", "unless format is json");
+        }
+    }
+}
