@@ -187,7 +187,7 @@ mod tests {
         let mistake = "ingestion_rules[0].selector: __search__ works only in queries";
 
         let first = format!("overrides:\n a: {rules}");
-        let (_, warnings) = overrides::parse("", &first, &config.limits_config).unwrap();
+        let (_, warnings) = overrides::parse("", &first, &config).unwrap();
         assert!(warnings[0].to_string().contains(mistake));
         write(&first);
         let mut overrides = Overrides::load(&config, Metrics::default()).await.unwrap();
