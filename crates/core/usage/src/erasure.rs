@@ -14,12 +14,9 @@ use skald_model::{DEMOTED_VALUE, Labels, TenantId};
 
 use crate::{
     account::{Hours, Subject},
-    expiry::{matchers, varied_names},
+    expiry::{ERASED_VALUE, matchers, varied_names},
     table::Table,
 };
-
-/// A selector with this value says that a label is demoted only where it was erased, and has not had many values.
-pub(crate) const ERASED_VALUE: &str = "__erased__";
 
 /// A processed delete request, as it concerns one day.
 #[derive(Clone, Copy, Debug)]

@@ -7,7 +7,6 @@ use skald_model::{DEMOTED_VALUE, Labels, TenantId};
 
 use crate::{
     account::{Account, Subject, demote},
-    erasure::ERASED_VALUE,
     table::Table,
 };
 
@@ -16,6 +15,9 @@ const FEW_VALUES_MAX: usize = 250;
 
 /// Rows that remain of a tenant's expired ones. Labels with few values can still have many combinations.
 const EXPIRED_ROWS_MAX: usize = 2000;
+
+/// A selector with this value says that a label is demoted only where it was erased, and has not had many values.
+pub(crate) const ERASED_VALUE: &str = "__erased__";
 
 impl Table {
     /// The tenants that have rows which [`Table::expire`] would reduce.

@@ -4,6 +4,7 @@ mod alias;
 mod label_filter;
 mod membership;
 mod metric;
+mod pipeline;
 mod range;
 mod result_stage;
 mod selector;

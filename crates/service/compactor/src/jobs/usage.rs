@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 use bytes::Bytes;
 use skald_blob::{BlobError, BlobStore};
 use skald_catalog::keys;
-use skald_model::{Stretch, TenantId, TimeSet, Timestamp};
+use skald_model::{Labels, Stretch, TenantId, TimeSet, Timestamp};
 use skald_retention::Visible;
 use skald_runtime::blocking;
 use skald_usage::{DAY_HOURS, DayObjects, HOUR_NS, Table};
@@ -165,14 +165,19 @@ async fn add(table: &mut Table, (day, id): (u32, u64), encoded: Bytes, bytes_max
 
 /// Reduces the streams that have expired for all of `day`. Returns true if that changes the table.
 fn expire(table: &mut Table, rules: &Rules, day: u32) -> bool {
-    let times = times_of(day);
-    let whole_day = TimeSet::from(times);
     let mut is_changed = false;
     for tenant in table.tenants_with_streams() {
-        let visible = Visible::new(rules.retention(&tenant), rules.now(), Vec::new()).cut_off(rules.cutoff(&tenant));
-        is_changed |= table.expire(&tenant, |labels| visible.hiding(labels, times).expired == whole_day);
+        is_changed |= table.expire(&tenant, has_expired(rules, &tenant, day));
     }
     is_changed
+}
+
+/// Returns a test for the streams of `tenant` that have expired for all of `day`.
+fn has_expired(rules: &Rules, tenant: &TenantId, day: u32) -> impl Fn(&Labels) -> bool {
+    let times = times_of(day);
+    let whole_day = TimeSet::from(times);
+    let visible = Visible::new(rules.retention(tenant), rules.now(), Vec::new()).cut_off(rules.cutoff(tenant));
+    move |labels| visible.hiding(labels, times).expired == whole_day
 }
 
 /// Deletes what the highest generation replaces, and returns the other objects. The day is listed anew, because a slow

@@ -2,7 +2,7 @@
 
 use super::{
     Kind, ParseError, Parsed, Parser, Value,
-    stage::{Distinct, Stages},
+    pipeline::{Distinct, Stages},
 };
 use crate::syntax::{
     alias::{Alias, Aliases, CONTEXT, DISTINCT, IN, SEARCH},

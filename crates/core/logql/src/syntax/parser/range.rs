@@ -2,7 +2,7 @@
 
 use super::{
     Kind, Parsed, Parser, Value,
-    stage::{Distinct, Stages},
+    pipeline::{Distinct, Stages},
 };
 use crate::syntax::ast::{Conversion, LogExpr, LogRange, Unwrap};
 

@@ -1,6 +1,6 @@
 //! Stream selectors: `{name="value", …}`.
 
-use super::{Kind, ParseError, Parsed, Parser, stage::Stages};
+use super::{Kind, ParseError, Parsed, Parser, pipeline::Stages};
 use crate::{
     matcher::{MatchOp, Matcher},
     syntax::ast::{LabelFilter, LogExpr, Stage},

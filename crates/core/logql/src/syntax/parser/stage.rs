@@ -1,38 +1,13 @@
 //! The stages of a pipeline.
 
-use super::{Kind, ParseError, Parsed, Parser};
+use super::{Kind, ParseError, Parsed, Parser, pipeline::Stages};
 use crate::syntax::{
     ast::{
-        Extraction, Grouping, LabelFormat, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, NameOrMatcher,
-        ResultStage, Search, Stage,
+        Extraction, LabelFormat, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, NameOrMatcher, Search,
+        Stage,
     },
     separator::without_separators,
 };
-
-/// The stages of a pipeline, with those apart whose place does not matter.
-#[derive(Default)]
-pub(super) struct Stages {
-    pub(super) list: Vec<Stage>,
-    pub(super) result: Option<ResultStage>,
-    pub(super) distinct: Option<Distinct>,
-}
-
-/// The value of `__distinct__`.
-pub(super) struct Distinct {
-    pub(super) label: String,
-    /// It stands here because Grafana's query builder drops a grouping after `count_over_time`.
-    pub(super) grouping: Option<Grouping>,
-}
-
-impl Stages {
-    pub(super) fn set_result(&mut self, stage: ResultStage) -> Parsed<()> {
-        if self.result.replace(stage).is_some() {
-            let text = "a query can have only one of the stages top, bottom, first, last and context";
-            return Err(ParseError::general(text));
-        }
-        Ok(())
-    }
-}
 
 impl Parser {
     /// Parses stages up to the end of the pipeline or an `unwrap`. A result stage may stand anywhere among them,

@@ -12,12 +12,11 @@ use std::{
 use bytes::Bytes;
 use skald_catalog::{DeleteId, DeleteLedger, DeleteRequest, keys};
 use skald_logql::Matcher;
-use skald_model::{CommitVector, Labels, TenantId, TimeSet, Timestamp};
-use skald_retention::Visible;
+use skald_model::{CommitVector, TenantId, Timestamp};
 use skald_runtime::blocking;
 use skald_usage::{DAY_HOURS, DayObjects, Erasure, HOUR_NS, LabelValues, Table};
 
-use super::{SETTLING, delete_replaced, list, stored_values::StoredValues, times_of};
+use super::{SETTLING, delete_replaced, has_expired, list, stored_values::StoredValues, times_of};
 use crate::{error::CompactError, jobs::context::Context, rules::Rules};
 
 /// Time by which the timestamp of a line may be ahead of its arrival, or its count behind.
@@ -212,22 +211,13 @@ impl Review {
             let new = unmarked().filter(|request| !self.checked.contains(&request.id));
             let new: Vec<_> = new.map(|request| request.on(self.day)).collect();
             let all: Vec<_> = own().map(|request| request.on(self.day)).collect();
-            let candidates = table.candidates(tenant, &new, &all, self.expiry(tenant));
+            let candidates = table.candidates(tenant, &new, &all, has_expired(&self.rules, tenant, self.day));
             if !candidates.is_empty() {
                 affected.contained.extend(unmarked().map(|request| mark(request.id.0)));
                 affected.candidates.push((tenant.clone(), candidates));
             }
         }
         (!affected.candidates.is_empty()).then_some(affected)
-    }
-
-    /// Returns a test for the streams that have expired for the whole day.
-    fn expiry(&self, tenant: &TenantId) -> impl Fn(&Labels) -> bool {
-        let rules = &self.rules;
-        let times = times_of(self.day);
-        let whole_day = TimeSet::from(times);
-        let visible = Visible::new(rules.retention(tenant), rules.now(), Vec::new()).cut_off(rules.cutoff(tenant));
-        move |labels| visible.hiding(labels, times).expired == whole_day
     }
 }
 
