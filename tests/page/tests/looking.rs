@@ -18,9 +18,7 @@ async fn of_thousands_of_lines_only_those_in_sight_are_drawn() -> Result<()> {
         browser.until("!document.getElementById('end').innerText.includes('Looking')").await?;
     }
     browser
-        .until(
-            "scrollTo(0, document.body.scrollHeight) || document.getElementById('summary').innerText.startsWith('4')",
-        )
+        .until("scrollTo(0, document.body.scrollHeight), document.getElementById('summary').innerText.startsWith('4')")
         .await?;
     browser.shows("#lines .text", "line 3999").await?;
     let drawn = browser.value("document.querySelectorAll('#lines li').length").await?;

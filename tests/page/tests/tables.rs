@@ -89,7 +89,7 @@ async fn oldest_first_loads_newer_lines_and_a_new_search_begins_at_the_top() -> 
     browser.click("#order", "Oldest first").await?;
     browser.shows("#lines li:first-child", "request 1199.").await?;
     let at_end = "document.getElementById('end').innerText.startsWith('No newer')";
-    browser.until(&format!("scrollTo(0, document.body.scrollHeight) || {at_end}")).await?;
+    browser.until(&format!("scrollTo(0, document.body.scrollHeight), {at_end}")).await?;
     browser.shows("#summary", "1\u{202f}200 lines").await?;
     browser.search("request -user:ann").await?;
     browser.shows("#summary", "Oldest 500 of 800 lines").await?;
