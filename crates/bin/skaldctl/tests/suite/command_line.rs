@@ -193,7 +193,7 @@ async fn segments_are_described_and_verified() {
     let run = finish(command(&["segment", "inspect", path, "--streams", "--verify"]), b"").await;
     assert_eq!((run.code, &*run.stderr), (Some(0), ""));
     for text in [
-        "1 sections\nsegment format 1\nsection fake/1699999200+7200s/0 (flushed, run ",
+        "1 sections\nsegment format 2\nsection fake/1699999200+7200s/0 (flushed, run ",
         "2 rows in 1 streams, 2023-11-14T22:13:20.000Z to 2023-11-14T22:13:21.000Z",
         " 2 rows            8 B  2023-11-14T22:13:20.000Z to 2023-11-14T22:13:21.000Z  {app=\"shop\"}\n",
         "verified: 2 rows in 1 pages can be read\n",

@@ -7,13 +7,13 @@ use std::sync::{
 
 use futures::{FutureExt, future::BoxFuture};
 use skald_blob::Operation;
-use skald_model::{Labels, RowsBuilder, TenantId, Timestamp};
+use skald_model::{Labels, RowsBuilder, SegmentFormat, TenantId, Timestamp};
 use skald_server::Workers;
 use skald_wire::pb;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
-    fakes::{Location, Row, SECOND, WINDOW, World, row},
+    fakes::{FORMAT, Location, Row, SECOND, WINDOW, World, row},
     log_task,
 };
 use crate::{
@@ -74,6 +74,8 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
         async move { assert!(exec::metric(&attempt, &task.into()).await.is_err()) }.boxed()
     };
     let rows = many_rows();
+    // Only without lanes is each step one request, so that the requests show when the window is full.
+    FORMAT.set(SegmentFormat::V1);
     // `stuck_call` is the first bucket request that hangs; request 1 fetches the index and later ones fetch pages.
     // `ahead` is the number of concurrent fetches that fill the window.
     let (stuck_call, ahead) = (4, 2);

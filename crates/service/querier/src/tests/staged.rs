@@ -132,7 +132,9 @@ async fn a_query_takes_few_requests_for_only_the_columns_that_it_asks_about() {
         (log("!= `:404`", true, 30), 25, 30, 30),
         (log("| search `404`", true, 30), 40, 20, 40),
     ] {
-        let world = world(SegmentFormat::V2, &rows, 0).await;
+        let mut world = world(SegmentFormat::V2, &rows, 0).await;
+        // One step at a time. Neighbours share blocks, so the number of requests depends on which of them asks first.
+        world.fetcher_mut().thresholds.window_bytes = 1;
         let stats = world.stats(task.clone()).await;
         let (percent, requests) = (stats.fetched_bucket_bytes * 100 / stored, stats.bucket_requests);
         assert!(percent <= percent_max && requests <= requests_max, "{task:?}: {percent} % in {requests} requests");
