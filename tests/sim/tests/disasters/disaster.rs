@@ -14,6 +14,9 @@ use crate::{
 /// Time for a few queries, which ends before a silent ingester counts as unhealthy.
 const OUTAGE: Duration = Duration::from_millis(2_500);
 
+/// Time after which standbys have handed a push to an owner that missed it.
+const HANDED_OVER_AFTER: Duration = Duration::from_secs(3);
+
 /// Time after which standbys have replaced a silent owner.
 const TAKEN_OVER_AFTER: Duration = Duration::from_secs(65);
 
@@ -135,7 +138,7 @@ fn flush_unless_replicated(cluster: &mut Cluster) -> Result<()> {
 
 fn roll_back_bucket(cluster: &mut Cluster) -> Result<()> {
     let in_the_copy = cluster.environment.clock.now_ns();
-    cluster.run_for(FLUSHED_AFTER)?;
+    cluster.run_for(HANDED_OVER_AFTER + FLUSHED_AFTER)?;
     let copy = cluster.environment.bucket.copy()?;
     cluster.run_for(FLUSHED_AFTER * 2)?;
     cluster.cut_power();

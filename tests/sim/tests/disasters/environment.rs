@@ -34,7 +34,7 @@ const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(4);
 pub(crate) const MEMTABLE_AGE: Duration = Duration::from_secs(2);
 pub(crate) const GRACE: Duration = Duration::from_secs(6);
 
-/// Time after which a pushed line is in the bucket.
+/// Time after which a line that its owner has is in the bucket.
 pub(crate) const FLUSHED_AFTER: Duration = Duration::from_secs(4);
 
 /// Time after which its flushed objects are folded and deleted.
