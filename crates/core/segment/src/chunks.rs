@@ -3,8 +3,8 @@
 use std::io::Write;
 
 use crate::{
+    chunk_encoding::{DICTIONARY, RAW, numbers, range::ValueRange},
     codec::{self, Codec, Compressor},
-    column::{DICTIONARY, RAW, numbers, range::ValueRange},
     error::WriteError,
     page::{Chunk, Column},
 };

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt};
 use skald_model::{SegmentFormat, Timestamp};
 
 use crate::{
-    civil, codec, column,
+    chunk_encoding, civil, codec,
     directory::{CommitInfo, Directory},
     entry::{Level, SectionEntry},
     index::SectionIndex,
@@ -58,7 +58,7 @@ fn shares(entry: &SectionEntry, index: &SectionIndex) -> Vec<ColumnShare> {
         let (stored, encoded, encodings) = by_column.entry(name).or_default();
         *stored += chunk.stored_len;
         *encoded += chunk.raw_len;
-        let way = format!("{}/{}", column::name(chunk.encoding), codec::name(chunk.codec));
+        let way = format!("{}/{}", chunk_encoding::name(chunk.encoding), codec::name(chunk.codec));
         if !encodings.contains(&way) {
             encodings.push(way);
         }

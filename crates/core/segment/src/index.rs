@@ -4,7 +4,11 @@
 //! support them skip them.
 
 mod encode;
+mod format1_pages;
+pub(crate) mod format1_streams;
 mod size;
+pub(crate) mod streams;
+pub(crate) mod tables;
 
 use std::{
     ops::Range,
@@ -18,24 +22,21 @@ use crate::{
     adopt,
     blocks::{self, Block},
     codec::Codec,
+    columns::{FieldsDirectory, HeadOffsets, PlannedFields, SharedOffsets},
     entry::{SectionEntry, SectionKey},
     error::{Fault, SegmentError},
-    fields::{FieldsDirectory, HeadOffsets, PlannedFields, SharedOffsets},
     filter::FilterDirectory,
     format,
-    format1::{page_table, streams::decode_streams},
-    format2::{
-        self,
-        streams::{STREAM_ROOT, StreamIndex, is_part},
-        tables::{GROUP, ROOT},
-    },
     histogram::Histogram,
     page::{self, Column, PAGE_FIELDS, PageMeta},
     sketch::SketchDirectory,
     streams::Streams,
 };
 pub(crate) use encode::{Tables, encode_index};
+use format1_streams::decode_streams;
 pub use size::IndexSize;
+use streams::{STREAM_ROOT, StreamIndex, is_part};
+use tables::{GROUP, ROOT};
 
 const STREAMS: u64 = 1;
 const PAGES: u64 = 2;
@@ -172,7 +173,7 @@ impl SectionIndex {
                     fields = Some(directory.map_err(|fault| fail(entry, fault, "index region"))?);
                 }
                 PAGES => {
-                    let table = page_table::decode_pages(&content(entry, &block)?);
+                    let table = format1_pages::decode_pages(&content(entry, &block)?);
                     pages = Some(table.map_err(|fault| fail(entry, fault, "page table"))?);
                 }
                 ROOT => root = Some(content(entry, &block)?),
@@ -181,7 +182,7 @@ impl SectionIndex {
             }
         }
         if let Some(root) = &root {
-            pages = Some(format2::tables::decode(root, &groups).map_err(|fault| fail(entry, fault, "page table"))?);
+            pages = Some(tables::decode(root, &groups).map_err(|fault| fail(entry, fault, "page table"))?);
         }
         let streams = parts.as_ref().map(|parts| parts.assemble([])).or(streams);
         let Some((streams, (keys, pages))) = streams.zip(pages) else {

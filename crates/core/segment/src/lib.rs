@@ -18,8 +18,8 @@
 //! - [`sort_rows`], [`merge()`]: sort and deduplicate rows.
 //! - [`verify()`], [`describe()`]: check a whole object, and describe it for people.
 //!
-//! Below these, `codec` compresses chunks and `column` encodes numbers and metadata. Lines are encoded by `extract` (as
-//! text) or by `fields` (as columns), and `filter` builds the text filters.
+//! Below these, `codec` compresses chunks and `chunk_encoding` encodes timestamps and metadata. Lines are encoded by
+//! `extract` (as text) or by `columns`, and `filter` builds the text filters.
 //!
 //! The crate does no I/O (callers fetch the ranges) and is unaware of object keys, the catalog and matchers. Every
 //! decoder is safe on hostile input: it returns a [`SegmentError`], never panics, and allocates only in proportion to
@@ -29,25 +29,24 @@ mod append;
 mod bits;
 mod blocks;
 mod buffer;
+mod chunk_encoding;
 mod chunks;
 mod civil;
 mod codec;
-mod column;
+mod columns;
 mod describe;
 mod directory;
 mod entry;
 mod error;
 mod extract;
-mod fields;
 mod filter;
 mod format;
-mod format1;
-mod format2;
 mod hasher;
 mod histogram;
 mod index;
 mod label_filter;
 mod merge;
+mod minutes;
 mod page;
 mod plan;
 mod read;
@@ -59,23 +58,20 @@ mod verify;
 mod writer;
 
 pub use adopt::is_worth_adopting;
+pub use chunk_encoding::range::{Prefix, ValueRange};
 pub use codec::Codec;
-pub use column::range::{Prefix, ValueRange};
+pub use columns::{Selection, ValueSink};
 pub use describe::{ColumnShare, Description, describe};
 pub use directory::{CommitInfo, Directory, Located, Receipt};
 pub use entry::{Level, SectionEntry, SectionKey};
 pub use error::{Fault, Location, SegmentError, WriteError};
-pub use fields::{Selection, ValueSink};
 pub use filter::{
     FilterPlan, FilterResult, PageFacts, Requirement, TextFilters, Transposer, Unit, UnitBuilder, UnitExtent, UnitList,
     UnitLookup, UnitRun, Verdict,
 };
-pub use format2::streams::{IndexPart, StreamIndex};
-pub use format2::{
-    group::{FLUSHED_GROUP_BYTES, GROUP_BYTES},
-    tables::{FORMAT_BYTES, format_of},
-};
 pub use histogram::{Histogram, HistogramCell};
+pub use index::streams::{IndexPart, StreamIndex};
+pub use index::tables::{FORMAT_BYTES, format_of};
 pub use index::{IndexSize, SectionIndex};
 pub use label_filter::LabelFilter;
 pub use merge::{Merge, MergeStats, RowSource, merge};
@@ -87,6 +83,7 @@ pub use sort::{SortedRows, sort_rows};
 pub use streams::{Grouping, LabelTest, Stream, StreamBlock, StreamMeta, StreamSet, Streams};
 pub use summary::{Resolution, SectionSpan, Summary, SummaryBuilder, is_worth_summarising};
 pub use verify::{Verification, verify, verify_checksums};
+pub use writer::group::{FLUSHED_GROUP_BYTES, GROUP_BYTES};
 pub use writer::{Arrivals, GROWN_PAGE_BYTES, ObjectWriter, PACK_BYTES, WriterOptions};
 
 /// Number of bytes that a reader first fetches from the end of an unknown object. They contain the directory and the

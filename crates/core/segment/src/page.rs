@@ -5,7 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 use skald_model::Timestamp;
 
-use crate::column::range::ValueRange;
+use crate::chunk_encoding::range::ValueRange;
 
 /// The column that a chunk stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -8,8 +8,8 @@ use std::{ops::Range, sync::Arc};
 use skald_model::{Labels, SegmentFormat, TimeSet, Timestamp};
 
 use crate::{
+    columns::description::PlannedShapes,
     entry::is_before,
-    fields::description::PlannedShapes,
     index::SectionIndex,
     page::{Chunk, Column, PAGE_SHAPES, PageMeta},
     read::{PageRead, PageStreams, PlannedChunk, joined_ranges},

@@ -21,11 +21,11 @@ use bytes::Bytes;
 use skald_model::{TimeSet, Timestamp};
 
 use crate::{
+    chunk_encoding::{MetadataValues, numbers},
     codec,
-    column::{MetadataValues, numbers},
+    columns::{PlannedFields, description::PlannedShapes},
     entry::{SectionKey, is_before},
     error::{Fault, SegmentError},
-    fields::{PlannedFields, description::PlannedShapes},
     page::{Chunk, Column, PAGE_FIELDS, PAGE_PLAIN, PAGE_SHAPES},
 };
 

@@ -20,9 +20,11 @@ use crate::{
     blocks::{self, Block},
     error::{Fault, SegmentError},
     format,
-    format1::streams::decode_streams,
-    format2::streams::{STREAM_ROOT, StreamIndex, is_part},
     histogram::Histogram,
+    index::{
+        format1_streams::decode_streams,
+        streams::{STREAM_ROOT, StreamIndex, is_part},
+    },
     streams::{LabelTest, StreamBlock, Streams},
 };
 use header::Header;

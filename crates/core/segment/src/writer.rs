@@ -4,6 +4,8 @@
 //! The tables follow all pages, so one read at the end of
 //! the object fetches them together.
 
+pub(crate) mod group;
+mod lanes;
 mod options;
 mod page;
 mod page_size;
@@ -17,19 +19,17 @@ use skald_model::{CommitVector, Labels, LineColumn, Rows, SERVICE_NAME_LABEL, Se
 use crate::{
     append::RowsAppender,
     codec::{Codec, Compressor},
+    columns::write_format1::{Encoder, formats_clash},
     directory::{self, CommitInfo, Directory},
     entry::{Level, SectionEntry, SectionKey},
     error::WriteError,
     extract::Extractor,
     filter::FilterWriter,
     format::{HEADER, PAGE_ROWS_MAX, VALUE_BYTES_MAX},
-    format1::columns::{Encoder, formats_clash},
-    format2::{
-        group::{GroupWriter, Policy},
-        tables::format_of,
-    },
     histogram::CellWriter,
+    index::tables::format_of,
 };
+use group::{GroupWriter, Policy};
 pub use options::{Arrivals, WriterOptions};
 pub use page_size::GROWN_PAGE_BYTES;
 use page_size::{PageSize, fitting};

@@ -24,7 +24,7 @@ use crate::{
     cpu::Compute,
     error::Failure,
     exec,
-    fetch::Fetcher,
+    fetcher::Fetcher,
     prometheus::PrometheusMetrics,
     snapshot::{self, Attempt, KnownDeletions, Storage},
 };

@@ -6,7 +6,7 @@
 //! - `executor` decodes it to a typed task and runs it, again if an object or an ingester disappears.
 //! - `exec` has one module per kind of task, which compiles the query and consumes a snapshot.
 //! - `snapshot` is the only way to stored rows. It yields each visible row once, from ingesters and from the bucket,
-//!   which it reads through the caches in `fetch`.
+//!   which it reads through the caches in `fetcher`.
 //!
 //! `cpu` moves work to the query workers. `cost` has the statistics of one task, and `prometheus` those of the process.
 //!
@@ -26,7 +26,7 @@ mod cpu;
 mod error;
 mod exec;
 mod executor;
-mod fetch;
+mod fetcher;
 mod laggards;
 mod prometheus;
 mod responder;
@@ -39,7 +39,7 @@ mod tests;
 mod worker;
 
 pub use cluster::Cluster;
-pub use fetch::FetchThresholds;
+pub use fetcher::FetchThresholds;
 pub use laggards::Laggards;
 pub use service::{Querier, QuerierParts};
 pub use tenant_lists::TenantLists;

@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     cluster::Cluster,
     executor::Executor,
-    fetch::{FetchThresholds, Fetcher},
+    fetcher::{FetchThresholds, Fetcher},
     prometheus::PrometheusMetrics,
     tail::{self, TailHub},
     worker::{self, Schedulers},

@@ -1,59 +1,23 @@
 //! The one read path: a consistent snapshot of a tenant's rows in ingesters and in the bucket.
 //!
-//! This file has the protocol that keeps rows from being lost or doubled. Its steps are in `ingesters`, `view`,
-//! `memory_sections`, `loki_imports`, `recent`, `section`, `duplicates` and `layout`, which are private. `plan` then asks
-//! [`skald_planner`] how to read each row.
+//! This file has the protocol that keeps rows from being lost or doubled. The folders are the steps of a query:
 //!
-//! An open [`Snapshot`] is read once, in one of these ways:
+//! 1. `open` finds the rows in ingesters, and the sections that have all others.
+//! 2. `choose` plans how each row is read, and leaves out the pages without a match.
+//! 3. `fetch` gets the bytes that these pages ask for.
+//! 4. `read` puts the questions of each kind of query to them.
 //!
-//! | module | yields | for |
-//! |---|---|---|
-//! | `scan` | all rows, in any order and in their cheapest form | metric queries |
-//! | `ordered` | rows in one direction, until a limit is filled | log queries |
-//! | `sample` | as many rows as fit a budget | surveys |
-//! | `listing` | streams, with their estimated sizes or labels | stream listings |
-//! | `counts` | streams, with each row counted once | statistics |
-//! | `freshness` | fingerprints | the results cache |
-//!
-//! Listings and counts use `summaries` first. What is `unread` after that is loaded in `portions`.
-//! Searches drop sections by their `window_filters`.
-//! Pages are chosen in `prune` and fetched in `feed`. Rows leave only through `delivery`, which merges duplicates,
-//! drops hidden rows and passes each [`Batch`] to a [`Consumer`].
+//! Rows leave only through `delivery`, which merges duplicates, drops hidden rows and passes each [`Batch`] to a [`Consumer`].
 
 mod attempt;
-mod context;
-mod counts;
+mod choose;
 mod damage;
-
 mod delivery;
-mod duplicates;
-mod feed;
-
-mod freshness;
-mod ingester_query;
-mod ingesters;
-mod layout;
-mod listing;
-mod listing_bounds;
-mod loki_imports;
-mod memory_sections;
-mod ordered;
+mod fetch;
+mod open;
 mod page_filter;
-mod plan;
-mod portions;
-mod prune;
-mod recent;
-mod sample;
-mod scan;
+mod read;
 mod scope;
-mod section;
-mod stream_blocks;
-
-mod summaries;
-mod unread;
-
-mod view;
-mod window_filters;
 
 use std::{ops::ControlFlow, sync::Arc};
 
@@ -63,26 +27,30 @@ use skald_server::TimeSlice;
 use skald_wire::pb;
 
 pub(crate) use attempt::{Attempt, KnownDeletions, Storage};
-pub(crate) use counts::{Detail, StreamCounts};
 pub(crate) use damage::diagnose;
 pub(crate) use delivery::{Batch, Consumer};
-pub(crate) use freshness::freshness;
-pub(crate) use ingester_query::{AllRows, FirstRows, StreamList};
-pub(crate) use listing::FoundStreams;
-pub(crate) use ordered::{Horizon, OrderedRequest};
-pub(crate) use sample::{Coverage, SampleConsumer};
-pub(crate) use scan::ScanRequest;
+pub(crate) use open::ingester_query::{AllRows, FirstRows, StreamList};
+pub(crate) use read::{
+    counts::{Detail, StreamCounts},
+    freshness::freshness,
+    listing::FoundStreams,
+    ordered::{Horizon, OrderedRequest},
+    sample::{Coverage, SampleConsumer},
+    scan::ScanRequest,
+};
 pub(crate) use scope::Scope;
 
 use crate::{cost::add, cpu::Compute, error::Failure};
-use context::ReadContext;
-use duplicates::{CopySearch, MemoryRows};
-use ingester_query::IngesterQuery;
-use layout::Layout;
-use loki_imports::LokiImports;
-use portions::Portion;
-use section::Listed;
-use summaries::LargeWindows;
+use choose::{duplicates::CopySearch, inventory::Inventory, portions::Portion, prune, summaries::LargeWindows};
+use open::{
+    context::ReadContext,
+    ingester_query::IngesterQuery,
+    loki_imports::LokiImports,
+    memory_sections,
+    recent::MemoryRows,
+    section::{self, Listed},
+    view, window_filters,
+};
 
 /// The rows of a [`Scope`] at one moment. `Q` is the query to the ingesters, and decides how the snapshot can be read.
 pub(crate) struct Snapshot<Q: IngesterQuery> {
@@ -200,11 +168,11 @@ impl<Q: IngesterQuery> Snapshot<Q> {
     /// Completes [`Snapshot::open`] for one portion. These steps
     /// wait for the read because a log query usually fills its limit before it needs most indexes.
     ///
-    /// `plan` turns the layout into a plan of the read. It runs in the same job, to save a change of threads.
+    /// `plan` turns the inventory into a plan of the read. It runs in the same job, to save a change of threads.
     async fn load<T: Send + 'static>(
         &mut self,
         Portion { times: span, sections: listed }: Portion,
-        plan: impl FnOnce(&ReadContext, Layout, &TimeSlice) -> Result<T, Failure> + Send + 'static,
+        plan: impl FnOnce(&ReadContext, Inventory, &TimeSlice) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
         // 4. The indexes of the sections.
         let ReadContext { attempt, scope, .. } = &*self.context;
@@ -220,14 +188,21 @@ impl<Q: IngesterQuery> Snapshot<Q> {
             let scope = &context.scope;
             let sections = section::select(sections, &scope.expr.matchers, &scope.streams(), &span, time_slice)?;
             let copies = vec![None; sections.len()];
-            let layout =
-                Layout { span, sections, copies, listed_count, loaded_count, memory_times, overlaps: Arc::default() };
+            let inventory = Inventory {
+                span,
+                sections,
+                copies,
+                listed_count,
+                loaded_count,
+                memory_times,
+                overlaps: Arc::default(),
+            };
             if !drops_copies {
-                return Ok(ControlFlow::Break(plan(context, layout, time_slice)?));
+                return Ok(ControlFlow::Break(plan(context, inventory, time_slice)?));
             }
 
             // 5. The rows that may have copies. Only these need a merge.
-            let search = CopySearch::new(context, layout, memory_rows, reads_all);
+            let search = CopySearch::new(context, inventory, memory_rows, reads_all);
             Ok(if search.needs_pages() {
                 ControlFlow::Continue((search, plan))
             } else {

@@ -14,7 +14,7 @@ use super::{
     values::VALUE_KEY_BITS,
 };
 use crate::{
-    codec, column,
+    chunk_encoding, codec,
     error::Fault,
     format,
     page::{Chunk, Column},
@@ -183,7 +183,7 @@ impl FilterDirectory {
         let crc = crc.finalize();
         (len > 0).then_some(Chunk {
             column: Column::VALUE_FILTER,
-            encoding: column::RAW,
+            encoding: chunk_encoding::RAW,
             codec: codec::NONE,
             offset,
             stored_len: len,

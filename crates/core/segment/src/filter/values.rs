@@ -5,7 +5,7 @@
 use skald_model::{ColumnBuilder, varint::Reader};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::column::{self, range::ValueRange, typed};
+use crate::chunk_encoding::{self, range::ValueRange, typed};
 
 /// Bits of a key. With 10 000 keys in a page, one absent value in 400 000 collides.
 pub(super) const VALUE_KEY_BITS: u32 = 32;
@@ -53,7 +53,7 @@ impl ValueKeys {
             return;
         }
         let seed = xxh3_64(name.as_bytes());
-        if encoding == column::DICTIONARY {
+        if encoding == chunk_encoding::DICTIONARY {
             // Hash only the distinct values, so that columns such as levels cost nothing per row.
             let Some(distinct) = dictionary(encoded) else { return };
             self.keys.extend(distinct.into_iter().filter_map(|value| seeded_key(seed, value)));

@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use skald_model::SegmentFormat;
 
-use super::{FIELDS, FILTERS, HISTOGRAM, PAGES, SETTINGS, SKETCHES, STREAMS, VALUE_FILTERS, VERBATIM};
+use super::{
+    FIELDS, FILTERS, HISTOGRAM, PAGES, SETTINGS, SKETCHES, STREAMS, VALUE_FILTERS, VERBATIM, format1_pages,
+    format1_streams::encode_streams, streams, tables,
+};
 use crate::{
     blocks,
     codec::{Codec, Compressor},
+    columns::{FieldsDirectory, SectionShapes},
     error::WriteError,
-    fields::{FieldsDirectory, SectionShapes},
     filter::FilterDirectory,
-    format1::{page_table, streams::encode_streams},
-    format2,
     page::PageMeta,
     sketch::SketchDirectory,
     streams::StreamMeta,
@@ -45,10 +46,10 @@ pub(crate) fn encode_index(
         SegmentFormat::V1 => {
             vec![
                 block(STREAMS, |out| encode_streams(out, tables.streams)),
-                block(PAGES, |out| page_table::encode_pages(out, tables.keys, tables.pages)),
+                block(PAGES, |out| format1_pages::encode_pages(out, tables.keys, tables.pages)),
             ]
         }
-        SegmentFormat::V2 => format2::tables::encode(tables.keys, tables.pages, tables.group_ends),
+        SegmentFormat::V2 => tables::encode(tables.keys, tables.pages, tables.group_ends),
     };
     if !tables.fields.1.is_empty() {
         blocks.push(block(FIELDS, |out| FieldsDirectory::encode(out, tables.fields.0, tables.fields.1)));
@@ -73,7 +74,7 @@ pub(crate) fn encode_index(
     }
     // The parts that are loaded by need come last, so that the rest is one range.
     if tables.format == SegmentFormat::V2 {
-        blocks.extend(format2::streams::encode(tables.streams));
+        blocks.extend(streams::encode(tables.streams));
     }
     blocks::encode(&blocks, codec, compressor)
 }

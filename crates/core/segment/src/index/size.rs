@@ -1,7 +1,7 @@
 //! Tells from the first bytes of an index region how much of it every reader needs, and how much memory it takes.
 
-use super::{HISTOGRAM, STREAMS};
-use crate::{blocks, entry::SectionEntry, error::SegmentError, format2::streams::is_part};
+use super::{HISTOGRAM, STREAMS, streams::is_part};
+use crate::{blocks, entry::SectionEntry, error::SegmentError};
 
 /// Approximate factor by which tables other than those of streams grow when they are decoded.
 const TABLE_GROWTH: u64 = 5;

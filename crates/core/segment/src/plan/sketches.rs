@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, ops::Range};
 use bytes::Bytes;
 
 use crate::{
+    columns::{Destination, HeadSummary, ValueSink},
     entry::SectionKey,
     error::SegmentError,
-    fields::{Destination, HeadSummary, ValueSink},
     index::SectionIndex,
     read::PageRead,
     sketch::{self, SketchKey, ValueSketch},

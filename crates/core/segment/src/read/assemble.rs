@@ -5,9 +5,9 @@ use skald_model::{LineColumn, MetadataCollector, MetadataColumn, Rows, StreamRun
 
 use super::{PageRead, PlannedChunk};
 use crate::{
-    column::MetadataValues,
+    chunk_encoding::MetadataValues,
+    columns::Selection,
     error::{Fault, SegmentError},
-    fields::Selection,
     page::Column,
 };
 

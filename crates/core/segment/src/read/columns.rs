@@ -5,9 +5,9 @@ use skald_model::{FieldReader, GroupedRows, LineCondition, Rows};
 
 use super::{PageRead, PlannedChunk, groups::LabelColumns};
 use crate::{
-    column,
+    chunk_encoding,
+    columns::{KeyedPartition, OpenPage, Selection},
     error::{Fault, SegmentError},
-    fields::{KeyedPartition, OpenPage, Selection},
     page::Column,
 };
 
@@ -66,7 +66,7 @@ impl PageRead {
         let Some((chunk, fields)) = self.chunk(Column::Fields).zip(self.fields.as_ref()) else {
             return Err(self.fail_whole(Fault::Malformed("fields that the index does not know")));
         };
-        if chunk.chunk.encoding != column::FIELDS {
+        if chunk.chunk.encoding != chunk_encoding::FIELDS {
             return Err(self.fail(Fault::UnknownEncoding(chunk.chunk.encoding.into()), chunk));
         }
         // Each payload has its own checksum, so the chunk need not be fetched whole.

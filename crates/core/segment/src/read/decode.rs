@@ -6,7 +6,7 @@ use bytes::Bytes;
 use skald_model::{Labels, LineCondition, Rows, StreamRun};
 
 use super::{ColumnPage, PageRead, text::TextPage};
-use crate::{append::RowsAppender, error::SegmentError, fields::Selection, page::Column};
+use crate::{append::RowsAppender, columns::Selection, error::SegmentError, page::Column};
 
 /// The selected rows of a page that may meet a condition.
 #[derive(Debug, Default)]

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use skald_model::DEMOTED_VALUE;
 
 use super::PageRead;
-use crate::{column::MetadataValues, error::SegmentError};
+use crate::{chunk_encoding::MetadataValues, error::SegmentError};
 
 type Predicate = dyn Fn(&[u8]) -> bool + Send + Sync;
 

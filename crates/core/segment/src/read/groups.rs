@@ -9,9 +9,9 @@ use skald_model::{FieldReader, GroupedRows, Labels, LineColumn, MetadataRole, Me
 
 use super::{PageRead, PlannedChunk};
 use crate::{
-    column::{DICTIONARY, MetadataValues},
+    chunk_encoding::{DICTIONARY, MetadataValues},
+    columns::{KeyedGroups, KeyedPartition, Outcomes, Partition, Selection},
     error::SegmentError,
-    fields::{KeyedGroups, KeyedPartition, Outcomes, Partition, Selection},
 };
 
 /// An open page whose lines are not read.

@@ -8,8 +8,8 @@ use skald_model::Timestamp;
 use super::{NO_TIMESTAMPS, PageRead, PlannedChunk, joined_ranges};
 use crate::{
     error::{Fault, SegmentError},
-    format2::minutes,
     histogram::Histogram,
+    minutes,
     page::Column,
 };
 

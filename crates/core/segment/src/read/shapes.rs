@@ -4,12 +4,12 @@ use bytes::Bytes;
 
 use super::{Need, PageRead, PlannedChunk};
 use crate::{
-    error::{Fault, SegmentError},
-    fields::{
+    columns::{
         Needs, OpenPage,
         description::{Description, PlannedShapes},
         encoding::Payloads,
     },
+    error::{Fault, SegmentError},
     page::Column,
 };
 

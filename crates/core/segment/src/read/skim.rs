@@ -8,7 +8,7 @@ use skald_model::Labels;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{ColumnPage, PageRead};
-use crate::{error::SegmentError, fields::KnownLines};
+use crate::{columns::KnownLines, error::SegmentError};
 
 /// A page is shared if at most this part of its rows is in selected streams.
 const SHARED_ROWS_DIVISOR: u64 = 4;

@@ -5,9 +5,9 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{ColumnPage, PageRead, PlannedChunk, joined_ranges};
 use crate::{
-    column::MetadataValues,
+    chunk_encoding::MetadataValues,
+    columns::{Destination, HeadSummary, PageFields, ValueSink},
     error::SegmentError,
-    fields::{Destination, HeadSummary, PageFields, ValueSink},
     page::Column,
     sketch::SketchKey,
 };

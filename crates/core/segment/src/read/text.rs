@@ -7,10 +7,10 @@ use skald_model::{LineColumn, LineCondition, MetadataCollector, MetadataColumn, 
 
 use super::PlannedChunk;
 use crate::{
-    column::{self, MetadataValues, numbers},
+    chunk_encoding::{self, MetadataValues, numbers},
+    columns::Selection,
     error::Fault,
     extract::{self, Located},
-    fields::Selection,
     format::VALUE_BYTES_MAX,
     page::Column,
 };
@@ -47,13 +47,15 @@ impl TextPage {
                 let arrivals = numbers::take(chunk.encoding, &raw, rows)?;
                 self.arrivals = Some(arrivals[self.span.clone()].iter().map(|&n| n as u64).collect());
             }
-            Column::LineLengths => self.line_ends = Some(column::take_lengths(chunk.encoding, &raw, rows)?),
-            Column::Lines if chunk.encoding == column::RAW => self.line_bytes = Some(raw),
-            Column::Lines if matches!(chunk.encoding, column::IDS_EXTRACTED | column::NUMBERS_EXTRACTED) => {
+            Column::LineLengths => self.line_ends = Some(chunk_encoding::take_lengths(chunk.encoding, &raw, rows)?),
+            Column::Lines if chunk.encoding == chunk_encoding::RAW => self.line_bytes = Some(raw),
+            Column::Lines
+                if matches!(chunk.encoding, chunk_encoding::IDS_EXTRACTED | chunk_encoding::NUMBERS_EXTRACTED) =>
+            {
                 self.line_text = Some(raw)
             }
-            Column::Identifiers if chunk.encoding == column::RAW => self.identifiers = Some(raw),
-            Column::Numbers if chunk.encoding == column::RAW => self.numbers = Some(raw),
+            Column::Identifiers if chunk.encoding == chunk_encoding::RAW => self.identifiers = Some(raw),
+            Column::Numbers if chunk.encoding == chunk_encoding::RAW => self.numbers = Some(raw),
             Column::Lines | Column::Identifiers | Column::Numbers | Column::Fields => {
                 return Err(Fault::UnknownEncoding(chunk.encoding.into()));
             }
@@ -80,7 +82,7 @@ impl TextPage {
     pub(super) fn found_lines(&self, hits: &[usize], selection: &mut Selection) -> Result<LineColumn, Fault> {
         let ends = self.line_ends.as_deref().ok_or(NO_LENGTHS)?;
         if let Some(all) = &self.line_bytes {
-            let all = column::lines(all.clone(), ends.to_vec())?;
+            let all = chunk_encoding::lines(all.clone(), ends.to_vec())?;
             keep_rows_at(hits.iter().copied(), ends, selection);
             return Ok(selection.rows().iter().map(|&row| all.get(row as usize)).collect());
         }
@@ -97,7 +99,7 @@ impl TextPage {
             located.restore(line, &mut bytes)?;
             found_ends.push(bytes.len() as u32);
         }
-        column::lines(bytes.into(), found_ends)
+        chunk_encoding::lines(bytes.into(), found_ends)
     }
 
     /// Returns the bytes of the lines of `rows`, which is not empty.
@@ -140,7 +142,7 @@ impl TextPage {
             (None, None) if len > BLANK_BYTES_MAX => return Err(Fault::Malformed("lines longer than a page may hold")),
             (None, None) => vec![0; wanted.len()].into(),
         };
-        column::lines(bytes, ends[self.span.clone()].iter().map(|end| end - start).collect())
+        chunk_encoding::lines(bytes, ends[self.span.clone()].iter().map(|end| end - start).collect())
     }
 }
 

@@ -10,7 +10,7 @@ use super::{
     SketchBuilder, SketchKey,
     directory::{Batch, SketchDirectory},
 };
-use crate::column;
+use crate::chunk_encoding;
 
 /// A batch ends once its pages are this many times as large as its sketches.
 const SIZE_RATIO: u64 = 128;
@@ -42,7 +42,7 @@ impl SketchWriter {
     /// Adds a metadata column, given its `values` and their `encoded` bytes.
     pub(crate) fn add_metadata(&mut self, key: u32, values: &ColumnBuilder, encoding: u8, encoded: &[u8]) {
         let sketch = self.sketch(SketchKey::Metadata(key));
-        if encoding == column::DICTIONARY {
+        if encoding == chunk_encoding::DICTIONARY {
             let mut reader = Reader::new(encoded);
             add_present(sketch, (0..reader.count().unwrap_or(0)).map_while(|_| reader.bytes()));
         } else {

@@ -24,7 +24,7 @@ impl<'a> LabelTest<'a> {
 }
 
 /// The outcomes of one test, each found when it is first needed.
-pub(crate) struct Verdicts<'a> {
+pub(crate) struct TestResults<'a> {
     test: LabelTest<'a>,
     dictionary: &'a Dictionary,
     /// The position of the label in each schema.
@@ -35,7 +35,7 @@ pub(crate) struct Verdicts<'a> {
     of_local: HashMap<&'a str, bool, BuildSliceHasher>,
 }
 
-impl<'a> Verdicts<'a> {
+impl<'a> TestResults<'a> {
     pub(crate) fn new(test: LabelTest<'a>, dictionary: &'a Dictionary) -> Self {
         Self {
             test,
@@ -79,22 +79,23 @@ impl Streams {
     /// A demoted label passes every test here. Its values must be tested with
     /// [`PageRead::select_rows`](crate::PageRead::select_rows).
     pub fn select(&self, tests: &[LabelTest<'_>]) -> StreamSet {
-        let mut all: Vec<Verdicts<'_>> = tests.iter().map(|&test| Verdicts::new(test, self.dictionary())).collect();
+        let mut all: Vec<TestResults<'_>> =
+            tests.iter().map(|&test| TestResults::new(test, self.dictionary())).collect();
         // Local values are the dearest to test, so they come last.
-        all.sort_by_cached_key(Verdicts::has_local);
+        all.sort_by_cached_key(TestResults::has_local);
         let mut selected = self.all();
-        for mut verdicts in all {
-            if let Some([only]) = verdicts.test.values.filter(|_| !verdicts.of_missing) {
-                selected = self.near_value(selected, only, verdicts.has_local());
+        for mut results in all {
+            if let Some([only]) = results.test.values.filter(|_| !results.of_missing) {
+                selected = self.near_value(selected, only, results.has_local());
             }
             selected = selected.filter(|number| {
                 let stream = self.get(number);
-                let Some(position) = verdicts.positions[stream.record.schema as usize] else {
-                    return verdicts.of_missing;
+                let Some(position) = results.positions[stream.record.schema as usize] else {
+                    return results.of_missing;
                 };
                 match stream.code_at(position) {
-                    (slot, value) if slot.is_local => verdicts.of_local(stream.text(slot, value)),
-                    (_, value) => verdicts.of_value(value),
+                    (slot, value) if slot.is_local => results.of_local(stream.text(slot, value)),
+                    (_, value) => results.of_value(value),
                 }
             });
         }

@@ -15,10 +15,8 @@ use crate::{
     blocks,
     codec::{Codec, Compressor},
     error::{SegmentError, WriteError},
-    format1::streams::encode_streams,
-    format2,
     histogram::{Histogram, HistogramCell, encode_groups},
-    index::SectionIndex,
+    index::{SectionIndex, format1_streams::encode_streams, streams as stream_index},
     streams::{StreamMeta, Streams},
 };
 
@@ -167,7 +165,7 @@ impl SummaryBuilder {
                 encode_streams(&mut table, &streams);
                 contents.push((STREAMS, table));
             }
-            SegmentFormat::V2 => contents.extend(format2::streams::encode(&streams)),
+            SegmentFormat::V2 => contents.extend(stream_index::encode(&streams)),
         }
         contents.push((HOURS, hours));
         if let Some(mut services) = self.services {

@@ -5,18 +5,20 @@ use std::io::Write;
 use bytes::Bytes;
 use skald_model::{SegmentFormat, Timestamp};
 
-use super::{Arrivals, ObjectWriter};
+use super::{Arrivals, ObjectWriter, group::GroupWriter};
 use crate::{
     append::RowsAppender,
+    chunk_encoding,
     chunks::{ChunkWriter, Stored},
     codec::Codec,
-    column,
+    columns::{
+        OpenPage, PageFields, SectionShapes, Selection, write,
+        write_format1::{Encoder, is_structured},
+    },
     error::WriteError,
     extract::{Extracted, Extractor},
-    fields::{OpenPage, PageFields, SectionShapes, Selection},
     filter::FilterWriter,
-    format1::columns::{Encoder, is_structured},
-    format2::{group::GroupWriter, lines, minutes},
+    minutes,
     page::{Column, PAGE_FIELDS, PAGE_PLAIN, PAGE_SHAPES, PageMeta},
 };
 
@@ -67,8 +69,8 @@ impl<W: Write> ObjectWriter<W> {
         let uses_fields = self.options.fields && !section.is_draft;
         let format = self.options.format;
         let shaped = if uses_fields && format == SegmentFormat::V2 {
-            let tools = lines::Tools { codec, compressor: chunks.compressor, extractor: &mut self.extractor };
-            lines::encode(&page.lines, &page.timestamps, tools, &mut section.sketches)?
+            let tools = write::Tools { codec, compressor: chunks.compressor, extractor: &mut self.extractor };
+            write::encode(&page.lines, &page.timestamps, tools, &mut section.sketches)?
         } else {
             None
         };
@@ -85,7 +87,7 @@ impl<W: Write> ObjectWriter<W> {
         };
         if !has_fields && shaped.is_none() {
             scratch.clear();
-            let encoding = column::put_lengths(scratch, &page.lines.ends);
+            let encoding = chunk_encoding::put_lengths(scratch, &page.lines.ends);
             chunks.put(Column::LineLengths, encoding, numbers, scratch)?;
         }
         if page.arrivals.iter().any(|&arrival| arrival != 0) {
@@ -95,7 +97,7 @@ impl<W: Write> ObjectWriter<W> {
         // Filters and sketches get the encoded column too, because a dictionary has each value only once.
         for (name, values) in page.metadata.columns() {
             scratch.clear();
-            let encoded = column::put_values(scratch, values, format);
+            let encoded = chunk_encoding::put_values(scratch, values, format);
             let number = section.key_number(name);
             if let Some(keys) = filters.as_deref_mut().and_then(FilterWriter::value_keys) {
                 keys.add((number, name), values, encoded, scratch);
@@ -109,7 +111,7 @@ impl<W: Write> ObjectWriter<W> {
         if let Some(shaped) = &shaped {
             shaped.payloads.iter().zip(0..).try_for_each(|(payload, number)| chunks.put_payload(number, payload))?;
         } else if has_fields {
-            chunks.put(Column::Fields, column::FIELDS, Codec::None, &self.fields.data)?;
+            chunks.put(Column::Fields, chunk_encoding::FIELDS, Codec::None, &self.fields.data)?;
             section.heads.push(self.fields.head.clone());
             self.fields.sketch(&page.lines, &mut section.sketches);
         } else if awaits_fields {
@@ -158,16 +160,16 @@ fn put_text<W: Write>(
     extractor: &mut Extractor,
 ) -> Result<(), WriteError> {
     let (encoding, text) = match extractor.split(lines, |part| chunks.compressor.stored_len(codec, part))? {
-        Extracted::None => (column::RAW, lines),
-        Extracted::Identifiers => (column::IDS_EXTRACTED, &*extractor.text),
-        Extracted::Numbers => (column::NUMBERS_EXTRACTED, &*extractor.text),
+        Extracted::None => (chunk_encoding::RAW, lines),
+        Extracted::Identifiers => (chunk_encoding::IDS_EXTRACTED, &*extractor.text),
+        Extracted::Numbers => (chunk_encoding::NUMBERS_EXTRACTED, &*extractor.text),
     };
     chunks.put(Column::Lines, encoding, codec, text)?;
-    if encoding != column::RAW && !extractor.ids.is_empty() {
-        chunks.put(Column::Identifiers, column::RAW, Codec::None, &extractor.ids)?;
+    if encoding != chunk_encoding::RAW && !extractor.ids.is_empty() {
+        chunks.put(Column::Identifiers, chunk_encoding::RAW, Codec::None, &extractor.ids)?;
     }
-    if encoding == column::NUMBERS_EXTRACTED {
-        chunks.put(Column::Numbers, column::RAW, codec, &extractor.numbers)?;
+    if encoding == chunk_encoding::NUMBERS_EXTRACTED {
+        chunks.put(Column::Numbers, chunk_encoding::RAW, codec, &extractor.numbers)?;
     }
     Ok(())
 }

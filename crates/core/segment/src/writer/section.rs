@@ -7,9 +7,9 @@ use skald_model::{CommitVector, Labels, LineColumn, Rows, Timestamp};
 
 use crate::{
     append::RowsAppender,
+    columns::SectionShapes,
     entry::{Level, SectionKey},
     error::WriteError,
-    fields::SectionShapes,
     hasher::BuildSliceHasher,
     page::PageMeta,
     sketch::SketchWriter,

@@ -2,15 +2,13 @@
 
 use std::io::Write;
 
-use super::{ObjectWriter, section::OpenSection};
+use super::{ObjectWriter, group::GroupWriter, section::OpenSection};
 use crate::{
-    adopt,
+    adopt, chunk_encoding,
     chunks::{ChunkWriter, Stored},
     codec::Codec,
-    column,
     entry::{Level, SectionEntry},
     error::WriteError,
-    format2::group::GroupWriter,
     index,
     label_filter::LabelFilter,
     page::Column,
@@ -52,7 +50,7 @@ impl<W: Write> ObjectWriter<W> {
             let chunks = std::mem::take(&mut page.chunks);
             let stored = Stored { out: &mut self.out, group: None, position: &mut self.position, data_start, chunks };
             let mut writer = ChunkWriter { compressor: &mut self.compressor, stored };
-            writer.put(Column::SKETCHES, column::RAW, Codec::None, data)?;
+            writer.put(Column::SKETCHES, chunk_encoding::RAW, Codec::None, data)?;
             page.chunks = writer.stored.chunks;
         }
         let filters = match self.filters.as_mut().filter(|_| !is_draft) {

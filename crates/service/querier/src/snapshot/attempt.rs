@@ -25,7 +25,7 @@ use crate::{
     cost::{TaskCost, add},
     cpu::Compute,
     error::Failure,
-    fetch::{Fetcher, Object},
+    fetcher::{Fetcher, Object},
     responder::Responder,
 };
 

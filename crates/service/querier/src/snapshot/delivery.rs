@@ -13,12 +13,17 @@ use skald_segment::{ColumnPage, Columns, Histogram, MetadataPage, PageRead, RowS
 use skald_server::TimeSlice;
 
 use super::{
-    context::ReadContext,
-    feed::{Content, FetchedPage, Fetching, RowFeed},
-    plan::Plan,
-    prune::{self, SectionPages},
-    recent::{self, RecentRows},
-    section::Section,
+    choose::{
+        plan::Plan,
+        prune::{self, SectionPages},
+    },
+    fetch::{FetchedPage, Fetching, RowFeed},
+    open::{
+        context::ReadContext,
+        ingester_query::Content,
+        recent::{self, RecentRows},
+        section::Section,
+    },
 };
 use crate::{
     cost::{Timer, add},
@@ -106,19 +111,19 @@ impl<C: Consumer> Delivery<C> {
         mut memory: Vec<RecentRows>,
         content: Content,
     ) -> Result<(), Failure> {
-        let with_memory = plan.layout.merged_with_memory();
-        let stored_only = plan.layout.merge_batches(&plan.layout.merged_times().without(&with_memory));
+        let with_memory = plan.inventory.merged_with_memory();
+        let stored_only = plan.inventory.merge_batches(&plan.inventory.merged_times().without(&with_memory));
         for times in std::iter::once(&with_memory).chain(&stored_only) {
             let is_assumed_plain = recent::is_assumed_plain(&self.context.attempt, &memory);
             // Variants are compared by their lines. The ingesters were asked for lines if their merge has variants.
-            let has_variants = !plan.layout.overlaps.times().intersection(times).is_empty();
+            let has_variants = !plan.inventory.overlaps.times().intersection(times).is_empty();
             let content = if has_variants && memory.is_empty() { Content::Whole } else { content };
             // Copies are recognised by their content, so all columns are read.
             let pages = prune::pages(&self.context, plan.merged(times), &Columns::ALL).await?;
             let mut fetching = Fetching::for_merge(&self.context, content);
             let mut feeds = fetching.sections(pages);
             feeds.extend(memory.drain(..).map(|rows| fetching.ingester(rows)));
-            let overlaps = plan.layout.overlaps.clone();
+            let overlaps = plan.inventory.overlaps.clone();
             if is_assumed_plain {
                 self.run(move |outlet| outlet.merge_unannounced(feeds, content, &overlaps)).await?;
             } else if !feeds.is_empty() {

@@ -34,7 +34,7 @@ use skald_wire::{
 };
 use tokio::sync::watch;
 
-use crate::{cluster::Cluster, executor::Executor, fetch::Fetcher, prometheus::PrometheusMetrics};
+use crate::{cluster::Cluster, executor::Executor, fetcher::Fetcher, prometheus::PrometheusMetrics};
 use gateway::{FakeGateway, FakeSection};
 use ingester::{Caller, FakeIngester, Mode};
 pub(super) use memory_sections::Reads;

@@ -1,0 +1,64 @@
+//! The result of a search, in three-valued logic.
+
+use super::selection::Selection;
+use crate::columns::places::Hit;
+
+/// A [`Hit`] for each selected row.
+pub(super) enum Hits {
+    All(Hit),
+    Each(Vec<Hit>),
+}
+
+impl Hits {
+    #[inline]
+    pub(super) fn get(&self, index: usize) -> Hit {
+        match self {
+            Self::All(hit) => *hit,
+            Self::Each(hits) => hits[index],
+        }
+    }
+
+    /// Returns whether more than half of the rows are sure to meet the condition.
+    pub(super) fn are_mostly_sure(&self) -> bool {
+        match self {
+            Self::All(hit) => *hit == Hit::Yes,
+            Self::Each(hits) => hits.iter().filter(|&&hit| hit == Hit::Yes).count() * 2 > hits.len(),
+        }
+    }
+
+    /// Deselects the rows that do not meet the condition.
+    pub(super) fn narrow(self, selection: &mut Selection) {
+        match self {
+            Self::All(Hit::No) => *selection = Selection::default(),
+            Self::All(_) => {}
+            Self::Each(hits) => selection.retain(|index, _| hits[index] != Hit::No),
+        }
+    }
+
+    pub(super) fn and(self, other: Self) -> Self {
+        self.combine(other, Hit::min)
+    }
+
+    pub(super) fn or(self, other: Self) -> Self {
+        self.combine(other, Hit::max)
+    }
+
+    /// Returns the hits of rows, in the short form if they are all equal.
+    pub(super) fn of(hits: Vec<Hit>) -> Self {
+        let first = hits.first().copied().unwrap_or(Hit::No);
+        if hits.iter().all(|&hit| hit == first) { Self::All(first) } else { Self::Each(hits) }
+    }
+
+    fn combine(self, other: Self, pick: impl Fn(Hit, Hit) -> Hit) -> Self {
+        match (self, other) {
+            (Self::All(left), Self::All(right)) => Self::All(pick(left, right)),
+            (Self::All(all), Self::Each(each)) | (Self::Each(each), Self::All(all)) => {
+                Self::of(each.into_iter().map(|hit| pick(hit, all)).collect())
+            }
+            (Self::Each(left), Self::Each(right)) => {
+                assert_eq!(left.len(), right.len(), "both are hits of one selection");
+                Self::of(left.into_iter().zip(right).map(|(left, right)| pick(left, right)).collect())
+            }
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! Applies label filters column by column.
+//!
+//! Grouping by a field with many values, such as a duration, would leave one row in each group. A filter only sorts
+//! those values into a few classes, and the rows that it drops need no group at all.
+
+use std::net::Ipv4Addr;
+
+use skald_model::{FieldReader, Outcome};
+
+use super::{
+    open::{Cells, CodeColumns, OpenPage},
+    partition::Partition,
+    projection::Projection,
+    selection::Selection,
+};
+use crate::{buffer::OutputBuffer, columns::encoding::LoadedColumn, error::Fault};
+
+/// An outcome is kept as one byte: its class, or one of these.
+const DROPPED: u8 = Outcome::CLASSES;
+const UNKNOWN: u8 = DROPPED + 1;
+const UNTESTED: u8 = UNKNOWN + 1;
+
+/// Numbers below this are tested only once per page.
+const CACHED_NUMBERS: usize = 1 << 14;
+
+/// The cells that a test runs on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Tested {
+    All,
+    /// Those whose values the head lists. Exceptions are not known yet, so shapes that may have any are left out.
+    Listed,
+}
+
+/// The outcomes by row, for each test whose outcomes differ within a shape.
+#[derive(Default)]
+pub(crate) struct Outcomes(Vec<Vec<u8>>);
+
+impl Outcomes {
+    /// Adds the `outcomes` of one test for the selected rows of a page of `rows`. `None` is for a row that is not tested.
+    pub(crate) fn add(&mut self, rows: usize, selection: &Selection, outcomes: &[Option<Outcome>]) {
+        let mut of_rows = vec![UNTESTED; rows];
+        for (&row, outcome) in selection.rows().iter().zip(outcomes) {
+            of_rows[row as usize] = outcome.map_or(UNTESTED, encode);
+        }
+        self.0.push(of_rows);
+    }
+
+    /// Separates the selected rows that the filters can tell apart.
+    pub(crate) fn split(&self, selection: &Selection, partition: &mut Partition) {
+        for of_rows in &self.0 {
+            let outcomes = selection.rows().iter().map(|&row| of_rows[row as usize]);
+            let mut is_present = [false; 256];
+            outcomes.clone().for_each(|outcome| is_present[usize::from(outcome)] = true);
+            // Small keys keep the partition from hashing. Untested rows are apart by their shapes or missing keys.
+            let mut keys = [0; 256];
+            let mut count = 0;
+            for class in (0..usize::from(Outcome::CLASSES)).filter(|&class| is_present[class]) {
+                keys[class] = count;
+                count += 1;
+            }
+            if count > 1 {
+                partition.split_all(count as usize, outcomes.clone().map(|outcome| keys[usize::from(outcome)]));
+            }
+            if is_present[usize::from(UNKNOWN)] {
+                partition.isolate(outcomes.enumerate().filter(|(_, outcome)| *outcome == UNKNOWN).map(|(at, _)| at));
+            }
+        }
+    }
+}
+
+impl OpenPage<'_> {
+    /// Runs the tests of `reader`, and deselects the rows that they drop.
+    pub(crate) fn test(
+        &mut self,
+        selection: &mut Selection,
+        projection: &Projection,
+        reader: &mut dyn FieldReader,
+    ) -> Result<Outcomes, Fault> {
+        let mut outcomes = Vec::new();
+        for test in 0..projection.tests() {
+            outcomes.extend(self.run_test(test, Tested::All, selection, projection, reader)?);
+        }
+        Ok(Outcomes(outcomes))
+    }
+
+    /// Deselects the rows that the tests drop for a constant or for a value in a dictionary.
+    pub(crate) fn test_listed(
+        &mut self,
+        selection: &mut Selection,
+        projection: &Projection,
+        reader: &mut dyn FieldReader,
+    ) -> Result<(), Fault> {
+        for test in 0..projection.tests() {
+            self.run_test(test, Tested::Listed, selection, projection, reader)?;
+        }
+        Ok(())
+    }
+
+    /// Runs one test. Returns its outcomes by row, unless the head decides.
+    fn run_test(
+        &mut self,
+        test: usize,
+        scope: Tested,
+        selection: &mut Selection,
+        projection: &Projection,
+        reader: &mut dyn FieldReader,
+    ) -> Result<Option<Vec<u8>>, Fault> {
+        if selection.is_empty() {
+            return Ok(None);
+        }
+        // The outcomes of the values that the head lists. If they are all equal, the column is not loaded.
+        let mut listed: Vec<Option<Vec<u8>>> = vec![None; self.columns.len()];
+        let mut is_dropped = vec![false; self.code_rows.len()];
+        let mut required = Vec::new();
+        for code in self.codes_of(selection) {
+            let mut columns = Vec::new();
+            let mut slots = projection.0[code].iter().flat_map(|used| &used.tested);
+            if let Some(tested) = slots.find(|tested| tested.test == test)
+                && (scope == Tested::All || !projection.has_exceptions(code))
+            {
+                let column = self.head.slot_columns[code][tested.slot];
+                let outcomes = listed[column].get_or_insert_with(|| {
+                    let values = self.head.listed(column).into_iter().flatten();
+                    values.map(|value| encode(reader.test(test, value))).collect()
+                });
+                match common(outcomes) {
+                    Some(outcome) => is_dropped[code] = outcome == DROPPED,
+                    None if scope == Tested::All || outcomes.contains(&DROPPED) => columns.push(column),
+                    None => {}
+                }
+            }
+            required.push(CodeColumns { code, columns });
+        }
+        if required.iter().all(|required| is_dropped[required.code]) {
+            *selection = Selection::default();
+            return Ok(None);
+        }
+
+        let mut of_rows = None;
+        for (column, cells) in self.cells(selection, required)? {
+            let of_rows = of_rows.get_or_insert_with(|| vec![UNTESTED; self.rows]);
+            if let Some(outcomes) = self.test_typed(test, column, &cells, selection, reader)? {
+                let mut outcomes = outcomes.into_iter().map(encode);
+                let rows = selection.rows();
+                cells.each(selection, |index, _| {
+                    outcomes.next().map(|outcome| of_rows[rows[index] as usize] = outcome)
+                })?;
+                continue;
+            }
+            let listed = listed[column].take().unwrap_or_default();
+            self.test_cells(column, &cells, selection, listed, of_rows, |value| encode(reader.test(test, value)))?;
+        }
+        if is_dropped.contains(&true) {
+            selection.retain_rows(|row| !is_dropped[self.code(row as u32)]);
+        }
+        if let Some(of_rows) = of_rows.as_ref().filter(|of_rows| of_rows.contains(&DROPPED)) {
+            selection.retain_rows(|row| of_rows[row] != DROPPED);
+        }
+        Ok(of_rows)
+    }
+
+    /// Returns the outcome of each cell, if they are numbers or addresses that the test takes without their text.
+    fn test_typed(
+        &self,
+        test: usize,
+        column: usize,
+        cells: &Cells,
+        selection: &Selection,
+        reader: &dyn FieldReader,
+    ) -> Result<Option<Vec<Outcome>>, Fault> {
+        if let Some(numbers) = self.floats(column, cells, selection)? {
+            return Ok(reader.test_numbers(test, &numbers));
+        }
+        let LoadedColumn::Addresses(stored) = self.column(column)? else { return Ok(None) };
+        let mut addresses = Vec::with_capacity(selection.len());
+        cells.each(selection, |_, position| {
+            stored.get(position).map(|&bits| addresses.push(Ipv4Addr::from_bits(bits as u32)))
+        })?;
+        Ok(reader.test_addresses(test, &addresses))
+    }
+
+    /// Writes the outcome of each cell to `of_rows`. For a dictionary, `known` has the outcome of each code.
+    fn test_cells(
+        &self,
+        column: usize,
+        cells: &Cells,
+        selection: &Selection,
+        mut known: Vec<u8>,
+        of_rows: &mut [u8],
+        mut test: impl FnMut(&[u8]) -> u8,
+    ) -> Result<(), Fault> {
+        let values = self.column(column)?;
+        let rows = selection.rows();
+        match values {
+            LoadedColumn::Dictionary { codes, .. } => {
+                let codes = &codes[..];
+                return cells.each(selection, |index, position| {
+                    of_rows[rows[index] as usize] = *known.get(usize::from(*codes.get(position)?))?;
+                    Some(())
+                });
+            }
+            // The head lists no entries of a large dictionary. Each is tested when a row has it.
+            LoadedColumn::Coded { len, .. } => known.resize(*len, UNTESTED),
+            LoadedColumn::Numbers { .. } => known.resize(CACHED_NUMBERS, UNTESTED),
+            _ => {}
+        }
+        let mut text = OutputBuffer::new(64);
+        cells.each(selection, |index, position| {
+            let timestamp = selection.timestamps()[index];
+            let mut uncached = UNTESTED;
+            let number = values.number(position, timestamp).and_then(|number| usize::try_from(number).ok());
+            let outcome = number.and_then(|number| known.get_mut(number)).unwrap_or(&mut uncached);
+            if *outcome == UNTESTED {
+                *outcome = test(self.print(column, position, timestamp, &mut text)?);
+            }
+            of_rows[rows[index] as usize] = *outcome;
+            Some(())
+        })
+    }
+}
+
+fn encode(outcome: Outcome) -> u8 {
+    match outcome {
+        Outcome::Class(class) => class,
+        Outcome::Dropped => DROPPED,
+        Outcome::Unknown => UNKNOWN,
+    }
+}
+
+/// Returns the outcome of all listed values of a column, if the filters cannot tell them apart.
+fn common(outcomes: &[u8]) -> Option<u8> {
+    let (&first, others) = outcomes.split_first()?;
+    others.iter().all(|&other| other == first && other != UNKNOWN).then_some(first)
+}

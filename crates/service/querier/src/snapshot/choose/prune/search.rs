@@ -1,0 +1,216 @@
+//! Page pruning for `| search`, whose words may be in lines, labels or metadata.
+//!
+//! A page is looked up in the text filters without the words that its labels have. If that excludes it, and the filters
+//! do not cover metadata, its metadata is read, and it is looked up again without the words found there.
+//! Pages with the final verdict of a window filter need no lookup.
+
+use std::{collections::HashMap, sync::Arc};
+
+use futures::future::try_join_all;
+use skald_logql::{SearchCondition, SearchHits};
+use skald_model::LineCondition;
+use skald_segment::{FilterPlan, PageRead};
+
+use super::{SectionPages, fetch_filters};
+use crate::{cpu::Compute, error::Failure, snapshot::open::context::ReadContext};
+
+/// Stored bytes of metadata that are fetched at once for a section, unless one page has more.
+const METADATA_BYTES_AT_ONCE: u64 = 256 << 10;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    /// The page is still to be looked up.
+    Open,
+    Read,
+    Skip,
+}
+
+/// The state of the search in one page.
+struct Searched {
+    verdict: Verdict,
+    hits: SearchHits,
+    /// True while `hits` may lack some of the page's metadata.
+    has_unseen_metadata: bool,
+}
+
+/// A section, with the state of each of its pages.
+struct Section {
+    pruned: SectionPages,
+    pages: Vec<Searched>,
+}
+
+/// A lookup of some pages of a section.
+struct Lookup {
+    section: usize,
+    pages: Vec<usize>,
+    plan: FilterPlan,
+}
+
+/// Removes the pages in which no row passes `search`, and adds it to the sections' conditions. The pages must have
+/// been planned with all their metadata.
+pub(super) async fn prune(
+    context: &Arc<ReadContext>,
+    search: &Arc<SearchCondition>,
+    sections: Vec<SectionPages>,
+) -> Result<Vec<SectionPages>, Failure> {
+    let condition = search.clone();
+    let job = context.compute(move |context, time_slice| {
+        let begin = |pruned| {
+            time_slice.check()?;
+            let verdict = if is_judged(context, &pruned) { Verdict::Read } else { Verdict::Open };
+            Ok(Section::new(&condition, pruned, verdict))
+        };
+        sections.into_iter().map(begin).collect()
+    });
+    let sections = look_up(context, search, job.await?).await?;
+    let sections = try_join_all(sections.into_iter().map(|section| examine(context, search, section))).await?;
+    let sections = look_up(context, search, sections).await?;
+    let search = search.clone();
+    context.compute(move |_, _| Ok(sections.into_iter().map(|section| section.finish(&search)).collect())).await
+}
+
+/// Returns whether a window filter has left only pages that would also pass the filters of their section.
+fn is_judged(context: &ReadContext, SectionPages { section, .. }: &SectionPages) -> bool {
+    let verdict = context.verdicts.on(&section.object, &section.entry);
+    section.index.filters_cover_metadata() && verdict.is_some_and(|verdict| verdict.is_final)
+}
+
+/// Decides the open pages by the text filters.
+async fn look_up(
+    context: &Arc<ReadContext>,
+    search: &Arc<SearchCondition>,
+    mut sections: Vec<Section>,
+) -> Result<Vec<Section>, Failure> {
+    if sections.iter().flat_map(|section| &section.pages).all(|page| page.verdict != Verdict::Open) {
+        return Ok(sections);
+    }
+    let search = search.clone();
+    let job = context.compute(move |_, time_slice| {
+        let mut lookups = Vec::new();
+        for (number, section) in sections.iter_mut().enumerate() {
+            time_slice.check()?;
+            lookups.extend(section.plan(&search, number));
+        }
+        Ok((sections, lookups))
+    });
+    let (mut sections, lookups) = job.await?;
+    let fetch = |lookup: &Lookup| &sections[lookup.section].pruned.section.object;
+    let fetches: Vec<_> = lookups.iter().map(|lookup| fetch_filters(context, fetch(lookup), &lookup.plan)).collect();
+    let fetched = try_join_all(fetches).await?;
+    let job = context.compute(move |context, time_slice| {
+        for (Lookup { section, pages, plan }, fetched) in lookups.into_iter().zip(fetched) {
+            time_slice.check()?;
+            let Section { pruned, pages: states } = &mut sections[section];
+            let passes = super::evaluate(context, &pruned.section.object, &plan, &fetched);
+            for (page, _) in pages.into_iter().zip(passes).filter(|(_, passes)| !passes) {
+                states[page].verdict = Verdict::Skip;
+            }
+        }
+        Ok(sections)
+    });
+    job.await
+}
+
+/// Reads the metadata of the pages that were excluded by their lines alone. Opens those again in which it has hits.
+async fn examine(
+    context: &Arc<ReadContext>,
+    search: &Arc<SearchCondition>,
+    mut section: Section,
+) -> Result<Section, Failure> {
+    if section.pruned.section.index.filters_cover_metadata() {
+        return Ok(section);
+    }
+    let mut next = 0;
+    loop {
+        let reads = section.next_doubted(&mut next);
+        if reads.is_empty() {
+            return Ok(section);
+        }
+        let ranges: Vec<_> = reads.iter().flat_map(|(_, read)| read.ranges.iter().cloned()).collect();
+        let fetched = section.pruned.section.fetch(&context.attempt, &ranges).await?;
+        let search = search.clone();
+        let job = context.compute(move |_, time_slice| {
+            let mut rest = &fetched[..];
+            for (number, read) in reads {
+                time_slice.check()?;
+                let (own, after) = rest.split_at(read.ranges.len());
+                rest = after;
+                let page = &mut section.pages[number];
+                let before = page.hits.clone();
+                search.add_metadata(&read.decode(own)?, &mut page.hits);
+                page.has_unseen_metadata = false;
+                if page.hits != before {
+                    page.verdict = Verdict::Open;
+                }
+            }
+            Ok(section)
+        });
+        section = job.await?;
+    }
+}
+
+impl Section {
+    fn new(search: &SearchCondition, pruned: SectionPages, verdict: Verdict) -> Self {
+        let begin = |read: &PageRead| {
+            let mut hits = search.no_hits();
+            read.stream_labels().for_each(|labels| search.add_labels(&labels, &mut hits));
+            let has_unseen_metadata = read.metadata_keys().any(|key| search.reads(key));
+            Searched { verdict, hits, has_unseen_metadata }
+        };
+        Self { pages: pruned.pages.iter().map(begin).collect(), pruned }
+    }
+
+    /// Plans one lookup for the open pages with the same hits. Pages are read unless their lookup excludes them.
+    fn plan(&mut self, search: &SearchCondition, number: usize) -> Vec<Lookup> {
+        let index = &self.pruned.section.index;
+        let mut groups: HashMap<SearchHits, Vec<usize>> = HashMap::new();
+        for (at, page) in self.pages.iter_mut().enumerate().filter(|(_, page)| page.verdict == Verdict::Open) {
+            page.verdict = Verdict::Read;
+            groups.entry(page.hits.clone()).or_default().push(at);
+        }
+        let plan = |(hits, pages): (SearchHits, Vec<usize>)| {
+            let reads: Vec<PageRead> = pages.iter().map(|at| self.pruned.pages[*at].clone()).collect();
+            let plan = FilterPlan::new(index, &search.given(&hits, index.is_verbatim()), &reads)?;
+            Some(Lookup { section: number, pages, plan })
+        };
+        let mut lookups: Vec<Lookup> = groups.into_iter().filter_map(plan).collect();
+        // The order of requests must not depend on hashes, or a simulation could not be repeated.
+        lookups.sort_by_key(|lookup| lookup.pages[0]);
+        lookups
+    }
+
+    /// Returns reads of the metadata of skipped pages from `next` on, and advances it.
+    fn next_doubted(&self, next: &mut usize) -> Vec<(usize, PageRead)> {
+        let (mut reads, mut bytes) = (Vec::new(), 0);
+        while let Some(page) = self.pages.get(*next).filter(|_| bytes < METADATA_BYTES_AT_ONCE) {
+            if page.verdict == Verdict::Skip && page.has_unseen_metadata {
+                let read = self.pruned.pages[*next].without_lines();
+                bytes += read.bytes();
+                reads.push((*next, read));
+            }
+            *next += 1;
+        }
+        reads
+    }
+
+    fn finish(self, search: &SearchCondition) -> SectionPages {
+        let Self { mut pruned, pages } = self;
+        let is_verbatim = pruned.section.index.is_verbatim();
+        let mut conditions = Vec::new();
+        for (read, Searched { verdict, mut hits, has_unseen_metadata }) in
+            std::mem::take(&mut pruned.pages).into_iter().zip(pages)
+        {
+            if verdict == Verdict::Skip {
+                pruned.skipped.by_text += 1;
+                continue;
+            }
+            if has_unseen_metadata {
+                read.metadata_keys().for_each(|key| search.add_unknown(key, &mut hits));
+            }
+            conditions.push(search.given(&hits, is_verbatim));
+            pruned.pages.push(read);
+        }
+        pruned.condition = Arc::new(LineCondition::any(conditions).and(LineCondition::clone(&pruned.condition)));
+        pruned
+    }
+}

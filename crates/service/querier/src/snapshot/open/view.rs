@@ -1,0 +1,111 @@
+//! Views of the catalog, from whichever index gateway first has one that is recent enough.
+
+use std::{sync::Arc, time::Duration};
+
+use futures::{StreamExt, stream::FuturesUnordered};
+use skald_logql::{Matcher, only_values};
+use skald_model::{CommitVector, DEMOTED_VALUE};
+use skald_wire::{RpcError, api::GatewayApi, pb};
+
+use crate::{
+    cost::Timer,
+    error::Failure,
+    snapshot::{attempt::Attempt, scope::Scope},
+};
+
+/// Time to wait for an index gateway before also sending the request to the next one.
+const HEDGE_DELAY: Duration = Duration::from_secs(1);
+
+/// Fetches a view that covers `need` and meets the tenant's floor. It has the tenant's delete requests, and the sections
+/// that may contain rows in `scope`.
+///
+/// # Errors
+/// If no gateway can provide such a view, or rows in `scope` are lost.
+pub(crate) async fn fetch(attempt: &Attempt, scope: &Scope, need: &CommitVector) -> Result<pb::ViewResponse, Failure> {
+    let _timer = Timer::start(&attempt.cost.times.view);
+    // Maximum number of labels to check per section. More would hardly exclude more sections.
+    const LABELS_MAX: usize = 16;
+    let (from, to) = scope.range;
+    let request = pb::ViewRequest {
+        tenant: attempt.tenant.as_str().to_owned(),
+        from_ns: from.0,
+        to_ns: to.0,
+        need: Some(pb::CommitVector::from(need)),
+        labels: scope.expr.matchers.iter().filter_map(label_values).take(LABELS_MAX).collect(),
+        unreadable: attempt.storage.unreadable.clone(),
+        write_quorum: attempt.storage.cluster.ring.quorum() as u32,
+        reads_kept_frames: true,
+        // The copies that stand in for an unreadable object are in no summary.
+        takes_windows: scope.takes_windows && attempt.storage.unreadable.is_empty(),
+        takes_filters: attempt.storage.fetcher.window_filters.may_exist && scope.page_filter.has_keys,
+        summarised: scope
+            .summarised
+            .stretches()
+            .iter()
+            .map(|(from, to)| pb::TimeStretch { from_ns: from.0, to_ns: to.0 })
+            .collect(),
+        floor: attempt.storage.cluster.floor(&attempt.tenant),
+    };
+    let mut errors = Vec::new();
+    let mut others = attempt.storage.cluster.gateways().into_iter();
+    let mut pending: FuturesUnordered<_> =
+        others.next().map(|gateway| call(gateway, request.clone())).into_iter().collect();
+    while !pending.is_empty() {
+        tokio::select! {
+            Some(response) = pending.next() => {
+                let error = match response {
+                    Ok(response) if !response.lost_rows.is_empty() => return Err(Failure::LostRows(response.lost_rows)),
+                    Ok(response) => match flaw(&response, need, request.floor)? {
+                        Some(flaw) => RpcError::Unavailable(format!("an index gateway gave a view older than {flaw}")),
+                        None => {
+                            attempt.views.lock().add(&response);
+                            return Ok(response);
+                        }
+                    },
+                    Err(RpcError::Unavailable(reason)) => RpcError::Unavailable(format!("index gateway: {reason}")),
+                    Err(error) => error,
+                };
+                tracing::debug!(%error, "index gateway gave no view, trying the next");
+                errors.push(error);
+            }
+            () = tokio::time::sleep(HEDGE_DELAY), if others.len() > 0 => {
+                tracing::debug!("index gateway takes long, asking the next as well");
+            }
+        }
+        pending.extend(others.next().map(|gateway| call(gateway, request.clone())));
+    }
+    Err(Failure::from(combined(errors)))
+}
+
+/// Names what `view` is older than, if it does not cover `need` or is below the tenant's `floor`.
+fn flaw(view: &pb::ViewResponse, need: &CommitVector, floor: u64) -> Result<Option<&'static str>, Failure> {
+    let covers = view.covers.as_ref().map(CommitVector::try_from).transpose()?.unwrap_or_default();
+    if !covers.covers(need) {
+        return Ok(Some("needed"));
+    }
+    // A gateway of 0.6.1 ignores the floor.
+    let is_below = view.generation.max(view.floor) < floor;
+    Ok(is_below.then_some("the tenant's latest delete request or retention cutoff"))
+}
+
+/// Joins the errors of all gateways. The last one to be asked is often dead, and says nothing about the cause.
+fn combined(errors: Vec<RpcError>) -> RpcError {
+    let mut texts: Vec<String> = errors.iter().map(RpcError::to_string).collect();
+    texts.dedup();
+    match errors.into_iter().next_back() {
+        None => RpcError::Unavailable("no index gateway is registered".into()),
+        Some(RpcError::Unavailable(_)) => RpcError::Unavailable(texts.join("; ")),
+        Some(last) => last,
+    }
+}
+
+async fn call(gateway: Arc<dyn GatewayApi>, request: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError> {
+    gateway.view(request).await
+}
+
+/// Returns the values that a stored stream can have if some of its rows satisfy `matcher`, provided that they are few.
+fn label_values(matcher: &Matcher) -> Option<pb::LabelValues> {
+    let mut values = only_values(matcher)?;
+    values.push(DEMOTED_VALUE.to_owned());
+    Some(pb::LabelValues { name: matcher.name().to_owned(), values })
+}

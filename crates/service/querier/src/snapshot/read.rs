@@ -1,0 +1,21 @@
+//! Step 4 of a query: reads an open snapshot once, in one of these ways.
+//!
+//! | module | yields | for |
+//! |---|---|---|
+//! | `scan` | all rows, in any order and in their cheapest form | metric queries |
+//! | `ordered` | rows in one direction, until a limit is filled | log queries |
+//! | `sample` | as many rows as fit a budget | surveys |
+//! | `listing` | streams, with their estimated sizes or labels | stream listings |
+//! | `counts` | streams, with each row counted once | statistics |
+//! | `freshness` | fingerprints | the results cache |
+//!
+//! `unread` takes them through the portions that no summary has answered.
+
+pub(super) mod counts;
+pub(super) mod freshness;
+pub(super) mod listing;
+mod listing_bounds;
+pub(super) mod ordered;
+pub(super) mod sample;
+pub(super) mod scan;
+mod unread;

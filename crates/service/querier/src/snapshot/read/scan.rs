@@ -1,0 +1,236 @@
+//! Reads each row of a snapshot exactly once, in any order, by executing its plan.
+//!
+//! - Pieces that are counted come from a summary or an index.
+//! - Other pieces without copies are read section by section, with only the columns that the query uses.
+//! - Merges read whole rows, because copies are recognised by content. If the query ignores lines, stubs replace them,
+//!   and ingesters send stubs too.
+
+mod request;
+mod shards;
+mod staging;
+
+use std::sync::Arc;
+
+use futures::{StreamExt, stream};
+use skald_logql::RangeNeed;
+use skald_model::TimeSet;
+use skald_planner::{Action, Need};
+use skald_segment::{Columns, LineSelection, MetadataSelection, Reduction};
+use tokio_util::task::AbortOnDropHandle;
+
+pub(crate) use request::ScanRequest;
+
+use crate::{
+    cost::{RowPath, add},
+    cpu::Compute,
+    error::Failure,
+    snapshot::{
+        Snapshot,
+        choose::{
+            plan::Plan,
+            prune::{self, SectionPages},
+            summaries::ValidSummary,
+        },
+        delivery::{Consumer, Delivery, Outlet},
+        fetch::Fetching,
+        open::{context::ReadContext, ingester_query::AllRows, section::SectionSlice},
+    },
+};
+
+/// Limits of the sections whose pages are planned in one job: their number and that of their chunks. A plan takes about
+/// 100 bytes for each chunk.
+const SECTIONS_AT_ONCE: usize = 32;
+const CHUNKS_AT_ONCE: usize = 40_000;
+/// Number of such jobs that run ahead of the fetches, to hide the round trip for their text filters.
+const JOBS_AHEAD: usize = 3;
+
+impl Snapshot<AllRows> {
+    /// Passes all rows to `consumer`: as counts, columns or stubs where `request` allows it.
+    ///
+    /// # Errors
+    /// [`Failure::TooLarge`] if they exceed the read limit and the task can be divided.
+    pub(crate) async fn scan<C: Consumer>(mut self, request: &Arc<ScanRequest>, mut consumer: C) -> Result<C, Failure> {
+        if request.need.takes_counts {
+            let request = request.clone();
+            consumer = self
+                .count_in_summaries(consumer, move |summary, outlet| count_in_summary(summary, &request.need, outlet))
+                .await?;
+        }
+        // A task that is too large is refused before any row is read, so that dividing it wastes little.
+        if request.divisible {
+            self.check_index_size()?;
+        }
+        let planned = request.clone();
+        let begun = self.unabridged().await?.begin_read(move |context, inventory, time_slice| {
+            Plan::new(context, inventory, Need::of_range(&planned.need, planned.fields.is_some()), time_slice)
+        });
+        let mut unread;
+        (self, unread) = begun.await?;
+        let is_divided = unread.portions.len() > 1;
+        if is_divided {
+            Box::pin(self.check_portions(request, unread.portions.as_slice(), unread.planner.clone())).await?;
+        }
+
+        let context = &self.context.clone();
+        let mut delivery = Delivery::new(context, consumer);
+        while let Some((plan, recent)) = self.plan_next(&mut unread).await? {
+            let plan = Arc::new(plan);
+            if !is_divided {
+                shards::check_size(context, request, &plan).await?;
+            }
+            plan.record(&context.attempt.cost);
+            count_in_indexes(plan.clone(), &mut delivery).await?;
+            read_unique(context, request, &plan.unique(), &mut delivery).await?;
+            delivery.merge_copies(&plan, recent, self.query.content()).await?;
+        }
+        Ok(delivery.finish())
+    }
+
+    /// Passes all rows to `consumer` with all their columns, including the arrival numbers.
+    pub(crate) async fn scan_whole<C: Consumer>(self, consumer: C) -> Result<C, Failure> {
+        let begun =
+            self.begin_read(|context, inventory, time_slice| Plan::new(context, inventory, Need::Lines, time_slice));
+        let (mut snapshot, mut unread) = begun.await?;
+        let context = &snapshot.context.clone();
+        let mut delivery = Delivery::new(context, consumer);
+        while let Some((plan, recent)) = snapshot.plan_next(&mut unread).await? {
+            plan.record(&context.attempt.cost);
+            for slices in jobs(&plan.unique()) {
+                delivery.each_section(prune::pages(context, slices.to_vec(), &Columns::ALL).await?, |_, _| ()).await?;
+            }
+            delivery.merge_copies(&plan, recent, snapshot.query.content()).await?;
+        }
+        Ok(delivery.finish())
+    }
+}
+
+/// Delivers the counts that a summary has for `need`, and returns their times.
+fn count_in_summary<C: Consumer>(
+    valid: &ValidSummary,
+    need: &RangeNeed,
+    outlet: &mut Outlet<'_, C>,
+) -> Result<TimeSet, Failure> {
+    let (pieces, times) = valid.plan(outlet.context, Need::Counts(need));
+    let mut rows = 0;
+    for piece in &pieces {
+        if let Action::Count(counter) = &piece.action {
+            rows += outlet.counts(&valid.table, counter)?;
+        }
+    }
+    outlet.context.attempt.cost.record_pieces(&pieces);
+    add(&outlet.context.attempt.cost.sections, u64::from(rows > 0));
+    Ok(times)
+}
+
+/// Delivers the pieces of `plan` that are counted.
+async fn count_in_indexes<C: Consumer>(plan: Arc<Plan>, delivery: &mut Delivery<C>) -> Result<(), Failure> {
+    if !plan.iter().any(|(_, piece)| matches!(piece.action, Action::Count(_))) {
+        return Ok(());
+    }
+    let job = delivery.run(move |outlet| {
+        for (section, piece) in plan.iter() {
+            if let Action::Count(counter) = &piece.action {
+                let rows = outlet.counts(section.index.streams(), counter)?;
+                section.record_rows(&outlet.context.attempt.cost, RowPath::Counted, rows);
+            }
+        }
+        Ok(())
+    });
+    job.await
+}
+
+/// Delivers the pages of `slices`, whose rows have no copies.
+async fn read_unique<C: Consumer>(
+    context: &Arc<ReadContext>,
+    request: &Arc<ScanRequest>,
+    slices: &[SectionSlice],
+    delivery: &mut Delivery<C>,
+) -> Result<(), Failure> {
+    if slices.is_empty() {
+        return Ok(());
+    }
+    let jobs: Vec<Vec<SectionSlice>> = jobs(slices).into_iter().map(<[_]>::to_vec).collect();
+    let shared = (context.clone(), request.clone());
+    // Tasks of their own do not hold resources that others wait for while the window is full.
+    let plans = stream::iter(jobs).map(move |slices| {
+        let (context, request) = shared.clone();
+        AbortOnDropHandle::new(tokio::spawn(plan_pages(context, request, slices)))
+    });
+    let plans =
+        plans.buffered(JOBS_AHEAD).map(|joined| joined.map_err(|error| Failure::internal(error.to_string()))?);
+    let staged = request.clone();
+    let fetch = move |context, batch, lease| staging::fetch(context, staged.clone(), batch, lease);
+    // `_fetching` must outlive the job, since dropping it cancels the fetches.
+    let (_fetching, mut pages) = Fetching::chain(context, plans.boxed(), fetch);
+    let wants_columns = request.fields.is_some();
+    let job = delivery.run(move |outlet| {
+        while let Some(page) = outlet.context.attempt.cost.times.reading(|| pages.next_page())? {
+            outlet.page(&page, wants_columns)?;
+        }
+        Ok(())
+    });
+    job.await
+}
+
+/// Divides `slices` into those of each job.
+fn jobs(slices: &[SectionSlice]) -> Vec<&[SectionSlice]> {
+    let mut jobs = Vec::new();
+    let mut start = 0;
+    let mut chunks = 0;
+    for (end, slice) in (1..).zip(slices) {
+        chunks += slice.chunk_count();
+        if end == slices.len() || end - start == SECTIONS_AT_ONCE || chunks >= CHUNKS_AT_ONCE {
+            jobs.push(&slices[start..end]);
+            start = end;
+            chunks = 0;
+        }
+    }
+    jobs
+}
+
+/// Returns the columns that the query looks at.
+fn columns_to_read(need: &RangeNeed) -> Columns {
+    let lines = if need.needs_lines && !need.only_lengths {
+        LineSelection::Whole
+    } else if need.needs_lines {
+        LineSelection::Lengths
+    } else {
+        LineSelection::None
+    };
+    let metadata = match &need.labels {
+        _ if !need.needs_metadata => MetadataSelection::None,
+        Some(labels) => MetadataSelection::Keys(labels.iter().map(|label| label.to_string()).collect()),
+        None => MetadataSelection::All,
+    };
+    // Rows within a section are already ordered, so the query needs no arrival numbers.
+    Columns { lines, metadata, arrivals: false }
+}
+
+/// Gives the streams that the query cannot tell apart one label set, except where rows may be hidden.
+fn reduce_labels(context: &ReadContext, sections: &mut [SectionPages]) {
+    let Some(names) = &context.stream_need.labels else { return };
+    for SectionPages { section, pages, .. } in sections.iter_mut().filter(|section| !section.asks_rows) {
+        let reduction = Reduction::new(section.index.streams(), names);
+        pages.iter_mut().for_each(|page| page.reduce_labels(&reduction));
+    }
+}
+
+/// Returns the pages of `slices` that may have matching rows, narrowed to the parts that the query reads.
+async fn plan_pages(
+    context: Arc<ReadContext>,
+    request: Arc<ScanRequest>,
+    slices: Vec<SectionSlice>,
+) -> Result<Vec<SectionPages>, Failure> {
+    let mut sections = prune::pages(&context, slices, &columns_to_read(&request.need)).await?;
+    sections.retain(|section| !section.pages.is_empty());
+    reduce_labels(&context, &mut sections);
+    let has_lanes = sections.iter().any(|section| section.pages[0].is_in_lanes());
+    if sections.is_empty() || !(has_lanes || request.fetches_fields()) {
+        return Ok(sections);
+    }
+    let job = context.compute(move |context, time_slice| {
+        staging::narrow(context, &request, &mut sections, time_slice)?;
+        Ok(sections)
+    });
+    job.await
+}
