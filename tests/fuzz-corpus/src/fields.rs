@@ -4,8 +4,8 @@ use bytes::Bytes;
 use skald_logql::{FieldQuery, LineConditions, MetricEvaluator, MetricParams};
 use skald_model::{CommitVector, Labels, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp};
 use skald_segment::{
-    Columns, Directory, Level, Located, Need, ObjectWriter, PageRead, SectionIndex, SectionKey, WriterOptions,
-    plan_read,
+    Columns, Directory, Grouped, Groups, Level, Located, ObjectWriter, PageRead, PageReader, Precision, SectionIndex,
+    SectionKey, WriterOptions, plan_read,
 };
 
 /// Maximum number of input lines. More would slow runs down without finding more bugs.
@@ -84,22 +84,17 @@ fn evaluator(query: &str) -> MetricEvaluator {
 
 /// Returns an evaluator fed with the groups of a page, or `None` if the page is stored as text or is corrupt.
 pub(crate) fn grouped(query: &str, page: &PageRead, object: &Bytes) -> Option<MetricEvaluator> {
-    let (mut evaluator, mut page) = (evaluator(query), page.clone());
+    let (mut evaluator, mut page) = (evaluator(query), PageReader::new(page.clone()));
     let need = &evaluator.needs()[0];
-    let mut reader = FieldQuery::new(need.fields.clone().expect("the query reads fields")).expect("a valid query");
+    let reader = FieldQuery::new(need.fields.clone().expect("the query reads fields")).expect("a valid query");
     let condition = LineConditions::of(&need.selector).given(&|_| false);
-    // Only the chunks that the page asks for are at hand. Its description may take a round of its own.
-    let mut fetched = Vec::new();
-    page.defer();
-    for _ in 0..2 {
-        let missing = page.missing(&fetched, Need::Groups(&condition, &mut reader)).ok()?;
-        let part =
-            |range: &std::ops::Range<u64>| object.get(range.start as usize..range.end as usize).unwrap_or_default();
-        let more = missing.into_iter().map(|range| (range.clone(), object.slice_ref(part(&range))));
-        page.supply(&mut fetched, more.collect());
-    }
-    let rows = page.open(&fetched).ok()??.groups(&condition, &mut reader).ok()?;
-    evaluator.push_groups(0, &rows).ok()?;
+    // Only the chunks that the page asks for are at hand.
+    let part = |range: &std::ops::Range<u64>| {
+        object.slice_ref(object.get(range.start as usize..range.end as usize).unwrap_or_default())
+    };
+    let mut question = Groups { condition: &condition, readers: &mut [reader], precision: Precision::Exact };
+    let Grouped::Groups(found) = page.ask_with(&mut question, part).ok()? else { return None };
+    evaluator.push_groups(0, &found.groups[0]).ok()?;
     Some(evaluator)
 }
 

@@ -7,8 +7,8 @@ use std::{ops::Range, sync::Arc};
 use bytes::Bytes;
 use skald_model::{Labels, LineCondition, LineKind, SegmentFormat, Timestamp};
 use skald_segment::{
-    Codec, Column, Columns, Directory, LineSelection, Located, Need, PageRead, SectionEntry, SectionIndex, ValueSink,
-    ValueSketch, WriterOptions, plan_read,
+    Codec, Column, ColumnPage, Columns, Directory, Inspect, LineSelection, Lines, Located, Matches, PageRead,
+    PageReader, Precision, SectionEntry, SectionIndex, ValueSink, ValueSketch, WriterOptions, plan_read,
 };
 
 use crate::{fields, segment::reseal};
@@ -84,18 +84,21 @@ fn read(page: &PageRead, object: &Bytes) {
     if let Ok(rows) = page.decode(&fetched) {
         assert!(rows.len() as u64 == page.size().0 && rows.lines.buffer().len() as u64 <= page.line_bytes());
     }
+    let mut reader = PageReader::new(page.clone());
+    let part = |range: &std::ops::Range<u64>| object.slice_ref(object.get(in_object(range)).unwrap_or_default());
     for condition in [LineCondition::literal(*b"1 "), LineCondition::literal_in_any_case(*b"\":\"A")] {
-        drop(page.missing(&fetched, Need::Search(&condition)));
-        drop(page.decode_matching(&fetched, &condition));
+        drop(reader.ask_with(&mut Matches { condition: &condition, precision: Precision::Minute }, part));
+        drop(reader.ask_with(&mut Lines { condition: &condition, among: None }, part));
     }
     fields::QUERIES.iter().for_each(|query| drop(fields::grouped(query, page, object)));
     drop(page.features());
     page.listed_values(&mut AnyValues);
-    if let Ok(Some(mut columns)) = page.open(&fetched) {
+    let inspect = |columns: &mut ColumnPage<'_>| {
         drop(columns.subsample(2, &mut |feature| feature % 2 == 0));
         drop(columns.values(&mut AnyValues));
         drop(columns.rows());
-    }
+    };
+    drop(reader.ask_with(&mut Inspect { needs_times: true, inspect }, part));
 }
 
 /// A sink that takes every slot for a field.

@@ -28,6 +28,14 @@ pub fn open(storage: &StorageConfig) -> Result<Arc<dyn BlobStore>> {
     }
 }
 
+/// Returns whether the bucket of `storage` is reached over the network, and not as a directory or in memory.
+///
+/// # Errors
+/// If the settings are invalid.
+pub fn is_remote(storage: &StorageConfig) -> Result<bool> {
+    Ok(!matches!(store_config(storage)?, StoreConfig::Filesystem { .. } | StoreConfig::Memory))
+}
+
 /// Describes where the bucket of `storage` is, without credentials. Volumes record this text.
 ///
 /// # Errors

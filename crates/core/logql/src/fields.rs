@@ -34,7 +34,6 @@ mod slot_bytes;
 mod within_values;
 
 use std::{
-    any::Any,
     borrow::Cow,
     net::Ipv4Addr,
     ops::{ControlFlow, RangeInclusive},
@@ -43,8 +42,8 @@ use std::{
 
 use skald_go_compat::text::text;
 use skald_model::{
-    FieldReader, KeyedValues, LineColumn, LineCondition, LineKind, LineShape, LineTest, MetadataUse, Outcome,
-    SampleCache, ShapeUse,
+    Converter, FieldReader, KeyedValues, LabelTests, LineColumn, LineFilters, LineKind, LineShape, MetadataUse,
+    Outcome, QueryProfile, SampleCache, ShapeUse,
 };
 
 use inner_shape::InnerShape;
@@ -67,6 +66,7 @@ use crate::{
 #[derive(Debug)]
 pub struct FieldQuery {
     plan: Arc<FieldPlan>,
+    profile: Arc<QueryProfile>,
     /// The plan's renamable names that the current page has as stream labels or metadata.
     taken: Vec<String>,
     probe: Probe,
@@ -82,8 +82,10 @@ impl FieldQuery {
     /// A stage of the query does not compile.
     pub fn new(plan: Arc<FieldPlan>) -> Result<Self, QueryError> {
         let line_filters: Result<Vec<_>, _> = plan.line_filters.iter().map(LineFilterExec::compile).collect();
+        let probe = Probe::new(&plan)?;
         Ok(Self {
-            probe: Probe::new(&plan)?,
+            profile: plan.profile.get_or_init(|| Arc::new(profile_of(&plan, &probe))).clone(),
+            probe,
             line_filters: line_filters.map_err(QueryError::BadRequest)?,
             label_tests: plan.label_tests.iter().map(|_| LabelTestExec::default()).collect(),
             taken: Vec::new(),
@@ -130,8 +132,8 @@ impl FieldQuery {
 }
 
 impl FieldReader for FieldQuery {
-    fn identity(&self) -> Option<Arc<dyn Any + Send + Sync>> {
-        Some(self.plan.clone())
+    fn profile(&self) -> &Arc<QueryProfile> {
+        &self.profile
     }
 
     fn begin_page(&mut self, names: &[&str]) {
@@ -143,24 +145,9 @@ impl FieldReader for FieldQuery {
         }
     }
 
-    fn reads_label(&self, name: &str) -> bool {
-        self.plan.role(name, &self.taken).is_some() || self.plan.is_searched(name)
-    }
-
-    fn metadata_use(&self, name: &str) -> MetadataUse {
-        self.plan.metadata_use(name)
-    }
-
-    fn keyed_labels(&self) -> usize {
-        self.plan.keyed_labels().len()
-    }
-
-    fn parses_lines(&self) -> bool {
-        self.plan.parses_lines()
-    }
-
-    fn reads_lengths(&self) -> bool {
-        self.plan.sample == Sample::Length
+    fn label_use(&self, name: &str) -> Option<MetadataUse> {
+        let is_read = self.plan.role(name, &self.taken).is_some() || self.plan.is_searched(name);
+        is_read.then(|| self.plan.metadata_use(name))
     }
 
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
@@ -187,6 +174,20 @@ impl FieldReader for FieldQuery {
         Some(Arc::new(used))
     }
 
+    fn line_filters(&self) -> Option<&dyn LineFilters> {
+        Some(self)
+    }
+
+    fn label_tests(&mut self) -> Option<&mut dyn LabelTests> {
+        Some(self)
+    }
+
+    fn converter(&mut self) -> Option<&mut dyn Converter> {
+        Some(self)
+    }
+}
+
+impl Converter for FieldQuery {
     fn sample(&self, value: &[u8]) -> Option<f64> {
         let Sample::Value(conversion) = self.plan.sample else { return None };
         // A number contains no backslash, so a value that converts needs no unescaping. Any value has a hash.
@@ -197,30 +198,30 @@ impl FieldReader for FieldQuery {
         unwrap::convert(conversion, text).ok()
     }
 
-    fn samples_numbers(&self) -> bool {
-        self.plan.sample == Sample::Value(Conversion::Number)
-    }
-
     fn digest(&self, name_hash: u64, value: &[u8]) -> u128 {
         // Metadata may be invalid UTF-8.
         if value.is_ascii() { label_hash(name_hash, value) } else { label_hash(name_hash, text(value).as_bytes()) }
     }
 
-    fn line_tests(&self) -> &[LineTest] {
-        &self.plan.line_tests
+    fn sample_cache(&mut self) -> &mut SampleCache {
+        &mut self.samples
     }
+}
 
+impl LineFilters for FieldQuery {
     fn filtered_slots(&self, shape: &dyn LineShape) -> Option<Vec<usize>> {
         self.plan.reach.as_ref().map(|reach| reach.slots(shape))
     }
 
-    fn filter_lines(&mut self, lines: &LineColumn, rows: &mut Vec<u32>) {
+    fn filter_lines(&self, lines: &LineColumn, rows: &mut Vec<u32>) {
         for filter in &self.line_filters {
             skald_job::spend(lines.buffer().len());
             filter.select(lines, rows);
         }
     }
+}
 
+impl LabelTests for FieldQuery {
     fn test(&mut self, number: usize, value: &[u8]) -> Outcome {
         self.label_tests[number].outcome(&self.plan.label_tests[number], value)
     }
@@ -236,17 +237,17 @@ impl FieldReader for FieldQuery {
     fn drops_numbers(&self, number: usize, range: RangeInclusive<f64>) -> bool {
         self.plan.label_tests[number].drops_all_in(&range)
     }
+}
 
-    fn drops_by_value(&self) -> bool {
-        self.plan.label_tests.iter().any(|test| test.required != 0)
-    }
-
-    fn exception(&self) -> Option<&LineCondition> {
-        self.probe.stray_pairs.as_ref()
-    }
-
-    fn sample_cache(&mut self) -> Option<&mut SampleCache> {
-        Some(&mut self.samples)
+fn profile_of(plan: &FieldPlan, probe: &Probe) -> QueryProfile {
+    QueryProfile {
+        parses_lines: plan.parses_lines(),
+        line_tests: plan.line_tests.clone(),
+        drops_by_value: plan.label_tests.iter().any(|test| test.required != 0),
+        keyed_labels: plan.keyed_labels().len(),
+        reads_lengths: plan.sample == Sample::Length,
+        samples_numbers: plan.sample == Sample::Value(Conversion::Number),
+        exception: probe.stray_pairs.clone(),
     }
 }
 

@@ -8,7 +8,6 @@
 //! Values that only name a series or give a sample travel beside the groups, and need no example each.
 
 use std::{
-    any::Any,
     net::Ipv4Addr,
     ops::{Range, RangeInclusive},
     sync::Arc,
@@ -105,7 +104,7 @@ pub struct ShapeUse {
     pub compared: Vec<usize>,
     /// Slots whose values only name the series of a row: see [`KeyedValues`].
     pub keyed: Vec<KeyedSlot>,
-    /// A further slot that only gives the row's sample: see [`FieldReader::sample`].
+    /// A further slot that only gives the row's sample: see [`Converter::sample`].
     pub sampled: Option<usize>,
     /// Slots that label filters test. They may be compared or sampled as well.
     pub tested: Vec<TestedSlot>,
@@ -117,7 +116,7 @@ pub struct ShapeUse {
     pub members: Vec<Members>,
     /// The form of example lines, if they need not have the whole shape.
     pub excerpt: Option<Excerpt>,
-    /// True if lines that meet [`FieldReader::exception`] must be read whole.
+    /// True if lines that meet [`QueryProfile::exception`] must be read whole.
     pub has_exceptions: bool,
 }
 
@@ -138,7 +137,7 @@ impl ShapeUse {
 pub struct KeyedSlot {
     /// The slot.
     pub slot: usize,
-    /// The number of the label, less than [`FieldReader::keyed_labels`]. A shape has at most one slot for each.
+    /// The number of the label, less than [`QueryProfile::keyed_labels`]. A shape has at most one slot for each.
     pub key: usize,
     /// True if the label is the value with its escapes resolved. Otherwise only the stages know what escapes give.
     pub unescapes: bool,
@@ -149,7 +148,7 @@ pub struct KeyedSlot {
 pub struct MetadataUse {
     /// The part that its values have in the result.
     pub role: MetadataRole,
-    /// The number of the [test](FieldReader::test) that its values meet.
+    /// The number of the [test](LabelTests::test) that its values meet.
     pub test: Option<usize>,
     /// True if a row without the key lacks the label, so that the test of an empty value applies to it.
     pub is_only_source: bool,
@@ -175,7 +174,7 @@ pub enum MetadataRole {
     Tested,
 }
 
-/// A slot whose values are passed to [`FieldReader::test`].
+/// A slot whose values are passed to [`LabelTests::test`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TestedSlot {
     /// The slot.
@@ -184,7 +183,7 @@ pub struct TestedSlot {
     pub test: usize,
 }
 
-/// A slot whose values are passed to [`FieldReader::digest`].
+/// A slot whose values are passed to [`Converter::digest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HashedSlot {
     /// The slot.
@@ -193,7 +192,7 @@ pub struct HashedSlot {
     pub name_hash: u64,
 }
 
-/// A JSON string that is [cut like text](LineShape::is_part_of_string), and is passed to [`FieldReader::digest`] whole.
+/// A JSON string that is [cut like text](LineShape::is_part_of_string), and is passed to [`Converter::digest`] whole.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HashedString {
     /// Its content, with escapes.
@@ -252,101 +251,89 @@ pub struct LineTest {
     pub is_negative: bool,
 }
 
+/// The facts about a query that are the same in every page.
+#[derive(Debug, Default)]
+pub struct QueryProfile {
+    /// False if nothing but line filters and lengths read stored lines. Examples are then empty lines.
+    pub parses_lines: bool,
+    /// The filters on stored lines. Only the rows that pass all of them are grouped.
+    pub line_tests: Vec<LineTest>,
+    /// True if a [test](LabelTests::test) can give [`Outcome::Dropped`].
+    pub drops_by_value: bool,
+    /// The number of labels whose values only name the series of a row.
+    pub keyed_labels: usize,
+    /// True when the sample of a row is the length of its line.
+    pub reads_lengths: bool,
+    /// True if the sample of a plain decimal number is that number.
+    pub samples_numbers: bool,
+    /// See [`ShapeUse::has_exceptions`].
+    pub exception: Option<LineCondition>,
+}
+
 /// The interface of a query towards storage.
 pub trait FieldReader {
-    /// An object that only readers with the same answers share, so that storage can keep their analysis of a page.
-    fn identity(&self) -> Option<Arc<dyn Any + Send + Sync>> {
-        None
-    }
+    /// Only readers with the same answers may share one profile, because storage keeps its analysis of a page for each.
+    fn profile(&self) -> &Arc<QueryProfile>;
 
     /// Starts a page. `names` are the labels of its streams and the metadata keys of its rows, sorted and distinct.
     fn begin_page(&mut self, names: &[&str]);
 
-    /// True when the rows of a group must agree in the stream label and the metadata with this `name`.
-    fn reads_label(&self, name: &str) -> bool;
-
-    /// The use of a metadata key that is [read](FieldReader::reads_label), and is no label of the page's streams.
-    fn metadata_use(&self, _name: &str) -> MetadataUse {
-        MetadataUse::COMPARED
-    }
-
-    /// The number of labels whose values only name the series of a row.
-    fn keyed_labels(&self) -> usize {
-        0
-    }
-
-    /// False if nothing but line filters and lengths read stored lines. Examples are then empty lines.
-    fn parses_lines(&self) -> bool {
-        true
-    }
-
-    /// True when the sample of a row is the length of its line.
-    fn reads_lengths(&self) -> bool;
+    /// The use of the metadata with this `name`; `None`: the query reads neither that nor such a stream label.
+    fn label_use(&self, name: &str) -> Option<MetadataUse>;
 
     /// The slots that the query reads; `None`: it needs whole lines.
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>>;
 
+    /// Required if the profile has line tests.
+    fn line_filters(&self) -> Option<&dyn LineFilters> {
+        None
+    }
+
+    /// Required if a slot or a metadata key is tested.
+    fn label_tests(&mut self) -> Option<&mut dyn LabelTests> {
+        None
+    }
+
+    /// Required if a slot or a metadata key is sampled or hashed.
+    fn converter(&mut self) -> Option<&mut dyn Converter> {
+        None
+    }
+}
+
+/// The line filters of a query, for the rows that its [tests](QueryProfile::line_tests) leave undecided.
+pub trait LineFilters {
+    /// The ascending slots whose values can decide the filters; `None`: any can.
+    fn filtered_slots(&self, shape: &dyn LineShape) -> Option<Vec<usize>>;
+
+    /// Keeps the ascending `rows` whose `lines` pass all filters. These may have placeholders in the other slots.
+    fn filter_lines(&self, lines: &LineColumn, rows: &mut Vec<u32>);
+}
+
+/// The label filters of a query, as numbered tests of one value each.
+pub trait LabelTests {
+    /// The outcome of test `number` for the value of a [tested](ShapeUse::tested) slot.
+    fn test(&mut self, number: usize, value: &[u8]) -> Outcome;
+
+    /// Like [`LabelTests::test`], for plain decimal numbers; `None`: the test needs their text.
+    fn test_numbers(&self, number: usize, values: &[f64]) -> Option<Vec<Outcome>>;
+
+    /// Like [`LabelTests::test`], for addresses; `None`: the test needs their text.
+    fn test_addresses(&self, number: usize, values: &[Ipv4Addr]) -> Option<Vec<Outcome>>;
+
+    /// True if test `number` gives [`Outcome::Dropped`] for every plain decimal number in `range`.
+    fn drops_numbers(&self, number: usize, range: RangeInclusive<f64>) -> bool;
+}
+
+/// Turns values into the numbers that travel beside the groups.
+pub trait Converter {
     /// The sample that the value of a [sampled](ShapeUse::sampled) slot gives; `None`: the value must be compared.
     fn sample(&self, value: &[u8]) -> Option<f64>;
 
-    /// True if the sample of a plain decimal number is that number.
-    fn samples_numbers(&self) -> bool {
-        false
-    }
-
     /// The hash of the label that a [hashed](ShapeUse::hashed) slot or key gives. Escapes in `value` are resolved.
-    fn digest(&self, _name_hash: u64, _value: &[u8]) -> u128 {
-        0
-    }
-
-    /// The filters on stored lines. Only the rows that pass all of them are grouped.
-    fn line_tests(&self) -> &[LineTest] {
-        &[]
-    }
-
-    /// The ascending slots whose values can decide those filters; `None`: any can. The lines that are passed to
-    /// [`FieldReader::filter_lines`] may have placeholders in the others.
-    fn filtered_slots(&self, _shape: &dyn LineShape) -> Option<Vec<usize>> {
-        None
-    }
-
-    /// Keeps the ascending `rows` whose `lines` pass all those filters. Called for rows that the tests leave undecided.
-    fn filter_lines(&mut self, _lines: &LineColumn, _rows: &mut Vec<u32>) {}
-
-    /// The outcome of test `number` for the value of a [tested](ShapeUse::tested) slot.
-    fn test(&mut self, _number: usize, _value: &[u8]) -> Outcome {
-        Outcome::Unknown
-    }
-
-    /// Like [`FieldReader::test`], for plain decimal numbers; `None`: the test needs their text.
-    fn test_numbers(&self, _number: usize, _values: &[f64]) -> Option<Vec<Outcome>> {
-        None
-    }
-
-    /// Like [`FieldReader::test`], for addresses; `None`: the test needs their text.
-    fn test_addresses(&self, _number: usize, _values: &[Ipv4Addr]) -> Option<Vec<Outcome>> {
-        None
-    }
-
-    /// True if test `number` gives [`Outcome::Dropped`] for every plain decimal number in `range`.
-    fn drops_numbers(&self, _number: usize, _range: RangeInclusive<f64>) -> bool {
-        false
-    }
-
-    /// True if a test can give [`Outcome::Dropped`].
-    fn drops_by_value(&self) -> bool {
-        false
-    }
-
-    /// See [`ShapeUse::has_exceptions`].
-    fn exception(&self) -> Option<&LineCondition> {
-        None
-    }
+    fn digest(&self, name_hash: u64, value: &[u8]) -> u128;
 
     /// A cache in which storage may keep samples across pages.
-    fn sample_cache(&mut self) -> Option<&mut SampleCache> {
-        None
-    }
+    fn sample_cache(&mut self) -> &mut SampleCache;
 }
 
 /// Cached samples of small numbers that recur in every page, such as latencies in milliseconds.
@@ -386,7 +373,7 @@ pub struct GroupedRows {
     pub groups: Vec<u32>,
     /// The sample of each row. If it is NaN or the list is empty, the example's sample applies.
     pub samples: Vec<f64>,
-    /// For each row, the wrapping sum of the [hashes](FieldReader::digest) of its hashed slots and metadata, less those
+    /// For each row, the wrapping sum of the [hashes](Converter::digest) of its hashed slots and metadata, less those
     /// of its example's metadata. Empty if all are 0.
     pub digests: Vec<u128>,
     /// The number of rows whose whole lines were read, including those that were then deselected.

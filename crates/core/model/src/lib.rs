@@ -58,8 +58,9 @@ pub use byte_set::ByteSet;
 pub use commit::{CommitVector, LogPosition, Writer};
 pub use condition::LineCondition;
 pub use fields::{
-    ExampleLine, ExampleValue, Excerpt, FieldReader, GroupedRows, HashedSlot, HashedString, KeyedSlot, KeyedValues,
-    LineKind, LineShape, LineTest, Members, MetadataRole, MetadataUse, Outcome, SampleCache, ShapeUse, TestedSlot,
+    Converter, ExampleLine, ExampleValue, Excerpt, FieldReader, GroupedRows, HashedSlot, HashedString, KeyedSlot,
+    KeyedValues, LabelTests, LineFilters, LineKind, LineShape, LineTest, Members, MetadataRole, MetadataUse, Outcome,
+    QueryProfile, SampleCache, ShapeUse, TestedSlot,
 };
 pub use hyper_log_log::{HyperLogLog, SizedHyperLogLog};
 pub use label_texts::LabelTexts;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use memchr::memmem;
 use skald_logql::PatternFilter;
-use skald_model::{FieldReader, LineShape, ShapeUse};
+use skald_model::{FieldReader, LineShape, MetadataUse, QueryProfile, ShapeUse};
 
 /// Number of patterns from which computing a line's grams is cheaper than trying each pattern.
 const GRAM_FILTER_PATTERNS_MIN: usize = 8;
@@ -48,6 +48,7 @@ struct Compiled {
 #[derive(Debug)]
 pub struct PatternSet {
     patterns: Vec<Compiled>,
+    profile: Arc<QueryProfile>,
     /// Number of searches in the current page.
     searches: usize,
 }
@@ -66,7 +67,9 @@ impl PatternSet {
             let literals = texts.iter().map(|text| memmem::Finder::new(text).into_owned()).collect();
             Ok(Compiled { filter: PatternFilter::compile(pattern)?, end, literals, grams: Grams::of(texts) })
         };
-        Ok(Self { patterns: patterns.iter().map(compile).collect::<Result<_, String>>()?, searches: 0 })
+        let patterns = patterns.iter().map(compile).collect::<Result<_, String>>()?;
+        let profile = Arc::new(QueryProfile { parses_lines: true, ..QueryProfile::default() });
+        Ok(Self { patterns, profile, searches: 0 })
     }
 
     /// Returns the indexes of the patterns that match `line`.
@@ -106,16 +109,16 @@ impl Compiled {
 }
 
 impl FieldReader for PatternSet {
+    fn profile(&self) -> &Arc<QueryProfile> {
+        &self.profile
+    }
+
     fn begin_page(&mut self, _: &[&str]) {
         self.searches = 0;
     }
 
-    fn reads_label(&self, _: &str) -> bool {
-        false
-    }
-
-    fn reads_lengths(&self) -> bool {
-        false
+    fn label_use(&self, _: &str) -> Option<MetadataUse> {
+        None
     }
 
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
@@ -141,9 +144,5 @@ impl FieldReader for PatternSet {
         compared.sort_unstable();
         compared.dedup();
         Some(Arc::new(ShapeUse { compared, ..ShapeUse::default() }))
-    }
-
-    fn sample(&self, _: &[u8]) -> Option<f64> {
-        None
     }
 }

@@ -6,10 +6,12 @@
 //! - `classes`: the streams that have the same rows hidden.
 //! - `need`: the requirements of a query. `counter`: the rows that it can take from counts.
 //! - [`plan_counts()`] and [`presence()`] apply the plan to summaries and to listings.
+//! - [`StoreCost`] turns the bytes that pages lack into batches and requests.
 //!
 //! The crate is pure. It fetches nothing, and tells streams apart by their codes.
 
 mod classes;
+mod cost;
 mod counter;
 mod need;
 mod piece;
@@ -19,6 +21,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+pub use cost::{BatchedPage, StoreCost, total_bytes};
 pub use counter::{Counter, Sum};
 pub use need::Need;
 pub use piece::{Action, Piece, Reason};

@@ -12,7 +12,7 @@
 //!
 //! A *shape* is a line without its values, and each `_` is a *slot*. A row's *code* selects one of the page's shapes.
 //! A *cell* is the value of one row in one column: that of row 2 in `took` has *position* 1. The *head* of a page lists
-//! its shapes and describes its columns, whose bytes are the *payloads*. `ARCHITECTURE.md` has the whole glossary.
+//! its shapes and describes its columns, whose bytes are the *payloads*. `docs/format/columns.md` works through a page.
 //!
 //! - `read`: searches, groups and restores the rows of such a page, in either format.
 //! - `encoding`: the encodings of one column.
@@ -20,7 +20,7 @@
 //! - `parse`, `matcher`: find the values of a line, for the writers.
 //! - `write`, `write_format1`: cut the lines of a page into shapes and columns.
 //! - `directory`: the shapes and heads of format 1, which are a block of the index.
-//! - `description`, `analysis`: those of format 2, which belong to each page, and what a query has found out about them.
+//! - `description`: those of format 2, which belong to each page. `analysis`: what a query has found out about them.
 //! - `offsets`: the start of each column in a head, which the index keeps for later queries.
 //! - `places`: the shapes and columns of a page in which a searched text may be.
 //!
@@ -43,11 +43,11 @@ pub(crate) mod write_format1;
 use hashbrown::HashMap;
 
 use crate::hasher::BuildSliceHasher;
-pub(crate) use analysis::Needs;
+pub(crate) use analysis::Analysis;
 pub(crate) use directory::{FieldsDirectory, PageFields, PlannedFields};
 pub(crate) use offsets::{HeadOffsets, SharedOffsets};
 pub(crate) use read::{
-    Destination, HeadSummary, KeyedGroups, KeyedPartition, KnownLines, OpenPage, Outcomes, Partition,
+    Destination, HeadSummary, KeyedGroups, KeyedPartition, KnownLines, Loads, OpenPage, Outcomes, Partition, Projection,
 };
 pub use read::{Selection, ValueSink};
 pub(crate) use shapes::SectionShapes;

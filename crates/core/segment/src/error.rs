@@ -59,6 +59,9 @@ pub enum Fault {
     Malformed(&'static str),
 }
 
+/// An operation has read bytes that were not supplied. It never takes them for an absent column.
+pub(crate) const NOT_FETCHED: Fault = Fault::Malformed("fewer bytes than planned");
+
 impl Fault {
     /// Adds a location outside any section.
     pub(crate) fn at(self, part: &str, offset: u64) -> SegmentError {

@@ -9,7 +9,8 @@
 //! - [`Directory`], [`SectionEntry`]: the contents of an object, stored in the catalog and pushed by RPC.
 //! - [`SectionIndex`], [`plan_read`], [`PageRead`]: plan the byte ranges of a query and decode rows from them.
 //! - [`Streams`]: selects and groups streams by the codes of their labels. [`StreamIndex`] loads only some of them.
-//! - [`ColumnPage`]: searches and groups rows by their fields, without restoring the lines.
+//! - [`PageReader`]: answers a [`Question`] about a page, or names the bytes that it lacks. It searches and groups rows by
+//!   their fields, without restoring the lines.
 //! - [`FilterPlan`]: finds the pages that can contain a matching line.
 //! - [`UnitBuilder`], [`UnitLookup`]: the same for many sections at once, without their indexes.
 //! - [`SketchPlan`]: the fields of pages with their types and numbers of values, without reading the pages.
@@ -77,7 +78,10 @@ pub use label_filter::LabelFilter;
 pub use merge::{Merge, MergeStats, RowSource, merge};
 pub use page::{Chunk, Column, PageMeta};
 pub use plan::{Columns, LineSelection, MetadataSelection, ReadPlan, SketchPlan, plan_read, plan_streams};
-pub use read::{ColumnPage, KnownFields, Matching, MetadataPage, Need, PageFeatures, PageRead, Reduction, RowTest};
+pub use read::{
+    ColumnPage, Found, Grouped, Groups, Inspect, KnownFields, Lack, Lines, Matches, Matching, PageFeatures, PageGroups,
+    PageRead, PageReader, Precision, Question, Reduction, Reply, RowTest,
+};
 pub use sketch::{SketchHashes, ValueSketch};
 pub use sort::{SortedRows, sort_rows};
 pub use streams::{Grouping, LabelTest, Stream, StreamBlock, StreamMeta, StreamSet, Streams};

@@ -3,16 +3,16 @@
 mod filter;
 mod sketches;
 
-use std::{ops::Range, sync::Arc};
+use std::sync::Arc;
 
-use skald_model::{Labels, SegmentFormat, TimeSet, Timestamp};
+use skald_model::{Labels, TimeSet, Timestamp};
 
 use crate::{
     columns::description::PlannedShapes,
     entry::is_before,
     index::SectionIndex,
     page::{Chunk, Column, PAGE_SHAPES, PageMeta},
-    read::{PageRead, PageStreams, PlannedChunk, joined_ranges},
+    read::{PageRead, PageStreams, PlannedChunk, ranges_of},
     streams::StreamSet,
 };
 pub use sketches::SketchPlan;
@@ -68,9 +68,6 @@ pub struct ReadPlan {
     pub skipped_by_labels: usize,
 }
 
-/// Ranges of a page with a gap up to this size are fetched together, because a request costs more than the gap.
-const JOIN_GAP_BYTES: u64 = 16 * 1024;
-
 /// Plans the read of `columns` for the `selected` streams in `from..to`. A `to` of [`Timestamp::MAX`] is unbounded.
 pub fn plan_read(
     index: &SectionIndex,
@@ -107,10 +104,10 @@ pub fn plan_streams(index: &SectionIndex, selected: &StreamSet, times: &TimeSet,
             skipped_by_labels += 1;
             continue;
         }
-        let (ranges, chunks) = ranges(index, page, columns, &demoted_keys(index, &selection));
+        let chunks = chunks(index, page, columns, &demoted_keys(index, &selection));
         pages.push(PageRead {
             page: number as u32,
-            ranges,
+            ranges: ranges_of(&chunks),
             section: index.key.clone(),
             encoding: page.encoding,
             fields: index.fields_of(page),
@@ -129,11 +126,7 @@ pub fn plan_streams(index: &SectionIndex, selected: &StreamSet, times: &TimeSet,
             blank_lines: columns.lines == LineSelection::Lengths,
             is_summarised: false,
             chunks,
-            other_times: page
-                .chunks
-                .iter()
-                .find(|chunk| chunk.column == Column::MINUTES)
-                .map(|runs| planned(index, runs)),
+            minutes: page.chunks.iter().find(|chunk| chunk.column == Column::MINUTES).map(|runs| planned(index, runs)),
         });
     }
     let streams = matching.len();
@@ -172,20 +165,11 @@ fn demoted_keys(index: &SectionIndex, selection: &PageStreams) -> Vec<Column> {
     names.filter_map(|name| index.key_number(name)).map(Column::Metadata).collect()
 }
 
-/// Returns the byte ranges of the selected and the `demoted` columns, and their chunks.
-fn ranges(
-    index: &SectionIndex,
-    page: &PageMeta,
-    columns: &Columns,
-    demoted: &[Column],
-) -> (Vec<Range<u64>>, Vec<PlannedChunk>) {
+/// Returns the chunks of the selected and the `demoted` columns.
+fn chunks(index: &SectionIndex, page: &PageMeta, columns: &Columns, demoted: &[Column]) -> Vec<PlannedChunk> {
     let selected =
         page.chunks.iter().filter(|chunk| is_selected(index, chunk, columns) || demoted.contains(&chunk.column));
-    let chunks: Vec<PlannedChunk> = selected.map(|chunk| planned(index, chunk)).collect();
-    // In format 2, the gaps hold other pages, and only the caller knows which of these it reads too.
-    let gap = if index.format() == SegmentFormat::V1 { JOIN_GAP_BYTES } else { 0 };
-    let ranges = joined_ranges(&chunks, gap);
-    (ranges, chunks)
+    selected.map(|chunk| planned(index, chunk)).collect()
 }
 
 fn planned(index: &SectionIndex, chunk: &Chunk) -> PlannedChunk {

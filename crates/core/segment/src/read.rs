@@ -1,19 +1,27 @@
-//! Decodes rows from the bytes of one page.
+//! Reads one page.
+//!
+//! A [`PageRead`] is the plan: the selected rows, and the chunks that a query may read. With all these bytes at hand, it
+//! [decodes](PageRead::decode) the rows. A [`PageReader`] answers a [`Question`] from fewer, and names those that it lacks.
+//!
+//! - `reader`, `questions`: the state machine, and the operation behind each question.
+//! - `fetched`: the bytes of one run. `times`, `demoted`, `streams`: select the rows.
+//! - `columns`, `groups`: search and group the rows of a columnar page. `decode`, `text`, `assemble`: restore rows.
+//! - `summary`, `skim`, `beside_lines`: all that surveys and searches learn about a page from its head.
 
 mod assemble;
 mod beside_lines;
 mod columns;
 mod decode;
 mod demoted;
+mod fetched;
 mod groups;
-mod minutes;
-mod narrow;
-mod needs;
-mod shapes;
+mod questions;
+mod reader;
 mod skim;
 mod streams;
 mod summary;
 mod text;
+mod times;
 
 use std::{ops::Range, sync::Arc};
 
@@ -24,23 +32,22 @@ use crate::{
     chunk_encoding::{MetadataValues, numbers},
     codec,
     columns::{PlannedFields, description::PlannedShapes},
-    entry::{SectionKey, is_before},
-    error::{Fault, SegmentError},
+    entry::SectionKey,
+    error::{Fault, NOT_FETCHED, SegmentError},
     page::{Chunk, Column, PAGE_FIELDS, PAGE_PLAIN, PAGE_SHAPES},
 };
 
 pub use columns::ColumnPage;
 pub use decode::Matching;
 pub use demoted::RowTest;
-use demoted::true_ranges;
-pub use groups::MetadataPage;
-pub use needs::Need;
+use fetched::Fetched;
+pub use questions::{Found, Grouped, Groups, Inspect, Lines, Matches, PageGroups, Question};
+pub use reader::{Lack, PageReader, Reply};
 pub use skim::KnownFields;
 pub(crate) use streams::PageStreams;
 pub use streams::Reduction;
 pub use summary::PageFeatures;
-
-const NO_TIMESTAMPS: Fault = Fault::Malformed("no timestamps");
+pub use times::Precision;
 
 /// Plan for reading one page: the bytes to fetch, and the means to decode them. It does not borrow the index it was
 /// planned from.
@@ -48,7 +55,7 @@ const NO_TIMESTAMPS: Fault = Fault::Malformed("no timestamps");
 pub struct PageRead {
     /// The page's number in its section.
     pub page: u32,
-    /// Byte ranges of the object to fetch, in ascending order.
+    /// Byte ranges of the object that have all planned chunks, in ascending order.
     pub ranges: Vec<Range<u64>>,
     pub(crate) section: SectionKey,
     pub(crate) encoding: u8,
@@ -74,8 +81,8 @@ pub struct PageRead {
     /// See [`PageRead::is_summarised`].
     pub(crate) is_summarised: bool,
     pub(crate) chunks: Vec<PlannedChunk>,
-    /// The runs of minutes, or the timestamps once the runs have taken their place among `chunks`.
-    pub(crate) other_times: Option<PlannedChunk>,
+    /// The runs of minutes, which are no part of `chunks` and `ranges`.
+    pub(crate) minutes: Option<PlannedChunk>,
 }
 
 /// A chunk and its position in the object.
@@ -88,60 +95,56 @@ pub(crate) struct PlannedChunk {
     pub(crate) offset: u64,
 }
 
-/// Returns the sorted ranges of `chunks`, joined over gaps of up to `gap` bytes.
-pub(crate) fn joined_ranges(chunks: &[PlannedChunk], gap: u64) -> Vec<Range<u64>> {
-    let mut ranges: Vec<_> =
-        chunks.iter().map(|planned| planned.offset..planned.offset + planned.chunk.stored_len).collect();
+impl PlannedChunk {
+    pub(crate) fn range(&self) -> Range<u64> {
+        self.offset..self.offset + self.chunk.stored_len
+    }
+}
+
+/// Sorts `ranges`, and joins those that touch. Gaps are left to the caller, who knows the store and the other pages.
+pub(crate) fn joined(mut ranges: Vec<Range<u64>>) -> Vec<Range<u64>> {
     ranges.retain(|range| !range.is_empty());
     ranges.sort_unstable_by_key(|range| range.start);
     ranges.dedup_by(|next, joined| {
-        let is_near = next.start - joined.end <= gap;
-        if is_near {
-            joined.end = next.end;
+        let touches = next.start <= joined.end;
+        if touches {
+            joined.end = joined.end.max(next.end);
         }
-        is_near
+        touches
     });
     ranges
 }
 
+/// Returns the ranges of `chunks`, [`joined`].
+pub(crate) fn ranges_of(chunks: &[PlannedChunk]) -> Vec<Range<u64>> {
+    joined(chunks.iter().map(PlannedChunk::range).collect())
+}
+
 impl PageRead {
-    /// Returns the number of bytes to fetch.
+    /// Returns the number of bytes in [`PageRead::ranges`].
     pub fn bytes(&self) -> u64 {
         self.ranges.iter().map(|r| r.end - r.start).sum()
     }
 
-    /// Returns whether the lines are stored as columns of their fields.
-    pub fn has_columns(&self) -> bool {
-        self.fields.is_some() || self.shapes.is_some()
+    /// Returns the bytes of the object from the first planned chunk to the last. Those of other pages may lie between.
+    pub fn extent(&self) -> Range<u64> {
+        self.ranges.first().zip(self.ranges.last()).map_or(0..0, |(first, last)| first.start..last.end)
     }
 
-    /// Returns the size of the planned chunks before any narrowing. A request that joins the ranges of adjacent pages
-    /// reads all of them.
-    pub fn planned_bytes(&self) -> u64 {
-        self.chunks.iter().map(|planned| planned.chunk.stored_len).sum()
+    /// Returns whether the lines are stored as columns of their fields, and are read.
+    pub fn has_columns(&self) -> bool {
+        self.reads_lines && (self.fields.is_some() || self.shapes.is_some())
+    }
+
+    /// Returns whether a question about its columns takes a further round, because their description is not in the index.
+    pub fn has_description_apart(&self) -> bool {
+        self.read_shapes().is_some_and(|shapes| shapes.payload().is_some())
     }
 
     /// Returns the number of rows of the selected streams, regardless of time, and their estimated line bytes.
     pub fn size(&self) -> (u64, u64) {
         let rows: usize = self.selection.rows().map(|rows| rows.len()).sum();
         (rows as u64, (self.line_bytes as f64 * rows as f64 / self.rows.max(1) as f64) as u64)
-    }
-
-    /// Returns the timestamps of the rows that [`PageRead::decode`] returns, in order, at a fraction of its cost.
-    ///
-    /// # Errors
-    /// As [`PageRead::decode`].
-    pub fn timestamps(&self, fetched: &[Bytes]) -> Result<Vec<i64>, SegmentError> {
-        self.check_encoding()?;
-        let all = self.all_timestamps(fetched)?;
-        let selected = self.selected_ranges(&all, self.passing(fetched)?.as_deref());
-        let parts: Vec<&[i64]> = selected.into_iter().map(|(_, range)| &all[range]).collect();
-        Ok(parts.concat())
-    }
-
-    /// Restricts the read to rows in `times`.
-    pub fn narrow(&mut self, times: &TimeSet) {
-        self.times = self.times.intersection(times).into();
     }
 
     /// Gives the rows the labels of `reduction`, which must be one of the page's section. They can then no longer be merged,
@@ -154,24 +157,25 @@ impl PageRead {
         self.chunks.iter().find(|planned| planned.chunk.column == column)
     }
 
-    /// Returns the bytes of a chunk if they were fetched.
-    fn stored(&self, planned: &PlannedChunk, fetched: &[Bytes]) -> Option<Bytes> {
-        // No range is fetched for the chunk of lines that are all empty.
-        if planned.chunk.stored_len == 0 {
-            return Some(Bytes::new());
-        }
-        let number = self.ranges.partition_point(|range| range.start <= planned.offset).checked_sub(1)?;
-        let bytes = fetched.get(number)?;
-        let start = planned.offset.checked_sub(self.ranges[number].start)? as usize;
-        let end = start + planned.chunk.stored_len as usize;
-        (end <= bytes.len()).then(|| bytes.slice(start..end))
+    /// Returns the head of a page of format 2, if it has shapes and its lines are read.
+    fn read_shapes(&self) -> Option<&PlannedShapes> {
+        self.shapes.as_ref().filter(|_| self.reads_lines)
+    }
+
+    /// Returns the names of the selected streams' labels and of the planned metadata, sorted and distinct.
+    fn names(&self) -> Vec<&str> {
+        let mut names: Vec<&str> = self.metadata_keys().collect();
+        names.extend(self.selection.names());
+        names.sort_unstable();
+        names.dedup();
+        names
     }
 
     /// Returns the verified and decompressed bytes of a chunk.
-    fn raw(&self, planned: &PlannedChunk, fetched: &[Bytes]) -> Result<Bytes, SegmentError> {
+    fn raw(&self, planned: &PlannedChunk, fetched: Fetched<'_>) -> Result<Bytes, SegmentError> {
         let chunk = &planned.chunk;
-        let raw = match self.stored(planned, fetched) {
-            None => Err(Fault::Malformed("fewer bytes than planned")),
+        let raw = match fetched.get(planned) {
+            None => Err(NOT_FETCHED),
             Some(stored) if crc32fast::hash(&stored) != chunk.crc => Err(Fault::Checksum),
             Some(stored) => codec::decompress(chunk.codec, &stored, chunk.raw_len),
         };
@@ -179,19 +183,15 @@ impl PageRead {
     }
 
     /// Decodes a chunk with one number per row of the page.
-    fn numbers(&self, planned: &PlannedChunk, fetched: &[Bytes]) -> Result<Vec<i64>, SegmentError> {
+    fn numbers(&self, planned: &PlannedChunk, fetched: Fetched<'_>) -> Result<Vec<i64>, SegmentError> {
         let raw = self.raw(planned, fetched)?;
         numbers::take(planned.chunk.encoding, &raw, self.rows).map_err(|fault| self.fail(fault, planned))
     }
 
     /// Decodes a metadata chunk, without expanding its dictionary.
-    fn metadata_values(&self, planned: &PlannedChunk, fetched: &[Bytes]) -> Result<MetadataValues, SegmentError> {
+    fn metadata_values(&self, planned: &PlannedChunk, fetched: Fetched<'_>) -> Result<MetadataValues, SegmentError> {
         let raw = self.raw(planned, fetched)?;
         MetadataValues::take(planned.chunk.encoding, &raw, self.rows).map_err(|fault| self.fail(fault, planned))
-    }
-
-    fn all_timestamps(&self, fetched: &[Bytes]) -> Result<Vec<i64>, SegmentError> {
-        self.times_of_rows(fetched)
     }
 
     fn check_encoding(&self) -> Result<(), SegmentError> {
@@ -213,28 +213,5 @@ impl PageRead {
             None => planned.chunk.column.to_string(),
         };
         fault.within(&self.section, format!("page {} {column}", self.page), planned.offset)
-    }
-
-    /// Returns the selected rows within the time ranges, given the page's `timestamps` and its `passing` rows. Each range
-    /// comes with the position of its stream in the selection.
-    fn selected_ranges(&self, timestamps: &[i64], passing: Option<&[bool]>) -> Vec<(usize, Range<usize>)> {
-        let mut picked = Vec::with_capacity(self.selection.len());
-        for (position, mut rest) in self.selection.rows().enumerate() {
-            let mut stretches = self.times.stretches();
-            while let Some(&next) = timestamps[rest.clone()].first() {
-                // A metric query may have a stretch for each step, of which a short stream meets one or two.
-                stretches = &stretches[stretches.partition_point(|(_, to)| !is_before(next, *to))..];
-                let Some((from, to)) = stretches.split_off_first() else { break };
-                let start = rest.start + timestamps[rest.clone()].partition_point(|&t| t < from.0);
-                let end = start + timestamps[start..rest.end].partition_point(|&t| is_before(t, *to));
-                match passing {
-                    None if start < end => picked.push((position, start..end)),
-                    None => {}
-                    Some(passing) => picked.extend(true_ranges(passing, start..end).map(|range| (position, range))),
-                }
-                rest.start = end;
-            }
-        }
-        picked
     }
 }

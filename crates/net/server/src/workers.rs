@@ -40,10 +40,13 @@ const PAUSE_MAX: Duration = Duration::from_millis(250);
 /// Work without its types, so that tokio's task implementation is not compiled again for each caller.
 type BoxedWork = Box<dyn FnOnce(&TimeSlice) -> Box<dyn Any + Send> + Send>;
 
+type JobResult = Result<Result<Box<dyn Any + Send>, Interrupt>, BlockingError>;
+
 /// A process's pool for CPU-bound work. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Workers {
     permits: Arc<Semaphore>,
+    concurrency: usize,
     memory: Memory,
 }
 
@@ -78,7 +81,13 @@ impl Workers {
 
     /// Creates a pool that runs up to `concurrency` jobs at a time.
     pub fn new(concurrency: usize) -> Self {
-        Self { permits: Arc::new(Semaphore::new(concurrency.max(1))), memory: Memory::unlimited() }
+        let concurrency = concurrency.max(1);
+        Self { permits: Arc::new(Semaphore::new(concurrency)), concurrency, memory: Memory::unlimited() }
+    }
+
+    /// Returns the number of jobs that run at a time.
+    pub fn concurrency(&self) -> usize {
+        self.concurrency
     }
 
     /// Makes jobs reserve their working memory from `memory`.
@@ -100,17 +109,34 @@ impl Workers {
         Ok(*output.downcast().expect("the output is that of `work`"))
     }
 
-    async fn run_boxed(&self, work: BoxedWork) -> Result<Result<Box<dyn Any + Send>, Interrupt>, BlockingError> {
+    /// Starts `work` from within a job, if a permit is free. Dropping the handle cancels it. Nobody learns of its failure,
+    /// so the caller must be able to do that work itself.
+    pub fn run_if_free(&self, work: impl FnOnce(&TimeSlice) + Send + 'static) -> Option<AbortOnDropHandle<()>> {
+        // A simulation runs one job at a time, on its runtime's thread.
+        let permit = self.permits.clone().try_acquire_owned().ok().filter(|_| !InlineBlocking::is_entered())?;
+        let work: BoxedWork = Box::new(|slice| {
+            work(slice);
+            Box::new(())
+        });
+        let job = self.clone().start(permit, work);
+        Some(AbortOnDropHandle::new(tokio::spawn(async { drop(job.await) })))
+    }
+
+    /// Runs `work` with a `permit`. Dropping the future cancels it.
+    async fn start(self, permit: OwnedSemaphorePermit, work: BoxedWork) -> JobResult {
         let cancelled = Arc::new(AtomicBool::new(false));
         let _guard = CancelOnDrop(cancelled.clone());
+        let job = blocking(move || {
+            let (permit, resumed_at) = (RefCell::new(Some(permit)), Cell::new(Instant::now()));
+            let slice = Rc::new(TimeSlice { workers: self, cancelled, permit, resumed_at });
+            skald_job::run(slice.clone(), || work(&slice))
+        });
+        job.await
+    }
+
+    async fn run_boxed(&self, work: BoxedWork) -> JobResult {
         let workers = self.clone();
-        let start = move |permit: OwnedSemaphorePermit| {
-            blocking(move || {
-                let permit = RefCell::new(Some(permit));
-                let slice = Rc::new(TimeSlice { workers, cancelled, permit, resumed_at: Cell::new(Instant::now()) });
-                skald_job::run(slice.clone(), || work(&slice))
-            })
-        };
+        let start = move |permit| workers.start(permit, work);
         let permits = Arc::clone(&self.permits);
         // A query runs a dozen short jobs in a row, so the extra task below would be a large part of its cost.
         if let Ok(permit) = Arc::clone(&permits).try_acquire_owned() {
@@ -177,6 +203,17 @@ impl TimeSlice {
             self.wait(|| ());
         }
         if self.cancelled.load(Relaxed) { Err(Cancelled) } else { Ok(()) }
+    }
+
+    /// Like [`TimeSlice::check`], for a job that only takes what is free. Returns false if it must end, because it is
+    /// cancelled or another job has waited for its permit.
+    pub fn stays_free(&self) -> bool {
+        if self.resumed_at.get().elapsed() >= TIME_SLICE {
+            drop(self.permit.take());
+            self.permit.replace(self.workers.permits.clone().try_acquire_owned().ok());
+            self.resumed_at.set(Instant::now());
+        }
+        self.permit.borrow().is_some() && !self.cancelled.load(Relaxed)
     }
 
     /// Calls [`Workers::wait`] and starts a new time slice.

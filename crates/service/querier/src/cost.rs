@@ -7,7 +7,9 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use skald_model::Rows;
 use skald_planner::Piece;
+use skald_segment::Matching;
 use skald_wire::pb;
 
 /// Cost of one task.
@@ -67,7 +69,7 @@ pub(crate) enum RowPath {
 pub(crate) struct StagedReads {
     /// Indexes whose streams are loaded by block.
     pub(crate) indexes: AtomicU64,
-    /// Batches of pages in scans.
+    /// Parts of scans, in whose pages the heads or searched columns tell which others are needed.
     pub(crate) scans: AtomicU64,
     /// Batches of pages in the sieves of log queries.
     pub(crate) sieves: AtomicU64,
@@ -186,6 +188,13 @@ impl TaskCost {
             counter.store(0, Relaxed);
         }
         self.plan.lock().clear();
+    }
+
+    /// Counts the rows that the search of a page has left out as processed, and returns the others.
+    pub(crate) fn count_omitted(&self, matching: Matching) -> Rows {
+        add(&self.rows, matching.omitted_rows);
+        add(&self.bytes, matching.omitted_bytes);
+        matching.rows
     }
 
     /// Records `pieces` of a plan that is executed.

@@ -6,7 +6,7 @@
 //! - `executor` decodes it to a typed task and runs it, again if an object or an ingester disappears.
 //! - `exec` has one module per kind of task, which compiles the query and consumes a snapshot.
 //! - `snapshot` is the only way to stored rows. It yields each visible row once, from ingesters and from the bucket,
-//!   which it reads through the caches in `fetcher`.
+//!   which it reads through the `fetcher`. `caches` keeps decoded indexes and summaries.
 //!
 //! `cpu` moves work to the query workers. `cost` has the statistics of one task, and `prometheus` those of the process.
 //!
@@ -20,6 +20,7 @@
 //! - Memory is bounded by limits and the number of sections, not by the number of rows.
 //!
 //! Not here: splitting, request limits, the read API (`query-frontend`).
+mod caches;
 mod cluster;
 mod cost;
 mod cpu;
@@ -42,5 +43,6 @@ pub use cluster::Cluster;
 pub use fetcher::FetchThresholds;
 pub use laggards::Laggards;
 pub use service::{Querier, QuerierParts};
+pub use skald_planner::StoreCost;
 pub use tenant_lists::TenantLists;
 pub use worker::Schedulers;

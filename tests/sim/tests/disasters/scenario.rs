@@ -6,7 +6,7 @@ use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use skald_catalog::MergePolicy;
 use skald_limits::{ByteSize, DemoteLabels, Limits, Period, StreamRetention};
 use skald_model::SegmentFormat;
-use skald_querier::FetchThresholds;
+use skald_querier::{FetchThresholds, StoreCost};
 
 use crate::line::{Label, Line};
 
@@ -150,15 +150,19 @@ impl Scenario {
 
 /// Each threshold is the shipped one, one that some reads of a history pass, or one that all pass.
 fn any_thresholds(rng: &mut SmallRng) -> FetchThresholds {
-    let shipped = FetchThresholds::for_memory(u64::MAX);
+    let shipped = FetchThresholds::new(u64::MAX, StoreCost::BUCKET);
     let mut any = |values: [u64; 3]| values[rng.random_range(0..3)];
     FetchThresholds {
         portion_bytes: any([shipped.portion_bytes, 256 << 10, 32 << 10]),
         undivided_bytes: any([shipped.undivided_bytes, 512 << 10, 0]),
         whole_streams_max: any([shipped.whole_streams_max, 2, 0]),
         first_read_bytes: any([shipped.first_read_bytes, 256, 32]),
-        staged_bytes_min: any([shipped.staged_bytes_min, 1 << 10, 0]),
-        unstaged_pages_max: any([shipped.unstaged_pages_max as u64, 1, 0]) as usize,
-        window_bytes: any([shipped.window_bytes, 16 << 10, 1]),
+        read_ahead_bytes: any([shipped.read_ahead_bytes, 16 << 10, 1]),
+        alone_for: Duration::from_millis(any([shipped.alone_for.as_millis() as u64, 0, 0])),
+        store: StoreCost {
+            request_bytes: any([shipped.store.request_bytes, 1 << 10, 0]),
+            round_trip_bytes: any([shipped.store.round_trip_bytes, 1 << 10, 0]),
+            batch_bytes: any([shipped.store.batch_bytes, 16 << 10, 1 << 10]),
+        },
     }
 }

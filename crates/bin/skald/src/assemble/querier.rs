@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
 use skald_model::SegmentFormat;
-use skald_querier::{Cluster, FetchThresholds, Laggards, Querier, QuerierParts, TenantLists};
+use skald_querier::{Cluster, FetchThresholds, Laggards, Querier, QuerierParts, StoreCost, TenantLists};
 use tokio_util::sync::CancellationToken;
 
 use crate::{process::Process, schedulers};
@@ -30,6 +30,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     };
     let (store, cache) = (process.store().await?, shared.cache(&process.lifecycle, &process.metrics).await?);
     let newest_format = config.compactor.segment_format().unwrap_or(SegmentFormat::NEWEST);
+    let store_cost =
+        if skald_storage::is_remote(&config.storage_config)? { StoreCost::BUCKET } else { StoreCost::DIRECTORY };
     let querier = process.metrics.register(|registry| {
         Querier::start(QuerierParts {
             id: shared.identity.id.clone(),
@@ -37,7 +39,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             cluster,
             store,
             cache,
-            thresholds: FetchThresholds::for_memory(shared.memory.limit()),
+            thresholds: FetchThresholds::new(shared.memory.limit(), store_cost),
             workers: shared.workers.clone(),
             schedulers: {
                 let shared = Arc::clone(&shared);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skald_model::Timestamp;
+use skald_model::{TimeSet, Timestamp, stretch_ns};
 
 use crate::{
     fields::FieldPlan,
@@ -43,14 +43,10 @@ pub struct RangeNeed {
 }
 
 impl RangeNeed {
-    /// Returns whether the step is longer than the range, which leaves gaps between windows.
-    pub fn has_gaps(&self) -> bool {
-        self.grid.has_gaps()
-    }
-
-    /// Returns whether a timestamp between `from` and `to` falls into a window.
-    pub fn is_in_window(&self, timestamp: i64) -> bool {
-        self.grid.locate(timestamp).is_some()
+    /// Returns the times of all windows, if the step is longer than the range and so leaves gaps between them.
+    pub fn windows_with_gaps(&self) -> Option<TimeSet> {
+        let windows = (0..self.grid.steps().count).map(|step| self.grid.window(step));
+        self.grid.has_gaps().then(|| TimeSet::union(windows.map(|(from, to)| stretch_ns(from, to))))
     }
 
     /// Returns how rows with `after < timestamp <= until` fall into windows.

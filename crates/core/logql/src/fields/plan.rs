@@ -2,9 +2,14 @@
 
 mod backward;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, OnceLock},
+};
 
-use skald_model::{DETECTED_LEVEL, HashedSlot, KeyedSlot, LineTest, MetadataRole, MetadataUse, ShapeUse, TestedSlot};
+use skald_model::{
+    DETECTED_LEVEL, HashedSlot, KeyedSlot, LineTest, MetadataRole, MetadataUse, QueryProfile, ShapeUse, TestedSlot,
+};
 
 use super::{
     label_test::LabelTest,
@@ -93,6 +98,8 @@ pub struct FieldPlan {
     /// In the order of the pipeline.
     pub(super) label_tests: Vec<LabelTest>,
     pub(super) sample: Sample,
+    /// All readers of the plan share it, and so the analysis of each page.
+    pub(super) profile: OnceLock<Arc<QueryProfile>>,
 }
 
 impl FieldPlan {
@@ -114,11 +121,6 @@ impl FieldPlan {
     /// Returns the stages that are left for the examples of groups, whose rows have passed the line filters.
     pub fn example_stages(&self) -> LogExpr {
         LogExpr { matchers: Vec::new(), stages: self.stages.clone() }
-    }
-
-    /// Returns whether the query filters stored lines, for which it may need any column.
-    pub fn filters_lines(&self) -> bool {
-        !self.line_filters.is_empty()
     }
 
     /// Returns whether searches for literals decide all its filters on stored lines, so that they need few columns.

@@ -76,6 +76,12 @@ impl Grid {
         self.steps.at(i).saturating_sub(self.offset)
     }
 
+    /// Returns the half-open interval of step `i`'s window, in nanoseconds.
+    pub(crate) fn window(&self, i: usize) -> (i64, i64) {
+        let end = self.window_end(i);
+        (end.saturating_sub(self.range).saturating_add(1), end.saturating_add(1))
+    }
+
     /// Returns the half-open interval that covers all windows, in nanoseconds.
     pub(crate) fn bounds(&self) -> (i64, i64) {
         let first = self.steps.start.saturating_sub(self.range).saturating_sub(self.offset);

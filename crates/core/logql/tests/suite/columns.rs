@@ -12,9 +12,12 @@ use skald_logql::{
     Expr, FieldPlan, FieldQuery, LineConditions, LogEvaluator, LogExpr, LogParams, MetricEvaluator, MetricParams,
     Pipeline, QueryError, RangeNeed, filters_of, parse,
 };
-use skald_model::{CommitVector, Direction, GroupedRows, LineCondition, Rows, SegmentFormat, TenantId, Timestamp};
+use skald_model::{
+    CommitVector, Direction, GroupedRows, LineCondition, Rows, SegmentFormat, TenantId, TimeSet, Timestamp,
+};
 use skald_segment::{
-    Columns, Level, LineSelection, Need, ObjectWriter, PageRead, SectionIndex, SectionKey, WriterOptions, plan_read,
+    Columns, Grouped, Groups, Level, LineSelection, Lines, ObjectWriter, PageGroups, PageRead, PageReader, Precision,
+    Question, SectionIndex, SectionKey, WriterOptions, plan_read, plan_streams,
 };
 
 use crate::{
@@ -29,7 +32,7 @@ pub(crate) const FORMATS: [SegmentFormat; 2] = [SegmentFormat::V1, SegmentFormat
 /// Rows stored as a folded object.
 pub(crate) struct Stored {
     object: Bytes,
-    index: SectionIndex,
+    pub(crate) index: SectionIndex,
 }
 
 fn cut(object: &Bytes, range: &Range<u64>) -> Bytes {
@@ -56,37 +59,33 @@ impl Stored {
         plan_read(&self.index, &|_| true, from, to, &Columns::ALL).pages
     }
 
-    pub(crate) fn fetch(&self, page: &PageRead) -> Vec<Bytes> {
-        page.ranges.iter().map(|range| cut(&self.object, range)).collect()
+    /// Asks a page as a scan does: it gets only the bytes that it names before its answer.
+    fn ask<Q: Question>(&self, page: &PageRead, mut question: Q) -> Q::Answer {
+        let mut reader = PageReader::new(page.clone());
+        while let Some(lack) = reader.lacks(&mut question).unwrap() {
+            let bytes: Vec<Bytes> = lack.ranges.iter().map(|range| cut(&self.object, range)).collect();
+            reader.supply(lack, &mut bytes.into_iter());
+        }
+        reader.answer(&mut question).unwrap()
     }
 
     /// Returns the pages for a range selector, with lines only if it needs them.
     pub(crate) fn pages_of(&self, need: &RangeNeed) -> Vec<PageRead> {
         let lines = if need.needs_lines { LineSelection::Whole } else { LineSelection::None };
-        plan_read(&self.index, &|_| true, need.from, need.to, &Columns { lines, ..Columns::ALL }).pages
+        let times = need.windows_with_gaps().unwrap_or_else(|| TimeSet::from((need.from, need.to)));
+        plan_streams(&self.index, &self.index.streams().all(), &times, &Columns { lines, ..Columns::ALL }).pages
     }
 
-    /// Groups a page as a querier does, from only the chunks that it asks for. Returns `None` if it has no columns.
+    /// Groups a page as a querier does. Returns `None` if it has no columns.
     pub(crate) fn groups(&self, page: &PageRead, need: &RangeNeed, reader: &mut FieldQuery) -> Option<GroupedRows> {
-        let condition = self.condition(&need.selector);
-        let (mut page, mut fetched) = (page.clone(), Vec::new());
-        page.defer();
-        loop {
-            let missing = page.missing(&fetched, Need::Groups(&condition, reader)).unwrap();
-            if missing.is_empty() {
-                break;
-            }
-            let bytes: Vec<Bytes> = missing.iter().map(|range| cut(&self.object, range)).collect();
-            page.supply(&mut fetched, missing.into_iter().zip(bytes).collect());
+        self.grouped(page, &self.condition(&need.selector), reader).map(|mut found| found.groups.remove(0))
+    }
+
+    fn grouped(&self, page: &PageRead, condition: &LineCondition, reader: &mut FieldQuery) -> Option<PageGroups> {
+        match self.ask(page, Groups { condition, readers: std::slice::from_mut(reader), precision: Precision::Exact }) {
+            Grouped::Groups(groups) => Some(groups),
+            Grouped::Rows(_) => None,
         }
-        if !need.needs_lines {
-            let mut metadata = page.open_metadata(&fetched).unwrap()?;
-            metadata.selection.retain(|_, timestamp| need.is_in_window(timestamp));
-            return Some(metadata.groups(reader).unwrap());
-        }
-        let mut columns = page.open(&fetched).unwrap()?;
-        columns.selection.retain(|_, timestamp| need.is_in_window(timestamp));
-        Some(columns.groups(&condition, reader).unwrap())
     }
 
     pub(crate) fn condition(&self, log: &LogExpr) -> LineCondition {
@@ -131,7 +130,7 @@ pub(crate) fn push_stored(
         let mut reader = need.fields.clone().map(|plan| FieldQuery::new(plan).unwrap());
         for page in stored.pages_of(&need) {
             let Some(rows) = reader.as_mut().and_then(|reader| stored.groups(&page, &need, reader)) else {
-                evaluator.push(need.index, &page.decode_matching(&stored.fetch(&page), &condition).unwrap().rows)?;
+                evaluator.push(need.index, &stored.ask(&page, Lines { condition: &condition, among: None }).rows)?;
                 continue;
             };
             saved.set(saved.get() + u32::from(rows.examples.len() * 4 < rows.groups.len()));
@@ -259,17 +258,16 @@ pub(crate) fn select_stored(stored: &Stored, log: &LogExpr, selective: &Cell<u32
     let mut reader = FieldPlan::of_filters(&filters).map(|plan| FieldQuery::new(Arc::new(plan)).unwrap());
     let mut batches = Vec::new();
     for page in stored.pages(Timestamp(SECOND), Timestamp(45 * SECOND)) {
-        let fetched = stored.fetch(&page);
-        let Some((mut columns, reader)) = page.open(&fetched).unwrap().zip(reader.as_mut()) else {
-            batches.push(page.decode_matching(&fetched, &condition).unwrap().rows);
+        let Some(grouped) = reader.as_mut().and_then(|reader| stored.grouped(&page, &condition, reader)) else {
+            batches.push(stored.ask(&page, Lines { condition: &condition, among: None }).rows);
             continue;
         };
-        let before = columns.selection.len();
-        let (grouped, mut passed) = (columns.groups(&condition, reader).unwrap(), Vec::new());
+        let PageGroups { searched: before, groups, mut rows, .. } = grouped;
+        let mut passed = Vec::new();
         let stages = FieldPlan::of_filters(&filters).unwrap().example_stages();
-        Pipeline::compile(&stages, Timestamp(0)).unwrap().select(&grouped.examples, &mut passed).unwrap();
-        columns.selection.retain(|row, _| passed.contains(&grouped.groups[row]));
-        let selected = [columns.rows().unwrap()];
+        Pipeline::compile(&stages, Timestamp(0)).unwrap().select(&groups[0].examples, &mut passed).unwrap();
+        rows.retain(|row, _| passed.contains(&groups[0].groups[row]));
+        let selected = [stored.ask(&page, Lines { among: Some(&rows), ..Lines::all() }).rows];
         selective.set(selective.get() + u32::from((1..before).contains(&selected[0].len())));
         // An extra row would move the query's horizon past rows of its result.
         if found(log, &selected).len() != selected[0].len() {

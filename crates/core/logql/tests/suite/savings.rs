@@ -66,7 +66,7 @@ impl Page {
         let page = &stored.pages_of(&need)[0];
         let grouped = stored.groups(page, &need, &mut reader).expect("the page has columns");
         let count = grouped.examples.len();
-        assert!(count <= groups_max, "{query}: {count} groups; format 2: {}", page.is_in_lanes());
+        assert!(count <= groups_max, "{query}: {count} groups in {:?}", stored.index.format());
     }
 
     /// Checks that a row is in the same series whether it comes from columns or as a line.

@@ -1,29 +1,30 @@
-//! The findings of a staged read, which a page keeps so that its shapes are analysed only once for a query.
+//! The findings of a dry run, which the real one takes over so that the shapes of a page are analysed once for a query.
 
-use std::{any::Any, sync::Arc};
+use std::sync::Arc;
 
 use skald_model::ShapeUse;
 
 use super::places::Places;
 
+/// A query's use of each code's lines. `None` means that it reads them whole.
+pub(super) type Uses = Vec<Option<Arc<ShapeUse>>>;
+
 /// The findings about a page for one query.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Analysis {
-    /// The [identity](skald_model::FieldReader::identity) of the query's readers.
-    pub(super) reader: Arc<dyn Any + Send + Sync>,
-    /// The query's use of each code, if it was needed.
-    pub(super) uses: Option<Vec<Option<Arc<ShapeUse>>>>,
+    /// The query's use of all codes, if it was needed.
+    pub(super) uses: Option<Uses>,
     /// The same for its line filters.
-    pub(super) filtered: Option<Vec<Option<Arc<ShapeUse>>>>,
-    /// For each of its line tests, the places of each literal. Empty if they were not needed.
-    pub(super) places: Vec<Vec<Places>>,
-    pub(super) needs: Needs,
+    pub(super) filtered: Option<Uses>,
+    /// For its first line tests, the places of each literal.
+    pub(super) places: Vec<Arc<[Places]>>,
 }
 
-/// The chunks that an operation on a page reads, apart from its description.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Needs {
-    /// The numbers of payloads, ascending.
-    pub(crate) payloads: Vec<usize>,
-    pub(crate) exact_timestamps: bool,
+impl Analysis {
+    /// Returns the approximate memory that the page holds for it.
+    pub(crate) fn heap_bytes(&self) -> usize {
+        let uses = self.uses.iter().chain(&self.filtered).map(|uses| size_of_val(&uses[..]));
+        let places = self.places.iter().flat_map(|places| places.iter());
+        uses.chain(places.map(|places| places.of_code.len() + size_of_val(&places.searches[..]))).sum()
+    }
 }

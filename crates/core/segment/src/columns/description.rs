@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use skald_model::{SegmentFormat, varint::Reader};
 
-use super::{analysis::Analysis, directory::PageFields, offsets::SharedOffsets, shapes::SectionShapes};
+use super::{directory::PageFields, offsets::SharedOffsets, shapes::SectionShapes};
 use crate::{codec, error::Fault, format::EXPANDED_BYTES_MAX};
 
 const MALFORMED: Fault = Fault::Malformed("description of a page");
@@ -29,7 +29,6 @@ pub(crate) struct Description {
     /// The heads of the codes and the columns.
     columns: Bytes,
     offsets: SharedOffsets,
-    analysis: OnceLock<Analysis>,
 }
 
 impl Description {
@@ -38,19 +37,12 @@ impl Description {
         let mut reader = Reader::new(bytes);
         let flags = reader.u8().filter(|&flags| flags <= HAS_WHOLE_LINES | HAS_SKETCHES)?;
         let shapes = SectionShapes::decode_page(&mut reader, flags & HAS_WHOLE_LINES != 0)?;
-        Some(Self { flags, shapes, columns: bytes.slice(reader.position()..), offsets, analysis: OnceLock::new() })
+        Some(Self { flags, shapes, columns: bytes.slice(reader.position()..), offsets })
     }
 
     pub(crate) fn page(&self) -> PageFields<'_> {
-        let Self { flags, shapes, columns, offsets, analysis } = self;
-        PageFields {
-            shapes,
-            head: columns,
-            offsets: Some(&**offsets),
-            format: SegmentFormat::V2,
-            flags: *flags,
-            analysis: Some(analysis),
-        }
+        let Self { flags, shapes, columns, offsets } = self;
+        PageFields { shapes, head: columns, offsets: Some(&**offsets), format: SegmentFormat::V2, flags: *flags }
     }
 }
 
@@ -92,14 +84,14 @@ impl PlannedShapes {
         Description::decode(&(self.head[0] == IN_HEAD).then(|| self.head.slice(1..))?, self.offsets.clone())
     }
 
-    /// Forgets the decoded description if it takes more than `bytes_max`. Returns the bytes that remain.
-    pub(crate) fn trim(&mut self, bytes_max: usize) -> usize {
-        let bytes = self.known().map_or(0, |known| known.shapes.heap_bytes() + known.columns.len());
-        if bytes <= bytes_max {
-            return bytes;
-        }
+    /// Returns the memory of the decoded description.
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.known().map_or(0, |known| known.shapes.heap_bytes() + known.columns.len())
+    }
+
+    /// Forgets the decoded description.
+    pub(crate) fn forget(&mut self) {
         self.decoded.take();
-        0
     }
 
     /// Returns the description if an earlier call of [`PlannedShapes::description`] has decoded it.

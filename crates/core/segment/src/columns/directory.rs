@@ -4,11 +4,11 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use skald_model::{
-    FieldReader, SegmentFormat,
+    SegmentFormat,
     varint::{self, Reader},
 };
 
-use super::{analysis::Analysis, offsets::HeadOffsets, shapes::SectionShapes};
+use super::{offsets::HeadOffsets, shapes::SectionShapes};
 
 /// Memory of a [`Head`] apart from its bytes, with the offsets of a typical number of columns.
 const HEAD_OVERHEAD_BYTES: usize = size_of::<Bytes>() + HeadOffsets::heap_bytes(24);
@@ -45,19 +45,12 @@ pub(crate) struct PageFields<'a> {
     pub(super) format: SegmentFormat,
     /// The flags of a [description](super::description).
     pub(super) flags: u8,
-    pub(super) analysis: Option<&'a OnceLock<Analysis>>,
 }
 
 impl<'a> PageFields<'a> {
-    /// Returns the analysis that was made for `reader`, or for one like it.
-    pub(super) fn analysis(self, reader: &dyn FieldReader) -> Option<&'a Analysis> {
-        let analysis = self.analysis?.get()?;
-        Arc::ptr_eq(&analysis.reader, &reader.identity()?).then_some(analysis)
-    }
-
     /// Describes a page that is in no index.
     pub(crate) fn new(shapes: &'a SectionShapes, head: &'a [u8]) -> Self {
-        Self { shapes, head, offsets: None, format: SegmentFormat::V1, flags: 0, analysis: None }
+        Self { shapes, head, offsets: None, format: SegmentFormat::V1, flags: 0 }
     }
 }
 

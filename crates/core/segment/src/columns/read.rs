@@ -6,8 +6,7 @@
 //! - `template`, `literal`, `locator`: the fixed texts of a shape's lines, and the values that a searched text can touch.
 //! - `search_plan`: those values for all shapes, and for all texts of a condition.
 //! - `page_shape`: a shape as a query sees it.
-//! - `projection`: the slots that a query reads, and thus the payloads to fetch.
-//! - `needs`: the same for format 2, and the shapes that filters rule out.
+//! - `projection`: the slots that a query reads.
 //! - `naming`, `listed`: the detected fields of the slots, and the values that the head lists.
 //! - `known`: the shapes and values that a survey has read.
 //!
@@ -21,10 +20,13 @@
 //! - `digest`: hashes the values that only tell series apart.
 //! - `restore`, `lengths`: restore the lines, or only their lengths.
 //! - `summary`, `sink`: report features and values, for patterns and detected fields.
+//!
+//! The bytes to fetch follow from a `dry_run` of the operation itself.
 
 mod column_heads;
 mod cursor;
 mod digest;
+mod dry_run;
 mod filter;
 mod group;
 mod hits;
@@ -36,7 +38,6 @@ mod literal;
 mod locator;
 mod members;
 mod naming;
-mod needs;
 mod open;
 mod outcomes;
 mod page_head;
@@ -53,11 +54,13 @@ mod summary;
 mod template;
 mod typed_search;
 
+pub(crate) use dry_run::Loads;
 pub(crate) use keyed::{KeyedGroups, KeyedPartition};
 pub(crate) use known::KnownLines;
 pub(crate) use listed::{Destination, HeadSummary};
 pub(crate) use open::OpenPage;
 pub(crate) use outcomes::Outcomes;
 pub(crate) use partition::Partition;
+pub(crate) use projection::Projection;
 pub use selection::Selection;
 pub use sink::ValueSink;

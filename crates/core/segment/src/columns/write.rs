@@ -165,7 +165,7 @@ fn restores(description: &Bytes, payloads: &[Payload], lines: &ColumnBuilder, ti
     let Some(description) = Description::decode(description, SharedOffsets::default()) else { return false };
     let chunks = payloads.iter().map(|payload| Some((payload.stored.clone().into(), crc32fast::hash(&payload.stored))));
     let all = Selection::all(timestamps.to_vec());
-    OpenPage::described(description.page(), Payloads::numbered(chunks), all.len(), lines.bytes.len() as u64)
+    OpenPage::new(description.page(), Payloads::numbered(chunks), 0, all.len(), lines.bytes.len() as u64)
         .is_ok_and(|mut page| page.locate_rows().is_ok() && page.restores(&all, lines))
 }
 

@@ -1,9 +1,8 @@
 //! Completes restored lines with the streams, timestamps and metadata of their rows.
 
-use bytes::Bytes;
 use skald_model::{LineColumn, MetadataCollector, MetadataColumn, Rows, StreamRun};
 
-use super::{PageRead, PlannedChunk};
+use super::{Fetched, PageRead, PlannedChunk};
 use crate::{
     chunk_encoding::MetadataValues,
     columns::Selection,
@@ -15,7 +14,7 @@ impl PageRead {
     /// Assembles the rows of `selection`, with all planned columns.
     pub(super) fn whole_rows(
         &self,
-        fetched: &[Bytes],
+        fetched: Fetched<'_>,
         selection: &Selection,
         lines: LineColumn,
     ) -> Result<Rows, SegmentError> {
@@ -30,7 +29,7 @@ impl PageRead {
     /// Reads the metadata columns whose keys are `selected`.
     pub(super) fn metadata(
         &self,
-        fetched: &[Bytes],
+        fetched: Fetched<'_>,
         selected: impl Fn(&str) -> bool,
     ) -> Result<Vec<(&PlannedChunk, MetadataValues)>, SegmentError> {
         let mut columns = Vec::new();

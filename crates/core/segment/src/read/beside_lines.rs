@@ -2,7 +2,7 @@
 
 use skald_model::Labels;
 
-use super::{PageRead, joined_ranges};
+use super::{PageRead, ranges_of};
 use crate::page::Column;
 
 impl PageRead {
@@ -19,9 +19,9 @@ impl PageRead {
     /// Returns a read of the same rows that has only their timestamps and metadata.
     #[must_use]
     pub fn without_lines(&self) -> Self {
-        let mut read = Self { blank_lines: false, ..self.clone() };
+        let mut read = Self { blank_lines: false, reads_lines: false, ..self.clone() };
         read.chunks.retain(|planned| matches!(planned.chunk.column, Column::Timestamps | Column::Metadata(_)));
-        read.ranges = joined_ranges(&read.chunks, 0);
+        read.ranges = ranges_of(&read.chunks);
         read
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use skald_model::{Labels, LineCondition, Rows, StreamRun};
 
-use super::{ColumnPage, PageRead, text::TextPage};
+use super::{ColumnPage, Fetched, PageRead, Precision, text::TextPage};
 use crate::{append::RowsAppender, columns::Selection, error::SegmentError, page::Column};
 
 /// The selected rows of a page that may meet a condition.
@@ -26,18 +26,21 @@ impl PageRead {
     /// # Errors
     /// If the bytes are corrupt, or use an unknown encoding or codec. Other pages of the section are unaffected.
     pub fn decode(&self, fetched: &[Bytes]) -> Result<Rows, SegmentError> {
-        Ok(self.decode_matching(fetched, &LineCondition::Always)?.rows)
+        Ok(self.decode_matching(Fetched::new(&self.ranges, fetched), &LineCondition::Always)?.rows)
     }
 
     /// Like [`PageRead::decode`], but may leave out rows whose lines do not meet `condition`.
-    ///
-    /// # Errors
-    /// As [`PageRead::decode`].
-    pub fn decode_matching(&self, fetched: &[Bytes], condition: &LineCondition) -> Result<Matching, SegmentError> {
-        match self.open(fetched)? {
-            Some(page) => self.decode_columns(page, condition),
-            None => self.decode_text(fetched, condition),
+    pub(super) fn decode_matching(
+        &self,
+        fetched: Fetched<'_>,
+        condition: &LineCondition,
+    ) -> Result<Matching, SegmentError> {
+        self.check_encoding()?;
+        if !self.has_columns() {
+            return self.decode_text(fetched, condition);
         }
+        let selected = self.select(fetched, Precision::Exact)?;
+        self.decode_columns(self.open(fetched, selected)?, condition)
     }
 
     fn decode_columns(&self, mut page: ColumnPage<'_>, condition: &LineCondition) -> Result<Matching, SegmentError> {
@@ -51,7 +54,7 @@ impl PageRead {
         Ok(Matching { rows: page.rows()?, omitted_rows, omitted_bytes })
     }
 
-    fn decode_text(&self, fetched: &[Bytes], condition: &LineCondition) -> Result<Matching, SegmentError> {
+    fn decode_text(&self, fetched: Fetched<'_>, condition: &LineCondition) -> Result<Matching, SegmentError> {
         let passing = self.passing(fetched)?;
         if let Some(passing) = &passing
             && !self.selection.rows().any(|rows| passing[rows].contains(&true))
@@ -69,8 +72,8 @@ impl PageRead {
             return Ok(Matching { rows: Rows::default(), omitted_rows, omitted_bytes });
         }
 
-        let timestamps = self.all_timestamps(fetched)?;
-        let picked = self.selected_ranges(&timestamps, passing.as_deref());
+        let timestamps = self.timestamps(fetched)?;
+        let picked = self.selected_ranges(&self.times, &timestamps, passing.as_deref());
         let Some(((_, first_run), (_, last_run))) = picked.first().zip(picked.last()) else {
             return Ok(Matching::default());
         };
@@ -95,7 +98,7 @@ impl PageRead {
     /// Decodes the rows in `ranges` that have one of the `hits` in the text of `page`.
     fn decode_found(
         &self,
-        fetched: &[Bytes],
+        fetched: Fetched<'_>,
         mut page: TextPage,
         hits: &[usize],
         timestamps: Vec<i64>,
@@ -117,7 +120,7 @@ impl PageRead {
 
     fn decode_chunks(
         &self,
-        fetched: &[Bytes],
+        fetched: Fetched<'_>,
         page: &mut TextPage,
         is_wanted: impl Fn(Column) -> bool,
     ) -> Result<(), SegmentError> {

@@ -2,10 +2,9 @@
 
 use std::{fmt, ops::Range, sync::Arc};
 
-use bytes::Bytes;
 use skald_model::DEMOTED_VALUE;
 
-use super::PageRead;
+use super::{Fetched, PageRead, PlannedChunk};
 use crate::{chunk_encoding::MetadataValues, error::SegmentError};
 
 type Predicate = dyn Fn(&[u8]) -> bool + Send + Sync;
@@ -37,13 +36,17 @@ impl PageRead {
         self.tests = applying.cloned().collect();
     }
 
-    /// Returns whether a test reads the metadata `key`.
-    pub(super) fn is_tested(&self, key: &str) -> bool {
-        self.tests.iter().any(|test| *test.name == *key)
+    /// Returns the chunks that the tests read.
+    pub(super) fn tested_chunks(&self) -> impl Iterator<Item = &PlannedChunk> {
+        self.tests.iter().filter_map(|test| self.chunk_of_key(&test.name))
+    }
+
+    fn chunk_of_key(&self, name: &str) -> Option<&PlannedChunk> {
+        self.chunks.iter().find(|planned| planned.key.as_deref() == Some(name))
     }
 
     /// Returns, for each row of the page, whether it passes the tests. Returns `None` if there are no tests.
-    pub(super) fn passing(&self, fetched: &[Bytes]) -> Result<Option<Vec<bool>>, SegmentError> {
+    pub(super) fn passing(&self, fetched: Fetched<'_>) -> Result<Option<Vec<bool>>, SegmentError> {
         if self.tests.is_empty() {
             return Ok(None);
         }
@@ -51,8 +54,7 @@ impl PageRead {
         for RowTest { name, passes } in &self.tests {
             let streams = self.selection.iter().filter(|(labels, _)| labels.get(name) == Some(DEMOTED_VALUE));
             let rows = streams.flat_map(|(_, range)| range.clone());
-            let chunk = self.chunks.iter().find(|planned| planned.key.as_ref() == Some(name));
-            match chunk.map(|planned| self.metadata_values(planned, fetched)).transpose()? {
+            match self.chunk_of_key(name).map(|planned| self.metadata_values(planned, fetched)).transpose()? {
                 Some(MetadataValues::Coded(coded)) => {
                     let by_code: Vec<bool> = coded.values().map(&**passes).collect();
                     rows.for_each(|row| passing[row] &= by_code[usize::from(coded.code(row))]);

@@ -3,60 +3,17 @@
 //! A metadata key is read like a column of fields. Its values are tested, sampled and hashed once for each entry of its
 //! dictionary, and split the rows only as far as the query can tell them apart.
 
-use bytes::Bytes;
 use hashbrown::HashMap;
-use skald_model::{FieldReader, GroupedRows, Labels, LineColumn, MetadataRole, MetadataUse, Outcome, Rows, StreamRun};
+use skald_model::{
+    Converter, FieldReader, GroupedRows, Labels, LineColumn, MetadataRole, MetadataUse, Outcome, Rows, StreamRun,
+};
 
-use super::{PageRead, PlannedChunk};
+use super::{Fetched, PageRead, PlannedChunk};
 use crate::{
     chunk_encoding::{DICTIONARY, MetadataValues},
     columns::{KeyedGroups, KeyedPartition, Outcomes, Partition, Selection},
     error::SegmentError,
 };
-
-/// An open page whose lines are not read.
-pub struct MetadataPage<'a> {
-    read: &'a PageRead,
-    fetched: &'a [Bytes],
-    /// The currently selected rows.
-    pub selection: Selection,
-}
-
-impl PageRead {
-    /// Opens the page without its lines, and selects the rows that [`PageRead::decode`] would return. Returns `None` if
-    /// no metadata is read.
-    ///
-    /// # Errors
-    /// As [`PageRead::decode`].
-    pub fn open_metadata<'a>(&'a self, fetched: &'a [Bytes]) -> Result<Option<MetadataPage<'a>>, SegmentError> {
-        self.check_encoding()?;
-        if self.chunks.iter().all(|planned| planned.key.is_none()) {
-            return Ok(None);
-        }
-        Ok(Some(MetadataPage { read: self, fetched, selection: self.selected_rows(fetched)? }))
-    }
-}
-
-impl MetadataPage<'_> {
-    /// Returns the selected rows' share of the metadata that is read, in bytes after decompression.
-    pub fn selected_bytes(&self) -> u64 {
-        let metadata = self.read.chunks.iter().filter(|planned| planned.key.is_some());
-        let bytes: u64 = metadata.map(|planned| planned.chunk.raw_len).sum();
-        bytes.saturating_mul(self.selection.len() as u64).div_ceil(self.read.rows.max(1) as u64)
-    }
-
-    /// Groups the selected rows by the labels and metadata that `reader` reads. Its query must not read lines.
-    ///
-    /// # Errors
-    /// As [`PageRead::decode`].
-    pub fn groups(&mut self, reader: &mut dyn FieldReader) -> Result<GroupedRows, SegmentError> {
-        let names = self.read.names();
-        reader.begin_page(&names);
-        let mut labels = LabelColumns::new(self.read, self.fetched, names, reader);
-        labels.test(&mut self.selection, reader)?;
-        labels.groups(&self.selection, Vec::new(), reader)
-    }
-}
 
 /// A metadata key that a query reads.
 struct ReadKey<'a> {
@@ -68,7 +25,7 @@ struct ReadKey<'a> {
 /// The stream labels and the metadata of a page that a query reads.
 pub(super) struct LabelColumns<'a> {
     read: &'a PageRead,
-    fetched: &'a [Bytes],
+    fetched: Fetched<'a>,
     /// The names of both, sorted.
     names: Vec<&'a str>,
     /// The keys that are not decoded yet.
@@ -78,34 +35,37 @@ pub(super) struct LabelColumns<'a> {
 }
 
 impl<'a> LabelColumns<'a> {
-    /// `reader` must have begun the page with its `names`.
-    pub(super) fn new(
-        read: &'a PageRead,
-        fetched: &'a [Bytes],
-        mut names: Vec<&'a str>,
-        reader: &dyn FieldReader,
-    ) -> Self {
-        names.retain(|name| reader.reads_label(name));
+    /// Begins the page for `reader`. A dry run notes the metadata here, and then goes on as if there were none.
+    pub(super) fn begin(read: &'a PageRead, fetched: Fetched<'a>, reader: &mut dyn FieldReader) -> Self {
+        let mut names = read.names();
+        reader.begin_page(&names);
+        names.retain(|name| reader.label_use(name).is_some());
         let of_streams = read.selection.names();
         let mut pending = Vec::new();
         for planned in &read.chunks {
-            let Some(key) = planned.key.as_deref().filter(|key| names.binary_search(key).is_ok()) else { continue };
+            let Some((key, used)) = planned.key.as_deref().and_then(|key| Some((key, reader.label_use(key)?))) else {
+                continue;
+            };
             // Beside a stream label of its name, metadata is renamed, or stands for that label if it is demoted.
             let is_label = of_streams.binary_search(&key).is_ok();
-            pending.push((planned, if is_label { MetadataUse::COMPARED } else { reader.metadata_use(key) }));
+            pending.push((planned, if is_label { MetadataUse::COMPARED } else { used }));
+        }
+        if fetched.is_dry_run() {
+            fetched.note(pending.drain(..).map(|(planned, _)| planned.range()));
         }
         Self { read, fetched, names, pending, keys: Vec::new(), outcomes: Outcomes::default() }
     }
 
     /// Runs the tests of `reader` on metadata, and deselects the rows that they drop.
     pub(super) fn test(&mut self, selection: &mut Selection, reader: &mut dyn FieldReader) -> Result<(), SegmentError> {
+        let Some(tests) = reader.label_tests() else { return Ok(()) };
         for (planned, used) in std::mem::take(&mut self.pending) {
             let Some(test) = used.test.filter(|_| !selection.is_empty()) else {
                 self.pending.push((planned, used));
                 continue;
             };
             let values = self.read.metadata_values(planned, self.fetched)?;
-            let outcome = |value: &[u8]| match reader.test(test, value) {
+            let outcome = |value: &[u8]| match tests.test(test, value) {
                 Outcome::Dropped if used.is_only_source => Some(Outcome::Dropped),
                 _ if value.is_empty() => None,
                 outcome => Some(outcome),
@@ -132,20 +92,22 @@ impl<'a> LabelColumns<'a> {
         mut self,
         selection: &Selection,
         lengths: Vec<f64>,
-        reader: &dyn FieldReader,
+        reader: &mut dyn FieldReader,
     ) -> Result<GroupedRows, SegmentError> {
         if selection.is_empty() {
             return Ok(GroupedRows::default());
         }
         let mut samples = lengths;
         let partition = self.split(selection, reader, &mut samples)?;
-        let mut keyed_partition = KeyedPartition::new(partition, reader.keyed_labels());
+        let mut keyed_partition = KeyedPartition::new(partition, reader.profile().keyed_labels);
         self.split_by_keys(selection, &mut keyed_partition);
         let mut groups = keyed_partition.finish(selection);
         self.add_keys(&mut groups);
         let mut rows = GroupedRows { samples, ..GroupedRows::default() };
         let firsts = groups.into_rows(selection, &mut rows);
-        self.add_digests(selection, &firsts, reader, &mut rows);
+        if let Some(converter) = reader.converter() {
+            self.add_digests(selection, &firsts, converter, &mut rows);
+        }
         rows.examples = self.examples(&selection.gather(&firsts), LineColumn::blank(firsts.len()))?;
         Ok(rows)
     }
@@ -154,9 +116,15 @@ impl<'a> LabelColumns<'a> {
     pub(super) fn split(
         &mut self,
         selection: &Selection,
-        reader: &dyn FieldReader,
+        reader: &mut dyn FieldReader,
         samples: &mut Vec<f64>,
     ) -> Result<Partition, SegmentError> {
+        // The rows of a stand-in belong to no stream.
+        if self.fetched.is_dry_run() {
+            return Ok(Partition::of_runs([(selection.len(), 0)].into_iter()));
+        }
+        let parses_lines = reader.profile().parses_lines;
+        let converter = reader.converter();
         for (planned, used) in std::mem::take(&mut self.pending) {
             self.keys.push(ReadKey { planned, used, values: self.read.metadata_values(planned, self.fetched)? });
         }
@@ -165,13 +133,14 @@ impl<'a> LabelColumns<'a> {
             match used.role {
                 MetadataRole::Compared => split_by_value(values, selection, &mut partition),
                 MetadataRole::Sampled => {
-                    *samples = map_values(values, selection, |value| reader.sample(value).unwrap_or(f64::NAN));
+                    let sample = |value: &[u8]| converter.as_ref()?.sample(value);
+                    *samples = map_values(values, selection, |value| sample(value).unwrap_or(f64::NAN));
                     // The query must see a value that does not convert, to report its own error for it.
                     let value_of = value_of(values);
                     let unconverted = (0..samples.len()).filter(|&index| samples[index].is_nan());
                     partition.split(unconverted.map(|index| (index, value_of(selection.rows()[index]))));
                 }
-                MetadataRole::Hashed(_) if used.test.is_none() && !reader.parses_lines() => {}
+                MetadataRole::Hashed(_) if used.test.is_none() && !parses_lines => {}
                 // A missing value meets no test, and leaves its name to a field of the line.
                 MetadataRole::Tested | MetadataRole::Hashed(_) => {
                     let is_missing = map_values(values, selection, <[u8]>::is_empty);
@@ -210,7 +179,7 @@ impl<'a> LabelColumns<'a> {
         &self,
         selection: &Selection,
         firsts: &[u32],
-        reader: &dyn FieldReader,
+        converter: &dyn Converter,
         rows: &mut GroupedRows,
     ) {
         let mut sums: Vec<u128> = Vec::new();
@@ -221,7 +190,7 @@ impl<'a> LabelColumns<'a> {
             }
             sums.resize(selection.len(), 0);
             let add = |index: usize, hash: u128| sums[index] = sums[index].wrapping_add(hash);
-            each_value(values, selection, |value| reader.digest(name_hash, value), add);
+            each_value(values, selection, |value| converter.digest(name_hash, value), add);
         }
         if sums.is_empty() {
             return;
@@ -235,6 +204,9 @@ impl<'a> LabelColumns<'a> {
 
     /// Completes the `lines` of the `examples` with their streams and the metadata that is read.
     pub(super) fn examples(self, examples: &Selection, lines: LineColumn) -> Result<Rows, SegmentError> {
+        if self.fetched.is_dry_run() {
+            return Ok(Rows::default());
+        }
         let columns = self.keys.into_iter().map(|key| (key.planned, key.values)).collect();
         self.read.assemble(examples, lines, columns)
     }

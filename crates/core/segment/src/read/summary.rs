@@ -3,7 +3,7 @@
 use skald_model::{DEMOTED_VALUE, Labels};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{ColumnPage, PageRead, PlannedChunk, joined_ranges};
+use super::{ColumnPage, PageRead, PlannedChunk, ranges_of};
 use crate::{
     chunk_encoding::MetadataValues,
     columns::{Destination, HeadSummary, PageFields, ValueSink},
@@ -80,16 +80,7 @@ impl PageRead {
     }
 
     fn begin_page(&self, sink: &mut dyn ValueSink) {
-        let keys: Vec<&str> = self.chunks.iter().filter_map(|planned| planned.key.as_deref()).collect();
-        sink.begin_page(&keys);
-    }
-
-    /// Spares a page in lanes the decoding of its timestamps, if its time ranges select all rows of its streams. See
-    /// [`PageRead::ignore_times`]. They are still fetched, for the columns that refer to them.
-    pub fn skip_times(&mut self) {
-        if self.is_in_lanes() && self.has_columns() && self.times.contains((self.span.0, self.span.1.next())) {
-            self.ignore_times();
-        }
+        sink.begin_page(&self.metadata_keys().collect::<Vec<_>>());
     }
 
     /// Drops the payloads of fields from `end` on.
@@ -97,7 +88,7 @@ impl PageRead {
         if self.shapes.is_some() {
             self.chunks
                 .retain(|planned| !matches!(planned.chunk.column, Column::Payload(number) if number as usize >= end));
-            self.ranges = joined_ranges(&self.chunks, 0);
+            self.ranges = ranges_of(&self.chunks);
             self.is_summarised = true;
         }
         let Some(planned) = self.chunk(Column::Fields) else { return };
@@ -113,7 +104,12 @@ impl PageRead {
     pub(crate) fn selects_every_row(&self) -> bool {
         self.selection.rows().map(|rows| rows.len()).sum::<usize>() == self.rows
             && self.tests.is_empty()
-            && self.times.contains((self.span.0, self.span.1.next()))
+            && self.selects_all_times()
+    }
+
+    /// Returns whether the time ranges leave out no row of the selected streams.
+    pub(super) fn selects_all_times(&self) -> bool {
+        self.times.contains((self.span.0, self.span.1.next()))
     }
 
     /// Returns selected streams that stand for all others in the names of fields. A label renames a field of the same

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use proptest::prelude::*;
 use skald_model::{
-    Excerpt, FieldReader, Labels, LineCondition, LineKind, LineShape, Rows, SegmentFormat, ShapeUse, TimeSet, Timestamp,
+    Excerpt, FieldReader, Labels, LineCondition, LineKind, LineShape, MetadataUse, QueryProfile, Rows, SegmentFormat,
+    ShapeUse, TimeSet, Timestamp,
 };
 use skald_segment::*;
 
@@ -77,9 +78,7 @@ fn absent_literals_skip_the_page() {
     let all = index.streams().all();
     let times = TimeSet::union([(Timestamp::MIN, Timestamp::MAX)]);
     let page = plan_streams(&index, &all, &times, &Columns::ALL).pages.remove(0);
-    let fetched: Vec<Bytes> = page.ranges.iter().map(|range| cut(&object, range)).collect();
-    let found =
-        |text: &str| !page.decode_matching(&fetched, &LineCondition::literal(text.as_bytes())).unwrap().rows.is_empty();
+    let found = |text: &str| !matching(&object, &page, &LineCondition::literal(text.as_bytes())).rows.is_empty();
     assert!(found(r#""took":0.001,"#) && found("panic: ") && !found("segfault"));
 }
 
@@ -108,7 +107,7 @@ fn a_search_of_text_restores_only_the_lines_that_it_finds() {
             from_rows(&page.decode(&fetched).unwrap()).into_iter().partition(|row| row.timestamp % 50 == 0);
 
         for condition in [LineCondition::literal(*b"is Stuck"), LineCondition::literal_in_any_case(*b"sTUCK")] {
-            let found = page.decode_matching(&fetched, &condition).unwrap();
+            let found = matching(&object, &page, &condition);
             assert_eq!(from_rows(&found.rows), stuck);
             assert_eq!(found.omitted_rows, 2 * (801 - 17));
             assert_eq!(found.omitted_bytes, others.iter().map(|row| row.line.len() as u64).sum::<u64>());
@@ -210,17 +209,17 @@ proptest! {
 }
 
 /// A query that reads the status of JSON lines, and nothing from other lines.
-struct ByStatus;
+struct ByStatus(Arc<QueryProfile>);
 
 impl FieldReader for ByStatus {
-    fn begin_page(&mut self, _: &[&str]) {}
-
-    fn reads_label(&self, name: &str) -> bool {
-        name == "app"
+    fn profile(&self) -> &Arc<QueryProfile> {
+        &self.0
     }
 
-    fn reads_lengths(&self) -> bool {
-        false
+    fn begin_page(&mut self, _: &[&str]) {}
+
+    fn label_use(&self, name: &str) -> Option<MetadataUse> {
+        (name == "app").then_some(MetadataUse::COMPARED)
     }
 
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
@@ -230,10 +229,6 @@ impl FieldReader for ByStatus {
         }
         Some(Arc::new(ShapeUse { compared: excerpt.slots.clone(), excerpt: Some(excerpt), ..ShapeUse::default() }))
     }
-
-    fn sample(&self, _: &[u8]) -> Option<f64> {
-        None
-    }
 }
 
 #[test]
@@ -242,11 +237,10 @@ fn rows_are_grouped_by_one_column_without_fetching_the_others() {
     let object = folded(&[to_rows(&rows)], 1 << 20, true);
     let index = index(&object, &directory(&object).sections[0]);
     let (from, to) = (Timestamp(rows[100].timestamp), Timestamp(rows[2000].timestamp));
-    let mut page = plan_read(&index, &|_| true, from, to, &Columns::ALL).pages.remove(0);
-    page.narrow_to_fields(&mut [ByStatus]);
-    assert!(page.bytes() * 10 < page.planned_bytes(), "{} of {}", page.bytes(), page.planned_bytes());
-    let fetched: Vec<Bytes> = page.ranges.iter().map(|range| cut(&object, range)).collect();
-    let grouped = page.open(&fetched).unwrap().unwrap().groups(&LineCondition::Always, &mut ByStatus).unwrap();
+    let page = plan_read(&index, &|_| true, from, to, &Columns::ALL).pages.remove(0);
+    let reader = ByStatus(Arc::new(QueryProfile { parses_lines: true, ..QueryProfile::default() }));
+    let (grouped, bytes) = grouped(&object, &page, reader, Precision::Exact);
+    assert!(bytes * 10 < page.bytes(), "{bytes} of {}", page.bytes());
     let status =
         |row: &Row| (row.labels.clone(), row.line.strip_prefix(b"{\"status\":").map(|rest| rest[..3].to_vec()));
     let examples = from_rows(&grouped.examples);

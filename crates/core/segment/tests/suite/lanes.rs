@@ -233,17 +233,12 @@ proptest! {
     fn counting_by_minutes_selects_the_same_rows(from in -1..6i64, len in 1..7i64, shifts in [0..3usize, 0..3usize]) {
         let object = section(&requests(1000), Level::FOLDED, 16 << 10);
         let [early, late] = shifts.map(|shift| [1, 0, MINUTE / 3][shift]);
-        for exact in pages(&object, from * MINUTE + early..(from + len) * MINUTE + late, &NO_LINES) {
-            let mut counted = exact.clone();
-            let has_runs = counted.count_by_minutes();
-            prop_assert!(has_runs || shifts != [0, 0] || exact.size().0 < 100);
-            prop_assert_eq!(has_runs, counted.bytes() < exact.bytes());
-            let by_minute = |page: &PageRead| {
-                let rows = from_rows(&page.decode(&fetch(&object, page)).unwrap());
-                let minute = |row: &Row| Histogram::minute(Timestamp(row.timestamp)).0;
-                rows.into_iter().map(|row| Row { timestamp: minute(&row), ..row }).collect::<Vec<_>>()
-            };
-            prop_assert_eq!(by_minute(&counted), by_minute(&exact));
+        for page in pages(&object, from * MINUTE + early..(from + len) * MINUTE + late, &NO_LINES) {
+            let [(counted, counted_bytes), (exact, exact_bytes)] =
+                [Precision::Minute, Precision::Exact].map(|precision| row_times(&object, &page, precision));
+            prop_assert!(counted_bytes < exact_bytes || shifts != [0, 0] || page.size().0 < 100);
+            let minutes = |times: Vec<i64>| times.into_iter().map(|time| Histogram::minute(Timestamp(time))).collect::<Vec<_>>();
+            prop_assert_eq!(minutes(counted), minutes(exact));
         }
     }
 }
@@ -252,7 +247,8 @@ proptest! {
 fn short_runs_of_minutes_are_not_stored() {
     let rows: Vec<Row> = (0..500).map(|i| row("a", i * 50_000_000_007, 0, "x")).collect();
     let object = section(&rows, Level::FOLDED, 1 << 20);
-    assert!(!pages(&object, i64::MIN..i64::MAX, &NO_LINES)[0].count_by_minutes());
+    let page = pages(&object, i64::MIN..i64::MAX, &NO_LINES).remove(0);
+    assert_eq!(row_times(&object, &page, Precision::Minute), row_times(&object, &page, Precision::Exact));
 }
 
 #[test]

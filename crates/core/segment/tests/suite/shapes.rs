@@ -1,12 +1,12 @@
 //! Tests of the lines of format 2: every kind gets columns, and searches and staged reads agree with the plain lines.
 
-use std::{ops::RangeInclusive, sync::Arc};
+use std::{net::Ipv4Addr, ops::RangeInclusive, sync::Arc};
 
 use bytes::Bytes;
 use proptest::prelude::*;
 use skald_model::{
-    FieldReader, LineColumn, LineCondition, LineShape, LineTest, Outcome, SegmentFormat, ShapeUse, TestedSlot,
-    Timestamp,
+    FieldReader, LabelTests, LineColumn, LineCondition, LineFilters, LineShape, LineTest, MetadataUse, Outcome,
+    QueryProfile, SegmentFormat, ShapeUse, TestedSlot, Timestamp,
 };
 use skald_segment::*;
 
@@ -29,22 +29,6 @@ fn pages(object: &Bytes, columns: &Columns) -> Vec<PageRead> {
 
 fn chunks(object: &Bytes) -> Vec<Chunk> {
     index(object, &directory(object).sections[0]).pages().iter().flat_map(|page| page.chunks.clone()).collect()
-}
-
-/// Fetches what `missing` asks for, until it asks for nothing.
-fn staged(
-    object: &Bytes,
-    page: &PageRead,
-    mut missing: impl FnMut(&PageRead, &[Bytes]) -> Result<Vec<std::ops::Range<u64>>, SegmentError>,
-) -> (PageRead, Vec<Bytes>) {
-    let (mut page, mut fetched) = (page.clone(), Vec::new());
-    page.defer();
-    for _ in 0..2 {
-        let ranges = missing(&page, &fetched).unwrap();
-        page.supply(&mut fetched, ranges.into_iter().map(|range| (range.clone(), cut(object, &range))).collect());
-    }
-    assert_eq!(missing(&page, &fetched).unwrap(), [], "two rounds are enough");
-    (page, fetched)
 }
 
 #[test]
@@ -71,8 +55,8 @@ fn every_codec_restores_lines_and_their_lengths() {
             let object = folded(&rows, WriterOptions { codec, ..options() });
             assert!(read_all(&object) == rows, "{name} in {codec:?}");
             let lengths = pages(&object, &Columns { lines: LineSelection::Lengths, ..Columns::ALL }).remove(0);
-            let (page, fetched) = staged(&object, &lengths, |page, fetched| page.missing(fetched, Need::Lines));
-            assert_eq!(page.decode(&fetched).unwrap().lines.ends(), to_rows(&rows).lines.ends(), "{name}");
+            let blank = matching(&object, &lengths, &LineCondition::Always).rows.lines;
+            assert_eq!(blank.ends(), to_rows(&rows).lines.ends(), "{name}");
         }
     }
 }
@@ -139,17 +123,23 @@ fn a_bad_byte_in_any_payload_costs_only_its_page() {
 }
 
 /// A query that keeps the rows whose last value is greater than a number.
-struct Above(f64);
+struct Above(f64, Arc<QueryProfile>);
+
+impl Above {
+    fn new(bound: f64) -> Self {
+        Self(bound, Arc::new(QueryProfile { parses_lines: true, drops_by_value: true, ..QueryProfile::default() }))
+    }
+}
 
 impl FieldReader for Above {
-    fn begin_page(&mut self, _: &[&str]) {}
-
-    fn reads_label(&self, _: &str) -> bool {
-        false
+    fn profile(&self) -> &Arc<QueryProfile> {
+        &self.1
     }
 
-    fn reads_lengths(&self) -> bool {
-        false
+    fn begin_page(&mut self, _: &[&str]) {}
+
+    fn label_use(&self, _: &str) -> Option<MetadataUse> {
+        None
     }
 
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
@@ -159,17 +149,23 @@ impl FieldReader for Above {
         }))
     }
 
-    fn sample(&self, _: &[u8]) -> Option<f64> {
-        None
+    fn label_tests(&mut self) -> Option<&mut dyn LabelTests> {
+        Some(self)
     }
+}
 
+impl LabelTests for Above {
     fn test(&mut self, _: usize, value: &[u8]) -> Outcome {
         let number: f64 = str::from_utf8(value).unwrap().parse().unwrap();
         if number > self.0 { Outcome::Class(0) } else { Outcome::Dropped }
     }
 
-    fn drops_by_value(&self) -> bool {
-        true
+    fn test_numbers(&self, _: usize, _: &[f64]) -> Option<Vec<Outcome>> {
+        None
+    }
+
+    fn test_addresses(&self, _: usize, _: &[Ipv4Addr]) -> Option<Vec<Outcome>> {
+        None
     }
 
     fn drops_numbers(&self, _: usize, range: RangeInclusive<f64>) -> bool {
@@ -179,11 +175,40 @@ impl FieldReader for Above {
 
 /// Returns the number of rows whose last value is greater than `bound`, and the bytes fetched to count them.
 pub(crate) fn count_above(object: &Bytes, page: &PageRead, bound: f64) -> (usize, u64) {
+    let (groups, bytes) = grouped(object, page, Above::new(bound), Precision::Exact);
+    (groups.timestamps.len(), bytes)
+}
+
+#[test]
+fn a_page_names_the_bytes_that_it_lacks_and_never_answers_without_them() {
+    let object = folded(&rows_of(KINDS[7].1, 0, 1500), WriterOptions { page_bytes: 40_000, ..options() });
+    let page = pages(&object, &Columns::ALL).remove(1);
+    assert!(page.has_description_apart());
     let always = LineCondition::Always;
-    let (page, fetched) =
-        staged(object, page, |page, fetched| page.missing(fetched, Need::Groups(&always, &mut Above(bound))));
-    let groups = page.open(&fetched).unwrap().unwrap().groups(&always, &mut Above(bound)).unwrap();
-    (groups.timestamps.len(), page.bytes())
+    let mut question = Groups {
+        condition: &always,
+        readers: &mut [Filter::new(&LineCondition::literal(*b"1"), false)],
+        precision: Precision::Exact,
+    };
+    let mut reader = PageReader::new(page.clone());
+    // First the description and the times, then the columns.
+    for is_all in [false, true] {
+        assert!(reader.answer(&mut question).is_err());
+        let Reply::Lacks(lack) = reader.ask(&mut question).unwrap() else { panic!("an answer without its bytes") };
+        assert_eq!(lack.is_all, is_all);
+        let fetched: Vec<Bytes> = lack.ranges.iter().map(|range| cut(&object, range)).collect();
+        reader.supply(lack, &mut fetched.into_iter());
+    }
+    assert!(matches!(reader.ask(&mut question), Ok(Reply::Answer(Grouped::Groups(_)))));
+
+    // Another question gets only what it lacks besides.
+    let mut further_bytes = 0;
+    let lines = reader.ask_with(&mut Lines::all(), |range| {
+        further_bytes += range.end - range.start;
+        cut(&object, range)
+    });
+    assert_eq!(from_rows(&lines.unwrap().rows), from_rows(&matching(&object, &page, &always).rows));
+    assert!(further_bytes < page.bytes(), "{further_bytes} of {}", page.bytes());
 }
 
 #[test]
@@ -203,37 +228,42 @@ fn a_page_whose_numbers_fail_a_filter_needs_no_payload() {
 }
 
 /// A query with one line filter.
-struct Filter([LineTest; 1]);
+struct Filter(Arc<QueryProfile>);
+
+impl Filter {
+    fn new(condition: &LineCondition, is_negative: bool) -> Self {
+        let line_tests = vec![LineTest { condition: condition.clone(), is_exact: true, is_negative }];
+        Self(Arc::new(QueryProfile { line_tests, ..QueryProfile::default() }))
+    }
+}
 
 impl FieldReader for Filter {
+    fn profile(&self) -> &Arc<QueryProfile> {
+        &self.0
+    }
+
     fn begin_page(&mut self, _: &[&str]) {}
 
-    fn reads_label(&self, _: &str) -> bool {
-        false
-    }
-
-    fn reads_lengths(&self) -> bool {
-        false
-    }
-
-    fn parses_lines(&self) -> bool {
-        false
+    fn label_use(&self, _: &str) -> Option<MetadataUse> {
+        None
     }
 
     fn uses(&mut self, _: &dyn LineShape) -> Option<Arc<ShapeUse>> {
         None
     }
 
-    fn sample(&self, _: &[u8]) -> Option<f64> {
+    fn line_filters(&self) -> Option<&dyn LineFilters> {
+        Some(self)
+    }
+}
+
+impl LineFilters for Filter {
+    fn filtered_slots(&self, _: &dyn LineShape) -> Option<Vec<usize>> {
         None
     }
 
-    fn line_tests(&self) -> &[LineTest] {
-        &self.0
-    }
-
-    fn filter_lines(&mut self, lines: &LineColumn, rows: &mut Vec<u32>) {
-        let [test] = &self.0;
+    fn filter_lines(&self, lines: &LineColumn, rows: &mut Vec<u32>) {
+        let test = &self.0.line_tests[0];
         rows.retain(|&row| test.condition.matches(lines.get(row as usize)) != test.is_negative);
     }
 }
@@ -241,12 +271,8 @@ impl FieldReader for Filter {
 /// Filters a page from only the chunks that it asks for. Returns the timestamps of the rows that pass, the number of lines
 /// that were restored, and the bytes fetched.
 fn filter(object: &Bytes, page: &PageRead, condition: &LineCondition, is_negative: bool) -> (Vec<i64>, usize, u64) {
-    let mut reader = Filter([LineTest { condition: condition.clone(), is_exact: true, is_negative }]);
-    let always = LineCondition::Always;
-    let (page, fetched) =
-        staged(object, page, |page, fetched| page.missing(fetched, Need::Groups(&always, &mut reader)));
-    let groups = page.open(&fetched).unwrap().unwrap().groups(&always, &mut reader).unwrap();
-    (groups.timestamps, groups.whole_rows, page.bytes())
+    let (groups, bytes) = grouped(object, page, Filter::new(condition, is_negative), Precision::Exact);
+    (groups.timestamps, groups.whole_rows, bytes)
 }
 
 #[test]
@@ -266,13 +292,13 @@ fn instants_are_searched_with_exact_timestamps_when_the_rows_have_only_minutes()
     let timed = |row: Row| Row { timestamp: at(&row), line: format!("a=b at={}", at(&row)).into_bytes(), ..row };
     let rows: Vec<Row> = rows_of(|_| String::new(), 0, 5000).into_iter().map(timed).collect();
     let object = folded(&rows, options());
-    let mut page = pages(&object, &Columns::ALL).remove(0);
-    let exact_bytes = page.bytes();
-    assert!(page.count_by_minutes());
-    let (found, _, bytes) = filter(&object, &page, &LineCondition::literal(&rows[77].line[4..]), false);
-    assert_eq!((found, bytes >= exact_bytes), (vec![rows[77].timestamp], true));
-    let (found, _, bytes) = filter(&object, &page, &LineCondition::literal(*b"a=b"), false);
-    assert_eq!((found.len(), bytes * 8 < exact_bytes), (rows.len(), true));
+    let page = pages(&object, &Columns::ALL).remove(0);
+    let by_minutes =
+        |text: &[u8]| grouped(&object, &page, Filter::new(&LineCondition::literal(text), false), Precision::Minute);
+    let (found, bytes) = by_minutes(&rows[77].line[4..]);
+    assert_eq!((found.timestamps, bytes >= page.bytes()), (vec![rows[77].timestamp], true));
+    let (found, bytes) = by_minutes(b"a=b");
+    assert_eq!((found.timestamps.len(), bytes * 8 < page.bytes()), (rows.len(), true));
 }
 
 /// Rows of up to three kinds, some of them cut off or with a stray byte.
@@ -327,10 +353,8 @@ pub(crate) fn check_searches(object: &Bytes, page: &PageRead, rows: &[Row], seed
         let (found, ..) = filter(object, page, &condition, is_negative);
         assert!(found.into_iter().eq(expect.iter().map(|row| row.timestamp)), "{condition}");
 
-        let (read, fetched) = staged(object, page, |page, fetched| page.missing(fetched, Need::Search(&condition)));
-        let mut columns = read.open(&fetched).unwrap().unwrap();
-        columns.search(&condition).unwrap();
-        let kept = columns.selection.timestamps();
+        let (found, _) = ask(object, page, Matches { condition: &condition, precision: Precision::Exact });
+        let kept = found.rows.timestamps();
         assert!(with.iter().all(|row| kept.binary_search(&row.timestamp).is_ok()), "{condition}");
     }
 }

@@ -225,11 +225,11 @@ fn runs_of_minutes_give_each_row_its_minute() {
     let section = Section::all(WITH_METADATA).remove(0);
     let no_lines = Columns { lines: LineSelection::None, ..Columns::ALL };
     let minute = |time: i64| Histogram::minute(Timestamp(time));
-    for mut page in plan_read(&section.index, &|_| true, Timestamp::MIN, Timestamp::MAX, &no_lines).pages {
-        assert!(page.count_by_minutes());
-        let found = page.decode(&section.fetch(&page.ranges)).unwrap();
+    for page in plan_read(&section.index, &|_| true, Timestamp::MIN, Timestamp::MAX, &no_lines).pages {
+        let (found, bytes) = row_times(&section.object, &page, Precision::Minute);
+        assert!(bytes < row_times(&section.object, &page, Precision::Exact).1);
         let expect = section.rows_of(&page).iter().map(|row| minute(row.timestamp));
-        assert!(found.timestamps.iter().copied().map(minute).eq(expect));
+        assert!(found.into_iter().map(minute).eq(expect));
     }
 }
 

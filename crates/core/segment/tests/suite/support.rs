@@ -5,7 +5,8 @@ use std::cell::Cell;
 use bytes::Bytes;
 use proptest::prelude::*;
 use skald_model::{
-    CommitVector, Labels, LineCondition, LogPosition, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp, Writer,
+    CommitVector, FieldReader, GroupedRows, Labels, LineCondition, LogPosition, Rows, RowsBuilder, SegmentFormat,
+    TenantId, Timestamp, Writer,
 };
 use skald_segment::*;
 
@@ -142,13 +143,54 @@ pub(crate) fn read(
     read_pages(object, &plan_read(&index(object, entry), wanted, Timestamp(from), Timestamp(to), columns))
 }
 
+/// Returns the answer of `page` from only the bytes that it asks for, and their number.
+pub(crate) fn ask<Q: Question>(object: &Bytes, page: &PageRead, mut question: Q) -> (Q::Answer, u64) {
+    let mut reader = PageReader::new(page.clone());
+    let mut bytes = 0;
+    for _ in 0..2 {
+        let Some(lack) = reader.lacks(&mut question).unwrap() else { break };
+        let fetched: Vec<Bytes> = lack.ranges.iter().map(|range| cut(object, range)).collect();
+        bytes += fetched.iter().map(|part| part.len() as u64).sum::<u64>();
+        let is_all = lack.is_all;
+        reader.supply(lack, &mut fetched.into_iter());
+        if is_all {
+            break;
+        }
+    }
+    (reader.answer(&mut question).expect("two rounds are enough"), bytes)
+}
+
+pub(crate) fn matching(object: &Bytes, page: &PageRead, condition: &LineCondition) -> Matching {
+    ask(object, page, Lines { condition, among: None }).0
+}
+
+/// Returns the groups of a page with columns for one query, and the bytes that it asks for.
+pub(crate) fn grouped(
+    object: &Bytes,
+    page: &PageRead,
+    reader: impl FieldReader,
+    precision: Precision,
+) -> (GroupedRows, u64) {
+    match ask(object, page, Groups { condition: &LineCondition::Always, readers: &mut [reader], precision }) {
+        (Grouped::Groups(mut found), bytes) => (found.groups.remove(0), bytes),
+        (Grouped::Rows(_), _) => panic!("the page has no columns"),
+    }
+}
+
+/// Returns the times of the selected rows of `page`, and the bytes that they take.
+pub(crate) fn row_times(object: &Bytes, page: &PageRead, precision: Precision) -> (Vec<i64>, u64) {
+    let (found, bytes) = ask(object, page, Matches { condition: &LineCondition::Always, precision });
+    (found.rows.timestamps().to_vec(), bytes)
+}
+
 pub(crate) fn read_pages(object: &Bytes, plan: &ReadPlan) -> Vec<Row> {
     let decode = |page: &PageRead| {
         let fetched: Vec<Bytes> = page.ranges.iter().map(|r| cut(object, r)).collect();
         let rows = from_rows(&page.decode(&fetched).unwrap());
-        assert!(page.timestamps(&fetched).unwrap().into_iter().eq(rows.iter().map(|row| row.timestamp)));
+        let (all, _) = ask(object, page, Matches { condition: &LineCondition::Always, precision: Precision::Exact });
+        assert!(all.rows.timestamps().iter().eq(rows.iter().map(|row| &row.timestamp)));
         if let Some(row) = rows.last() {
-            let found = page.decode_matching(&fetched, &LineCondition::literal(&*row.line)).unwrap();
+            let found = matching(object, page, &LineCondition::literal(&*row.line));
             // Lines that cannot match the condition may be omitted.
             let has = |other: &&Row| memchr::memmem::find(&other.line, &row.line).is_some();
             let found = from_rows(&found.rows);

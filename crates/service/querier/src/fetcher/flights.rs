@@ -1,14 +1,7 @@
 //! Running requests for pages. Tasks with neighbouring times or streams need the same bytes at the same moment, so a
 //! task waits for the requests of others before it sends its own.
 
-use std::{
-    collections::HashMap,
-    ops::Range,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
-    },
-};
+use std::{collections::HashMap, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use futures::{
@@ -18,19 +11,13 @@ use futures::{
 use parking_lot::Mutex;
 use skald_blob::BlobStore;
 use skald_cache::Cache;
-use tokio::sync::Semaphore;
+use skald_planner::StoreCost;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::units::Units;
-use crate::{
-    cost::{TaskCost, add},
-    error::Failure,
-};
+use super::bucket::Bucket;
+use crate::{cost::TaskCost, error::Failure};
 
-/// Concurrent requests of a process for pages. Each takes a connection.
-const REQUESTS_MAX: usize = 256;
-
-/// A range of an object that is cached as one value, and its key.
+/// A range of an object, and its key in the cache.
 pub(super) type Unit = (Range<u64>, String);
 
 /// The values of a request's units.
@@ -38,12 +25,16 @@ type Response = BoxFuture<'static, Result<Arc<[Bytes]>, Failure>>;
 
 /// The running requests of a process.
 pub(super) struct Flights {
-    store: Arc<dyn BlobStore>,
+    bucket: Bucket,
     cache: Arc<dyn Cache>,
-    permits: Semaphore,
-    /// By the key of each unit. The read-ahead windows of the running tasks bound their number.
-    running: Mutex<HashMap<String, Seat>>,
-    next_number: AtomicU64,
+    running: Mutex<Running>,
+}
+
+#[derive(Default)]
+struct Running {
+    /// By the key of each unit. The read-ahead of the running tasks bounds their number.
+    seats: HashMap<String, Seat>,
+    requests: u64,
 }
 
 /// The place of a unit in a request.
@@ -60,45 +51,63 @@ struct Request {
     object: String,
     range: Range<u64>,
     units: Vec<Unit>,
+    caches_units: bool,
     /// The task that has started it.
     cost: Arc<TaskCost>,
 }
 
 impl Flights {
     pub(super) fn new(store: Arc<dyn BlobStore>, cache: Arc<dyn Cache>) -> Arc<Self> {
-        let permits = Semaphore::new(REQUESTS_MAX);
-        Arc::new(Self { store, cache, permits, running: Mutex::default(), next_number: AtomicU64::new(0) })
+        Arc::new(Self { bucket: Bucket::new(store), cache, running: Mutex::default() })
     }
 
-    /// Fetches the non-empty `units` of `object` concurrently, and caches them.
+    /// Fetches the non-empty `units` of `object` concurrently.
     pub(super) async fn fetch(
         self: &Arc<Self>,
         cost: &Arc<TaskCost>,
         object: &str,
-        kind: &Units,
+        store: &StoreCost,
         units: &[Unit],
+        caches_units: bool,
     ) -> Result<Vec<Bytes>, Failure> {
         let mut responses = Vec::new();
-        let places = self.join_or_start(cost, object, kind, units, &mut responses);
+        let places = {
+            let running = &mut *self.running.lock();
+            let (mut places, mut own) = running.join(units, &mut responses);
+            own.sort_by_key(|&at| units[at].0.start);
+            let ranges: Vec<_> = own.iter().map(|&at| units[at].0.clone()).collect();
+            let mut rest = &own[..];
+            for range in store.requests(&ranges, 0) {
+                let members;
+                (members, rest) = rest.split_at(rest.partition_point(|&at| units[at].0.start < range.end));
+                running.requests += 1;
+                let (flights, number, object, cost) = (self.clone(), running.requests, object.to_owned(), cost.clone());
+                let own_units = members.iter().map(|&at| units[at].clone()).collect();
+                let request = Request { flights, number, object, range, units: own_units, caches_units, cost };
+                let response = request.run().boxed().shared();
+                for (position, &at) in members.iter().enumerate() {
+                    places[at] = (responses.len(), position);
+                    let seat = response.downgrade().map(|response| Seat { request: number, response, position });
+                    running.seats.extend(seat.map(|seat| (units[at].1.clone(), seat)));
+                }
+                responses.push(response);
+            }
+            places
+        };
         let values = try_join_all(responses).await?;
         Ok(places.into_iter().map(|(response, position)| values[response][position].clone()).collect())
     }
+}
 
-    /// Adds the `responses` that have `units`. Returns the index of each unit's response, and its position there.
-    fn join_or_start(
-        self: &Arc<Self>,
-        cost: &Arc<TaskCost>,
-        object: &str,
-        kind: &Units,
-        units: &[Unit],
-        responses: &mut Vec<Shared<Response>>,
-    ) -> Vec<(usize, usize)> {
-        let mut running = self.running.lock();
+impl Running {
+    /// Adds the running `responses` that have some of `units`. Returns for each unit the index of its response and its position
+    /// there, and the indexes of the units that have none yet.
+    fn join(&self, units: &[Unit], responses: &mut Vec<Shared<Response>>) -> (Vec<(usize, usize)>, Vec<usize>) {
         let mut places = vec![(0, 0); units.len()];
         let mut joined = HashMap::new();
         let mut own = Vec::new();
         for (at, (_, key)) in units.iter().enumerate() {
-            let seat = running.get(key);
+            let seat = self.seats.get(key);
             if let Some(seat) = seat.filter(|seat| !joined.contains_key(&seat.request))
                 && let Some(response) = seat.response.upgrade()
             {
@@ -110,58 +119,30 @@ impl Flights {
                 None => own.push(at),
             }
         }
-
-        own.sort_by_key(|&at| units[at].0.start);
-        let ranges: Vec<_> = own.iter().map(|&at| units[at].0.clone()).collect();
-        let mut rest = &own[..];
-        for range in kind.requests(&ranges) {
-            let members;
-            (members, rest) = rest.split_at(rest.partition_point(|&at| units[at].0.start < range.end));
-            let number = self.next_number.fetch_add(1, Relaxed);
-            let request = Request {
-                flights: self.clone(),
-                number,
-                object: object.to_owned(),
-                range,
-                units: members.iter().map(|&at| units[at].clone()).collect(),
-                cost: cost.clone(),
-            };
-            let response = request.run().boxed().shared();
-            for (position, &at) in members.iter().enumerate() {
-                places[at] = (responses.len(), position);
-                let seat = response.downgrade().map(|response| Seat { request: number, response, position });
-                running.extend(seat.map(|seat| (units[at].1.clone(), seat)));
-            }
-            responses.push(response);
-        }
-        places
+        (places, own)
     }
 }
 
 impl Request {
     /// A task of its own frees the permit even while no caller is polled.
     async fn run(self) -> Result<Arc<[Bytes]>, Failure> {
-        let task = AbortOnDropHandle::new(tokio::spawn(self.send()));
-        task.await.map_err(|error| Failure::internal(error.to_string()))?
+        AbortOnDropHandle::new(tokio::spawn(self.send())).await?
     }
 
     async fn send(self) -> Result<Arc<[Bytes]>, Failure> {
-        let Flights { store, cache, permits, .. } = &*self.flights;
-        let permit = permits.acquire().await;
-        add(&self.cost.bucket_requests, 1);
-        let bytes = store.get_range(&self.object, self.range.clone()).await?;
-        drop(permit);
-        add(&self.cost.bucket_bytes, bytes.len() as u64);
+        let bytes = self.flights.bucket.get(&self.cost, &self.object, Some(self.range.clone())).await?;
         if bytes.len() as u64 != self.range.end - self.range.start {
             return Err(Failure::internal("the bucket gave other bytes of pages than asked"));
         }
         let mut values = Vec::with_capacity(self.units.len());
         for (range, key) in &self.units {
             let within = (range.start - self.range.start) as usize..(range.end - self.range.start) as usize;
-            // Copy, because a cached slice would keep the whole buffer alive.
+            // Copy, because a slice would keep the whole buffer alive.
             let value = Bytes::copy_from_slice(&bytes[within]);
-            self.cost.page_cache.stored(value.len() as u64);
-            cache.put(key, value.clone()).await;
+            if self.caches_units {
+                self.cost.page_cache.stored(value.len() as u64);
+                self.flights.cache.put(key, value.clone()).await;
+            }
             values.push(value);
         }
         Ok(values.into())
@@ -170,10 +151,10 @@ impl Request {
 
 impl Drop for Request {
     fn drop(&mut self) {
-        let mut running = self.flights.running.lock();
+        let seats = &mut self.flights.running.lock().seats;
         for (_, key) in &self.units {
-            if running.get(key).is_some_and(|seat| seat.request == self.number) {
-                running.remove(key);
+            if seats.get(key).is_some_and(|seat| seat.request == self.number) {
+                seats.remove(key);
             }
         }
     }
@@ -199,7 +180,7 @@ mod tests {
     async fn fetch(flights: &Arc<Flights>, starts: &[u8]) -> u64 {
         let units: Vec<Unit> = starts.iter().map(|&at| (at.into()..u64::from(at) + 10, at.to_string())).collect();
         let cost = Arc::new(TaskCost::default());
-        let values = flights.fetch(&cost, "o", &Units::Ranges, &units).await.unwrap();
+        let values = flights.fetch(&cost, "o", &StoreCost::BUCKET, &units, true).await.unwrap();
         assert!(values.into_iter().eq(starts.iter().map(|&at| (at..at + 10).collect::<Bytes>())), "{starts:?}");
         cost.to_stats().fetched_bucket_bytes
     }
@@ -210,7 +191,7 @@ mod tests {
         let bytes =
             tokio::join!(biased; fetch(&flights, &[10, 0]), fetch(&flights, &[20, 10]), fetch(&flights, &[0, 20]));
         assert_eq!(bytes, (20, 10, 0));
-        assert!(flights.running.lock().is_empty());
+        assert!(flights.running.lock().seats.is_empty());
     }
 
     #[tokio::test(start_paused = true)]
@@ -219,6 +200,6 @@ mod tests {
         let cancelled = tokio::time::timeout(Duration::from_millis(10), fetch(&flights, &[0, 10]));
         let (first, second) = tokio::join!(biased; cancelled, fetch(&flights, &[10]));
         assert_eq!((first.ok(), second), (None, 0));
-        assert!(flights.running.lock().is_empty());
+        assert!(flights.running.lock().seats.is_empty());
     }
 }

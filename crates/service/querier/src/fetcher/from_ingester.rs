@@ -5,7 +5,8 @@ use std::{ops::Range, sync::Arc, time::Duration};
 use bytes::Bytes;
 use skald_wire::pb;
 
-use crate::{error::Failure, responder::Responder};
+use super::Fetcher;
+use crate::{cost::TaskCost, error::Failure, responder::Responder};
 
 /// An ingester only copies bytes, so a slower one has probably failed.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -20,11 +21,26 @@ pub(crate) struct Object<'a> {
     pub(crate) unfolded: Vec<Range<u64>>,
 }
 
+impl Fetcher {
+    /// Reads `ranges` of an object past the cache, from wherever it is.
+    pub(super) async fn read_object(
+        &self,
+        cost: &TaskCost,
+        object: &Object<'_>,
+        ranges: &[Range<u64>],
+    ) -> Result<Vec<Bytes>, Failure> {
+        match &object.ingester {
+            Some(ingester) => read(ingester, object.name, ranges).await,
+            None => Ok(self.bucket.get_each(cost, object.name, ranges).await?),
+        }
+    }
+}
+
 /// Returns the bytes of each of `ranges`.
 ///
 /// # Errors
 /// Always [`Failure::SectionGone`]. If the ingester has failed, the next attempt finds that out.
-pub(super) async fn read(ingester: &Responder, name: &str, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, Failure> {
+async fn read(ingester: &Responder, name: &str, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, Failure> {
     let requested = ranges.iter().map(|range| pb::ByteRange { start: range.start, end: range.end }).collect();
     let request = pb::SectionRanges { object: name.to_owned(), ranges: requested };
     let response = tokio::time::timeout(TIMEOUT, ingester.read_section(request)).await;

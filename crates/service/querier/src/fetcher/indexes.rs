@@ -1,7 +1,5 @@
 //! Fetches and decodes the head of an index: all of it, unless it has many streams in blocks that are loaded by need.
 
-mod cache;
-
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
@@ -10,11 +8,10 @@ use skald_logql::Reservation;
 use skald_model::TenantId;
 use skald_segment::{IndexSize, SectionEntry, SectionIndex};
 
-pub(crate) use cache::{CachedPart, Decoded, IndexCache, PartName};
-
-use super::{Fetcher, Object, SectionId, range_text};
+use super::{Fetcher, Object, range_text};
 use crate::{
-    cost::{TaskCost, add},
+    caches::{CachedPart, Decoded, SectionId},
+    cost::TaskCost,
     cpu::Compute,
     error::Failure,
 };
@@ -92,39 +89,17 @@ impl Fetcher {
         around: Range<u64>,
     ) -> Result<Bytes, Failure> {
         let IndexRead { cost, tenant, object, .. } = *read;
-        match object.ingester {
+        if object.ingester.is_some() {
             // Copy, because within one process the slice would keep the whole object alive.
-            Some(_) => Ok(self.read_object(cost, object, std::slice::from_ref(&region)).await?.concat().into()),
-            None => {
-                let key = cache_key("index", tenant.as_str(), object.name, &range_text(&region));
-                self.stored_index_bytes(cost, &key, object.name, region, around).await
-            }
+            return Ok(self.read_object(cost, object, std::slice::from_ref(&region)).await?.concat().into());
         }
-    }
-
-    async fn stored_index_bytes(
-        &self,
-        cost: &Arc<TaskCost>,
-        key: &str,
-        object: &str,
-        region: Range<u64>,
-        around: Range<u64>,
-    ) -> Result<Bytes, Failure> {
-        let store = self.store.clone();
-        let neighbours = self.neighbours.clone();
-        let small_reads = self.small_reads.clone();
-        let object = object.to_owned();
-        let cost_of_fetch = cost.clone();
-        let read = self.indexes.get_or_fetch(key, async move {
+        let key = cache_key("index", tenant.as_str(), object.name, &range_text(&region));
+        let (bucket, neighbours) = (self.bucket.clone(), self.neighbours.clone());
+        let (cost_of_fetch, object) = (cost.clone(), object.name.to_owned());
+        let read = self.indexes.get_or_fetch(&key, async move {
             let within = (region.start - around.start) as usize..(region.end - around.start) as usize;
             let joined_key = format!("{object}/{}", range_text(&around));
-            let fetch = async move {
-                let _permit = small_reads.acquire().await;
-                let bytes = store.get_range(&object, around).await?;
-                add(&cost_of_fetch.bucket_bytes, bytes.len() as u64);
-                add(&cost_of_fetch.bucket_requests, 1);
-                Ok(bytes)
-            };
+            let fetch = async move { bucket.get(&cost_of_fetch, &object, Some(around)).await };
             let (bytes, _) = neighbours.get_or_fetch(&joined_key, fetch).await?;
             // Copy, because a cached slice would keep the whole buffer alive.
             Ok(if within.len() == bytes.len() { bytes } else { Bytes::copy_from_slice(&bytes[within]) })

@@ -4,6 +4,7 @@
 //! the requests for its parts have cost as much, so the cost at most doubles even if no query follows.
 
 use std::{
+    cmp::Ordering,
     ops::Range,
     sync::{
         Arc,
@@ -12,7 +13,6 @@ use std::{
 };
 
 use bytes::Bytes;
-use skald_blob::{RANGE_JOIN_GAP_BYTES, slice_joined};
 use skald_cache::{PAGE_KIND, cache_key};
 use skald_model::TenantId;
 
@@ -45,46 +45,33 @@ impl FetchCounts {
 }
 
 impl Fetcher {
-    /// Returns `requests`, which may be slices of their whole section.
-    pub(super) async fn read_parts(
+    /// Returns the range and the bytes of the section that has all `ranges`, if it is time to read that whole.
+    pub(super) async fn whole_section(
         &self,
         cost: &TaskCost,
         tenant: &TenantId,
         object: &Object<'_>,
-        requests: &[Range<u64>],
-    ) -> Result<Vec<Bytes>, Failure> {
-        let Some(data) = object.small_section(requests) else {
-            return self.read_object(cost, object, requests).await;
+        ranges: &[Range<u64>],
+    ) -> Result<Option<(Range<u64>, Bytes)>, Failure> {
+        let has_all =
+            |data: &&Range<u64>| ranges.iter().all(|range| data.start <= range.start && range.end <= data.end);
+        let Some(data) = object.unfolded.iter().find(has_all).filter(|data| data.end - data.start <= SECTION_BYTES_MAX)
+        else {
+            return Ok(None);
         };
         let key = cache_key(PAGE_KIND, tenant.as_str(), object.name, &range_text(data));
-        let paid_after = FETCHES_MIN.max((data.end - data.start) / RANGE_JOIN_GAP_BYTES);
-        let earlier = self.fetch_counts.add(&key);
-        let whole = std::slice::from_ref(data);
-        // Only once, because the cache may have no room for it.
-        if earlier == paid_after {
-            let fetched = self.read_object(cost, object, whole).await?;
-            // Copy, because a cached slice would keep a larger buffer alive.
-            self.memory_tier.put(&key, fetched.concat().into()).await;
-            return Ok(slice_joined(requests, whole, &fetched));
-        }
-        if earlier > paid_after
-            && let Some(bytes) = self.memory_tier.get(&key).await
-        {
-            return Ok(slice_joined(requests, whole, &[bytes]));
-        }
-        self.read_object(cost, object, requests).await
+        let paid_after = FETCHES_MIN.max((data.end - data.start) / self.thresholds.store.request_bytes.max(1));
+        let bytes = match self.fetch_counts.add(&key).cmp(&paid_after) {
+            Ordering::Less => None,
+            // Only once, because the cache may have no room for it.
+            Ordering::Equal => {
+                // Copy, because a cached slice would keep a larger buffer alive.
+                let bytes = Bytes::from(self.read_object(cost, object, std::slice::from_ref(data)).await?.concat());
+                self.memory_tier.put(&key, bytes.clone()).await;
+                Some(bytes)
+            }
+            Ordering::Greater => self.memory_tier.get(&key).await,
+        };
+        Ok(bytes.map(|bytes| (data.clone(), bytes)))
     }
-}
-
-impl Object<'_> {
-    /// Returns the pages of the section that has all `ranges`, if it may be fetched whole.
-    pub(super) fn small_section(&self, ranges: &[Range<u64>]) -> Option<&Range<u64>> {
-        self.unfolded.iter().find(|data| may_serve(data, ranges))
-    }
-}
-
-fn may_serve(data: &Range<u64>, requests: &[Range<u64>]) -> bool {
-    !requests.is_empty()
-        && requests.iter().all(|request| data.start <= request.start && request.end <= data.end)
-        && data.end - data.start <= SECTION_BYTES_MAX
 }

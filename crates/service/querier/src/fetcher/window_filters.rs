@@ -6,29 +6,23 @@ use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use futures::future::try_join_all;
-use skald_blob::{BlobError, RANGE_JOIN_BYTES_MAX, join_ranges, slice_joined};
+use skald_blob::{BlobError, slice_joined};
 use skald_cache::{Cache, ReadThrough, TieredCache, cache_key};
 use skald_model::{TenantId, Timestamp};
+use skald_planner::StoreCost;
 use skald_segment::{UnitExtent, UnitList, UnitLookup};
 
 use super::Fetcher;
 use crate::{
-    cost::{TaskCost, add},
+    caches::{FEW_ENTRIES, MEMORY_PART, RETRY_NS},
+    cost::TaskCost,
     cpu::Compute,
 };
 
 /// Memory limit for lists, enough for a hundred days with a TB each.
 const LISTS_BYTES_MAX: u64 = 16 << 20;
-/// Estimated number of lists. A low one gives the cache few shards, so that a large list fits into one.
-const LISTS_ESTIMATE: usize = 32;
-/// Time after which a list that was missing or out of date is fetched again.
-const RETRY_NS: u64 = 10_000_000_000;
 /// Limit on the stripes that one task holds, enough for an identifier in two of the largest units.
 const LOOKUP_BYTES_MAX: u64 = 160 << 20;
-/// They take at most this fraction of the process's memory.
-const MEMORY_PART: u64 = 16;
-/// Stripes closer than this share a request.
-const GAP_BYTES: u64 = 32 << 10;
 
 /// The outcome of a fetch, which is `None` if the list was missing or damaged, and its time.
 type Fetched = (Option<Arc<UnitList>>, Timestamp);
@@ -62,7 +56,7 @@ impl WindowFilters {
         Self {
             may_exist: false,
             lookup_bytes_max: LOOKUP_BYTES_MAX.min(memory / MEMORY_PART),
-            lists: quick_cache::sync::Cache::with_weighter(LISTS_ESTIMATE, lists_bytes_max, ByMemory),
+            lists: quick_cache::sync::Cache::with_weighter(FEW_ENTRIES, lists_bytes_max, ByMemory),
             list_reads: ReadThrough::new(Arc::new(TieredCache::new(Vec::new()))),
             stripe_reads: ReadThrough::new(cache),
         }
@@ -84,13 +78,13 @@ pub(crate) struct UnitRequest {
 
 impl UnitRequest {
     /// Returns the requests for a `lookup` of a unit in `folder`, in the order of its extents.
-    pub(crate) fn plan(tenant: &TenantId, folder: &str, lookup: &UnitLookup) -> Vec<Self> {
+    pub(crate) fn plan(tenant: &TenantId, folder: &str, lookup: &UnitLookup, store: &StoreCost) -> Vec<Self> {
         let extents: Vec<&UnitExtent> = lookup.extents().collect();
         let mut requests = Vec::new();
         for of_part in extents.chunk_by(|a, b| a.part == b.part) {
             let object = format!("{folder}{}", lookup.unit().part_name(of_part[0].part));
             let ranges: Vec<_> = of_part.iter().map(|extent| extent.range.clone()).collect();
-            for range in join_ranges(&ranges, GAP_BYTES, RANGE_JOIN_BYTES_MAX) {
+            for range in store.requests(&ranges, 0) {
                 let within = of_part.iter().filter(|extent| range.contains(&extent.range.start));
                 // A part may be written again with other content.
                 let checksum = within.clone().fold(0u32, |sum, extent| sum.wrapping_add(extent.crc));
@@ -126,7 +120,7 @@ impl Fetcher {
         }
         let object = format!("{folder}{}", UnitList::NAME);
         let (fetcher, cost, name) = (self.clone(), cost.clone(), object.clone());
-        let read = async move { fetcher.read_whole(&cost, &name).await };
+        let read = async move { fetcher.bucket.get(&cost, &name, None).await };
         let list = match state.list_reads.get_or_fetch(&object, read).await {
             Ok((bytes, _)) => self.compute(move |_, _| Ok(UnitList::decode(&bytes))).await.ok()?.map_err(Into::into),
             Err(error) => Err(Box::<dyn std::error::Error + Send + Sync>::from(error)),
@@ -184,13 +178,10 @@ impl Fetcher {
         cost: &Arc<TaskCost>,
         request: &UnitRequest,
     ) -> impl Future<Output = Result<Bytes, BlobError>> + use<> {
-        let (store, small_reads, cost) = (self.store.clone(), self.small_reads.clone(), cost.clone());
+        let (bucket, cost) = (self.bucket.clone(), cost.clone());
         let (object, range) = (request.object.clone(), request.range.clone());
         async move {
-            let _permit = small_reads.acquire().await;
-            add(&cost.bucket_requests, 1);
-            let bytes = store.get_range(&object, range).await?;
-            add(&cost.bucket_bytes, bytes.len() as u64);
+            let bytes = bucket.get(&cost, &object, Some(range)).await?;
             cost.page_cache.stored(bytes.len() as u64);
             Ok(bytes)
         }

@@ -14,7 +14,7 @@ use skald_limits::Limits;
 use skald_logql::Budget;
 use skald_model::{Rows, Stretch, TenantId, Timestamp, Writer};
 use skald_retention::{Deletion, Retention, Visible};
-use skald_segment::{PageRead, Selection};
+use skald_segment::PageRead;
 use skald_server::Workers;
 use skald_wire::pb;
 
@@ -25,7 +25,7 @@ use crate::{
     cost::{TaskCost, add},
     cpu::Compute,
     error::Failure,
-    fetcher::{Fetcher, Object},
+    fetcher::{Fetcher, Object, Read},
     responder::Responder,
 };
 
@@ -185,14 +185,29 @@ impl Attempt {
         Object { name, ingester: self.offered.lock().get(name).cloned(), unfolded }
     }
 
-    /// See [`Fetcher::filters`].
+    /// Describes a read of the `parts` of an object, which are cached as they are, as values of this `kind`.
+    pub(super) fn read<'a>(&'a self, kind: &'static str, object: &'a str, parts: Vec<&'a [Range<u64>]>) -> Read<'a> {
+        let Self { cost, tenant, .. } = self;
+        Read { cost, tenant, object: self.locate(object), kind, area: None, parts, other_readers: 0 }
+    }
+
+    /// Returns the bytes of each range of `read`.
+    pub(super) async fn fetch(&self, read: Read<'_>) -> Result<Vec<Bytes>, Failure> {
+        self.storage.fetcher.look_up(read).await.finish().await
+    }
+
+    /// Returns `ranges` of a section's text filters or sketches. Given their `area`, it also fetches the bytes between them,
+    /// which saves requests and serves later searches.
     pub(super) async fn fetch_filters(
         &self,
         object: &str,
-        area: &Range<u64>,
+        area: Option<&Range<u64>>,
         ranges: &[Range<u64>],
     ) -> Result<Vec<Bytes>, Failure> {
-        self.storage.fetcher.filters(&self.cost, &self.tenant, &self.locate(object), area, ranges).await
+        /// A search reads about a twentieth of the filters, and the next ones read the rest.
+        const LATER_SEARCHES: u64 = 20;
+        let other_readers = if area.is_some() { LATER_SEARCHES } else { 0 };
+        self.fetch(Read { area: area.cloned(), other_readers, ..self.read("filter", object, vec![ranges]) }).await
     }
 
     /// Counts processed rows and enforces the tenant's read limit for this task. The frontend enforces it for the sum
@@ -222,12 +237,7 @@ impl Attempt {
         self.meter(stubs.len() as u64, line_bytes + metadata_bytes, metadata_bytes)
     }
 
-    /// Meters the selected rows of a page, with a proportional share of its bytes.
-    pub(super) fn meter_selection(&self, page: &PageRead, selection: &Selection) -> Result<(), Failure> {
-        self.meter_share(page, selection.len() as u64)
-    }
-
-    /// Like [`Attempt::meter_selection`], for a number of rows.
+    /// Meters some `selected` rows of a page, with a proportional share of its bytes.
     pub(super) fn meter_share(&self, page: &PageRead, selected: u64) -> Result<(), Failure> {
         let (rows, bytes) = page.size();
         self.meter(selected, bytes * selected / rows.max(1), 0)

@@ -33,14 +33,14 @@ pub(crate) async fn diagnose(attempt: &Arc<Attempt>, error: SegmentError) -> Fai
 /// Decodes the index of a section, and its page at `offset` if there is one.
 async fn read_part(attempt: &Arc<Attempt>, object: &str, entry: SectionEntry, offset: u64) -> Result<(), Failure> {
     let fetcher = &attempt.storage.fetcher;
-    let region = fetcher.read(&attempt.cost, object, std::slice::from_ref(&entry.index)).await?;
+    let region = fetcher.bucket.get_each(&attempt.cost, object, std::slice::from_ref(&entry.index)).await?;
     let page = attempt.compute(move |_, _| {
         let index = SectionIndex::decode(&entry, &region[0])?;
         let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
         Ok(pages.into_iter().find(|page| page.ranges.iter().any(|range| range.contains(&offset))))
     });
     let Some(page) = page.await? else { return Ok(()) };
-    let fetched = fetcher.read(&attempt.cost, object, &page.ranges).await?;
+    let fetched = fetcher.bucket.get_each(&attempt.cost, object, &page.ranges).await?;
     attempt.compute(move |_, _| Ok(page.decode(&fetched).map(drop)?)).await
 }
 

@@ -5,19 +5,22 @@
 
 use std::sync::Arc;
 
+use futures::{Stream, StreamExt, TryStreamExt, stream};
 use skald_copies::{Extent, Overlaps, RetryFilter};
 use skald_logql::RowCounts;
-use skald_model::{Labels, LineCondition, Rows, RowsBuilder, Timestamp};
+use skald_model::{GroupedRows, Labels, Rows, RowsBuilder, Timestamp};
 use skald_planner::Counter;
-use skald_segment::{ColumnPage, Columns, Histogram, MetadataPage, PageRead, RowSource, Streams, merge};
+use skald_segment::{ColumnPage, Columns, Histogram, Matching, PageRead, RowSource, Streams, merge};
 use skald_server::TimeSlice;
+use tokio::sync::mpsc;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::{
     choose::{
         plan::Plan,
         prune::{self, SectionPages},
     },
-    fetch::{FetchedPage, Fetching, RowFeed},
+    fetch::{Fetching, Page, ReadAhead, Reading, RowFeed, batches, fetch, in_order},
     open::{
         context::ReadContext,
         ingester_query::Content,
@@ -26,13 +29,10 @@ use super::{
     },
 };
 use crate::{
-    cost::{Timer, add},
+    cost::{RowPath, Timer, add},
     cpu::{Compute, ROWS_AT_ONCE},
     error::Failure,
 };
-
-/// Number of sections without copies that are fetched at a time.
-pub(super) const SECTIONS_AT_ONCE: usize = 8;
 
 /// Some rows of a snapshot. None of them is expired or deleted. None is in another batch too, unless the snapshot was
 /// opened with [`AllRows::WITH_DUPLICATES`](super::AllRows::WITH_DUPLICATES).
@@ -43,10 +43,10 @@ pub(crate) enum Batch<'a, 'page> {
     Rows(Rows),
     /// Rows with stubs in place of their lines, see [`Rows::stubs`].
     Stubs(Rows),
-    /// The selected rows of a page that stores lines as columns. Every matching line meets `condition`.
-    Columns { page: &'a mut ColumnPage<'page>, condition: &'a LineCondition },
-    /// The selected rows of a page, for a consumer that [takes metadata](Consumer::takes_metadata).
-    Metadata(&'a mut MetadataPage<'page>),
+    /// The rows of a page, grouped for each of the selectors of a scan from position `first` on.
+    Groups { first: usize, groups: Vec<GroupedRows> },
+    /// The selected rows of a page that stores lines as columns.
+    Columns(&'a mut ColumnPage<'page>),
     /// Rows that were counted in an index: one placeholder in `rows` for each group, and the group's size.
     Counts { rows: &'a Rows, counts: &'a [RowCounts] },
     /// The head of a columnar page whose rows a sample leaves out.
@@ -65,13 +65,37 @@ pub(crate) trait Consumer: Send + 'static {
     /// Whether the rows count as processed, in the task's cost and against the tenant's read limit.
     const IS_METERED: bool = true;
 
-    /// Returns whether it reads no lines, and can group rows by their metadata columns.
-    fn takes_metadata(&self) -> bool {
-        false
-    }
-
     /// Consumes a batch, on a query worker.
     fn consume(&mut self, batch: Batch<'_, '_>, time_slice: &TimeSlice) -> Result<(), Failure>;
+}
+
+/// The last question that one kind of read asks its pages, and the way of the answer to its consumer `C`.
+pub(super) trait Answering<S, C>: Send + Sync + 'static {
+    type Answer: Send + 'static;
+
+    /// Computes the answer of a fetched page, on any worker.
+    fn answer(&self, context: &ReadContext, page: &mut Page<S>) -> Result<Self::Answer, Failure>;
+
+    /// Delivers it, in the order of the pages.
+    fn deliver(&self, page: Page<S>, answer: Self::Answer, outlet: &mut Outlet<'_, C>) -> Result<(), Failure>;
+}
+
+/// The read of all rows of some pages. The function tells the consumer the section of the rows that follow.
+struct BySection<C>(fn(&mut C, Arc<Section>));
+
+impl<C: Consumer> Reading<()> for BySection<C> {}
+
+impl<C: Consumer> Answering<(), C> for BySection<C> {
+    type Answer = Matching;
+
+    fn answer(&self, _: &ReadContext, page: &mut Page) -> Result<Matching, Failure> {
+        page.lines()
+    }
+
+    fn deliver(&self, page: Page, answer: Matching, outlet: &mut Outlet<'_, C>) -> Result<(), Failure> {
+        self.0(outlet.consumer, page.source.section.clone());
+        outlet.matching(answer)
+    }
 }
 
 /// Owner of the consumer during a read.
@@ -92,8 +116,9 @@ impl<C: Consumer> Delivery<C> {
         work: impl FnOnce(&mut Outlet<'_, C>) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
         let mut consumer = self.consumer.take().expect("a read ends at its first failure");
-        let job = self.context.compute(move |context, time_slice| {
-            let result = work(&mut Outlet { context, time_slice, consumer: &mut consumer })?;
+        let context = self.context.clone();
+        let job = self.context.compute(move |_, time_slice| {
+            let result = work(&mut Outlet { context: &context, time_slice, consumer: &mut consumer })?;
             Ok((consumer, result))
         });
         let (consumer, result) = job.await?;
@@ -121,7 +146,7 @@ impl<C: Consumer> Delivery<C> {
             // Copies are recognised by their content, so all columns are read.
             let pages = prune::pages(&self.context, plan.merged(times), &Columns::ALL).await?;
             let mut fetching = Fetching::for_merge(&self.context, content);
-            let mut feeds = fetching.sections(pages);
+            let mut feeds = merged_feeds(&mut fetching, pages);
             feeds.extend(memory.drain(..).map(|rows| fetching.ingester(rows)));
             let overlaps = plan.inventory.overlaps.clone();
             if is_assumed_plain {
@@ -136,27 +161,65 @@ impl<C: Consumer> Delivery<C> {
     /// Delivers the rows of `sections` without a merge. `begin` tells the consumer whose rows follow.
     pub(super) async fn each_section(
         &mut self,
-        mut sections: Vec<SectionPages>,
+        sections: Vec<SectionPages>,
         begin: fn(&mut C, Arc<Section>),
     ) -> Result<(), Failure> {
-        sections.retain(|section| !section.pages.is_empty());
-        while !sections.is_empty() {
-            let batch = sections.split_off(sections.len().saturating_sub(SECTIONS_AT_ONCE));
-            let sources: Vec<Arc<Section>> = batch.iter().map(|pages| pages.section.clone()).collect();
-            let mut fetching = Fetching::new(&self.context);
-            let feeds = fetching.sections(batch);
-            let job = self.run(move |outlet| {
-                for (section, mut feed) in sources.into_iter().zip(feeds) {
-                    begin(outlet.consumer, section);
-                    while let Some(rows) = feed.next()? {
-                        outlet.rows(rows, Content::Whole)?;
-                    }
-                }
-                Ok(())
-            });
-            job.await?;
+        let pages: Vec<Page> = sections.into_iter().flat_map(|section| section.into_pages(|_| ())).collect();
+        if pages.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        self.pages(Arc::new(BySection(begin)), stream::iter([Ok(pages)])).await
+    }
+
+    /// Fetches pages that need no merge ahead of their turn, and delivers their answers. They are `planned` meanwhile, in their
+    /// stored order.
+    pub(super) async fn pages<S: Send + Sync + 'static, R: Reading<S> + Answering<S, C>>(
+        &mut self,
+        reading: Arc<R>,
+        planned: impl Stream<Item = Result<Vec<Page<S>>, Failure>> + Send + 'static,
+    ) -> Result<(), Failure> {
+        let (context, fetching) = (self.context.clone(), reading.clone());
+        let fetcher = &self.context.attempt.storage.fetcher;
+        let store = fetcher.thresholds.store;
+        let planned =
+            planned.map_ok(move |pages| stream::iter(batches(&store, pages)).map(Ok::<_, Failure>)).try_flatten();
+        let mut fetched = ReadAhead::of(fetcher, false).run(planned, move |batch, mut lease| {
+            let (context, reading) = (context.clone(), fetching.clone());
+            async move {
+                let batch = batch?;
+                for page in &batch {
+                    page.source.section.record_rows(&context.attempt.cost, RowPath::Unmerged, page.plan().size().0);
+                }
+                let mut pages = fetch(&context, &reading, batch, Some(&mut lease)).await?;
+                let lease = Arc::new(lease);
+                pages.iter_mut().for_each(|page| page.lease = Some(lease.clone()));
+                Ok(pages)
+            }
+        });
+        // A task of its own starts further batches while this one waits for a job.
+        let (sender, mut ready) = mpsc::channel(1);
+        let forwarding = AbortOnDropHandle::new(tokio::spawn(async move {
+            while let Some(batch) = fetched.next().await
+                && sender.send(batch).await.is_ok()
+            {}
+        }));
+        while let Some(batch) = ready.recv().await {
+            let (first, reading) = (batch?, reading.clone());
+            if first.is_empty() {
+                continue;
+            }
+            // The job goes on for as long as batches are ready, and so never waits for the bucket.
+            let job = self.run(move |outlet| {
+                let (cost, mut failure) = (&outlet.context.attempt.cost, None);
+                let later = std::iter::from_fn(|| ready.try_recv().ok()?.map_err(|error| failure = Some(error)).ok());
+                let pages = first.into_iter().chain(later.fuse().flatten());
+                let counted = pages.inspect(|_| add(&cost.pages_read, 1));
+                outlet.pages(reading, counted)?;
+                failure.map_or(Ok(ready), Err)
+            });
+            ready = job.await?;
+        }
+        Ok(forwarding.await?)
     }
 
     pub(super) fn finish(self) -> C {
@@ -164,9 +227,14 @@ impl<C: Consumer> Delivery<C> {
     }
 }
 
+/// Starts fetching the pages of `sections` for a merge. Returns a feed for each section that has any.
+pub(super) fn merged_feeds(fetching: &mut Fetching, sections: Vec<SectionPages>) -> Vec<RowFeed> {
+    sections.into_iter().filter_map(|section| fetching.section(section.into_pages(|_| ()))).collect()
+}
+
 /// The way to the consumer, within one job.
 pub(super) struct Outlet<'a, C> {
-    pub(super) context: &'a ReadContext,
+    pub(super) context: &'a Arc<ReadContext>,
     pub(super) time_slice: &'a TimeSlice,
     pub(super) consumer: &'a mut C,
 }
@@ -208,37 +276,25 @@ impl<C: Consumer> Outlet<'_, C> {
         if Overlaps::find(&extents).is_empty() { Ok(()) } else { Err(Failure::Variants) }
     }
 
-    /// Delivers a page that needs no merge: as columns if that is wanted and possible, and otherwise as rows.
-    pub(super) fn page(&mut self, page: &FetchedPage, wants_columns: bool) -> Result<(), Failure> {
-        let attempt = &self.context.attempt;
-        if wants_columns && !page.asks_rows {
-            self.time_slice.check()?;
-            let opening = Timer::start(&attempt.cost.times.decode);
-            if let Some(mut columns) = page.page.open(&page.fetched)? {
-                drop(opening);
-                if C::IS_METERED {
-                    attempt.meter_selection(&page.page, &columns.selection)?;
-                }
-                let batch = Batch::Columns { page: &mut columns, condition: &page.condition };
-                return self.consumer.consume(batch, self.time_slice);
-            }
-            if self.consumer.takes_metadata()
-                && let Some(mut metadata) = page.page.open_metadata(&page.fetched)?
-            {
-                drop(opening);
-                if C::IS_METERED {
-                    let bytes = metadata.selected_bytes();
-                    attempt.meter(metadata.selection.len() as u64, bytes, bytes)?;
-                }
-                return self.consumer.consume(Batch::Metadata(&mut metadata), self.time_slice);
-            }
-        }
-        self.rows(page.decode(&attempt.cost)?, Content::Whole)
+    /// Delivers the answers of fetched `pages`, which free workers help to compute.
+    pub(super) fn pages<S: Send + 'static>(
+        &mut self,
+        reading: Arc<impl Answering<S, C>>,
+        pages: impl Iterator<Item = Page<S>>,
+    ) -> Result<(), Failure> {
+        let shared = reading.clone();
+        let answer = move |context: &ReadContext, page: &mut Page<S>| shared.answer(context, page);
+        in_order(self.context, self.time_slice, pages, answer, |page, answer| reading.deliver(page, answer, self))
+    }
+
+    /// Like [`Outlet::rows`], for the rows of a page. Those that its search has left out count as processed.
+    pub(super) fn matching(&mut self, matching: Matching) -> Result<(), Failure> {
+        self.rows(self.context.attempt.cost.count_omitted(matching), Content::Whole)
     }
 
     /// Meters `rows`, which need no further merge, and delivers the visible ones.
     pub(super) fn rows(&mut self, mut rows: Rows, content: Content) -> Result<(), Failure> {
-        let ReadContext { attempt, scope, .. } = self.context;
+        let ReadContext { attempt, scope, .. } = &**self.context;
         if !scope.summarised.is_empty() {
             // Rows at these times have arrived during the task, and may be retries of rows that a summary has counted.
             rows = rows_at(rows, |at| !scope.summarised.has(at));

@@ -21,6 +21,8 @@ pub(crate) struct Scope {
     pub(super) shard: Option<StreamRange>,
     /// The stream labels that the consumer uses, or `None` if any may matter.
     pub(super) labels: Option<Vec<Arc<str>>>,
+    /// The times whose rows the consumer uses, or `None` for all. Pages at other times are skipped.
+    pub(super) times: Option<TimeSet>,
     /// Whether the view lists large windows, and may be abridged.
     pub(super) takes_windows: bool,
     /// Times of `range` that an earlier snapshot has answered from summaries.
@@ -51,6 +53,7 @@ impl Scope {
             range,
             shard: None,
             labels: None,
+            times: None,
             takes_windows: false,
             summarised: TimeSet::new(),
         }
@@ -75,6 +78,7 @@ impl Scope {
         Self {
             shard: self.shard.clone(),
             labels: self.labels.clone(),
+            times: self.times.clone(),
             summarised,
             ..Self::new(self.expr.clone(), self.range)
         }
@@ -83,6 +87,11 @@ impl Scope {
     /// Declares the only stream labels that the consumer uses.
     pub(crate) fn using_labels(self, labels: Option<Vec<Arc<str>>>) -> Self {
         Self { labels, ..self }
+    }
+
+    /// Declares the only times whose rows the consumer uses. It must ignore other rows, which may come twice.
+    pub(crate) fn using_times(self, times: Option<TimeSet>) -> Self {
+        Self { times, ..self }
     }
 
     /// Restricts the scope to the streams in `shard`.

@@ -81,7 +81,7 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
     let (stuck_call, ahead) = (4, 2);
     for (name, run) in [("log", log), ("metric", metric)] {
         let mut world = World::new(&rows).await;
-        world.fetcher_mut().thresholds.window_bytes = 5 << 19;
+        world.fetcher_mut().thresholds.read_ahead_bytes = 5 << 19;
         let calls = Arc::new(AtomicUsize::new(0));
         let (sender, mut stuck) = mpsc::channel::<()>(1);
         let counted = calls.clone();

@@ -165,9 +165,11 @@ impl World {
         let health = Arc::new(Mutex::new(Health::Well));
         let executor = Arc::new(executor(bucket.clone(), &ingesters, &gateway, &rings, health.clone()));
         let mut world = Self { executor, bucket, rings, health, ingesters, gateway };
+        // The pages of tests are too few to be shared among workers otherwise.
+        world.fetcher_mut().thresholds.alone_for = Duration::ZERO;
         if FORMAT.get() == SegmentFormat::V2 {
             // The sections of tests are too small to be read in stages otherwise.
-            world.fetcher_mut().thresholds.staged_bytes_min = 0;
+            world.fetcher_mut().thresholds.store.round_trip_bytes = 0;
         }
         world
     }

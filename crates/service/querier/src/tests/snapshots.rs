@@ -34,8 +34,8 @@ impl Consumer for Recorder {
     fn consume(&mut self, batch: Batch<'_, '_>, _: &TimeSlice) -> Result<(), Failure> {
         match batch {
             Batch::Rows(rows) | Batch::Stubs(rows) => self.0.extend(rows.timestamps.iter()),
-            Batch::Columns { page, .. } => self.0.extend(page.selection.timestamps()),
-            Batch::Metadata(_) | Batch::Counts { .. } | Batch::Head(_) => return Err(Batch::unrequested()),
+            Batch::Columns(page) => self.0.extend(page.selection.timestamps()),
+            Batch::Groups { .. } | Batch::Counts { .. } | Batch::Head(_) => return Err(Batch::unrequested()),
         }
         Ok(())
     }

@@ -40,7 +40,7 @@ async fn world(format: SegmentFormat, rows: &[(Row, Vec<Location>)], staged_byte
     FORMAT.set(format);
     PAGE_BYTES.set(64 << 10);
     let mut world = World::new(rows).await;
-    world.fetcher_mut().thresholds.staged_bytes_min = staged_bytes_min;
+    world.fetcher_mut().thresholds.store.round_trip_bytes = staged_bytes_min;
     world
 }
 
@@ -98,9 +98,11 @@ async fn stages_and_the_size_of_the_window_change_no_result() {
     }
     let rows = rows();
     let mut worlds = vec![world(SegmentFormat::V1, &rows, u64::MAX).await];
-    for (format, window_bytes) in [(SegmentFormat::V1, 1 << 20), (SegmentFormat::V2, 1 << 30), (SegmentFormat::V2, 1)] {
+    for (format, read_ahead_bytes) in
+        [(SegmentFormat::V1, 1 << 20), (SegmentFormat::V2, 1 << 30), (SegmentFormat::V2, 1)]
+    {
         let mut staged = world(format, &rows, 0).await;
-        staged.fetcher_mut().thresholds.window_bytes = window_bytes;
+        staged.fetcher_mut().thresholds.read_ahead_bytes = read_ahead_bytes;
         worlds.push(staged);
     }
     for deletes in [false, true] {
@@ -134,7 +136,7 @@ async fn a_query_takes_few_requests_for_only_the_columns_that_it_asks_about() {
     ] {
         let mut world = world(SegmentFormat::V2, &rows, 0).await;
         // One step at a time. Neighbours share blocks, so the number of requests depends on which of them asks first.
-        world.fetcher_mut().thresholds.window_bytes = 1;
+        world.fetcher_mut().thresholds.read_ahead_bytes = 1;
         let stats = world.stats(task.clone()).await;
         let (percent, requests) = (stats.fetched_bucket_bytes * 100 / stored, stats.bucket_requests);
         assert!(percent <= percent_max && requests <= requests_max, "{task:?}: {percent} % in {requests} requests");

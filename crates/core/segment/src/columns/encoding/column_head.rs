@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     chunk_encoding::{IDS_EXTRACTED, NUMBERS_EXTRACTED, RAW},
-    error::Fault,
+    error::{Fault, NOT_FETCHED},
     extract::{self, ids},
 };
 
@@ -300,7 +300,7 @@ impl<'a> ColumnHead<'a> {
                 LoadedColumn::Padded { width: *width, numbers: numbers.load(payloads, count, positions)? }
             }
             Self::Instants { .. } if self.reads_timestamps() && !payloads.has_exact_times => {
-                return Err(Fault::Malformed("instants without the timestamps of their rows"));
+                return Err(NOT_FETCHED);
             }
             Self::Instants { format, differences, .. } if differences.are_zero() => {
                 LoadedColumn::Instants { format: *format, differences: Vec::new() }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skald_model::{FieldReader, ShapeUse};
+use skald_model::{Converter, ShapeUse};
 
 use super::{
     open::{Cells, CodeColumns, OpenPage},
@@ -19,9 +19,9 @@ struct HashedLabel {
 }
 
 impl HashedLabel {
-    fn digest(self, stored: &[u8], reader: &dyn FieldReader) -> u128 {
+    fn digest(self, stored: &[u8], converter: &dyn Converter) -> u128 {
         // No parser gives a label for a value with an invalid escape.
-        parsed_value(stored, self.is_quoted).map_or(0, |value| reader.digest(self.name_hash, &value))
+        parsed_value(stored, self.is_quoted).map_or(0, |value| converter.digest(self.name_hash, &value))
     }
 }
 
@@ -31,7 +31,7 @@ impl OpenPage<'_> {
         &mut self,
         selection: &Selection,
         projection: &Projection,
-        reader: &dyn FieldReader,
+        converter: &dyn Converter,
     ) -> Result<Vec<u128>, Fault> {
         if projection.0.iter().flatten().all(|used| used.hashed.is_empty() && used.hashed_string.is_none()) {
             return Ok(Vec::new());
@@ -49,7 +49,7 @@ impl OpenPage<'_> {
                 let label = HashedLabel { name_hash: hashed.name_hash, is_quoted };
                 let listed = self.head.columns[column].is_constant().then(|| self.head.listed(column)).flatten();
                 if let Some(constant) = listed.and_then(|mut values| values.next()) {
-                    of_codes[code] = of_codes[code].wrapping_add(label.digest(constant, reader));
+                    of_codes[code] = of_codes[code].wrapping_add(label.digest(constant, converter));
                 } else {
                     labels[column].push((code, label));
                     columns.push(column);
@@ -60,9 +60,9 @@ impl OpenPage<'_> {
 
         let mut digests: Vec<u128> = selection.rows().iter().map(|&row| of_codes[self.code(row)]).collect();
         for (column, cells) in self.cells(selection, required)? {
-            self.add_digests(column, &cells, selection, &labels[column], reader, &mut digests)?;
+            self.add_digests(column, &cells, selection, &labels[column], converter, &mut digests)?;
         }
-        self.add_strings(selection, projection, reader, &mut digests)?;
+        self.add_strings(selection, projection, converter, &mut digests)?;
         Ok(digests)
     }
 
@@ -71,7 +71,7 @@ impl OpenPage<'_> {
         &mut self,
         selection: &Selection,
         projection: &Projection,
-        reader: &dyn FieldReader,
+        converter: &dyn Converter,
         digests: &mut [u128],
     ) -> Result<(), Fault> {
         let strings: Vec<_> = projection.0.iter().map(|used| used.as_ref()?.hashed_string.as_ref()).collect();
@@ -86,7 +86,7 @@ impl OpenPage<'_> {
         });
         let values = self.examples(&selection.gather(&indexes), &Projection(excerpts.collect()))?;
         for ((index, name_hash), value) in indexes.into_iter().zip(name_hashes).zip(values.iter()) {
-            let digest = HashedLabel { name_hash, is_quoted: true }.digest(value, reader);
+            let digest = HashedLabel { name_hash, is_quoted: true }.digest(value, converter);
             digests[index as usize] = digests[index as usize].wrapping_add(digest);
         }
         Ok(())
@@ -98,7 +98,7 @@ impl OpenPage<'_> {
         cells: &Cells,
         selection: &Selection,
         labels: &[(usize, HashedLabel)],
-        reader: &dyn FieldReader,
+        converter: &dyn Converter,
         digests: &mut [u128],
     ) -> Result<(), Fault> {
         // A column has several labels if its key occurs in different JSON objects.
@@ -113,7 +113,7 @@ impl OpenPage<'_> {
             let code = self.code(selection.rows()[index]);
             let at = if is_one_label { 0 } else { labels.binary_search_by_key(&code, |&(code, _)| code).ok()? };
             let value = self.print(column, position, selection.timestamps()[index], &mut text)?;
-            Some(labels[at].1.digest(value, reader))
+            Some(labels[at].1.digest(value, converter))
         };
         let is_coded = !of_entries.is_empty();
         cells.each(selection, |index, position| {

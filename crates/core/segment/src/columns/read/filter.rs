@@ -1,32 +1,25 @@
 //! Applies line filters to a page. Only the lines for which a search of the columns does not decide are restored.
 
-use skald_model::{FieldReader, LineColumn, LineTest};
+use skald_model::{FieldReader, LineColumn, LineFilters, LineTest, QueryProfile};
 
 use super::{
     hits::Hits, open::OpenPage, partition::Partition, projection::Projection, search_plan::Goal, selection::Selection,
 };
 use crate::{
-    columns::{
-        encoding::ColumnHead,
-        places::{Hit, Places},
-    },
+    columns::{encoding::ColumnHead, places::Hit},
     error::Fault,
 };
 
 impl OpenPage<'_> {
     /// Keeps exactly the rows that pass the line filters of `reader`. Returns the rows whose lines it had to restore.
-    pub(crate) fn filter(
-        &mut self,
-        selection: &mut Selection,
-        reader: &mut dyn FieldReader,
-    ) -> Result<Selection, Fault> {
-        if reader.line_tests().is_empty() {
+    pub(crate) fn filter(&mut self, selection: &mut Selection, reader: &dyn FieldReader) -> Result<Selection, Fault> {
+        let tests = &reader.profile().line_tests;
+        let Some(filters) = reader.line_filters().filter(|_| !tests.is_empty()) else {
             return Ok(Selection::default());
-        }
+        };
         let mut is_undecided = vec![false; self.rows];
-        let known = self.head.fields.analysis(reader).map_or(&[][..], |analysis| &analysis.places);
-        for (number, test) in reader.line_tests().iter().enumerate() {
-            self.apply(test, known.get(number).map(Vec::as_slice), selection, &mut is_undecided)?;
+        for (number, test) in tests.iter().enumerate() {
+            self.apply(number, test, selection, &mut is_undecided)?;
         }
         if !is_undecided.contains(&true) {
             return Ok(Selection::default());
@@ -35,7 +28,7 @@ impl OpenPage<'_> {
         let mut undecided = selection.clone();
         undecided.retain_rows(|row| is_undecided[row]);
         if !undecided.is_empty() {
-            let passes = self.passes(&undecided, reader)?;
+            let passes = self.passes(&undecided, filters)?;
             let mut has_failed = is_undecided;
             undecided.rows().iter().zip(passes).for_each(|(&row, passes)| has_failed[row as usize] = !passes);
             selection.retain_rows(|row| !has_failed[row]);
@@ -45,15 +38,28 @@ impl OpenPage<'_> {
 
     /// Returns for each selected row whether it passes the line filters. They run on one line for all rows that agree
     /// in the slots that they read.
-    fn passes(&mut self, selection: &Selection, reader: &mut dyn FieldReader) -> Result<Vec<bool>, Fault> {
-        let Some(projection) = self.project_filters(selection, reader) else {
-            return Ok(passing(&self.lines(selection)?, reader));
+    fn passes(&mut self, selection: &Selection, filters: &dyn LineFilters) -> Result<Vec<bool>, Fault> {
+        let Some(projection) = self.project_filters(selection, filters) else {
+            let lines = self.lines(selection)?;
+            return Ok(self.passing(&lines, filters));
         };
         let mut partition = Partition::of_runs([(selection.len(), 0)].into_iter());
         self.split_by_compared(selection, &projection, Self::reads_unique_values, &mut partition)?;
         let groups = partition.finish();
-        let passes = passing(&self.examples(&selection.gather(&groups.firsts), &projection)?, reader);
+        let examples = self.examples(&selection.gather(&groups.firsts), &projection)?;
+        let passes = self.passing(&examples, filters);
         Ok(groups.of_rows.iter().map(|&group| passes[group as usize]).collect())
+    }
+
+    /// Returns for each of `lines` whether it passes `filters`. In a dry run all do.
+    fn passing(&self, lines: &LineColumn, filters: &dyn LineFilters) -> Vec<bool> {
+        let mut passed: Vec<u32> = (0..lines.len() as u32).collect();
+        if !self.is_dry_run() {
+            filters.filter_lines(lines, &mut passed);
+        }
+        let mut passes = vec![false; lines.len()];
+        passed.into_iter().for_each(|index| passes[index as usize] = true);
+        passes
     }
 
     /// Returns whether the filters read values of `code` that cost more to group than to filter.
@@ -69,12 +75,12 @@ impl OpenPage<'_> {
     /// Deselects the rows that fail `test`, and marks by row those that it leaves undecided.
     fn apply(
         &mut self,
+        number: usize,
         test: &LineTest,
-        known: Option<&[Places]>,
         selection: &mut Selection,
         is_undecided: &mut [bool],
     ) -> Result<(), Fault> {
-        let mut hits = self.hits_of_test(selection, test, known)?;
+        let mut hits = self.hits_of_test(selection, number, test)?;
         if !test.is_exact {
             hits = hits.and(Hits::All(Hit::Maybe));
         }
@@ -98,11 +104,15 @@ impl OpenPage<'_> {
         &mut self,
         selection: &Selection,
         projection: &mut Projection,
-        reader: &dyn FieldReader,
+        profile: &QueryProfile,
     ) -> Result<(), Fault> {
         let has_exceptions = (0..projection.0.len()).any(|code| projection.has_exceptions(code));
-        let Some(exception) = reader.exception().filter(|_| has_exceptions) else { return Ok(()) };
-        let hits = self.hits(selection, exception, Goal::Decide, &|code| projection.has_exceptions(code))?;
+        let Some(exception) = profile.exception.as_ref().filter(|_| has_exceptions) else { return Ok(()) };
+        // Whole lines include every column that the search loads, so a dry run can spare it.
+        let hits = match self.is_dry_run() {
+            true => Hits::All(Hit::Maybe),
+            false => self.hits(selection, exception, Goal::Decide, &|code| projection.has_exceptions(code))?,
+        };
         for (index, &row) in selection.rows().iter().enumerate() {
             if hits.get(index) != Hit::No && projection.has_exceptions(self.code(row)) {
                 projection.0[self.code(row)] = None;
@@ -119,13 +129,4 @@ impl OpenPage<'_> {
         let whole = selection.rows().iter().filter(|&&row| projection.0[self.code(row)].is_none());
         restored.len() + whole.filter(|row| restored.rows().binary_search(row).is_err()).count()
     }
-}
-
-/// Returns for each of `lines` whether it passes the line filters of `reader`.
-fn passing(lines: &LineColumn, reader: &mut dyn FieldReader) -> Vec<bool> {
-    let mut passed: Vec<u32> = (0..lines.len() as u32).collect();
-    reader.filter_lines(lines, &mut passed);
-    let mut passes = vec![false; lines.len()];
-    passed.into_iter().for_each(|index| passes[index as usize] = true);
-    passes
 }

@@ -1,7 +1,7 @@
 //! Groups rows by the fields that a query reads, without decoding other columns.
 
 use hashbrown::HashMap;
-use skald_model::{FieldReader, ShapeUse};
+use skald_model::{Converter, FieldReader, ShapeUse};
 
 use super::{
     keyed::{KeyedGroups, KeyedPartition},
@@ -33,14 +33,21 @@ impl OpenPage<'_> {
         let codes = self.split_by_compared(selection, projection, Self::reads_whole_or_object, partition)?;
 
         // Samples travel beside the groups. Splitting by them would leave about one row in each.
-        if reader.reads_lengths() {
+        if reader.profile().reads_lengths {
             *samples = self.length_samples(selection)?;
             return Ok(());
         }
+        let samples_numbers = reader.profile().samples_numbers;
+        let Some(converter) = reader.converter() else { return Ok(()) };
         let sampled = self.varying(&codes, projection, |used| used.sampled.into_iter());
         for (column, cells) in self.cells(selection, sampled)? {
             samples.resize(selection.len(), f64::NAN);
-            let unconverted = self.sample(column, &cells, selection, reader, samples)?;
+            if samples_numbers && let Some(numbers) = self.floats(column, &cells, selection)? {
+                let mut numbers = numbers.into_iter();
+                cells.each(selection, |index, _| numbers.next().map(|number| samples[index] = number))?;
+                continue;
+            }
+            let unconverted = self.sample(column, &cells, selection, converter, samples)?;
             // The query must see a value that does not convert, to report its own error for it.
             split_by_value(self.column(column)?, &unconverted, selection, partition);
         }
@@ -195,23 +202,16 @@ impl OpenPage<'_> {
         column: usize,
         cells: &Cells,
         selection: &Selection,
-        reader: &mut dyn FieldReader,
+        converter: &mut dyn Converter,
         samples: &mut [f64],
     ) -> Result<Cells, Fault> {
-        if reader.samples_numbers()
-            && let Some(numbers) = self.floats(column, cells, selection)?
-        {
-            let mut numbers = numbers.into_iter();
-            cells.each(selection, |index, _| numbers.next().map(|number| samples[index] = number))?;
-            return Ok(Cells::Some(Vec::new()));
-        }
         let values = self.column(column)?;
         let head = self.head.fields.head;
         let (prefix, suffix) = self.head.columns[column].affixes();
 
         // Printing and converting a value costs far more than a lookup, so samples are cached by number or by
-        // dictionary code. The cache is taken out of the reader, which is needed for the conversions meanwhile.
-        let mut cache = reader.sample_cache().map(std::mem::take).unwrap_or_default();
+        // dictionary code. The cache is taken out of the converter, which is needed for the conversions meanwhile.
+        let mut cache = std::mem::take(converter.sample_cache());
         let cached = match values {
             LoadedColumn::Numbers { fraction, numbers } => {
                 // Cheaper than the maximum, and less than twice as large.
@@ -237,7 +237,7 @@ impl OpenPage<'_> {
             if sample.is_nan() {
                 // The suffix matters: it may be the unit of a duration or a size.
                 let value = self.print(column, position, timestamp, &mut text)?;
-                *sample = reader.sample(value).unwrap_or(f64::NAN);
+                *sample = converter.sample(value).unwrap_or(f64::NAN);
                 if sample.is_nan() {
                     unconverted.push((index as u32, position as u32));
                 }
@@ -245,9 +245,7 @@ impl OpenPage<'_> {
             samples[index] = *sample;
             Some(())
         })?;
-        if let Some(cached) = reader.sample_cache() {
-            *cached = cache;
-        }
+        *converter.sample_cache() = cache;
         Ok(Cells::Some(unconverted))
     }
 }

@@ -28,6 +28,10 @@ impl OpenPage<'_> {
             of_texts[column] = self.lengths_or_values(column)?;
         }
 
+        if self.is_dry_run() {
+            return Ok(vec![0; selection.len()]);
+        }
+
         let mut cursor = self.cursor(|column| is_varying[column] && !self.is_dense(column));
         let mut length_of = |row: u32, timestamp: i64| {
             cursor.seek(row);
@@ -53,8 +57,8 @@ impl OpenPage<'_> {
 
     /// Returns the lengths of a column of texts that is not loaded. Loads any other column.
     fn lengths_or_values(&mut self, column: usize) -> Result<Option<Vec<u64>>, Fault> {
-        if self.columns[column].is_some() {
-            return Ok(None);
+        if self.is_dry_run() || self.columns[column].is_some() {
+            return self.load(column).map(|()| None);
         }
         let lengths = self.head.columns[column].load_lengths(&mut self.payloads, self.column_rows[column])?;
         if lengths.is_none() {

@@ -20,7 +20,8 @@ impl OpenPage<'_> {
     /// Cuts the columns of objects in which all selected rows need the same members.
     pub(crate) fn cut_objects(&mut self, selection: &Selection, projection: &Projection) -> Result<CutColumns, Fault> {
         let mut cut = CutColumns::default();
-        if projection.0.iter().flatten().all(|used| used.members.is_empty()) {
+        // The cut columns are compared, which a dry run notes later.
+        if self.is_dry_run() || projection.0.iter().flatten().all(|used| used.members.is_empty()) {
             return Ok(cut);
         }
         // For each column that is read: the keys, or `None` if some rows need whole values.

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::{
     cursor::Cursor,
+    dry_run::DryRun,
     page_head::{MALFORMED, PageHead},
     partition::sizes,
     selection::Selection,
@@ -15,6 +16,7 @@ use crate::{
     buffer::OutputBuffer,
     columns::{
         CELLS_MAX, WHOLE_LINE,
+        analysis::Analysis,
         directory::PageFields,
         encoding::{ColumnHead, LoadedColumn, Objects, Payloads},
     },
@@ -32,7 +34,7 @@ pub(crate) struct OpenPage<'a> {
     /// Bytes of all lines.
     pub(super) line_bytes: usize,
     /// The code of each row. Empty if all rows have the same code.
-    codes: Vec<u16>,
+    pub(super) codes: Vec<u16>,
     /// The number of rows with each code.
     pub(super) code_rows: Vec<usize>,
     /// The number of values in each column.
@@ -40,6 +42,9 @@ pub(crate) struct OpenPage<'a> {
     pub(super) payloads: Payloads,
     pub(super) columns: Vec<Option<LoadedColumn>>,
     pool: Option<LoadedPool>,
+    pub(super) dry_run: Option<DryRun>,
+    /// The findings for the query that is being run. A dry run adds to them.
+    pub(crate) analysis: Analysis,
 }
 
 /// The values of all pooled columns, and the position of the first of each column.
@@ -81,39 +86,28 @@ impl Cells {
 }
 
 impl<'a> OpenPage<'a> {
-    /// Opens a page from the fetched `parts` of its chunk of `data_len` bytes. Each part comes with its offset.
+    /// Opens a page without reading a payload. In format 1, its chunk has `data_len` bytes.
+    /// [`OpenPage::locate_rows`] must precede any use of its rows.
     pub(crate) fn new(
         fields: PageFields<'a>,
-        parts: Vec<(usize, Bytes)>,
+        payloads: Payloads,
         data_len: usize,
         rows: usize,
         line_bytes: u64,
     ) -> Result<Self, Fault> {
-        let mut page = Self::of(PageHead::read(fields, data_len), Payloads::new(parts), rows, line_bytes)?;
-        page.locate_rows()?;
-        Ok(page)
-    }
-
-    /// Opens a page of format 2 without reading a payload. [`OpenPage::locate_rows`] must precede any use of its rows.
-    pub(crate) fn described(
-        fields: PageFields<'a>,
-        payloads: Payloads,
-        rows: usize,
-        line_bytes: u64,
-    ) -> Result<Self, Fault> {
-        Self::of(PageHead::read(fields, 0), payloads, rows, line_bytes)
-    }
-
-    fn of(head: Option<PageHead<'a>>, payloads: Payloads, rows: usize, line_bytes: u64) -> Result<Self, Fault> {
         let line_bytes = usize::try_from(line_bytes).ok().filter(|&len| len <= EXPANDED_BYTES_MAX).ok_or(MALFORMED)?;
-        let head = head.ok_or(MALFORMED)?;
+        let head = PageHead::read(fields, data_len).ok_or(MALFORMED)?;
         let columns = (0..head.columns.len()).map(|_| None).collect();
-        let (codes, code_rows, column_rows) = Default::default();
-        Ok(Self { head, rows, line_bytes, codes, code_rows, column_rows, payloads, columns, pool: None })
+        let (codes, code_rows, column_rows, pool, dry_run, analysis) = Default::default();
+        Ok(Self { head, rows, line_bytes, codes, code_rows, column_rows, payloads, columns, pool, dry_run, analysis })
     }
 
     /// Loads the codes of the rows if they are not loaded yet.
     pub(crate) fn locate_rows(&mut self) -> Result<(), Fault> {
+        if let Some(dry_run) = &mut self.dry_run {
+            dry_run.loads_codes = true;
+            return Ok(());
+        }
         if !self.code_rows.is_empty() {
             return Ok(());
         }
@@ -156,13 +150,15 @@ impl<'a> OpenPage<'a> {
 
     /// Returns whether every column of a page of format 2 can be loaded.
     pub(super) fn is_complete(&self) -> bool {
-        self.payloads.has_all_chunks()
+        !self.is_dry_run() && self.payloads.has_all_chunks()
     }
 
-    /// Opens a page from its whole chunk.
+    /// Opens a page of format 1 from its whole chunk, and locates its rows.
     pub(crate) fn whole(fields: PageFields<'a>, data: Bytes, rows: usize, line_bytes: u64) -> Result<Self, Fault> {
         let data_len = data.len();
-        Self::new(fields, vec![(0, data)], data_len, rows, line_bytes)
+        let mut page = Self::new(fields, Payloads::new(vec![(0, data)]), data_len, rows, line_bytes)?;
+        page.locate_rows()?;
+        Ok(page)
     }
 
     #[inline(always)]
@@ -182,9 +178,11 @@ impl<'a> OpenPage<'a> {
         all.filter(|&code| is_present[code]).collect()
     }
 
-    /// Decodes a column if it is not loaded yet.
+    /// Decodes a column if it is not loaded yet. A dry run only notes it.
     pub(super) fn load(&mut self, column: usize) -> Result<(), Fault> {
-        if self.columns[column].is_none() {
+        if let Some(dry_run) = &mut self.dry_run {
+            dry_run.loads_column[column] = true;
+        } else if self.columns[column].is_none() {
             let count = self.column_rows[column];
             self.columns[column] = Some(match &self.head.columns[column] {
                 ColumnHead::Pooled(_) => {
@@ -320,6 +318,7 @@ impl<'a> OpenPage<'a> {
     }
 
     /// Loads columns and returns their cells. `required` has one entry for each code from [`OpenPage::codes_of`].
+    /// A dry run has no cells.
     pub(super) fn cells(
         &mut self,
         selection: &Selection,
@@ -331,6 +330,9 @@ impl<'a> OpenPage<'a> {
         for &column in required.iter().flat_map(|of_code| &of_code.columns) {
             readers[column] += 1;
             self.load(column)?;
+        }
+        if self.is_dry_run() {
+            return Ok(Vec::new());
         }
 
         // If every row has a cell and every selected row is read, positions are row numbers and need no list.

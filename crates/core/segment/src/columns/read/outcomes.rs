@@ -5,10 +5,11 @@
 
 use std::net::Ipv4Addr;
 
-use skald_model::{FieldReader, Outcome};
+use skald_model::{FieldReader, LabelTests, Outcome};
 
 use super::{
     open::{Cells, CodeColumns, OpenPage},
+    page_head::PageHead,
     partition::Partition,
     projection::Projection,
     selection::Selection,
@@ -22,6 +23,9 @@ const UNTESTED: u8 = UNKNOWN + 1;
 
 /// Numbers below this are tested only once per page.
 const CACHED_NUMBERS: usize = 1 << 14;
+
+/// A page with more shapes that was fetched whole is not ruled out by its head, which would cost more than its columns.
+const RULED_OUT_SHAPES_MAX: usize = 16;
 
 /// The cells that a test runs on.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -68,17 +72,71 @@ impl Outcomes {
     }
 }
 
+impl PageHead<'_> {
+    /// Returns for each code whether a test drops all values that the head allows in one of its slots.
+    fn dropped_codes(&self, projection: &Projection, tests: &mut dyn LabelTests) -> Vec<bool> {
+        let mut is_dropped = vec![false; self.shapes.len()];
+        // By column, its last test and the result.
+        let mut known = vec![None; self.columns.len()];
+        for (code, used) in projection.0.iter().enumerate() {
+            for tested in used.iter().filter(|used| !used.has_exceptions).flat_map(|used| &used.tested) {
+                let column = self.slot_columns[code][tested.slot];
+                let result = match known[column] {
+                    Some((test, result)) if test == tested.test => result,
+                    _ => self.drops_all(column, tested.test, tests),
+                };
+                known[column] = Some((tested.test, result));
+                is_dropped[code] |= result;
+            }
+        }
+        is_dropped
+    }
+
+    fn drops_all(&self, column: usize, test: usize, tests: &mut dyn LabelTests) -> bool {
+        match self.listed(column) {
+            Some(mut values) => values.all(|value| tests.test(test, value) == Outcome::Dropped),
+            None => self.columns[column].number_range().is_some_and(|range| tests.drops_numbers(test, range)),
+        }
+    }
+}
+
 impl OpenPage<'_> {
-    /// Runs the tests of `reader`, and deselects the rows that they drop.
+    /// Locates the rows, and deselects those that the head shows to fail the label filters of `reader`. If that is all of
+    /// them, it reads no payload. Grouping begins with this, because the columns of such rows may not be fetched.
+    pub(crate) fn drop_by_head(
+        &mut self,
+        selection: &mut Selection,
+        reader: &mut dyn FieldReader,
+    ) -> Result<(), Fault> {
+        let profile = reader.profile();
+        let is_worth_it = !self.is_complete() || self.head.shapes.len() <= RULED_OUT_SHAPES_MAX;
+        if !(self.head.is_described() && profile.parses_lines && profile.drops_by_value && is_worth_it) {
+            return self.locate_rows();
+        }
+        let projection = self.project_codes(self.head.all_codes(), reader);
+        let Some(tests) = reader.label_tests() else { return self.locate_rows() };
+        let is_dropped = self.head.dropped_codes(&projection, tests);
+        if self.head.all_codes().all(|code| is_dropped[code]) {
+            *selection = Selection::default();
+            return Ok(());
+        }
+        self.locate_rows()?;
+        if is_dropped.contains(&true) {
+            selection.retain_rows(|row| !is_dropped[self.code(row as u32)]);
+        }
+        Ok(())
+    }
+
+    /// Runs the `tests`, and deselects the rows that they drop.
     pub(crate) fn test(
         &mut self,
         selection: &mut Selection,
         projection: &Projection,
-        reader: &mut dyn FieldReader,
+        tests: &mut dyn LabelTests,
     ) -> Result<Outcomes, Fault> {
         let mut outcomes = Vec::new();
         for test in 0..projection.tests() {
-            outcomes.extend(self.run_test(test, Tested::All, selection, projection, reader)?);
+            outcomes.extend(self.run_test(test, Tested::All, selection, projection, tests)?);
         }
         Ok(Outcomes(outcomes))
     }
@@ -88,10 +146,10 @@ impl OpenPage<'_> {
         &mut self,
         selection: &mut Selection,
         projection: &Projection,
-        reader: &mut dyn FieldReader,
+        tests: &mut dyn LabelTests,
     ) -> Result<(), Fault> {
         for test in 0..projection.tests() {
-            self.run_test(test, Tested::Listed, selection, projection, reader)?;
+            self.run_test(test, Tested::Listed, selection, projection, tests)?;
         }
         Ok(())
     }
@@ -103,7 +161,7 @@ impl OpenPage<'_> {
         scope: Tested,
         selection: &mut Selection,
         projection: &Projection,
-        reader: &mut dyn FieldReader,
+        tests: &mut dyn LabelTests,
     ) -> Result<Option<Vec<u8>>, Fault> {
         if selection.is_empty() {
             return Ok(None);
@@ -121,7 +179,7 @@ impl OpenPage<'_> {
                 let column = self.head.slot_columns[code][tested.slot];
                 let outcomes = listed[column].get_or_insert_with(|| {
                     let values = self.head.listed(column).into_iter().flatten();
-                    values.map(|value| encode(reader.test(test, value))).collect()
+                    values.map(|value| encode(tests.test(test, value))).collect()
                 });
                 match common(outcomes) {
                     Some(outcome) => is_dropped[code] = outcome == DROPPED,
@@ -139,7 +197,7 @@ impl OpenPage<'_> {
         let mut of_rows = None;
         for (column, cells) in self.cells(selection, required)? {
             let of_rows = of_rows.get_or_insert_with(|| vec![UNTESTED; self.rows]);
-            if let Some(outcomes) = self.test_typed(test, column, &cells, selection, reader)? {
+            if let Some(outcomes) = self.test_typed(test, column, &cells, selection, tests)? {
                 let mut outcomes = outcomes.into_iter().map(encode);
                 let rows = selection.rows();
                 cells.each(selection, |index, _| {
@@ -148,7 +206,7 @@ impl OpenPage<'_> {
                 continue;
             }
             let listed = listed[column].take().unwrap_or_default();
-            self.test_cells(column, &cells, selection, listed, of_rows, |value| encode(reader.test(test, value)))?;
+            self.test_cells(column, &cells, selection, listed, of_rows, |value| encode(tests.test(test, value)))?;
         }
         if is_dropped.contains(&true) {
             selection.retain_rows(|row| !is_dropped[self.code(row as u32)]);
@@ -166,17 +224,17 @@ impl OpenPage<'_> {
         column: usize,
         cells: &Cells,
         selection: &Selection,
-        reader: &dyn FieldReader,
+        tests: &dyn LabelTests,
     ) -> Result<Option<Vec<Outcome>>, Fault> {
         if let Some(numbers) = self.floats(column, cells, selection)? {
-            return Ok(reader.test_numbers(test, &numbers));
+            return Ok(tests.test_numbers(test, &numbers));
         }
         let LoadedColumn::Addresses(stored) = self.column(column)? else { return Ok(None) };
         let mut addresses = Vec::with_capacity(selection.len());
         cells.each(selection, |_, position| {
             stored.get(position).map(|&bits| addresses.push(Ipv4Addr::from_bits(bits as u32)))
         })?;
-        Ok(reader.test_addresses(test, &addresses))
+        Ok(tests.test_addresses(test, &addresses))
     }
 
     /// Writes the outcome of each cell to `of_rows`. For a dictionary, `known` has the outcome of each code.

@@ -1,6 +1,6 @@
 //! The head of a page: its shapes, and the columns that hold their values.
 
-use std::sync::OnceLock;
+use std::{ops::Range, sync::OnceLock};
 
 use skald_model::{ByteSet, SegmentFormat};
 
@@ -90,6 +90,11 @@ impl<'a> PageHead<'a> {
             [low, high, ..] => low.iter().zip(high).map(|(&low, &high)| u16::from_le_bytes([low, high])).collect(),
         };
         Ok(Some(codes))
+    }
+
+    /// Returns the codes that rows may have.
+    pub(super) fn all_codes(&self) -> Range<usize> {
+        WHOLE_LINE + usize::from(!self.has_whole_lines())..self.shapes.len()
     }
 
     /// Returns the code of all rows of a page that stores no codes.

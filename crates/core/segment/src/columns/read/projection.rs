@@ -1,8 +1,8 @@
 //! The slots of a page that a query reads. They depend only on the head, so they are known before the page is fetched.
 
-use std::{ops::Range, sync::Arc};
+use std::sync::Arc;
 
-use skald_model::{FieldReader, LineShape, ShapeUse, varint::Reader};
+use skald_model::{FieldReader, LineFilters, LineShape, ShapeUse};
 
 use super::{
     open::OpenPage,
@@ -10,10 +10,8 @@ use super::{
     page_shape::{ColumnFacts, PageShape},
     selection::Selection,
 };
-use crate::columns::{directory::PageFields, encoding::Payload};
+use crate::columns::analysis::Uses;
 
-/// Pages with more shapes are fetched whole, because visiting every shape twice costs more than the bytes saved.
-const PLANNED_SHAPES_MAX: usize = 64;
 /// In a page with more shapes, most have a row or two, and are cheaper to parse than to analyse. Only the first quarter of
 /// this number is analysed, which are the most frequent ones.
 const IRREGULAR_SHAPES: usize = 512;
@@ -21,7 +19,7 @@ const IRREGULAR_SHAPES: usize = 512;
 const SHORT_EXCERPT_SLOTS: usize = 4;
 
 /// A query's use of each code's lines. `None` means that it reads them whole.
-pub(crate) struct Projection(pub(super) Vec<Option<Arc<ShapeUse>>>);
+pub(crate) struct Projection(pub(super) Uses);
 
 impl Projection {
     /// Calls `use_of` with the shapes of the ascending `codes`. All others count as read whole.
@@ -40,29 +38,16 @@ impl Projection {
     }
 
     /// Returns the slots that `reader` reads in the shapes of the ascending `codes`.
-    pub(super) fn of(
-        head: &PageHead<'_>,
-        codes: impl IntoIterator<Item = usize>,
-        reader: &mut dyn FieldReader,
-    ) -> Self {
-        if let Some(known) = head.fields.analysis(reader).and_then(|analysis| analysis.uses.as_ref()) {
-            let mut uses = vec![None; known.len()];
-            codes.into_iter().for_each(|code| uses[code] = known[code].clone());
-            return Self(uses);
-        }
+    fn of(head: &PageHead<'_>, codes: impl IntoIterator<Item = usize>, reader: &mut dyn FieldReader) -> Self {
         let is_irregular = head.is_described() && head.shapes.len() > IRREGULAR_SHAPES;
         let codes = codes.into_iter().take_while(|&code| !is_irregular || code <= IRREGULAR_SHAPES / 4);
         Self::new(head, codes, |shape| reader.uses(shape))
     }
 
-    /// Returns the slots that the line filters of `reader` read in the shapes of the ascending `codes`.
-    pub(super) fn of_filters(
-        head: &PageHead<'_>,
-        codes: impl IntoIterator<Item = usize>,
-        reader: &dyn FieldReader,
-    ) -> Self {
+    /// Returns the slots that `filters` read in the shapes of the ascending `codes`.
+    fn of_filters(head: &PageHead<'_>, codes: impl IntoIterator<Item = usize>, filters: &dyn LineFilters) -> Self {
         Self::new(head, codes, |shape| {
-            Some(Arc::new(ShapeUse { compared: reader.filtered_slots(shape)?, ..ShapeUse::default() }))
+            Some(Arc::new(ShapeUse { compared: filters.filtered_slots(shape)?, ..ShapeUse::default() }))
         })
     }
 
@@ -90,42 +75,34 @@ impl Projection {
 
 impl OpenPage<'_> {
     /// Returns the slots that `reader` reads in the selected rows.
-    pub(crate) fn project(&self, selection: &Selection, reader: &mut dyn FieldReader) -> Projection {
-        Projection::of(&self.head, self.codes_of(selection), reader)
+    pub(crate) fn project(&mut self, selection: &Selection, reader: &mut dyn FieldReader) -> Projection {
+        self.project_codes(self.codes_of(selection), reader)
     }
 
-    /// Returns the slots that the line filters of `reader` read in the selected rows, or `None` if that is all.
-    pub(super) fn project_filters(&self, selection: &Selection, reader: &dyn FieldReader) -> Option<Projection> {
-        let projection = match self.head.fields.analysis(reader).and_then(|analysis| analysis.filtered.as_ref()) {
+    /// Returns the slots that `reader` reads in the rows of the ascending `codes`.
+    pub(super) fn project_codes(
+        &mut self,
+        codes: impl IntoIterator<Item = usize>,
+        reader: &mut dyn FieldReader,
+    ) -> Projection {
+        if self.is_dry_run() && self.analysis.uses.is_none() {
+            self.analysis.uses = Some(Projection::of(&self.head, self.head.all_codes(), reader).0);
+        }
+        let Some(known) = &self.analysis.uses else { return Projection::of(&self.head, codes, reader) };
+        let mut uses = vec![None; known.len()];
+        codes.into_iter().for_each(|code| uses[code] = known[code].clone());
+        Projection(uses)
+    }
+
+    /// Returns the slots that `filters` read in the selected rows, or `None` if that is all.
+    pub(super) fn project_filters(&mut self, selection: &Selection, filters: &dyn LineFilters) -> Option<Projection> {
+        let projection = match &self.analysis.filtered {
             Some(known) => Projection(known.clone()),
-            None => Projection::of_filters(&self.head, self.codes_of(selection), reader),
+            None => Projection::of_filters(&self.head, self.codes_of(selection), filters),
         };
+        if self.is_dry_run() {
+            self.analysis.filtered = Some(projection.0.clone());
+        }
         projection.0.iter().any(Option::is_some).then_some(projection)
-    }
-}
-
-impl PageFields<'_> {
-    /// Returns the ranges that `reader` needs from a chunk of `data_len` bytes, or `None` for the whole chunk.
-    pub(crate) fn payloads_read(self, data_len: usize, reader: &mut dyn FieldReader) -> Option<Vec<Range<usize>>> {
-        // A line filter may need any line in full.
-        if !reader.line_tests().is_empty() {
-            return None;
-        }
-        Reader::new(self.head).count().filter(|&shapes| shapes <= PLANNED_SHAPES_MAX)?;
-        let head = PageHead::read(self, data_len)?;
-        let projection = Projection::new(&head, 0..head.shapes.len(), |shape| reader.uses(shape));
-        if (0..head.shapes.len()).any(|code| projection.has_exceptions(code)) {
-            return None;
-        }
-        // Without the codes, no cell can be located.
-        let mut ranges: Vec<_> = head.codes.iter().filter_map(Payload::range).collect();
-        for (code, columns) in head.slot_columns.iter().enumerate() {
-            for (slot, column) in columns.iter().map(|&column| &head.columns[column]).enumerate() {
-                if projection.reads(code, slot) || reader.reads_lengths() && column.fixed_len().is_none() {
-                    ranges.extend(column.range());
-                }
-            }
-        }
-        Some(ranges)
     }
 }

@@ -30,6 +30,9 @@ struct LoadedStep<'p> {
 impl OpenPage<'_> {
     /// Restores the lines of the selected rows.
     pub(crate) fn lines(&mut self, selection: &Selection) -> Result<LineColumn, Fault> {
+        if self.is_dry_run() {
+            return self.write(selection, None);
+        }
         if (1..=self.rows / FEW_ROWS_DIVISOR).contains(&selection.len()) {
             return self.with_few_rows(selection, |page| page.write(selection, None));
         }
@@ -62,6 +65,9 @@ impl OpenPage<'_> {
     }
 
     fn write(&mut self, selection: &Selection, projection: Option<&Projection>) -> Result<LineColumn, Fault> {
+        if self.is_dry_run() {
+            return self.load_templates(selection, projection).map(|_| LineColumn::blank(selection.len()));
+        }
         // The lengths are not known yet. An eighth above the average usually saves growing the buffer.
         let share = match projection {
             Some(projection) if projection.has_short_excerpts() => EXCERPT_BYTES * selection.len(),
@@ -85,21 +91,9 @@ impl OpenPage<'_> {
         out: &mut OutputBuffer,
         mut end_line: impl FnMut(&mut OutputBuffer) -> Option<()>,
     ) -> Result<(), Fault> {
-        // A placeholder is at most one byte longer than the value.
-        let bytes_max = self.line_bytes + CELLS_MAX;
-
-        // All that the rows of a code share is prepared once, so that the loop below only copies and prints. The
-        // budget keeps a corrupt head from making templates that are longer than all lines together.
-        let mut budget = bytes_max;
-        let mut templates: Vec<Template> = self.code_rows.iter().map(|_| Template::default()).collect();
-        for code in self.codes_of(selection) {
-            templates[code] = match projection.and_then(|projection| projection.0[code].as_deref()) {
-                Some(ShapeUse { excerpt: Some(excerpt), .. }) => Template::of_excerpt(&self.head, code, excerpt),
-                used => Template::new(&self.head, code, |slot| used.is_none_or(|used| used.reads(slot))),
-            };
-            budget = budget.checked_sub(templates[code].trailer.end).ok_or(MALFORMED)?;
-            templates[code].steps.iter().try_for_each(|step| self.load(step.column))?;
-        }
+        let bytes_max = self.restored_bytes_max();
+        // All that the rows of a code share is prepared once, so that the loop below only copies and prints.
+        let templates = self.load_templates(selection, projection)?;
         let steps = templates.iter().map(|template| self.loaded_steps(template)).collect::<Result<Vec<_>, _>>()?;
 
         // Positions need tracking only in columns that some rows lack. In the others they are the row numbers.
@@ -122,6 +116,31 @@ impl OpenPage<'_> {
             written.and_then(|()| end_line(out)).ok_or(MALFORMED)?;
         }
         Ok(())
+    }
+
+    /// A placeholder is at most one byte longer than the value.
+    fn restored_bytes_max(&self) -> usize {
+        self.line_bytes + CELLS_MAX
+    }
+
+    /// Returns the template of each code of the selected rows, and loads the columns of its steps.
+    fn load_templates(
+        &mut self,
+        selection: &Selection,
+        projection: Option<&Projection>,
+    ) -> Result<Vec<Template>, Fault> {
+        // The budget keeps a corrupt head from making templates that are longer than all lines together.
+        let mut budget = self.restored_bytes_max();
+        let mut templates: Vec<Template> = self.code_rows.iter().map(|_| Template::default()).collect();
+        for code in self.codes_of(selection) {
+            templates[code] = match projection.and_then(|projection| projection.0[code].as_deref()) {
+                Some(ShapeUse { excerpt: Some(excerpt), .. }) => Template::of_excerpt(&self.head, code, excerpt),
+                used => Template::new(&self.head, code, |slot| used.is_none_or(|used| used.reads(slot))),
+            };
+            budget = budget.checked_sub(templates[code].trailer.end).ok_or(MALFORMED)?;
+            templates[code].steps.iter().try_for_each(|step| self.load(step.column))?;
+        }
+        Ok(templates)
     }
 
     fn loaded_steps<'p>(&'p self, template: &'p Template) -> Result<Vec<LoadedStep<'p>>, Fault> {

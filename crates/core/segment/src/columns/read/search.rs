@@ -2,9 +2,9 @@
 //!
 //! It searches the texts of shapes, the dictionaries, and the few columns whose type can contain the literal.
 
-use std::cell::LazyCell;
+use std::{cell::LazyCell, sync::Arc};
 
-use skald_model::{FieldReader, LineCondition, LineTest};
+use skald_model::{LineCondition, LineTest, QueryProfile};
 
 use super::{
     hits::Hits,
@@ -51,13 +51,13 @@ impl OpenPage<'_> {
         selection: &mut Selection,
         condition: &LineCondition,
         projection: &Projection,
-        reader: &dyn FieldReader,
+        profile: &QueryProfile,
         compares_many: bool,
     ) -> Result<(), Fault> {
         let is_costly = projection.0.iter().zip(self.head.slot_columns.iter()).map(|(used, columns)| {
             let Some(used) = used else { return true };
             // The text of a line filter is part of the condition, and may be in slots that are not read.
-            reader.line_tests().is_empty()
+            profile.line_tests.is_empty()
                 && used.tested.is_empty()
                 && (compares_many || used.compared.iter().any(|&slot| !self.head.is_listed(columns[slot])))
         });
@@ -73,9 +73,9 @@ impl OpenPage<'_> {
         selection: &mut Selection,
         condition: &LineCondition,
         projection: &Projection,
-        reader: &dyn FieldReader,
+        profile: &QueryProfile,
     ) -> Result<(), Fault> {
-        if !(self.head.is_described() && reader.drops_by_value() && reader.line_tests().is_empty()) {
+        if !(self.head.is_described() && profile.drops_by_value && profile.line_tests.is_empty()) {
             return Ok(());
         }
         let is_searched = projection.0.iter().zip(self.head.slot_columns.iter()).map(|(used, columns)| {
@@ -109,24 +109,46 @@ impl OpenPage<'_> {
         }
         let searched = Searched::new(condition, goal);
         let places = self.head.places(&searched.literals, &planned, goal);
+        if self.is_dry_run() {
+            self.load_places(&places)?;
+            return Ok(Hits::All(Hit::Maybe));
+        }
         Search { page: self, selection, codes, literals: &searched.literals, places: &places, goal }
             .hits(&searched.root)
     }
 
-    /// Returns whether the selected lines meet the condition of `test`, whose literals may have `known` places.
+    /// Returns whether the selected lines meet the condition of `test`, which has this `number` in its query.
     pub(super) fn hits_of_test(
         &mut self,
         selection: &Selection,
+        number: usize,
         test: &LineTest,
-        known: Option<&[Places]>,
     ) -> Result<Hits, Fault> {
         let goal = Goal::of(test);
-        let Some(places) = known.filter(|places| !places.is_empty() && !selection.is_empty()) else {
+        let known = self.analysis.places.get(number).cloned();
+        if selection.is_empty() || known.is_none() && !self.is_dry_run() {
             return self.hits(selection, &test.condition, goal, &|_| true);
-        };
+        }
         let codes = self.codes_of(selection);
         let searched = Searched::new(&test.condition, goal);
-        Search { page: self, selection, codes, literals: &searched.literals, places, goal }.hits(&searched.root)
+        let places = known.unwrap_or_else(|| {
+            let places: Arc<[Places]> = self.head.places(&searched.literals, &codes, goal).into();
+            self.analysis.places.push(places.clone());
+            places
+        });
+        if !self.is_dry_run() {
+            let mut search =
+                Search { page: self, selection, codes, literals: &searched.literals, places: &places, goal };
+            return search.hits(&searched.root);
+        }
+        // Every row passes, and needs its line only if the search may leave it undecided.
+        self.load_places(&places)?;
+        let passing = if test.is_negative && test.is_exact { Hit::No } else { Hit::Yes };
+        Ok(Hits::All(if self.head.is_decided(&searched, &places, &codes) { passing } else { Hit::Maybe }))
+    }
+
+    fn load_places(&mut self, places: &[Places]) -> Result<(), Fault> {
+        places.iter().flat_map(|places| &places.searches).try_for_each(|search| self.load(search.column))
     }
 }
 

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use skald_logql::{FieldQuery, MetricEvaluator, RangeNeed, RowCounts, demoted};
+use skald_logql::{MetricEvaluator, RangeNeed, RowCounts, demoted};
 use skald_model::{GroupedRows, Rows};
-use skald_segment::{SegmentError, Selection};
 use skald_server::TimeSlice;
 
 use crate::{
@@ -19,33 +18,19 @@ pub(super) struct MetricConsumer {
     evaluator: MetricEvaluator,
     /// Indexes of the scan's selectors in the evaluator.
     selectors: Vec<usize>,
-    /// A reader for each selector, compiled for the first columnar page.
-    readers: Vec<FieldQuery>,
     request: Arc<ScanRequest>,
     cost: Arc<TaskCost>,
 }
 
 impl Consumer for MetricConsumer {
-    fn takes_metadata(&self) -> bool {
-        !self.request.need.needs_lines
-    }
-
     fn consume(&mut self, batch: Batch<'_, '_>, time_slice: &TimeSlice) -> Result<(), Failure> {
         match batch {
             Batch::Counts { rows, counts } => self.push_counts(rows, counts),
-            Batch::Columns { page, condition } => self.push_groups(
-                page,
-                |page| &mut page.selection,
-                |page, reader| page.groups(condition, reader),
-                time_slice,
-            ),
-            Batch::Metadata(page) => {
-                self.push_groups(page, |page| &mut page.selection, |page, reader| page.groups(reader), time_slice)
-            }
+            Batch::Groups { first, groups } => self.push_groups(first, groups),
             // A query that needs lines gets stubs only if it needs just their lengths.
             Batch::Stubs(stubs) if self.request.need.needs_lines => self.push_rows(stubs.blank_lines(), time_slice),
             Batch::Stubs(rows) | Batch::Rows(rows) => self.push_rows(rows, time_slice),
-            Batch::Head(_) => Err(Batch::unrequested()),
+            Batch::Columns(_) | Batch::Head(_) => Err(Batch::unrequested()),
         }
     }
 }
@@ -57,7 +42,7 @@ impl MetricConsumer {
         request: Arc<ScanRequest>,
         cost: Arc<TaskCost>,
     ) -> Self {
-        Self { evaluator, selectors, readers: Vec::new(), request, cost }
+        Self { evaluator, selectors, request, cost }
     }
 
     pub(super) fn into_evaluator(self) -> MetricEvaluator {
@@ -71,41 +56,13 @@ impl MetricConsumer {
         Ok(())
     }
 
-    /// Groups the rows that agree in the fields that a selector reads. The stages then run on one line per group.
-    fn push_groups<Page>(
-        &mut self,
-        page: &mut Page,
-        selection: impl Fn(&mut Page) -> &mut Selection,
-        group: impl Fn(&mut Page, &mut FieldQuery) -> Result<GroupedRows, SegmentError>,
-        time_slice: &TimeSlice,
-    ) -> Result<(), Failure> {
-        if self.readers.is_empty() {
-            self.readers = self.request.field_readers()?;
-        }
-        assert_eq!(self.readers.len(), self.selectors.len(), "a scan yields columns only if all selectors read fields");
-        let need = &self.request.need;
-        let rows = selection(page).len();
-        let mut whole_rows = 0;
-        if need.has_gaps() {
-            // A row between windows must not fail the query.
-            selection(page).retain(|_, timestamp| need.is_in_window(timestamp));
-        }
-        // Each selector deselects the rows that its own filters drop.
-        let shared = (self.selectors.len() > 1).then(|| selection(page).clone());
-        for (&selector, reader) in self.selectors.iter().zip(&mut self.readers) {
-            time_slice.check()?;
-            if let Some(shared) = &shared {
-                selection(page).clone_from(shared);
-            }
-            let grouping = Timer::start(&self.cost.times.decode);
-            let mut groups = group(page, reader)?;
-            drop(grouping);
-            whole_rows = groups.whole_rows.max(whole_rows);
-            let _timer = Timer::start(&self.cost.times.evaluate);
-            drop_unneeded_metadata(&mut groups.examples, need);
+    /// Runs the stages on one line per group, for the selectors from position `first` on.
+    fn push_groups(&mut self, first: usize, groups: Vec<GroupedRows>) -> Result<(), Failure> {
+        let _timer = Timer::start(&self.cost.times.evaluate);
+        for (&selector, mut groups) in self.selectors[first..].iter().zip(groups) {
+            drop_unneeded_metadata(&mut groups.examples, &self.request.need);
             self.evaluator.push_groups(selector, &groups)?;
         }
-        add(&self.cost.rows_from_columns, rows.saturating_sub(whole_rows) as u64);
         Ok(())
     }
 

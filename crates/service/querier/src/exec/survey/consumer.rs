@@ -49,7 +49,7 @@ impl<S: Survey> Consumer for SurveyConsumer<S> {
     fn consume(&mut self, batch: Batch<'_, '_>, time_slice: &TimeSlice) -> Result<(), Failure> {
         match batch {
             Batch::Rows(rows) => self.push_rows(&rows, self.weight, time_slice),
-            Batch::Columns { page, .. } => {
+            Batch::Columns(page) => {
                 debug_assert!(self.expr.stages.is_empty(), "columns would bypass the stages");
                 let (rows, weight) = self.survey.columns(page, self.weight)?;
                 self.push_rows(&rows, weight, time_slice)
@@ -58,7 +58,7 @@ impl<S: Survey> Consumer for SurveyConsumer<S> {
                 self.survey.head(page);
                 Ok(())
             }
-            Batch::Stubs(_) | Batch::Metadata(_) | Batch::Counts { .. } => Err(Batch::unrequested()),
+            Batch::Stubs(_) | Batch::Groups { .. } | Batch::Counts { .. } => Err(Batch::unrequested()),
         }
     }
 }

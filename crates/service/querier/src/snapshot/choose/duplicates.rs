@@ -15,7 +15,7 @@ use skald_planner::Slice;
 use super::inventory::Inventory;
 use crate::snapshot::open::recent::MemoryRows;
 use crate::{
-    fetcher::SectionId,
+    caches::SectionId,
     snapshot::open::{context::ReadContext, section::SectionSlice},
 };
 

@@ -18,6 +18,7 @@ use crate::{
     cpu::Compute,
     error::Failure,
     snapshot::{
+        fetch::{Page, Source},
         open::{
             context::ReadContext,
             section::{Listed, Section, SectionSlice},
@@ -30,10 +31,9 @@ use crate::{
 /// since a change of threads costs more than pruning a small section.
 const SECTIONS_AT_ONCE: usize = 32;
 
-/// A query of more stored bytes fetches only the stripes that it needs. Whole filters take a twentieth of that.
+/// A query of more stored bytes fetches only the stripes that it needs. Whole filters take a twentieth of that, and
+/// would take longer and evict the cache.
 const WHOLE_FILTERS_UP_TO_BYTES: u64 = 512 << 20;
-/// Filters up to this size always take a single request.
-const SMALL_FILTER_BYTES: u64 = 128 << 10;
 
 /// The pages of a section that remain after pruning.
 pub(crate) struct SectionPages {
@@ -51,6 +51,21 @@ pub(crate) struct SectionPages {
 }
 
 impl SectionPages {
+    /// Returns the source of its pages.
+    pub(crate) fn source(&self) -> Arc<Source> {
+        Arc::new(Source { section: self.section.clone(), condition: self.condition.clone(), asks_rows: self.asks_rows })
+    }
+
+    /// Returns its pages for a fetch, each with the `state` that a read keeps for it.
+    pub(crate) fn into_pages<S>(self, mut state: impl FnMut(&PageRead) -> S) -> Vec<Page<S>> {
+        let source = self.source();
+        self.pages
+            .into_iter()
+            .map(|page| (state(&page), page))
+            .map(|(state, page)| Page::new(&source, page, state))
+            .collect()
+    }
+
     /// Returns some `pages` that were taken out of these, for a separate read.
     pub(crate) fn with_pages(&self, pages: Vec<PageRead>) -> Self {
         Self {
@@ -113,6 +128,7 @@ async fn prune_batch(
         for SectionSlice { section, slice: Slice { streams: is_selected, times }, asks_rows } in slices {
             time_slice.check()?;
             let tested = asks_rows.then(|| with_tested(context, columns.clone()));
+            let times = context.scope.times.as_ref().map(|used| times.intersection(used)).unwrap_or(times);
             let read = plan_streams(&section.index, &is_selected, &times, tested.as_ref().unwrap_or(&columns));
             let verdict = context.verdicts.on(&section.object, &section.entry);
             let Planned { pages, condition, planned_bytes, skipped, filters, is_exempt } =
@@ -166,13 +182,8 @@ pub(crate) fn searched_bytes(listed: &[Listed], range: Stretch, query_ns: u64) -
 }
 
 async fn fetch_filters(context: &ReadContext, object: &str, plan: &FilterPlan) -> Result<Vec<Bytes>, Failure> {
-    let attempt = &context.attempt;
-    let is_small =
-        context.searched_bytes <= WHOLE_FILTERS_UP_TO_BYTES || plan.area.end - plan.area.start <= SMALL_FILTER_BYTES;
-    if is_small || attempt.locate(object).ingester.is_some() {
-        return attempt.fetch_filters(object, &plan.area, &plan.ranges).await;
-    }
-    attempt.storage.fetcher.stripes(&attempt.cost, &attempt.tenant, object, &plan.ranges).await
+    let is_small = context.searched_bytes <= WHOLE_FILTERS_UP_TO_BYTES;
+    context.attempt.fetch_filters(object, is_small.then_some(&plan.area), &plan.ranges).await
 }
 
 /// Returns whether each page of `plan` passes its filters.

@@ -136,7 +136,7 @@ async fn fetch(context: &ReadContext, window: &pb::LargeWindow) -> Option<Conten
     if let Some(summary) = cached {
         return summary.map(Content::Decoded);
     }
-    match fetcher.read_whole(&attempt.cost, &window.summary).await {
+    match fetcher.bucket.get(&attempt.cost, &window.summary, None).await {
         Ok(bytes) => return Some(Content::Fetched(bytes)),
         Err(BlobError::NotFound { .. }) => {}
         Err(error) => tracing::warn!(object = window.summary, %error, "a summary cannot be fetched"),

@@ -1,28 +1,27 @@
-//! The read-ahead window of a read: it bounds the number and the bytes of the steps that are started and not yet consumed.
+//! The read-ahead of a read: it bounds the number and the bytes of the steps that are started and not yet consumed.
 //!
-//! The window begins with a few steps, which is best for cached data: little is decoded in vain. Steps that must wait
+//! It begins with a few steps, which is best for cached data: little is decoded in vain. Steps that must wait
 //! for the bucket widen it, until only the bytes limit it. So the round trips of a read follow its bytes.
 //!
-//! Steps are consumed in the order of their leases. The oldest lease never waits, so the window cannot deadlock.
+//! Steps are consumed in the order of their leases. The oldest lease never waits, so a read cannot deadlock.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use futures::{Stream, StreamExt, stream::BoxStream};
 use parking_lot::Mutex;
-use skald_memory::Share;
+use skald_memory::{Part, Share};
 use tokio::sync::Notify;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::error::Failure;
+use crate::{error::Failure, fetcher::Fetcher};
 
-/// Maximum number of steps in a window.
+/// Number of steps with which a read begins. They keep the cores of a small machine busy.
+const FIRST_STEPS: usize = 4;
+/// Maximum number of steps that run ahead.
 const STEPS_MAX: usize = 256;
 
-/// Number of further steps that each waiting one admits.
-const STEPS_PER_MISS: usize = 2;
-
-/// The read-ahead window of one read.
-pub(crate) struct Window {
+/// The read-ahead of one read.
+pub(crate) struct ReadAhead {
     bytes_max: u64,
     /// Reserves the bytes in the memory of the process. Without room there, only the oldest step runs.
     share: Share,
@@ -40,16 +39,24 @@ struct State {
     next_number: u64,
 }
 
-/// The part of a window that one step holds, until it is dropped.
+/// The part of the read-ahead that one step holds, until it is dropped.
 pub(crate) struct Lease {
-    window: Arc<Window>,
+    ahead: Arc<ReadAhead>,
     number: u64,
     bytes: u64,
+    /// Whether later steps will probably be needed too, so that a miss of the cache admits more of them.
+    pub(crate) widens: bool,
 }
 
-impl Window {
-    /// Creates a window of `bytes_max` that begins with `steps`.
-    pub(crate) fn new(steps: usize, bytes_max: u64, share: Share) -> Arc<Self> {
+impl ReadAhead {
+    /// Creates the read-ahead for a read through `fetcher`. It begins with one step if that `probably_suffices`.
+    pub(crate) fn of(fetcher: &Fetcher, probably_suffices: bool) -> Arc<Self> {
+        let steps = if probably_suffices { 1 } else { FIRST_STEPS };
+        Self::new(steps, fetcher.thresholds.read_ahead_bytes, fetcher.memory.share(Part::Queries))
+    }
+
+    /// Creates a read-ahead of `bytes_max` that begins with `steps`.
+    fn new(steps: usize, bytes_max: u64, share: Share) -> Arc<Self> {
         // Evicting it would free nothing, since no task listens for that.
         share.settle();
         let state = Mutex::new(State { steps_max: steps, ..State::default() });
@@ -71,7 +78,7 @@ impl Window {
         let admitted = steps.then(move |step| self.clone().admit(step));
         let tasks = admitted.map(move |(step, lease)| AbortOnDropHandle::new(tokio::spawn(work(step, lease))));
         let results = tasks.buffered(STEPS_MAX);
-        results.map(|joined| joined.map_err(|error| Failure::internal(error.to_string()))?).boxed()
+        results.map(|joined| joined?).boxed()
     }
 
     async fn admit<S>(self: Arc<Self>, step: S) -> (S, Lease) {
@@ -83,7 +90,7 @@ impl Window {
             })
         });
         let number = number.await;
-        (step, Lease { window: self, number, bytes: 0 })
+        (step, Lease { ahead: self, number, bytes: 0, widens: true })
     }
 
     /// Calls `attempt` after each change, until it succeeds.
@@ -110,24 +117,29 @@ impl Lease {
         self.bytes
     }
 
-    /// Returns the bytes of one of `parts` equal parts of the window.
-    pub(crate) fn part_of_window(&self, parts: usize) -> u64 {
-        self.window.bytes_max / parts as u64
+    /// Returns whether it belongs to one of the steps with which a read begins.
+    pub(crate) fn is_early(&self) -> bool {
+        self.number <= FIRST_STEPS as u64
     }
 
-    /// Waits until the window has room for `more` bytes, and takes them. Returns whether it had to wait.
+    /// Takes the room for a step with buffers of its own, so that no more such steps run than a read begins with.
+    pub(crate) async fn grow_for_buffers(&mut self) {
+        self.grow(self.ahead.bytes_max / FIRST_STEPS as u64).await;
+    }
+
+    /// Waits until there is room for `more` bytes, and takes them. Returns whether it had to wait.
     pub(crate) async fn grow(&mut self, more: u64) -> bool {
         if more == 0 {
             return false;
         }
-        let (window, number) = (&*self.window, self.number);
-        let taken = window.wait_for(|state| {
+        let (ahead, number) = (&*self.ahead, self.number);
+        let taken = ahead.wait_for(|state| {
             let total = state.bytes + more;
             let is_oldest = state.leases.first() == Some(&number);
             let is_next = state.waiting.first().is_none_or(|&first| number <= first);
             if is_oldest {
-                window.share.force_hold(total);
-            } else if !(is_next && total <= window.bytes_max && window.share.hold_if_free(total)) {
+                ahead.share.force_hold(total);
+            } else if !(is_next && total <= ahead.bytes_max && ahead.share.hold_if_free(total)) {
                 state.waiting.insert(number);
                 return None;
             }
@@ -137,7 +149,7 @@ impl Lease {
         let has_waited = taken.await;
         self.bytes += more;
         if has_waited {
-            self.window.changed.notify_waiters();
+            self.ahead.changed.notify_waiters();
         }
         has_waited
     }
@@ -149,22 +161,24 @@ impl Lease {
             return;
         }
         self.bytes = bytes;
-        self.window.change(|state| {
+        self.ahead.change(|state| {
             state.bytes -= freed;
-            self.window.share.force_hold(state.bytes);
+            self.ahead.share.force_hold(state.bytes);
         });
     }
 
-    /// Admits further steps, because this one is about to wait for the bucket.
+    /// Admits two further steps, because this one is about to wait for the bucket.
     pub(crate) fn widen(&self) {
-        self.window.change(|state| state.steps_max = (state.steps_max + STEPS_PER_MISS).min(STEPS_MAX));
+        if self.widens {
+            self.ahead.change(|state| state.steps_max = (state.steps_max + 2).min(STEPS_MAX));
+        }
     }
 }
 
 impl Drop for Lease {
     fn drop(&mut self) {
         self.shrink_to(0);
-        self.window.change(|state| {
+        self.ahead.change(|state| {
             state.leases.remove(&self.number);
             state.waiting.remove(&self.number);
         });
@@ -179,7 +193,7 @@ mod tests {
     };
 
     use futures::stream;
-    use skald_memory::{Memory, Part};
+    use skald_memory::Memory;
     use tokio::time::{Instant, sleep};
 
     use super::*;
@@ -203,15 +217,15 @@ mod tests {
         ];
         for (stages, misses, memory_mb, trips_max, held_mb_max) in cases {
             let memory = Memory::new(memory_mb * MB);
-            let window = Window::new(4, 20 * MB, memory.share(Part::Queries));
+            let ahead = ReadAhead::new(4, 20 * MB, memory.share(Part::Queries));
             let peak = Arc::new(AtomicU64::new(0));
             let (observed, started) = (peak.clone(), Instant::now());
-            let results = window.run(stream::iter(0..100), move |step, mut lease| {
+            let results = ahead.run(stream::iter(0..100), move |step, mut lease| {
                 let peak = observed.clone();
                 async move {
                     for megabytes in stages {
                         lease.grow(megabytes * MB).await;
-                        peak.fetch_max(lease.window.state.lock().bytes, Relaxed);
+                        peak.fetch_max(lease.ahead.state.lock().bytes, Relaxed);
                         if misses {
                             lease.widen();
                         }

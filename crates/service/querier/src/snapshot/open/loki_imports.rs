@@ -64,7 +64,7 @@ impl LokiImports {
             let index = index.clone();
             search = attempt.compute(move |_, _| Ok(search.open(&index))).await?;
             while let Some(ranges) = search.ranges() {
-                let fetched = section.fetch(attempt, &ranges).await?;
+                let fetched = attempt.fetch(section.read(attempt, vec![&ranges])).await?;
                 search =
                     attempt.compute(move |_, _| Ok(search.read(&fetched, |page, bytes| page.decode(bytes))?)).await?;
             }

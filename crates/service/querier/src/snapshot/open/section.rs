@@ -2,11 +2,10 @@
 
 use std::{collections::HashMap, ops::Range, sync::Arc};
 
-use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
+use skald_cache::PAGE_KIND;
 use skald_logql::{MatchOp, Matcher, Reservation};
-use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, SegmentFormat, StreamRange, Stretch, TimeSet};
+use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, StreamRange, Stretch, TimeSet};
 use skald_planner::{Action, Slice, StreamTable};
 use skald_segment::{Histogram, SectionEntry, SectionIndex, Stream, StreamSet, Streams};
 use skald_server::TimeSlice;
@@ -14,9 +13,10 @@ use skald_wire::pb;
 
 use super::stream_blocks::{BlockLoad, StreamNeed, with_tests};
 use crate::{
+    caches::{CachedPart, Decoded, SectionId},
     cost::{RowPath, TaskCost, Timer, add},
     error::Failure,
-    fetcher::{CachedPart, Decoded, FetchThresholds, IndexRead, Lookup, SectionId, Units},
+    fetcher::{FetchThresholds, IndexRead, Read},
     snapshot::attempt::Attempt,
 };
 
@@ -42,19 +42,9 @@ pub(crate) struct Section {
 }
 
 impl Section {
-    /// Begins to read `ranges` of its pages.
-    pub(crate) async fn look_up<'a>(&'a self, attempt: &'a Attempt, ranges: &'a [Range<u64>]) -> Lookup<'a> {
-        let units = match self.index.format() {
-            SegmentFormat::V1 => Units::Ranges,
-            SegmentFormat::V2 => Units::Blocks(self.entry.data.clone()),
-        };
-        let object = attempt.locate(&self.object);
-        attempt.storage.fetcher.look_up(&attempt.cost, &attempt.tenant, object, units, ranges).await
-    }
-
-    /// Returns `ranges` of its pages.
-    pub(crate) async fn fetch(&self, attempt: &Attempt, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, Failure> {
-        self.look_up(attempt, ranges).await.finish().await
+    /// Describes a read of its pages, with the ranges of each as a part.
+    pub(crate) fn read<'a>(&'a self, attempt: &'a Attempt, parts: Vec<&'a [Range<u64>]>) -> Read<'a> {
+        Read { area: Some(self.entry.data.clone()), ..attempt.read(PAGE_KIND, &self.object, parts) }
     }
 
     /// Records that a query reads `rows` of the section by `path`.
@@ -255,7 +245,7 @@ fn neighbours(listed: &[Listed], thresholds: &FetchThresholds) -> Vec<Range<u64>
         objects.entry(&reference.object).or_default().push(thresholds.first_read(entry));
     }
     for regions in objects.values_mut() {
-        *regions = join_ranges(regions, RANGE_JOIN_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
+        *regions = thresholds.store.requests(regions, 0);
     }
     let mut around = Vec::with_capacity(listed.len());
     for (reference, entry) in listed {
@@ -309,7 +299,10 @@ mod tests {
         };
         let sections = [("o", 70..90), ("p", 90..95), ("o", 10..70), ("o", FAR..FAR + 5), ("o", 95..99)];
         let expect = [10..99, 90..95, 10..99, FAR..FAR + 5, 10..99];
-        assert_eq!(neighbours(&sections.map(listed), &FetchThresholds::for_memory(u64::MAX)), expect);
+        assert_eq!(
+            neighbours(&sections.map(listed), &FetchThresholds::new(u64::MAX, skald_planner::StoreCost::BUCKET)),
+            expect
+        );
     }
 
     #[test]

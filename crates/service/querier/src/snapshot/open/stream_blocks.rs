@@ -10,10 +10,10 @@ use skald_segment::{IndexPart, LabelTest, SectionIndex, StreamBlock, StreamIndex
 use tokio::sync::Mutex;
 
 use crate::{
+    caches::{CachedPart, Decoded, PartName, SectionId},
     cost::add,
     cpu::Compute,
     error::Failure,
-    fetcher::{CachedPart, Decoded, PartName, SectionId, Units},
     snapshot::attempt::Attempt,
 };
 
@@ -143,10 +143,8 @@ impl BlockLoad<'_> {
     async fn decode(&self, batch: Vec<(IndexPart, Option<StreamBlock>)>, kind: Kind) -> Result<Parts, Failure> {
         let unfetched = batch.iter().filter(|(_, packed)| packed.is_none());
         let ranges: Vec<_> = unfetched.map(|(part, _)| part.range.clone()).collect();
-        let Attempt { cost, tenant, storage, .. } = &**self.attempt;
-        let read =
-            storage.fetcher.look_up(cost, tenant, self.attempt.locate(self.object), Units::IndexParts, &ranges).await;
-        let mut fetched = read.finish().await?.into_iter();
+        let read = self.attempt.read("index", self.object, ranges.chunks(1).collect());
+        let mut fetched = self.attempt.fetch(read).await?.into_iter();
         let (parts, section) = (self.parts.clone(), self.section);
         let job = self.attempt.compute(move |attempt, time_slice| {
             let mut decoded = Vec::with_capacity(batch.len());

@@ -166,7 +166,9 @@ impl Search<'_> {
                     time_slice.check()?;
                     let sections = open.iter().filter(|&&id| unit.names(id)).count() as u64;
                     let Some(lookup) = UnitLookup::new(unit, &strictest, bytes_max) else { continue };
-                    let unit = Planned { day, requests: UnitRequest::plan(&attempt.tenant, folder, &lookup), lookup };
+                    let store = &attempt.storage.fetcher.thresholds.store;
+                    let unit =
+                        Planned { day, requests: UnitRequest::plan(&attempt.tenant, folder, &lookup, store), lookup };
                     planned.extend(pays_off(&unit, sections).then_some(unit));
                 }
             }

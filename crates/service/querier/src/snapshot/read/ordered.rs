@@ -1,15 +1,13 @@
 //! Reads a snapshot step by step in one direction, until no unread row can enter a limited result.
 //!
 //! - `time_spans`: the spans whose indexes are loaded together. `horizon`: the time beyond which reading can stop.
-//! - `plan`: the steps of a span. `reach`: the pages that are worth fetching together. `read`: runs the steps.
-//! - `pages`, `sieve`, `decode`, `columns`: pages without duplicates.
+//! - `plan`: the steps of a span. `forecast`: the pages that probably fill the limit. `read`: runs the steps.
+//! - `sieve`, `questions`: the two passes over pages without duplicates.
 
-mod columns;
-mod decode;
+mod forecast;
 mod horizon;
-mod pages;
 mod plan;
-mod reach;
+mod questions;
 mod read;
 mod sieve;
 mod time_spans;
@@ -40,11 +38,7 @@ use crate::{
         scope::Scope,
     },
 };
-use columns::ColumnFilter;
-
-/// Number of steps that are fetched and decoded concurrently while a cache has their pages. Keeps the cores of a small
-/// machine busy. Each step holds the pages of one fetch.
-const STEPS_AHEAD: usize = 4;
+use questions::ColumnFilter;
 
 /// Largest limit for which timestamps move the horizon before lines are decoded. These timestamps are kept twice.
 const EARLY_BOUND_ROWS_MAX: u64 = 10_000;
@@ -131,7 +125,7 @@ impl Snapshot<FirstRows> {
 
             let mut portions = self.divide(Portion { times: TimeSet::from(span), sections: listed }).await?;
             portions.retain(|portion| !portion.times.is_empty());
-            portions.sort_by_key(|portion| reach::rank(portion.times.hull(), read.request.horizon.direction));
+            portions.sort_by_key(|portion| forecast::rank(portion.times.hull(), read.request.horizon.direction));
             for portion in portions {
                 let span = portion.times.hull();
                 if read.request.horizon.excludes(span) {

@@ -12,8 +12,9 @@ mod sketches;
 
 use std::sync::Arc;
 
+use futures::stream;
 use skald_planner::Need;
-use skald_segment::{Columns, KnownFields, PageRead, RowSource, ValueSink};
+use skald_segment::{ColumnPage, Columns, Inspect, KnownFields, Matching, PageRead, RowSource, ValueSink};
 
 use crate::{
     error::Failure,
@@ -24,8 +25,8 @@ use crate::{
             portions::Portion,
             prune::{self, SectionPages},
         },
-        delivery::{Consumer, Delivery, Outlet, SECTIONS_AT_ONCE},
-        fetch::{Fetching, RowFeed},
+        delivery::{Answering, Batch, Consumer, Delivery, Outlet},
+        fetch::{Fetching, Page, Reading, RowFeed},
         open::{
             context::ReadContext,
             ingester_query::{AllRows, Content, IngesterQuery},
@@ -158,16 +159,12 @@ async fn sample_pages<C: SampleConsumer>(
     if takes_sketches {
         sections = sketches::summarise(context, sections, delivery).await?;
     }
-    let PageSample { mut sections, weights, mut coverage } =
+    let PageSample { sections, weights, mut coverage } =
         delivery.run(move |outlet| choose_pages(sections, budget, outlet)).await?;
-    // Sketches have no times, so a consumer that takes them needs none.
-    for section in sections.iter_mut().filter(|section| takes_sketches && takes_all_rows(context, section.asks_rows)) {
-        section.pages.iter_mut().for_each(PageRead::skip_times);
-    }
     if skims {
         coverage.sampled |= shared::skim(context, sections, budget, delivery).await?;
     } else {
-        read_pages(context, sections, weights, delivery).await?;
+        read_pages(sections, weights, delivery).await?;
     }
     Ok(coverage)
 }
@@ -247,25 +244,39 @@ fn takes_all_rows(context: &ReadContext, asks_rows: bool) -> bool {
 
 /// Delivers the pages of `sections` with their `weights`.
 async fn read_pages<C: SampleConsumer>(
-    context: &Arc<ReadContext>,
-    mut sections: Vec<SectionPages>,
+    sections: Vec<SectionPages>,
     weights: Vec<f64>,
     delivery: &mut Delivery<C>,
 ) -> Result<(), Failure> {
     let mut weights = weights.into_iter();
-    while !sections.is_empty() {
-        let count = sections.len().min(SECTIONS_AT_ONCE);
-        // `_fetching` must outlive the job, since dropping it cancels the fetches.
-        let (_fetching, mut pages) = Fetching::pages(context, sections.drain(..count).collect());
-        let job = delivery.run(move |outlet| {
-            while let Some(page) = pages.next_page()? {
-                outlet.consumer.set_weight(weights.next().expect("each sampled page has a weight"));
-                outlet.page(&page, outlet.context.scope.takes_every_row())?;
-            }
-            Ok(weights)
-        });
-        weights = job.await?;
+    let mut weight = |_: &PageRead| weights.next().expect("each sampled page has a weight");
+    let pages: Vec<_> = sections.into_iter().flat_map(|section| section.into_pages(&mut weight)).collect();
+    delivery.pages(Arc::new(Sampled), stream::iter([Ok(pages)])).await
+}
+
+/// The read of pages that each have a weight.
+struct Sampled;
+
+impl Reading<f64> for Sampled {}
+
+impl<C: SampleConsumer> Answering<f64, C> for Sampled {
+    /// The rows, unless the consumer looks at the columns itself.
+    type Answer = Option<Matching>;
+
+    fn answer(&self, context: &ReadContext, page: &mut Page<f64>) -> Result<Self::Answer, Failure> {
+        let as_columns = takes_all_rows(context, page.source.asks_rows) && page.plan().has_columns();
+        (!as_columns).then(|| page.lines()).transpose()
     }
-    debug_assert_eq!(weights.len(), 0, "each sampled page was read");
-    Ok(())
+
+    fn deliver(&self, mut page: Page<f64>, answer: Self::Answer, outlet: &mut Outlet<'_, C>) -> Result<(), Failure> {
+        outlet.consumer.set_weight(page.state);
+        if let Some(matching) = answer {
+            return outlet.matching(matching);
+        }
+        // Sketches have no times, so a consumer that takes them needs none.
+        let needs_times = outlet.consumer.sketch_sink().is_none();
+        let inspect =
+            |columns: &mut ColumnPage<'_>| outlet.consumer.consume(Batch::Columns(columns), outlet.time_slice);
+        page.reader.answer(&mut Inspect { needs_times, inspect })?.unwrap_or_else(|| Err(Batch::unrequested()))
+    }
 }

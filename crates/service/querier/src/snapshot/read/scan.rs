@@ -5,9 +5,9 @@
 //! - Merges read whole rows, because copies are recognised by content. If the query ignores lines, stubs replace them,
 //!   and ingesters send stubs too.
 
+mod questions;
 mod request;
 mod shards;
-mod staging;
 
 use std::sync::Arc;
 
@@ -22,7 +22,6 @@ pub(crate) use request::ScanRequest;
 
 use crate::{
     cost::{RowPath, add},
-    cpu::Compute,
     error::Failure,
     snapshot::{
         Snapshot,
@@ -32,7 +31,7 @@ use crate::{
             summaries::ValidSummary,
         },
         delivery::{Consumer, Delivery, Outlet},
-        fetch::Fetching,
+        fetch::Page,
         open::{context::ReadContext, ingester_query::AllRows, section::SectionSlice},
     },
 };
@@ -151,25 +150,12 @@ async fn read_unique<C: Consumer>(
     }
     let jobs: Vec<Vec<SectionSlice>> = jobs(slices).into_iter().map(<[_]>::to_vec).collect();
     let shared = (context.clone(), request.clone());
-    // Tasks of their own do not hold resources that others wait for while the window is full.
+    // Tasks of their own do not hold resources that others wait for while the read-ahead is full.
     let plans = stream::iter(jobs).map(move |slices| {
         let (context, request) = shared.clone();
         AbortOnDropHandle::new(tokio::spawn(plan_pages(context, request, slices)))
     });
-    let plans =
-        plans.buffered(JOBS_AHEAD).map(|joined| joined.map_err(|error| Failure::internal(error.to_string()))?);
-    let staged = request.clone();
-    let fetch = move |context, batch, lease| staging::fetch(context, staged.clone(), batch, lease);
-    // `_fetching` must outlive the job, since dropping it cancels the fetches.
-    let (_fetching, mut pages) = Fetching::chain(context, plans.boxed(), fetch);
-    let wants_columns = request.fields.is_some();
-    let job = delivery.run(move |outlet| {
-        while let Some(page) = outlet.context.attempt.cost.times.reading(|| pages.next_page())? {
-            outlet.page(&page, wants_columns)?;
-        }
-        Ok(())
-    });
-    job.await
+    delivery.pages(request.clone(), plans.buffered(JOBS_AHEAD).map(|joined| joined?)).await
 }
 
 /// Divides `slices` into those of each job.
@@ -215,22 +201,14 @@ fn reduce_labels(context: &ReadContext, sections: &mut [SectionPages]) {
     }
 }
 
-/// Returns the pages of `slices` that may have matching rows, narrowed to the parts that the query reads.
+/// Returns the pages of `slices` that may have matching rows.
 async fn plan_pages(
     context: Arc<ReadContext>,
     request: Arc<ScanRequest>,
     slices: Vec<SectionSlice>,
-) -> Result<Vec<SectionPages>, Failure> {
+) -> Result<Vec<Page>, Failure> {
     let mut sections = prune::pages(&context, slices, &columns_to_read(&request.need)).await?;
     sections.retain(|section| !section.pages.is_empty());
     reduce_labels(&context, &mut sections);
-    let has_lanes = sections.iter().any(|section| section.pages[0].is_in_lanes());
-    if sections.is_empty() || !(has_lanes || request.fetches_fields()) {
-        return Ok(sections);
-    }
-    let job = context.compute(move |context, time_slice| {
-        staging::narrow(context, &request, &mut sections, time_slice)?;
-        Ok(sections)
-    });
-    job.await
+    Ok(request.pages(&context, sections))
 }

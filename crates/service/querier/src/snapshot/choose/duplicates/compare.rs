@@ -63,8 +63,8 @@ impl CopySearch {
     }
 
     async fn fetch(&self, context: &ReadContext, source: usize, pages: &[PageRead]) -> Result<Vec<Bytes>, Failure> {
-        let ranges: Vec<_> = pages.iter().flat_map(|page| page.ranges.iter().cloned()).collect();
-        self.inventory.sections[source].section.fetch(&context.attempt, &ranges).await
+        let parts = pages.iter().map(|page| &page.ranges[..]).collect();
+        context.attempt.fetch(self.inventory.sections[source].section.read(&context.attempt, parts)).await
     }
 
     fn advance(

@@ -9,16 +9,21 @@ use std::{collections::HashMap, sync::Arc};
 use futures::future::try_join_all;
 use skald_logql::{SearchCondition, SearchHits};
 use skald_model::LineCondition;
-use skald_segment::{FilterPlan, PageRead};
+use skald_segment::{FilterPlan, Lines, PageRead};
 
 use super::{SectionPages, fetch_filters};
-use crate::{cpu::Compute, error::Failure, snapshot::open::context::ReadContext};
+use crate::{
+    cpu::Compute,
+    error::Failure,
+    snapshot::{
+        fetch::{Page, Whole, fetch, small_batches},
+        open::context::ReadContext,
+    },
+};
 
-/// Stored bytes of metadata that are fetched at once for a section, unless one page has more.
-const METADATA_BYTES_AT_ONCE: u64 = 256 << 10;
-
+/// The treatment of a page.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Verdict {
+enum Fate {
     /// The page is still to be looked up.
     Open,
     Read,
@@ -27,7 +32,7 @@ enum Verdict {
 
 /// The state of the search in one page.
 struct Searched {
-    verdict: Verdict,
+    fate: Fate,
     hits: SearchHits,
     /// True while `hits` may lack some of the page's metadata.
     has_unseen_metadata: bool,
@@ -57,8 +62,8 @@ pub(super) async fn prune(
     let job = context.compute(move |context, time_slice| {
         let begin = |pruned| {
             time_slice.check()?;
-            let verdict = if is_judged(context, &pruned) { Verdict::Read } else { Verdict::Open };
-            Ok(Section::new(&condition, pruned, verdict))
+            let fate = if is_judged(context, &pruned) { Fate::Read } else { Fate::Open };
+            Ok(Section::new(&condition, pruned, fate))
         };
         sections.into_iter().map(begin).collect()
     });
@@ -81,7 +86,7 @@ async fn look_up(
     search: &Arc<SearchCondition>,
     mut sections: Vec<Section>,
 ) -> Result<Vec<Section>, Failure> {
-    if sections.iter().flat_map(|section| &section.pages).all(|page| page.verdict != Verdict::Open) {
+    if sections.iter().flat_map(|section| &section.pages).all(|page| page.fate != Fate::Open) {
         return Ok(sections);
     }
     let search = search.clone();
@@ -94,8 +99,8 @@ async fn look_up(
         Ok((sections, lookups))
     });
     let (mut sections, lookups) = job.await?;
-    let fetch = |lookup: &Lookup| &sections[lookup.section].pruned.section.object;
-    let fetches: Vec<_> = lookups.iter().map(|lookup| fetch_filters(context, fetch(lookup), &lookup.plan)).collect();
+    let object = |lookup: &Lookup| &sections[lookup.section].pruned.section.object;
+    let fetches: Vec<_> = lookups.iter().map(|lookup| fetch_filters(context, object(lookup), &lookup.plan)).collect();
     let fetched = try_join_all(fetches).await?;
     let job = context.compute(move |context, time_slice| {
         for (Lookup { section, pages, plan }, fetched) in lookups.into_iter().zip(fetched) {
@@ -103,7 +108,7 @@ async fn look_up(
             let Section { pruned, pages: states } = &mut sections[section];
             let passes = super::evaluate(context, &pruned.section.object, &plan, &fetched);
             for (page, _) in pages.into_iter().zip(passes).filter(|(_, passes)| !passes) {
-                states[page].verdict = Verdict::Skip;
+                states[page].fate = Fate::Skip;
             }
         }
         Ok(sections)
@@ -120,42 +125,34 @@ async fn examine(
     if section.pruned.section.index.filters_cover_metadata() {
         return Ok(section);
     }
-    let mut next = 0;
-    loop {
-        let reads = section.next_doubted(&mut next);
-        if reads.is_empty() {
-            return Ok(section);
-        }
-        let ranges: Vec<_> = reads.iter().flat_map(|(_, read)| read.ranges.iter().cloned()).collect();
-        let fetched = section.pruned.section.fetch(&context.attempt, &ranges).await?;
+    for batch in small_batches(&context.attempt.storage.fetcher.thresholds.store, section.doubted()) {
+        let batch = fetch(context, &Arc::new(Whole), batch, None).await?;
         let search = search.clone();
         let job = context.compute(move |_, time_slice| {
-            let mut rest = &fetched[..];
-            for (number, read) in reads {
+            for Page { mut reader, state: number, .. } in batch {
                 time_slice.check()?;
-                let (own, after) = rest.split_at(read.ranges.len());
-                rest = after;
                 let page = &mut section.pages[number];
                 let before = page.hits.clone();
-                search.add_metadata(&read.decode(own)?, &mut page.hits);
+                search.add_metadata(&reader.answer(&mut Lines::all())?.rows, &mut page.hits);
                 page.has_unseen_metadata = false;
                 if page.hits != before {
-                    page.verdict = Verdict::Open;
+                    page.fate = Fate::Open;
                 }
             }
             Ok(section)
         });
         section = job.await?;
     }
+    Ok(section)
 }
 
 impl Section {
-    fn new(search: &SearchCondition, pruned: SectionPages, verdict: Verdict) -> Self {
+    fn new(search: &SearchCondition, pruned: SectionPages, fate: Fate) -> Self {
         let begin = |read: &PageRead| {
             let mut hits = search.no_hits();
             read.stream_labels().for_each(|labels| search.add_labels(&labels, &mut hits));
             let has_unseen_metadata = read.metadata_keys().any(|key| search.reads(key));
-            Searched { verdict, hits, has_unseen_metadata }
+            Searched { fate, hits, has_unseen_metadata }
         };
         Self { pages: pruned.pages.iter().map(begin).collect(), pruned }
     }
@@ -164,8 +161,8 @@ impl Section {
     fn plan(&mut self, search: &SearchCondition, number: usize) -> Vec<Lookup> {
         let index = &self.pruned.section.index;
         let mut groups: HashMap<SearchHits, Vec<usize>> = HashMap::new();
-        for (at, page) in self.pages.iter_mut().enumerate().filter(|(_, page)| page.verdict == Verdict::Open) {
-            page.verdict = Verdict::Read;
+        for (at, page) in self.pages.iter_mut().enumerate().filter(|(_, page)| page.fate == Fate::Open) {
+            page.fate = Fate::Read;
             groups.entry(page.hits.clone()).or_default().push(at);
         }
         let plan = |(hits, pages): (SearchHits, Vec<usize>)| {
@@ -179,28 +176,22 @@ impl Section {
         lookups
     }
 
-    /// Returns reads of the metadata of skipped pages from `next` on, and advances it.
-    fn next_doubted(&self, next: &mut usize) -> Vec<(usize, PageRead)> {
-        let (mut reads, mut bytes) = (Vec::new(), 0);
-        while let Some(page) = self.pages.get(*next).filter(|_| bytes < METADATA_BYTES_AT_ONCE) {
-            if page.verdict == Verdict::Skip && page.has_unseen_metadata {
-                let read = self.pruned.pages[*next].without_lines();
-                bytes += read.bytes();
-                reads.push((*next, read));
-            }
-            *next += 1;
-        }
-        reads
+    /// Returns reads of the metadata of the skipped pages, each with its position.
+    fn doubted(&self) -> Vec<Page<usize>> {
+        let source = self.pruned.source();
+        let doubted =
+            self.pages.iter().enumerate().filter(|(_, page)| page.fate == Fate::Skip && page.has_unseen_metadata);
+        doubted.map(|(at, _)| Page::new(&source, self.pruned.pages[at].without_lines(), at)).collect()
     }
 
     fn finish(self, search: &SearchCondition) -> SectionPages {
         let Self { mut pruned, pages } = self;
         let is_verbatim = pruned.section.index.is_verbatim();
         let mut conditions = Vec::new();
-        for (read, Searched { verdict, mut hits, has_unseen_metadata }) in
+        for (read, Searched { fate, mut hits, has_unseen_metadata }) in
             std::mem::take(&mut pruned.pages).into_iter().zip(pages)
         {
-            if verdict == Verdict::Skip {
+            if fate == Fate::Skip {
                 pruned.skipped.by_text += 1;
                 continue;
             }

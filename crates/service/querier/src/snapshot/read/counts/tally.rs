@@ -92,7 +92,7 @@ impl Consumer for Tally {
         match batch {
             Batch::Rows(rows) => self.add_rows(&rows, Rows::raw_bytes),
             Batch::Stubs(stubs) => self.add_rows(&stubs, stubbed_bytes),
-            Batch::Columns { .. } | Batch::Metadata(_) | Batch::Counts { .. } | Batch::Head(_) => {
+            Batch::Columns(_) | Batch::Groups { .. } | Batch::Counts { .. } | Batch::Head(_) => {
                 return Err(Batch::unrequested());
             }
         }

@@ -38,12 +38,6 @@ impl Horizon {
         self.direction.compare(timestamp, self.last.load(Ordering::Relaxed)).is_le()
     }
 
-    /// Returns whether a row with one of these timestamps can still enter the result.
-    pub(super) fn includes_any(&self, timestamps: &[i64]) -> bool {
-        let last = self.rank(self.last.load(Ordering::Relaxed));
-        timestamps.iter().any(|&timestamp| self.rank(timestamp) <= last)
-    }
-
     /// Moves the horizon to `last` if that is nearer.
     pub(crate) fn set(&self, last: Timestamp) {
         match self.direction {

@@ -1,7 +1,7 @@
-//! A first pass over many pages that fetches only what decides whether they have a row of the result.
+//! A first pass over many pages that asks only whether they have a row of the result.
 //!
-//! - If all rows match, that is their timestamps, which move the horizon.
-//! - Otherwise it is the columns that the filters test. If the first pages may fill the limit, their timestamps are read
+//! - If all rows match, their timestamps tell, and move the horizon.
+//! - Otherwise the columns that the filters test do. If the first pages may fill the limit, their timestamps are read
 //!   too, so that the horizon ends the pass. Those of later pages would cost more than they save.
 //! - All matches move a provisional horizon, also those whose times are unknown or that the columns cannot decide. That
 //!   ends the pass too, but drops no page.
@@ -13,258 +13,140 @@ use std::sync::{
     atomic::{AtomicU64, Ordering::Relaxed},
 };
 
-use futures::{StreamExt, stream};
-use skald_model::{Direction, LineCondition, Stretch, Timestamp};
-use skald_segment::{Need, PageRead};
-use skald_server::TimeSlice;
+use futures::{TryStreamExt, stream};
+use skald_model::{Direction, Timestamp};
+use skald_segment::{Precision, Reply};
 
 use super::{
-    EARLY_BOUND_ROWS_MAX, OrderedRead, STEPS_AHEAD,
-    columns::ColumnFilter,
+    EARLY_BOUND_ROWS_MAX, OrderedRead,
+    forecast::Forecast,
     horizon::Horizon,
-    pages::{PlannedPage, PlannedPages},
-    reach::{Reach, rank},
+    questions::{Candidates, Tested},
 };
 use crate::{
-    cost::{RowPath, Timer, add},
+    cost::{RowPath, add},
     error::Failure,
     snapshot::{
-        fetch::{FetchedPage, Lease, StagedPage, Stages, StepReader, window_for},
-        open::{context::ReadContext, section::Section},
+        fetch::{Lease, Next, Page, ReadAhead, Reading, fetch},
+        open::context::ReadContext,
     },
 };
 
-/// The sieve of one batch of pages. Each staged page is a copy of its planned one that reads less.
-struct Sieve {
-    read: Arc<OrderedRead>,
-    section: Arc<Section>,
-    progress: Arc<Progress>,
-    kept: Vec<PlannedPage>,
-}
+/// Some pages of one section.
+pub(super) type Pages = Vec<Page<Candidates>>;
 
 /// The findings of all batches.
-struct Progress {
+struct Sieve {
+    read: Arc<OrderedRead>,
     /// Rows that have matched.
     matches: AtomicU64,
     /// The horizon if all rows that may match do.
     provisional: Horizon,
     /// The pages whose timestamps may be read.
-    first: Reach,
-}
-
-/// The pages that the sieve has not ruled out.
-pub(super) struct Sieved {
-    /// Those that will probably fill the limit, if any do.
-    pub(super) likely: Vec<PlannedPages>,
-    /// Those beyond the provisional horizon.
-    pub(super) unlikely: Vec<PlannedPages>,
-}
-
-/// The state of a page after one stage.
-enum Verdict {
-    Undecided,
-    Kept,
-    /// This many rows were tested, and none of them is in the result.
-    Dropped(u64),
+    first: Forecast,
 }
 
 impl OrderedRead {
-    /// Returns whether the sieve can rule out `page`.
-    pub(super) fn can_sieve(&self, page: &PageRead, condition: &LineCondition, asks_rows: bool) -> bool {
-        if self.passes_all() {
-            return self.may_bound_early(asks_rows);
-        }
-        let is_decided_by_few = *condition != LineCondition::Always
-            || self.request.filter.as_ref().is_some_and(ColumnFilter::searches_decide);
-        page.is_in_lanes() && page.has_columns() && is_decided_by_few
-    }
-
-    /// Returns the pages of `batches` that may have rows of the result. A common value fills the limit within `first`.
+    /// Returns the pages of the sorted `batches` that may have rows of the result: those that will probably fill the limit, and
+    /// those beyond the provisional horizon. A common value fills the limit within `first`.
     pub(super) async fn sieve(
         self: &Arc<Self>,
-        mut batches: Vec<PlannedPages>,
-        first: Reach,
-    ) -> Result<Sieved, Failure> {
+        batches: Vec<Pages>,
+        first: Forecast,
+    ) -> Result<[Vec<Pages>; 2], Failure> {
         let horizon = &self.request.horizon;
-        batches.sort_by_key(|batch| rank(batch.span(), horizon.direction));
-        let read = self.clone();
         let provisional = Horizon::new(horizon.direction, self.request.limit as usize);
-        let progress = Arc::new(Progress { matches: AtomicU64::new(0), provisional, first });
-        let shared = progress.clone();
-        let sieve = move |batch, lease| read.clone().sieve_batch(batch, shared.clone(), lease);
-        let mut sieved = window_for(&self.context, STEPS_AHEAD).run(stream::iter(batches), sieve);
-        let mut kept = Vec::new();
-        while let Some(batch) = sieved.next().await {
-            kept.push(batch?);
-        }
+        let sieve = Arc::new(Sieve { read: self.clone(), matches: AtomicU64::new(0), provisional, first });
+        let shared = sieve.clone();
+        let ahead = ReadAhead::of(&self.context.attempt.storage.fetcher, false);
+        let sieved = ahead.run(stream::iter(batches), move |batch, lease| shared.clone().batch(batch, lease));
+        let mut likely: Vec<Pages> = sieved.try_collect().await?;
         let mut unlikely = Vec::new();
-        for batch in &mut kept {
-            batch.pages.retain(|page| !horizon.excludes(page.span));
-            batch.pages.sort_by_key(|planned| planned.page.page);
-            unlikely.push(batch.extract(|page| progress.provisional.excludes(page.span)));
+        for pages in &mut likely {
+            pages.retain(|page| !horizon.excludes(page.state.span));
+            pages.sort_by_key(|page| page.plan().page);
+            unlikely.push(pages.extract_if(.., |page| sieve.provisional.excludes(page.state.span)).collect());
         }
-        Ok(Sieved { likely: kept, unlikely })
-    }
-
-    async fn sieve_batch(
-        self: Arc<Self>,
-        mut batch: PlannedPages,
-        progress: Arc<Progress>,
-        mut lease: Lease,
-    ) -> Result<PlannedPages, Failure> {
-        let horizon = &self.request.horizon;
-        batch.pages.retain(|page| !horizon.excludes(page.span));
-        if batch.pages.is_empty() {
-            return Ok(batch);
-        }
-        add(&self.context.attempt.cost.staged.sieves, 1);
-        // Each page may move the horizon, and so spare the next.
-        batch.pages.sort_by_key(|page| rank(page.span, horizon.direction));
-        let mut pages = Vec::with_capacity(batch.pages.len());
-        for planned in std::mem::take(&mut batch.pages) {
-            let mut page = planned.page.clone();
-            if !self.passes_all() {
-                page.ignore_times();
-            }
-            let page = FetchedPage::deferred(page, &batch.condition, batch.asks_rows);
-            pages.push(StagedPage { page, missing: Vec::new(), state: planned });
-        }
-        let sieve = Sieve { read: self.clone(), section: batch.section.clone(), progress, kept: Vec::new() };
-        let mut reader = StepReader {
-            context: &self.context,
-            section: &batch.section,
-            lease: &mut lease,
-            widens: true,
-            gap_factor: 0,
-        };
-        let (sieve, _) = reader.run(sieve, pages).await?;
-        batch.pages = sieve.kept;
-        Ok(batch)
+        Ok([likely, unlikely])
     }
 }
 
-impl Stages for Sieve {
-    type State = PlannedPage;
+impl Reading<Candidates> for Sieve {
+    const ASKS_WHOLE_PAGES: bool = true;
 
-    fn advance(
-        &mut self,
-        context: &ReadContext,
-        pages: &mut Vec<StagedPage<PlannedPage>>,
-        time_slice: &TimeSlice,
-    ) -> Result<(), Failure> {
-        let cost = &context.attempt.cost;
-        let _timer = Timer::start(&cost.times.decode);
-        for mut staged in std::mem::take(pages) {
-            time_slice.check()?;
-            if self.read.request.horizon.excludes(staged.state.span) {
-                continue;
-            }
-            match if self.read.passes_all() { self.by_time(&mut staged)? } else { self.by_filter(&mut staged)? } {
-                Verdict::Undecided => pages.push(staged),
-                Verdict::Kept => self.kept.push(staged.state),
-                Verdict::Dropped(rows) => {
-                    let page = &staged.state.page;
-                    self.section.record_rows(cost, RowPath::Unmerged, page.size().0);
-                    add(&cost.pages_read, 1);
-                    add(&cost.rows_from_columns, rows);
-                    context.attempt.meter_share(page, rows)?;
-                }
-            }
+    fn ask(&self, ReadContext { attempt, .. }: &ReadContext, page: &mut Page<Candidates>) -> Result<Next, Failure> {
+        let (read, span) = (&*self.read, page.state.span);
+        if read.request.horizon.excludes(span) {
+            return Ok(Next::Drop);
         }
-        Ok(())
+        let is_filled = self.matches.load(Relaxed) >= read.request.limit;
+        // With a large limit only the consumer can move a horizon, so it must get some lines.
+        if self.provisional.excludes(span) || is_filled && read.request.limit > EARLY_BOUND_ROWS_MAX {
+            return Ok(Next::Keep);
+        }
+        let reads_times = page.is_whole || read.passes_all() || is_filled && self.first.includes(span);
+        let mut tested = match read.test(page, if reads_times { Precision::Exact } else { Precision::Ignored })? {
+            Reply::Lacks(lack) => return Ok(Next::Fetch(lack)),
+            Reply::Answer(tested) => tested,
+        };
+        self.matches.fetch_add(tested.passing.len() as u64, Relaxed);
+        let is_needed =
+            if reads_times { self.observe(page, &tested) } else { self.observe_without_times(page, &mut tested) };
+        if is_needed {
+            page.state.tested = (!read.passes_all()).then_some(tested);
+            return Ok(Next::Keep);
+        }
+        let searched = if read.passes_all() { 0 } else { tested.searched };
+        page.source.section.record_rows(&attempt.cost, RowPath::Unmerged, page.plan().size().0);
+        add(&attempt.cost.pages_read, 1);
+        add(&attempt.cost.rows_from_columns, searched.saturating_sub(tested.whole_rows) as u64);
+        attempt.meter_share(page.plan(), searched as u64)?;
+        Ok(Next::Drop)
     }
 }
 
 impl Sieve {
-    fn by_time(&self, staged: &mut StagedPage<PlannedPage>) -> Result<Verdict, Failure> {
-        let StagedPage { page: FetchedPage { page, fetched, .. }, missing, state: planned } = staged;
-        *missing = page.missing_for_timestamps();
-        if !missing.is_empty() {
-            return Ok(Verdict::Undecided);
+    async fn batch(self: Arc<Self>, mut pages: Pages, mut lease: Lease) -> Result<Pages, Failure> {
+        let OrderedRead { context, request, .. } = &*self.read;
+        pages.retain(|page| !request.horizon.excludes(page.state.span));
+        if pages.iter().any(|page| !page.is_whole) {
+            add(&context.attempt.cost.staged.sieves, 1);
         }
-        let timestamps = page.timestamps(fetched)?;
-        Ok(if self.observe(planned, &timestamps, true) { Verdict::Kept } else { Verdict::Dropped(0) })
+        let mut kept = fetch(context, &self, pages, Some(&mut lease)).await?;
+        // The lease ends here, and the columns stay in the cache. Whole pages are few, and keep their bytes.
+        kept.iter_mut().filter(|page| !page.is_whole).for_each(|page| page.reader.clear());
+        Ok(kept)
     }
 
-    fn by_filter(&self, staged: &mut StagedPage<PlannedPage>) -> Result<Verdict, Failure> {
-        let StagedPage { page: FetchedPage { page, fetched, condition, asks_rows }, missing, state: planned } = staged;
-        let request = &self.read.request;
-        if self.progress.provisional.excludes(planned.span) {
-            return Ok(Verdict::Kept);
-        }
-        if page.ignores_times() && self.progress.matches.load(Relaxed) >= request.limit {
-            // Only the consumer can move a horizon then, so it must get some lines.
-            if request.limit > EARLY_BOUND_ROWS_MAX {
-                return Ok(Verdict::Kept);
-            }
-            if self.progress.first.includes(planned.span) {
-                let ranges = std::mem::take(&mut page.ranges);
-                page.clone_from(&planned.page);
-                page.ranges = ranges;
-            }
-        }
-        *missing = match &request.filter {
-            Some(filter) => filter.missing(page, fetched, condition)?,
-            None => page.missing(fetched, Need::Search(condition))?,
-        };
-        if !missing.is_empty() {
-            return Ok(Verdict::Undecided);
-        }
-
-        let Some(mut columns) = page.open(fetched)? else { return Ok(Verdict::Kept) };
-        let mut rows = columns.selection.len() as u64;
-        match &request.filter {
-            Some(filter) => _ = filter.select(&mut columns, condition)?,
-            None => columns.search(condition)?,
-        }
-        let matching = columns.selection;
-        self.progress.matches.fetch_add(matching.len() as u64, Relaxed);
-        let is_needed = if page.ignores_times() {
-            let share = share_within(page, planned.span);
-            rows = (rows as f64 * share).round() as u64;
-            self.observe_without_times(planned.span, (matching.len() as f64 * share) as u64);
-            !matching.is_empty()
-        } else {
-            let is_exact = request.filter.is_some() && self.read.may_bound_early(*asks_rows);
-            self.observe(planned, matching.timestamps(), is_exact)
-        };
-        planned.matching = request.filter.is_some().then_some(matching);
-        Ok(if is_needed { Verdict::Kept } else { Verdict::Dropped(rows) })
-    }
-
-    /// Moves the horizon by the `timestamps` of a page's matching rows, and narrows the page's span to them. Returns
+    /// Moves the horizon by the timestamps of a page's matching rows, and narrows the page's span to them. Returns
     /// whether any is within the horizon. Rows that are not known to match exactly move only the provisional one.
-    fn observe(&self, planned: &mut PlannedPage, timestamps: &[i64], is_exact: bool) -> bool {
-        let horizon = &self.read.request.horizon;
-        if !horizon.includes_any(timestamps) {
-            return false;
-        }
+    fn observe(&self, page: &mut Page<Candidates>, tested: &Tested) -> bool {
+        let (horizon, timestamps) = (&self.read.request.horizon, tested.passing.timestamps());
         let Some((&first, &last)) = timestamps.iter().min().zip(timestamps.iter().max()) else { return false };
-        self.progress.provisional.observe(timestamps);
-        if is_exact {
+        page.state.span = (Timestamp(first), Timestamp(last).next());
+        if self.read.request.limit <= EARLY_BOUND_ROWS_MAX {
+            self.provisional.observe(timestamps);
+        }
+        if self.read.is_exact(page) && !std::mem::replace(&mut page.state.is_observed, true) {
             horizon.observe(timestamps);
         }
-        planned.is_observed = is_exact;
-        planned.span = (Timestamp(first), Timestamp(last).next());
-        !horizon.excludes(planned.span)
+        !horizon.excludes(page.state.span)
     }
 
-    /// Moves the provisional horizon as if all `matches` in a span were at its far end.
-    fn observe_without_times(&self, (from, to): Stretch, matches: u64) {
-        let request = &self.read.request;
-        if matches == 0 || request.limit > EARLY_BOUND_ROWS_MAX {
-            return;
+    /// Moves the provisional horizon as if all matches in the page's span were at its far end. Returns whether there are any.
+    fn observe_without_times(&self, page: &Page<Candidates>, tested: &mut Tested) -> bool {
+        let (request, (from, to), (first, last)) = (&self.read.request, page.state.span, page.plan().span);
+        // Rows outside the range were tested too.
+        let share = to.0.abs_diff(from.0) as f64 / (last.0.abs_diff(first.0) as f64 + 1.0);
+        tested.searched = (tested.searched as f64 * share).round() as usize;
+        let matches = (tested.passing.len() as f64 * share) as u64;
+        if matches > 0 && request.limit <= EARLY_BOUND_ROWS_MAX {
+            let far_end = match request.horizon.direction {
+                Direction::Forward => to.0.saturating_sub(1),
+                Direction::Backward => from.0,
+            };
+            self.provisional.observe(&vec![far_end; matches.min(request.limit) as usize]);
         }
-        let far_end = match request.horizon.direction {
-            Direction::Forward => to.0.saturating_sub(1),
-            Direction::Backward => from.0,
-        };
-        self.progress.provisional.observe(&vec![far_end; matches.min(request.limit) as usize]);
+        !tested.passing.is_empty()
     }
-}
-
-/// Returns the part of a page's times that lies in `span`.
-fn share_within(page: &PageRead, (from, to): Stretch) -> f64 {
-    let (first, last) = page.span;
-    to.0.abs_diff(from.0) as f64 / (last.0.abs_diff(first.0) as f64 + 1.0)
 }

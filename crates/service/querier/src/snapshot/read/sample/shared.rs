@@ -37,7 +37,7 @@ pub(super) async fn skim<C: SampleConsumer>(
         let pages = std::mem::take(&mut section.pages);
         section.with_pages(pages)
     });
-    read(context, first.collect(), 1.0, delivery).await?;
+    read(first.collect(), 1.0, delivery).await?;
 
     let mut has_skipped = false;
     let mut round_pages = 1usize;
@@ -47,7 +47,7 @@ pub(super) async fn skim<C: SampleConsumer>(
         has_skipped |= rest.len() < before;
         round_pages = round_pages.saturating_mul(GROWTH);
         let round = rest.split_off(rest.len().saturating_sub(round_pages));
-        read(context, by_section(round, &sections), 0.0, delivery).await?;
+        read(by_section(round, &sections), 0.0, delivery).await?;
     }
     Ok(has_skipped)
 }
@@ -97,12 +97,11 @@ fn by_section(mut pages: Vec<SharedPage>, sections: &[SectionPages]) -> Vec<Sect
 }
 
 async fn read<C: SampleConsumer>(
-    context: &Arc<ReadContext>,
     mut sections: Vec<SectionPages>,
     weight: f64,
     delivery: &mut Delivery<C>,
 ) -> Result<(), Failure> {
     sections.retain(|section| !section.pages.is_empty());
     let weights = vec![weight; sections.iter().map(|section| section.pages.len()).sum()];
-    read_pages(context, sections, weights, delivery).await
+    read_pages(sections, weights, delivery).await
 }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use skald_segment::SketchPlan;
 
-use super::{SECTIONS_AT_ONCE, SampleConsumer, takes_all_rows};
+use super::{SampleConsumer, takes_all_rows};
 use crate::{
     cpu::Compute,
     error::Failure,
@@ -16,6 +16,9 @@ use crate::{
         open::context::ReadContext,
     },
 };
+
+/// Number of sections whose sketches are fetched at a time.
+const SECTIONS_AT_ONCE: usize = 8;
 
 /// The pages of a section, and the sketches that cover some of them.
 struct SectionSketches {
@@ -52,7 +55,7 @@ fn plan(context: &ReadContext, sections: Vec<SectionPages>) -> Vec<SectionSketch
 
 async fn fetch(context: &ReadContext, mut sketches: SectionSketches) -> Result<SectionSketches, Failure> {
     if let Some(SketchPlan { area, ranges, .. }) = &sketches.plan {
-        sketches.fetched = context.attempt.fetch_filters(&sketches.pages.section.object, area, ranges).await?;
+        sketches.fetched = context.attempt.fetch_filters(&sketches.pages.section.object, Some(area), ranges).await?;
     }
     Ok(sketches)
 }

@@ -4,6 +4,7 @@ use std::{num::NonZeroU64, sync::Arc};
 
 use parking_lot::Mutex;
 use skald_logql::{FieldPlan, FieldQuery, RangeNeed};
+use skald_segment::SegmentError;
 
 use crate::error::Failure;
 
@@ -22,28 +23,21 @@ pub(crate) struct ScanRequest {
 }
 
 impl ScanRequest {
-    /// Returns a reader for the fields of each selector. Columnar pages have only the columns that these read.
-    pub(crate) fn field_readers(&self) -> Result<Vec<FieldQuery>, Failure> {
-        if let Some(readers) = self.idle_readers.lock().pop() {
-            return Ok(readers);
-        }
-        Ok(self.fields.iter().flatten().cloned().map(FieldQuery::new).collect::<Result<_, _>>()?)
-    }
-
-    /// Keeps the `readers` of [`ScanRequest::field_readers`] for the next caller.
-    pub(super) fn put_back(&self, readers: Vec<FieldQuery>) {
-        if !readers.is_empty() {
-            self.idle_readers.lock().push(readers);
-        }
+    /// Calls `read` with a reader for the fields of each selector. Concurrent callers get different ones.
+    pub(super) fn with_readers<T>(
+        &self,
+        read: impl FnOnce(&mut [FieldQuery]) -> Result<T, SegmentError>,
+    ) -> Result<T, Failure> {
+        let idle = self.idle_readers.lock().pop();
+        let compile = || self.fields.iter().flatten().cloned().map(FieldQuery::new).collect();
+        let mut readers = idle.map_or_else(compile, Ok)?;
+        let result = read(&mut readers)?;
+        self.idle_readers.lock().push(readers);
+        Ok(result)
     }
 
     /// Returns whether a few columns of a page can replace its lines.
     pub(super) fn reads_fields(&self) -> bool {
         self.fields.is_some() && self.need.needs_lines
-    }
-
-    /// Returns whether those columns are known before the page is fetched.
-    pub(super) fn fetches_fields(&self) -> bool {
-        self.reads_fields() && !self.fields.iter().flatten().any(|plan| plan.filters_lines())
     }
 }

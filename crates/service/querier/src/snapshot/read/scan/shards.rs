@@ -29,8 +29,8 @@ use crate::{
 /// by time, which makes every part read the same pages again.
 const COLUMNS_GAIN: u64 = 32;
 
-/// The same for a task that can only be sharded, if its pages are in lanes. Each shard pays its own round trips.
-const SHARDED_LANES_GAIN: u64 = 4;
+/// The same for a task that can only be sharded. Shards read different pages, but each pays its own round trips.
+const SHARDED_COLUMNS_GAIN: u64 = 4;
 
 /// A task is sharded instead of split by time if the splits would read more than this share of its pages again.
 const REREAD_SHARE_MAX: f64 = 0.1;
@@ -157,8 +157,8 @@ impl Estimate {
         for page in pages {
             let gain = match (request.reads_fields() && page.has_columns(), request.divisible) {
                 (true, true) => COLUMNS_GAIN,
-                (true, false) if page.is_in_lanes() => SHARDED_LANES_GAIN,
-                _ => 1,
+                (true, false) => SHARDED_COLUMNS_GAIN,
+                (false, _) => 1,
             };
             let cost = page.bytes() / gain;
             let (first, last) = page.span;

@@ -2,19 +2,19 @@
 
 use skald_model::{Direction, Stretch};
 
-/// The part of the limit that the pages within reach are expected to fill.
+/// The part of the limit that the forecast pages are expected to fill.
 const SHARE_OF_LIMIT: f64 = 0.25;
 
 /// The time up to which pages are probably needed to fill the limit.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Reach {
+pub(super) struct Forecast {
     direction: Direction,
     /// Rank of the last page that is probably needed.
     last: i64,
 }
 
-impl Reach {
-    /// Estimates the reach from the time span and row count of each page.
+impl Forecast {
+    /// Estimates it from the time span and row count of each page.
     ///
     /// It assumes that a page's rows are evenly spread. Rows that come in bursts fill the limit sooner, so it aims at a
     /// part of the limit only: a page too few costs a later fetch, but a page too many is wasted.
@@ -58,10 +58,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pages_are_within_reach_until_earlier_ones_fill_a_part_of_the_limit() {
+    fn pages_are_forecast_until_earlier_ones_fill_a_part_of_the_limit() {
         let one_stream = [(0, 1000), (1000, 2000), (2000, 3000)];
         let three_streams = [(0, 2990), (5, 3000), (10, 2995), (1500, 1600)];
-        // The spans of pages with 1000 rows each, the limit, and the pages within reach: forward, backward.
+        // The spans of pages with 1000 rows each, the limit, and the forecast pages: forward, backward.
         type Case<'a> = (&'a [(i64, i64)], u64, &'a [usize], &'a [usize]);
         let cases: [Case<'_>; 6] = [
             (&one_stream, 100, &[0], &[2]),
@@ -74,8 +74,8 @@ mod tests {
         for (spans, limit, forward, backward) in cases {
             let spans: Vec<_> = spans.iter().map(|&(from, to)| skald_model::stretch_ns(from, to)).collect();
             for (direction, expect) in [(Direction::Forward, forward), (Direction::Backward, backward)] {
-                let reach = Reach::new(spans.iter().map(|&span| (span, 1000)), limit, direction);
-                let within: Vec<usize> = (0..spans.len()).filter(|&page| reach.includes(spans[page])).collect();
+                let forecast = Forecast::new(spans.iter().map(|&span| (span, 1000)), limit, direction);
+                let within: Vec<usize> = (0..spans.len()).filter(|&page| forecast.includes(spans[page])).collect();
                 assert_eq!(within, expect, "{spans:?} {limit} {direction:?}");
             }
         }

@@ -14,7 +14,8 @@ use quick_cache::{DefaultHashBuilder, OptionsBuilder, sync::DefaultLifecycle};
 use skald_memory::{Shrinkable, UseMark};
 use skald_segment::{SectionIndex, StreamBlock};
 
-use crate::{error::Failure, fetcher::SectionId};
+use super::{MEMORY_PART, SectionId};
+use crate::error::Failure;
 
 /// Memory limit for the indexes of few streams, enough for about 15 GB of lines. Most queries use recently used indexes,
 /// and decoding an index takes longer than searching it.
@@ -22,8 +23,6 @@ const SMALL_BYTES_MAX: u64 = 64 << 20;
 /// Memory limit for the other indexes and their parts, enough for about 700 000 streams. One of them could displace
 /// hundreds of small ones.
 const LARGE_BYTES_MAX: u64 = 192 << 20;
-/// Each kind takes at most this fraction of the process's memory.
-const MEMORY_PART: u64 = 16;
 /// Estimated number of parts, for sizing the cache.
 const COUNT_ESTIMATE: usize = 2048;
 
@@ -123,7 +122,7 @@ impl IndexCache {
     }
 
     /// Returns the head of a section's index. Of concurrent callers, only one runs `decode`.
-    pub(super) async fn head(
+    pub(crate) async fn head(
         &self,
         section: SectionId,
         has_many_streams: bool,

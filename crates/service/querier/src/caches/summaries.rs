@@ -8,14 +8,10 @@ use skald_memory::{Shrinkable, UseMark};
 use skald_model::Timestamp;
 use skald_segment::Summary;
 
+use super::{FEW_ENTRIES, MEMORY_PART, RETRY_NS};
+
 /// Memory limit, enough for three days of a tenant with 10 000 streams.
 const BYTES_MAX: u64 = 192 << 20;
-/// Summaries take at most this fraction of the process's memory.
-const MEMORY_PART: u64 = 16;
-/// Estimated number of summaries. A low one gives the cache few shards, so that a large summary fits into one.
-const COUNT_ESTIMATE: usize = 32;
-/// Time after which a summary that was missing or out of date is fetched again.
-const RETRY_NS: u64 = 10_000_000_000;
 
 /// The outcome of a fetch, which is `None` if the summary was missing or damaged, and its time.
 type Fetched = (Option<Arc<Summary>>, Timestamp, Arc<UseMark>);
@@ -37,9 +33,9 @@ pub(crate) struct SummaryCache {
 
 impl SummaryCache {
     /// Creates the cache of a process that may use `memory` bytes.
-    pub(super) fn new(memory: u64) -> Self {
+    pub(crate) fn new(memory: u64) -> Self {
         let bytes_max = BYTES_MAX.min(memory / MEMORY_PART);
-        Self { entries: quick_cache::sync::Cache::with_weighter(COUNT_ESTIMATE, bytes_max, ByMemory), bytes_max }
+        Self { entries: quick_cache::sync::Cache::with_weighter(FEW_ENTRIES, bytes_max, ByMemory), bytes_max }
     }
 
     /// Returns the outcome of the last fetch, unless another one is due.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use skald_cache::{Cache, CacheStats, Found};
 
 /// Misses every key, and passes every value on.
-pub(super) struct WriteOnly(pub(super) Arc<dyn Cache>);
+pub(crate) struct WriteOnly(pub(crate) Arc<dyn Cache>);
 
 #[async_trait]
 impl Cache for WriteOnly {

@@ -31,7 +31,7 @@ pub(crate) struct Comparisons {
 
 impl Comparisons {
     /// Creates the cache for a process that may use `memory` bytes.
-    pub(super) fn new(memory: u64) -> Self {
+    pub(crate) fn new(memory: u64) -> Self {
         let outcomes_max = (memory / MEMORY_PER_OUTCOME).clamp(1, OUTCOMES_MAX);
         Self { entries: Cache::new(outcomes_max as usize), outcomes_max }
     }

@@ -1,0 +1,79 @@
+//! A dry run finds the payloads that an operation loads, by running it on a stand-in for the page.
+//!
+//! The stand-in has one row for each code, and no values. [`OpenPage::load`] only notes its column, and a filter that would
+//! need values keeps all rows. So the run reaches every column that the real rows can lead to.
+
+use std::ops::Range;
+
+use skald_model::{LineKind, QueryProfile};
+
+use super::{open::OpenPage, selection::Selection};
+use crate::columns::encoding::Payload;
+
+/// With more shapes of text, all columns are fetched for a query that filters lines and then parses them. The analysis of
+/// the shapes whose rows the filters drop would cost more than the bytes that it saves.
+const FILTERED_SHAPES_MAX: usize = 24;
+
+/// The loads that a dry run has noted.
+pub(super) struct DryRun {
+    pub(super) loads_codes: bool,
+    pub(super) loads_column: Vec<bool>,
+}
+
+/// The stored bytes that an operation loads.
+#[derive(Default)]
+pub(crate) struct Loads {
+    /// In format 2, the numbers of payloads.
+    pub(crate) payloads: Vec<usize>,
+    /// In format 1, parts of the page's chunk.
+    pub(crate) parts: Vec<Range<usize>>,
+    /// Whether a column is stored relative to the timestamps of its rows.
+    pub(crate) timestamps: bool,
+}
+
+impl OpenPage<'_> {
+    /// Turns a page that has not loaded anything into its stand-in, and returns all rows of that.
+    pub(crate) fn begin_dry_run(&mut self) -> Selection {
+        let codes = self.head.all_codes();
+        self.rows = codes.len();
+        self.code_rows = (0..codes.end).map(|code| usize::from(codes.contains(&code))).collect();
+        self.codes = codes.map(|code| code as u16).collect();
+        self.dry_run = Some(DryRun { loads_codes: false, loads_column: vec![false; self.columns.len()] });
+        Selection::all(vec![0; self.rows])
+    }
+
+    pub(crate) fn is_dry_run(&self) -> bool {
+        self.dry_run.is_some()
+    }
+
+    /// Returns true if the dry run of a query is not worth its cost. It then notes all columns.
+    pub(crate) fn gives_up_dry_run(&mut self, profile: &QueryProfile) -> bool {
+        let Some(dry_run) = &mut self.dry_run else { return false };
+        let shapes = self.head.all_codes().filter_map(|code| self.head.shape(code));
+        let gives_up = profile.parses_lines
+            && !profile.line_tests.is_empty()
+            && shapes.filter(|shape| shape.kind == LineKind::Text).count() > FILTERED_SHAPES_MAX;
+        if gives_up {
+            dry_run.loads_codes = true;
+            dry_run.loads_column.fill(true);
+        }
+        gives_up
+    }
+
+    /// Returns the places of the loads that the dry run has noted.
+    pub(crate) fn loads(&self) -> Loads {
+        let Some(DryRun { loads_codes, loads_column }) = &self.dry_run else { return Loads::default() };
+        let head = &self.head;
+        let columns = (0..loads_column.len()).filter(|&column| loads_column[column]);
+        let timestamps = columns.clone().any(|column| head.columns[column].reads_timestamps());
+        let mut loads = Loads { timestamps, ..Loads::default() };
+        if head.is_described() {
+            loads.payloads.extend(head.codes_chunk.filter(|_| *loads_codes));
+            loads.payloads.extend(columns.filter_map(|column| head.columns.chunk_of(column)));
+        } else {
+            loads.parts.extend(head.codes.iter().filter_map(Payload::range).filter(|_| *loads_codes));
+            loads.parts.extend(columns.filter_map(|column| head.columns[column].range()));
+        }
+        loads
+    }
+}

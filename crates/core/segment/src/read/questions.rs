@@ -1,0 +1,217 @@
+//! The questions that a [`PageReader`](super::PageReader) answers.
+//!
+//! Each is one operation, which runs dry to find the bytes that it reads, and then for real. So no other code predicts them.
+
+use std::sync::Arc;
+
+use skald_model::{FieldReader, GroupedRows, LineCondition, QueryProfile};
+
+use super::{ColumnPage, Fetched, Matching, PageRead, Precision, groups::LabelColumns};
+use crate::{
+    columns::{Analysis, Selection},
+    error::SegmentError,
+};
+
+/// A question about the selected rows of a page.
+pub trait Question {
+    /// Its answer.
+    type Answer;
+
+    /// Runs the operation. Only a reader can call it, and it discards the result of a dry run.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    fn run(&mut self, run: Run<'_>) -> Result<Self::Answer, SegmentError>;
+}
+
+/// The analysis of a page for each query that has run dry on it.
+pub(super) type Analyses = Vec<(Arc<QueryProfile>, Analysis)>;
+
+/// One run of an operation on a page.
+pub struct Run<'a> {
+    pub(super) page: &'a PageRead,
+    pub(super) fetched: Fetched<'a>,
+    pub(super) analyses: &'a mut Analyses,
+}
+
+impl Run<'_> {
+    /// Returns true if this is a dry run, for an operation that reads all planned chunks.
+    fn notes_all(&self) -> bool {
+        match self.fetched.ranges {
+            [] => self.fetched.note(self.page.ranges.iter().cloned()),
+            _ => self.fetched.note(self.page.chunks.iter().map(|planned| planned.range())),
+        }
+        self.fetched.is_dry_run()
+    }
+
+    /// Groups the selected rows of `columns` with the analysis that the page has for `reader`.
+    fn groups(
+        &mut self,
+        columns: &mut ColumnPage<'_>,
+        condition: &LineCondition,
+        reader: &mut dyn FieldReader,
+    ) -> Result<GroupedRows, SegmentError> {
+        let known = self.analyses.iter().position(|(profile, _)| Arc::ptr_eq(profile, reader.profile()));
+        columns.fields.analysis = known.map(|at| self.analyses.swap_remove(at).1).unwrap_or_default();
+        let groups = columns.groups(condition, reader)?;
+        if self.fetched.is_dry_run() {
+            self.analyses.push((reader.profile().clone(), std::mem::take(&mut columns.fields.analysis)));
+        }
+        Ok(groups)
+    }
+}
+
+/// Asks for the rows that may meet a condition, without their lines. Text is not searched, so all its rows may.
+pub struct Matches<'a> {
+    /// With [`LineCondition::Always`], only the times are read.
+    pub condition: &'a LineCondition,
+    /// The precision of their times.
+    pub precision: Precision,
+}
+
+/// The answer to [`Matches`].
+pub struct Found {
+    /// The number of rows that were searched.
+    pub searched: usize,
+    /// Those that may match.
+    pub rows: Selection,
+}
+
+impl Question for Matches<'_> {
+    type Answer = Found;
+
+    fn run(&mut self, Run { page, fetched, .. }: Run<'_>) -> Result<Found, SegmentError> {
+        let selected = page.select(fetched, self.precision)?;
+        let searched = selected.0.len();
+        if *self.condition == LineCondition::Always || !page.has_columns() || page.blank_lines {
+            return Ok(Found { searched, rows: selected.0 });
+        }
+        let mut columns = page.open(fetched, selected)?;
+        columns.search(self.condition)?;
+        Ok(Found { searched, rows: columns.finish()? })
+    }
+}
+
+/// Asks for the rows with all planned columns.
+pub struct Lines<'a> {
+    /// The answer may leave out rows whose lines do not meet it.
+    pub condition: &'a LineCondition,
+    /// The only rows that are needed, from an earlier answer with exact times. Text is decoded regardless.
+    pub among: Option<&'a Selection>,
+}
+
+impl Lines<'static> {
+    /// Asks for all selected rows.
+    pub fn all() -> Self {
+        Self { condition: &LineCondition::Always, among: None }
+    }
+}
+
+impl Question for Lines<'_> {
+    type Answer = Matching;
+
+    fn run(&mut self, run: Run<'_>) -> Result<Matching, SegmentError> {
+        if run.notes_all() {
+            return Ok(Matching::default());
+        }
+        let Some(among) = self.among.filter(|_| run.page.has_columns()) else {
+            return run.page.decode_matching(run.fetched, self.condition);
+        };
+        let rows = run.page.open(run.fetched, (among.clone(), Precision::Exact))?.rows()?;
+        Ok(Matching { rows, ..Matching::default() })
+    }
+}
+
+/// Asks for the groups of rows that each of some queries cannot tell apart. See [`ColumnPage::groups`].
+pub struct Groups<'a, R> {
+    /// A condition that all the queries imply.
+    pub condition: &'a LineCondition,
+    /// The queries.
+    pub readers: &'a mut [R],
+    /// The precision of the rows' times.
+    pub precision: Precision,
+}
+
+/// The answer to [`Groups`].
+pub enum Grouped {
+    /// The page has columns, or its lines are not read.
+    Groups(PageGroups),
+    /// Its lines are text, which only the stages of a query can read.
+    Rows(Matching),
+}
+
+/// The groups of a page.
+pub struct PageGroups {
+    /// The number of rows before any filter.
+    pub searched: usize,
+    /// If lines are not read, the share of these rows in the planned metadata, in bytes after decompression.
+    pub metadata_bytes: Option<u64>,
+    /// The groups of each reader.
+    pub groups: Vec<GroupedRows>,
+    /// The rows in the groups of the last reader.
+    pub rows: Selection,
+}
+
+impl<R: FieldReader> Question for Groups<'_, R> {
+    type Answer = Grouped;
+
+    fn run(&mut self, mut run: Run<'_>) -> Result<Grouped, SegmentError> {
+        let Run { page, fetched, .. } = run;
+        if page.reads_lines && !page.has_columns() {
+            return Lines { condition: self.condition, among: None }.run(run).map(Grouped::Rows);
+        }
+        let (mut rows, precision) = page.select(fetched, self.precision)?;
+        let searched = rows.len();
+        let mut columns = None;
+        if page.reads_lines {
+            rows = std::mem::take(&mut columns.insert(page.open(fetched, (rows, precision))?).selection);
+        }
+        // Each reader deselects the rows that its own filters drop. They share the columns that are loaded.
+        let selected = (self.readers.len() > 1).then(|| rows.clone());
+        let mut groups = Vec::with_capacity(self.readers.len());
+        for reader in &mut *self.readers {
+            selected.iter().for_each(|selected| rows.clone_from(selected));
+            if let Some(columns) = &mut columns {
+                columns.selection = rows;
+                groups.push(run.groups(columns, self.condition, reader)?);
+                rows = std::mem::take(&mut columns.selection);
+            } else {
+                let mut labels = LabelColumns::begin(page, fetched, reader);
+                labels.test(&mut rows, reader)?;
+                groups.push(labels.groups(&rows, Vec::new(), reader)?);
+            }
+        }
+        columns.map(ColumnPage::finish).transpose()?;
+        let metadata_bytes = (!page.reads_lines).then(|| metadata_share(page, searched));
+        Ok(Grouped::Groups(PageGroups { searched, metadata_bytes, groups, rows }))
+    }
+}
+
+fn metadata_share(page: &PageRead, rows: usize) -> u64 {
+    let metadata = page.chunks.iter().filter(|planned| planned.key.is_some());
+    let bytes: u64 = metadata.map(|planned| planned.chunk.raw_len).sum();
+    bytes.saturating_mul(rows as u64).div_ceil(page.rows.max(1) as u64)
+}
+
+/// Asks for the result of a function that may read any column, as a survey does. It is `None` for a page without columns.
+pub struct Inspect<F> {
+    /// False if the function ignores the times of rows, which are then decoded only to select some.
+    pub needs_times: bool,
+    /// The function.
+    pub inspect: F,
+}
+
+impl<T, F: FnMut(&mut ColumnPage<'_>) -> T> Question for Inspect<F> {
+    type Answer = Option<T>;
+
+    fn run(&mut self, run: Run<'_>) -> Result<Option<T>, SegmentError> {
+        let Run { page, fetched, .. } = run;
+        if run.notes_all() || !page.has_columns() {
+            return Ok(None);
+        }
+        let precision =
+            if self.needs_times || !page.selects_all_times() { Precision::Exact } else { Precision::Ignored };
+        let mut columns = page.open(fetched, page.select(fetched, precision)?)?;
+        Ok(Some((self.inspect)(&mut columns)))
+    }
+}

@@ -1,0 +1,167 @@
+//! The state machine that reads a page from as few of its bytes as a question needs.
+
+use std::{cell::RefCell, cmp::Reverse, ops::Range};
+
+use bytes::Bytes;
+use skald_model::TimeSet;
+
+use super::{
+    Fetched, PageRead, Question, joined,
+    questions::{Analyses, Run},
+};
+use crate::error::{NOT_FETCHED, SegmentError};
+
+/// Larger shapes are decoded and analysed again after a fetch. Kept, they would take more memory than the columns.
+const KEPT_BYTES_MAX: usize = 64 << 10;
+
+/// A page with the bytes that it has been given so far. It does no I/O.
+///
+/// The caller [asks](PageReader::ask) a question, [supplies](PageReader::supply) the ranges that the reply lacks, and asks
+/// again. A page names all ranges that it knows of at once, so the third reply at the latest is the answer.
+#[derive(Debug)]
+pub struct PageReader {
+    page: PageRead,
+    ranges: Vec<Range<u64>>,
+    bytes: Vec<Bytes>,
+    /// Whether it was given all that its last question lacked.
+    may_answer: bool,
+    analyses: Analyses,
+}
+
+/// The reply to a question.
+pub enum Reply<T> {
+    /// The bytes to supply first.
+    Lacks(Lack),
+    /// The answer.
+    Answer(T),
+}
+
+impl<T> Reply<T> {
+    /// Converts the answer, if it is one.
+    pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> Reply<U> {
+        match self {
+            Self::Lacks(lack) => Reply::Lacks(lack),
+            Self::Answer(answer) => Reply::Answer(convert(answer)),
+        }
+    }
+}
+
+/// The bytes that a page lacks.
+#[derive(Debug)]
+pub struct Lack {
+    /// Ranges of the object, ascending and disjoint.
+    pub ranges: Vec<Range<u64>>,
+    /// False if these will only tell which others the answer needs.
+    pub is_all: bool,
+}
+
+impl PageReader {
+    /// Begins to read `page`, without any bytes.
+    pub fn new(page: PageRead) -> Self {
+        Self { page, ranges: Vec::new(), bytes: Vec::new(), may_answer: false, analyses: Vec::new() }
+    }
+
+    /// Returns the plan of the page.
+    pub fn page(&self) -> &PageRead {
+        &self.page
+    }
+
+    /// Returns the answer to `question`, or the bytes that it lacks.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn ask<Q: Question>(&mut self, question: &mut Q) -> Result<Reply<Q::Answer>, SegmentError> {
+        if self.may_answer {
+            match self.answer(question) {
+                // The bytes were supplied for another question.
+                Err(error) if error.fault == NOT_FETCHED => {}
+                result => return result.map(Reply::Answer),
+            }
+        }
+        match self.lacks(question)? {
+            Some(lack) => Ok(Reply::Lacks(lack)),
+            None => self.answer(question).map(Reply::Answer),
+        }
+    }
+
+    /// Asks until the page answers, for a caller that can `read` any range without waiting.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn ask_with<Q: Question>(
+        &mut self,
+        question: &mut Q,
+        mut read: impl FnMut(&Range<u64>) -> Bytes,
+    ) -> Result<Q::Answer, SegmentError> {
+        loop {
+            let lack = match self.ask(question)? {
+                Reply::Answer(answer) => return Ok(answer),
+                Reply::Lacks(lack) => lack,
+            };
+            let fetched: Vec<Bytes> = lack.ranges.iter().map(&mut read).collect();
+            self.supply(lack, &mut fetched.into_iter());
+        }
+    }
+
+    /// The first half of [`PageReader::ask`], for a caller that wants the answer later or on another thread.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn lacks<Q: Question>(&mut self, question: &mut Q) -> Result<Option<Lack>, SegmentError> {
+        let noted = RefCell::default();
+        let fetched = Fetched { ranges: &self.ranges, bytes: &self.bytes, noted: Some(&noted) };
+        let result = question.run(Run { page: &self.page, fetched, analyses: &mut self.analyses });
+        let mut ranges = noted.take();
+        ranges.retain(|range| !fetched.has(range));
+        let is_all = match result {
+            Ok(_) => true,
+            Err(error) if error.fault == NOT_FETCHED && !ranges.is_empty() => false,
+            Err(error) => return Err(error),
+        };
+        if !ranges.is_empty() && self.kept_bytes() > KEPT_BYTES_MAX {
+            self.forget_shapes();
+        }
+        Ok((!ranges.is_empty()).then(|| Lack { ranges: joined(ranges), is_all }))
+    }
+
+    /// The second half of [`PageReader::ask`], once `question` lacks nothing.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`], also if it does lack bytes.
+    pub fn answer<Q: Question>(&mut self, question: &mut Q) -> Result<Q::Answer, SegmentError> {
+        let fetched = Fetched::new(&self.ranges, &self.bytes);
+        question.run(Run { page: &self.page, fetched, analyses: &mut self.analyses })
+    }
+
+    /// Takes the bytes of the ranges of `lack`, which are the next items of `fetched`.
+    pub fn supply(&mut self, lack: Lack, fetched: &mut impl Iterator<Item = Bytes>) {
+        let mut parts: Vec<_> = lack.ranges.into_iter().zip(fetched).collect();
+        parts.extend(self.ranges.drain(..).zip(self.bytes.drain(..)));
+        parts.sort_unstable_by_key(|(range, _)| (range.start, Reverse(range.end)));
+        parts.dedup_by(|(inner, _), (outer, _)| inner.end <= outer.end);
+        (self.ranges, self.bytes) = parts.into_iter().unzip();
+        self.may_answer = lack.is_all;
+    }
+
+    /// Restricts later answers to the rows in `times`.
+    pub fn narrow(&mut self, times: &TimeSet) {
+        self.page.times = self.page.times.intersection(times).into();
+    }
+
+    /// Returns the memory that it holds besides the supplied bytes.
+    pub fn kept_bytes(&self) -> usize {
+        let analyses: usize = self.analyses.iter().map(|(_, analysis)| analysis.heap_bytes()).sum();
+        analyses + self.page.shapes.as_ref().map_or(0, |shapes| shapes.heap_bytes())
+    }
+
+    /// Frees all that it has been given or has found out.
+    pub fn clear(&mut self) {
+        (self.ranges, self.bytes, self.may_answer) = Default::default();
+        self.forget_shapes();
+    }
+
+    fn forget_shapes(&mut self) {
+        self.analyses.clear();
+        self.page.shapes.iter_mut().for_each(|shapes| shapes.forget());
+    }
+}

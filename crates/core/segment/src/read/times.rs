@@ -1,0 +1,129 @@
+//! Selects the rows of a page by stream and time, from the cheapest chunk that gives their times precisely enough.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use skald_model::{TimeSet, Timestamp};
+
+use super::{Fetched, PageRead, PlannedChunk, demoted::true_ranges};
+use crate::{
+    columns::Selection,
+    entry::is_before,
+    error::{Fault, SegmentError},
+    histogram::Histogram,
+    minutes,
+    page::Column,
+};
+
+/// The precision that a question needs of the times of rows. The answer may be more precise.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Precision {
+    /// Their timestamps.
+    Exact,
+    /// Some time within the minute of each, which includes its end and excludes its start.
+    Minute,
+    /// None. The rows of all times are selected, and get the first time of [`PageRead::span`].
+    Ignored,
+}
+
+impl PageRead {
+    /// Returns the rows that the streams, the times and the tests of demoted labels select, and the precision of their
+    /// times. A dry run selects none.
+    pub(super) fn select(
+        &self,
+        fetched: Fetched<'_>,
+        wanted: Precision,
+    ) -> Result<(Selection, Precision), SegmentError> {
+        self.check_encoding()?;
+        let runs = self.minutes.as_ref().filter(|runs| wanted == Precision::Minute && self.prefers(runs, fetched));
+        let (chunk, precision) = match (wanted, runs) {
+            (Precision::Ignored, _) => (None, wanted),
+            (_, Some(runs)) => (Some(runs), wanted),
+            (_, None) => (Some(self.timestamps_chunk()?), Precision::Exact),
+        };
+        if fetched.is_dry_run() {
+            fetched.note(chunk.into_iter().chain(self.tested_chunks()).map(PlannedChunk::range));
+            return Ok((Selection::default(), precision));
+        }
+        let (timestamps, times) = match (chunk, runs) {
+            (None, _) => (vec![self.span.0.0; self.rows], &TimeSet::from((Timestamp::MIN, Timestamp::MAX))),
+            (_, Some(runs)) => (self.minutes_of_rows(runs, fetched)?, &*self.times),
+            (_, None) => (self.timestamps(fetched)?, &*self.times),
+        };
+        let selected = self.selected_ranges(times, &timestamps, self.passing(fetched)?.as_deref());
+        let selected: Vec<_> = selected.into_iter().map(|(_, rows)| rows).collect();
+        Ok((Selection::of(timestamps, &selected), precision))
+    }
+
+    pub(super) fn timestamps_chunk(&self) -> Result<&PlannedChunk, SegmentError> {
+        self.chunk(Column::Timestamps).ok_or_else(|| self.fail_whole(Fault::Malformed("no timestamps")))
+    }
+
+    /// Returns the timestamp of each row of the page.
+    pub(super) fn timestamps(&self, fetched: Fetched<'_>) -> Result<Vec<i64>, SegmentError> {
+        self.numbers(self.timestamps_chunk()?, fetched)
+    }
+
+    /// Checks that the runs of minutes, if the page has any, agree with its timestamps. `fetch` returns the bytes of a range
+    /// of the object.
+    ///
+    /// # Errors
+    /// If they disagree, or either is corrupt.
+    pub fn check_minutes(&self, fetch: impl Fn(&Range<u64>) -> Bytes) -> Result<(), SegmentError> {
+        let Some(runs) = &self.minutes else { return Ok(()) };
+        let mut ranges = [runs.range(), self.timestamps_chunk()?.range()];
+        ranges.sort_unstable_by_key(|range| range.start);
+        let bytes = ranges.each_ref().map(fetch);
+        let fetched = Fetched::new(&ranges, &bytes);
+        let minutes = |times: Vec<i64>| times.into_iter().map(|time| Histogram::minute(Timestamp(time)));
+        if minutes(self.minutes_of_rows(runs, fetched)?).eq(minutes(self.timestamps(fetched)?)) {
+            Ok(())
+        } else {
+            Err(self.fail_whole(Fault::Malformed("minutes and timestamps disagree")))
+        }
+    }
+
+    fn minutes_of_rows(&self, runs: &PlannedChunk, fetched: Fetched<'_>) -> Result<Vec<i64>, SegmentError> {
+        let raw = self.raw(runs, fetched)?;
+        minutes::take(runs.chunk.encoding, &raw, self.rows, self.span).map_err(|fault| self.fail(fault, runs))
+    }
+
+    /// Returns whether the `runs` of minutes select the same rows as the timestamps, and cost no further fetch than these.
+    fn prefers(&self, runs: &PlannedChunk, fetched: Fetched<'_>) -> bool {
+        let has_timestamps = self.chunk(Column::Timestamps).is_some_and(|planned| fetched.has(&planned.range()));
+        let (first, last) = self.span;
+        let stretches = self.times.stretches();
+        let reaching = &stretches[stretches.partition_point(|(_, to)| *to <= first)..];
+        let borders = reaching.iter().flat_map(|&(from, to)| [from, to]).take_while(|border| *border <= last);
+        let mut last_times = borders.filter(|border| first < *border).map(|border| border.saturating_add(-1));
+        (fetched.has(&runs.range()) || !has_timestamps) && last_times.all(|time| Histogram::minute(time) == time)
+    }
+
+    /// Returns the selected rows within `times`, given the page's `timestamps` and its `passing` rows. Each range
+    /// comes with the position of its stream in the selection.
+    pub(super) fn selected_ranges(
+        &self,
+        times: &TimeSet,
+        timestamps: &[i64],
+        passing: Option<&[bool]>,
+    ) -> Vec<(usize, Range<usize>)> {
+        let mut picked = Vec::with_capacity(self.selection.len());
+        for (position, mut rest) in self.selection.rows().enumerate() {
+            let mut stretches = times.stretches();
+            while let Some(&next) = timestamps[rest.clone()].first() {
+                // A metric query may have a stretch for each step, of which a short stream meets one or two.
+                stretches = &stretches[stretches.partition_point(|(_, to)| !is_before(next, *to))..];
+                let Some((from, to)) = stretches.split_off_first() else { break };
+                let start = rest.start + timestamps[rest.clone()].partition_point(|&t| t < from.0);
+                let end = start + timestamps[start..rest.end].partition_point(|&t| is_before(t, *to));
+                match passing {
+                    None if start < end => picked.push((position, start..end)),
+                    None => {}
+                    Some(passing) => picked.extend(true_ranges(passing, start..end).map(|range| (position, range))),
+                }
+                rest.start = end;
+            }
+        }
+        picked
+    }
+}

@@ -1,0 +1,188 @@
+//! The loop that drives the readers of a batch of pages, for every kind of read.
+//!
+//! In each round a job asks the pages what they lack, and the ranges of all are fetched at once. So a batch takes as many
+//! round trips as its slowest page.
+
+use std::{mem::replace, sync::Arc};
+
+use bytes::Bytes;
+use futures::future::{join_all, try_join_all};
+use skald_model::{Stretch, common};
+use skald_planner::total_bytes;
+use skald_segment::Lines;
+
+use super::{
+    in_order::in_order,
+    pages::{Next, Page},
+    read_ahead::Lease,
+};
+use crate::{
+    cost::Timer,
+    cpu::Compute,
+    error::Failure,
+    fetcher::{Lookup, Read},
+    snapshot::open::context::ReadContext,
+};
+
+/// A task with a smaller part of a section only touches it with the windows of its first steps.
+const SHARED_PARTS_MAX: u64 = 16;
+
+/// The questions that one kind of read asks while its pages are fetched.
+pub(crate) trait Reading<S>: Send + Sync + 'static {
+    /// Whether the other tasks of the query read the same streams at the times beside this task's.
+    const HAS_NEIGHBOURS: bool = false;
+    /// Whether pages that are fetched whole are asked as well.
+    const ASKS_WHOLE_PAGES: bool = false;
+
+    /// Takes `page` as far as its bytes allow, on a query worker.
+    fn ask(&self, _context: &ReadContext, _page: &mut Page<S>) -> Result<Next, Failure> {
+        Ok(Next::Keep)
+    }
+}
+
+/// The read of pages that are all fetched whole.
+pub(crate) struct Whole;
+
+impl<S> Reading<S> for Whole {}
+
+/// Fetches the bytes that `reading` needs of `pages`, and returns those that it keeps. The `lease` then holds the bytes.
+pub(crate) async fn fetch<S: Send + Sync + 'static, R: Reading<S>>(
+    context: &Arc<ReadContext>,
+    reading: &Arc<R>,
+    mut pages: Vec<Page<S>>,
+    mut lease: Option<&mut Lease>,
+) -> Result<Vec<Page<S>>, Failure> {
+    for page in &mut pages {
+        // Naming all chunks takes no work, and so no job.
+        let lack = if page.is_whole { page.reader.lacks(&mut Lines::all())? } else { None };
+        let is_asked = !page.is_whole || R::ASKS_WHOLE_PAGES;
+        page.next = if is_asked { lack.map_or(Next::Ask, Next::Fetch) } else { Next::keep_after(lack) };
+    }
+    let mut leased_for_shapes = 0;
+    loop {
+        if pages.iter().any(|page| matches!(page.next, Next::Ask)) {
+            pages = ask(context, reading, pages).await?;
+        }
+        if let Some(lease) = &mut lease {
+            let shapes_bytes: u64 = pages.iter().map(|page| page.reader.kept_bytes() as u64).sum();
+            lease.grow(shapes_bytes.saturating_sub(leased_for_shapes)).await;
+            leased_for_shapes = leased_for_shapes.max(shapes_bytes);
+            if pages.is_empty() {
+                lease.shrink_to(0);
+            }
+        }
+        if pages.iter().all(|page| page.next.lack().is_none()) {
+            return Ok(pages);
+        }
+        let fetched = fetch_lacking(context, &pages, R::HAS_NEIGHBOURS, lease.as_deref_mut()).await?;
+        let mut fetched = fetched.into_iter().flatten();
+        for page in &mut pages {
+            let (lack, next) = match replace(&mut page.next, Next::Keep) {
+                Next::Fetch(lack) => (lack, Next::Ask),
+                Next::FetchAndKeep(lack) => (lack, Next::Keep),
+                Next::Ask | Next::Keep | Next::Drop => continue,
+            };
+            page.reader.supply(lack, &mut fetched);
+            page.next = next;
+        }
+    }
+}
+
+/// Asks the pages whose turn it is, and returns all but the dropped ones.
+async fn ask<S: Send + 'static>(
+    context: &Arc<ReadContext>,
+    reading: &Arc<impl Reading<S>>,
+    pages: Vec<Page<S>>,
+) -> Result<Vec<Page<S>>, Failure> {
+    let (shared, reading) = (context.clone(), reading.clone());
+    let ask = move |context: &ReadContext, page: &mut Page<S>| {
+        if matches!(page.next, Next::Ask) {
+            page.next = reading.ask(context, page)?;
+        }
+        Ok(())
+    };
+    let job = context.compute(move |_, time_slice| {
+        let mut kept = Vec::with_capacity(pages.len());
+        in_order(&shared, time_slice, pages.into_iter(), ask, |page, ()| {
+            kept.extend((!matches!(page.next, Next::Drop)).then_some(page));
+            Ok(())
+        })?;
+        Ok(kept)
+    });
+    job.await
+}
+
+/// Returns the bytes that `pages` lack, by section.
+async fn fetch_lacking<S>(
+    context: &ReadContext,
+    pages: &[Page<S>],
+    has_neighbours: bool,
+    lease: Option<&mut Lease>,
+) -> Result<Vec<Vec<Bytes>>, Failure> {
+    let ReadContext { attempt, scope, .. } = context;
+    let look_up_all = || {
+        join_all(pages.chunk_by(|a, b| Arc::ptr_eq(&a.source.section, &b.source.section)).map(|pages| {
+            let section = &pages[0].source.section;
+            let parts = pages.iter().filter_map(|page| Some(&page.next.lack()?.ranges[..])).collect();
+            let is_shared = has_neighbours && !section.unfolded;
+            let other_readers =
+                if is_shared { read_by_others(section.entry.times(), scope.range, attempt.cost.query_ns) } else { 0 };
+            attempt.storage.fetcher.look_up(Read { other_readers, ..section.read(attempt, parts) })
+        }))
+    };
+    let Some(lease) = lease else {
+        let _timer = Timer::start(&attempt.cost.times.fetch);
+        return try_join_all(look_up_all().await.into_iter().map(Lookup::finish)).await;
+    };
+    // The room is taken before the cache is asked, and again for all that its blocks and gaps add.
+    let before = lease.bytes();
+    let wanted: u64 = pages.iter().filter_map(|page| page.next.lack()).map(|lack| total_bytes(&lack.ranges)).sum();
+    lease.grow(wanted).await;
+    let _timer = Timer::start(&attempt.cost.times.fetch);
+    let mut lookups = look_up_all().await;
+    let held: u64 = lookups.iter().map(Lookup::held_bytes).sum();
+    let missing: u64 = lookups.iter().map(Lookup::missing_bytes).sum();
+    if lease.grow(held.max(missing).saturating_sub(wanted)).await && missing > 0 {
+        // Another task may have fetched them during the wait.
+        lookups = look_up_all().await;
+    }
+    if missing > 0 {
+        lease.widen();
+    }
+    let fetched = try_join_all(lookups.into_iter().map(Lookup::finish)).await?;
+    lease.shrink_to(before + held);
+    Ok(fetched)
+}
+
+/// Estimates how many times as much of a `section` the other tasks of a query over `query_ns` read as the one for `task`.
+/// A lane has the pages of each stream in the order of time, so theirs lie between its own.
+fn read_by_others(section: Stretch, task: Stretch, query_ns: u64) -> u64 {
+    let length = |(from, to): Stretch| to.0.saturating_sub(from.0).max(0) as u64;
+    let own_ns = length(common(section, task));
+    let others_ns = (length(section) - own_ns).min(query_ns.saturating_sub(length(task)));
+    let factor = (others_ns as f64 / own_ns.max(1) as f64).round() as u64;
+    if factor < SHARED_PARTS_MAX { factor } else { 0 }
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_model::stretch_ns;
+
+    use super::*;
+
+    #[test]
+    fn a_task_reads_for_others_only_where_they_share_its_section() {
+        // The range of the task, the length of the query, and the factor in a section from 0 to 240.
+        for (task, query_ns, expected) in [
+            ((0, 20), 0, 0),
+            ((0, 20), 20, 0),
+            ((0, 20), 60, 2),
+            ((100, 120), 1000, 11),
+            ((-5, 240), 1000, 0),
+            ((235, 260), 1000, 0),
+            ((300, 320), 1000, 0),
+        ] {
+            assert_eq!(read_by_others(stretch_ns(0, 240), stretch_ns(task.0, task.1), query_ns), expected, "{task:?}");
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! The questions that a log query asks its pages without duplicates: which rows match, and then their lines.
+//!
+//! The timestamps of matching rows move the horizon, and lines are restored only for the rows that end up within it.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use skald_logql::{FieldPlan, FieldQuery, LogExpr, Pipeline};
+use skald_model::{LineCondition, Rows, Stretch, Timestamp};
+use skald_segment::{Found, Grouped, Groups, Lines, Matches, PageGroups, PageReader, Precision, Reply, Selection};
+
+use super::OrderedRead;
+use crate::{
+    cost::{RowPath, add},
+    error::Failure,
+    snapshot::{
+        delivery::{Answering, Batch, Consumer, Outlet},
+        fetch::Page,
+        open::{context::ReadContext, ingester_query::Content},
+    },
+};
+
+/// All that is known of the rows of a page.
+pub(super) struct Candidates {
+    /// The times of those that may be in the result.
+    pub(super) span: Stretch,
+    /// Those that may pass the query's filters, once they are tested. They may include rows outside the range.
+    pub(super) tested: Option<Tested>,
+    /// Whether the horizon has seen their timestamps.
+    pub(super) is_observed: bool,
+}
+
+/// The outcome of the filters in a page.
+pub(super) struct Tested {
+    /// The number of rows before the filters.
+    pub(super) searched: usize,
+    pub(super) passing: Selection,
+    /// The number of rows that only their whole lines decide.
+    pub(super) whole_rows: usize,
+}
+
+/// The filters of a query, if none of them needs whole lines.
+pub(super) struct ColumnFilter {
+    filters: LogExpr,
+    plan: Arc<FieldPlan>,
+    /// Compiled filters that are not in use.
+    idle: Mutex<Vec<(FieldQuery, Pipeline)>>,
+}
+
+impl ColumnFilter {
+    pub(super) fn of(expr: &LogExpr) -> Option<Self> {
+        let filters = skald_logql::filters_of(expr);
+        Some(Self { plan: Arc::new(FieldPlan::of_filters(&filters)?), filters, idle: Mutex::default() })
+    }
+
+    /// Returns whether every row matches, so that no column need be read to select rows.
+    pub(super) fn passes_all(&self) -> bool {
+        self.filters.stages.is_empty()
+    }
+
+    /// See [`FieldPlan::searches_decide`].
+    pub(super) fn searches_decide(&self) -> bool {
+        self.plan.searches_decide()
+    }
+
+    /// Finds exactly the matching rows of a page with columns.
+    fn test(
+        &self,
+        page: &mut PageReader,
+        condition: &LineCondition,
+        precision: Precision,
+    ) -> Result<Reply<Tested>, Failure> {
+        let idle = self.idle.lock().pop();
+        let (mut reader, mut pipeline) = match idle {
+            Some(compiled) => compiled,
+            // A query that reads the current time has no plan.
+            None => {
+                (FieldQuery::new(self.plan.clone())?, Pipeline::compile(&self.plan.example_stages(), Timestamp(0))?)
+            }
+        };
+        let reply = match page.ask(&mut Groups { condition, readers: std::slice::from_mut(&mut reader), precision })? {
+            Reply::Lacks(lack) => Reply::Lacks(lack),
+            Reply::Answer(Grouped::Rows(_)) => return Err(Batch::unrequested()),
+            Reply::Answer(Grouped::Groups(PageGroups { searched, groups, rows: mut passing, .. })) => {
+                let groups = &groups[0];
+                let mut passed = Vec::new();
+                pipeline.select(&groups.examples, &mut passed)?;
+                let mut passes = vec![false; groups.sizes.len()];
+                passed.iter().for_each(|&group| passes[group as usize] = true);
+                passing.retain(|row, _| passes[groups.groups[row] as usize]);
+                Reply::Answer(Tested { searched, passing, whole_rows: groups.whole_rows })
+            }
+        };
+        self.idle.lock().push((reader, pipeline));
+        Ok(reply)
+    }
+}
+
+impl OrderedRead {
+    /// Returns whether [`OrderedRead::test`] tells anything about `page` that its lines would not tell as cheaply.
+    pub(super) fn can_test(&self, page: &Page<Candidates>) -> bool {
+        let filters = self.request.filter.is_some() || *page.source.condition != LineCondition::Always;
+        if self.passes_all() { self.is_exact(page) } else { filters && page.plan().has_columns() }
+    }
+
+    /// Returns whether the rows that pass [`OrderedRead::test`] all enter the result, and so may move the horizon.
+    pub(super) fn is_exact(&self, page: &Page<Candidates>) -> bool {
+        (self.passes_all() || self.request.filter.is_some()) && self.may_bound_early(page.source.asks_rows)
+    }
+
+    /// Finds the rows of `page` that may match, without their lines.
+    pub(super) fn test(&self, page: &mut Page<Candidates>, precision: Precision) -> Result<Reply<Tested>, Failure> {
+        let passes_all = self.passes_all();
+        let condition = if passes_all { &LineCondition::Always } else { &*page.source.condition };
+        if let Some(filter) = self.request.filter.as_ref().filter(|_| !passes_all) {
+            return filter.test(&mut page.reader, condition, precision);
+        }
+        Ok(page.reader.ask(&mut Matches { condition, precision })?.map(|Found { searched, rows }| Tested {
+            searched,
+            whole_rows: if passes_all { 0 } else { rows.len() },
+            passing: rows,
+        }))
+    }
+
+    /// Returns the rows of a whole page that may match and are within the horizon.
+    fn candidates(&self, page: &mut Page<Candidates>) -> Result<Tested, Failure> {
+        let mut tested = match &page.state.tested {
+            Some(known) => {
+                let all = page
+                    .reader
+                    .answer(&mut Matches { condition: &LineCondition::Always, precision: Precision::Exact })?;
+                Tested {
+                    searched: all.searched,
+                    passing: all.rows.intersection(&known.passing),
+                    whole_rows: known.whole_rows,
+                }
+            }
+            None => match self.test(page, Precision::Exact)? {
+                Reply::Answer(tested) => tested,
+                Reply::Lacks(_) => return Err(Failure::internal("a page that was fetched whole lacks bytes")),
+            },
+        };
+        let horizon = &self.request.horizon;
+        if self.is_exact(page) && !std::mem::replace(&mut page.state.is_observed, true) {
+            horizon.observe(tested.passing.timestamps());
+        }
+        tested.passing.retain(|_, timestamp| horizon.includes(timestamp));
+        Ok(tested)
+    }
+}
+
+impl<C: Consumer> Answering<Candidates, C> for OrderedRead {
+    type Answer = Rows;
+
+    fn answer(&self, ReadContext { attempt, .. }: &ReadContext, page: &mut Page<Candidates>) -> Result<Rows, Failure> {
+        let (horizon, cost) = (&self.request.horizon, &attempt.cost);
+        if horizon.excludes(page.state.span) {
+            return Ok(Rows::default());
+        }
+        page.source.section.record_rows(cost, RowPath::Unmerged, page.plan().size().0);
+        page.reader.narrow(&horizon.times());
+        if page.plan().has_columns() {
+            let Tested { searched, passing, whole_rows } = self.candidates(page)?;
+            add(&cost.pages_read, 1);
+            add(&cost.rows_from_columns, searched.saturating_sub(whole_rows) as u64);
+            attempt.meter_share(page.plan(), searched as u64)?;
+            if passing.is_empty() {
+                return Ok(Rows::default());
+            }
+            return Ok(page.reader.answer(&mut Lines { among: Some(&passing), ..Lines::all() })?.rows);
+        }
+        // If every row matches, the timestamps alone may show that the text need not be decompressed.
+        if self.can_test(page) {
+            if self.candidates(page)?.passing.is_empty() {
+                return Ok(Rows::default());
+            }
+            page.reader.narrow(&horizon.times());
+        }
+        add(&cost.pages_read, 1);
+        let matching = page.lines()?;
+        attempt.meter(matching.omitted_rows, matching.omitted_bytes, 0)?;
+        attempt.meter_rows(&matching.rows)?;
+        Ok(matching.rows)
+    }
+
+    fn deliver(&self, _: Page<Candidates>, rows: Rows, outlet: &mut Outlet<'_, C>) -> Result<(), Failure> {
+        if rows.is_empty() { Ok(()) } else { outlet.metered_rows(rows, Content::Whole) }
+    }
+}

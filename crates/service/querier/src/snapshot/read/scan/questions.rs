@@ -1,0 +1,117 @@
+//! The questions that a scan asks its pages.
+//!
+//! If the query reads fields, it asks for their groups. If it needs whole lines, it first asks a large read for the matches of
+//! its line filters, and fetches the lines only where there is one.
+
+use skald_model::LineCondition;
+use skald_segment::{Grouped, Groups, Lines, Matches, PageGroups, Precision, Reply};
+
+use super::request::ScanRequest;
+use crate::{
+    cost::{Timer, add},
+    error::Failure,
+    snapshot::{
+        choose::prune::SectionPages,
+        delivery::{Answering, Batch, Consumer, Outlet},
+        fetch::{Next, Page, Reading},
+        open::context::ReadContext,
+    },
+};
+
+/// Number of selectors whose groups of a page are in memory together.
+const SELECTORS_AT_ONCE: usize = 8;
+
+impl ScanRequest {
+    /// Returns the pages of `sections`, of which those are fetched whole that no question would make cheaper.
+    pub(super) fn pages(&self, context: &ReadContext, sections: Vec<SectionPages>) -> Vec<Page> {
+        let mut pages: Vec<Page> = sections.into_iter().flat_map(|section| section.into_pages(|_| ())).collect();
+        let bytes = pages.iter().map(|page| page.plan().bytes()).sum();
+        let is_staged = context.attempt.storage.fetcher.thresholds.store.is_staged(bytes);
+        for page in &mut pages {
+            let plan = page.plan();
+            page.is_whole = match (self.is_grouped(page), plan.has_columns()) {
+                // A head in the index names its columns without a round trip.
+                (true, true) => !is_staged && plan.has_description_apart(),
+                (true, false) => self.need.needs_lines,
+                (false, true) => !is_staged || *page.source.condition == LineCondition::Always,
+                (false, false) => true,
+            };
+        }
+        if is_staged && pages.iter().any(|page| !page.is_whole && page.plan().has_columns()) {
+            add(&context.attempt.cost.staged.scans, 1);
+        }
+        pages
+    }
+
+    fn is_grouped(&self, page: &Page) -> bool {
+        self.fields.is_some() && !page.source.asks_rows
+    }
+
+    fn precision(&self) -> Precision {
+        if self.need.takes_minutes { Precision::Minute } else { Precision::Exact }
+    }
+
+    /// Groups a fetched page for some selectors, from position `first` on.
+    fn groups(&self, page: &mut Page, first: usize) -> Result<Grouped, Failure> {
+        self.with_readers(|readers| {
+            let end = readers.len().min(first + SELECTORS_AT_ONCE);
+            let (condition, precision) = (&page.source.condition, self.precision());
+            page.reader.answer(&mut Groups { condition, readers: &mut readers[first..end], precision })
+        })
+    }
+}
+
+impl Reading<()> for ScanRequest {
+    const HAS_NEIGHBOURS: bool = true;
+
+    fn ask(&self, context: &ReadContext, page: &mut Page) -> Result<Next, Failure> {
+        let condition = &page.source.condition;
+        if self.is_grouped(page) {
+            let precision = self.precision();
+            let lack = self.with_readers(|readers| page.reader.lacks(&mut Groups { condition, readers, precision }))?;
+            return Ok(Next::keep_after(lack));
+        }
+        match page.reader.ask(&mut Matches { condition, precision: Precision::Exact })? {
+            Reply::Lacks(lack) => Ok(Next::Fetch(lack)),
+            Reply::Answer(found) if found.rows.is_empty() => {
+                add(&context.attempt.cost.pages_read, 1);
+                context.attempt.meter_share(page.plan(), found.searched as u64)?;
+                Ok(Next::Drop)
+            }
+            Reply::Answer(_) => Ok(Next::keep_after(page.reader.lacks(&mut Lines::all())?)),
+        }
+    }
+}
+
+impl<C: Consumer> Answering<(), C> for ScanRequest {
+    type Answer = Grouped;
+
+    fn answer(&self, _: &ReadContext, page: &mut Page) -> Result<Grouped, Failure> {
+        if self.is_grouped(page) { self.groups(page, 0) } else { page.lines().map(Grouped::Rows) }
+    }
+
+    fn deliver(&self, mut page: Page, answer: Grouped, outlet: &mut Outlet<'_, C>) -> Result<(), Failure> {
+        let attempt = &outlet.context.attempt;
+        let PageGroups { searched, metadata_bytes, mut groups, .. } = match answer {
+            Grouped::Groups(groups) => groups,
+            Grouped::Rows(matching) => return outlet.matching(matching),
+        };
+        match metadata_bytes {
+            Some(bytes) => attempt.meter(searched as u64, bytes, bytes)?,
+            None => attempt.meter_share(page.plan(), searched as u64)?,
+        }
+        let mut whole_rows = 0;
+        for first in (0..self.fields.iter().flatten().count()).step_by(SELECTORS_AT_ONCE) {
+            if first > 0 {
+                outlet.time_slice.check()?;
+                let _timer = Timer::start(&attempt.cost.times.decode);
+                let Grouped::Groups(later) = self.groups(&mut page, first)? else { return Err(Batch::unrequested()) };
+                groups = later.groups;
+            }
+            whole_rows = groups.iter().map(|groups| groups.whole_rows).fold(whole_rows, usize::max);
+            outlet.consumer.consume(Batch::Groups { first, groups: std::mem::take(&mut groups) }, outlet.time_slice)?;
+        }
+        add(&attempt.cost.rows_from_columns, searched.saturating_sub(whole_rows) as u64);
+        Ok(())
+    }
+}
