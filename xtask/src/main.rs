@@ -1,6 +1,7 @@
 //! Developer commands: `cargo xtask test`, `cargo xtask dev-cluster` and their helpers.
 //!
 //! - `test`: builds once and runs all checks and tests in order, as CI does.
+//! - `changed`: runs only the tests that a change concerns.
 //! - `release_check`: the rollout from the last release and the long simulations, before a version gets its number.
 //! - `dev_cluster`: builds the binaries and runs a local cluster.
 //! - `chart_readme`: generates the Helm chart's README from the comments in its values.
@@ -14,6 +15,7 @@
 //! This crate has few dependencies, because it is compiled on its own before anything else.
 
 mod cargo;
+mod changed;
 mod chart_readme;
 mod conda;
 mod default_senders;
@@ -51,6 +53,12 @@ enum Command {
         /// More cases in every random test; takes an hour or more.
         #[arg(long)]
         long: bool,
+    },
+    /// Test the changed crates and those that use them, without clusters, browser, chart and Kafka.
+    TestChanged {
+        /// The commit to compare the files with.
+        #[arg(long, default_value = "HEAD")]
+        since: String,
     },
     /// Install Apache Kafka, Helm 4 and Kubernetes' API server, and test against them. Not part of `test`.
     TestServers,
@@ -91,6 +99,7 @@ fn main() -> ExitCode {
     let root = cargo::workspace();
     let outcome = match Arguments::parse().command {
         Command::Test { long } => test::run(root, long),
+        Command::TestChanged { since } => changed::run(root, &since),
         Command::TestServers => servers::run(root),
         Command::TestGuides(options) => guides::run(root, &options),
         Command::ReleaseCheck(options) => release_check::run(root, &options),
