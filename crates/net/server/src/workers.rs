@@ -311,6 +311,22 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn spare_work_takes_only_a_free_permit_and_gives_it_up_to_a_job() {
+        let workers = Workers::new(1);
+        let (begin, begun) = oneshot::channel();
+        let spare = workers.run_if_free(move |time_slice| {
+            begin.send(()).unwrap();
+            while time_slice.stays_free() {}
+        });
+        begun.await.unwrap();
+        assert!(workers.run_if_free(|_| ()).is_none());
+        // This job keeps the permit until the spare work has ended.
+        let handle = Handle::current();
+        workers.run(move |_| handle.block_on(spare.unwrap()).unwrap()).await.unwrap();
+        assert_eq!(workers.permits.available_permits(), 1);
+    }
+
+    #[tokio::test]
     async fn unpolled_work_does_not_hold_a_permit() {
         let workers = Workers::new(1);
         let (send, receive) = mpsc::channel();

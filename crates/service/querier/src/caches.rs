@@ -2,17 +2,64 @@
 
 mod comparisons;
 mod indexes;
-mod summaries;
+mod overwritten;
 mod write_only;
 
-pub(crate) use comparisons::{Comparisons, SectionId};
-pub(crate) use indexes::{CachedPart, Decoded, IndexCache, PartName};
-pub(crate) use summaries::SummaryCache;
+use skald_memory::Shrinkable;
+use skald_segment::{Summary, UnitList};
+
+pub(crate) use comparisons::SectionId;
+pub(crate) use indexes::{CachedPart, Decoded, PartName};
 pub(crate) use write_only::WriteOnly;
+
+use comparisons::Comparisons;
+use indexes::IndexCache;
+use overwritten::Overwritten;
 
 /// Each cache takes at most this fraction of the process's memory.
 pub(crate) const MEMORY_PART: u64 = 16;
-/// Estimated entries of a cache of few large values. A low number gives it few shards, so that a value fits into one.
-pub(crate) const FEW_ENTRIES: usize = 32;
-/// Time after which an object that gets overwritten is fetched again, if it was missing or out of date.
-pub(crate) const RETRY_NS: u64 = 10_000_000_000;
+
+/// All of them.
+pub(crate) struct Caches {
+    pub(crate) indexes: IndexCache,
+    pub(crate) comparisons: Comparisons,
+    /// By the key of their object.
+    pub(crate) summaries: Overwritten<Summary>,
+    /// The lists of window filters, by their folder.
+    pub(crate) unit_lists: Overwritten<UnitList>,
+}
+
+impl Caches {
+    /// Creates the caches of a process that may use `memory` bytes.
+    pub(crate) fn new(memory: u64) -> Self {
+        Self {
+            indexes: IndexCache::new(memory),
+            comparisons: Comparisons::new(memory),
+            summaries: Overwritten::summaries(memory),
+            unit_lists: Overwritten::unit_lists(memory),
+        }
+    }
+
+    /// The lists are small, and every search needs them, so they stay.
+    fn shrinkable(&self) -> [&dyn Shrinkable; 3] {
+        [&self.indexes, &self.comparisons, &self.summaries]
+    }
+}
+
+impl Shrinkable for Caches {
+    fn held_bytes(&self) -> u64 {
+        self.shrinkable().iter().map(|cache| cache.held_bytes()).sum()
+    }
+
+    fn resize(&self, divisor: u64) {
+        self.shrinkable().iter().for_each(|cache| cache.resize(divisor));
+    }
+
+    fn clear(&self) {
+        self.shrinkable().iter().for_each(|cache| cache.clear());
+    }
+
+    fn evict_unused(&self) {
+        self.shrinkable().iter().for_each(|cache| cache.evict_unused());
+    }
+}

@@ -20,12 +20,12 @@ use std::{ops::Range, sync::Arc};
 
 use skald_blob::{BlobError, BlobStore};
 use skald_cache::{Cache, ReadThrough, TieredCache};
-use skald_memory::{Memory, Shrinkable};
+use skald_memory::Memory;
 use skald_planner::StoreCost;
 use skald_server::Workers;
 
 use crate::{
-    caches::{Comparisons, IndexCache, SummaryCache, WriteOnly},
+    caches::{Caches, WriteOnly},
     cpu::Compute,
 };
 use bucket::Bucket;
@@ -51,9 +51,7 @@ pub(crate) struct Fetcher {
     indexes: ReadThrough<BlobError>,
     /// Deduplicates joined fetches of adjacent index regions. `indexes` caches the regions individually.
     neighbours: Arc<ReadThrough<BlobError>>,
-    pub(crate) decoded: IndexCache,
-    pub(crate) comparisons: Comparisons,
-    pub(crate) summaries: SummaryCache,
+    pub(crate) caches: Arc<Caches>,
     pub(crate) window_filters: WindowFilters,
     pub(crate) thresholds: FetchThresholds,
     /// The budget in which pages that are fetched ahead are reserved.
@@ -68,29 +66,6 @@ impl Compute for Fetcher {
     }
 }
 
-impl Shrinkable for Fetcher {
-    fn held_bytes(&self) -> u64 {
-        self.decoded.held_bytes() + self.summaries.held_bytes() + self.comparisons.held_bytes()
-    }
-
-    fn resize(&self, divisor: u64) {
-        self.decoded.resize(divisor);
-        self.summaries.resize(divisor);
-        self.comparisons.resize(divisor);
-    }
-
-    fn clear(&self) {
-        self.decoded.clear();
-        self.summaries.clear();
-        self.comparisons.clear();
-    }
-
-    fn evict_unused(&self) {
-        self.decoded.evict_unused();
-        self.summaries.evict_unused();
-    }
-}
-
 impl Fetcher {
     /// Creates a fetcher for a process that may use `memory` bytes.
     pub(crate) fn new(store: Arc<dyn BlobStore>, cache: Arc<dyn Cache>, memory: u64, workers: Workers) -> Self {
@@ -102,12 +77,10 @@ impl Fetcher {
             workers,
             indexes: ReadThrough::new(cache.clone()),
             neighbours: Arc::new(ReadThrough::new(Arc::new(TieredCache::new(Vec::new())))),
-            decoded: IndexCache::new(memory),
+            caches: Arc::new(Caches::new(memory)),
             memory_tier: cache.clone().memory_tier().unwrap_or_else(|| Arc::new(TieredCache::new(Vec::new()))),
             window_filters: WindowFilters::new(cache.clone(), memory),
             cache,
-            comparisons: Comparisons::new(memory),
-            summaries: SummaryCache::new(memory),
             fetch_counts: FetchCounts::new(),
         }
     }

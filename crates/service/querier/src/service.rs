@@ -86,7 +86,7 @@ impl Querier {
             memory: parts.memory,
             metrics: PrometheusMetrics::new(parts.registry, parts.max_concurrent),
         });
-        executor.memory.add_cache(&executor.fetcher);
+        executor.memory.add_cache(&executor.fetcher.caches);
         let tails = Arc::new(TailHub::new(executor.clone(), TAIL_MAX, clock, stop.clone()));
         let (state, slots) = ((executor, parts.schedulers, stop.clone()), parts.max_concurrent);
         let work = restarting("querier", state, move |(executor, schedulers, stop)| {

@@ -37,7 +37,8 @@ impl Fetcher {
             Box::pin(self.decode_head(&read)).await
         };
         let section = SectionId::of(read.object.name, read.entry);
-        let head = self.decoded.head(section, read.entry.streams > self.thresholds.whole_streams_max, decode).await?;
+        let head =
+            self.caches.indexes.head(section, read.entry.streams > self.thresholds.whole_streams_max, decode).await?;
         if was_cached {
             let Range { start, end } = self.thresholds.first_read(read.entry);
             read.cost.index_cache.requested(1);

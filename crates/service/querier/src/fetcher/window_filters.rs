@@ -1,6 +1,4 @@
-//! Reads and caches window filters.
-//!
-//! The list of a day is overwritten. A cached one is good for as long as it names the sections of a view, and its parts exist.
+//! Reads the lists and the stripes of window filters.
 
 use std::{ops::Range, sync::Arc};
 
@@ -13,28 +11,10 @@ use skald_planner::StoreCost;
 use skald_segment::{UnitExtent, UnitList, UnitLookup};
 
 use super::Fetcher;
-use crate::{
-    caches::{FEW_ENTRIES, MEMORY_PART, RETRY_NS},
-    cost::TaskCost,
-    cpu::Compute,
-};
+use crate::{caches::MEMORY_PART, cost::TaskCost, cpu::Compute};
 
-/// Memory limit for lists, enough for a hundred days with a TB each.
-const LISTS_BYTES_MAX: u64 = 16 << 20;
 /// Limit on the stripes that one task holds, enough for an identifier in two of the largest units.
 const LOOKUP_BYTES_MAX: u64 = 160 << 20;
-
-/// The outcome of a fetch, which is `None` if the list was missing or damaged, and its time.
-type Fetched = (Option<Arc<UnitList>>, Timestamp);
-
-#[derive(Clone)]
-struct ByMemory;
-
-impl quick_cache::Weighter<String, Fetched> for ByMemory {
-    fn weight(&self, folder: &String, (list, _): &Fetched) -> u64 {
-        (folder.len() + size_of::<Fetched>() + list.as_ref().map_or(0, |list| list.heap_bytes())) as u64
-    }
-}
 
 /// The state of a process's reads of window filters.
 pub(crate) struct WindowFilters {
@@ -42,8 +22,6 @@ pub(crate) struct WindowFilters {
     pub(crate) may_exist: bool,
     /// Bytes of stripes that one task may hold.
     pub(crate) lookup_bytes_max: u64,
-    /// Lists by their folder.
-    lists: quick_cache::sync::Cache<String, Fetched, ByMemory>,
     /// Let the tasks of a query share their fetches.
     list_reads: ReadThrough<BlobError>,
     stripe_reads: ReadThrough<BlobError>,
@@ -52,19 +30,12 @@ pub(crate) struct WindowFilters {
 impl WindowFilters {
     /// Creates the state of a process that may use `memory` bytes.
     pub(super) fn new(cache: Arc<dyn Cache>, memory: u64) -> Self {
-        let lists_bytes_max = LISTS_BYTES_MAX.min(memory / MEMORY_PART / MEMORY_PART);
         Self {
             may_exist: false,
             lookup_bytes_max: LOOKUP_BYTES_MAX.min(memory / MEMORY_PART),
-            lists: quick_cache::sync::Cache::with_weighter(FEW_ENTRIES, lists_bytes_max, ByMemory),
             list_reads: ReadThrough::new(Arc::new(TieredCache::new(Vec::new()))),
             stripe_reads: ReadThrough::new(cache),
         }
-    }
-
-    /// Has the list in `folder` fetched again.
-    pub(crate) fn forget(&self, folder: &str) {
-        self.lists.remove(folder);
     }
 }
 
@@ -111,17 +82,14 @@ impl Fetcher {
         sections: &[u64],
         now: Timestamp,
     ) -> Option<Arc<UnitList>> {
-        let state = &self.window_filters;
-        if let Some((list, fetched_at)) = state.lists.get(folder) {
-            let is_current = || list.as_ref().is_some_and(|list| sections.iter().all(|&id| list.names(id)));
-            if now.0.abs_diff(fetched_at.0) < RETRY_NS || is_current() {
-                return list;
-            }
+        let is_current = |list: &UnitList| sections.iter().all(|&id| list.names(id));
+        if let Some(list) = self.caches.unit_lists.get(folder, now, is_current) {
+            return list;
         }
         let object = format!("{folder}{}", UnitList::NAME);
         let (fetcher, cost, name) = (self.clone(), cost.clone(), object.clone());
         let read = async move { fetcher.bucket.get(&cost, &name, None).await };
-        let list = match state.list_reads.get_or_fetch(&object, read).await {
+        let list = match self.window_filters.list_reads.get_or_fetch(&object, read).await {
             Ok((bytes, _)) => self.compute(move |_, _| Ok(UnitList::decode(&bytes))).await.ok()?.map_err(Into::into),
             Err(error) => Err(Box::<dyn std::error::Error + Send + Sync>::from(error)),
         };
@@ -131,7 +99,7 @@ impl Fetcher {
             tracing::warn!(object, %error, "a list of window filters cannot be read, so searches open its sections");
         }
         let list = list.ok().map(Arc::new);
-        state.lists.insert(folder.to_owned(), (list.clone(), now));
+        self.caches.unit_lists.insert(folder, now, list.clone());
         list
     }
 

@@ -126,7 +126,7 @@ async fn answers_equal_those_of_the_rows() {
 async fn small_world(limit: u64) -> World {
     FORMAT.set(SegmentFormat::V2);
     let mut world = world().await;
-    world.executor.fetcher.decoded.disable();
+    world.executor.fetcher.caches.indexes.disable();
     Arc::get_mut(&mut world.executor).unwrap().memory = Memory::new(limit);
     world
 }

@@ -1,8 +1,11 @@
 //! The bytes and requests that queries take from the bucket, and that reads in stages change no result.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicUsize, Ordering},
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
 };
 
 use futures::FutureExt;
@@ -68,7 +71,7 @@ async fn result(world: &World, task: &Task) -> String {
 }
 
 #[tokio::test]
-async fn stages_and_the_size_of_the_window_change_no_result() {
+async fn stages_the_read_ahead_and_further_workers_change_no_result() {
     let mut tasks = Vec::new();
     for stages in [
         "",
@@ -91,6 +94,8 @@ async fn stages_and_the_size_of_the_window_change_no_result() {
         "sum by (status) (count_over_time(S | json []))",
         "sum(count_over_time(S |= `:404` [] offset 10m)) / sum(bytes_over_time(S [] offset 10m))",
         "last_over_time(S | json | unwrap took []) by (status)",
+        // The rounding of this sum depends on the order of its terms.
+        "sum(sum_over_time(S | json | label_format x=`{{ divf .took 7 }}` | unwrap x []))",
         "max_over_time(S | json | status=500 | unwrap took []) by (app)",
         "sum(bytes_over_time(S |= `172.16.99.123` | line_format `{{ __line__ | upper }}` []))",
     ] {
@@ -98,6 +103,7 @@ async fn stages_and_the_size_of_the_window_change_no_result() {
     }
     let rows = rows();
     let mut worlds = vec![world(SegmentFormat::V1, &rows, u64::MAX).await];
+    worlds[0].fetcher_mut().thresholds.alone_for = Duration::MAX;
     for (format, read_ahead_bytes) in
         [(SegmentFormat::V1, 1 << 20), (SegmentFormat::V2, 1 << 30), (SegmentFormat::V2, 1)]
     {
@@ -145,6 +151,28 @@ async fn a_query_takes_few_requests_for_only_the_columns_that_it_asks_about() {
 }
 
 #[tokio::test]
+async fn the_pages_between_the_windows_of_a_graph_are_not_read() {
+    let mut rows = rows();
+    rows.iter_mut().for_each(|(row, _)| row.app = "a".into());
+    let in_windows = |range_seconds: i64| {
+        let seconds = rows.iter().map(|(row, _)| (row.time - WINDOW - 1) / SECOND % 3600);
+        seconds.filter(|&second| second >= 3600 - range_seconds).count() as f64
+    };
+    for format in [SegmentFormat::V1, SegmentFormat::V2] {
+        let mut pages_read = Vec::new();
+        for range_seconds in [3600, 70] {
+            let task = metric(&format!("sum(count_over_time(S | json | took >= 0 [{range_seconds}s]))"), 3600);
+            let outcome = world(format, &rows, 0).await.outcome(task).await;
+            let Some(Outcome::Metric(result)) = outcome.outcome else { panic!("{outcome:?}") };
+            assert_eq!(result.series[0].values.iter().sum::<f64>(), in_windows(range_seconds));
+            pages_read.push(outcome.stats.unwrap().pages_read);
+        }
+        // Each of the four windows lies in at most two pages.
+        assert!(pages_read[0] > 60 && pages_read[1] <= 8, "{format:?}: {pages_read:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_repeated_scan_reads_nothing_from_the_bucket() {
     let task = metric("sum by (status) (count_over_time(S | json []))", 600);
     for format in [SegmentFormat::V1, SegmentFormat::V2] {
@@ -176,7 +204,7 @@ async fn the_pages_of_many_sections_take_one_round_trip() {
             let mut gate = all_arrived.subscribe();
             async move { drop(gate.wait_for(|is_open| *is_open).await) }.boxed()
         });
-        let stats = tokio::time::timeout(std::time::Duration::from_secs(30), world.stats(task("!= `x`"))).await;
+        let stats = tokio::time::timeout(Duration::from_secs(30), world.stats(task("!= `x`"))).await;
         assert_eq!(stats.expect("all requests are sent at once").bucket_requests, SECTIONS as u64, "{format:?}");
     }
 }

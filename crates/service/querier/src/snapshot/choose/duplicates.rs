@@ -87,7 +87,7 @@ impl CopySearch {
 
 /// Settles `collision` if an earlier task has compared it.
 fn recall(context: &ReadContext, sections: &[SectionSlice], collision: &mut Collision) {
-    let comparisons = &context.attempt.storage.fetcher.comparisons;
+    let comparisons = &context.attempt.storage.fetcher.caches.comparisons;
     if !collision.is_settled
         && let Some(times) = section_ids(sections, collision).and_then(|ids| comparisons.get(ids, collision.stream))
     {

@@ -130,7 +130,7 @@ impl LargeWindows {
 async fn fetch(context: &ReadContext, window: &pb::LargeWindow) -> Option<Content> {
     let attempt = &context.attempt;
     let fetcher = &attempt.storage.fetcher;
-    let cached = fetcher.summaries.get(&window.summary, attempt.now, |summary| {
+    let cached = fetcher.caches.summaries.get(&window.summary, attempt.now, |summary| {
         unnamed_sections(summary, window, context.scope.range).is_some_and(|unnamed| unnamed.is_empty())
     });
     if let Some(summary) = cached {
@@ -141,7 +141,7 @@ async fn fetch(context: &ReadContext, window: &pb::LargeWindow) -> Option<Conten
         Err(BlobError::NotFound { .. }) => {}
         Err(error) => tracing::warn!(object = window.summary, %error, "a summary cannot be fetched"),
     }
-    fetcher.summaries.insert(&window.summary, attempt.now, None);
+    fetcher.caches.summaries.insert(&window.summary, attempt.now, None);
     None
 }
 
@@ -157,7 +157,7 @@ impl Candidate {
             Content::Fetched(bytes) => {
                 let summary =
                     Arc::new(Summary::decode(&bytes).inspect_err(|error| discard(context, &object, error)).ok()?);
-                attempt.storage.fetcher.summaries.insert(&object, attempt.now, Some(summary.clone()));
+                attempt.storage.fetcher.caches.summaries.insert(&object, attempt.now, Some(summary.clone()));
                 summary
             }
         };
@@ -236,7 +236,7 @@ impl StreamTable for SummaryTable<'_> {
 /// Reports a summary that cannot be decoded, and has it fetched again later.
 fn discard(context: &ReadContext, object: &str, error: &SegmentError) {
     tracing::warn!(object, %error, "a summary cannot be read, so queries read its sections");
-    context.attempt.storage.fetcher.summaries.insert(object, context.attempt.now, None);
+    context.attempt.storage.fetcher.caches.summaries.insert(object, context.attempt.now, None);
 }
 
 /// Returns the times of the sections that `window` has beyond those of `summary`. Returns `None` if it lacks one of these

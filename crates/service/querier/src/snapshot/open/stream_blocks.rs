@@ -130,7 +130,7 @@ impl BlockLoad<'_> {
     fn find(&self, wanted: Vec<IndexPart>, kind: Kind, found: &mut Parts) -> Vec<(IndexPart, Option<StreamBlock>)> {
         let mut missing = Vec::new();
         for part in wanted {
-            let cached = self.attempt.storage.fetcher.decoded.get((self.section, kind.name(&part)));
+            let cached = self.attempt.storage.fetcher.caches.indexes.get((self.section, kind.name(&part)));
             let packed = cached.as_deref().and_then(block).filter(StreamBlock::is_packed);
             match cached {
                 Some(cached) if kind != Kind::UnpackedBlock || packed.is_none() => found.push((part.number, cached)),
@@ -152,7 +152,7 @@ impl BlockLoad<'_> {
                 time_slice.check()?;
                 let stored = if packed.is_none() { fetched.next().unwrap_or_default() } else { Bytes::new() };
                 let cached = CachedPart::new(decode(&parts, part.number, kind, packed, &stored)?);
-                attempt.storage.fetcher.decoded.insert((section, kind.name(&part)), &cached);
+                attempt.storage.fetcher.caches.indexes.insert((section, kind.name(&part)), &cached);
                 decoded.push((part.number, cached));
             }
             Ok(decoded)

@@ -12,6 +12,7 @@ use std::{
 use bytes::Bytes;
 use futures::future::join_all;
 use skald_blob::BlobError;
+use skald_planner::StoreCost;
 use skald_segment::{SectionEntry, SectionSpan, UnitList, UnitLookup, Verdict};
 use skald_wire::{pb, task::INDEXED_BYTES_MAX};
 
@@ -26,8 +27,6 @@ use crate::{
 
 /// Number of days whose lists are fetched together.
 const DAYS_AT_ONCE: usize = 64;
-/// Bytes that cost about as much as a request.
-const REQUEST_BYTES: u64 = 256 << 10;
 
 /// The verdicts on the sections of a snapshot, by their ids.
 #[derive(Default)]
@@ -127,7 +126,7 @@ impl Search<'_> {
                 match fetched {
                     Ok(fetched) => self.evaluate(folder, unit, fetched).await?,
                     Err(BlobError::NotFound { .. } | BlobError::InvalidRange { .. }) => {
-                        fetcher.window_filters.forget(folder);
+                        fetcher.caches.unit_lists.forget(folder);
                         is_replaced[unit.day] = true;
                     }
                     Err(error) => tracing::warn!(folder, %error, "a window filter cannot be fetched"),
@@ -169,7 +168,7 @@ impl Search<'_> {
                     let store = &attempt.storage.fetcher.thresholds.store;
                     let unit =
                         Planned { day, requests: UnitRequest::plan(&attempt.tenant, folder, &lookup, store), lookup };
-                    planned.extend(pays_off(&unit, sections).then_some(unit));
+                    planned.extend(pays_off(store, &unit, sections).then_some(unit));
                 }
             }
             Ok(planned)
@@ -201,7 +200,7 @@ impl Search<'_> {
             Err(error) => {
                 tracing::warn!(folder, %error, "a window filter cannot be read, so the search opens its sections");
                 let fetcher = &self.attempt.storage.fetcher;
-                fetcher.window_filters.forget(folder);
+                fetcher.caches.unit_lists.forget(folder);
                 fetcher.discard_extents(&requests).await;
             }
         }
@@ -210,9 +209,9 @@ impl Search<'_> {
 }
 
 /// Returns whether a lookup costs less than in this many `sections`, which each take a request for the index and for every key.
-fn pays_off(unit: &Planned, sections: u64) -> bool {
-    let cost = unit.bytes() + unit.requests.len() as u64 * REQUEST_BYTES;
-    cost <= sections * (1 + unit.lookup.keys() as u64) * REQUEST_BYTES
+fn pays_off(store: &StoreCost, unit: &Planned, sections: u64) -> bool {
+    let cost = unit.bytes() + unit.requests.len() as u64 * store.request_bytes;
+    cost <= sections * (1 + unit.lookup.keys() as u64) * store.request_bytes
 }
 
 /// Takes the first of the `planned` lookups, and as many more as fit into `bytes_max`.

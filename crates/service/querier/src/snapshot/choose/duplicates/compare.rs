@@ -93,7 +93,11 @@ impl CopySearch {
             let Some(ids) = section_ids(sections, collision) else { return false };
             let goes_on = may_be_chance(collision);
             if !goes_on {
-                context.attempt.storage.fetcher.comparisons.insert(ids, collision.stream, collision.times.clone());
+                context.attempt.storage.fetcher.caches.comparisons.insert(
+                    ids,
+                    collision.stream,
+                    collision.times.clone(),
+                );
             }
             goes_on
         });
