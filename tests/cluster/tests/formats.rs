@@ -1,4 +1,4 @@
-//! A cluster writes segment format 2, goes back to format 1 and rewrites what it has stored.
+//! A cluster that began with segment format 1 writes format 2 by default, goes back, and rewrites what it has stored.
 
 use anyhow::{Result, ensure};
 use skald_testkit::{Binaries, Cluster, Line, Service, Topology, load::now, until};
@@ -27,10 +27,20 @@ async fn flush(cluster: &mut Cluster) -> Result<()> {
     Ok(())
 }
 
+async fn restart_writers(cluster: &mut Cluster) -> Result<()> {
+    for name in [Service::Ingester, Service::Compactor].map(|service| cluster.names(service)).concat() {
+        cluster.reconfigure(&name)?.restart(TIMEOUT).await?;
+    }
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn format_2_is_written_and_read_and_can_be_undone() -> Result<()> {
     let topology = Topology { distributors: 1, queriers: 1, rulers: 0, redis: false, ..Topology::quick() };
-    let mut cluster = start_unchanged(topology.with(SETTING, "2")).await;
+    // The cluster id then names format 1, like that of an old store.
+    let mut cluster = start_unchanged(topology.with(SETTING, "1")).await;
+    cluster.unset(SETTING);
+    restart_writers(&mut cluster).await?;
     let client = cluster.client("t")?;
     let end = now();
     let start = end - 2000 * SECOND;
@@ -50,7 +60,7 @@ async fn format_2_is_written_and_read_and_can_be_undone() -> Result<()> {
     until("the lines are in the bucket", async || {
         flush(&mut cluster).await?;
         let (is_done, text) = bucket(&mut cluster, &["rewrite", "--check", "--format=2"]).await?;
-        assert!(is_done, "all writers obey the setting: {text}");
+        assert!(is_done, "all writers take the default: {text}");
         Ok(!text.contains("format 2: 0 sections"))
     })
     .await?;
@@ -61,9 +71,7 @@ async fn format_2_is_written_and_read_and_can_be_undone() -> Result<()> {
     ensure!(!is_done && text.contains(SETTING), "{text}");
 
     cluster.set(SETTING, "1");
-    for name in [Service::Ingester, Service::Compactor].map(|service| cluster.names(service)).concat() {
-        cluster.reconfigure(&name)?.restart(TIMEOUT).await?;
-    }
+    restart_writers(&mut cluster).await?;
     flush(&mut cluster).await?;
     let (is_done, text) = bucket(&mut cluster, &["rewrite", "--check"]).await?;
     ensure!(!is_done && text.contains("in another format"), "{text}");

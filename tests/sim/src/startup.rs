@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use skald_blob::{MeteredStore, Operation};
-use skald_catalog::{FoldPolicy, MergePolicy, WrittenFormat};
+use skald_catalog::{FoldPolicy, MergePolicy};
 use skald_compactor::{Compactor, CompactorConfig, CompactorParts, MarkSealed};
 use skald_index_gateway::{GatewayConfig, GatewayParts, IndexGateway};
 use skald_memory::Memory;
@@ -79,10 +79,7 @@ impl World {
         let skew_ns = SKEWS_S[self.random_below(SKEWS_S.len() as u64) as usize] * 1_000_000_000;
         let limits = self.limits.clone();
         let parts = CompactorParts {
-            config: CompactorConfig {
-                segment_format: WrittenFormat::fixed(rows::format(seed)),
-                ..self.compactor_config()
-            },
+            config: CompactorConfig { segment_format: rows::format(seed), ..self.compactor_config() },
             instance_id: compactor_id(i),
             store: Arc::new(access),
             wall_clock: Clock::new(move || time.now_ns() + skew_ns),

@@ -6,7 +6,7 @@ use std::{fs, sync::Arc};
 
 use anyhow::{Context, anyhow, ensure};
 use skald_blob::BlobStore;
-use skald_catalog::{Catalog, GRACE, RootCursor, SHARD_ZERO, WrittenFormat};
+use skald_catalog::{Catalog, GRACE, RootCursor, SHARD_ZERO};
 use skald_config::{Backend, Config, StorageConfig, overrides};
 use skald_import::Destination;
 use skald_limits::LimitsTable;
@@ -84,7 +84,7 @@ pub(crate) async fn segment_format(
     config: &Config,
 ) -> anyhow::Result<SegmentFormat> {
     if args.config_file.is_some() {
-        return Ok(WrittenFormat::new(config.compactor.segment_format()).settle(catalog).await?);
+        return Ok(config.compactor.segment_format());
     }
     let mut cursor = RootCursor::new(catalog.clone(), MonotonicClock::system(), GRACE);
     match cursor.refresh().await {

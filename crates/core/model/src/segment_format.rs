@@ -12,7 +12,7 @@ pub enum SegmentFormat {
 }
 
 impl SegmentFormat {
-    /// The format that new stores get by default.
+    /// The format that is written by default.
     pub const NEWEST: Self = Self::V2;
 
     /// Returns the format with this number, if this release knows it.

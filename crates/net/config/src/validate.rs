@@ -9,7 +9,7 @@ mod tls;
 
 use skald_ingestion::Rules;
 use skald_limits::Limits;
-use skald_model::MESSAGE_BYTES_MAX;
+use skald_model::{MESSAGE_BYTES_MAX, SegmentFormat};
 use skald_retention::Retention;
 
 use crate::{Backend, Config, Problem, Role};
@@ -87,8 +87,8 @@ impl Config {
         );
         check(!self.compactor.compaction_interval.is_zero(), "compactor.compaction_interval must be greater than 0");
         check(
-            self.compactor.segment_format().is_some() || self.compactor.segment_format == 0,
-            "compactor.segment_format must be 1 or 2, or 0 for the default of the store",
+            self.compactor.segment_format <= SegmentFormat::NEWEST as u32,
+            "compactor.segment_format must be 1 or 2, or 0 for the newest",
         );
         let disk_percent = self.compactor.retention_disk_percent;
         check(disk_percent < 100, "compactor.retention_disk_percent must be less than 100");

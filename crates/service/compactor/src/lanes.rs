@@ -110,8 +110,8 @@ impl Lanes {
     }
 
     /// Returns the segment format that this compactor writes.
-    pub(crate) async fn segment_format(&self) -> Result<SegmentFormat, CompactError> {
-        Ok(self.context.config.segment_format.settle(self.context.state.catalog()).await?)
+    pub(crate) fn segment_format(&self) -> SegmentFormat {
+        self.context.config.segment_format
     }
 
     /// Counts the sections in `times` by their format.

@@ -75,8 +75,6 @@ const LANE_MEMORY_DIVISOR: u64 = 8;
 #[derive(Clone)]
 pub(crate) struct Rewriter {
     settings: PackSettings,
-    /// Knows the default segment format.
-    catalog: Catalog,
     /// Memory budget of the process.
     memory: Memory,
     tasks_max: usize,
@@ -103,13 +101,12 @@ impl Rewriter {
             limits,
             directory: config.directory.as_deref().and_then(spool::prepare),
             field_columns: config.field_columns,
-            format: config.segment_format.clone(),
+            format: config.segment_format,
         };
         let fitting = usize::try_from(memory.limit() / LANE_MEMORY_DIVISOR / TASK_BYTES).unwrap_or(usize::MAX);
         let tasks_max = config.cores.min(fitting).max(1);
         Self {
             settings,
-            catalog: catalog.clone(),
             memory,
             tasks_max,
             turns: Arc::new(Semaphore::new(tasks_max)),
@@ -166,7 +163,6 @@ impl Rewriter {
         created: Timestamp,
         helpers: &[Arc<dyn CompactorApi>],
     ) -> Result<Rewritten, CompactError> {
-        self.settings.format.settle(&self.catalog).await?;
         let capacity = Capacity {
             compactors: helpers.len() as u64 + 1,
             cores: self.tasks_max as u64,
@@ -198,7 +194,6 @@ impl Rewriter {
         rules: &Rules,
         created: Timestamp,
     ) -> Result<Rewritten, CompactError> {
-        self.settings.format.settle(&self.catalog).await?;
         let turn = self.turns.acquire().await;
         let memory = self.reserve_memory().await;
         let mut task = Task::new(

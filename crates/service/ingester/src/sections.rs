@@ -19,11 +19,10 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use skald_catalog::WrittenFormat;
 use skald_config::LimitsHandle;
 use skald_limits::ChunkEncoding;
 use skald_memtable::Memtable;
-use skald_model::TenantId;
+use skald_model::{SegmentFormat, TenantId};
 use skald_runtime::Clock;
 use skald_segment::Codec;
 use skald_wire::{MESSAGE_BYTES_MAX, RpcError, pb};
@@ -42,7 +41,7 @@ pub(crate) struct Sections {
     /// See [`crate::Settings::field_columns`].
     pub(crate) field_columns: bool,
     /// See [`crate::Settings::segment_format`].
-    pub(crate) format: WrittenFormat,
+    pub(crate) format: SegmentFormat,
     has_replicas: bool,
     limits: LimitsHandle,
     clock: Clock,
@@ -85,7 +84,7 @@ impl Chains {
 impl Sections {
     pub(crate) fn new(
         field_columns: bool,
-        format: WrittenFormat,
+        format: SegmentFormat,
         has_replicas: bool,
         limits: LimitsHandle,
         clock: Clock,

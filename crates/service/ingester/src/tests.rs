@@ -31,7 +31,7 @@ use futures::TryStreamExt;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use skald_blob::{BlobStore, FaultStore, MemoryStore, OBJECT_BYTES_MAX};
-use skald_catalog::{Catalog, LossRecord, Root, SHARD_ZERO, WrittenFormat};
+use skald_catalog::{Catalog, LossRecord, Root, SHARD_ZERO};
 use skald_config::LimitsHandle;
 use skald_disk::{Disk, RealDisk, SimDisk};
 use skald_gossip::{Gossip, LifecyclerConfig};
@@ -155,7 +155,7 @@ impl World {
             memtable_bytes: self.memtable_bytes,
             memtable_age: Duration::from_secs(60),
             field_columns: self.field_columns,
-            segment_format: WrittenFormat::fixed(self.format),
+            segment_format: self.format,
             object_bytes_max: self.object_bytes_max,
             frozen_bytes_max: self.frozen_bytes_max,
             disk_full_threshold: 0.9,

@@ -1,5 +1,6 @@
 //! The cluster id: a random number that ties the ingesters' volumes to their bucket. Its object also has the
-//! default segment format of the store.
+//! default segment format of the store, which only Skald 1.0.0 obeys. A readable object is never written again, because
+//! ingesters take a new modification time for a restore of the bucket.
 
 use std::fmt;
 

@@ -20,7 +20,7 @@
 //! - [`WatermarkRecord`]: the end of a log, which outlasts the loss of its last objects.
 //! - [`PeriodRecord`]: the retention periods that have held.
 //! - [`TimeRecord`]: the readings of the bucket's clock, against which compactors check it.
-//! - [`WrittenFormat`]: the segment format that a process writes.
+//! - [`Catalog::formats`]: the segment formats of stored sections.
 //!
 //! Not here: merging rows (`segment`, `compactor`), serving views (`index-gateway`), deleting objects (`compactor`).
 mod absence;
@@ -37,6 +37,7 @@ mod deletes;
 mod entry;
 mod envelope;
 mod error;
+mod formats;
 mod gc;
 pub mod keys;
 mod lineage;
@@ -63,7 +64,6 @@ mod time_record;
 mod usage;
 mod view;
 mod watermark;
-mod written_format;
 
 pub use absence::Absence;
 pub use age::age;
@@ -79,6 +79,7 @@ pub use deletes::{DeleteChange, DeleteHistory, DeleteId, DeleteRequest};
 pub use entry::{Entry, EntryKey, KeepClass};
 pub use envelope::FormatError;
 pub use error::CatalogError;
+pub use formats::format_range;
 pub use gc::{GRACE, Garbage, References, RootAge, oldest_kept};
 pub use keys::{SHARD_ZERO, Shard};
 pub use log::{FlushBody, FlushOutcome};
@@ -103,4 +104,3 @@ pub use time_record::{Postdated, TimeRecord};
 pub use usage::Stored;
 pub use view::{LogObject, UnfoldedObject, View, ViewSection};
 pub use watermark::{LogListing, WatermarkRecord};
-pub use written_format::{WrittenFormat, format_range};

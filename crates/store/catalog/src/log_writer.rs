@@ -29,7 +29,6 @@ use crate::{
     log::{FlushBody, FlushOutcome},
     outline::Registration,
     watermark::WatermarkRecord,
-    written_format::WrittenFormat,
 };
 use inventory::{Inventory, StoredLog};
 
@@ -53,9 +52,7 @@ pub struct LogWriter {
     clock: MonotonicClock,
     grace: Duration,
     proposed: ClusterId,
-    /// See [`Self::with_format`].
-    format: WrittenFormat,
-    /// The default of the store as last read. The watermark record keeps a copy.
+    /// The format in the cluster id as last read, or else the one for a new id. The watermark record keeps a copy.
     default_format: SegmentFormat,
     agreement: Option<Agreement>,
     registration: Option<Registration>,
@@ -92,8 +89,7 @@ impl LogWriter {
             clock,
             grace,
             proposed,
-            format: WrittenFormat::default(),
-            default_format: SegmentFormat::V1,
+            default_format: SegmentFormat::NEWEST,
             agreement: None,
             registration: None,
             directory_created_ms: 0,
@@ -112,10 +108,10 @@ impl LogWriter {
         Self { directory_created_ms, ..self }
     }
 
-    /// States the segment format of the process. A new store gets its default from it, and joining the cluster settles it.
+    /// States the segment format of the process. A new cluster id records it, so that Skald 1.0.0 writes the same.
     #[must_use]
-    pub fn with_format(self, format: WrittenFormat) -> Self {
-        Self { format, ..self }
+    pub fn with_format(self, default_format: SegmentFormat) -> Self {
+        Self { default_format, ..self }
     }
 
     /// States where the WAL ended at the start. A watermark record beyond that shows that the volume was rolled back.
@@ -283,13 +279,9 @@ impl LogWriter {
                 let copy = self.catalog.watermark_record(&volume.writer).await?;
                 self.catalog.name_cluster(own, copy.map_or(self.default_format, |copy| copy.default_format)).await?
             }
-            (None, None) => {
-                let default_format = self.format.propose(&self.catalog).await?;
-                self.catalog.name_cluster(self.proposed, default_format).await?
-            }
+            (None, None) => self.catalog.name_cluster(self.proposed, self.default_format).await?,
         };
         self.default_format = default_format;
-        self.format.learn(default_format);
         Ok(id)
     }
 

@@ -7,7 +7,7 @@ use axum::Router;
 use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
 use skald_cache::{Cache, MemoryCache, MemoryConfig};
-use skald_catalog::{FoldPolicy, WrittenFormat};
+use skald_catalog::FoldPolicy;
 use skald_compactor::{Compactor, CompactorConfig, CompactorParts};
 use skald_config::{IngesterConfig, LimitsHandle};
 use skald_disk::{RealDisk, SimDisk};
@@ -17,6 +17,7 @@ use skald_index_gateway::{GatewayConfig, GatewayParts, IndexGateway};
 use skald_ingester::{DiskSpace, Ingester, IngesterParts, Settings};
 use skald_limits::{LimitsTable, Period};
 use skald_memory::Memory;
+use skald_model::SegmentFormat;
 use skald_querier::{Querier, QuerierParts, Schedulers};
 use skald_query_frontend::{QueryFrontend, QueryFrontendParts};
 use skald_query_scheduler::{QueryScheduler, QuerySchedulerParts};
@@ -76,7 +77,7 @@ pub(crate) struct Start {
     role: Role,
     incarnation: Incarnation,
     limits: LimitsHandle,
-    format: WrittenFormat,
+    format: SegmentFormat,
 }
 
 impl Start {
@@ -84,7 +85,7 @@ impl Start {
         let incarnation = Incarnation { started_ms: environment.gossip.now_ms(), random: environment.random() };
         let coin = environment.one_in(2);
         let limits = environment.scenario.limits(coin);
-        let format = WrittenFormat::fixed(environment.scenario.format(coin));
+        let format = environment.scenario.format(coin);
         Self { environment, role, incarnation, format, limits: LimitsHandle::new(LimitsTable::new(limits)) }
     }
 
@@ -116,7 +117,7 @@ impl Start {
         let settings = Settings {
             flush_dir: folder.path().join("flush"),
             marker: folder.path().join("marker"),
-            segment_format: self.format.clone(),
+            segment_format: self.format,
             // As in the chart.
             unregister_on_shutdown: false,
             ..Settings::from_config(&config, Path::new(WAL_DIR))
@@ -177,7 +178,7 @@ impl Start {
             config: CompactorConfig {
                 policy: FoldPolicy { fold_age: MEMTABLE_AGE, ..FoldPolicy::default() },
                 merge: environment.scenario.merge_policy(),
-                segment_format: self.format.clone(),
+                segment_format: self.format,
                 retention_enabled: true,
                 retention_interval: GRACE / 2,
                 delete_cancel_period: GRACE / 2,

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
-use skald_catalog::{Catalog, FoldPolicy, SHARD_ZERO, WrittenFormat};
+use skald_catalog::FoldPolicy;
 use skald_compactor::{Compactor, CompactorConfig, CompactorParts, DiskSpace, MeasureDisk, random_ids};
 use skald_config::{Backend, Config, Role};
 use skald_gossip::LifecyclerConfig;
@@ -41,9 +41,6 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         },
         _ => FoldPolicy { fold_age: interval * FOLD_AFTER_INTERVALS, ..FoldPolicy::default() },
     };
-    let segment_format = WrittenFormat::new(settings.segment_format());
-    let suggestion = suggest_format(segment_format.clone(), Catalog::new(store.clone(), SHARD_ZERO));
-    tokio::spawn(process.lifecycle.shutdown_token().run_until_cancelled_owned(suggestion));
     let limits = shared.limits.clone();
     let (announcing, marking) = (shared.gossip.clone(), shared.gossip.clone());
     let parts = CompactorParts {
@@ -52,7 +49,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             interval,
             retention_enabled: settings.retention_enabled,
             field_columns: settings.field_columns,
-            segment_format,
+            segment_format: settings.segment_format(),
             directory: Some(shared.config.common.path_prefix.join("compactor")),
             delete_cancel_period: settings.delete_request_cancel_period.0,
             delete_settle: shared.config.ingester.memtable_age.0 + SETTLE_MARGIN,
@@ -88,19 +85,6 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     process.route(compactor.router());
     process.lifecycle.add_drain_step("compactor", move || async move { compactor.shutdown().await });
     Ok(())
-}
-
-/// Logs that a newer segment format is available, if the store has an older default.
-async fn suggest_format(format: WrittenFormat, catalog: Catalog) {
-    // The check of the store reports a failure, and the first job reads the default again.
-    if let Ok(current) = format.settle(&catalog).await
-        && let Some(newer) = format.suggestion()
-    {
-        tracing::info!(
-            "this store has segment format {current}; format {newer} is smaller and faster to query. Once all processes run \
-             this release and you will not roll back, set compactor.segment_format: {newer}"
-        );
-    }
 }
 
 /// All cores, or half of them in a process that also serves pushes or queries.

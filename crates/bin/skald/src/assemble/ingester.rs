@@ -15,7 +15,6 @@ use axum::{
     routing::post,
 };
 use prometheus_client::registry::Registry;
-use skald_catalog::WrittenFormat;
 use skald_config::{Backend, StorageConfig};
 use skald_disk::RealDisk;
 use skald_gossip::LifecyclerConfig;
@@ -49,7 +48,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         settings: Settings {
             cluster_label: shared.config.memberlist.cluster_label.clone(),
             field_columns: shared.config.compactor.field_columns,
-            segment_format: WrittenFormat::new(shared.config.compactor.segment_format()),
+            segment_format: shared.config.compactor.segment_format(),
             bucket: bucket_kind(&shared.config.storage_config),
             origin: Origin {
                 created_ms: created_ms(&config.wal.dir),

@@ -29,7 +29,6 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         clock: shared.clock.clone(),
     };
     let (store, cache) = (process.store().await?, shared.cache(&process.lifecycle, &process.metrics).await?);
-    let newest_format = config.compactor.segment_format().unwrap_or(SegmentFormat::NEWEST);
     let store_cost =
         if skald_storage::is_remote(&config.storage_config)? { StoreCost::BUCKET } else { StoreCost::DIRECTORY };
     let querier = process.metrics.register(|registry| {
@@ -46,7 +45,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
                 Arc::new(move || schedulers::for_querier(&shared))
             },
             retention_enabled: config.compactor.retention_enabled,
-            has_window_filters: newest_format >= SegmentFormat::V2,
+            has_window_filters: config.compactor.segment_format() >= SegmentFormat::V2,
             max_concurrent: config.querier.max_concurrent,
             memory: shared.memory.clone(),
             // Never cancelled: the drain step stops the service.

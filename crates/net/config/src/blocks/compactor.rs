@@ -25,15 +25,15 @@ pub struct CompactorConfig {
     /// less space, and queries read only the fields that they use. If false, lines are folded as text, and existing
     /// columns stay readable.
     pub field_columns: bool,
-    /// Default `0`. The segment format that ingesters and compactors write: `1` or `2`, or `0` for the default of the store.
-    /// That is `2` for a new store, and `1` for one that Skald 0.6 has begun, which cannot read format 2.
+    /// Default `0`. The segment format that ingesters and compactors write: `1` or `2`, or `0` for the newest, which
+    /// is `2`. Every process reads both.
     pub segment_format: u32,
 }
 
 impl CompactorConfig {
-    /// Returns the configured segment format, or `None` for the default of the store.
-    pub fn segment_format(&self) -> Option<SegmentFormat> {
-        SegmentFormat::from_number(self.segment_format.into())
+    /// Returns the segment format to write.
+    pub fn segment_format(&self) -> SegmentFormat {
+        SegmentFormat::from_number(self.segment_format.into()).unwrap_or(SegmentFormat::NEWEST)
     }
 }
 
@@ -46,6 +46,19 @@ impl Default for CompactorConfig {
             delete_request_cancel_period: Period::hours(24),
             field_columns: true,
             segment_format: 0,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn format_2_is_written_unless_format_1_is_set() {
+        assert_eq!(CompactorConfig::default().segment_format(), SegmentFormat::V2);
+        for (segment_format, expect) in [(1, SegmentFormat::V1), (2, SegmentFormat::V2)] {
+            assert_eq!(CompactorConfig { segment_format, ..CompactorConfig::default() }.segment_format(), expect);
         }
     }
 }

@@ -27,24 +27,24 @@ pub(super) async fn survey(
     State(lanes): State<Lanes>,
     Query(params): Query<Params>,
 ) -> Result<Json<Progress>, ApiError> {
-    let times = check(&lanes, &params).await?;
+    let times = check(&lanes, &params)?;
     lanes.survey_formats(times).await.map(Json).map_err(failure)
 }
 
 /// Serves `POST /compactor/rewrite`.
 pub(super) async fn step(State(lanes): State<Lanes>, Query(params): Query<Params>) -> Result<Json<Progress>, ApiError> {
-    let times = check(&lanes, &params).await?;
+    let times = check(&lanes, &params)?;
     lanes.reformat(times).await.map(Json).map_err(failure)
 }
 
 /// Checks the parameters, and returns their time range.
-async fn check(lanes: &Lanes, params: &Params) -> Result<Stretch, ApiError> {
+fn check(lanes: &Lanes, params: &Params) -> Result<Stretch, ApiError> {
     let start = time("start", &params.start)?.unwrap_or(Timestamp::MIN);
     let end = time("end", &params.end)?.unwrap_or(Timestamp::MAX);
     if start >= end {
         return Err(bad_request("start must be before end"));
     }
-    let format = lanes.segment_format().await.map_err(failure)?;
+    let format = lanes.segment_format();
     if !params.format.is_empty() && params.format != format.to_string() {
         let text = format!(
             "this compactor writes segment format {format}; to rewrite in another, set compactor.segment_format on all \

@@ -108,7 +108,7 @@ impl ReformatJob {
 
     /// Returns the counts, and the readable folded sections of another format.
     async fn find(&mut self, (from, to): Stretch) -> Result<(Progress, Vec<Entry>), CompactError> {
-        let format = self.context.config.segment_format.settle(self.context.state.catalog()).await?;
+        let format = self.context.config.segment_format;
         self.context.division = self.notifier.division().undivided();
         let Context { state, division, .. } = &mut self.context;
         state.refresh().await?;

@@ -131,7 +131,7 @@ impl SummariseJob {
         }
         let _memory = context.rewriter.reserve_memory().await;
         let store = context.state.catalog().store();
-        let format = context.config.segment_format.settle(context.state.catalog()).await?;
+        let format = context.config.segment_format;
         let output = build::Output { store, format, memory: context.rewriter.memory() };
         // A window that has only just become large has no summary to continue.
         let is_new = self.planned.as_ref().is_some_and(|planned| !planned.contains(&window.object));
@@ -162,7 +162,7 @@ async fn delete_others(
     let (listed, ()) = try_join(catalog.list_all(keys::SUMMARIES_PREFIX), delete(catalog, &obsolete)).await?;
     let mut strays: Vec<String> = listed.into_iter().map(|meta| meta.key).collect();
     strays.retain(|object| !wanted.contains(object) && obsolete.binary_search(object).is_err());
-    if transpose::is_enabled(context).await? {
+    if transpose::is_enabled(context) {
         strays.retain(|object| !object.starts_with(keys::FILTERS_PREFIX));
     }
     Ok(delete(catalog, &strays).await?)

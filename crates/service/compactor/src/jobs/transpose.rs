@@ -38,8 +38,8 @@ const VERIFIED_BYTES_MAX: u64 = 256 << 20;
 const VERIFICATION_DELAY: Duration = Duration::from_secs(3600);
 
 /// Returns whether this compactor keeps window filters. If not, the review of summaries deletes them.
-pub(super) async fn is_enabled(context: &Context) -> Result<bool, CompactError> {
-    Ok(context.config.segment_format.settle(context.state.catalog()).await? >= SegmentFormat::V2)
+pub(super) fn is_enabled(context: &Context) -> bool {
+    context.config.segment_format >= SegmentFormat::V2
 }
 
 /// A day that deserves window filters.
@@ -84,7 +84,7 @@ impl TransposeJob {
     ) -> Result<Option<FoldSummary>, CompactError> {
         let started = context.clock.now();
         let generation = context.state.generation();
-        if generation == 0 || !is_enabled(context).await? {
+        if generation == 0 || !is_enabled(context) {
             return Ok(None);
         }
         let is_delayed = self.first_review.is_none_or(|first| started < first + VERIFICATION_DELAY);

@@ -4,7 +4,7 @@ use std::{collections::VecDeque, path::Path, sync::Arc};
 
 use bytes::Bytes;
 use skald_blob::{BlobError, BlobStore};
-use skald_catalog::{Entry, Shard, WrittenFormat, keys};
+use skald_catalog::{Entry, Shard, keys};
 use skald_limits::ChunkEncoding;
 use skald_model::{CommitVector, SegmentFormat, Timestamp};
 use skald_runtime::blocking;
@@ -54,14 +54,12 @@ pub(super) struct PackSettings {
     pub(super) directory: Option<Arc<Path>>,
     /// Whether structured lines are stored as columns of their fields.
     pub(super) field_columns: bool,
-    pub(super) format: WrittenFormat,
+    pub(super) format: SegmentFormat,
 }
 
 /// The output of one task: the open pack, and the entries of the closed ones.
 pub(super) struct Packs {
     settings: PackSettings,
-    /// The format of all sections, even if the store's default becomes known meanwhile.
-    format: SegmentFormat,
     /// The time in the packs' keys.
     created: Timestamp,
     lifetime: Lifetime,
@@ -95,7 +93,6 @@ impl Uploads {
 impl Packs {
     pub(super) fn new(settings: PackSettings, created: Timestamp, lifetime: Lifetime) -> Self {
         Self {
-            format: settings.format.get(),
             settings,
             created,
             lifetime,
@@ -126,7 +123,7 @@ impl Packs {
 
     /// Returns whether the flushed section with this `index` is encoded as a new one would be.
     pub(super) fn would_encode_like(&self, index: &SectionIndex) -> bool {
-        index.is_complete(self.format, self.codec(index.key()), self.settings.field_columns)
+        index.is_complete(self.settings.format, self.codec(index.key()), self.settings.field_columns)
     }
 
     /// Ends the open section, if any, and adds one of at most [`PACK_BYTES`] as it is.
@@ -151,7 +148,7 @@ impl Packs {
         }
         let mut writer = ObjectWriter::new(
             Spool::new(self.settings.directory.clone()),
-            WriterOptions::complete(self.settings.field_columns).in_format(self.format),
+            WriterOptions::complete(self.settings.field_columns).in_format(self.settings.format),
         )?;
         if let Some(section) = self.section.clone() {
             let codec = self.codec(&section.key);

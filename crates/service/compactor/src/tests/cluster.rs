@@ -12,7 +12,7 @@ use std::{
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use skald_blob::{BlobStore, MemoryStore};
-use skald_catalog::{Catalog, Content, FlushBody, FlushOutcome, RootCursor, WrittenFormat};
+use skald_catalog::{Catalog, Content, FlushBody, FlushOutcome, RootCursor};
 use skald_limits::{DeletionMode, Limits, LimitsTable, Period};
 use skald_memory::Memory;
 use skald_model::{DEMOTED_VALUE, Labels, LogPosition, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp, Writer};
@@ -102,7 +102,7 @@ impl Cluster {
 
     /// Sets the format of later flushes, and of compactors that start later.
     pub(super) fn set_format(&mut self, format: SegmentFormat) {
-        self.config.segment_format = WrittenFormat::fixed(format);
+        self.config.segment_format = format;
         self.flush_options.format = format;
     }
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use skald_blob::{BlobStore, MemoryStore};
-use skald_catalog::{Change, Entry, WrittenFormat, day_of, keys};
+use skald_catalog::{Change, Entry, day_of, keys};
 use skald_model::{CommitVector, Labels, RowsBuilder, SegmentFormat, Timestamp, Writer};
 use skald_runtime::Clock;
 use skald_segment::{Level, ObjectWriter, SectionSpan, TextFilters, UnitList, WriterOptions};
@@ -67,7 +67,7 @@ async fn check(cluster: &Cluster, entries: &[Entry]) -> Vec<String> {
 }
 
 async fn run(cluster: &mut Cluster, format: SegmentFormat) {
-    cluster.config.segment_format = WrittenFormat::fixed(format);
+    cluster.config.segment_format = format;
     cluster.compactor_with(false).run_now().await.unwrap();
 }
 

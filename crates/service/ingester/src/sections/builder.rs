@@ -90,7 +90,7 @@ impl Builder {
     fn encode(&self, memtable: &Arc<Memtable>, tenant: &TenantId, offsets: Range<u64>) -> Option<MemoryObject> {
         let bytes_max = self.room(memtable).min(2 * (offsets.end - offsets.start));
         let reservation = self.tables.memory.share(Part::Rows);
-        let format = self.sections.format.get();
+        let format = self.sections.format;
         let page_bytes = GROWN_PAGE_FACTOR * (offsets.end - offsets.start).min(GROWN_PAGE_BYTES as u64);
         let held_bytes = if format == SegmentFormat::V1 { 0 } else { FLUSHED_GROUP_BYTES.min(bytes_max) + page_bytes };
         if !reservation.hold_if_free(WRITER_BYTES + held_bytes + bytes_max) {
