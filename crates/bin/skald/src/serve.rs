@@ -40,6 +40,7 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
     };
     let mut server = Server::bind(server).await?;
     let shared = Shared::new(Arc::clone(&config), limits, budget, &server, &lifecycle, &metrics).await?;
+    shared.stop_beside_old_members(&lifecycle);
     let state = (overrides, lifecycle.shutdown_token());
     let reloading = tokio::spawn(restarting("overrides", state, |(it, shutdown)| Box::pin(it.run(shutdown.clone()))));
 

@@ -1,6 +1,7 @@
 //! Resources shared by the roles of a process. Each is created once, here.
 
 mod contact;
+mod old_members;
 mod ring_stores;
 
 use std::{
@@ -206,6 +207,11 @@ impl Shared {
         heartbeat_period(&self.config)
     }
 
+    /// Time from the start of gossip for which this process waits to meet a peer.
+    fn join_wait(&self) -> Duration {
+        if self.config.gossips() { JOIN_WAIT } else { Duration::ZERO }
+    }
+
     /// Membership settings for a ring of stateless services, in which silent members are forgotten.
     pub(crate) fn member(&self, ring: &str) -> LifecyclerConfig {
         LifecyclerConfig {
@@ -214,7 +220,7 @@ impl Shared {
             zone: self.config.ingester.lifecycler.availability_zone.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             heartbeat_period: self.heartbeat_period(),
-            join_wait: if self.config.gossips() { JOIN_WAIT } else { Duration::ZERO },
+            join_wait: self.join_wait(),
             auto_forget: Some(AutoForget {
                 silent_for: self.ring.heartbeat_timeout * FORGET_AFTER_TIMEOUTS,
                 heartbeat_timeout: self.ring.heartbeat_timeout,
@@ -237,6 +243,7 @@ impl Shared {
 
     /// Like [`Shared::join`], with changes to the settings of [`Shared::member`].
     pub(crate) async fn join_as(&self, config: LifecyclerConfig, lifecycle: &Lifecycle) -> Result<()> {
+        self.refuse_old_members().await?;
         let ring = config.ring.clone();
         let member = Lifecycler::start(self.gossip.clone(), config).await?;
         member.activate();

@@ -12,7 +12,7 @@
 //! - [`LostLog`]: rows lost with a disk.
 //! - [`Callee`], [`Sender`], [`Rival`]: telling members from strangers.
 //! - [`Rings::restore`], [`Rings::is_cut_off`]: cold starts and isolation.
-//! - [`PROTOCOL`], [`Rings::supports_archives`]: rolling upgrades.
+//! - [`PROTOCOL`], [`Rings::check_protocols`], [`Rings::supports_archives`]: rolling upgrades.
 //!
 //! Invariants: nothing here reads a clock, draws a random number or does I/O. A record is never larger than
 //! [`RECORD_BYTES_MAX`], and [`decode`] never panics. The transport and heartbeats belong to `gossip`.
@@ -51,7 +51,7 @@ pub use identity::{ADDRESSED_PREFIX, CLUSTER_HEADER, Callee, ClusterTag, INCARNA
 pub use instance::{Instance, InstanceError, LostLog, RECORD_BYTES_MAX, Rival, State, token_for};
 pub use item::Item;
 pub use placement::tenant_key;
-pub use protocol::PROTOCOL;
+pub use protocol::{OldMember, PROTOCOL};
 pub use quorum::{Progress, QuorumTracker, ReadTracker};
 pub use read_quorum::{NoQuorum, ReadQuorum};
 pub use state::{Record, Rings, UNSEALED_KEPT_MS};

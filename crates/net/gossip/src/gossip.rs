@@ -72,6 +72,11 @@ impl Gossip {
         self.shared.joined(timeout).await
     }
 
+    /// Like [`Gossip::joined`], but waits however long it takes.
+    pub async fn until_joined(&self) {
+        self.shared.until_joined().await;
+    }
+
     /// Writes the caller's own record, and sets its stamp and heartbeat time.
     ///
     /// # Errors

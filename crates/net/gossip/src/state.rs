@@ -182,9 +182,13 @@ impl SharedState {
 
     /// Waits for a peer until `timeout` after the start. Returns whether there is one.
     pub(crate) async fn joined(&self, timeout: Duration) -> bool {
-        let mut joined = self.joined.subscribe();
-        let met = timeout_at(self.started + timeout, joined.wait_for(|&joined| joined)).await;
-        matches!(met, Ok(Ok(_)))
+        timeout_at(self.started + timeout, self.until_joined()).await.is_ok()
+    }
+
+    /// Waits for a peer.
+    pub(crate) async fn until_joined(&self) {
+        // Cannot fail: `self` holds the sender.
+        let _ = self.joined.subscribe().wait_for(|&joined| joined).await;
     }
 
     pub(crate) fn mark_joined(&self) {

@@ -39,6 +39,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     std::fs::create_dir_all(&config.wal.dir)
         .with_context(|| format!("ingester.wal.dir {}", config.wal.dir.display()))?;
     let store = process.store().await?;
+    shared.refuse_old_members().await?;
     let lifecycler = membership(&shared);
     instance_name::check_free(&shared, &lifecycler).await?;
     let displaced = lifecycler.displaced.clone();
