@@ -139,12 +139,11 @@ pub enum Listing {
     Streams,
     /// Streams with their sizes, in which each row counts once. Rows that may have copies are read.
     Counts,
-    /// The sum of [`Listing::Counts`], with the hash of each stream. A querier of release 0.6.1 returns the streams instead.
+    /// The sum of [`Listing::Counts`], with the hash of each stream.
     Totals,
-    /// The sizes of [`Listing::Streams`], summed by the labels with these names. A querier of release 0.6.1 returns the
-    /// streams instead.
+    /// The sizes of [`Listing::Streams`], summed by the labels with these names.
     Sums(Vec<String>),
-    /// The values of each label of [`Listing::Streams`]. A querier of release 0.6.1 returns the streams instead.
+    /// The values of each label of [`Listing::Streams`].
     AllValues,
     /// Names of the streams' labels.
     LabelNames,

@@ -53,11 +53,6 @@ impl QueryError {
         self.status == 400 && self.message.contains("(max_query_memory)")
     }
 
-    /// Returns whether the text of a query or task was not understood.
-    pub(crate) fn is_syntax_error(&self) -> bool {
-        self.status == 400 && self.message.starts_with("parse error")
-    }
-
     /// Adds the configured `timeout` to the message of a timeout error.
     pub(crate) fn after(mut self, timeout: Period) -> Self {
         if self.status == 504 {

@@ -133,7 +133,7 @@ fn add_streams(
 ) -> Result<(), QueryError> {
     sum.chunks += more.chunks;
     if *listing == Listing::Totals {
-        let more = totals::of_tenant(label.value.as_deref().unwrap_or_default(), more)?;
+        let more = totals::of_tenant(label.value.as_deref().unwrap_or_default(), more);
         totals::add(sum.totals.get_or_insert_default(), more);
         return Ok(());
     }

@@ -50,16 +50,8 @@ impl Engine {
         let outcomes = self.selected(request, selections(parameters, &Listing::AllValues)).await?;
         self.work(move || {
             let mut all = AllValues::new();
-            for outcome in outcomes {
-                for label in outcome.values {
-                    all.entry(label.name).or_default().extend(label.values);
-                }
-                // A querier of release 0.6.1 returns the streams.
-                for stream in outcome.streams {
-                    for (name, value) in label_set(&stream.labels)?.iter() {
-                        all.entry(name.to_owned()).or_default().insert(value.to_owned());
-                    }
-                }
+            for label in outcomes.into_iter().flat_map(|outcome| outcome.values) {
+                all.entry(label.name).or_default().extend(label.values);
             }
             Ok(all)
         })
@@ -84,7 +76,7 @@ impl Engine {
         parameters: &StreamsRequest,
     ) -> Result<IndexStats, QueryError> {
         let outcomes = self.selected(request, selections(parameters, &Listing::Totals)).await?;
-        self.work(move || IndexStats::of(outcomes)).await
+        self.work(move || Ok(IndexStats::of(outcomes))).await
     }
 
     /// Returns the sorted values of the label `name` in the matching streams, or all label names if `name` is empty.

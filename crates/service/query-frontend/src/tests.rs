@@ -38,10 +38,11 @@ use skald_wire::{
     api::{RpcStream, SchedulerApi},
     labels_to_bytes,
     pb::{self, query_task::Task, task_outcome::Outcome},
+    stream_hash,
 };
 use tower::ServiceExt;
 
-use crate::{QueryFrontend, QueryFrontendParts};
+use crate::{QueryFrontend, QueryFrontendParts, merge::label_set};
 use world::World;
 
 const SECOND: i64 = 1_000_000_000;
@@ -51,6 +52,19 @@ const NOW: i64 = 1_699_999_200 * SECOND;
 
 fn app() -> bytes::Bytes {
     labels_to_bytes(&Labels::from_pairs([("app", "x")]))
+}
+
+/// The answer of a querier to `selection`, if it has found `streams`: these, or their totals.
+fn listed(selection: &pb::Selection, streams: Vec<pb::StreamUse>, chunks: u64) -> pb::StreamsOutcome {
+    if !(selection.counts && selection.sums.is_some()) {
+        return pb::StreamsOutcome { streams, chunks, ..Default::default() };
+    }
+    let totals = pb::StreamTotals {
+        hashes: streams.iter().map(|stream| stream_hash(label_set(&stream.labels).unwrap().iter())).collect(),
+        rows: streams.iter().map(|stream| stream.rows).sum(),
+        bytes: streams.iter().map(|stream| stream.bytes).sum(),
+    };
+    pb::StreamsOutcome { totals: Some(totals), chunks, ..Default::default() }
 }
 
 /// A log querier with one line per hour in `{app="x"}`.

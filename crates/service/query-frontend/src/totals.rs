@@ -1,9 +1,7 @@
 //! Totals of streams, for index statistics. A stream is known by its hash, so that several tasks can count it once.
 
-use skald_wire::{pb, stream_hash};
+use skald_wire::pb;
 use xxhash_rust::xxh3::xxh3_64;
-
-use crate::{error::QueryError, merge::label_set};
 
 /// The index statistics of a selection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -17,25 +15,25 @@ pub(crate) struct IndexStats {
 
 impl IndexStats {
     /// Adds up `outcomes`, which may share streams but no rows. CPU-bound.
-    pub(crate) fn of(outcomes: Vec<pb::StreamsOutcome>) -> Result<Self, QueryError> {
+    pub(crate) fn of(outcomes: Vec<pb::StreamsOutcome>) -> Self {
         let chunks = outcomes.iter().map(|outcome| outcome.chunks).sum();
         let mut sum = pb::StreamTotals::default();
-        for outcome in outcomes {
-            add(&mut sum, of_outcome(outcome)?);
+        for totals in outcomes.into_iter().filter_map(|outcome| outcome.totals) {
+            add(&mut sum, totals);
         }
         let pb::StreamTotals { mut hashes, rows, bytes } = sum;
         hashes.sort_unstable();
         hashes.dedup();
-        Ok(Self { streams: hashes.len() as u64, chunks, rows, bytes })
+        Self { streams: hashes.len() as u64, chunks, rows, bytes }
     }
 }
 
 /// Returns the totals of `outcome`, with hashes that differ from those of equal streams of other tenants.
-pub(crate) fn of_tenant(tenant: &str, outcome: pb::StreamsOutcome) -> Result<pb::StreamTotals, QueryError> {
+pub(crate) fn of_tenant(tenant: &str, outcome: pb::StreamsOutcome) -> pb::StreamTotals {
     let salt = xxh3_64(tenant.as_bytes());
-    let mut totals = of_outcome(outcome)?;
+    let mut totals = outcome.totals.unwrap_or_default();
     totals.hashes.iter_mut().for_each(|hash| *hash ^= salt);
-    Ok(totals)
+    totals
 }
 
 pub(crate) fn add(sum: &mut pb::StreamTotals, more: pb::StreamTotals) {
@@ -44,39 +42,22 @@ pub(crate) fn add(sum: &mut pb::StreamTotals, more: pb::StreamTotals) {
     sum.bytes += more.bytes;
 }
 
-/// A querier of release 0.6.1 returns the streams in place of their totals.
-fn of_outcome(outcome: pb::StreamsOutcome) -> Result<pb::StreamTotals, QueryError> {
-    let mut totals = outcome.totals.unwrap_or_default();
-    for stream in outcome.streams {
-        totals.hashes.push(stream_hash(label_set(&stream.labels)?.iter()));
-        totals.rows += stream.rows;
-        totals.bytes += stream.bytes;
-    }
-    Ok(totals)
-}
-
 #[cfg(test)]
 mod tests {
-    use skald_model::Labels;
-    use skald_wire::labels_to_bytes;
-
     use super::*;
 
     #[test]
-    fn a_stream_counts_once_for_each_tenant_whichever_querier_answers() {
-        let [a, b] = ["a", "b"].map(|app| Labels::from_pairs([("app", app)]));
+    fn a_stream_counts_once_for_each_tenant() {
         let with = |totals| pb::StreamsOutcome { totals: Some(totals), chunks: 1, ..Default::default() };
-        let new =
-            with(pb::StreamTotals { hashes: vec![stream_hash(a.iter()), stream_hash(b.iter())], rows: 3, bytes: 30 });
-        let streams = vec![pb::StreamUse { labels: labels_to_bytes(&a), rows: 1, bytes: 5 }];
-        let old = pb::StreamsOutcome { streams, chunks: 1, ..Default::default() };
-        let joined = |tenant, outcome: &pb::StreamsOutcome| with(of_tenant(tenant, outcome.clone()).unwrap());
+        let both = with(pb::StreamTotals { hashes: vec![1, 2], rows: 3, bytes: 30 });
+        let one = with(pb::StreamTotals { hashes: vec![1], rows: 1, bytes: 5 });
+        let joined = |tenant, outcome: &pb::StreamsOutcome| with(of_tenant(tenant, outcome.clone()));
         for (outcomes, streams) in [
-            (vec![new.clone(), old.clone()], 2),
-            (vec![joined("t", &new), joined("t", &old)], 2),
-            (vec![joined("t", &new), joined("u", &old)], 3),
+            (vec![both.clone(), one.clone()], 2),
+            (vec![joined("t", &both), joined("t", &one)], 2),
+            (vec![joined("t", &both), joined("u", &one)], 3),
         ] {
-            assert_eq!(IndexStats::of(outcomes).unwrap(), IndexStats { streams, chunks: 2, rows: 4, bytes: 35 });
+            assert_eq!(IndexStats::of(outcomes), IndexStats { streams, chunks: 2, rows: 4, bytes: 35 });
         }
     }
 }

@@ -53,8 +53,6 @@ impl Engine {
         match try_join_all(leaves.iter().map(|pieces| self.run_pieces(unlimited, pieces))).await {
             // Every series takes memory for each interval, so the whole range may yet fit.
             Err(error) if error.is_memory_limit() => return Ok(None),
-            // Queriers of 0.6.1 take only ranges of whole milliseconds.
-            Err(error) if error.is_syntax_error() => return Ok(None),
             computed => {
                 for (outcomes, cost) in computed? {
                     stats.merge(&cost);

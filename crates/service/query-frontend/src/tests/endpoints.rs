@@ -51,7 +51,7 @@ async fn instants_series_and_labels() {
                     };
                     pb::StreamsOutcome { labels: texts.map(str::to_owned).into(), ..Default::default() }
                 }
-                None => pb::StreamsOutcome { streams, chunks: 3, ..Default::default() },
+                None => listed(selection, streams, 3),
             }))
         }
         other => panic!("unexpected task {other:?}"),

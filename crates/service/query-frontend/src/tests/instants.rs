@@ -111,18 +111,8 @@ async fn the_series_limit_applies_to_the_result_and_not_to_its_pieces() {
 }
 
 #[tokio::test]
-async fn a_querier_that_refuses_the_pieces_gets_the_whole_query() {
-    let world = World::new(Limits::default(), |task| {
-        let task = match task {
-            Task::Metric(task) => task,
-            Task::Leaf(leaf) => leaf.metric.as_ref().unwrap(),
-            _ => return Ok(Outcome::Freshness(pb::FreshnessOutcome::default())),
-        };
-        Ok(match skald_logql::parse(&task.query) {
-            Ok(_) => evaluate(task).0,
-            Err(error) => Outcome::Error(pb::TaskError { status: 400, message: error.to_string() }),
-        })
-    });
+async fn only_pieces_have_ranges_finer_than_a_millisecond() {
+    let world = world(Limits::default(), Arc::default(), Arc::default());
     let (status, body) = world.get(&uri("sum(count_over_time(L [23h]))", NOW - 1), &[]).await;
     assert!(status == 200 && body.contains("\"138\""), "{body}");
     let (status, body) = world.get(&uri("sum(count_over_time(L [1.5s]))", NOW), &[]).await;

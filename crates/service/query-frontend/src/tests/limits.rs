@@ -9,14 +9,10 @@ async fn bytes_are_added_up_over_the_query() {
     let answer = estimate.clone();
     let limits = Limits { max_query_bytes_read: ByteSize(1000), ..Limits::default() };
     let world = World::new(limits, move |task| match task {
-        Task::Streams(_) => {
+        Task::Streams(selection) => {
             let bytes = answer.load(Ordering::Relaxed) as u64;
             let stream = pb::StreamUse { labels: app(), rows: 1, bytes };
-            Ok(Outcome::Streams(pb::StreamsOutcome {
-                streams: vec![stream.clone(), stream],
-                chunks: 1,
-                ..Default::default()
-            }))
+            Ok(Outcome::Streams(listed(selection, vec![stream.clone(), stream], 1)))
         }
         Task::Metric(_) | Task::Leaf(_) | Task::Survey(_) => Ok(Outcome::Metric(pb::MetricOutcome::default())),
         Task::Freshness(_) => {
@@ -57,7 +53,7 @@ async fn copies_count_neither_in_statistics_nor_against_the_limit() {
         Task::Streams(selection) => {
             let copies = if selection.counts { 1 } else { 2 };
             let streams = vec![pb::StreamUse { labels: app(), rows: copies, bytes: 600 * copies }];
-            Ok(Outcome::Streams(pb::StreamsOutcome { streams, chunks: 2, ..Default::default() }))
+            Ok(Outcome::Streams(listed(selection, streams, 2)))
         }
         _ => hourly(task),
     });

@@ -111,7 +111,7 @@ async fn large_listings_are_split_by_time() {
         Task::Streams(selection) => {
             let hours = ((selection.to_ns - selection.from_ns) / HOUR) as u64;
             let streams = vec![pb::StreamUse { labels: app(), rows: hours, bytes: 10 * hours }];
-            Ok(Outcome::Streams(pb::StreamsOutcome { streams, chunks: 1, ..Default::default() }))
+            Ok(Outcome::Streams(listed(selection, streams, 1)))
         }
         other => panic!("unexpected task {other:?}"),
     });

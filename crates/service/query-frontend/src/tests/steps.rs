@@ -98,7 +98,7 @@ async fn a_result_is_cached_only_under_the_state_that_it_was_computed_from() {
         ("other delete requests", basis(6, 2, 1, long_ago), false),
         ("other retention rules", basis(5, 1, 2, long_ago), false),
         ("a clock that is far ahead", basis(5, 1, 1, NOW + 100 * HOUR), false),
-        ("an older querier", None, false),
+        ("no basis", None, false),
         (
             "another meaning of queries",
             of_stamps.clone().map(|basis| pb::Basis { semantics_version: 0, ..basis }),

@@ -41,7 +41,7 @@ pub(super) struct Scheduler {
     pub(super) last_avoided: Mutex<Vec<String>>,
     /// The basis of freshness tasks, and that of all others.
     pub(super) bases: Mutex<[Option<pb::Basis>; 2]>,
-    /// The slots that it reports; 0 like an older version.
+    /// The slots that it reports.
     pub(super) slots: AtomicUsize,
 }
 
