@@ -1,7 +1,7 @@
 //! The members that do the work of sick ones.
 //!
 //! A sick member stays ACTIVE, and its work moves only to a member that says it is well. So nothing moves while all are
-//! sick, or to an older version, which says nothing and would not take it. The work of other members stays in place.
+//! sick. The work of other members stays in place.
 
 use crate::{Health, Instance, RingView};
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 /// A member's own report of whether it can do its work.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Health {
-    /// No report: an older version, or a role that hands no work over.
+    /// No report: the role hands no work over.
     #[default]
     Unknown,
     /// It can, as far as it knows.

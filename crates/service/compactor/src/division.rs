@@ -2,7 +2,7 @@
 //!
 //! It is only a hint. Two compactors that disagree do a job twice, and one of them loses its commit.
 //!
-//! The share of a sick compactor is spread over the well ones. All other shares stay, since older versions keep theirs.
+//! The share of a sick compactor is spread over the well ones. All other shares stay.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -111,7 +111,7 @@ fn numbered_logs(rings: &Rings) -> BTreeMap<Writer, u64> {
 #[cfg(test)]
 mod tests {
     use skald_ring::{
-        Health::{Sick, Unknown, Well},
+        Health::{Sick, Well},
         PROTOCOL, RingConfig,
     };
 
@@ -133,15 +133,8 @@ mod tests {
 
     #[test]
     fn all_work_has_one_compactor_which_is_sick_only_if_none_is_well() {
-        let all = [Well, Sick, Unknown];
-        for healths in (0..27).map(|number| [number % 3, number / 3 % 3, number / 9].map(|digit| all[digit])) {
-            let mut shares = divisions(healths);
-            // An older version sees nobody's health.
-            for (index, older) in divisions([Unknown; 3]).into_iter().enumerate() {
-                if healths[index] == Unknown {
-                    shares[index] = older;
-                }
-            }
+        for healths in (0..8).map(|bits| [1, 2, 4].map(|bit| Health::well_if(bits & bit == 0))) {
+            let shares = divisions(healths);
             let may_work = |index: usize| healths[index] != Sick || !healths.contains(&Well);
             let is_sound = |does: &dyn Fn(&Division) -> bool| {
                 let workers: Vec<usize> = (0..3).filter(|&index| does(&shares[index])).collect();

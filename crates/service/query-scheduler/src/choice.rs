@@ -35,8 +35,7 @@ pub(crate) struct Candidate<'a> {
     pub(crate) number: u64,
     pub(crate) name: &'a str,
     pub(crate) free_slots: u32,
-    /// `None` for an older version.
-    pub(crate) is_well: Option<bool>,
+    pub(crate) is_well: bool,
 }
 
 /// Returns the number of the querier for a task that has failed at the `avoided` ones. `None` if the task must wait.
@@ -47,8 +46,8 @@ pub(crate) struct Candidate<'a> {
 /// sections. The order depends only on their names: all schedulers agree on it, and a querier that joins or leaves moves
 /// only its own part. A querier is passed over if it has less than half of the free slots of the freest.
 pub(crate) fn choose(mut candidates: Vec<Candidate<'_>>, avoided: &[String], affinity: u64) -> Option<u64> {
-    if candidates.iter().any(|candidate| candidate.is_well == Some(true)) {
-        candidates.retain(|candidate| candidate.is_well != Some(false));
+    if candidates.iter().any(|candidate| candidate.is_well) {
+        candidates.retain(|candidate| candidate.is_well);
     }
     // If it has failed everywhere, the querier of the oldest failure remains.
     for name in avoided.iter().rev() {
@@ -95,7 +94,7 @@ mod tests {
         let chosen = |free: [u32; 4], window: i64| {
             let candidates = (0..).zip(["a", "b", "c", "d"]).zip(free);
             let candidates =
-                candidates.map(|((number, name), free_slots)| Candidate { number, name, free_slots, is_well: None });
+                candidates.map(|((number, name), free_slots)| Candidate { number, name, free_slots, is_well: true });
             let affinity = affinity(&request("t", (window * 2, window * 2 + 2), ""));
             choose(candidates.collect(), &[], affinity).unwrap()
         };
@@ -112,19 +111,16 @@ mod tests {
 
     #[test]
     fn tasks_go_to_well_queriers_at_which_they_have_not_failed() {
-        let (well, sick, older) = (Some(true), Some(false), None);
+        let (well, sick) = (true, false);
         // The health and free slots of the queriers a and b, those to avoid, and the chosen one.
         for (queriers, avoided, expect) in [
             ([(well, 3), (well, 1)], "", Some("a")),
             ([(sick, 3), (well, 1)], "", Some("b")),
             ([(sick, 3), (well, 0)], "", None),
             ([(sick, 3), (sick, 1)], "", Some("a")),
-            ([(sick, 3), (older, 1)], "", Some("a")),
-            ([(older, 3), (well, 1)], "", Some("a")),
             ([(well, 3), (well, 1)], "a", Some("b")),
             ([(well, 3), (well, 0)], "a", None),
             ([(sick, 3), (sick, 1)], "a", Some("b")),
-            ([(sick, 3), (older, 1)], "a", Some("b")),
             ([(well, 1), (sick, 3)], "a", Some("a")),
             ([(well, 1), (well, 3)], "ab", Some("a")),
             ([(well, 3), (well, 1)], "aba", Some("b")),

@@ -60,8 +60,7 @@ struct Running {
 struct Worker {
     name: String,
     slots: u32,
-    /// `None` for an older version.
-    is_well: Option<bool>,
+    is_well: bool,
     messages: mpsc::Sender<pb::SchedulerMessage>,
     /// Tasks not yet reported as done. Those missing from `State::running` were cancelled or have moved.
     busy: HashSet<u64>,
@@ -145,7 +144,7 @@ impl State {
             return Err(RpcError::Unavailable("the query scheduler is stopping".into()));
         }
         self.last_number += 1;
-        let worker = Worker { name: String::new(), slots: 0, is_well: None, messages, busy: HashSet::new() };
+        let worker = Worker { name: String::new(), slots: 0, is_well: true, messages, busy: HashSet::new() };
         self.workers.insert(self.last_number, worker);
         self.metrics.queriers.set(self.workers.len() as i64);
         Ok(self.last_number)
@@ -156,7 +155,7 @@ impl State {
         if let Some(worker) = self.workers.get_mut(&worker) {
             worker.name = ready.querier;
             worker.slots = ready.slots.min(SLOTS_MAX);
-            worker.is_well = ready.is_well;
+            worker.is_well = ready.is_well != Some(false);
         }
         self.relieve_sick();
         self.dispatch(now);
@@ -288,10 +287,10 @@ impl State {
 
     /// Takes the running tasks of sick queriers back, if a well one is connected. They may hang until their deadline.
     fn relieve_sick(&mut self) {
-        if !self.workers.values().any(|worker| worker.is_serving() && worker.is_well == Some(true)) {
+        if !self.workers.values().any(|worker| worker.is_serving() && worker.is_well) {
             return;
         }
-        let sick = self.workers.iter().filter(|(_, worker)| worker.is_well == Some(false));
+        let sick = self.workers.iter().filter(|(_, worker)| !worker.is_well);
         let tasks: Vec<_> =
             sick.flat_map(|(&id, worker)| worker.busy.iter().map(move |&number| (id, number))).collect();
         for (worker, number) in tasks {

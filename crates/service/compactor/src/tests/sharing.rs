@@ -258,8 +258,7 @@ async fn one_collection_deletes_any_number_of_roots() {
 
 #[test]
 fn everything_has_one_owner_and_without_frames_the_leader_folds() {
-    // The last release announces 1.
-    let rings = rings(&[1, PROTOCOL, 1]);
+    let rings = rings(&[PROTOCOL; 3]);
     let view = RingView::new(&rings, COMPACTOR_RING, NOW_MS, &RingConfig::default());
     for has_frames in [false, true] {
         let shares = ["m0", "m1", "m2", "joining"].map(|id| Division::new(&rings, &view, id, has_frames));
