@@ -39,10 +39,6 @@ pub(crate) enum Failure {
     /// An ingester has dropped a memory section since it offered it, or has failed. The rows are not lost.
     #[error("a memory section cannot be read: {0}")]
     SectionGone(String),
-    /// A merge met variants of a stream whose rows it did not compare, because an ingester of 0.6.1 does not announce
-    /// them.
-    #[error("a retry may be stored under other labels")]
-    Variants,
     /// The task is too large for one querier. Contains its size or shards.
     #[error("too large for one task")]
     TooLarge(TooLarge),
@@ -83,7 +79,7 @@ impl Failure {
             Self::Final { status, .. } => *status >= 500,
             Self::Unreadable(_) | Self::Undecodable(_) | Self::LostRows(_) => true,
             Self::IngesterLost { .. } | Self::SectionGone(_) => true,
-            Self::TooLarge(_) | Self::Variants | Self::Cancelled => false,
+            Self::TooLarge(_) | Self::Cancelled => false,
         }
     }
 

@@ -126,7 +126,6 @@ impl Executor {
             deletions: self.deletions.clone(),
             excluded: HashSet::new(),
             takes_sections: true,
-            expects_variants: false,
             unreadable: Vec::new(),
         };
         let mut section_attempts = SECTION_ATTEMPTS;
@@ -139,12 +138,6 @@ impl Executor {
                 failure = current.out_of_memory() => Err(failure),
             };
             let failure = match result {
-                // Not a fault, and the next attempt cannot fail in this way.
-                Err(Failure::Variants) => {
-                    storage.expects_variants = true;
-                    cost.forget_rows();
-                    continue;
-                }
                 Ok(value) => return Ok(value),
                 Err(Failure::Undecodable(error)) => snapshot::diagnose(&current, error).await,
                 Err(failure) => failure,
@@ -164,7 +157,7 @@ impl Executor {
             let reason = failure.to_string();
             match failure {
                 Failure::IngesterLost { id, .. } => _ = storage.excluded.insert(id),
-                Failure::Unreadable(_) | Failure::SectionGone(_) | Failure::Variants => {}
+                Failure::Unreadable(_) | Failure::SectionGone(_) => {}
                 Failure::Undecodable(_) => {
                     storage.fetcher = Arc::new(self.fetcher.refreshing());
                     // The bad bytes may be those of a memory section.

@@ -91,10 +91,6 @@ impl<Q: IngesterQuery> Snapshot<Q> {
         let mut applied = if query.hides_deleted() { attempt.known_deletions() } else { Vec::new() };
         let mut visible = attempt.visible_rows(applied.clone()).await?;
         query.adapt_to_visibility(&scope, &visible);
-        // The stubs of a retry differ between variants.
-        if attempt.storage.expects_variants {
-            query.require_lines();
-        }
         loop {
             // 1. The ingesters. Each reports its rows and the flushed position of its log in one message.
             let requested = attempt.lost_writers();

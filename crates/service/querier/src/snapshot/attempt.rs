@@ -65,8 +65,6 @@ pub(crate) struct Storage {
     pub(crate) excluded: HashSet<String>,
     /// Whether ingesters may offer memory sections in place of rows. Cleared after [`Failure::SectionGone`].
     pub(crate) takes_sections: bool,
-    /// Whether all ingesters count as having altered streams. Set after [`Failure::Variants`].
-    pub(crate) expects_variants: bool,
     /// Objects on which earlier attempts have failed.
     pub(crate) unreadable: Vec<pb::UnreadableObject>,
 }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use futures::{Stream, StreamExt, TryStreamExt, stream};
-use skald_copies::{Extent, Overlaps, RetryFilter};
+use skald_copies::{Overlaps, RetryFilter};
 use skald_logql::RowCounts;
 use skald_model::{GroupedRows, Labels, Rows, RowsBuilder, Timestamp};
 use skald_planner::Counter;
@@ -21,12 +21,7 @@ use super::{
         prune::{self, SectionPages},
     },
     fetch::{Fetching, Page, ReadAhead, Reading, RowFeed, batches, fetch, in_order},
-    open::{
-        context::ReadContext,
-        ingester_query::Content,
-        recent::{self, RecentRows},
-        section::Section,
-    },
+    open::{context::ReadContext, ingester_query::Content, recent::RecentRows, section::Section},
 };
 use crate::{
     cost::{RowPath, Timer, add},
@@ -127,9 +122,6 @@ impl<C: Consumer> Delivery<C> {
     }
 
     /// Delivers all rows that may have copies, merge by merge. The rows in `memory` have `content`.
-    ///
-    /// # Errors
-    /// [`Failure::Variants`] if the rows in `memory` have variants that their ingester did not announce.
     pub(super) async fn merge_copies(
         &mut self,
         plan: &Plan,
@@ -139,7 +131,6 @@ impl<C: Consumer> Delivery<C> {
         let with_memory = plan.inventory.merged_with_memory();
         let stored_only = plan.inventory.merge_batches(&plan.inventory.merged_times().without(&with_memory));
         for times in std::iter::once(&with_memory).chain(&stored_only) {
-            let is_assumed_plain = recent::is_assumed_plain(&self.context.attempt, &memory);
             // Variants are compared by their lines. The ingesters were asked for lines if their merge has variants.
             let has_variants = !plan.inventory.overlaps.times().intersection(times).is_empty();
             let content = if has_variants && memory.is_empty() { Content::Whole } else { content };
@@ -149,10 +140,8 @@ impl<C: Consumer> Delivery<C> {
             let mut feeds = merged_feeds(&mut fetching, pages);
             feeds.extend(memory.drain(..).map(|rows| fetching.ingester(rows)));
             let overlaps = plan.inventory.overlaps.clone();
-            if is_assumed_plain {
-                self.run(move |outlet| outlet.merge_unannounced(feeds, content, &overlaps)).await?;
-            } else if !feeds.is_empty() {
-                self.run(move |outlet| outlet.merge(feeds, content, &overlaps, |_| {})).await?;
+            if !feeds.is_empty() {
+                self.run(move |outlet| outlet.merge(feeds, content, &overlaps)).await?;
             }
         }
         Ok(())
@@ -240,21 +229,13 @@ pub(super) struct Outlet<'a, C> {
 }
 
 impl<C: Consumer> Outlet<'_, C> {
-    /// Delivers each distinct row of `feeds` once. Rows within `overlaps` must be whole. `inspect` sees the rows before
-    /// the retries in other variants are dropped.
-    pub(super) fn merge(
-        &mut self,
-        feeds: Vec<RowFeed>,
-        content: Content,
-        overlaps: &Overlaps,
-        mut inspect: impl FnMut(&Rows),
-    ) -> Result<(), Failure> {
+    /// Delivers each distinct row of `feeds` once. Rows within `overlaps` must be whole.
+    pub(super) fn merge(&mut self, feeds: Vec<RowFeed>, content: Content, overlaps: &Overlaps) -> Result<(), Failure> {
         let attempt = &self.context.attempt;
         let mut merged = merge(feeds);
         let mut filter = RetryFilter::new(overlaps);
         let mut retries = 0;
         while let Some(rows) = attempt.cost.times.reading(|| merged.next())? {
-            inspect(&rows);
             let merged_rows = rows.len();
             let charged = filter.heap_bytes();
             let rows = filter.keep(rows);
@@ -267,13 +248,6 @@ impl<C: Consumer> Outlet<'_, C> {
             add(&attempt.cost.duplicates, merged.stats().duplicates + retries);
         }
         Ok(())
-    }
-
-    /// Like [`Outlet::merge`], but checks afterwards that the feeds had no variants.
-    fn merge_unannounced(&mut self, feeds: Vec<RowFeed>, content: Content, overlaps: &Overlaps) -> Result<(), Failure> {
-        let mut extents = Vec::new();
-        self.merge(feeds, content, overlaps, |rows| extents.extend(Extent::of_rows(rows)))?;
-        if Overlaps::find(&extents).is_empty() { Ok(()) } else { Err(Failure::Variants) }
     }
 
     /// Delivers the answers of fetched `pages`, which free workers help to compute.

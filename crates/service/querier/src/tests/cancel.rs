@@ -43,7 +43,6 @@ pub(super) fn storage(world: &World) -> Storage {
         deletions: Arc::default(),
         excluded: Default::default(),
         takes_sections: true,
-        expects_variants: false,
         unreadable: Vec::new(),
     }
 }

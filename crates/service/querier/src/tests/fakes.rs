@@ -212,8 +212,8 @@ impl World {
         *self.ingesters[ingester].mode.lock() = Mode::Alive;
     }
 
-    pub(super) fn announce_nothing(&self, ingester: usize) {
-        *self.ingesters[ingester].mode.lock() = Mode::AnnouncesNothing;
+    pub(super) fn refuse_searches(&self, ingester: usize) {
+        *self.ingesters[ingester].mode.lock() = Mode::RefusesSearches;
     }
 
     pub(super) fn hang(&self, ingester: usize) {

@@ -22,7 +22,7 @@ fn tasks() -> [Task; 4] {
     ]
 }
 
-/// Like an older version, the fake gateway ignores floors. Its root has the generation 1.
+/// The fake gateway ignores floors. Its root has the generation 1.
 #[tokio::test]
 async fn no_task_accepts_a_view_below_its_tenants_floor() {
     for (tenant, floor, is_refused) in [("t", 1, false), ("t", 2, true), ("other", 2, false)] {

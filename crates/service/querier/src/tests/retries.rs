@@ -10,7 +10,7 @@ use super::{
     lines, log_task,
     statistics::{ALL, counted, sizes},
 };
-use crate::{error::Failure, exec};
+use crate::exec;
 
 const LINES: usize = 90;
 
@@ -107,9 +107,9 @@ async fn the_shards_of_a_large_query_keep_variants_together() {
     assert_eq!(sum, LINES as f64);
 }
 
-in_both_formats!(one_attempt_is_enough_unless_an_ingester_announces_nothing);
+in_both_formats!(one_attempt_is_enough);
 /// An attempt is not repeated without an executor, so it shows whether the first plan was right.
-async fn one_attempt_is_enough_unless_an_ingester_announces_nothing() {
+async fn one_attempt_is_enough() {
     let end_ns = ALL.end - 1;
     // With the padding, the ingesters' answers are too large to be received before the plan is made.
     for (stages, padding) in [("", 0), ("|= \"line\"", 150_000)] {
@@ -119,16 +119,9 @@ async fn one_attempt_is_enough_unless_an_ingester_announces_nothing() {
             let world = World::new(&all).await;
             let query = format!(r#"sum(count_over_time({{app="a"}} {stages} [4h]))"#);
             let task = pb::MetricTask { query, start_ns: end_ns, end_ns, ..Default::default() };
-            let attempt = async || {
-                let attempt = attempt_with(storage(&world), skald_model::Timestamp(end_ns), 2);
-                exec::metric(&attempt, &task.clone().into()).await.map(|outcome| outcome.series[0].values[0])
-            };
-            assert_eq!(attempt().await, Ok(LINES as f64), "{padding} {altered:?}");
-
-            (0..3).for_each(|ingester| world.announce_nothing(ingester));
-            assert_eq!(attempt().await, if padding > 0 { Err(Failure::Variants) } else { Ok(LINES as f64) });
-            let Outcome::Metric(outcome) = world.run(Task::Metric(task)).await else { panic!("no series") };
-            assert_eq!(outcome.series[0].values[0], LINES as f64);
+            let attempt = attempt_with(storage(&world), skald_model::Timestamp(end_ns), 2);
+            let count = exec::metric(&attempt, &task.into()).await.map(|outcome| outcome.series[0].values[0]);
+            assert_eq!(count, Ok(LINES as f64), "{padding} {altered:?}");
         }
     }
 }

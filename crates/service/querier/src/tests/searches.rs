@@ -82,7 +82,7 @@ async fn without_metadata_a_search_reads_what_a_line_filter_reads() {
 in_both_formats!(copies_are_found_once_even_with_an_ingester_that_lacks_the_stage);
 async fn copies_are_found_once_even_with_an_ingester_that_lacks_the_stage() {
     let world = world(true, mixed_locations).await;
-    (0..3).for_each(|ingester| world.announce_nothing(ingester));
+    (0..3).for_each(|ingester| world.refuse_searches(ingester));
     for (text, expect) in cases() {
         assert_eq!(found(&world, &format!("| search `{text}`")).await.0, expect, "{text}");
     }

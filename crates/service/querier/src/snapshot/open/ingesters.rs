@@ -44,7 +44,7 @@ pub(crate) struct IngesterRows {
     /// Time ranges that contain all of its rows.
     pub(crate) times: TimeSet,
     /// See [`pb::QueryRowsPart::has_altered_streams`].
-    pub(crate) has_altered: Option<bool>,
+    pub(crate) has_altered: bool,
     rest: RpcStream<pb::QueryRowsPart>,
     responder: Arc<Responder>,
 }
@@ -157,7 +157,7 @@ pub(crate) async fn rows(attempt: &Attempt, request: &pb::QueryRows) -> Result<R
         let times = TimeSet::union(first.times.iter().map(|t| (Timestamp(t.from_ns), Timestamp(t.to_ns))));
         let rest = responder.clone().watch(rest);
         by_ingester
-            .push((instance, IngesterRows { has_altered: first.has_altered_streams, first, times, rest, responder }));
+            .push((instance, IngesterRows { has_altered: first.has_altered_streams(), first, times, rest, responder }));
     }
     Ok(Responses { by_ingester, need, quorum, asked })
 }
@@ -193,7 +193,7 @@ pub(crate) async fn bounds(attempt: &Attempt) -> Result<Responses<pb::BoundsResp
     Ok(responses)
 }
 
-/// Returns whether an ingester of 0.6.1 may refuse `query`, for its stages or for its length.
+/// Returns whether an ingester of an earlier release may refuse `query`, for its stages or for its length.
 fn may_be_unknown(query: &str) -> bool {
     const KNOWN_BYTES_MAX: usize = 128 << 10;
     query.len() >= KNOWN_BYTES_MAX || query.contains("| search ") || query.contains("[*]")

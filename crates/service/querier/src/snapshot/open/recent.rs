@@ -19,8 +19,8 @@ pub(crate) struct RecentRows {
     pub(crate) received: VecDeque<Rows>,
     /// The rows that follow, unless all are received.
     pub(crate) rest: Option<BoxStream<'static, Result<Rows, Failure>>>,
-    /// Whether a stream has altered labels, if the ingester has said so.
-    has_altered: Option<bool>,
+    /// Whether a stream has altered labels.
+    has_altered: bool,
 }
 
 /// All that is known of the ingesters' rows before they are merged, besides their times.
@@ -71,17 +71,12 @@ pub(crate) async fn receive(
 }
 
 /// Returns all that a plan can know of `recent`.
-pub(crate) fn known(attempt: &Attempt, recent: &[RecentRows]) -> MemoryRows {
+pub(crate) fn known(recent: &[RecentRows]) -> MemoryRows {
     if recent.iter().all(|rows| rows.rest.is_none()) {
         MemoryRows::Received(recent.iter().flat_map(|rows| rows.received.iter().cloned()).collect())
-    } else if attempt.storage.expects_variants || recent.iter().any(|rows| rows.has_altered == Some(true)) {
+    } else if recent.iter().any(|rows| rows.has_altered) {
         MemoryRows::Altered
     } else {
         MemoryRows::Plain
     }
-}
-
-/// Returns whether `recent` counts as plain only because an ingester has not said otherwise.
-pub(crate) fn is_assumed_plain(attempt: &Attempt, recent: &[RecentRows]) -> bool {
-    recent.iter().any(|rows| rows.has_altered.is_none()) && matches!(known(attempt, recent), MemoryRows::Plain)
 }

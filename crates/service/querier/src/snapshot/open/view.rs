@@ -83,7 +83,6 @@ fn flaw(view: &pb::ViewResponse, need: &CommitVector, floor: u64) -> Result<Opti
     if !covers.covers(need) {
         return Ok(Some("needed"));
     }
-    // A gateway of 0.6.1 ignores the floor.
     let is_below = view.generation.max(view.floor) < floor;
     Ok(is_below.then_some("the tenant's latest delete request or retention cutoff"))
 }

@@ -139,7 +139,7 @@ impl Snapshot<AllRows> {
         loop {
             let room = if self.query.drops_copies() { RECEIVED_BYTES_MAX } else { 0 };
             let recent = recent::receive(&self.context.attempt, take(&mut self.memory), room).await?;
-            self.memory_rows = recent::known(&self.context.attempt, &recent);
+            self.memory_rows = recent::known(&recent);
             self.reads_all = !self.context.scope.page_filter.is_search();
             let all = Portion { times: self.unread.clone(), sections: take(&mut self.unloaded) };
             let mut portions = self.divide(all).await?;

@@ -40,8 +40,8 @@ pub(super) enum Mode {
     PausesMidway(Duration),
     /// Serves queries, but hangs on tails.
     HangsTails,
-    /// Does not say whether it has altered streams, and refuses the stage `search`, like 0.6.1.
-    AnnouncesNothing,
+    /// Refuses the stage `search`, as an earlier release does with a stage that it lacks.
+    RefusesSearches,
 }
 
 pub(super) type Caller = (Option<Arc<str>>, Option<Arc<str>>);
@@ -162,7 +162,7 @@ impl IngesterApi for FakeIngester {
 
     async fn query(&self, request: pb::QueryRows) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
         self.check().await?;
-        if *self.mode.lock() == Mode::AnnouncesNothing && request.query.contains("| search") {
+        if *self.mode.lock() == Mode::RefusesSearches && request.query.contains("| search") {
             return Err(RpcError::Invalid("parse error: syntax error: unexpected STRING".into()));
         }
         *self.last_caller.lock() = (skald_server::current_request_id(), skald_server::current_traceparent());
@@ -180,7 +180,7 @@ impl IngesterApi for FakeIngester {
         let in_shard = rows.streams().filter(|(labels, _)| shard.contains(labels)).flat_map(|(_, range)| range);
         let rows = rows.gather(&in_shard.map(|row| row as u32).collect::<Vec<_>>());
         let has_altered = rows.streams().any(|(labels, _)| demoted::is_altered(labels));
-        let has_altered_streams = (*self.mode.lock() != Mode::AnnouncesNothing).then_some(has_altered);
+        let has_altered_streams = Some(has_altered);
         let rows = if request.lines { rows } else { demoted::stubs(&rows, request.metadata) };
         let times = rows.timestamps.iter().map(|t| pb::TimeStretch { from_ns: *t, to_ns: t + 1 }).collect();
         let need = Some(pb::CommitVector::from(&self.need));

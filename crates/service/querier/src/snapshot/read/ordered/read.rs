@@ -79,7 +79,7 @@ impl OrderedRead {
                                 .filter(|rows| !rows.is_empty())
                                 .map(|rows| RowFeed::Memory(VecDeque::from([rows]))),
                         );
-                        outlet.merge(feeds, Content::Whole, &overlaps, |_| {})
+                        outlet.merge(feeds, Content::Whole, &overlaps)
                     });
                     job.await?;
                 }
