@@ -319,10 +319,7 @@ mod tests {
         let sums = Some(pb::SumsRequest::default());
         check(Task::Streams(task), Message::Streams(pb::Selection { counts: true, sums, ..all.clone() }));
         for (kind, question) in [
-            (
-                SurveyKind::Fields { name: None, limit: 4 },
-                Question::Fields(pb::FieldsRequest { name: None, limit: 4, accepts_sketches: true }),
-            ),
+            (SurveyKind::Fields { name: None, limit: 4 }, Question::Fields(pb::FieldsRequest { name: None, limit: 4 })),
             (SurveyKind::Examples { limit: 4 }, Question::Examples(4)),
             (
                 SurveyKind::Counts { patterns: vec!["p".into()], step_ns: 4 },

@@ -51,8 +51,6 @@ pub(crate) fn build_response(
     let deletions = requests().filter(|delete| !delete.is_applied()).map(deletion);
     pb::ViewResponse {
         deletions: deletions.chain(view.root().cutoffs.get(tenant).copied().map(rows_before)).collect(),
-        // Queriers take the numbers from `finished`.
-        deleted: Vec::new(),
         finished,
         filtered_days: if request.takes_filters { filtered_days(view, &sections) } else { Vec::new() },
         sections: sections.into_iter().map(section_ref).collect(),

@@ -99,9 +99,7 @@ fn freshness(FreshnessTask { range: (from, to), parts }: FreshnessTask) -> pb::F
 fn survey(task: SurveyTask) -> pb::SurveyTask {
     let SurveyTask { query, range: (from, to), bytes_max, kind } = task;
     let question = match kind {
-        SurveyKind::Fields { name, limit } => {
-            Question::Fields(pb::FieldsRequest { name, limit, accepts_sketches: true })
-        }
+        SurveyKind::Fields { name, limit } => Question::Fields(pb::FieldsRequest { name, limit }),
         SurveyKind::Examples { limit } => Question::Examples(limit),
         SurveyKind::Counts { patterns, step_ns } => Question::Counts(pb::CountsRequest { patterns, step_ns }),
     };

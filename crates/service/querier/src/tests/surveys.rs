@@ -65,7 +65,7 @@ fn task(query: &str, kind: Question) -> pb::SurveyTask {
 }
 
 fn fields(name: Option<&str>) -> Question {
-    Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 1000, accepts_sketches: true })
+    Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 1000 })
 }
 
 fn counts(patterns: &[&str]) -> Question {
@@ -115,10 +115,7 @@ async fn typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lin
     };
     let (in_memory, folded) = (at(Location::Memory(0)).await, at(Location::Folded).await);
     for (name, count, values) in [(None, 6, 0), (Some("id"), 1, 2000)] {
-        let task = task(
-            ALL,
-            Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 2000, accepts_sketches: true }),
-        );
+        let task = task(ALL, Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 2000 }));
         let (mut expect, mut found) =
             (run_query(&in_memory, task.clone()).await.fields, run_query(&folded, task).await.fields);
         let of_lines = found.iter().filter(|field| !field.parsers.is_empty());

@@ -34,7 +34,6 @@ pub(crate) async fn fetch(attempt: &Attempt, scope: &Scope, need: &CommitVector)
         labels: scope.expr.matchers.iter().filter_map(label_values).take(LABELS_MAX).collect(),
         unreadable: attempt.storage.unreadable.clone(),
         write_quorum: attempt.storage.cluster.ring.quorum() as u32,
-        reads_kept_frames: true,
         // The copies that stand in for an unreadable object are in no summary.
         takes_windows: scope.takes_windows && attempt.storage.unreadable.is_empty(),
         takes_filters: attempt.storage.fetcher.window_filters.may_exist && scope.page_filter.has_keys,

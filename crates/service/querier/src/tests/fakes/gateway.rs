@@ -100,7 +100,6 @@ impl GatewayApi for FakeGateway {
         let deletions = self.deletions.lock().clone();
         let covers = Some(pb::CommitVector::from(&covers));
         let finished = self.deleted.lock().clone();
-        let deleted = finished.iter().map(|deletion| deletion.number).collect();
         Ok(pb::ViewResponse {
             filtered_days: Vec::from_iter(request.takes_filters.then(|| self.day())),
             sections,
@@ -108,7 +107,6 @@ impl GatewayApi for FakeGateway {
             floor: 0,
             covers,
             deletions,
-            deleted,
             finished,
             skipped: 0,
             is_abridged: faults.abridges && !windows.is_empty(),
