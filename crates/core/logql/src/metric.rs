@@ -27,7 +27,7 @@ pub(crate) use binary::{Side, vector_with_scalar};
 pub use grid::Counted;
 pub(crate) use grid::{Grid, Steps};
 pub(crate) use growth::Growth;
-pub(crate) use identity::{as_hashed, with_identity};
+pub(crate) use identity::with_identity;
 pub(crate) use label_replace::label_replace;
 pub(crate) use label_sets::{LabelEncoder, LabelSets, encoded_pairs, spread};
 pub(crate) use matching::vector_with_vector;

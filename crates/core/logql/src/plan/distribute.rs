@@ -92,8 +92,8 @@ impl Distribution {
     ) -> Result<Option<MergedLeaf>, QueryError> {
         let steps = steps_of(params)?;
         let missing = || QueryError::Internal(format!("the query has no part {leaf}"));
-        let Leaf { merge, kept, .. } = self.leaves.get(leaf).ok_or_else(missing)?;
-        Ok(MergedLeaf::of(*merge, kept.as_deref(), parts, steps))
+        let Leaf { merge, .. } = self.leaves.get(leaf).ok_or_else(missing)?;
+        Ok(MergedLeaf::of(*merge, parts, steps))
     }
 
     /// Computes the query's result from the results of its leaves.

@@ -5,7 +5,7 @@ use hashbrown::HashMap;
 use crate::{
     budget::{Account, Budget},
     eval::{EncodedSeries, millis},
-    metric::{ABSENT, LabelEncoder, LabelSets, SeriesSet, SeriesValues, Steps, Sum, TrimmedValues, as_hashed},
+    metric::{ABSENT, LabelSets, SeriesSet, SeriesValues, Steps, Sum, TrimmedValues},
 };
 
 /// The way the shards' results for one leaf are merged.
@@ -37,21 +37,15 @@ impl MergedLeaf {
     }
 
     /// Merges the shards' results. Returns `None` if a series occurs in two shards and `merge` does not allow that.
-    pub(super) fn of(
-        merge: Merge,
-        kept: Option<&[String]>,
-        parts: Vec<Vec<EncodedSeries>>,
-        steps: Steps,
-    ) -> Option<Self> {
+    pub(super) fn of(merge: Merge, parts: Vec<Vec<EncodedSeries>>, steps: Steps) -> Option<Self> {
         let shards = parts.len();
         let parts: Vec<EncodedSeries> = parts.into_iter().flatten().collect();
-        let (mut labels, mut encoder) = (LabelSets::default(), LabelEncoder::default());
+        let mut labels = LabelSets::default();
         let mut firsts = Vec::new();
         let mut nexts = vec![None; parts.len()];
         for (at, part) in parts.iter().enumerate().rev() {
             skald_job::spend(part.labels.len());
-            let encoded = kept.map_or(&part.labels[..], |kept| as_hashed(&part.labels, kept, &mut encoder));
-            match labels.insert(encoded) {
+            match labels.insert(&part.labels) {
                 (_, true) => firsts.push(at),
                 _ if matches!(merge, Merge::Disjoint | Merge::Unsharded) => return None,
                 (series, false) => nexts[at] = Some(std::mem::replace(&mut firsts[series as usize], at)),

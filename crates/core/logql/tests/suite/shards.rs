@@ -35,14 +35,8 @@ fn params(request: &MetricRequest) -> MetricParams {
     }
 }
 
-/// Evaluates a leaf. A querier of an older release sends all labels, whichever it is asked for.
-fn evaluate_leaf(
-    leaf: &Leaf,
-    is_older: bool,
-    request: &MetricRequest,
-    rows: &[Row],
-) -> Result<Vec<EncodedSeries>, QueryError> {
-    let kept = leaf.kept.as_deref().filter(|_| !is_older);
+fn evaluate_leaf(leaf: &Leaf, request: &MetricRequest, rows: &[Row]) -> Result<Vec<EncodedSeries>, QueryError> {
+    let kept = leaf.kept.as_deref();
     let mut evaluator = MetricEvaluator::of_leaf(&Expr::Metric(leaf.expr.clone()), kept, params(request))?;
     for need in evaluator.needs().to_vec() {
         let rows = selected(rows, &need.selector.matchers, need.needs_lines, need.needs_metadata);
@@ -68,9 +62,9 @@ fn distributed(
         let shard_of = |row: &Row| labels(&row.stream).hash64() as usize % shards;
         let shard = |shard: usize| {
             let rows: Vec<Row> = rows.iter().filter(|row| shard_of(row) == shard).cloned().collect();
-            evaluate_leaf(leaf, shard == 1, request, &rows)
+            evaluate_leaf(leaf, request, &rows)
         };
-        let whole = || Ok::<_, QueryError>(vec![evaluate_leaf(leaf, false, request, rows)?]);
+        let whole = || Ok::<_, QueryError>(vec![evaluate_leaf(leaf, request, rows)?]);
         let parts =
             if leaf.merge == Merge::Unsharded { whole()? } else { (0..shards).map(shard).collect::<Result<_, _>>()? };
         let answer = match distribution.merge(i, &params(request), parts)? {
