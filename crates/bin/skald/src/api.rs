@@ -97,7 +97,7 @@ mod tests {
         let document: Value = serde_json::from_str(&DOCUMENT).expect("JSON");
         let paths = document["paths"].as_object().expect("paths");
         for (path, item) in paths {
-            let enforced = skald_access::Need::of(path, true).map(skald_access::Need::name);
+            let enforced = skald_access::Requirement::of(path, true).map(skald_access::Requirement::name);
             assert!(enforced.is_some() && enforced == item["x-needs"].as_str(), "{path} needs {enforced:?}");
         }
         let routes = skald_access::ROUTES.iter().map(|(route, _)| *route);

@@ -11,7 +11,7 @@ use skald_config::Role;
 use skald_model::Timestamp;
 use skald_server::{Lifecycle, Metrics, Mount};
 
-use crate::{shared::Shared, store_check::Needs};
+use crate::{shared::Shared, store_check::Operations};
 
 /// A process under construction: the shared resources, and the routes added by roles.
 pub struct Process {
@@ -56,7 +56,7 @@ impl Process {
     /// The bucket, checked for the needs of this process's roles.
     pub(crate) async fn store(&self) -> Result<Arc<dyn BlobStore>> {
         // A process with peers may share the bucket with other writers.
-        let needs = Needs::of(&self.roles, !self.shared.config.is_standalone());
+        let needs = Operations::of(&self.roles, !self.shared.config.is_standalone());
         self.shared.store(needs, &self.lifecycle).await
     }
 

@@ -31,7 +31,7 @@ use crate::{
     identity::Identity,
     peers::Peers,
     secrets,
-    store_check::{self, FatalError, Needs, StoreHealth},
+    store_check::{self, FatalError, Operations, StoreHealth},
 };
 
 /// Names of all rings.
@@ -163,7 +163,11 @@ impl Shared {
     }
 
     /// The bucket. The first call opens and checks it; see `store_check`.
-    pub(crate) async fn store(self: &Arc<Self>, needs: Needs, lifecycle: &Lifecycle) -> Result<Arc<dyn BlobStore>> {
+    pub(crate) async fn store(
+        self: &Arc<Self>,
+        needs: Operations,
+        lifecycle: &Lifecycle,
+    ) -> Result<Arc<dyn BlobStore>> {
         let open = || async {
             let config = Arc::clone(&self.config);
             let store = blocking(move || skald_storage::open(&config.storage_config))

@@ -46,7 +46,7 @@ pub(crate) type FatalError = Arc<OnceLock<String>>;
 
 /// Operations that a process performs on the bucket.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Needs {
+pub(crate) struct Operations {
     writes: bool,
     reads: bool,
     deletes: bool,
@@ -54,7 +54,7 @@ pub(crate) struct Needs {
     other_writers: bool,
 }
 
-impl Needs {
+impl Operations {
     /// The needs of a process with these roles.
     pub(crate) fn of(roles: &[Role], other_writers: bool) -> Self {
         let any = |some: &[Role]| some.iter().any(|role| roles.contains(role));
@@ -123,7 +123,7 @@ fn readiness(state: &State) -> Result<(), String> {
 /// If the store is unsuitable. If that is found only later, `fatal_error` is set and the process is stopped.
 pub(crate) async fn check(
     store: Arc<dyn BlobStore>,
-    needs: Needs,
+    needs: Operations,
     health: Arc<StoreHealth>,
     lifecycle: &Lifecycle,
     fatal_error: &FatalError,
@@ -153,7 +153,7 @@ pub(crate) async fn check(
 /// Watches one store.
 struct Watch {
     store: Arc<dyn BlobStore>,
-    needs: Needs,
+    needs: Operations,
     health: Arc<StoreHealth>,
     /// True once the store has passed the full probe.
     verified: bool,
@@ -318,7 +318,7 @@ mod tests {
         let (store, health, lifecycle, fatal_error) = process();
         store.reject_next(u64::MAX);
         let watched =
-            check(store.clone(), Needs::of(&Role::ALL, true), health, &lifecycle, &fatal_error).await.unwrap();
+            check(store.clone(), Operations::of(&Role::ALL, true), health, &lifecycle, &fatal_error).await.unwrap();
         assert!(lifecycle.ready().unwrap_err().contains("Object store not ready: "), "{:?}", lifecycle.ready());
         sleep(Duration::from_secs(60)).await;
         assert!(lifecycle.ready().is_err() && !lifecycle.is_stopping() && fatal_error.get().is_none());
@@ -351,7 +351,7 @@ mod tests {
         ];
         for (name, fault, works) in cases {
             let (store, health, lifecycle, fatal_error) = process();
-            let needs = Needs::of(&Role::ALL, true);
+            let needs = Operations::of(&Role::ALL, true);
             let watched = check(store.clone(), needs, health.clone(), &lifecycle, &fatal_error).await.unwrap();
             let found = || [health.reads.works(), health.writes.works()];
             assert_eq!(found(), [true; 2], "{name}");
@@ -376,15 +376,17 @@ mod tests {
     async fn an_unfinished_restore_stops_the_start() {
         let (store, health, lifecycle, fatal_error) = process();
         store.put(RESTORE_KEY, "id".into()).await.unwrap();
-        let error =
-            check(store.clone(), Needs::of(&Role::ALL, true), health, &lifecycle, &fatal_error).await.err().unwrap();
+        let error = check(store.clone(), Operations::of(&Role::ALL, true), health, &lifecycle, &fatal_error)
+            .await
+            .err()
+            .unwrap();
         assert!(error.to_string().contains("skaldctl backup restore"), "{error}");
     }
 
     #[tokio::test]
     async fn memory_store_is_accepted_and_left_empty() {
         let (store, health, lifecycle, fatal_error) = process();
-        check(store.clone(), Needs::of(&Role::ALL, true), health, &lifecycle, &fatal_error).await.unwrap();
+        check(store.clone(), Operations::of(&Role::ALL, true), health, &lifecycle, &fatal_error).await.unwrap();
         assert_eq!(lifecycle.ready(), Ok(()));
         assert!(store.list("", None, 1).await.unwrap().is_empty());
     }

@@ -2,7 +2,7 @@
 //!
 //! - [`Users`]: the users file. [`PasswordHash`] and [`TokenHash`] are the secrets in it.
 //! - [`jwt`]: tokens of an identity provider. [`Users::with_identity`] adds the file's entries to their claims.
-//! - [`Need`]: the right that each route requires. [`User::authorize`] authorizes a request.
+//! - [`Requirement`]: the right that each route requires. [`User::authorize`] authorizes a request.
 //! - [`Bound`]: the matchers that become part of every selector of a user.
 //! - [`Excerpt`]: bounded values for the audit log.
 //! - [`Browser`]: detection of cross-site requests.
@@ -30,7 +30,7 @@ pub use excerpt::Excerpt;
 pub use file::Users;
 pub use identity::Identity;
 pub use rights::Right;
-pub use routes::{Need, ROUTES};
+pub use routes::{ROUTES, Requirement};
 pub use secret::{Digest, Fingerprints, PASSWORD_BYTES_MAX, PasswordHash, TokenHash, new_token};
 pub use selectors::ANY_TENANT;
 pub use user::{AccessError, User};

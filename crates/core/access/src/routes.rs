@@ -2,9 +2,9 @@
 
 use crate::Right;
 
-/// Requirement for using a route.
+/// The condition for using a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Need {
+pub enum Requirement {
     /// No login.
     Nothing,
     /// A login, with any rights.
@@ -15,13 +15,13 @@ pub enum Need {
     Ruler,
 }
 
-const PUSH: Need = Need::Right(Right::Push);
-const QUERY: Need = Need::Right(Right::Query);
-const RULES: Need = Need::Right(Right::Rules);
-const OPERATE: Need = Need::Right(Right::Operate);
+const PUSH: Requirement = Requirement::Right(Right::Push);
+const QUERY: Requirement = Requirement::Right(Right::Query);
+const RULES: Requirement = Requirement::Right(Right::Rules);
+const OPERATE: Requirement = Requirement::Right(Right::Operate);
 
 /// Every route pattern of the router, without `server.http_path_prefix`.
-pub const ROUTES: &[(&str, Need)] = &[
+pub const ROUTES: &[(&str, Requirement)] = &[
     ("/loki/api/v1/push", PUSH),
     ("/api/prom/push", PUSH),
     ("/otlp/v1/logs", PUSH),
@@ -84,9 +84,9 @@ pub const ROUTES: &[(&str, Need)] = &[
     ("/api/prom/rules/{namespace}/{group}", RULES),
     ("/prometheus/api/v1/rules", RULES),
     ("/prometheus/api/v1/alerts", RULES),
-    ("/ruler/groups", Need::Ruler),
-    ("/ruler/checkpoint", Need::Ruler),
-    ("/loki/api/v1/delete", Need::Right(Right::Delete)),
+    ("/ruler/groups", Requirement::Ruler),
+    ("/ruler/checkpoint", Requirement::Ruler),
+    ("/loki/api/v1/delete", Requirement::Right(Right::Delete)),
     ("/flush", OPERATE),
     ("/flush/tenant", OPERATE),
     ("/ingester/shutdown", OPERATE),
@@ -108,20 +108,20 @@ pub const ROUTES: &[(&str, Need)] = &[
     ("/status", OPERATE),
     ("/services", OPERATE),
     ("/config", OPERATE),
-    ("/metrics", Need::Right(Right::Metrics)),
+    ("/metrics", Requirement::Right(Right::Metrics)),
     ("/log_level", OPERATE),
-    ("/loki/api/v1/whoami", Need::Login),
-    ("/loki/api/v1/format_query", Need::Login),
-    ("/loki/api/v1/status/buildinfo", Need::Login),
-    ("/loki/api/v1/status/notices", Need::Login),
-    ("/openapi.json", Need::Login),
-    ("/ready", Need::Nothing),
-    ("/.well-known/oauth-protected-resource", Need::Nothing),
-    ("/.well-known/oauth-protected-resource/mcp", Need::Nothing),
-    ("/assets/{*path}", Need::Nothing),
+    ("/loki/api/v1/whoami", Requirement::Login),
+    ("/loki/api/v1/format_query", Requirement::Login),
+    ("/loki/api/v1/status/buildinfo", Requirement::Login),
+    ("/loki/api/v1/status/notices", Requirement::Login),
+    ("/openapi.json", Requirement::Login),
+    ("/ready", Requirement::Nothing),
+    ("/.well-known/oauth-protected-resource", Requirement::Nothing),
+    ("/.well-known/oauth-protected-resource/mcp", Requirement::Nothing),
+    ("/assets/{*path}", Requirement::Nothing),
 ];
 
-impl Need {
+impl Requirement {
     /// Returns the requirement of `route`. `/` is the search page if `has_page`, and the list of status pages
     /// otherwise.
     pub fn of(route: &str, has_page: bool) -> Option<Self> {

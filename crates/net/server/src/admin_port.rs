@@ -12,7 +12,7 @@ use axum::{
     response::{IntoResponse, Redirect, Response},
 };
 use http::StatusCode;
-use skald_access::{Need, Right};
+use skald_access::{Requirement, Right};
 use skald_config::ServerConfig;
 
 use crate::{Addresses, ApiError};
@@ -50,13 +50,14 @@ pub(crate) async fn middleware(State(routing): State<PortRouting>, request: Requ
     };
     let route = path.as_str().strip_prefix(&*routing.prefix).unwrap_or(path.as_str());
     let is_admin = request.extensions().get::<OnAdminPort>().is_some();
-    let text = match (Need::of(route, routing.has_page), is_admin) {
+    let text = match (Requirement::of(route, routing.has_page), is_admin) {
         // The search page could not run queries on the admin port.
         (_, true) if matches!(route, "" | "/") => {
             return Redirect::temporary(&format!("{}/status", routing.prefix)).into_response();
         }
-        (Some(Need::Nothing | Need::Login), _) | (Some(Need::Right(Right::Operate | Right::Metrics)), true) => None,
-        (Some(Need::Right(Right::Operate | Right::Metrics)) | None, false) => {
+        (Some(Requirement::Nothing | Requirement::Login), _)
+        | (Some(Requirement::Right(Right::Operate | Right::Metrics)), true) => None,
+        (Some(Requirement::Right(Right::Operate | Right::Metrics)) | None, false) => {
             Some("this path is at server.admin_listen_port")
         }
         (_, true) => Some("this port is for operators; the path is at server.http_listen_port"),

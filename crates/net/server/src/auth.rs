@@ -27,7 +27,7 @@ use axum::{
 };
 use http::{HeaderMap, StatusCode, request::Parts};
 use serde_json::{Map, Value, json};
-use skald_access::{AccessError, Browser, Need, Right, User};
+use skald_access::{AccessError, Browser, Requirement, Right, User};
 
 pub use audit::{Audit, AuditLine};
 pub use lease::{Lease, Revoked};
@@ -63,10 +63,10 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
     let matched = parts.extensions.get::<MatchedPath>().cloned();
     let route = matched.as_ref().map(|path| path.as_str().strip_prefix(&*guard.prefix).unwrap_or(path.as_str()));
     // An unmatched path needs only a login. Its response is 404, or 503 during startup.
-    let Some(need) = route.map_or(Some(Need::Login), |route| Need::of(route, guard.has_page)) else {
+    let Some(need) = route.map_or(Some(Requirement::Login), |route| Requirement::of(route, guard.has_page)) else {
         return forbidden("no right is stated for this route, so no user has it").into_response();
     };
-    if need == Need::Nothing {
+    if need == Requirement::Nothing {
         return next.run(Request::from_parts(parts, body)).await;
     }
     let need = if parts.method.is_safe() { need.for_reading() } else { need };
@@ -88,7 +88,7 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
     let response = match grant {
         Ok(grant) => {
             parts.extensions.insert(Arc::clone(&login.user));
-            if let (Need::Right(Right::Query), Grant::Tenants(reach)) = (need, &grant) {
+            if let (Requirement::Right(Right::Query), Grant::Tenants(reach)) = (need, &grant) {
                 parts.extensions.insert(Lease::new(Arc::clone(logins), login, reach.clone()));
             }
             parts.extensions.insert(grant);
@@ -110,13 +110,13 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
 }
 
 impl Guard {
-    fn grant(&self, login: &Login, need: Need, headers: &HeaderMap) -> Result<Grant, ApiError> {
+    fn grant(&self, login: &Login, need: Requirement, headers: &HeaderMap) -> Result<Grant, ApiError> {
         let granted = match need {
-            Need::Nothing | Need::Login => Ok(Grant::Nothing),
-            Need::Ruler if login.is_ruler() => Ok(Grant::Cluster),
-            Need::Ruler => return Err(forbidden("only the rulers of this cluster may ask this")),
-            Need::Right(right) if right.is_cluster_wide() => login.user.require(right).map(|()| Grant::Cluster),
-            Need::Right(right) => login.user.authorize(right, self.tenants.named(headers)?).map(Grant::Tenants),
+            Requirement::Nothing | Requirement::Login => Ok(Grant::Nothing),
+            Requirement::Ruler if login.is_ruler() => Ok(Grant::Cluster),
+            Requirement::Ruler => return Err(forbidden("only the rulers of this cluster may ask this")),
+            Requirement::Right(right) if right.is_cluster_wide() => login.user.require(right).map(|()| Grant::Cluster),
+            Requirement::Right(right) => login.user.authorize(right, self.tenants.named(headers)?).map(Grant::Tenants),
         };
         granted.map_err(|refusal| match refusal {
             // Clients recognize a missing tenant by Loki's status code and message prefix.

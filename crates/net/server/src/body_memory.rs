@@ -20,7 +20,7 @@ use axum::{
 };
 use bytes::Bytes;
 use http_body::{Body as _, Frame, SizeHint};
-use skald_access::{Need, Right, User};
+use skald_access::{Requirement, Right, User};
 use skald_memory::{Memory, Owner, Part, Share, Shortage};
 
 use crate::{
@@ -54,14 +54,14 @@ impl BodyMemory {
 /// Middleware for the requests of external clients, after their login.
 pub(crate) async fn external(State(state): State<BodyMemory>, request: Request, next: Next) -> Response {
     let path = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
-    let need = path.map(|path| Need::of(path.strip_prefix(&*state.prefix).unwrap_or(path), true));
+    let need = path.map(|path| Requirement::of(path.strip_prefix(&*state.prefix).unwrap_or(path), true));
     // These routes read no body, and anybody may call them.
-    if matches!(need, None | Some(Some(Need::Nothing))) {
+    if matches!(need, None | Some(Some(Requirement::Nothing))) {
         return next.run(request).await;
     }
     let owner = state.owner(&request);
     set_owner(&request, owner);
-    if need.flatten() == Some(Need::Right(Right::Push)) || request.body().is_end_stream() {
+    if need.flatten() == Some(Requirement::Right(Right::Push)) || request.body().is_end_stream() {
         return next.run(request).await;
     }
     // The handler keeps the parsed form after it has dropped the body.

@@ -8,7 +8,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use http::HeaderMap;
-use skald_access::{Need, Right};
+use skald_access::{Requirement, Right};
 
 use crate::preamble::{LONG_URL, URL_BYTES_MAX, url_too_long};
 
@@ -30,6 +30,6 @@ pub(crate) async fn middleware(State(prefix): State<Arc<str>>, request: Request,
 }
 
 fn reads_forms(route: &str) -> bool {
-    let is_query = Need::of(route, false) == Some(Need::Right(Right::Query));
+    let is_query = Requirement::of(route, false) == Some(Requirement::Right(Right::Query));
     is_query && !route.ends_with("/tail") || route.ends_with("/format_query")
 }

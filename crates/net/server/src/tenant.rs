@@ -23,7 +23,7 @@ const TENANTS_MAX: usize = 100;
 const MULTIPLE_IDS: &str = "multiple org IDs present";
 
 /// Sorted tenants, each with the bound on the streams that the request may see.
-type Reach = Vec<(TenantId, Bound)>;
+type TenantBounds = Vec<(TenantId, Bound)>;
 
 /// The tenants that an authenticated request may access.
 #[derive(Clone, Debug)]
@@ -31,7 +31,7 @@ pub(crate) enum Grant {
     /// No tenant. The route needs only a login.
     Nothing,
     /// The listed tenants.
-    Tenants(Reach),
+    Tenants(TenantBounds),
     /// Any tenant named in the header.
     Cluster,
 }
@@ -85,14 +85,14 @@ impl TenantPolicy {
     }
 
     /// The tenants that the request may access. Never empty.
-    fn reach(&self, grant: Option<&Grant>, headers: &HeaderMap) -> Result<Reach, ApiError> {
+    fn reach(&self, grant: Option<&Grant>, headers: &HeaderMap) -> Result<TenantBounds, ApiError> {
         match grant {
             Some(Grant::Tenants(reach)) => return Ok(reach.clone()),
             Some(Grant::Cluster) => {}
             None if !self.has_users => {}
             None | Some(Grant::Nothing) => return Err(forbidden("the right of this route reaches no tenant")),
         }
-        let reach: Reach = self.named(headers)?.into_iter().map(|tenant| (tenant, Bound::default())).collect();
+        let reach: TenantBounds = self.named(headers)?.into_iter().map(|tenant| (tenant, Bound::default())).collect();
         if reach.is_empty() { Err(ApiError::no_org_id()) } else { Ok(reach) }
     }
 }
@@ -112,7 +112,7 @@ fn forbidden(text: &'static str) -> ApiError {
     ApiError::push(StatusCode::FORBIDDEN, text)
 }
 
-fn single(reach: Reach) -> Result<(TenantId, Bound), ApiError> {
+fn single(reach: TenantBounds) -> Result<(TenantId, Bound), ApiError> {
     let [only] = <[_; 1]>::try_from(reach).map_err(|_| bad_request(MULTIPLE_IDS))?;
     Ok(only)
 }

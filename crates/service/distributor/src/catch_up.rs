@@ -1,6 +1,6 @@
 //! Catch-up: a push with backlog waits for its turn instead of being rejected.
 //!
-//! It first waits for its tenant's catch-up rate in [`BacklogQueues`], then for room in the [`Window`], which follows
+//! It first waits for its tenant's catch-up rate in [`BacklogQueues`], then for room in the [`CongestionWindow`], which follows
 //! the latency of the ingesters. A push that cannot wait is deferred with a retryable error.
 
 mod window;
@@ -15,7 +15,7 @@ use skald_model::{TenantId, Timestamp};
 use skald_runtime::Clock;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use self::window::{Permit, Window};
+use self::window::{CongestionWindow, Permit};
 use crate::metrics::Metrics;
 
 /// Limit on the bytes of waiting pushes. They also use at most an eighth of the memory budget, which is a third of the
@@ -28,7 +28,7 @@ const WAIT_MAX: Duration = BacklogQueues::WAIT_MAX.saturating_add(Duration::from
 /// The waiting backlog of all tenants.
 pub(crate) struct CatchUp {
     queues: Arc<Mutex<BacklogQueues>>,
-    window: Window,
+    window: CongestionWindow,
     clock: Clock,
     metrics: Arc<Metrics>,
 }
@@ -46,7 +46,7 @@ impl CatchUp {
     /// Creates empty queues for at most `pushes_max` pushes.
     pub(crate) fn new(pushes_max: usize, memory: &Memory, clock: Clock, metrics: Arc<Metrics>) -> Self {
         let queues = BacklogQueues::new(pushes_max as u64, WAITING_BYTES_MAX.min(memory.limit() / 8));
-        Self { queues: Arc::new(Mutex::new(queues)), window: Window::default(), clock, metrics }
+        Self { queues: Arc::new(Mutex::new(queues)), window: CongestionWindow::default(), clock, metrics }
     }
 
     /// Reserves a place for `backlog` at the tenant's `rate` (bytes per second) and `burst` (bytes).

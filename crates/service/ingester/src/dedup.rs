@@ -18,7 +18,7 @@ const PUSHES_MAX: usize = 1 << 16;
 type Key = (u64, u64);
 
 #[derive(Default)]
-struct Window {
+struct Keys {
     stored: HashSet<Key>,
     order: VecDeque<Key>,
 }
@@ -26,7 +26,7 @@ struct Window {
 /// Ids of recently stored pushes. Thread-safe.
 #[derive(Default)]
 pub(crate) struct RecentPushes {
-    window: Mutex<Window>,
+    keys: Mutex<Keys>,
     hasher: RandomState,
 }
 
@@ -34,21 +34,21 @@ impl RecentPushes {
     /// Returns true if the push is in the window.
     pub(crate) fn contains(&self, tenant: &TenantId, id: &BatchId) -> bool {
         let key = self.key(tenant, id);
-        self.window.lock().stored.contains(&key)
+        self.keys.lock().stored.contains(&key)
     }
 
     /// Records a push. All of its streams must be durable.
     pub(crate) fn add(&self, tenant: &TenantId, id: &BatchId) {
         let key = self.key(tenant, id);
-        let mut window = self.window.lock();
-        if !window.stored.insert(key) {
+        let mut keys = self.keys.lock();
+        if !keys.stored.insert(key) {
             return;
         }
-        window.order.push_back(key);
-        if window.order.len() > PUSHES_MAX
-            && let Some(oldest) = window.order.pop_front()
+        keys.order.push_back(key);
+        if keys.order.len() > PUSHES_MAX
+            && let Some(oldest) = keys.order.pop_front()
         {
-            window.stored.remove(&oldest);
+            keys.stored.remove(&oldest);
         }
     }
 

@@ -19,7 +19,7 @@ mod reconcile;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use skald_catalog::{Catalog, CatalogError, CommitOutcome, LogObject, LogWriter, Verdict};
+use skald_catalog::{Catalog, CatalogError, CommitOutcome, Correction, LogObject, LogWriter};
 use skald_disk::Disk;
 use skald_gossip::{Gossip, Lifecycler};
 use skald_runtime::{Backoff, Clock, blocking};
@@ -85,7 +85,7 @@ enum StepError {
 enum Step {
     /// The object is in the bucket. Has its stored directory, unless that is unknown.
     Commit(Arc<FlushFile>, Option<Directory>),
-    Apply(Verdict),
+    Apply(Correction),
     Nothing,
 }
 
@@ -105,7 +105,7 @@ impl Flusher {
             let Some(step) = self.stop.run_until_cancelled(self.exchange(&mut log, file)).await else { return };
             let done = match step {
                 Ok(Step::Commit(file, stored)) => self.commit(file, stored).await,
-                Ok(Step::Apply(verdict)) => self.apply(verdict).await.map_err(StepError::from),
+                Ok(Step::Apply(correction)) => self.apply(correction).await.map_err(StepError::from),
                 Ok(Step::Nothing) => Ok(()),
                 Err(error) => Err(error),
             };
@@ -135,17 +135,17 @@ impl Flusher {
     /// Uploads `file`. Checks the volume instead if there is no file, or a check or a loss is outstanding.
     async fn exchange(&self, log: &mut LogWriter, file: Option<Arc<FlushFile>>) -> Result<Step, StepError> {
         let volume = self.volume().await;
-        let verdict = match file.filter(|_| self.integrity.is_settled()) {
+        let correction = match file.filter(|_| self.integrity.is_settled()) {
             Some(file) => match log.commit(&volume, file.flush_id, &file.directory, file.body()).await? {
                 CommitOutcome::Committed => return Ok(Step::Commit(file.clone(), Some(file.directory.clone()))),
                 CommitOutcome::Found => return Ok(Step::Commit(file.clone(), self.stored_directory(&file).await)),
-                CommitOutcome::Refused(verdict) => Some(verdict),
+                CommitOutcome::Refused(correction) => Some(correction),
             },
             None => log.probe(&volume).await?,
         };
-        if let Some(verdict) = verdict {
-            self.report_verdict(&volume, &verdict).await?;
-            return Ok(Step::Apply(verdict));
+        if let Some(correction) = correction {
+            self.report_correction(&volume, &correction).await?;
+            return Ok(Step::Apply(correction));
         }
         self.lifecycler.set_last_seq(volume.committed);
         self.integrity.set_check(Check::Passed);

@@ -22,7 +22,7 @@ use tokio::{
 use crate::response::error_chain;
 use answer::Answer;
 use connections::Connections;
-use reach::Reach;
+use reach::Reachability;
 
 /// Maximum number of concurrent queries that are not yet [`SLOW`]. Rulers share the frontends with interactive users.
 const QUERIES_MAX: usize = 32;
@@ -95,7 +95,7 @@ impl Query<'_> {
 pub(crate) struct Frontend {
     connections: Connections,
     permits: Semaphore,
-    reach: Reach,
+    reach: Reachability,
     url: String,
     token: http::HeaderValue,
 }
@@ -107,7 +107,7 @@ impl Frontend {
         Ok(Self {
             connections: Connections::new(dialer)?,
             permits: Semaphore::new(QUERIES_MAX),
-            reach: Reach::default(),
+            reach: Reachability::default(),
             url,
             token,
         })

@@ -84,7 +84,7 @@ pub use gc::{GRACE, Garbage, References, RootAge, oldest_kept};
 pub use keys::{SHARD_ZERO, Shard};
 pub use log::{FlushBody, FlushOutcome};
 pub use log_damage::{LogRead, MISSING, MISSING_OBJECTS_MAX, damage_cause};
-pub use log_writer::{Bucket, CommitOutcome, Gap, LogEnd, LogWriter, Verdict, Volume};
+pub use log_writer::{Bucket, CommitOutcome, Correction, Gap, LogEnd, LogWriter, Volume};
 pub use loss::{Extent, LossRecord, LossState, LossSubject, replicas_cover};
 pub use mend::{Flaw, FlawKind};
 pub use outline::Registration;

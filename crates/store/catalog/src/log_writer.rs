@@ -7,10 +7,10 @@
 //! - A check found the position unconsumed less than half the grace period ago, so it cannot have been collected.
 //! - The previous object still exists, so the bucket was not put back.
 //!
-//! Otherwise the writer checks again. `inventory` reads a log, and `verdict` compares it with the volume.
+//! Otherwise the writer checks again. `inventory` reads a log, and `correction` compares it with the volume.
 
+mod correction;
 mod inventory;
-mod verdict;
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use skald_model::{LogPosition, SegmentFormat, Writer};
 use skald_runtime::MonotonicClock;
 use skald_segment::Directory;
 
-pub use verdict::{Bucket, Gap, LogEnd, Verdict, Volume};
+pub use correction::{Bucket, Correction, Gap, LogEnd, Volume};
 
 use crate::{
     client::Catalog,
@@ -42,8 +42,8 @@ pub enum CommitOutcome {
     Committed,
     /// Like `Committed`, but the object is that of an earlier attempt, and may have another directory.
     Found,
-    /// The volume must keep the rows and apply the verdict before the next attempt.
-    Refused(Verdict),
+    /// The volume must keep the rows and apply the correction before the next attempt.
+    Refused(Correction),
 }
 
 /// Commits the flushes of one volume, for the lifetime of one process.
@@ -124,7 +124,7 @@ impl LogWriter {
     ///
     /// # Errors
     /// [`CatalogError::ForeignVolume`], in which case nothing was written, or a failure of the bucket.
-    pub async fn check(&mut self, volume: &Volume) -> Result<Verdict, CatalogError> {
+    pub async fn check(&mut self, volume: &Volume) -> Result<Correction, CatalogError> {
         self.agreement = None;
         self.registration = None;
         let checked_at = self.clock.now();
@@ -139,13 +139,13 @@ impl LogWriter {
         if !self.lacks_objects {
             self.generation = Some(inventory.root.generation);
         }
-        let verdict = Verdict::new(bucket, volume, self.wal_end, &inventory, was_restored);
-        if !verdict.changes(volume) {
+        let correction = Correction::new(bucket, volume, self.wal_end, &inventory, was_restored);
+        if !correction.changes(volume) {
             let anchor = inventory.newest_key().unwrap_or_else(|| keys::writer_key(&volume.writer));
             let watermark = inventory.logs.last().and_then(|log| log.watermark);
             self.agreement = Some(Agreement { writer: volume.writer.clone(), checked_at, anchor, cluster, watermark });
         }
-        Ok(verdict)
+        Ok(correction)
     }
 
     /// Creates the object after `volume.committed` from `body`, whose footer has `flush_id` and `directory`.
@@ -162,9 +162,9 @@ impl LogWriter {
         // Garbage collection deletes a log's objects in order, so only the previous one shows that it has not passed.
         let previous = keys::log_key(&volume.writer, volume.committed);
         if self.anchor(volume) != Some(previous.as_str())
-            && let Some(verdict) = self.changes(volume).await?
+            && let Some(correction) = self.changes(volume).await?
         {
-            return Ok(CommitOutcome::Refused(verdict));
+            return Ok(CommitOutcome::Refused(correction));
         }
         let seq = volume.committed + 1;
         let key = keys::log_key(&volume.writer, seq);
@@ -176,8 +176,8 @@ impl LogWriter {
         let created = created.inspect_err(|_| self.agreement = None)?;
         let is_own = created != FlushOutcome::Fenced;
         if !is_own || !self.still_agrees(volume).await? {
-            if let Some(verdict) = self.changes(volume).await? {
-                return Ok(CommitOutcome::Refused(verdict));
+            if let Some(correction) = self.changes(volume).await? {
+                return Ok(CommitOutcome::Refused(correction));
             }
             if !is_own || self.metadata(&key).await?.is_none() {
                 return Err(CatalogError::Unsettled { key });
@@ -191,18 +191,18 @@ impl LogWriter {
         Ok(if created == FlushOutcome::Found { CommitOutcome::Found } else { CommitOutcome::Committed })
     }
 
-    /// Checks an idle log, usually with one request. Returns a verdict if the volume must change.
+    /// Checks an idle log, usually with one request. Returns a correction if the volume must change.
     ///
     /// # Errors
     /// As for [`Self::check`].
-    pub async fn probe(&mut self, volume: &Volume) -> Result<Option<Verdict>, CatalogError> {
+    pub async fn probe(&mut self, volume: &Volume) -> Result<Option<Correction>, CatalogError> {
         if !self.lacks_objects && self.still_agrees(volume).await? {
             return Ok(None);
         }
         self.changes(volume).await
     }
 
-    /// Brings the watermark record up to date, after a probe without a verdict. Writes a new `wal_position` at most
+    /// Brings the watermark record up to date, after a probe without a correction. Writes a new `wal_position` at most
     /// once a minute.
     ///
     /// # Errors
@@ -235,9 +235,9 @@ impl LogWriter {
         Ok(true)
     }
 
-    async fn changes(&mut self, volume: &Volume) -> Result<Option<Verdict>, CatalogError> {
-        let verdict = self.check(volume).await?;
-        Ok(verdict.changes(volume).then_some(verdict))
+    async fn changes(&mut self, volume: &Volume) -> Result<Option<Correction>, CatalogError> {
+        let correction = self.check(volume).await?;
+        Ok(correction.changes(volume).then_some(correction))
     }
 
     /// The anchor of the last agreement, unless that is too old or about another log.

@@ -18,10 +18,10 @@ pub(crate) struct StoreHealth {
 
 /// The state of one kind of requests.
 #[derive(Default)]
-pub(crate) struct Access(Mutex<Verdict>);
+pub(crate) struct Access(Mutex<Probed>);
 
 #[derive(Clone, Copy, Default)]
-enum Verdict {
+enum Probed {
     #[default]
     NeverPassed,
     Passed,
@@ -37,9 +37,9 @@ impl Access {
     /// Like [`Access::works`], but also true during the first `grace` of an outage.
     pub(crate) fn worked_within(&self, grace: Duration) -> bool {
         match *self.0.lock() {
-            Verdict::NeverPassed => false,
-            Verdict::Passed => true,
-            Verdict::FailingSince(since) => since.elapsed() < grace,
+            Probed::NeverPassed => false,
+            Probed::Passed => true,
+            Probed::FailingSince(since) => since.elapsed() < grace,
         }
     }
 
@@ -56,14 +56,14 @@ impl Access {
     }
 
     fn record(&self, has_passed: bool) {
-        let mut verdict = self.0.lock();
-        match (*verdict, has_passed) {
-            (_, true) => *verdict = Verdict::Passed,
-            (Verdict::Passed, false) => {
+        let mut probed = self.0.lock();
+        match (*probed, has_passed) {
+            (_, true) => *probed = Probed::Passed,
+            (Probed::Passed, false) => {
                 tracing::warn!(
                     "the object store fails or is slow; peers that can use it take over this process's work"
                 );
-                *verdict = Verdict::FailingSince(Instant::now());
+                *probed = Probed::FailingSince(Instant::now());
             }
             (_, false) => {}
         }

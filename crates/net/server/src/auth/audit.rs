@@ -21,7 +21,7 @@ use axum::extract::FromRequestParts;
 use http::{StatusCode, request::Parts};
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
-use skald_access::{ACTING_ON_GET, Excerpt, Need, Right, User};
+use skald_access::{ACTING_ON_GET, Excerpt, Requirement, Right, User};
 
 use super::login::Login;
 use crate::{ApiError, ORG_ID, logging::AUDIT_TARGET, tenant::Grant};
@@ -114,16 +114,18 @@ impl Line {
     pub(super) fn begin(
         login: &Login,
         client: Option<IpAddr>,
-        need: Need,
+        need: Requirement,
         grant: &Result<Grant, ApiError>,
         parts: &Parts,
     ) -> Option<Self> {
         let path = parts.uri.path();
         let is_audited = match need {
             _ if grant.is_err() => true,
-            Need::Right(Right::Query | Right::Delete | Right::Rules | Right::ReadRules) => true,
-            Need::Right(Right::Operate) if path.ends_with(USAGE_OF_TENANTS) => true,
-            Need::Right(Right::Operate) => !parts.method.is_safe() || ACTING_ON_GET.iter().any(|at| path.ends_with(at)),
+            Requirement::Right(Right::Query | Right::Delete | Right::Rules | Right::ReadRules) => true,
+            Requirement::Right(Right::Operate) if path.ends_with(USAGE_OF_TENANTS) => true,
+            Requirement::Right(Right::Operate) => {
+                !parts.method.is_safe() || ACTING_ON_GET.iter().any(|at| path.ends_with(at))
+            }
             _ => false,
         };
         if !is_audited {

@@ -52,7 +52,7 @@ pub(crate) struct DeleteJob {
 
 /// Effect of the delete requests on a section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verdict {
+enum Effect {
     /// No request matches any of its streams.
     Clean,
     /// This request matches all its rows.
@@ -62,24 +62,24 @@ enum Verdict {
 }
 
 /// Matches `requests` against the streams of a section. `compiled` has them by number.
-fn verdict(
+fn effect(
     entry: &Entry,
     index: &SectionIndex,
     requests: &[DeleteRequest],
     compiled: &HashMap<u64, Deletion>,
-) -> Verdict {
-    let mut verdict = Verdict::Clean;
+) -> Effect {
+    let mut effect = Effect::Clean;
     for request in requests {
         let deletion = &compiled[&request.number];
         let mut streams = index.streams().iter().map(|stream| deletion.covers(&stream.labels(), entry.section.times()));
         if streams.clone().all(|covered| covered == Covered::All) {
-            return Verdict::All(request.number);
+            return Effect::All(request.number);
         }
         if streams.any(|covered| covered != Covered::None) {
-            verdict = Verdict::Some;
+            effect = Effect::Some;
         }
     }
-    verdict
+    effect
 }
 
 impl DeleteJob {
@@ -146,24 +146,24 @@ impl DeleteJob {
         let mut bytes = 0;
         let compiled = context.deletions.compile(rules.due()).await?;
         let compiled: HashMap<u64, Deletion> = rules.due().iter().map(|request| request.number).zip(compiled).collect();
-        let verdicts =
+        let effects =
             map_indexes(context.state.catalog().store(), context.rewriter.memory(), &affected, |entry, due, index| {
-                Ok(verdict(entry, index, due, &compiled))
+                Ok(effect(entry, index, due, &compiled))
             })
             .await?;
         drop(compiled);
-        for ((entry, _), verdict) in affected.into_iter().zip(verdicts) {
+        for ((entry, _), effect) in affected.into_iter().zip(effects) {
             // The index is damaged. The rewrite fails, and so has the object healed.
-            match verdict.unwrap_or(Verdict::Some) {
-                Verdict::Clean => {
+            match effect.unwrap_or(Effect::Some) {
+                Effect::Clean => {
                     self.clean.insert(entry.key(), rules.attempted(entry.tenant()));
                 }
                 _ if !self.rewrites(context, entry) => self.awaited.insert(entry.key()),
-                Verdict::All(number) => {
+                Effect::All(number) => {
                     removed_rows.add(number, 1, entry.section.rows);
                     removed.push(entry.key());
                 }
-                Verdict::Some
+                Effect::Some
                     if groups.is_empty()
                         || bytes + entry.section.stored_bytes <= context.config.merge.job_bytes_max =>
                 {
@@ -171,7 +171,7 @@ impl DeleteJob {
                     groups.push(Group::single(entry));
                     removed.push(entry.key());
                 }
-                Verdict::Some => {}
+                Effect::Some => {}
             }
         }
         if removed.is_empty() {

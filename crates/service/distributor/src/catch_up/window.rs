@@ -20,7 +20,7 @@ const BYTES_MAX: usize = 64 << 20;
 const LATENCY_MAX: Duration = Duration::from_millis(500);
 
 /// A fair semaphore of bytes with a changing size.
-pub(crate) struct Window {
+pub(crate) struct CongestionWindow {
     free: Semaphore,
     state: Mutex<State>,
 }
@@ -36,20 +36,20 @@ struct State {
 
 /// Room for one push in the window.
 pub(crate) struct Permit<'w> {
-    window: &'w Window,
+    window: &'w CongestionWindow,
     bytes: usize,
     round: u64,
     acquired: Instant,
 }
 
-impl Default for Window {
+impl Default for CongestionWindow {
     fn default() -> Self {
         let state = State { size: BYTES_INITIAL, in_flight: 0, debt: 0, round: 0 };
         Self { free: Semaphore::new(BYTES_INITIAL), state: Mutex::new(state) }
     }
 }
 
-impl Window {
+impl CongestionWindow {
     /// Waits for room for a push of `bytes` bytes. Cancel-safe.
     pub(crate) async fn acquire(&self, bytes: u64) -> Permit<'_> {
         let bytes = bytes.min(BYTES_MIN as u64) as usize;
@@ -105,7 +105,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_size_follows_latency_and_failures() {
-        let window = Window::default();
+        let window = CongestionWindow::default();
         // (pushes that fit, their latency in ms, whether they fail)
         for (expect, latency, has_failed) in [
             (8, 600, false),

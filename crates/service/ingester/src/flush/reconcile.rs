@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skald_catalog::{CommitId, Extent, Gap, LogEnd, LossRecord, LossState, LossSubject, Verdict, Volume};
+use skald_catalog::{CommitId, Correction, Extent, Gap, LogEnd, LossRecord, LossState, LossSubject, Volume};
 use skald_model::{LogPosition, Timestamp, Writer};
 use skald_runtime::blocking;
 use skald_wal::{Cluster, WalError};
@@ -27,12 +27,12 @@ impl Flusher {
         Ok(())
     }
 
-    /// Stores the losses that `verdict` shows. Once it is applied, no check finds them again.
-    pub(super) async fn report_verdict(&self, volume: &Volume, verdict: &Verdict) -> Result<(), StepError> {
-        if verdict.end == Some(LogEnd::Overtaken) {
+    /// Stores the losses that `correction` shows. Once it is applied, no check finds them again.
+    pub(super) async fn report_correction(&self, volume: &Volume, correction: &Correction) -> Result<(), StepError> {
+        if correction.end == Some(LogEnd::Overtaken) {
             self.integrity.replaced(LogPosition { writer: volume.writer.clone(), seq: volume.committed });
         }
-        for Gap { writer, seqs } in verdict.gaps.iter().cloned() {
+        for Gap { writer, seqs } in correction.gaps.iter().cloned() {
             let subject = LossSubject::Gap { writer, seqs };
             let cause = "the bucket was put back to a state before these flushes";
             tracing::error!(%subject, "a gap in the log: {cause}");
@@ -50,9 +50,9 @@ impl Flusher {
         Ok(())
     }
 
-    /// Changes the volume as `verdict` says.
-    pub(super) async fn apply(self: &Arc<Self>, verdict: Verdict) -> Result<(), WalError> {
-        let Verdict { bucket, end, former, gaps } = verdict;
+    /// Changes the volume as `correction` says.
+    pub(super) async fn apply(self: &Arc<Self>, correction: Correction) -> Result<(), WalError> {
+        let Correction { bucket, end, former, gaps } = correction;
         if let Some(end) = end {
             self.begin_new_log(former.clone(), &end.to_string()).await?;
         }

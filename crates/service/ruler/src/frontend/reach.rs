@@ -18,12 +18,12 @@ const PROBE_PAUSE: Duration = Duration::from_secs(1);
 
 /// The state of the way to the frontends.
 #[derive(Default)]
-pub(super) struct Reach {
+pub(super) struct Reachability {
     doubted: Notify,
     lost_at: Mutex<Option<Instant>>,
 }
 
-impl Reach {
+impl Reachability {
     /// Asks for a probe, because a query has failed.
     pub(super) fn doubt(&self) {
         self.doubted.notify_one();

@@ -85,10 +85,10 @@ fn volume(committed: u64) -> Volume {
     Volume { bucket: Some(BUCKET), writer: writer("a"), committed, pending: Some(OWN), former: Vec::new() }
 }
 
-fn show(verdict: &Verdict) -> String {
-    let end = verdict.end.iter().map(|end| format!("{end:?}"));
-    let former = verdict.former.iter().map(|(_, seq)| format!("need {seq}"));
-    let gaps = verdict.gaps.iter().map(|gap| format!("gap {:?}", gap.seqs));
+fn show(correction: &Correction) -> String {
+    let end = correction.end.iter().map(|end| format!("{end:?}"));
+    let former = correction.former.iter().map(|(_, seq)| format!("need {seq}"));
+    let gaps = correction.gaps.iter().map(|gap| format!("gap {:?}", gap.seqs));
     end.chain(former).chain(gaps).collect::<Vec<_>>().join(", ")
 }
 
@@ -99,7 +99,7 @@ async fn commit(log: &mut LogWriter, seq: u64) -> String {
         .unwrap()
     {
         CommitOutcome::Committed | CommitOutcome::Found => "committed".to_owned(),
-        CommitOutcome::Refused(verdict) => show(&verdict),
+        CommitOutcome::Refused(correction) => show(&correction),
     }
 }
 
@@ -129,21 +129,21 @@ async fn a_volume_with_two_commits_is_compared_with_the_bucket() {
         ("-o", None, "Broken, need 2"),
     ] {
         let mut restored = Rig::with(log).await.log_writer().with_directory_created_at(1);
-        let verdict = restored.check(&Volume { pending, ..volume(2) }).await.unwrap();
-        assert_eq!(show(&verdict), expect, "{log} {pending:?}");
+        let correction = restored.check(&Volume { pending, ..volume(2) }).await.unwrap();
+        assert_eq!(show(&correction), expect, "{log} {pending:?}");
     }
 }
 
 #[tokio::test]
 async fn a_former_log_is_demanded_as_far_as_the_bucket_has_it() {
     let volume = Volume { writer: writer("b"), former: vec![(writer("a"), 3)], ..volume(0) };
-    let verdict = Rig::with("o").await.log_writer().with_directory_created_at(1).check(&volume).await.unwrap();
-    assert_eq!(show(&verdict), "need 1, gap 2..=3");
+    let correction = Rig::with("o").await.log_writer().with_directory_created_at(1).check(&volume).await.unwrap();
+    assert_eq!(show(&correction), "need 1, gap 2..=3");
 }
 
 #[tokio::test]
 async fn missing_objects_are_a_gap_only_with_proof_of_a_restore() {
-    // log of five commits | its watermark record | creation time of the bucket's directory | verdict
+    // log of five commits | its watermark record | creation time of the bucket's directory | correction
     for (log, watermark, created_ms, expect) in [
         ("oooo", None, 0, "Broken, need 5"),
         ("oo", None, 0, "Broken, need 5"),
@@ -161,8 +161,8 @@ async fn missing_objects_are_a_gap_only_with_proof_of_a_restore() {
             let record = WatermarkRecord { cluster: CLUSTER, seq, wal_position: 0, default_format: SegmentFormat::V1 };
             bucket.store.put(&keys::watermark_key(&writer("a")), record.encode()).await.unwrap();
         }
-        let verdict = bucket.log_writer().with_directory_created_at(created_ms).check(&volume(5)).await.unwrap();
-        assert_eq!(show(&verdict), expect, "{log} {watermark:?} {created_ms}");
+        let correction = bucket.log_writer().with_directory_created_at(created_ms).check(&volume(5)).await.unwrap();
+        assert_eq!(show(&correction), expect, "{log} {watermark:?} {created_ms}");
     }
 }
 
@@ -183,8 +183,8 @@ async fn the_wal_position_is_stored_once_a_minute_and_shows_an_older_volume() {
         assert_eq!(log.probe(&volume(1)).await.unwrap(), None);
         log.note_progress(&volume(1), position).await.unwrap();
         for (wal_end, expect) in [(stored, ""), (stored - 1, "Overtaken, need 1")] {
-            let verdict = bucket.log_writer().with_wal_end(wal_end).check(&volume(1)).await.unwrap();
-            assert_eq!(show(&verdict), expect, "at {now_s}");
+            let correction = bucket.log_writer().with_wal_end(wal_end).check(&volume(1)).await.unwrap();
+            assert_eq!(show(&correction), expect, "at {now_s}");
         }
     }
 }

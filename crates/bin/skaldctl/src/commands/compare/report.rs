@@ -23,7 +23,7 @@ pub(super) struct Answer {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Verdict {
+enum Agreement {
     Agree,
     /// Both answers are empty, which proves little.
     Empty,
@@ -35,7 +35,7 @@ enum Verdict {
     Skipped,
 }
 
-impl Verdict {
+impl Agreement {
     fn of(loki: &Response, skald: &Response) -> (Self, Option<Difference>) {
         let both = || Some(Difference { own: loki.summary(), other: skald.summary() });
         match (loki.points(), skald.points()) {
@@ -70,7 +70,7 @@ impl Verdict {
 /// Prints each query as soon as it is compared.
 pub(super) struct Report<'a> {
     session: &'a Session,
-    counts: BTreeMap<Verdict, usize>,
+    counts: BTreeMap<Agreement, usize>,
     /// Seconds of Loki and of Skald, for the queries that both have answered.
     seconds: [f64; 2],
 }
@@ -87,11 +87,11 @@ impl<'a> Report<'a> {
                 format!("{}\n", json!({"result": "skipped", "origin": origin, "reason": reason}))
             }
         };
-        self.print(Verdict::Skipped, &text)
+        self.print(Agreement::Skipped, &text)
     }
 
     pub(super) fn compared(&mut self, query: &Query, [loki, skald]: &[Answer; 2]) -> anyhow::Result<()> {
-        let (verdict, difference) = Verdict::of(&loki.response, &skald.response);
+        let (verdict, difference) = Agreement::of(&loki.response, &skald.response);
         if loki.response.points().and(skald.response.points()).is_some() {
             self.seconds[0] += loki.seconds;
             self.seconds[1] += skald.seconds;
@@ -119,7 +119,7 @@ impl<'a> Report<'a> {
         self.print(verdict, &text)
     }
 
-    fn print(&mut self, verdict: Verdict, text: &str) -> anyhow::Result<()> {
+    fn print(&mut self, verdict: Agreement, text: &str) -> anyhow::Result<()> {
         let is_first = self.counts.is_empty() && self.session.mode == Mode::Default;
         let heading = if is_first { "RESULT    LOKI s  SKALD s  QUERY\n" } else { "" };
         *self.counts.entry(verdict).or_default() += 1;
@@ -138,7 +138,7 @@ impl<'a> Report<'a> {
         let bad: usize = self.counts.iter().filter(|(verdict, _)| verdict.is_bad()).map(|(_, count)| count).sum();
         ensure!(bad == 0, "{bad} of the queries differ or failed");
         ensure!(
-            self.counts.keys().any(|verdict| matches!(verdict, Verdict::Agree | Verdict::Empty)),
+            self.counts.keys().any(|verdict| matches!(verdict, Agreement::Agree | Agreement::Empty)),
             "both servers refuse every query"
         );
         Ok(())

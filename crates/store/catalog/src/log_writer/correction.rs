@@ -42,7 +42,7 @@ impl Volume {
 
 /// The state that a volume must take.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verdict {
+pub struct Correction {
     /// Its bucket.
     pub bucket: Bucket,
     /// If set, the volume must flush the rows that it holds under a new writer id.
@@ -86,7 +86,7 @@ impl fmt::Display for LogEnd {
     }
 }
 
-impl Verdict {
+impl Correction {
     /// `wal_end` is the highest WAL position that the volume is known to have had.
     pub(super) fn new(
         bucket: Bucket,
@@ -95,12 +95,12 @@ impl Verdict {
         inventory: &Inventory,
         was_restored: bool,
     ) -> Self {
-        let mut verdict = Self { bucket, end: None, former: Vec::new(), gaps: Vec::new() };
+        let mut correction = Self { bucket, end: None, former: Vec::new(), gaps: Vec::new() };
         for log in &inventory.logs {
             let mut need = log.committed;
             if log.writer == volume.writer {
-                verdict.end = end_of(log, volume.pending, wal_end);
-                match verdict.end {
+                correction.end = end_of(log, volume.pending, wal_end);
+                match correction.end {
                     None => continue,
                     Some(LogEnd::Overtaken) => need = need.max(log.last()),
                     Some(_) => {}
@@ -108,14 +108,14 @@ impl Verdict {
             }
             if was_restored && need == log.committed && log.last_kept() < need {
                 need = log.last_kept();
-                verdict.gaps.push(Gap { writer: log.writer.clone(), seqs: need + 1..=log.committed });
+                correction.gaps.push(Gap { writer: log.writer.clone(), seqs: need + 1..=log.committed });
             }
             // Every view in use covers what is collected.
             if need > inventory.root.collected.get(&log.writer) {
-                verdict.former.push((log.writer.clone(), need));
+                correction.former.push((log.writer.clone(), need));
             }
         }
-        verdict
+        correction
     }
 
     /// Whether `volume` is in another state.
