@@ -8,12 +8,14 @@
 //! 4. `read` puts the questions of each kind of query to them.
 //!
 //! Rows leave only through `delivery`, which merges duplicates, drops hidden rows and passes each [`Batch`] to a [`Consumer`].
+//! `in_order` shares the work on pages among free workers.
 
 mod attempt;
 mod choose;
 mod damage;
 mod delivery;
 mod fetch;
+mod in_order;
 mod open;
 mod page_filter;
 mod read;

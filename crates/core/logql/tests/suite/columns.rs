@@ -59,11 +59,15 @@ impl Stored {
         plan_read(&self.index, &|_| true, from, to, &Columns::ALL).pages
     }
 
+    pub(crate) fn fetch(&self, ranges: &[Range<u64>]) -> Vec<Bytes> {
+        ranges.iter().map(|range| cut(&self.object, range)).collect()
+    }
+
     /// Asks a page as a scan does: it gets only the bytes that it names before its answer.
     fn ask<Q: Question>(&self, page: &PageRead, mut question: Q) -> Q::Answer {
         let mut reader = PageReader::new(page.clone());
         while let Some(lack) = reader.lacks(&mut question).unwrap() {
-            let bytes: Vec<Bytes> = lack.ranges.iter().map(|range| cut(&self.object, range)).collect();
+            let bytes = self.fetch(&lack.ranges);
             reader.supply(lack, &mut bytes.into_iter());
         }
         reader.answer(&mut question).unwrap()

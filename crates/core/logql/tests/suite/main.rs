@@ -18,3 +18,4 @@ mod round_trip;
 mod savings;
 mod search;
 mod shards;
+mod worked_page;

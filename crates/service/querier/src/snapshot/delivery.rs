@@ -20,7 +20,8 @@ use super::{
         plan::Plan,
         prune::{self, SectionPages},
     },
-    fetch::{Fetching, Page, ReadAhead, Reading, RowFeed, batches, fetch, in_order},
+    fetch::{Fetching, Page, ReadAhead, Reading, RowFeed, batches, fetch},
+    in_order::in_order,
     open::{context::ReadContext, ingester_query::Content, recent::RecentRows, section::Section},
 };
 use crate::{

@@ -4,16 +4,13 @@
 //! - `rounds`: the one loop. It asks the pages of a batch what they lack, fetches that, and asks again.
 //! - `read_ahead`: runs the batches of a read concurrently, as far ahead as its memory allows.
 //! - `feeds`: the sorted rows of each section and ingester, for a merge.
-//! - `in_order`: shares the work on pages among free workers.
 
 mod feeds;
-mod in_order;
 mod pages;
 mod read_ahead;
 mod rounds;
 
 pub(crate) use feeds::{Fetching, RowFeed};
-pub(crate) use in_order::in_order;
 pub(crate) use pages::{Next, Page, Source, batches, small_batches};
 pub(crate) use read_ahead::{Lease, ReadAhead};
 pub(crate) use rounds::{Reading, Whole, fetch};

@@ -84,6 +84,12 @@ impl<S> Page<S> {
     }
 }
 
+impl<S> AsRef<PageRead> for Page<S> {
+    fn as_ref(&self) -> &PageRead {
+        self.plan()
+    }
+}
+
 /// Divides `pages`, which are in their stored order, into those that are fetched together.
 pub(crate) fn batches<S>(store: &StoreCost, pages: Vec<Page<S>>) -> Vec<Vec<Page<S>>> {
     divide(pages, |pages| {

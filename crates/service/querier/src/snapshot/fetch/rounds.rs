@@ -12,7 +12,6 @@ use skald_planner::total_bytes;
 use skald_segment::Lines;
 
 use super::{
-    in_order::in_order,
     pages::{Next, Page},
     read_ahead::Lease,
 };
@@ -21,7 +20,7 @@ use crate::{
     cpu::Compute,
     error::Failure,
     fetcher::{Lookup, Read},
-    snapshot::open::context::ReadContext,
+    snapshot::{in_order::in_order, open::context::ReadContext},
 };
 
 /// A task with a smaller part of a section only touches it with the windows of its first steps.

@@ -3,13 +3,17 @@
 //! Their streams and timestamps then show which stored rows may be copies of them, usually none. Of a larger answer only the
 //! times are known in advance, and all stored rows at those times are merged with it.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{collections::VecDeque, mem::take, sync::Arc};
 
 use futures::{StreamExt, stream::BoxStream};
+use skald_copies::{Extent, Overlaps, RetryFilter};
 use skald_model::Rows;
 
-use super::ingesters::{ByIngester, IngesterRows, decode_message};
-use crate::{error::Failure, snapshot::attempt::Attempt};
+use super::{
+    context::ReadContext,
+    ingesters::{ByIngester, IngesterRows, decode_message},
+};
+use crate::{cpu::Compute, error::Failure, snapshot::attempt::Attempt};
 
 /// Bytes of rows that one task receives in advance.
 pub(crate) const RECEIVED_BYTES_MAX: usize = 8 << 20;
@@ -79,4 +83,41 @@ pub(crate) fn known(recent: &[RecentRows]) -> MemoryRows {
     } else {
         MemoryRows::Plain
     }
+}
+
+/// Joins the messages of each ingester, without hidden rows, retries and copies of imported rows. Returns
+/// `None` if the `limit` of an answer may have cut off other rows in favour of these.
+pub(crate) async fn visible_rows(
+    context: &Arc<ReadContext>,
+    mut answer: Vec<Vec<Rows>>,
+    limit: u64,
+) -> Result<Option<Vec<Rows>>, Failure> {
+    if answer.iter().flatten().all(Rows::is_empty) {
+        return Ok(Some(Vec::new()));
+    }
+    let sent: Vec<usize> = answer.iter().map(|messages| messages.iter().map(Rows::len).sum()).collect();
+    if !context.imports.is_empty() {
+        for messages in &mut answer {
+            for rows in messages {
+                *rows = context.imports.without_copies(&context.attempt, take(rows)).await?;
+            }
+        }
+    }
+    let job = context.compute(move |context, time_slice| {
+        let mut in_memory = Vec::with_capacity(answer.len());
+        for (messages, sent) in answer.into_iter().zip(sent) {
+            time_slice.check()?;
+            let rows = context.visible().keep(messages.into_iter().collect())?;
+            let overlaps = Overlaps::find(&Vec::from_iter(Extent::of_rows(&rows)));
+            let rows = RetryFilter::new(&overlaps).keep(rows);
+            if rows.len() < sent && (1..=sent as u64).contains(&limit) {
+                return Ok(None);
+            }
+            if !rows.is_empty() {
+                in_memory.push(rows);
+            }
+        }
+        Ok(Some(in_memory))
+    });
+    job.await
 }

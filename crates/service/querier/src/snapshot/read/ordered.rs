@@ -14,7 +14,6 @@ mod time_spans;
 
 use std::{mem::take, num::NonZeroU64, sync::Arc};
 
-use skald_copies::{Extent, Overlaps, RetryFilter};
 use skald_model::{Direction, Rows, Stretch, TimeSet, hull};
 use skald_planner::Need;
 use skald_server::Workers;
@@ -32,7 +31,7 @@ use crate::{
         open::{
             context::ReadContext,
             ingester_query::{FirstRows, times_of},
-            recent::MemoryRows,
+            recent::{self, MemoryRows},
             section::Listed,
         },
         scope::Scope,
@@ -101,7 +100,7 @@ impl Snapshot<FirstRows> {
             if self.windows.is_abridged {
                 return Err(Failure::TooLarge(TooLarge::Bytes(self.windows.omitted_bytes(&self.unread))));
             }
-            if let Some(rows) = visible_in_memory(&self.context, take(&mut self.memory), self.query.limit).await? {
+            if let Some(rows) = recent::visible_rows(&self.context, take(&mut self.memory), self.query.limit).await? {
                 break rows;
             }
             self.query.limit = 0;
@@ -144,43 +143,6 @@ impl Snapshot<FirstRows> {
         }
         Ok(delivery.finish())
     }
-}
-
-/// Joins the messages of each ingester, without hidden rows, retries and copies of imported rows. Returns
-/// `None` if the `limit` of an answer may have cut off other rows in favour of these.
-async fn visible_in_memory(
-    context: &Arc<ReadContext>,
-    mut answer: Vec<Vec<Rows>>,
-    limit: u64,
-) -> Result<Option<Vec<Rows>>, Failure> {
-    if answer.iter().flatten().all(Rows::is_empty) {
-        return Ok(Some(Vec::new()));
-    }
-    let sent: Vec<usize> = answer.iter().map(|messages| messages.iter().map(Rows::len).sum()).collect();
-    if !context.imports.is_empty() {
-        for messages in &mut answer {
-            for rows in messages {
-                *rows = context.imports.without_copies(&context.attempt, take(rows)).await?;
-            }
-        }
-    }
-    let job = context.compute(move |context, time_slice| {
-        let mut in_memory = Vec::with_capacity(answer.len());
-        for (messages, sent) in answer.into_iter().zip(sent) {
-            time_slice.check()?;
-            let rows = context.visible().keep(messages.into_iter().collect())?;
-            let overlaps = Overlaps::find(&Vec::from_iter(Extent::of_rows(&rows)));
-            let rows = RetryFilter::new(&overlaps).keep(rows);
-            if rows.len() < sent && (1..=sent as u64).contains(&limit) {
-                return Ok(None);
-            }
-            if !rows.is_empty() {
-                in_memory.push(rows);
-            }
-        }
-        Ok(Some(in_memory))
-    });
-    job.await
 }
 
 /// Divides the range into spans that are read in sequence, each with its sections.

@@ -11,11 +11,12 @@ use std::{
 
 use parking_lot::Mutex;
 use skald_memory::Part;
+use skald_segment::PageRead;
 use skald_server::TimeSlice;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::pages::Page;
-use crate::{cost::Timer, cpu::Compute, error::Failure, snapshot::open::context::ReadContext};
+use super::open::context::ReadContext;
+use crate::{cost::Timer, cpu::Compute, error::Failure};
 
 /// Pages in the queue for each worker. With fewer, all would wait whenever one page takes longer than the others.
 const PAGES_PER_WORKER: usize = 4;
@@ -24,31 +25,31 @@ const PAGES_PER_WORKER: usize = 4;
 const ROW_BYTES: u64 = 48;
 
 /// A page with its result, once there is one. It is locked during the work, and empty after its turn.
-type Slot<S, T> = Arc<Mutex<Option<(Page<S>, Option<Result<T, Failure>>)>>>;
+type Slot<P, T> = Arc<Mutex<Option<(P, Option<Result<T, Failure>>)>>>;
 
 /// A page in the queue.
-struct Entry<S, T> {
-    slot: Slot<S, T>,
+struct Entry<P, T> {
+    slot: Slot<P, T>,
     is_taken: bool,
     /// An upper estimate of its result.
     bytes: u64,
 }
 
 /// The pages that the calling job has not come to yet.
-struct Queue<S, T, W> {
+struct Queue<P, T, W> {
     context: Arc<ReadContext>,
     work: W,
-    entries: Mutex<VecDeque<Entry<S, T>>>,
+    entries: Mutex<VecDeque<Entry<P, T>>>,
 }
 
 /// Calls `consume` with each of `pages` and the result of `work` for it. If a helper is stopped in the middle of a page,
 /// `work` runs on that again.
-pub(crate) fn in_order<S: Send + 'static, T: Send + 'static>(
+pub(crate) fn in_order<P: AsRef<PageRead> + Send + 'static, T: Send + 'static>(
     context: &Arc<ReadContext>,
     time_slice: &TimeSlice,
-    pages: impl Iterator<Item = Page<S>>,
-    work: impl Fn(&ReadContext, &mut Page<S>) -> Result<T, Failure> + Send + Sync + 'static,
-    mut consume: impl FnMut(Page<S>, T) -> Result<(), Failure>,
+    pages: impl Iterator<Item = P>,
+    work: impl Fn(&ReadContext, &mut P) -> Result<T, Failure> + Send + Sync + 'static,
+    mut consume: impl FnMut(P, T) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let queue = Arc::new(Queue { context: context.clone(), work, entries: Mutex::default() });
     let (fetcher, workers) = (&context.attempt.storage.fetcher, context.workers());
@@ -95,13 +96,13 @@ pub(crate) fn in_order<S: Send + 'static, T: Send + 'static>(
     }
 }
 
-fn result_bytes<S>(page: &Page<S>) -> u64 {
-    let (rows, line_bytes) = page.plan().size();
+fn result_bytes(page: &impl AsRef<PageRead>) -> u64 {
+    let (rows, line_bytes) = page.as_ref().size();
     rows * ROW_BYTES + line_bytes
 }
 
-impl<S, T, W: Fn(&ReadContext, &mut Page<S>) -> Result<T, Failure>> Queue<S, T, W> {
-    fn work_on(&self, page: &mut Page<S>) -> Result<T, Failure> {
+impl<P, T, W: Fn(&ReadContext, &mut P) -> Result<T, Failure>> Queue<P, T, W> {
+    fn work_on(&self, page: &mut P) -> Result<T, Failure> {
         let _timer = Timer::start(&self.context.attempt.cost.times.decode);
         (self.work)(&self.context, page)
     }
@@ -121,7 +122,7 @@ impl<S, T, W: Fn(&ReadContext, &mut Page<S>) -> Result<T, Failure>> Queue<S, T, 
     }
 
     /// Returns the page of `slot` with its result. While a helper has that page, it works on later ones.
-    fn finish(&self, slot: &Slot<S, T>, time_slice: &TimeSlice) -> Result<(Page<S>, T), Failure> {
+    fn finish(&self, slot: &Slot<P, T>, time_slice: &TimeSlice) -> Result<(P, T), Failure> {
         loop {
             if let Some((mut page, result)) = slot.try_lock().and_then(|mut slot| slot.take()) {
                 let result = result.unwrap_or_else(|| self.work_on(&mut page))?;
