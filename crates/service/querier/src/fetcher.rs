@@ -85,11 +85,6 @@ impl Fetcher {
         }
     }
 
-    /// Makes reads reserve the pages that they fetch ahead in `memory`.
-    pub(crate) fn reserving(self, memory: Memory) -> Self {
-        Self { memory, ..self }
-    }
-
     /// Returns a fetcher that reads everything from the bucket, and replaces the cached bytes with it.
     pub(crate) fn refreshing(&self) -> Self {
         let cache = Arc::new(WriteOnly(self.cache.clone()));

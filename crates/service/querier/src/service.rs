@@ -73,12 +73,13 @@ impl Querier {
         let clock = parts.cluster.clock.clone();
         let mut fetcher = Fetcher::new(parts.store, parts.cache, parts.memory.limit(), parts.workers.clone());
         fetcher.thresholds = parts.thresholds;
+        fetcher.memory = parts.memory.clone();
         fetcher.window_filters.may_exist = parts.has_window_filters;
         let executor = Arc::new(Executor {
             id: parts.id,
             health: parts.health,
             cluster: Arc::new(parts.cluster),
-            fetcher: Arc::new(fetcher.reserving(parts.memory.clone())),
+            fetcher: Arc::new(fetcher),
             workers: parts.workers,
             retention_enabled: parts.retention_enabled,
             deletions: Arc::default(),

@@ -125,9 +125,6 @@ impl ColumnPage<'_> {
 
         // The page's labels and metadata keys can rename fields, and so change the slots that the query reads.
         let mut labels = LabelColumns::begin(read, fetched, reader);
-        if self.fields.gives_up_dry_run(&profile) {
-            return Ok(GroupedRows::default());
-        }
 
         // Filters come first, the cheapest ahead, because they leave fewer rows to group, and often none.
         self.fields.drop_by_head(&mut self.selection, reader).map_err(fail)?;

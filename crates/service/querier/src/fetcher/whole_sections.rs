@@ -5,6 +5,7 @@
 
 use std::{
     cmp::Ordering,
+    convert::Infallible,
     ops::Range,
     sync::{
         Arc,
@@ -36,10 +37,7 @@ impl FetchCounts {
 
     /// Counts a fetch, and returns the number of earlier ones.
     fn add(&self, key: &str) -> u64 {
-        let Some(count) = self.0.get(key) else {
-            self.0.insert(key.to_owned(), Arc::new(AtomicU64::new(1)));
-            return 0;
-        };
+        let Ok(count) = self.0.get_or_insert_with(key, || Ok::<_, Infallible>(Arc::default()));
         count.fetch_add(1, Relaxed)
     }
 }

@@ -5,14 +5,8 @@
 
 use std::ops::Range;
 
-use skald_model::{LineKind, QueryProfile};
-
 use super::{open::OpenPage, selection::Selection};
 use crate::columns::encoding::Payload;
-
-/// With more shapes of text, all columns are fetched for a query that filters lines and then parses them. The analysis of
-/// the shapes whose rows the filters drop would cost more than the bytes that it saves.
-const FILTERED_SHAPES_MAX: usize = 24;
 
 /// The loads that a dry run has noted.
 pub(super) struct DryRun {
@@ -44,20 +38,6 @@ impl OpenPage<'_> {
 
     pub(crate) fn is_dry_run(&self) -> bool {
         self.dry_run.is_some()
-    }
-
-    /// Returns true if the dry run of a query is not worth its cost. It then notes all columns.
-    pub(crate) fn gives_up_dry_run(&mut self, profile: &QueryProfile) -> bool {
-        let Some(dry_run) = &mut self.dry_run else { return false };
-        let shapes = self.head.all_codes().filter_map(|code| self.head.shape(code));
-        let gives_up = profile.parses_lines
-            && !profile.line_tests.is_empty()
-            && shapes.filter(|shape| shape.kind == LineKind::Text).count() > FILTERED_SHAPES_MAX;
-        if gives_up {
-            dry_run.loads_codes = true;
-            dry_run.loads_column.fill(true);
-        }
-        gives_up
     }
 
     /// Returns the places of the loads that the dry run has noted.

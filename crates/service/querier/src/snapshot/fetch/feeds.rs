@@ -72,11 +72,8 @@ impl Fetching {
     /// Starts fetching the `pages` of one section. Returns their feed, if there are any.
     pub(crate) fn section(&mut self, pages: Vec<Page>) -> Option<RowFeed> {
         let (context, section) = (self.context.clone(), &pages.first()?.source.section);
-        section.record_rows(
-            &context.attempt.cost,
-            RowPath::Merged,
-            pages.iter().map(|page| page.plan().size().0).sum(),
-        );
+        let rows = pages.iter().map(|page| page.plan().size().0).sum();
+        section.record_rows(&context.attempt.cost, RowPath::Merged, rows);
         let drops_imported = self.drops_imported && context.imports.may_be_copied_in(&section.entry);
         let batches = small_batches(&context.attempt.storage.fetcher.thresholds.store, pages);
         let fetches = stream::iter(batches).map(move |batch| {

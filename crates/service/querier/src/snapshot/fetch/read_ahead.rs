@@ -44,8 +44,6 @@ pub(crate) struct Lease {
     ahead: Arc<ReadAhead>,
     number: u64,
     bytes: u64,
-    /// Whether later steps will probably be needed too, so that a miss of the cache admits more of them.
-    pub(crate) widens: bool,
 }
 
 impl ReadAhead {
@@ -90,7 +88,7 @@ impl ReadAhead {
             })
         });
         let number = number.await;
-        (step, Lease { ahead: self, number, bytes: 0, widens: true })
+        (step, Lease { ahead: self, number, bytes: 0 })
     }
 
     /// Calls `attempt` after each change, until it succeeds.
@@ -115,11 +113,6 @@ impl Lease {
     /// Returns the bytes that it holds.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
-    }
-
-    /// Returns whether it belongs to one of the steps with which a read begins.
-    pub(crate) fn is_early(&self) -> bool {
-        self.number <= FIRST_STEPS as u64
     }
 
     /// Takes the room for a step with buffers of its own, so that no more such steps run than a read begins with.
@@ -169,9 +162,7 @@ impl Lease {
 
     /// Admits two further steps, because this one is about to wait for the bucket.
     pub(crate) fn widen(&self) {
-        if self.widens {
-            self.ahead.change(|state| state.steps_max = (state.steps_max + 2).min(STEPS_MAX));
-        }
+        self.ahead.change(|state| state.steps_max = (state.steps_max + 2).min(STEPS_MAX));
     }
 }
 

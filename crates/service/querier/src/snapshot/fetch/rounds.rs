@@ -7,7 +7,6 @@ use std::{mem::replace, sync::Arc};
 
 use bytes::Bytes;
 use futures::future::{join_all, try_join_all};
-use skald_model::{Stretch, common};
 use skald_planner::total_bytes;
 use skald_segment::Lines;
 
@@ -19,17 +18,12 @@ use crate::{
     cost::Timer,
     cpu::Compute,
     error::Failure,
-    fetcher::{Lookup, Read},
+    fetcher::Lookup,
     snapshot::{in_order::in_order, open::context::ReadContext},
 };
 
-/// A task with a smaller part of a section only touches it with the windows of its first steps.
-const SHARED_PARTS_MAX: u64 = 16;
-
 /// The questions that one kind of read asks while its pages are fetched.
 pub(crate) trait Reading<S>: Send + Sync + 'static {
-    /// Whether the other tasks of the query read the same streams at the times beside this task's.
-    const HAS_NEIGHBOURS: bool = false;
     /// Whether pages that are fetched whole are asked as well.
     const ASKS_WHOLE_PAGES: bool = false;
 
@@ -73,7 +67,7 @@ pub(crate) async fn fetch<S: Send + Sync + 'static, R: Reading<S>>(
         if pages.iter().all(|page| page.next.lack().is_none()) {
             return Ok(pages);
         }
-        let fetched = fetch_lacking(context, &pages, R::HAS_NEIGHBOURS, lease.as_deref_mut()).await?;
+        let fetched = fetch_lacking(context, &pages, lease.as_deref_mut()).await?;
         let mut fetched = fetched.into_iter().flatten();
         for page in &mut pages {
             let (lack, next) = match replace(&mut page.next, Next::Keep) {
@@ -115,18 +109,14 @@ async fn ask<S: Send + 'static>(
 async fn fetch_lacking<S>(
     context: &ReadContext,
     pages: &[Page<S>],
-    has_neighbours: bool,
     lease: Option<&mut Lease>,
 ) -> Result<Vec<Vec<Bytes>>, Failure> {
-    let ReadContext { attempt, scope, .. } = context;
+    let attempt = &context.attempt;
     let look_up_all = || {
         join_all(pages.chunk_by(|a, b| Arc::ptr_eq(&a.source.section, &b.source.section)).map(|pages| {
             let section = &pages[0].source.section;
             let parts = pages.iter().filter_map(|page| Some(&page.next.lack()?.ranges[..])).collect();
-            let is_shared = has_neighbours && !section.unfolded;
-            let other_readers =
-                if is_shared { read_by_others(section.entry.times(), scope.range, attempt.cost.query_ns) } else { 0 };
-            attempt.storage.fetcher.look_up(Read { other_readers, ..section.read(attempt, parts) })
+            attempt.storage.fetcher.look_up(section.read(attempt, parts))
         }))
     };
     let Some(lease) = lease else {
@@ -151,37 +141,4 @@ async fn fetch_lacking<S>(
     let fetched = try_join_all(lookups.into_iter().map(Lookup::finish)).await?;
     lease.shrink_to(before + held);
     Ok(fetched)
-}
-
-/// Estimates how many times as much of a `section` the other tasks of a query over `query_ns` read as the one for `task`.
-/// A lane has the pages of each stream in the order of time, so theirs lie between its own.
-fn read_by_others(section: Stretch, task: Stretch, query_ns: u64) -> u64 {
-    let length = |(from, to): Stretch| to.0.saturating_sub(from.0).max(0) as u64;
-    let own_ns = length(common(section, task));
-    let others_ns = (length(section) - own_ns).min(query_ns.saturating_sub(length(task)));
-    let factor = (others_ns as f64 / own_ns.max(1) as f64).round() as u64;
-    if factor < SHARED_PARTS_MAX { factor } else { 0 }
-}
-
-#[cfg(test)]
-mod tests {
-    use skald_model::stretch_ns;
-
-    use super::*;
-
-    #[test]
-    fn a_task_reads_for_others_only_where_they_share_its_section() {
-        // The range of the task, the length of the query, and the factor in a section from 0 to 240.
-        for (task, query_ns, expected) in [
-            ((0, 20), 0, 0),
-            ((0, 20), 20, 0),
-            ((0, 20), 60, 2),
-            ((100, 120), 1000, 11),
-            ((-5, 240), 1000, 0),
-            ((235, 260), 1000, 0),
-            ((300, 320), 1000, 0),
-        ] {
-            assert_eq!(read_by_others(stretch_ns(0, 240), stretch_ns(task.0, task.1), query_ns), expected, "{task:?}");
-        }
-    }
 }

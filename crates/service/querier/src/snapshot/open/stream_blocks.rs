@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use skald_logql::{MatchOp, Matcher, Reservation};
+use skald_logql::{Matcher, Reservation};
 use skald_segment::{IndexPart, LabelTest, SectionIndex, StreamBlock, StreamIndex};
 use tokio::sync::Mutex;
 
@@ -33,12 +33,6 @@ impl StreamNeed {
     fn blocks(&self, parts: &StreamIndex, lookups: &Parts) -> Result<Vec<IndexPart>, Failure> {
         let lookups: Vec<_> = lookups.iter().filter_map(|(number, part)| Some((*number, lookup(part)?))).collect();
         Ok(with_tests(&self.matchers, |tests| parts.blocks(tests, &lookups))?)
-    }
-
-    /// True if [`StreamNeed::blocks`] takes less than a change of threads. A search for one pod calls it for each section.
-    fn is_quick(&self) -> bool {
-        const MATCHERS_MAX: usize = 4;
-        self.matchers.len() <= MATCHERS_MAX && self.matchers.iter().all(|matcher| matcher.op() == MatchOp::Eq)
     }
 
     fn uses_local_values(&self, parts: &StreamIndex) -> bool {
@@ -86,12 +80,8 @@ impl BlockLoad<'_> {
     ) -> Result<(Arc<SectionIndex>, Vec<Arc<CachedPart>>), Failure> {
         add(&self.attempt.cost.staged.indexes, 1);
         let lookups = self.load(with_tests(&need.matchers, |tests| self.parts.lookups(tests)), Kind::Lookup).await?;
-        let wanted = if need.is_quick() {
-            need.blocks(self.parts, &lookups)?
-        } else {
-            let (parts, need) = (self.parts.clone(), need.clone());
-            self.attempt.compute(move |_, _| need.blocks(&parts, &lookups)).await?
-        };
+        let (parts, selecting) = (self.parts.clone(), need.clone());
+        let wanted = self.attempt.compute(move |_, _| selecting.blocks(&parts, &lookups)).await?;
         if wanted.is_empty() {
             return Ok((head, Vec::new()));
         }

@@ -1,10 +1,9 @@
 //! Reads a snapshot step by step in one direction, until no unread row can enter a limited result.
 //!
 //! - `time_spans`: the spans whose indexes are loaded together. `horizon`: the time beyond which reading can stop.
-//! - `plan`: the steps of a span. `forecast`: the pages that probably fill the limit. `read`: runs the steps.
+//! - `plan`: the steps of a span. `read`: runs the steps.
 //! - `sieve`, `questions`: the two passes over pages without duplicates.
 
-mod forecast;
 mod horizon;
 mod plan;
 mod questions;
@@ -124,7 +123,7 @@ impl Snapshot<FirstRows> {
 
             let mut portions = self.divide(Portion { times: TimeSet::from(span), sections: listed }).await?;
             portions.retain(|portion| !portion.times.is_empty());
-            portions.sort_by_key(|portion| forecast::rank(portion.times.hull(), read.request.horizon.direction));
+            portions.sort_by_key(|portion| read.request.horizon.order(portion.times.hull()));
             for portion in portions {
                 let span = portion.times.hull();
                 if read.request.horizon.excludes(span) {

@@ -61,6 +61,11 @@ impl Horizon {
         }
     }
 
+    /// Returns a number that orders spans as the read meets them.
+    pub(super) fn order(&self, (from, to): Stretch) -> i64 {
+        self.rank(if self.direction == Direction::Forward { from.0 } else { to.0 })
+    }
+
     /// Maps a timestamp to a number that grows in the direction of the read, and back.
     fn rank(&self, timestamp: i64) -> i64 {
         match self.direction {

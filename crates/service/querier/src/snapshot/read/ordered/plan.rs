@@ -12,7 +12,6 @@ use skald_wire::task::TooLarge;
 
 use super::{
     OrderedRead,
-    forecast::{Forecast, rank},
     questions::{Candidates, ColumnFilter},
     sieve::Pages,
     time_spans,
@@ -28,12 +27,6 @@ use crate::{
 
 /// Approximate speedup of testing a few columns of a page over reading its lines.
 const SIEVE_GAIN: u64 = 16;
-
-/// A filter is first tried on the pages that have about this many times the limit in rows. That is enough for a common
-/// value, whose read then plans no other page.
-const FIRST_SIEVE_FACTOR: u64 = 256;
-/// They get a batch of their own only if they are at most this fraction of their group, since that doubles its requests.
-const FIRST_SIEVE_PART: usize = 8;
 
 /// A unit of reading, with the time span of its rows.
 pub(super) struct ReadStep {
@@ -88,38 +81,24 @@ impl OrderedRead {
         };
         let mut sections: Vec<Pages> = sections.into_iter().map(|pruned| pruned.into_pages(candidates)).collect();
         let store = &self.context.attempt.storage.fetcher.thresholds.store;
-
-        // If all rows match, few pages fill the limit, and their neighbours usually cover other times. So the others are
-        // fetched singly, if at all.
-        let forecast = self.passes_all().then(|| self.forecast(&sections, 1));
-        let far = extract(&mut sections, |page| forecast.is_some_and(|forecast| !forecast.includes(page.state.span)));
-        let mut sieved = extract(&mut sections, |page| self.can_test(page));
+        let testable = |pages: &mut Pages| pages.extract_if(.., |page| self.can_test(page)).collect();
+        let mut sieved: Vec<Pages> = sections.iter_mut().map(testable).collect();
         let is_staged = store.is_staged(sieved.iter().flatten().map(|page| page.plan().bytes()).sum());
         sieved.iter_mut().flatten().for_each(|page| page.is_whole = !is_staged);
 
         // Judged after pruning, so that a search for something rare stays one task.
-        let pages = [&sections, &far, &sieved].into_iter().flatten().flatten();
+        let pages = sections.iter().chain(&sieved).flatten();
         let bytes = plan.unfolded_bytes + pages.map(|page| self.line_bytes(page)).sum::<u64>();
         if self.request.bytes_max.is_some_and(|max| bytes > max.get()) {
             return Err(Failure::TooLarge(TooLarge::Bytes(bytes)));
         }
 
-        let first = self.forecast(&sieved, FIRST_SIEVE_FACTOR);
-        let [likely, unlikely] = self.sieve(self.sieve_batches(sieved, first), first).await?;
-        let single = far.into_iter().flatten().map(|page| vec![page]);
-        let mut steps = self.steps(likely.into_iter().chain(sections).chain(single));
+        let [likely, unlikely] = self.sieve(self.batches(sieved)).await?;
+        let mut steps = self.steps(likely.into_iter().chain(sections).collect());
         steps.append(&mut plan.steps);
-        (plan.steps, plan.unlikely_steps) = (steps, self.steps(unlikely.into_iter()));
-        for steps in [&mut plan.steps, &mut plan.unlikely_steps] {
-            steps.sort_by_key(|step| rank(step.span, self.request.horizon.direction));
-        }
+        steps.sort_by_key(|step| self.request.horizon.order(step.span));
+        (plan.steps, plan.unlikely_steps) = (steps, self.steps(unlikely));
         Ok(())
-    }
-
-    /// Estimates the pages that have `factor` times the limit in rows.
-    fn forecast(&self, sections: &[Pages], factor: u64) -> Forecast {
-        let pages = sections.iter().flatten().map(|page| (page.state.span, page.plan().size().0));
-        Forecast::new(pages, self.request.limit.saturating_mul(factor), self.request.horizon.direction)
     }
 
     /// Returns the cost of a page in bytes of lines, which is less if a few of its columns decide the filters.
@@ -129,39 +108,25 @@ impl OrderedRead {
         page.plan().size().1 / if !page.is_whole && !self.passes_all() && is_decided_by_few { SIEVE_GAIN } else { 1 }
     }
 
-    /// Divides the pages for the sieve into batches, in the query's direction.
-    fn sieve_batches(&self, sections: Vec<Pages>, first: Forecast) -> Vec<Pages> {
+    /// Divides `sections` into batches. They and their pages are in the query's direction, since each page may move the
+    /// horizon, and so spare the next.
+    fn batches(&self, sections: Vec<Pages>) -> Vec<Pages> {
         let store = &self.context.attempt.storage.fetcher.thresholds.store;
-        let mut all = Vec::new();
-        for mut batch in sections.into_iter().flat_map(|pages| batches(store, pages)) {
-            let is_first = |page: &Page<Candidates>| !page.is_whole && first.includes(page.state.span);
-            if (1..=batch.len() / FIRST_SIEVE_PART).contains(&batch.iter().filter(|page| is_first(page)).count()) {
-                all.push(self.sorted(batch.extract_if(.., |page| is_first(page)).collect()));
-            }
-            all.push(self.sorted(batch));
-        }
-        all.sort_by_key(|pages| rank(pages[0].state.span, self.request.horizon.direction));
+        let order = |page: &Page<Candidates>| self.request.horizon.order(page.state.span);
+        let mut all: Vec<Pages> = sections.into_iter().flat_map(|pages| batches(store, pages)).collect();
+        all.iter_mut().for_each(|pages| pages.sort_by_key(order));
+        all.sort_by_key(|pages| order(&pages[0]));
         all
     }
 
-    /// Returns the steps that read the lines of `sections`.
-    fn steps(&self, sections: impl Iterator<Item = Pages>) -> Vec<ReadStep> {
-        let store = &self.context.attempt.storage.fetcher.thresholds.store;
-        let whole = sections.flat_map(|mut pages| {
-            pages.iter_mut().for_each(|page| page.is_whole = true);
-            batches(store, pages)
-        });
+    /// Returns the steps that read the lines of `sections`, in the query's direction.
+    fn steps(&self, mut sections: Vec<Pages>) -> Vec<ReadStep> {
+        sections.iter_mut().flatten().for_each(|page| page.is_whole = true);
         let step = |pages: Pages| ReadStep {
             span: hull(pages.iter().map(|page| page.state.span)),
-            input: StepInput::Pages(self.sorted(pages)),
+            input: StepInput::Pages(pages),
         };
-        whole.map(step).collect()
-    }
-
-    /// Each page may move the horizon, and so spare the next.
-    fn sorted(&self, mut pages: Pages) -> Pages {
-        pages.sort_by_key(|page| rank(page.state.span, self.request.horizon.direction));
-        pages
+        self.batches(sections).into_iter().map(step).collect()
     }
 
     /// Splits a span into slices that are merged separately.
@@ -172,11 +137,6 @@ impl OrderedRead {
         let rows = merged.iter().map(|slice| matching_rows(slice, span)).sum();
         time_spans::slices(span, rows, self.request.limit, self.request.horizon.direction)
     }
-}
-
-/// Removes and returns the pages of each section for which `test` is true.
-fn extract(sections: &mut [Pages], test: impl Fn(&Page<Candidates>) -> bool) -> Vec<Pages> {
-    sections.iter_mut().map(|pages| pages.extract_if(.., |page| test(page)).collect()).collect()
 }
 
 /// Counts the rows of a section's selected streams that overlap the span.

@@ -74,11 +74,8 @@ impl OrderedRead {
                     let overlaps = pieces.inventory.overlaps.clone();
                     let job = delivery.run(move |outlet| {
                         let in_memory = read.in_memory.iter().map(|rows| rows_at(rows.clone(), |at| times.has(at)));
-                        feeds.extend(
-                            in_memory
-                                .filter(|rows| !rows.is_empty())
-                                .map(|rows| RowFeed::Memory(VecDeque::from([rows]))),
-                        );
+                        let in_memory = in_memory.filter(|rows| !rows.is_empty());
+                        feeds.extend(in_memory.map(|rows| RowFeed::Memory(VecDeque::from([rows]))));
                         outlet.merge(feeds, Content::Whole, &overlaps)
                     });
                     job.await?;
@@ -94,9 +91,6 @@ impl OrderedRead {
             _ if horizon.excludes(step.span) => Ok(Prefetched::Pages(Vec::new())),
             StepInput::Pages(mut pages) => {
                 pages.retain(|page| !horizon.excludes(page.state.span));
-                // The first steps often fill the limit, unless the sieve has left them. If they have not, it may take any number.
-                lease.widens =
-                    !lease.is_early() || pages.iter().all(|page| page.state.is_observed || page.state.tested.is_some());
                 fetch(&self.context, &Arc::new(Whole), pages, Some(lease)).await.map(Prefetched::Pages)
             }
             StepInput::Merge(times) => {

@@ -1,8 +1,8 @@
 //! A first pass over many pages that asks only whether they have a row of the result.
 //!
 //! - If all rows match, their timestamps tell, and move the horizon.
-//! - Otherwise the columns that the filters test do. If the first pages may fill the limit, their timestamps are read
-//!   too, so that the horizon ends the pass. Those of later pages would cost more than they save.
+//! - Otherwise the columns that the filters test do. Once the matches fill the limit, timestamps are read too, so that
+//!   the horizon ends the pass. For a rare value they would cost more than they save.
 //! - All matches move a provisional horizon, also those whose times are unknown or that the columns cannot decide. That
 //!   ends the pass too, but drops no page.
 //!
@@ -19,7 +19,6 @@ use skald_segment::{Precision, Reply};
 
 use super::{
     EARLY_BOUND_ROWS_MAX, OrderedRead,
-    forecast::Forecast,
     horizon::Horizon,
     questions::{Candidates, Tested},
 };
@@ -42,21 +41,15 @@ struct Sieve {
     matches: AtomicU64,
     /// The horizon if all rows that may match do.
     provisional: Horizon,
-    /// The pages whose timestamps may be read.
-    first: Forecast,
 }
 
 impl OrderedRead {
     /// Returns the pages of the sorted `batches` that may have rows of the result: those that will probably fill the limit, and
-    /// those beyond the provisional horizon. A common value fills the limit within `first`.
-    pub(super) async fn sieve(
-        self: &Arc<Self>,
-        batches: Vec<Pages>,
-        first: Forecast,
-    ) -> Result<[Vec<Pages>; 2], Failure> {
+    /// those beyond the provisional horizon.
+    pub(super) async fn sieve(self: &Arc<Self>, batches: Vec<Pages>) -> Result<[Vec<Pages>; 2], Failure> {
         let horizon = &self.request.horizon;
         let provisional = Horizon::new(horizon.direction, self.request.limit as usize);
-        let sieve = Arc::new(Sieve { read: self.clone(), matches: AtomicU64::new(0), provisional, first });
+        let sieve = Arc::new(Sieve { read: self.clone(), matches: AtomicU64::new(0), provisional });
         let shared = sieve.clone();
         let ahead = ReadAhead::of(&self.context.attempt.storage.fetcher, false);
         let sieved = ahead.run(stream::iter(batches), move |batch, lease| shared.clone().batch(batch, lease));
@@ -84,7 +77,7 @@ impl Reading<Candidates> for Sieve {
         if self.provisional.excludes(span) || is_filled && read.request.limit > EARLY_BOUND_ROWS_MAX {
             return Ok(Next::Keep);
         }
-        let reads_times = page.is_whole || read.passes_all() || is_filled && self.first.includes(span);
+        let reads_times = page.is_whole || read.passes_all() || is_filled;
         let mut tested = match read.test(page, if reads_times { Precision::Exact } else { Precision::Ignored })? {
             Reply::Lacks(lack) => return Ok(Next::Fetch(lack)),
             Reply::Answer(tested) => tested,

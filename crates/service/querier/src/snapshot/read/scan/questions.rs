@@ -62,8 +62,6 @@ impl ScanRequest {
 }
 
 impl Reading<()> for ScanRequest {
-    const HAS_NEIGHBOURS: bool = true;
-
     fn ask(&self, context: &ReadContext, page: &mut Page) -> Result<Next, Failure> {
         let condition = &page.source.condition;
         if self.is_grouped(page) {

@@ -25,12 +25,8 @@ use crate::{
     },
 };
 
-/// Approximate speedup of reading a few fields of a page over parsing its lines. It enters the decision to split a task
-/// by time, which makes every part read the same pages again.
+/// Approximate speedup of reading a few fields of a page over parsing its lines.
 const COLUMNS_GAIN: u64 = 32;
-
-/// The same for a task that can only be sharded. Shards read different pages, but each pays its own round trips.
-const SHARDED_COLUMNS_GAIN: u64 = 4;
 
 /// A task is sharded instead of split by time if the splits would read more than this share of its pages again.
 const REREAD_SHARE_MAX: f64 = 0.1;
@@ -155,11 +151,7 @@ impl Estimate {
     fn add_pages(&mut self, pages: &[PageRead], request: &ScanRequest) -> f64 {
         let before = self.page_cost;
         for page in pages {
-            let gain = match (request.reads_fields() && page.has_columns(), request.divisible) {
-                (true, true) => COLUMNS_GAIN,
-                (true, false) => SHARDED_COLUMNS_GAIN,
-                (false, _) => 1,
-            };
+            let gain = if request.reads_fields() && page.has_columns() { COLUMNS_GAIN } else { 1 };
             let cost = page.bytes() / gain;
             let (first, last) = page.span;
             self.page_cost += cost as f64;
