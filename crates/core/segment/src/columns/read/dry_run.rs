@@ -5,14 +5,11 @@
 
 use std::ops::Range;
 
-use super::{open::OpenPage, selection::Selection};
+use super::{
+    open::{DryRun, OpenPage},
+    selection::Selection,
+};
 use crate::columns::encoding::Payload;
-
-/// The loads that a dry run has noted.
-pub(super) struct DryRun {
-    pub(super) loads_codes: bool,
-    pub(super) loads_column: Vec<bool>,
-}
 
 /// The stored bytes that an operation loads.
 #[derive(Default)]

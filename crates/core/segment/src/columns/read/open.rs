@@ -7,7 +7,6 @@ use bytes::Bytes;
 
 use super::{
     cursor::Cursor,
-    dry_run::DryRun,
     page_head::{MALFORMED, PageHead},
     partition::sizes,
     selection::Selection,
@@ -26,6 +25,12 @@ use crate::{
 
 /// The cells of more columns than this are found in one pass over the rows.
 const SEPARATE_PASSES_MAX: usize = 6;
+
+/// The loads that a dry run has noted.
+pub(super) struct DryRun {
+    pub(super) loads_codes: bool,
+    pub(super) loads_column: Vec<bool>,
+}
 
 /// The head and codes of a page, and the columns loaded so far.
 pub(crate) struct OpenPage<'a> {
