@@ -1,5 +1,7 @@
 //! CPU-bound work of a task, run on the query workers.
 
+mod sharing;
+
 use std::sync::Arc;
 
 use futures::FutureExt;
@@ -8,8 +10,9 @@ use skald_model::Rows;
 use skald_server::{TimeSlice, Workers};
 
 use crate::error::Failure;
+pub(crate) use sharing::share;
 
-/// Shared state that can run jobs on the query workers. This is the only place where the querier calls them.
+/// Shared state that can run jobs on the query workers. Only this module calls them.
 pub(crate) trait Compute: Send + Sync + 'static {
     fn workers(&self) -> &Workers;
 
