@@ -48,7 +48,7 @@ async fn sharded_queries_have_the_same_results() -> Result<()> {
     let overrides = folder.path().join("overrides.yaml");
     // The shard size is so small that the first stored lines suffice. The number stored after those depends on the
     // machine.
-    fs::write(&overrides, "overrides:\n  divided:\n    tsdb_max_bytes_per_shard: 1KB\n")?;
+    fs::write(&overrides, "overrides:\n  divided:\n    tsdb_max_bytes_per_shard: 128B\n")?;
     let topology = Topology::quick().with("runtime_config.file", &overrides.to_string_lossy());
     let cluster = cluster_of(topology).await;
     let (whole, divided) = (cluster.client("whole")?, cluster.client("divided")?);
