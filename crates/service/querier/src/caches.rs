@@ -16,7 +16,7 @@ use comparisons::Comparisons;
 use indexes::IndexCache;
 use overwritten::Overwritten;
 
-/// Each cache takes at most this fraction of the process's memory.
+/// No cache takes more than this fraction of the memory of the process.
 pub(crate) const MEMORY_PART: u64 = 16;
 
 /// All of them.
