@@ -68,12 +68,15 @@ fn check(rows: &Rows, object: &Bytes) {
 }
 
 /// Queries that search, compare, sample and measure columns.
-pub(crate) const QUERIES: [&str; 5] = [
+pub(crate) const QUERIES: [&str; 8] = [
     r#"sum by (status, a_b) (count_over_time({a="b"} | json | __error__="" [1h]))"#,
     r#"max_over_time({a="b"} | logfmt | unwrap duration(took) | __error__="" [1h]) without (id)"#,
     r#"sum(bytes_over_time({a="b"} |= "0" != "l=w" [1h]))"#,
     r#"sum by (c) (count_over_time({a="b"} | pattern "<_> <b> <c> <_>" | b=~"2.*" [1h]))"#,
     r#"sum by (level) (count_over_time({a="b"} |> "<_>=<_>1<_>" | json | logfmt | drop __error__ [1h]))"#,
+    r#"sum by (status, level, a_b) (count_over_time({a="b"} | fields | drop __error__ [1h]))"#,
+    r#"sum(count_over_time({a="b"} | search "status:>=400 OR level:warn OR -started" [1h]))"#,
+    r#"sum by (level) (count_over_time({a="b"} | decolorize | logfmt | drop __error__ [1h]))"#,
 ];
 
 fn evaluator(query: &str) -> MetricEvaluator {

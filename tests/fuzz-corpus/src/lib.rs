@@ -37,7 +37,7 @@ pub use catalog::catalog_root;
 pub use entries::log_entries;
 pub use fields::fields;
 pub use http::http_connection;
-pub use lines::{json, logfmt, pattern, regexp, template, unpack};
+pub use lines::{json, line_fields, logfmt, pattern, regexp, template, unpack};
 pub use logql::logql;
 pub use loki::{loki_chunk, loki_index};
 pub use otlp::otlp_body;
@@ -55,7 +55,7 @@ pub use window_filter::window_filter;
 pub type Body = fn(&[u8]);
 
 /// All targets, each with the name of its binary and corpus.
-pub const TARGETS: [(&str, Body); 24] = [
+pub const TARGETS: [(&str, Body); 25] = [
     ("http_connection", http_connection),
     ("push_body", push_body),
     ("otlp_body", otlp_body),
@@ -78,6 +78,7 @@ pub const TARGETS: [(&str, Body); 24] = [
     ("pattern", pattern),
     ("regexp", regexp),
     ("unpack", unpack),
+    ("line_fields", line_fields),
     ("loki_chunk", loki_chunk),
     ("loki_index", loki_index),
 ];

@@ -8,6 +8,7 @@ pub(crate) const ALL: &[(&str, &[&str])] = &[
     ("pattern", PATTERNS),
     ("regexp", EXPRESSIONS),
     ("unpack", PACKED),
+    ("line_fields", ANY_FORMAT),
 ];
 
 const TEMPLATES: &[&str] = &[
@@ -80,4 +81,12 @@ const PACKED: &[&str] = &[
     r#"{"pod":"p1","_entry":"cut"#,
     "no object",
     "",
+];
+
+const ANY_FORMAT: &[&str] = &[
+    r#"10.0.0.7 - ana [25/Mar/2026:10:00:00 +0000] "GET /a?b=c HTTP/1.1" 502 17 "-" "curl/8" rt=0.2"#,
+    r#"2026-03-25T10:00:00Z stdout F shop.example:443 10.0.0.7 - - [25/Mar/2026:10:00:00 +0000] "\x16\x03" 400 0"#,
+    r#"{"log":"level=warn msg=\"M\\u00fcller\" {\"a\":[1,{\"b\":2}]}\n","stream":"stderr"}"#,
+    r#"10:00:00 INFO done { "took": 1.5, "user": {"name": "a\"b"}, "tags": ["x", null]}"#,
+    "\u{1b}[32mlevel\u{1b}[0m=info url=https://a.example/?b=c /x?y=z",
 ];

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use skald_logql::{
     LogEntries, LogEntry, LogEvaluator, LogExpr, LogParams, MatchOp, Matcher, MetricEvaluator, MetricParams, parse,
-    syntax::ast::{LabelFormat, LabelFormatSource, Stage},
+    syntax::ast::{LabelFormat, LabelFormatSource, Search, Stage},
 };
 use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
 use skald_template::{AlertTemplate, Environment, Missing, QueryResults, RenderError, Sample};
@@ -68,6 +68,24 @@ pub fn logfmt(data: &[u8]) {
         r#"{a="b"} | logfmt --strict x="level", msg"#,
     ];
     over_line(data, &queries, true);
+}
+
+/// Reads the fields of a line of any format. Plain search must find the line by each of them.
+pub fn line_fields(data: &[u8]) {
+    /// Each field costs a query.
+    const SEARCHED_MAX: usize = 8;
+    over_line(data, &[r#"{a="b"} | fields"#], true);
+    let mut searches = Vec::new();
+    skald_logql::line_fields(data, &mut |field| {
+        assert!(!field.name.is_empty() && field.name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_'));
+        if !field.value.is_empty() && field.name.starts_with(|first: char| first.is_ascii_alphabetic()) {
+            searches.push(format!("{}:*", field.name));
+        }
+    });
+    for search in searches.iter().take(SEARCHED_MAX).filter_map(|text| Search::parse(text).ok()) {
+        let log = query(vec![Stage::Search(search)]);
+        assert!(run(&log, data).is_none_or(|answer| answer.len() == 1), "{log}");
+    }
 }
 
 /// Unpacks a packed line.

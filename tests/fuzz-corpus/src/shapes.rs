@@ -2,10 +2,10 @@
 //!
 //! Random bytes would hardly ever be a page. So the input has lines, of which the writer makes one, and edits to that.
 
-use std::{ops::Range, sync::Arc};
+use std::ops::Range;
 
 use bytes::Bytes;
-use skald_model::{Labels, LineCondition, LineKind, SegmentFormat, Timestamp};
+use skald_model::{Labels, LineCondition, LineShape, SegmentFormat, ShapeFields, Timestamp};
 use skald_segment::{
     Codec, Column, ColumnPage, Columns, Directory, Inspect, LineSelection, Lines, Located, Matches, PageRead,
     PageReader, Precision, SectionEntry, SectionIndex, ValueSink, ValueSketch, WriterOptions, plan_read,
@@ -92,32 +92,35 @@ fn read(page: &PageRead, object: &Bytes) {
     }
     fields::QUERIES.iter().for_each(|query| drop(fields::grouped(query, page, object)));
     drop(page.features());
-    page.listed_values(&mut AnyValues);
+    page.listed_values(&mut AnyValues { counts: false });
     let inspect = |columns: &mut ColumnPage<'_>| {
         drop(columns.subsample(2, &mut |feature| feature % 2 == 0));
-        drop(columns.values(&mut AnyValues));
+        drop(columns.values(&mut AnyValues { counts: false }));
+        drop(columns.values(&mut AnyValues { counts: true }));
         drop(columns.rows());
     };
     drop(reader.ask_with(&mut Inspect { needs_times: true, inspect }, part));
 }
 
 /// A sink that takes every slot for a field.
-struct AnyValues;
+struct AnyValues {
+    counts: bool,
+}
 
 impl ValueSink for AnyValues {
-    fn slots(&mut self, _: &Labels, _: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>> {
-        Some((1..texts.len() as u32).map(Some).collect())
+    fn counts(&self) -> bool {
+        self.counts
+    }
+
+    fn shape(&mut self, _: &Labels, shape: &dyn LineShape, _: u64) -> ShapeFields {
+        ShapeFields { slots: (0..shape.slots()).zip(0..).collect(), ..ShapeFields::default() }
     }
 
     fn metadata(&mut self, _: &Labels, _: &str) -> Option<u32> {
         None
     }
 
-    fn value(&mut self, _: u32, value: &[u8]) -> bool {
-        !value.contains(&b'\\')
-    }
-
-    fn parsed(&mut self, _: u32, _: &str) {}
+    fn value(&mut self, _: u32, _: &[u8], _: u64) {}
 
     fn sketch(&mut self, _: u32, _: &ValueSketch<'_>) -> bool {
         true

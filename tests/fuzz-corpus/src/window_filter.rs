@@ -35,7 +35,13 @@ pub fn window_filter(data: &[u8]) {
         with_labels: LineCondition::literal(*b"checkout-5f7b9c8d6"),
         values: Vec::from_iter((facts.has_metadata)("trace_id").then_some(("trace_id", "0123456789abcdef"))),
     };
-    let facts = PageFacts { is_verbatim: true, covers_metadata: true, has_label: &|_| true, has_metadata: &|_| true };
+    let facts = PageFacts {
+        is_verbatim: true,
+        resolves_escapes: true,
+        covers_metadata: true,
+        has_label: &|_| true,
+        has_metadata: &|_| true,
+    };
     let Some(lookup) = UnitLookup::new(&units[0], &[requirement(facts)], 1 << 20) else { return };
     let cut = |range: &Range<u64>| {
         Bytes::copy_from_slice(part.get(range.start as usize..range.end as usize).unwrap_or_default())

@@ -86,6 +86,18 @@ async fn an_empty_result_says_why() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_click_runs_the_form_that_a_near_miss_needs() -> Result<()> {
+    let (_server, browser) = shop().await?;
+    browser.search("{app=`shop`} status:5xx").await?;
+    browser.shows(".reasons", "This finds lines: status:(>=500 <=599)").await?;
+    browser.click(".reasons button", "Run it").await?;
+    browser.shows("#lines .text", "502").await?;
+    let query = browser.value("document.getElementById('query').value").await?;
+    ensure!(query == "{app=`shop`} status:(>=500 <=599)", "{query}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn access_logs_and_coloured_lines_have_fields() -> Result<()> {
     let (_server, browser) = shop().await?;
     for (app, name, value, line) in [("nginx", "status", "502", "\" 502 "), ("worker", "queue", "post", "post")] {

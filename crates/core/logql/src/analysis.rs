@@ -20,7 +20,7 @@ mod values;
 pub use condition::LineConditions;
 pub(crate) use condition::{Hint, hints};
 pub use grouped::grouped_labels;
-pub(crate) use line_filters::with_filters_first;
+pub(crate) use line_filters::{stored_filters, with_filters_first};
 pub(crate) use pushdown::{Pushdown, with_sums_under_counts};
 pub use simplify::filters_of;
 pub(crate) use simplify::simplified;

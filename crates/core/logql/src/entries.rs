@@ -7,10 +7,15 @@
 mod codec;
 mod join;
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use bytes::Bytes;
 use skald_model::{Labels, Timestamp};
+
+use crate::{
+    label_names,
+    stage::line_fields::{FieldParser, line_fields},
+};
 
 /// The names of an entry's labels, excluding its stream labels.
 #[derive(Clone, Debug)]
@@ -155,6 +160,32 @@ impl<'a> LogEntry<'a> {
         let ends = self.ends();
         let start = if before == 0 { 0 } else { ends[before - 1] as usize };
         Pairs { names: names.iter(), ends: ends[before..].iter(), start, values: self.values() }
+    }
+
+    /// Returns the name under which a parser would show the field `name` of its line.
+    pub fn shown_name(self, name: &str) -> Cow<'_, str> {
+        let is_taken = self.stream().get(name).is_some() || self.structured_metadata().any(|(key, _)| key == name);
+        label_names::renamed_if(is_taken, name)
+    }
+
+    /// Returns the name, the value and the [stage](FieldParser::STAGES) of the first fields in its line that are no
+    /// labels yet.
+    pub fn fields(self) -> Vec<[String; 3]> {
+        /// Lines have more only by accident, and the name of a nested field repeats the keys above it.
+        const FIELDS_MAX: usize = 500;
+        const NAME_BYTES_MAX: usize = 1024;
+        let mut fields = Vec::new();
+        line_fields(self.line(), &mut |field| {
+            if fields.len() == FIELDS_MAX || field.name.len() > NAME_BYTES_MAX {
+                return;
+            }
+            let name = self.shown_name(field.name);
+            if self.parsed().all(|(parsed, _)| parsed != name) {
+                let stage = FieldParser::STAGES[FieldParser::stage_of(field.exact_parser())];
+                fields.push([name.into_owned(), String::from_utf8_lossy(field.value).into_owned(), stage.to_owned()]);
+            }
+        });
+        fields
     }
 
     /// Returns the labels of all three categories, sorted by name.

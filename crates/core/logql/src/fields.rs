@@ -6,22 +6,27 @@
 //! - `plan`: the sources and the role of each label, from one backward pass over the pipeline.
 //! - `parser`: the line that a parser reads, and the labels that it may set.
 //! - `label_test`: the filters on one label, which storage applies to a column before it groups rows.
-//! - `outline`: a shape without the members that the query cannot see.
+//! - `outline`: a shape apart from its page, and the members that the query can see.
 //! - `marks`, `probe`: the slots that `json` and `logfmt` turn into used labels.
 //! - `within_values`: the labels that these two may find within a value.
 //! - `pairs`: the conditions under which `logfmt` finds the same pairs in all lines of a text shape.
 //! - `inner_shape`, `slot_bytes`: the shape of the text within a JSON string.
 //! - `captures`: the slots that `pattern` turns into used labels.
 //! - `regexp_forms`, `shape_regex`, `regex_groups`: the same for `regexp`.
-//! - `reach`: the slots that the matches of a regular expression, of `|>` or of `search` can reach.
+//! - `reach`: the slots that the matches of a regular expression or of `|>` can reach.
+//! - `locate`: the slots that have the fields of plain search. `search` tests them, and `any_format` makes them labels.
+//! - `packed`: the shapes that `unpack` reads like `json`.
 //! - `excerpt`: a shape without the keys that the query ignores.
 
+mod any_format;
 mod captures;
 mod excerpt;
 mod inner_shape;
 mod label_test;
+mod locate;
 mod marks;
 mod outline;
+mod packed;
 mod pairs;
 mod parser;
 mod plan;
@@ -29,6 +34,7 @@ mod probe;
 mod reach;
 mod regex_groups;
 mod regexp_forms;
+mod search;
 mod shape_regex;
 mod slot_bytes;
 mod within_values;
@@ -42,24 +48,27 @@ use std::{
 
 use skald_go_compat::text::text;
 use skald_model::{
-    Converter, FieldReader, KeyedValues, LabelTests, LineColumn, LineFilters, LineKind, LineShape, MetadataUse,
-    Outcome, QueryProfile, SampleCache, ShapeUse,
+    Converter, FieldReader, KeyedValues, LabelTests, LineColumn, LineCondition, LineFilters, LineKind, LineShape,
+    MetadataUse, Outcome, QueryProfile, SampleCache, Searcher, ShapeUse,
 };
 
+use any_format::AnyFormat;
 use inner_shape::InnerShape;
 use label_test::LabelTestExec;
+pub use locate::{FieldLocator, Located, LocatedField};
 use marks::slots_in;
 use parser::Input;
 pub use plan::FieldPlan;
 use plan::{Sample, TextParser};
 use probe::{Probe, Probed};
+use search::ColumnSearch;
 use slot_bytes::SlotBytes;
 
 use crate::{
     error::QueryError,
     row::label_hash,
-    stage::{LineFilterExec, unwrap},
-    syntax::ast::{Conversion, Stage},
+    stage::{LineFilterExec, decolorize, unwrap},
+    syntax::ast::{Conversion, LineFilter, Stage},
 };
 
 /// The [`FieldReader`] of a query.
@@ -70,7 +79,10 @@ pub struct FieldQuery {
     /// The plan's renamable names that the current page has as stream labels or metadata.
     taken: Vec<String>,
     probe: Probe,
+    any_format: Option<AnyFormat>,
     line_filters: Vec<LineFilterExec>,
+    uncolored_filters: Vec<LineFilterExec>,
+    search: Option<ColumnSearch>,
     label_tests: Vec<LabelTestExec>,
     samples: SampleCache,
 }
@@ -81,12 +93,19 @@ impl FieldQuery {
     /// # Errors
     /// A stage of the query does not compile.
     pub fn new(plan: Arc<FieldPlan>) -> Result<Self, QueryError> {
-        let line_filters: Result<Vec<_>, _> = plan.line_filters.iter().map(LineFilterExec::compile).collect();
+        let compile = |filters: &[LineFilter]| {
+            filters.iter().map(LineFilterExec::compile).collect::<Result<_, _>>().map_err(QueryError::BadRequest)
+        };
         let probe = Probe::new(&plan)?;
+        let any_format = AnyFormat::of(&plan);
+        let exception = || any_format.as_ref().map(AnyFormat::exception).or_else(|| probe.stray_pairs.clone());
         Ok(Self {
-            profile: plan.profile.get_or_init(|| Arc::new(profile_of(&plan, &probe))).clone(),
+            profile: plan.profile.get_or_init(|| Arc::new(profile_of(&plan, exception()))).clone(),
             probe,
-            line_filters: line_filters.map_err(QueryError::BadRequest)?,
+            any_format,
+            line_filters: compile(&plan.line_filters)?,
+            uncolored_filters: compile(&plan.uncolored_filters)?,
+            search: plan.search.clone().map(ColumnSearch::new),
             label_tests: plan.label_tests.iter().map(|_| LabelTestExec::default()).collect(),
             taken: Vec::new(),
             samples: SampleCache::default(),
@@ -146,12 +165,17 @@ impl FieldReader for FieldQuery {
     }
 
     fn label_use(&self, name: &str) -> Option<MetadataUse> {
-        let is_read = self.plan.role(name, &self.taken).is_some() || self.plan.is_searched(name);
-        is_read.then(|| self.plan.metadata_use(name))
+        self.plan.role(name, &self.taken).map(|_| self.plan.metadata_use(name))
     }
 
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
         let plan = &*self.plan;
+        if plan.decolorizes && may_contain(shape, decolorize::ESCAPE) || plan.unpacks && !packed::is_packed(shape) {
+            return None;
+        }
+        if let Some(any_format) = &mut self.any_format {
+            return any_format.uses(plan, &self.taken, shape).map(Arc::new);
+        }
         // The slots that parsers read depend on the shape alone, and are cached. All the rest depends on the page.
         let slots = SlotBytes::new(shape);
         let probed = self.probe.uses(plan, &self.taken, &slots)?;
@@ -159,14 +183,17 @@ impl FieldReader for FieldQuery {
             return None;
         }
         if !plan.parses_text() {
-            return Some(probed.used.clone());
+            let mut used = probed.used.clone();
+            if plan.unpacks {
+                Arc::make_mut(&mut used).excerpt.iter_mut().for_each(packed::add_entry);
+            }
+            return Some(used);
         }
         let mut used = ShapeUse::clone(&probed.used);
         if self.add_text_parsers(&probed, &slots, &mut used)?.is_break() {
             // All lines of the shape are dropped, which any one of them shows.
             return Some(Arc::default());
         }
-        used.compared.extend(plan.searches.iter().flat_map(|search| search.slots(shape)));
         used.compared.sort_unstable();
         used.compared.dedup();
         // The rows of a group agree in a compared slot, so its example line already gives their sample.
@@ -176,6 +203,10 @@ impl FieldReader for FieldQuery {
 
     fn line_filters(&self) -> Option<&dyn LineFilters> {
         Some(self)
+    }
+
+    fn searcher(&mut self) -> Option<&mut dyn Searcher> {
+        self.search.as_mut().map(|search| search as _)
     }
 
     fn label_tests(&mut self) -> Option<&mut dyn LabelTests> {
@@ -210,13 +241,20 @@ impl Converter for FieldQuery {
 
 impl LineFilters for FieldQuery {
     fn filtered_slots(&self, shape: &dyn LineShape) -> Option<Vec<usize>> {
-        self.plan.reach.as_ref().map(|reach| reach.slots(shape))
+        let is_changed = !self.uncolored_filters.is_empty() && may_contain(shape, decolorize::ESCAPE);
+        self.plan.reach.as_ref().filter(|_| !is_changed).map(|reach| reach.slots(shape))
     }
 
     fn filter_lines(&self, lines: &LineColumn, rows: &mut Vec<u32>) {
-        for filter in &self.line_filters {
-            skald_job::spend(lines.buffer().len());
-            filter.select(lines, rows);
+        let mut apply = |filters: &[LineFilterExec], lines: &LineColumn| {
+            for filter in filters {
+                skald_job::spend(lines.buffer().len());
+                filter.select(lines, rows);
+            }
+        };
+        apply(&self.line_filters, lines);
+        if !self.uncolored_filters.is_empty() {
+            apply(&self.uncolored_filters, &decolorize::stripped(lines));
         }
     }
 }
@@ -239,15 +277,17 @@ impl LabelTests for FieldQuery {
     }
 }
 
-fn profile_of(plan: &FieldPlan, probe: &Probe) -> QueryProfile {
+fn profile_of(plan: &FieldPlan, exception: Option<LineCondition>) -> QueryProfile {
     QueryProfile {
         parses_lines: plan.parses_lines(),
+        visible: outline::visible_members(plan),
         line_tests: plan.line_tests.clone(),
+        search: plan.search.as_deref().map(ColumnSearch::profile),
         drops_by_value: plan.label_tests.iter().any(|test| test.required != 0),
         keyed_labels: plan.keyed_labels().len(),
         reads_lengths: plan.sample == Sample::Length,
         samples_numbers: plan.sample == Sample::Value(Conversion::Number),
-        exception: probe.stray_pairs.clone(),
+        exception,
     }
 }
 

@@ -9,6 +9,8 @@
 //! Pipelines apply the rules forwards. Whatever skips data needs them backwards, to find the keys behind a label that a
 //! query uses. Both directions are here, so that they cannot drift apart.
 
+use std::borrow::Cow;
+
 /// The label with the kind of a stage's error.
 pub const ERROR_NAME: &str = "__error__";
 /// The label with the message of a stage's error.
@@ -47,6 +49,11 @@ pub fn renamed(name: &str) -> String {
     [name, SUFFIX].concat()
 }
 
+/// Returns the name that a key gets if its own `is_taken`, or is reserved.
+pub fn renamed_if(is_taken: bool, name: &str) -> Cow<'_, str> {
+    if is_taken || is_reserved(name) { renamed(name).into() } else { name.into() }
+}
+
 /// Returns the name that is [`renamed`] to `label`, if there is one.
 #[inline]
 pub fn original(label: &str) -> Option<&str> {
@@ -69,6 +76,11 @@ pub fn origins(label: &str) -> impl Iterator<Item = &str> {
 /// label to be renamed to it.
 pub(crate) fn influences(label: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(label), |name| original(name)).take(1 + RENAMINGS_MAX)
+}
+
+/// Returns all labels that have `name` among their [`influences`].
+pub(crate) fn renamings(name: &str) -> impl Iterator<Item = String> {
+    std::iter::successors(Some(name.to_owned()), |name| Some(renamed(name))).take(1 + RENAMINGS_MAX)
 }
 
 /// Returns whether a row can have `label` although no stream label, metadata key or key in its line has that name.

@@ -58,7 +58,7 @@ pub use eval::{
     EncodedSeries, LogEvaluator, LogParams, MetricEvaluator, MetricParams, MetricResult, RangeNeed, RowCounts, Sample,
     Series,
 };
-pub use fields::{FieldPlan, FieldQuery};
+pub use fields::{FieldLocator, FieldPlan, FieldQuery, Located, LocatedField};
 pub use line_test::LineTest;
 pub use matcher::{MatchOp, Matcher};
 pub use metric::Counted;
@@ -70,7 +70,9 @@ pub use parse::{
 };
 pub use pipeline::Pipeline;
 pub use plain::PlainSearch;
-pub use stage::{PatternFilter, SearchCondition, SearchHits, Step, StepKind, line_fields};
+pub use stage::{
+    Escapes, Field, FieldParser, PatternFilter, SearchCondition, SearchHits, Step, StepKind, TermLookup, line_fields,
+};
 pub use syntax::{
     ParseError,
     ast::{Expr, LogExpr, MetricExpr},
@@ -78,4 +80,4 @@ pub use syntax::{
 };
 
 /// Version of the meaning of queries. Raise it when a query gets another result, so that no cache mixes the two.
-pub const SEMANTICS_VERSION: u32 = 2;
+pub const SEMANTICS_VERSION: u32 = 3;

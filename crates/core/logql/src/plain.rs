@@ -64,24 +64,47 @@ fn split_selector(text: &str) -> Option<(&str, &str)> {
 /// Returns whether `text` has the start of a selector or of a metric query. Pasted JSON has neither.
 fn looks_like_logql(text: &str) -> bool {
     let code: String = text.split_inclusive('\n').filter(|line| !line.trim_start().starts_with('#')).collect();
-    let in_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let start = code.trim_start_matches(|c: char| c.is_whitespace() || c == '(');
     if let Some(inside) = start.strip_prefix('{') {
-        return !inside.trim_start().starts_with('"');
+        return !is_dumped(inside.trim_start());
     }
     let has_selector = code
         .split('(')
         .skip(1)
         .filter_map(|after| after.trim_start().strip_prefix('{'))
         .any(|inside| inside.trim_start().trim_start_matches(in_name).trim_start().starts_with(['=', '!']));
-    let (name, after) = start.split_at(start.find(|c| !in_name(c)).unwrap_or(start.len()));
-    let name = name.to_ascii_lowercase();
-    let is_function = name.ends_with("_over_time")
-        || matches!(&*name, "rate" | "bytes_rate")
-        || FUNCTIONS.split(' ').any(|f| f == name);
-    let after = after.trim_start();
-    let after = after.strip_prefix("by").or(after.strip_prefix("without")).unwrap_or(after);
-    has_selector || (is_function && after.trim_start().starts_with('(')) || code.contains("vector(")
+    has_selector || begins_metric(start) || code.contains("vector(")
+}
+
+/// Returns whether the text after a brace is that of JSON, or of a map or a struct as programs print them.
+fn is_dumped(inside: &str) -> bool {
+    let (name, after) = split_name(inside.trim_start_matches('\''));
+    let after = after.trim_start_matches('\'').trim_start();
+    // `{app:"shop"}` is a mistyped selector.
+    let is_key =
+        after.strip_prefix(':').is_some_and(|value| inside.starts_with('\'') || !value.trim_start().starts_with('"'));
+    inside.starts_with('"') || is_key || name.starts_with(|c: char| c.is_ascii_digit())
+}
+
+/// Returns whether `text` begins with a function of LogQL. SQL has some of the same names, but other arguments.
+fn begins_metric(text: &str) -> bool {
+    let (name, after) = split_name(text);
+    let (name, after) = (name.to_ascii_lowercase(), after.trim_start());
+    let is_range = name.ends_with("_over_time") || matches!(&*name, "rate" | "bytes_rate");
+    let grouping = after.strip_prefix("by").or(after.strip_prefix("without"));
+    let Some(arguments) = grouping.unwrap_or(after).trim_start().strip_prefix('(') else { return false };
+    let (first, rest) = split_name(arguments.trim_start());
+    let is_column =
+        rest.starts_with('*') || first.starts_with(|c: char| !c.is_ascii_digit()) && rest.starts_with([')', '.']);
+    is_range || FUNCTIONS.split(' ').any(|function| function == name) && (grouping.is_some() || !is_column)
+}
+
+fn in_name(character: char) -> bool {
+    character.is_ascii_alphanumeric() || character == '_'
+}
+
+fn split_name(text: &str) -> (&str, &str) {
+    text.split_at(text.find(|character| !in_name(character)).unwrap_or(text.len()))
 }
 
 #[cfg(test)]
@@ -96,6 +119,10 @@ mod tests {
             ("*", r#"{l=~".+"}"#),
             ("502", r#"{l=~".+"} | search "502""#),
             ("#12 count of generate(x)", r##"{l=~".+"} | search "#12 count of generate(x)""##),
+            ("{'added': 0,", r#"{l=~".+"} | search "{'added': 0,""#),
+            ("{Name:ann Age:3}", r#"{l=~".+"} | search "{Name:ann Age:3}""#),
+            ("count(*) from carts", r#"{l=~".+"} | search "count(*) from carts""#),
+            ("max(c.id)", r#"{l=~".+"} | search "max(c.id)""#),
             (r#"{"a":1}"#, r#"{l=~".+"} | search `{"a":1}`"#),
             (r#"" | drop a `"#, r#"{l=~".+"} | search "\" | drop a `""#),
             (r#"{a="}\"", b=`\`} "x y""#, r#"{a="}\"", b=`\`} | search `"x y"`"#),
@@ -117,6 +144,13 @@ mod tests {
             "{a=",
             "# note\n{a=\"b\"}",
             "sum by (a",
+            "sum by (a)",
+            "sum(",
+            "sum(rate(x[5m]))",
+            "topk(3, x)",
+            r#"{a:"b"}"#,
+            "{'a'='b'}",
+            "{a}",
             r#"2 * cuont_over_time({a="b"}[1m])"#,
             "1+1",
             "2 * vector(1)",

@@ -5,15 +5,16 @@
 //! extract only those.
 
 pub(crate) mod arrays;
-mod decolorize;
+pub(crate) mod decolorize;
 mod drop_keep;
+mod fields;
 mod json;
 mod json_expressions;
 mod json_text;
 mod keys;
 mod label_filter;
 mod label_format;
-mod line_fields;
+pub(crate) mod line_fields;
 mod line_filter;
 mod line_format;
 mod line_text;
@@ -25,24 +26,23 @@ mod pattern;
 mod pattern_filter;
 mod prefilter;
 pub(crate) mod regexp;
-mod search;
+pub(crate) mod search;
 mod sink;
 mod step;
 mod template;
 mod text_test;
-mod unpack;
+pub(crate) mod unpack;
 pub(crate) mod unwrap;
 mod words;
 
 pub(crate) use label_filter::{INNER_QUERY_UNSUPPORTED, LabelFilterExec};
-pub use line_fields::line_fields;
+pub use line_fields::{Field, FieldParser, line_fields};
 pub(crate) use line_filter::{DENSE_SHARE, LineFilterExec};
 use logfmt::Logfmt;
 pub(crate) use needed::Needed;
 pub use pattern_filter::PatternFilter;
 pub(crate) use prefilter::{Prefilter, TEXT_BYTES_MIN, TEXTS_MAX, keep};
-pub(crate) use search::{Piece, pieces_of};
-pub use search::{SearchCondition, SearchHits};
+pub use search::{Escapes, SearchCondition, SearchHits, TermLookup};
 pub use step::{Step, StepKind};
 pub(crate) use text_test::wildcard_bytes_min;
 
@@ -87,6 +87,7 @@ pub(crate) enum StageExec {
     Logfmt(Logfmt),
     Regexp(regexp::Regexp),
     Pattern(pattern::Pattern),
+    Fields(fields::Fields),
     Unpack,
     Decolorize,
     LabelFilter(LabelFilterExec),
@@ -109,6 +110,7 @@ impl StageExec {
             Self::Logfmt(stage) => stage.run(row),
             Self::Regexp(stage) => stage.run(row),
             Self::Pattern(stage) => stage.run(row),
+            Self::Fields(stage) => stage.run(row),
             Self::Unpack => unpack::run(row),
             Self::Decolorize => decolorize::run(row),
             Self::LineFormat(stage) => stage.run(row),
@@ -129,6 +131,7 @@ impl StageExec {
             | Self::Logfmt(_)
             | Self::Regexp(_)
             | Self::Pattern(_)
+            | Self::Fields(_)
             | Self::Unpack
             | Self::Decolorize => true,
             Self::LineFormat(_) => true,
@@ -181,7 +184,7 @@ pub(crate) fn compile(
 fn extracts_needed(stage: &Stage) -> bool {
     match stage {
         Stage::Json(extractions) | Stage::Logfmt { extractions, .. } => extractions.is_empty(),
-        Stage::Regexp(_) | Stage::Pattern(_) => true,
+        Stage::Regexp(_) | Stage::Pattern(_) | Stage::Fields => true,
         _ => false,
     }
 }
@@ -225,6 +228,8 @@ fn compile_one(stage: &Stage, names: &mut Names, needed: &Needed) -> Result<Opti
                 .map_err(|e| format!("invalid pattern parser: {e}"))?;
             StageExec::Pattern(stage)
         }
+        Stage::Fields if unneeded => return Ok(None),
+        Stage::Fields => StageExec::Fields(fields::Fields::new(needed.clone(), names)),
         Stage::Result(_) => return Ok(None),
         Stage::Unpack => StageExec::Unpack,
         Stage::Decolorize => StageExec::Decolorize,

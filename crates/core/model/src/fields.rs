@@ -4,13 +4,21 @@
 //! its result. Rows that agree in those values form a group ([`GroupedRows`]), and the query runs its normal stages on
 //! one example line per group. Storage therefore needs no query language, and parsers and filters are implemented once.
 //!
-//! Filters come before that: storage deselects the rows that a [`LineTest`] or the [`Outcome`] of one value rules out.
-//! Values that only name a series or give a sample travel beside the groups, and need no example each.
+//! Filters come before that: storage deselects the rows that a [`LineTest`], a [`Searcher`] or the [`Outcome`] of one
+//! value rules out. Values that only name a series or give a sample travel beside the groups, and need no example
+//! each.
+
+mod search;
 
 use std::{
     net::Ipv4Addr,
     ops::{Range, RangeInclusive},
     sync::Arc,
+};
+
+pub use search::{
+    FieldConditions, FieldPlaces, Findings, Hidden, Lacking, SearchProfile, SearchTree, Searcher, Shown,
+    TermConditions, TermProfile,
 };
 
 use crate::{ByteSet, LineColumn, LineCondition, Rows};
@@ -68,6 +76,9 @@ pub trait LineShape {
 
     /// The bytes that the [varying](ExampleValue::varying) part of a slot may contain in this page.
     fn alphabet(&self, slot: usize) -> ByteSet;
+
+    /// Bounds on the values of a slot in this page, if they are plain decimal numbers.
+    fn number_range(&self, slot: usize) -> Option<RangeInclusive<f64>>;
 
     /// True when a slot may be empty in some rows of this page and filled in others.
     fn may_be_empty(&self, slot: usize) -> bool;
@@ -240,6 +251,17 @@ pub struct Excerpt {
     pub after: Vec<u8>,
 }
 
+/// The fields of a shape for a survey, by numbers that the survey assigns.
+#[derive(Clone, Debug, Default)]
+pub struct ShapeFields {
+    /// The slots that are the whole value of a field, like the content of a JSON string.
+    pub slots: Vec<(usize, u32)>,
+    /// The fields that are made of slots and text, likewise.
+    pub strings: Vec<(u32, Excerpt)>,
+    /// True if only whole lines show all fields.
+    pub is_partial: bool,
+}
+
 /// A line filter, as far as storage can apply it without restoring lines.
 #[derive(Clone, Debug)]
 pub struct LineTest {
@@ -251,13 +273,28 @@ pub struct LineTest {
     pub is_negative: bool,
 }
 
+/// The members of stored JSON that the parsers of a query may see. Storage hides all others from them.
+#[derive(Debug, Default)]
+pub struct VisibleMembers {
+    /// The letters and digits of the used labels, if a parser takes all keys.
+    pub labels: Vec<Vec<u8>>,
+    /// The keys of the outermost object whose values are seen whole.
+    pub first_keys: Vec<String>,
+    /// False if they reject all other lines at the first byte.
+    pub sees_text: bool,
+}
+
 /// The facts about a query that are the same in every page.
 #[derive(Debug, Default)]
 pub struct QueryProfile {
-    /// False if nothing but line filters and lengths read stored lines. Examples are then empty lines.
+    /// False if nothing but line filters, the search and lengths read stored lines. Examples are then empty lines.
     pub parses_lines: bool,
+    /// `None` if its parsers may see any member.
+    pub visible: Option<VisibleMembers>,
     /// The filters on stored lines. Only the rows that pass all of them are grouped.
     pub line_tests: Vec<LineTest>,
+    /// The same for its plain searches, as one.
+    pub search: Option<SearchProfile>,
     /// True if a [test](LabelTests::test) can give [`Outcome::Dropped`].
     pub drops_by_value: bool,
     /// The number of labels whose values only name the series of a row.
@@ -286,6 +323,11 @@ pub trait FieldReader {
 
     /// Required if the profile has line tests.
     fn line_filters(&self) -> Option<&dyn LineFilters> {
+        None
+    }
+
+    /// Required if the profile has a search.
+    fn searcher(&mut self) -> Option<&mut dyn Searcher> {
         None
     }
 
@@ -361,7 +403,8 @@ impl SampleCache {
 #[derive(Clone, Debug, Default)]
 pub struct GroupedRows {
     /// One row a group, unless groups are `keyed`, with the metadata that is read. Its line is an [`Excerpt`], or has
-    /// placeholders in the slots that are not read. The rows have passed the line filters, which their examples may not.
+    /// placeholders in the slots that are not read. The rows have passed the line filters and the search, which
+    /// their examples may not.
     pub examples: Rows,
     /// The values in which the groups of one example differ.
     pub keyed: Option<KeyedValues>,

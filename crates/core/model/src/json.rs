@@ -196,5 +196,29 @@ pub(crate) fn code_unit(text: &[u8]) -> Option<u16> {
     digits.iter().try_fold(0, |unit, &digit| Some(unit << 4 | char::from(digit).to_digit(16)? as u16))
 }
 
+/// Returns the offset of the comma or brace after the JSON value at `start`.
+pub fn value_end(text: &[u8], start: usize) -> Option<usize> {
+    let mut depth = 0usize;
+    let mut at = start;
+    loop {
+        match *text.get(at)? {
+            b'"' => at = string_end(text, at + 1)?.quote,
+            b',' | b'}' | b']' if depth == 0 => return Some(at),
+            b'{' | b'[' => depth += 1,
+            b'}' | b']' => depth -= 1,
+            _ => {}
+        }
+        at += 1;
+    }
+}
+
+/// Returns false if a parser of JSON rejects `line` at its first byte, regardless of the rest.
+pub fn resembles_json(line: &[u8]) -> bool {
+    line.first().is_none_or(|first| matches!(first, 0..=b' ' | b'{' | b'[' | b'"'))
+}
+
+/// The start of lines that stand for all but JSON. A parser of JSON rejects it, and one of `logfmt` ignores it.
+pub const NOT_JSON: &[u8] = b"_";
+
 #[cfg(test)]
 mod tests;

@@ -58,9 +58,10 @@ pub use byte_set::ByteSet;
 pub use commit::{CommitVector, LogPosition, Writer};
 pub use condition::LineCondition;
 pub use fields::{
-    Converter, ExampleLine, ExampleValue, Excerpt, FieldReader, GroupedRows, HashedSlot, HashedString, KeyedSlot,
-    KeyedValues, LabelTests, LineFilters, LineKind, LineShape, LineTest, Members, MetadataRole, MetadataUse, Outcome,
-    QueryProfile, SampleCache, ShapeUse, TestedSlot,
+    Converter, ExampleLine, ExampleValue, Excerpt, FieldConditions, FieldPlaces, FieldReader, Findings, GroupedRows,
+    HashedSlot, HashedString, Hidden, KeyedSlot, KeyedValues, LabelTests, Lacking, LineFilters, LineKind, LineShape,
+    LineTest, Members, MetadataRole, MetadataUse, Outcome, QueryProfile, SampleCache, SearchProfile, SearchTree,
+    Searcher, ShapeFields, ShapeUse, Shown, TermConditions, TermProfile, TestedSlot, VisibleMembers,
 };
 pub use hyper_log_log::{HyperLogLog, SizedHyperLogLog};
 pub use label_texts::LabelTexts;

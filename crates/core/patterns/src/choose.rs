@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use skald_logql::PatternFilter;
 
-use crate::{LINES_PER_CHECK, Line, PATTERNS_MAX, Pattern, template::Template};
+use crate::{LINES_PER_CHECK, Line, PATTERNS_MAX, Pattern, PatternSet, template::Template};
 
 /// A pattern is broad if it matches more than this many lines of other templates for each line of its own.
 const BROAD: f64 = 0.5;
@@ -62,10 +62,19 @@ pub(crate) fn choose<E>(
         searches += lines.len() * (proposal.text.matches("<_>").count() + 1);
         searches <= SEARCHES_MAX
     });
-    let candidates = affordable.filter_map(|(owner, proposal)| {
-        Candidate::try_on(proposal, lines, owner, &owners, check_cancelled).transpose()
-    });
-    let candidates: Vec<Candidate> = candidates.collect::<Result<_, E>>()?;
+    let valid: Vec<(usize, Proposal)> = affordable.filter(|(_, it)| PatternFilter::compile(&it.text).is_ok()).collect();
+    let texts: Vec<String> = valid.iter().map(|(_, proposal)| proposal.text.clone()).collect();
+    let Ok(patterns) = PatternSet::new(&texts) else { return Ok(Vec::new()) };
+    let mut matches = vec![Vec::new(); valid.len()];
+    for (line, index) in lines.iter().zip(0..) {
+        if (index as usize).is_multiple_of(LINES_PER_CHECK / 16) {
+            check_cancelled()?;
+        }
+        patterns.matching(line.text).for_each(|pattern| matches[pattern].push(index));
+    }
+    let candidates = valid.into_iter().zip(matches);
+    let candidates: Vec<Candidate> =
+        candidates.filter_map(|((owner, proposal), lines)| Candidate::new(proposal, lines, owner, &owners)).collect();
     // Number of patterns that match each line.
     let mut found = vec![0u32; lines.len()];
     let (broad, mut kept): (Vec<_>, Vec<_>) = candidates.into_iter().partition(|candidate| candidate.is_broad);
@@ -95,27 +104,13 @@ pub(crate) fn choose<E>(
 }
 
 impl Candidate {
-    /// Runs the proposal on all lines. Returns `None` if it matches fewer lines than it was built from.
-    fn try_on<E>(
-        proposal: Proposal,
-        lines: &[Line<'_>],
-        owner: usize,
-        owners: &[usize],
-        check_cancelled: &mut impl FnMut() -> Result<(), E>,
-    ) -> Result<Option<Self>, E> {
+    /// Returns `None` if the proposal matches fewer `lines` than it was built from.
+    fn new(proposal: Proposal, lines: Vec<u32>, owner: usize, owners: &[usize]) -> Option<Self> {
         let Proposal { text, lines: own, words } = proposal;
-        let Ok(filter) = PatternFilter::compile(&text) else { return Ok(None) };
-        let (mut found, mut indexes) = (Vec::new(), 0u32..);
-        for lines in lines.chunks(LINES_PER_CHECK) {
-            check_cancelled()?;
-            let matching = lines.iter().zip(&mut indexes).filter(|(line, _)| filter.matches(line.text));
-            found.extend(matching.map(|(_, index)| index));
-        }
-        let lines = found;
         let is_foreign = |line: &&u32| ![owner, NO_OWNER].contains(&owners[**line as usize]);
         let foreign = lines.iter().filter(is_foreign).count();
         let is_broad = foreign > 0 && (words == 0 || foreign as f64 > own.len() as f64 * BROAD);
-        Ok((lines.len() >= own.len()).then_some(Self { pattern: Pattern { text, lines }, words, is_broad }))
+        (lines.len() >= own.len()).then_some(Self { pattern: Pattern { text, lines }, words, is_broad })
     }
 
     fn subsumes(&self, other: &Self) -> bool {

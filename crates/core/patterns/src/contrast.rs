@@ -1,14 +1,21 @@
-//! The judgement of a contrast: which values have a different share among selected lines than in a baseline.
+//! Contrasts: which values have a different share among selected lines than in a baseline. `counter` and `counts` count
+//! them, and this module judges the counts.
 //!
 //! A difference must be large enough to matter, and too large for chance. For the second, the logarithm of the likelihood
 //! ratio `L` of the two-by-two table is compared with a threshold. If both sides have the same distribution, it exceeds
 //! `t` with a probability of about `2 exp(-t)` at most. The threshold grows with the number of values that were looked at,
 //! so that the chance of any false report in a whole contrast stays below [`FALSE_REPORTS`].
 
+mod counter;
+mod counts;
+
 use std::cmp::Reverse;
 
 use skald_logql::label_names::{sanitize, stem};
 use skald_model::{DETECTED_LEVEL, is_label_name};
+
+pub use counter::ValueCounter;
+pub use counts::{BYTES_MAX, Count, FieldCounts, LONG_VALUE, ValueCounts};
 
 /// Bound on the share of contrasts that report a value although nothing differs, given independent lines.
 pub const FALSE_REPORTS: f64 = 0.001;
@@ -59,17 +66,36 @@ pub fn may_differ(lines: u64, total: u64) -> bool {
 
 /// Returns the `values` whose shares of `totals` differ, largest difference first. They were chosen among `compared`.
 pub fn differing(mut values: Vec<ValueLines>, totals: Lines, compared: u64) -> Vec<ValueLines> {
-    let threshold = (2.0 * compared.max(1) as f64 / FALSE_REPORTS).ln();
-    // The difference of the shares, times both totals.
-    let product = |a: u64, b: u64| i128::from(a) * i128::from(b);
-    let gap = |lines: Lines| product(lines.selected, totals.baseline) - product(lines.baseline, totals.selected);
-    let gap_min = product(totals.selected, totals.baseline) / i128::from(DIFFERENCE_PARTS);
-    values.retain(|found| {
-        gap(found.lines).abs() >= gap_min && log_ratio(found.lines, totals) > threshold && !is_time(&found.value)
-    });
+    values.retain(|found| differs(found.lines, totals, compared));
+    let gap = |lines| gap(lines, totals);
     // Both values of a field with two have the same difference. The one that the selected lines have is the finding.
     values.sort_by_key(|found| (Reverse(gap(found.lines).abs()), gap(found.lines) < 0));
     values
+}
+
+/// Returns whether the shares of `lines` differ, for one of `compared` values.
+pub fn differs(lines: Lines, totals: Lines, compared: u64) -> bool {
+    let threshold = (2.0 * compared.max(1) as f64 / FALSE_REPORTS).ln();
+    let gap_min = i128::from(totals.selected) * i128::from(totals.baseline) / i128::from(DIFFERENCE_PARTS);
+    gap(lines, totals).abs() >= gap_min && log_ratio(lines, totals) > threshold
+}
+
+/// Returns the difference of the shares, times both totals.
+fn gap(lines: Lines, totals: Lines) -> i128 {
+    let product = |a: u64, b: u64| i128::from(a) * i128::from(b);
+    product(lines.selected, totals.baseline) - product(lines.baseline, totals.selected)
+}
+
+/// Returns whether a value says the same as an `earlier` one, as `job="shop/cart"` does after `app="cart"`. `is_label`
+/// tells the fields that need no parser.
+pub fn repeats(found: &ValueLines, earlier: &ValueLines, is_label: impl Fn(&str) -> bool) -> bool {
+    let [a, b] = [&found.value, &earlier.value];
+    let is_alike = match (is_label(&found.field), is_label(&earlier.field)) {
+        (true, true) => a.is_empty() == b.is_empty() && (a.contains(b) || b.contains(a)),
+        (false, false) => false,
+        _ => !a.is_empty() && a.eq_ignore_ascii_case(b),
+    };
+    found.lines == earlier.lines && found.field != earlier.field && is_alike
 }
 
 /// Returns the `values` by their selected lines, most first. Those that all lines share come last.
@@ -81,23 +107,12 @@ pub fn frequent(mut values: Vec<ValueLines>, totals: Lines) -> Vec<ValueLines> {
 
 /// Returns the logarithm of the likelihood ratio between a share for each side and one for both.
 fn log_ratio(lines: Lines, totals: Lines) -> f64 {
-    // A line counts once for each element of an array, which may repeat.
+    // Lines may arrive between the counts.
     let sides = [(lines.selected, totals.selected), (lines.baseline, totals.baseline)];
     let sides = sides.map(|(lines, total)| (lines.min(total) as f64, total as f64));
     let share = (sides[0].0 + sides[1].0) / (sides[0].1 + sides[1].1);
     let term = |seen: f64, expected: f64| if seen > 0.0 { seen * (seen / expected).ln() } else { 0.0 };
     sides.iter().map(|(lines, total)| term(*lines, total * share) + term(total - lines, total * (1.0 - share))).sum()
-}
-
-/// Returns whether `value` begins with a date and an hour, such as `2026-01-02T15`.
-fn is_time(value: &str) -> bool {
-    const FORM: &[u8] = b"0000-00-00T00";
-    let fits = |(byte, form): (u8, &u8)| match form {
-        b'0' => byte.is_ascii_digit(),
-        b'-' => matches!(byte, b'-' | b'/'),
-        _ => matches!(byte, b'T' | b' '),
-    };
-    value.len() >= FORM.len() && value.bytes().zip(FORM).all(fits)
 }
 
 #[cfg(test)]
@@ -129,8 +144,8 @@ mod tests {
     }
 
     #[test]
-    fn the_value_of_the_selected_lines_comes_first_and_times_never() {
-        let values = vec![found("old", 10, 900), found("2026-01-02T15:04:05Z", 95, 0), found("new", 90, 100)];
+    fn the_value_of_the_selected_lines_comes_first() {
+        let values = vec![found("old", 10, 900), found("new", 90, 100)];
         let reported = differing(values, Lines { selected: 100, baseline: 1000 }, 3);
         assert_eq!(reported.iter().map(|found| &found.value[..]).collect::<Vec<_>>(), ["new", "old"]);
     }
@@ -151,6 +166,21 @@ mod tests {
             }
             let compared = values.len() as u64;
             assert_eq!(differing(values, totals, compared), [], "{seed}");
+        }
+    }
+
+    #[test]
+    fn only_labels_with_the_same_lines_and_text_repeat_each_other() {
+        let value =
+            |field: &str, value: &str, selected| ValueLines { field: field.to_owned(), ..found(value, selected, 0) };
+        for (other, expect) in [
+            (value("job", "shop/cart", 9), true),
+            (value("in_line", "CART", 9), true),
+            (value("job", "shop/cart", 8), false),
+            (value("zone", "east", 9), false),
+            (value("in_line", "cart-1", 9), false),
+        ] {
+            assert_eq!(repeats(&other, &value("app", "cart", 9), |name| name != "in_line"), expect, "{other:?}");
         }
     }
 

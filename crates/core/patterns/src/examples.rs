@@ -3,7 +3,7 @@
 mod messages;
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, HashMap},
     hash::{Hash, Hasher},
 };
 
@@ -20,8 +20,8 @@ const LINE_BYTES_MAX: usize = 2048;
 /// Characters of a level that are kept.
 const LEVEL_CHARS_MAX: usize = 64;
 /// Number of distinct words, and of distinct other tokens, that count as novel at one position.
-const WORDS_MAX: u8 = 64;
-const VALUES_MAX: u8 = 4;
+const WORDS_MAX: usize = 64;
+const VALUES_MAX: usize = 4;
 /// Maximum number of remembered tokens.
 const SEEN_MAX: usize = 1 << 18;
 
@@ -43,9 +43,10 @@ pub struct Examples {
     sample: BTreeMap<u64, Example>,
     /// Lines with a novel token, by the number of tokens previously seen at its position.
     novel: BTreeMap<(u8, u64), Example>,
-    /// Number of distinct tokens at each position of each line form, and the hashes of these tokens.
-    positions: HashMap<u64, u8, RandomState>,
-    seen: HashSet<u64, RandomState>,
+    /// For each form of lines, the hashes of the distinct tokens at each of its positions.
+    forms: HashMap<u64, Vec<Vec<u32>>, RandomState>,
+    /// The number of these hashes.
+    seen: usize,
 }
 
 impl Examples {
@@ -105,26 +106,26 @@ impl Examples {
     /// Records the line's novel tokens. Returns the lowest previous token count among their positions, or `None` if it
     /// has no novel token.
     fn novelty(&mut self, line: Line<'_>) -> Option<u8> {
-        if self.seen.len() >= SEEN_MAX {
+        if self.seen >= SEEN_MAX {
             return None;
         }
-        let (tokens, mut form) = (tokens(line.text), RapidHasher::default());
-        (line.group, messages::words(line.text)).hash(&mut form);
-        tokens
-            .iter()
-            .for_each(|token| form.write_u8(if token.kind == Kind::Sign { token.text[0] } else { token.kind as u8 }));
-        let (form, mut rank) = (form.finish(), None::<u8>);
-        for (token, at) in tokens.iter().zip(0..).filter(|(token, at)| *at == 0 || token.kind != Kind::Sign) {
-            let position = form.wrapping_add(at);
-            let hash = if token.varies { position } else { xxh3_64_with_seed(token.text, position) };
-            if self.seen.contains(&hash) {
-                continue;
-            }
-            let count = self.positions.entry(position).or_default();
-            if *count < if token.kind == Kind::Word { WORDS_MAX } else { VALUES_MAX } {
-                self.seen.insert(hash);
-                rank = Some(rank.map_or(*count, |rank| rank.min(*count)));
-                *count += 1;
+        let mut tokens = tokens(line.text);
+        let mut form = RapidHasher::default();
+        let signs: Vec<u8> =
+            tokens.iter().map(|it| if it.kind == Kind::Sign { it.text[0] } else { it.kind as u8 }).collect();
+        (line.group, messages::words(line.text), signs).hash(&mut form);
+        // The form has the signs already. A line of nothing else is novel by its first.
+        let mut is_first = true;
+        tokens.retain(|token| std::mem::take(&mut is_first) || token.kind != Kind::Sign);
+        let positions = self.forms.entry(form.finish()).or_insert_with(|| vec![Vec::new(); tokens.len()]);
+        let mut rank = None::<u8>;
+        for (token, seen) in tokens.iter().zip(positions) {
+            let has_room = seen.len() < if token.kind == Kind::Word { WORDS_MAX } else { VALUES_MAX };
+            let hash = if token.varies || !has_room { 0 } else { xxh3_64_with_seed(token.text, 0) as u32 };
+            if has_room && !seen.contains(&hash) {
+                rank = Some(rank.unwrap_or(u8::MAX).min(seen.len() as u8));
+                seen.push(hash);
+                self.seen += 1;
             }
         }
         rank

@@ -1,15 +1,13 @@
 //! Detection of fields with their types and cardinalities. Fields come from structured metadata, from the query's own
-//! parsers, and from the labels that `json` or `logfmt` would extract.
+//! parsers, and from [the reader](skald_logql::line_fields) of lines.
 //!
-//! - `parse`: the fields of whole lines. `json_paths` finds their keys.
-//! - `shapes`: the names of the columns of stored lines, from the same parsers.
+//! - `lines`: the fields of whole lines, and those of the shapes of stored ones. `json_paths` finds their keys.
 //! - `kind`, `distinct`: the type and the number of values.
 
 mod distinct;
 mod json_paths;
 mod kind;
-mod parse;
-mod shapes;
+mod lines;
 #[cfg(test)]
 mod tests;
 
@@ -19,7 +17,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 pub use distinct::Distinct;
 pub use kind::Kind;
-pub use parse::PARSERS;
+
+use crate::naming::{ShapeNames, text};
 
 /// Maximum number of fields in a response, regardless of the requested limit. Each takes up to 9 KiB.
 const FIELDS_MAX: usize = 10_000;
@@ -27,8 +26,6 @@ const FIELDS_MAX: usize = 10_000;
 const NAMES_BYTES_MAX: usize = 2 << 20;
 /// Bytes of the values that are listed.
 const LISTED_BYTES_MAX: usize = 16 << 20;
-/// Limit on cached shapes, on cached key sets, and on failed path searches.
-const CACHED_MAX: usize = 1 << 13;
 
 /// One field.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -55,29 +52,31 @@ pub struct Fields {
     fields: Vec<Field>,
     names_bytes: usize,
     listed_bytes: usize,
-    /// The fields of shapes and metadata keys, by a hash of these and the names of the stream's labels.
-    named: HashMap<u64, Option<shapes::Slots>>,
-    /// The metadata keys of the current page, and their hash.
-    metadata_keys: Vec<String>,
-    metadata_hash: u64,
-    /// Hashes of the keys of the lines that were parsed.
-    key_sets: HashSet<u64>,
-    /// Hashes of the words that begin with a key of `logfmt`, up to the end of that.
+    /// False if only the fields of `json` and `logfmt` are collected from lines.
+    takes_all: bool,
+    /// It is taken out while it names the fields of a shape.
+    shapes: Option<ShapeNames>,
+    /// The keys that lead to each container.
+    container_paths: HashMap<u32, Vec<String>>,
+    /// The number of whole lines so far, and hashes of their keys.
+    lines: u64,
     keys: HashSet<u64, rapidhash::fast::RandomState>,
     /// Lines of JSON that were searched in vain for the path of a field.
     paths_missed: usize,
 }
 
 impl Fields {
-    /// Creates a collector of the first `limit` fields, or of `limit` values of the field `only`.
-    pub fn new(only: Option<String>, limit: usize) -> Self {
-        Self { only, limit, ..Self::default() }
+    /// Creates a collector of the first `limit` fields, or of `limit` values of the field `only`. Unless it
+    /// `takes_all`, it leaves out the fields that only `| fields` finds.
+    pub fn new(only: Option<String>, limit: usize, takes_all: bool) -> Self {
+        let shapes = Some(ShapeNames::new(only.as_deref().map(std::iter::once)));
+        Self { only, limit, takes_all, shapes, ..Self::default() }
     }
 
     /// Adds a field that another collector found.
     pub fn merge(&mut self, name: &str, other: Field) {
         let Some(number) = self.number(name) else { return };
-        other.values.iter().for_each(|value| self.add(number, value));
+        other.values.iter().for_each(|value| self.add(number, value.as_bytes()));
         let field = &mut self.fields[number as usize];
         field.kind = field.kind.with(other.kind);
         field.parsers.extend(other.parsers);
@@ -115,12 +114,16 @@ impl Fields {
             return Some(number);
         }
         let number = self.fields.len();
-        (number < self.limit.min(FIELDS_MAX) && self.names_bytes + name.len() <= NAMES_BYTES_MAX).then(|| {
+        (self.has_room() && self.names_bytes + name.len() <= NAMES_BYTES_MAX).then(|| {
             self.names_bytes += name.len();
             self.fields.push(Field::default());
             self.numbers.insert(name.to_owned(), number as u32);
             number as u32
         })
+    }
+
+    fn has_room(&self) -> bool {
+        self.fields.len() < self.limit.min(FIELDS_MAX)
     }
 
     /// The greatest xxh3-64 of a value that can still change the number or the list of a field's values.
@@ -134,7 +137,8 @@ impl Fields {
     }
 
     /// Adds a value as a parser extracts it.
-    pub fn add(&mut self, number: u32, value: &str) {
+    pub fn add(&mut self, number: u32, value: &[u8]) {
+        let value = &*text(value);
         let lists = self.lists_more(number);
         let field = &mut self.fields[number as usize];
         if field.distinct.insert(xxh3_64(value.as_bytes())) && field.kind != Kind::String {

@@ -9,7 +9,8 @@
 //! - `choose`: runs each template as a filter on all lines and keeps the most specific patterns.
 //!
 //! For unbounded input, [`Examples`] samples the lines from which patterns are built, and a [`PatternSet`] then counts
-//! all lines. [`fields`] collects the fields of lines, and [`contrast`] judges the counts of their values.
+//! all lines. [`fields`] collects the fields of lines, and [`contrast`] counts and judges their values. Both
+//! name them by `naming`.
 //!
 //! Not here: the source of lines, their time buckets, response formats and the decision to cancel.
 
@@ -21,6 +22,7 @@ mod dates;
 mod examples;
 pub mod fields;
 mod matching;
+mod naming;
 mod template;
 #[cfg(test)]
 mod tests;
@@ -30,6 +32,7 @@ use skald_logql::LogEntry;
 
 pub use examples::{Example, Examples};
 pub use matching::PatternSet;
+pub use naming::is_container;
 
 /// Labels that hold a line's level: the one derived at ingestion, then the line's own.
 const LEVEL_LABELS: [&str; 2] = [skald_model::DETECTED_LEVEL, "level"];

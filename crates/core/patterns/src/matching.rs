@@ -4,16 +4,18 @@ use std::sync::Arc;
 
 use memchr::memmem;
 use skald_logql::PatternFilter;
-use skald_model::{FieldReader, LineShape, MetadataUse, QueryProfile, ShapeUse};
+use skald_model::{ByteSet, FieldReader, LineShape, MetadataUse, QueryProfile, ShapeUse, swar::splat};
 
 /// Number of patterns from which computing a line's grams is cheaper than trying each pattern.
 const GRAM_FILTER_PATTERNS_MIN: usize = 8;
-/// Maximum number of searches in the shapes of one page. Beyond it, matching the lines is cheaper.
-const SEARCHES_MAX: usize = 4096;
+/// Maximum number of searches in the free text of one page's shapes. Beyond it, matching the lines is cheaper.
+const SEARCHES_MAX: usize = 64;
+/// The bytes of numbers, times, addresses and identifiers.
+const TYPED_BYTES: ByteSet = ByteSet::of(b"0123456789abcdefABCDEF.:-+/, TZ");
 /// Placeholder for a value. No pattern contains this byte.
 const VALUE: u8 = 0xff;
 
-/// A Bloom filter of the 4-grams of texts.
+/// A Bloom filter of the *grams* of texts: the first four bytes of each run of letters.
 #[derive(Clone, Debug, Default)]
 struct Grams([u64; 16]);
 
@@ -21,17 +23,77 @@ impl Grams {
     fn of<'a>(texts: impl IntoIterator<Item = &'a [u8]>) -> Self {
         let mut grams = Self::default();
         for text in texts {
-            for gram in text.array_windows() {
-                let bit = u32::from_le_bytes(*gram).wrapping_mul(0x9e37_79b1) >> 22;
-                grams.0[bit as usize / 64] |= 1 << (bit % 64);
-            }
+            each_gram(text, |_, gram| {
+                let bit = bit_of(gram);
+                grams.0[usize::from(bit / 64)] |= 1 << (bit % 64);
+            });
         }
         grams
     }
 
-    fn contains(&self, other: &Self) -> bool {
-        self.0.iter().zip(&other.0).fold(0, |missing, (mine, theirs)| missing | theirs & !mine) == 0
+    fn contains(&self, bits: &[u16]) -> bool {
+        bits.iter().all(|bit| self.0[usize::from(bit / 64) % self.0.len()] >> (bit % 64) & 1 == 1)
     }
+}
+
+fn bit_of(gram: [u8; 4]) -> u16 {
+    (u32::from_le_bytes(gram).wrapping_mul(0x9e37_79b1) >> 22) as u16
+}
+
+/// Calls `visit` with the offset and the bytes of each gram. It tests eight bytes at a time for letters.
+#[inline(always)]
+fn each_gram(text: &[u8], mut visit: impl FnMut(usize, [u8; 4])) {
+    let mut follows_letter = 0;
+    for (number, block) in text.chunks(64).enumerate() {
+        let mut padded = [0; 64];
+        padded[..block.len()].copy_from_slice(block);
+        let mut letters = 0;
+        for (word, shift) in padded.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word)).zip((0..).step_by(8)) {
+            let lower = (word | splat(0x20)) & splat(0x7f);
+            let flags = (lower + splat(0x80 - b'a')) & !(lower + splat(0x7f - b'z')) & !word & splat(0x80);
+            // The product has the eight flags in its top byte.
+            letters |= flags.wrapping_mul(0x0002_0408_1020_4081) >> 56 << shift;
+        }
+        let mut starts = letters & !(letters << 1 | follows_letter);
+        follows_letter = letters >> 63;
+        while starts != 0 {
+            let at = number * 64 + starts.trailing_zeros() as usize;
+            text[at..].first_chunk().into_iter().for_each(|gram| visit(at, *gram));
+            starts &= starts - 1;
+        }
+    }
+}
+
+/// Returns the bits that every line with all `literals` has. The grams that an identifier could have are left out.
+fn required_bits(literals: &[&[u8]]) -> Vec<u16> {
+    let mut bits = Vec::new();
+    for literal in literals {
+        each_gram(literal, |at, gram| {
+            let is_word = gram.iter().all(u8::is_ascii_alphabetic) && !gram.iter().all(|&it| TYPED_BYTES.contains(it));
+            // The gap before a literal may end with a letter.
+            bits.extend((at > 0 && is_word).then(|| bit_of(gram)));
+        });
+    }
+    bits
+}
+
+/// Returns the grams that a line of `shape` may have, or `None` if it has free text, which may have any.
+fn grams_of(shape: &dyn LineShape, outline: &[u8]) -> Option<Grams> {
+    let line = shape.example();
+    let mut texts = vec![outline];
+    for (number, value) in line.values.iter().enumerate() {
+        let (listed, bytes) = (shape.listed(value.slot), shape.alphabet(value.slot));
+        // A word could reach from the value into its neighbours.
+        let is_letter = |at: Option<usize>| at.and_then(|at| line.text.get(at)).is_some_and(u8::is_ascii_alphabetic);
+        let may_join = is_letter(value.varying.start.checked_sub(1)) || is_letter(Some(value.varying.end));
+        let touches_next = line.values.get(number + 1).is_some_and(|next| next.varying.start == value.varying.end);
+        let joins = touches_next || may_join && (bytes.meets(ByteSet::LETTERS) || shape.may_be_empty(value.slot));
+        if joins || listed.is_none() && !TYPED_BYTES.includes(bytes) {
+            return None;
+        }
+        texts.extend(listed.into_iter().flatten());
+    }
+    Some(Grams::of(texts))
 }
 
 #[derive(Debug)]
@@ -41,7 +103,8 @@ struct Compiled {
     end: Vec<u8>,
     /// All texts around gaps, the longest first.
     literals: Vec<memmem::Finder<'static>>,
-    grams: Grams,
+    /// Its [`required_bits`], first those that the fewest other patterns have.
+    bits: Vec<u16>,
 }
 
 /// Compiled patterns that match exactly like `|>`. As a [`FieldReader`], it names the slots that affect the match.
@@ -49,7 +112,7 @@ struct Compiled {
 pub struct PatternSet {
     patterns: Vec<Compiled>,
     profile: Arc<QueryProfile>,
-    /// Number of searches in the current page.
+    /// Number of searches in the free text of the current page.
     searches: usize,
 }
 
@@ -65,9 +128,12 @@ impl PatternSet {
             texts.retain(|text| !text.is_empty());
             texts.sort_by_key(|text| std::cmp::Reverse(text.len()));
             let literals = texts.iter().map(|text| memmem::Finder::new(text).into_owned()).collect();
-            Ok(Compiled { filter: PatternFilter::compile(pattern)?, end, literals, grams: Grams::of(texts) })
+            Ok(Compiled { filter: PatternFilter::compile(pattern)?, end, literals, bits: required_bits(&texts) })
         };
-        let patterns = patterns.iter().map(compile).collect::<Result<_, String>>()?;
+        let mut patterns: Vec<Compiled> = patterns.iter().map(compile).collect::<Result<_, String>>()?;
+        let mut users = [0; size_of::<Grams>() * 8];
+        patterns.iter().flat_map(|pattern| &pattern.bits).for_each(|&bit| users[usize::from(bit)] += 1);
+        patterns.iter_mut().for_each(|pattern| pattern.bits.sort_by_key(|&bit| users[usize::from(bit)]));
         let profile = Arc::new(QueryProfile { parses_lines: true, ..QueryProfile::default() });
         Ok(Self { patterns, profile, searches: 0 })
     }
@@ -77,7 +143,7 @@ impl PatternSet {
         let grams = (self.patterns.len() >= GRAM_FILTER_PATTERNS_MIN).then(|| Grams::of([line]));
         (0..self.patterns.len()).filter(move |&number| {
             let pattern = &self.patterns[number];
-            grams.as_ref().is_none_or(|grams| grams.contains(&pattern.grams)) && pattern.filter.matches(line)
+            grams.as_ref().is_none_or(|grams| grams.contains(&pattern.bits)) && pattern.filter.matches(line)
         })
     }
 }
@@ -122,9 +188,6 @@ impl FieldReader for PatternSet {
     }
 
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
-        if self.searches > SEARCHES_MAX {
-            return None;
-        }
         let (example, mut outline, mut done) = (shape.example(), Vec::new(), 0);
         for value in &example.values {
             outline.extend_from_slice(&example.text[done..value.varying.start]);
@@ -132,17 +195,44 @@ impl FieldReader for PatternSet {
             done = value.varying.end;
         }
         outline.extend_from_slice(&example.text[done..]);
+        let grams = grams_of(shape, &outline);
+        if grams.is_none() && self.searches > SEARCHES_MAX {
+            return None;
+        }
+        let mut searches = 0;
         // A gap takes at least one byte.
         let mut compared: Vec<usize> = (0..shape.slots()).filter(|&slot| shape.may_be_empty(slot)).collect();
         let is_filled = compared.is_empty();
-        for pattern in self.patterns.iter().filter(|pattern| pattern.fits_end(&outline)) {
+        let has_words = |pattern: &&Compiled| grams.as_ref().is_none_or(|grams| grams.contains(&pattern.bits));
+        for pattern in self.patterns.iter().filter(has_words).filter(|pattern| pattern.fits_end(&outline)) {
             let finds_all = is_filled && pattern.filter.matches(&outline);
             if !finds_all {
-                compared.extend(pattern.touched(shape, &outline, &mut self.searches).unwrap_or_default());
+                compared.extend(pattern.touched(shape, &outline, &mut searches).unwrap_or_default());
             }
         }
+        self.searches += if grams.is_none() { searches } else { 0 };
         compared.sort_unstable();
         compared.dedup();
         Some(Arc::new(ShapeUse { compared, ..ShapeUse::default() }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+
+        #[test]
+        fn grams_begin_where_runs_of_letters_do(text in prop::collection::vec(prop_oneof![any::<u8>(), b'@'..=b'{'], 0..200)) {
+            let mut found = Vec::new();
+            each_gram(&text, |at, _| found.push(at));
+            let is_letter = |at: usize| text[at].is_ascii_alphabetic();
+            let starts = (0..text.len().saturating_sub(3)).filter(|&at| is_letter(at) && (at == 0 || !is_letter(at - 1)));
+            prop_assert_eq!(found, starts.collect::<Vec<_>>());
+        }
     }
 }

@@ -49,55 +49,67 @@ impl Token<'_> {
 
 /// Splits a line into tokens that cover all of it.
 pub(crate) fn tokens(line: &[u8]) -> Vec<Token<'_>> {
-    let (mut out, mut rest) = (Vec::new(), line);
+    let mut out = Vec::with_capacity(TOKENS_MAX.min(line.len() / 2) + 1);
+    let mut rest = line;
     while let Some(&first) = rest.first() {
-        if out.len() == TOKENS_MAX {
-            out.push(Token { text: rest, ..Token::GAP });
-            break;
-        }
-        let len = match first {
-            _ if first.is_ascii_whitespace() => rest.iter().take_while(|byte| byte.is_ascii_whitespace()).count(),
-            _ if is_word(first) => word_len(rest),
-            _ => 1,
+        let token = match first {
+            _ if out.len() == TOKENS_MAX => Token { text: rest, ..Token::GAP },
+            _ if CLASSES[usize::from(first)] & WORD != 0 => word(rest),
+            _ if first.is_ascii_whitespace() => {
+                let len = rest.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
+                Token { text: &rest[..len], kind: Kind::Space, varies: false }
+            }
+            _ => Token { text: &rest[..1], kind: Kind::Sign, varies: false },
         };
-        let (text, behind) = rest.split_at(len);
-        out.push(token(text));
-        rest = behind;
+        rest = &rest[token.text.len()..];
+        out.push(token);
     }
     out
 }
 
-fn token(text: &[u8]) -> Token<'_> {
-    let first = text[0];
-    if first.is_ascii_whitespace() {
-        return Token { text, kind: Kind::Space, varies: false };
-    }
-    if !is_word(first) {
-        return Token { text, kind: Kind::Sign, varies: false };
-    }
-    let digits = text.iter().filter(|byte| byte.is_ascii_digit()).count();
-    let kind = if digits > 0 { Kind::Value } else { Kind::Word };
-    // A pattern is text, so it cannot hold bytes that are no UTF-8.
-    let varies = digits > DIGITS_MAX || text.len() > WORD_BYTES_MAX || std::str::from_utf8(text).is_err();
-    Token { text, kind, varies }
-}
+/// Classes of bytes. A digit is the lowest bit, so that digits can be added up.
+const DIGIT: u8 = 1;
+const WORD: u8 = 2;
+const BEYOND_ASCII: u8 = 4;
 
-fn is_word(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || !byte.is_ascii() || matches!(byte, b'_' | b'-' | b'.')
-}
+const CLASSES: [u8; 256] = {
+    let mut classes = [0; 256];
+    let mut byte = 0;
+    while byte < classes.len() {
+        classes[byte] = match byte as u8 {
+            b'0'..=b'9' => WORD | DIGIT,
+            b'a'..=b'z' | b'A'..=b'Z' | b'_' | b'-' | b'.' => WORD,
+            0x80.. => WORD | BEYOND_ASCII,
+            _ => 0,
+        };
+        byte += 1;
+    }
+    classes
+};
 
-/// Length of the word at the start of `text`.
-fn word_len(text: &[u8]) -> usize {
+/// Returns the word at the start of `text`.
+fn word(text: &[u8]) -> Token<'_> {
     // Separates scripts without spaces from the names and numbers embedded in them.
-    let is_wide = |byte: u8| byte >= 0xe0;
-    let continues = |at: usize| match text[at] {
-        // The middle of a character.
-        0x80..0xc0 => true,
+    let is_wide = text[0] >= 0xe0;
+    let (mut len, mut digits, mut classes) = (0, 0, 0);
+    while let Some(&byte) = text.get(len) {
+        let class = CLASSES[usize::from(byte)];
+        let is_within_character = byte & 0xc0 == 0x80;
         // Times and ports: 10:20:30, 10.0.0.1:80.
-        b':' => text[at - 1].is_ascii_digit() && text.get(at + 1).is_some_and(u8::is_ascii_digit),
-        byte => is_word(byte) && is_wide(byte) == is_wide(text[0]),
-    };
-    (1..text.len()).find(|at| !continues(*at)).unwrap_or(text.len())
+        let joins =
+            || byte == b':' && text[len - 1].is_ascii_digit() && text.get(len + 1).is_some_and(u8::is_ascii_digit);
+        if !(class != 0 && (byte >= 0xe0) == is_wide || is_within_character || joins()) {
+            break;
+        }
+        len += 1;
+        digits += usize::from(class & DIGIT);
+        classes |= class;
+    }
+    let text = &text[..len];
+    // A pattern is text, so it cannot hold bytes that are no UTF-8.
+    let is_invalid = classes & BEYOND_ASCII != 0 && str::from_utf8(text).is_err();
+    let varies = digits > DIGITS_MAX || len > WORD_BYTES_MAX || is_invalid;
+    Token { text, kind: if digits > 0 { Kind::Value } else { Kind::Word }, varies }
 }
 
 #[cfg(test)]

@@ -5,11 +5,13 @@
 //!
 //! - **words**: every four bytes without a digit;
 //! - **identifiers**: one gram from every short window of letters, digits, `-` and `.` that has a digit; and five-digit
-//!   numbers with the byte before them.
+//!   numbers with the byte before them. Format 2 adds short grams: every six digits, and four letters and digits of a name.
 //!
 //! The key of a sequence, if any, depends only on its own bytes, not on where a word, line or page begins. A line that
 //! contains a needle contains all its sequences, so every key of the needle is in the page's tables. The tables
 //! (`ribbon`) find every inserted key and few others. A needle without keys passes every page.
+//!
+//! In format 2, both also have the keys of lines whose escapes are resolved, since plain search finds words in those.
 //!
 //! A third table, **values**, stores the identifiers among the values of structured metadata (`values`).
 //!

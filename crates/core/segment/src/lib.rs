@@ -61,7 +61,7 @@ mod writer;
 pub use adopt::is_worth_adopting;
 pub use chunk_encoding::range::{Prefix, ValueRange};
 pub use codec::Codec;
-pub use columns::{Selection, ValueSink};
+pub use columns::{DescriptionCache, HidesFields, PageDescription, Selection, ValueSink};
 pub use describe::{ColumnShare, Description, describe};
 pub use directory::{CommitInfo, Directory, Located, Receipt};
 pub use entry::{Level, SectionEntry, SectionKey};

@@ -5,7 +5,7 @@
 //!
 //! - `reader`, `questions`: the state machine, and the operation behind each question.
 //! - `fetched`: the bytes of one run. `times`, `demoted`, `streams`: select the rows.
-//! - `columns`, `groups`: search and group the rows of a columnar page. `decode`, `text`, `assemble`: restore rows.
+//! - `columns`, `search`, `groups`: search and group the rows of a columnar page. `decode`, `text`, `assemble`: restore rows.
 //! - `summary`, `skim`, `beside_lines`: all that surveys and searches learn about a page from its head.
 
 mod assemble;
@@ -15,8 +15,10 @@ mod decode;
 mod demoted;
 mod fetched;
 mod groups;
+mod parsed;
 mod questions;
 mod reader;
+mod search;
 mod skim;
 mod streams;
 mod summary;
@@ -26,12 +28,12 @@ mod times;
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use skald_model::{TimeSet, Timestamp};
+use skald_model::{Lacking, TimeSet, Timestamp};
 
 use crate::{
     chunk_encoding::{MetadataValues, numbers},
     codec,
-    columns::{PlannedFields, description::PlannedShapes},
+    columns::{DescriptionCache, PlannedFields, description::PlannedShapes},
     entry::SectionKey,
     error::{Fault, NOT_FETCHED, SegmentError},
     page::{Chunk, Column, PAGE_FIELDS, PAGE_PLAIN, PAGE_SHAPES},
@@ -76,6 +78,10 @@ pub struct PageRead {
     pub(crate) times: Arc<TimeSet>,
     /// Rows whose demoted labels fail these tests are skipped.
     pub(crate) tests: Vec<RowTest>,
+    /// See [`SectionIndex::is_verbatim`](crate::SectionIndex::is_verbatim).
+    pub(crate) is_verbatim: bool,
+    /// See [`PageRead::rule_out`].
+    pub(crate) lacking: Vec<(Arc<str>, Lacking)>,
     /// Whether only line lengths are read. Lines are then filled with zeros.
     pub(crate) blank_lines: bool,
     /// See [`PageRead::is_summarised`].
@@ -155,6 +161,11 @@ impl PageRead {
 
     fn chunk(&self, column: Column) -> Option<&PlannedChunk> {
         self.chunks.iter().find(|planned| planned.chunk.column == column)
+    }
+
+    /// Lets the page share its description with other reads of its section.
+    pub fn use_cache(&mut self, cache: &Arc<dyn DescriptionCache>) {
+        self.shapes.iter_mut().for_each(|shapes| shapes.cache = Some((cache.clone(), self.page)));
     }
 
     /// Returns the head of a page of format 2, if it has shapes and its lines are read.

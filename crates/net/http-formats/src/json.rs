@@ -129,12 +129,13 @@ pub fn array<T>(out: &mut Vec<u8>, items: impl IntoIterator<Item = T>, mut write
 }
 
 /// Writes one log line as `["<ns>","line"]`. With `categories` (structured metadata and parsed labels), a third
-/// element holds the categories that are not empty.
+/// element holds the categories that are not empty, and any `fields` of the line.
 pub fn log_entry<'a, P: ExactSizeIterator<Item = (&'a str, &'a str)>>(
     out: &mut Vec<u8>,
     timestamp_ns: i64,
     line: &[u8],
     categories: Option<[P; 2]>,
+    fields: &[[String; 3]],
 ) {
     out.extend_from_slice(b"[\"");
     out.extend_from_slice(itoa::Buffer::new().format(timestamp_ns).as_bytes());
@@ -149,6 +150,11 @@ pub fn log_entry<'a, P: ExactSizeIterator<Item = (&'a str, &'a str)>>(
             }
             out.extend_from_slice(name.as_bytes());
             pairs(out, set);
+        }
+        if !fields.is_empty() {
+            out.extend(out.last().is_some_and(|&last| last != b'{').then_some(b','));
+            out.extend_from_slice(br#""fields":"#);
+            array(out, fields, |out, field| array(out, field, |out, text| string(out, text.as_bytes())));
         }
         out.push(b'}');
     }

@@ -129,7 +129,8 @@ pub(crate) fn contrast(response: &Value, limit: usize) -> Answer {
         shorten(&format!("{}{baseline} {}={}", side("selected"), text(&found["field"]), quote(text(&found["value"]))))
     });
     let mut answer = Answer::of(rows, limit);
-    if has_baseline && data["selected"] != 0 && items(&data["values"]).next().is_none() {
+    let is_complete = items(&response["warnings"]).next().is_none();
+    if has_baseline && is_complete && data["selected"] != 0 && items(&data["values"]).next().is_none() {
         answer.notes.push("nothing differs beyond chance".to_owned());
     }
     let (selected, baseline, fields) = (&data["selected"], &data["baseline"], &data["fields"]);

@@ -156,7 +156,7 @@ impl Call<'_> {
             "" => "detected_fields".to_owned(),
             name => format!("detected_field/{}/values", encoded(name)),
         };
-        self.answer(&path, &[("query", &self.arguments.query)], render::fields).await
+        self.answer(&path, &[("query", &self.arguments.query), ("fields", "all")], render::fields).await
     }
 
     async fn context(&self) -> Result<Answer, String> {

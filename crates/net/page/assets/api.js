@@ -125,8 +125,9 @@ export async function labelValues(name, span, query, signal) {
  * Returns the fields of a query's lines. Structured metadata has no parsers.
  *
  * @param {string} query @param {import('./time.js').Span} span @param {AbortSignal} signal
- * @returns {Promise<{ label: string, cardinality: number, parsers: ('json' | 'logfmt')[] | null }[]>}
+ * @returns {Promise<{ label: string, cardinality: number, parsers: ('json' | 'logfmt' | 'fields')[] | null }[]>}
  */
 export async function detectedFields(query, span, signal) {
-  return (await ask('loki/api/v1/detected_fields', { query, ...within(span), line_limit: 10 }, signal)).fields ?? [];
+  const parameters = { query, ...within(span), line_limit: 10, fields: 'all' };
+  return (await ask('loki/api/v1/detected_fields', parameters, signal)).fields ?? [];
 }

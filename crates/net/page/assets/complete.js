@@ -37,6 +37,7 @@ const STAGES = [
   ['label_format ', 'other names of fields'],
   ['drop ', 'without these fields'],
   ['keep ', 'only these fields'],
+  ['fields', 'fields of any format'],
   ['decolorize', 'without colours'],
   ['context 5', 'lines around each match'],
   ['top 20 by ', 'lines with the largest values of a field'],
@@ -203,9 +204,13 @@ async function names(query, before, span) {
   const [fields, labels] = await Promise.all([
     lines === '{}'
       ? { fields: [] }
-      : ask('loki/api/v1/detected_fields', { query: lines, line_limit: 200, limit: 200, ...within(span) }).catch(
-          () => ({ fields: [] }),
-        ),
+      : ask('loki/api/v1/detected_fields', {
+          query: lines,
+          line_limit: 200,
+          limit: 200,
+          fields: 'all',
+          ...within(span),
+        }).catch(() => ({ fields: [] })),
     labelNames(span, /^\{[^}]*\}/.exec(lines)?.[0]).catch(() => []),
   ]);
   const known = (fields.fields ?? []).map(
@@ -221,7 +226,10 @@ async function names(query, before, span) {
 /** @param {string} name @param {string} query @param {Token[]} before @param {import('./time.js').Span} span @returns {Promise<string[]>} */
 async function fieldValues(name, query, before, span) {
   const path = `loki/api/v1/detected_field/${encodeURIComponent(name)}/values`;
-  return (await ask(path, { query: found(query, before), line_limit: 1000, limit: 100, ...within(span) })).values ?? [];
+  return (
+    (await ask(path, { query: found(query, before), line_limit: 1000, limit: 100, fields: 'all', ...within(span) }))
+      .values ?? []
+  );
 }
 
 /** Returns the choices that contain the typed text, prefixes first. @param {Choice[]} choices @param {string} typed */

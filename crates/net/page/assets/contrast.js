@@ -2,8 +2,7 @@
 
 import { ask, nanos, within } from './api.js';
 import { el, show, table } from './dom.js';
-import { ACCESS_STAGE, fieldsOf, isColored } from './fields.js';
-import { withStage, withStageOnce } from './logql.js';
+import { withStage } from './logql.js';
 import { count, several } from './numbers.js';
 import { sent } from './query.js';
 import { isPlain, term, withTerm } from './words.js';
@@ -23,40 +22,35 @@ import { isPlain, term, withTerm } from './words.js';
 const VALUES_MAX = 6;
 
 /**
- * @param {HTMLElement} root @param {string} query @param {import('./lines.js').Line[]} lines some of its lines
- * @param {Span} span @param {Span} baseline
+ * @param {HTMLElement} root @param {string} query @param {Span} span @param {Span} baseline
  * @param {import('./refine.js').Actions} actions @param {() => void} close @param {AbortSignal} signal
  */
-export async function contrast(root, query, lines, span, baseline, actions, close, signal) {
+export async function contrast(root, query, span, baseline, actions, close, signal) {
   const button = el('button', { class: 'close', 'aria-label': 'Close the comparison', onclick: close }, '×');
   const title = el('h2', null, 'What is different in this time range?', button);
   const note = (/** @type {string} */ text) => el('p', { class: 'quiet' }, text);
   show(root, title, note('Comparing …'));
   const times = { ...within(span), baseline_start: nanos(baseline.from), baseline_end: nanos(baseline.to) };
-  // The server finds JSON and logfmt by itself.
-  const hasRequests = lines.flatMap(fieldsOf).some(({ stage }) => stage.endsWith(ACCESS_STAGE));
-  const stages = [lines.some(isColored) ? '| decolorize' : '', hasRequests ? ACCESS_STAGE : ''];
-  const parsed = (/** @type {string} */ text) => stages.reduce(withStageOnce, text);
   try {
-    const parameters = { query: sent(parsed(query), span).text, ...times, limit: VALUES_MAX };
+    const parameters = { query: sent(query, span).text, ...times, limit: VALUES_MAX };
     const { data, warnings = [] } = await ask('loki/api/v1/contrast', parameters, signal);
     const sides = `${several(data.selected, 'line')} here, ${count(data.baseline)} in the rest of the chart.`;
     if (!data.selected || !data.baseline) return show(root, title, note(`Nothing to compare: ${sides}`));
-    const rows = data.values.map((/** @type {Value} */ value) => row(value, parsed, actions));
+    const rows = data.values.map((/** @type {Value} */ value) => row(value, actions));
     const found = rows.length ? table(['Field', 'Value', 'Here', 'Elsewhere', 'Actions'], rows) : null;
     const skipped = data.skipped.length ? ` Too many values to compare: ${data.skipped.join(', ')}.` : '';
-    const verdict = found ? '' : 'No value differs beyond chance. ';
+    const verdict = found || warnings.length ? '' : 'No value differs beyond chance. ';
     show(root, title, found, note(verdict + sides + skipped), ...warnings.map(note));
   } catch (error) {
     if (!signal.aborted) show(root, title, el('p', { class: 'problem' }, /** @type {Error} */ (error).message));
   }
 }
 
-/** @param {Value} found @param {(query: string) => string} parsed @param {import('./refine.js').Actions} actions */
-function row(found, parsed, actions) {
+/** @param {Value} found @param {import('./refine.js').Actions} actions */
+function row(found, actions) {
   const { field, value, filter } = found;
   const keep = (/** @type {string} */ text) =>
-    isPlain(text) ? withTerm(text, term(field, value)) : withStage(parsed(text), filter);
+    isPlain(text) ? withTerm(text, term(field, value)) : withStage(text, filter);
   const buttons = el(
     'span',
     { class: 'do' },

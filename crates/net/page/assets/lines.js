@@ -12,10 +12,12 @@ import { levelOf } from './levels.js';
  * @property {Labels} stream the labels of its stream
  * @property {Labels} metadata structured metadata
  * @property {Labels} parsed labels extracted by the query's stages
+ * @property {Found[]} fields the other fields in its text
  * @property {import('./levels.js').Level} level
  */
 
-/** @typedef {{ structuredMetadata?: Labels, parsed?: Labels }} Extra */
+/** @typedef {[name: string, value: string, parser: string]} Found */
+/** @typedef {{ structuredMetadata?: Labels, parsed?: Labels, fields?: Found[] }} Extra */
 /** @typedef {{ stream: Labels, values: [string, string, Extra?][] }} Stream */
 
 const NOTHING = Object.freeze({});
@@ -34,6 +36,7 @@ export function linesOf(streams, order = 'backward') {
         stream,
         metadata,
         parsed,
+        fields: extra?.fields ?? [],
         level: levelOf({ ...stream, ...metadata, ...parsed }),
       };
     }),

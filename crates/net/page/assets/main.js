@@ -227,7 +227,7 @@ function compare(signal) {
     remember({ baseline: '' });
     list.draw();
   };
-  contrast(parts.contrast, logql, list.lines, span, { from, to }, actions, close, signal);
+  contrast(parts.contrast, logql, span, { from, to }, actions, close, signal);
 }
 
 /** @param {string} text @param {AbortSignal} signal */

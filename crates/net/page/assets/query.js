@@ -35,7 +35,7 @@ export async function query(written, span, parameters, signal) {
   const { text, back } = sent(written, span);
   const begun = performance.now();
   try {
-    const answer = await ask('loki/api/v1/query_range', { query: text, ...parameters }, signal);
+    const answer = await ask('loki/api/v1/query_range', { query: text, fields: 'all', ...parameters }, signal);
     const took = seconds((performance.now() - begun) / 1000);
     /** @type {import('./lines.js').Stream[]} */
     const result = answer.data.result;

@@ -3,6 +3,9 @@
 import { ask, within } from './api.js';
 import { el, show } from './dom.js';
 import { sent } from './query.js';
+import { isPlain, withWords } from './words.js';
+
+/** @typedef {{ message: string, suggestion?: { query: string, search?: string } }} Reason */
 
 /** Finding the reasons runs parts of the query again. After a slower query than this, it takes a click. */
 const CHEAP_MS = 3000;
@@ -11,15 +14,24 @@ const CHEAP_MS = 3000;
  * Returns an element that receives the reasons.
  *
  * @param {string} query @param {import('./time.js').Span} span @param {number} tookMs @param {AbortSignal} signal
+ * @param {import('./refine.js').Actions} [actions] for running a suggested query
  */
-export function reasons(query, span, tookMs, signal) {
+export function reasons(query, span, tookMs, signal, actions) {
   const root = el('span', { class: 'reasons', role: 'status' });
   const load = async () => {
     show(root);
     const parameters = { query: sent(query, span).text, ...within(span) };
     // The result is right without them.
     const { data } = await ask('loki/api/v1/search/reasons', parameters, signal).catch(() => ({ data: [] }));
-    show(root, data.map((/** @type {{ message: string }} */ { message }) => message).join(' '));
+    /** @type {Reason[]} */
+    const found = data;
+    const suggestion = found.find((reason) => reason.suggestion)?.suggestion;
+    const run = () =>
+      actions?.edit((text) =>
+        suggestion?.search && isPlain(text) ? withWords(text, suggestion.search) : (suggestion?.query ?? text),
+      );
+    const button = suggestion && actions ? [' ', el('button', { onclick: run }, 'Run it')] : [];
+    show(root, found.map(({ message }) => message).join(' '), ...button);
   };
   if (tookMs < CHEAP_MS) load();
   else show(root, el('button', { onclick: load }, 'Find out why'));

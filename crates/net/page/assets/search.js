@@ -94,7 +94,7 @@ export class Search {
   async explain(tookMs) {
     const { query: text, span, signal } = this;
     const retention = el('span');
-    parts.end.append(' ', reasons(text, span, tookMs, signal), ' ', retention);
+    parts.end.append(' ', reasons(text, span, tookMs, signal, this.actions), ' ', retention);
     retention.textContent = await reach(span, signal).catch(() => '');
   }
 
@@ -138,7 +138,7 @@ export class Search {
     const { list, span, signal } = this;
     const begun = performance.now();
     // Older lines than the loaded ones may have the field.
-    const stages = stagesFor(list.lines, name) ?? ['| json', '| logfmt'];
+    const stages = stagesFor(list.lines, name) ?? ['| fields'];
     const parsed = sent(stages.reduce(withStageOnce, this.query), span).text;
     const seen = mostFrequent(list.lines.map((line) => fieldValue(line, name)).filter(Boolean));
     const counts = await countValues(parsed, name, seen, all, span, document.body.clientWidth, signal);

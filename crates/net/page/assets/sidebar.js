@@ -3,7 +3,7 @@
 import { detectedFields } from './api.js';
 import { countLines, hasTooManyValues } from './counts.js';
 import { el, show } from './dom.js';
-import { ACCESS_STAGE, fieldsOf, isColored, namesIn, stagesFor } from './fields.js';
+import { fewest, namesIn, stagesFor } from './fields.js';
 import { withStageOnce } from './logql.js';
 import { count, several, short } from './numbers.js';
 import { sent } from './query.js';
@@ -59,21 +59,20 @@ export async function sidebar(root, search, lines, isCheap) {
   );
 }
 
-/** Returns the fields that the server detects in the range, and those of access logs. @param {Search} search @param {Line[]} lines */
+/**
+ * Returns the fields that the server detects in the range.
+ *
+ * @param {Search} search @param {Line[]} lines @returns {Promise<Field[]>}
+ */
 async function fieldsIn({ query, span, signal }, lines) {
-  const first = lines.some(isColored) ? '| decolorize' : '';
-  const detected = await detectedFields(sent(withStageOnce(query, first), span).text, span, signal);
-  /** @type {Map<string, Field>} */
-  const fields = new Map();
-  for (const { label: name, parsers, cardinality: values } of detected.filter(({ label }) => !label.startsWith('__'))) {
-    const stage = parsers ? [first, ...parsers.map((parser) => `| ${parser}`)].join(' ').trim() : '';
-    fields.set(name, { name, origin: parsers ? 'line' : 'metadata', stage, values });
-  }
-  const requests = lines.flatMap(fieldsOf).filter(({ stage }) => stage.endsWith(ACCESS_STAGE));
-  for (const name of new Set(requests.map(({ name }) => name))) {
-    fields.set(name, { name, origin: 'line', stage: (stagesFor(lines, name) ?? []).join(' ').trim() });
-  }
-  return [...fields.values()];
+  const detected = await detectedFields(sent(query, span).text, span, signal);
+  return detected
+    .filter(({ label }) => !label.startsWith('__'))
+    .map(({ label: name, parsers, cardinality: values }) => {
+      // Only the lines tell whether values have colours, which `logfmt` would keep.
+      const stages = parsers ? [...parsers.map((parser) => `| ${parser}`), ...(stagesFor(lines, name) ?? [])] : [];
+      return { name, origin: parsers ? 'line' : 'metadata', stage: fewest(stages).join(' ').trim(), values };
+    });
 }
 
 /** @param {Field} field @param {Search} search @param {boolean} open */

@@ -62,7 +62,7 @@ async function listen(transport, text, position, view, signal) {
   };
   while (!signal.aborted) {
     position.rewind();
-    const request = { query: text, categorize_labels: true, cursor: position.cursor };
+    const request = { query: text, categorize_labels: true, fields: 'all', cursor: position.cursor };
     const reason = await transport(request, { opened, received }, signal);
     if (signal.aborted || !hasOpened) return;
     view.state(reason || 'The connection has ended. Trying again …');

@@ -4,8 +4,10 @@ import { ask, within } from './api.js';
 import { parts } from './logql.js';
 
 /** The start of a selector, or of an unfinished metric query. Their mistakes are for the server to explain. */
-const SELECTOR = /^[\s(]*\{(?!\s*")|\(\s*\{\s*\w+\s*[=!]|vector\(/;
-const FUNCTION = /^[\s(]*(\w+_over_time|(bytes_)?rate|sum|avg|min|max|count|topk|bottomk)\s*(by|without)?\s*\(/;
+const SELECTOR = /^[\s(]*\{(?!\s*(?:["\d]|'\w*'?\s*:|\w*\s*:(?!\s*")))|\(\s*\{\s*\w+\s*[=!]|vector\(/;
+const RANGE = /^[\s(]*(\w+_over_time|(bytes_)?rate)\s*\(/;
+/** SQL has some of the same functions, but a star or a column as their argument. */
+const FUNCTION = /^[\s(]*(sum|avg|min|max|count|topk|bottomk)\s*((by|without)\s*\(|\((?!\s*(\*|[A-Za-z_]\w*[).*])))/;
 
 /** Splits a plain search into its selector, if it has one, and its words. @param {string} text */
 function split(text) {
@@ -18,7 +20,7 @@ export function isPlain(text) {
   const { selector, words } = split(text);
   if (selector) return words !== '' && !/^([|!#[=~}]|\/[/*])/.test(words);
   const code = text.replace(/^\s*#.*\n/gm, '');
-  return words !== '' && !SELECTOR.test(code) && !FUNCTION.test(code);
+  return words !== '' && !SELECTOR.test(code) && !RANGE.test(code) && !FUNCTION.test(code);
 }
 
 /**
@@ -34,6 +36,11 @@ export async function toLogQL(text, span, signal) {
 export function term(name, value) {
   if (!value) return `-${name}:*`;
   return `${name}:=${/^[\w./@-]+$/.test(value) ? value : `"${value.replace(/["\\]/g, '\\$&')}"`}`;
+}
+
+/** Replaces the words of a plain search. @param {string} text @param {string} words */
+export function withWords(text, words) {
+  return [split(text).selector, words].filter(Boolean).join(' ');
 }
 
 /** Adds a term that every line must meet. @param {string} text @param {string} added */

@@ -217,6 +217,13 @@ pub enum SurveyKind {
         name: Option<String>,
         /// Maximum number of fields, or of values of the named field.
         limit: u64,
+        /// Whether to include the fields that neither `json` nor `logfmt` finds.
+        all: bool,
+    },
+    /// Number of lines for each value of each label and field.
+    Values {
+        /// If not empty, only these fields and values are counted, and exactly.
+        only: Vec<(String, String)>,
     },
     /// Representative lines.
     Examples {
@@ -319,7 +326,16 @@ mod tests {
         let sums = Some(pb::SumsRequest::default());
         check(Task::Streams(task), Message::Streams(pb::Selection { counts: true, sums, ..all.clone() }));
         for (kind, question) in [
-            (SurveyKind::Fields { name: None, limit: 4 }, Question::Fields(pb::FieldsRequest { name: None, limit: 4 })),
+            (
+                SurveyKind::Fields { name: None, limit: 4, all: true },
+                Question::Fields(pb::FieldsRequest { name: None, limit: 4, all: true }),
+            ),
+            (
+                SurveyKind::Values { only: vec![("f".into(), "v".into())] },
+                Question::Values(pb::ValuesRequest {
+                    only: vec![pb::FieldValue { field: "f".into(), value: "v".into() }],
+                }),
+            ),
             (SurveyKind::Examples { limit: 4 }, Question::Examples(4)),
             (
                 SurveyKind::Counts { patterns: vec!["p".into()], step_ns: 4 },

@@ -1,6 +1,7 @@
 //! The caches of decoded values in the memory of a querier. Stored bytes are in [`skald_cache`].
 
 mod comparisons;
+mod descriptions;
 mod indexes;
 mod overwritten;
 mod write_only;
@@ -13,6 +14,7 @@ pub(crate) use indexes::{CachedPart, Decoded, PartName};
 pub(crate) use write_only::WriteOnly;
 
 use comparisons::Comparisons;
+use descriptions::Descriptions;
 use indexes::IndexCache;
 use overwritten::Overwritten;
 
@@ -22,6 +24,7 @@ pub(crate) const MEMORY_PART: u64 = 16;
 /// All of them.
 pub(crate) struct Caches {
     pub(crate) indexes: IndexCache,
+    pub(crate) descriptions: Descriptions,
     pub(crate) comparisons: Comparisons,
     /// By the key of their object.
     pub(crate) summaries: Overwritten<Summary>,
@@ -34,6 +37,7 @@ impl Caches {
     pub(crate) fn new(memory: u64) -> Self {
         Self {
             indexes: IndexCache::new(memory),
+            descriptions: Descriptions::new(memory),
             comparisons: Comparisons::new(memory),
             summaries: Overwritten::summaries(memory),
             unit_lists: Overwritten::unit_lists(memory),
@@ -41,8 +45,8 @@ impl Caches {
     }
 
     /// The lists are small, and every search needs them, so they stay.
-    fn shrinkable(&self) -> [&dyn Shrinkable; 3] {
-        [&self.indexes, &self.comparisons, &self.summaries]
+    fn shrinkable(&self) -> [&dyn Shrinkable; 4] {
+        [&self.indexes, &self.descriptions, &self.comparisons, &self.summaries]
     }
 }
 

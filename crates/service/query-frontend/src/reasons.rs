@@ -1,9 +1,10 @@
 //! The reasons why a query finds nothing, or groups by a label that no line has.
 //!
 //! They come from small queries under the caller's own scope and limits, so they tell nothing of hidden streams or
-//! deleted lines. `conditions` takes a query apart, and `wording` has the messages.
+//! deleted lines. `conditions` takes a query apart, `near_miss` rewrites its search, and `wording` has the messages.
 
 mod conditions;
+mod near_miss;
 mod wording;
 
 use skald_logql::{
@@ -57,7 +58,7 @@ impl<'a> Inquiry<'a> {
         let mut inner = Stats::default();
         self.engine.resolve(self.request, &mut String::new(), &mut expr, (start_ns, end_ns)).await?.add_to(&mut inner);
         let reasons = match &expr {
-            Expr::Log(log) => Vec::from_iter(inquiry.of_log(log).await?),
+            Expr::Log(log) => Vec::from_iter(inquiry.with_suggestion(log).await?),
             Expr::Metric(metric) => inquiry.of_metric(metric).await?,
         };
         // The others would name the filters that have taken the place of an inner query without values.
@@ -92,6 +93,18 @@ impl<'a> Inquiry<'a> {
             reasons.extend(absent);
         }
         Ok(reasons)
+    }
+
+    /// Explains a log query, with the first form of its search that finds lines.
+    async fn with_suggestion(self, log: &LogExpr) -> Result<Option<Reason>, QueryError> {
+        let Some(reason) = self.of_log(log).await? else { return Ok(None) };
+        let log = log.clone();
+        for rewrite in self.engine.work(move || Ok(near_miss::rewrites(&log))).await? {
+            if !reason.is_about_streams() && !self.is_empty(&rewrite.log).await? {
+                return Ok(Some(reason.suggesting(rewrite)));
+            }
+        }
+        Ok(Some(reason))
     }
 
     async fn of_log(self, log: &LogExpr) -> Result<Option<Reason>, QueryError> {

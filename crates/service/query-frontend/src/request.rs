@@ -43,6 +43,8 @@ pub(crate) struct FieldsRequest {
     pub(crate) lines: RangeRequest,
     /// Maximum number of fields or values.
     pub(crate) limit: u64,
+    /// See [`takes_all_fields`].
+    pub(crate) all: bool,
 }
 
 /// Parameters of `labels`, `label/…/values`, `series` and `index/stats`.
@@ -101,7 +103,16 @@ impl FieldsRequest {
         let lines = RangeRequest::parse(params, now_ns)?;
         let line_limit = positive(params, "line_limit", LIMIT_DEFAULT)?;
         let lines = RangeRequest { limit: line_limit, interval_ns: 0, direction: Direction::Backward, ..lines };
-        Ok(Self { lines, limit })
+        Ok(Self { lines, limit, all: takes_all_fields(params)? })
+    }
+}
+
+/// Returns whether a client asks for all fields of lines, and not only for those that Loki's parsers find.
+pub(crate) fn takes_all_fields(params: &Params) -> Result<bool, QueryError> {
+    match params.get("fields") {
+        "" => Ok(false),
+        "all" => Ok(true),
+        _ => Err(bad_parameter("fields", "its only value is all")),
     }
 }
 

@@ -8,11 +8,12 @@ use skald_server::Audit;
 use super::DOCUMENT;
 
 /// The parameters that have no bearing on what a request reads or changes.
-const LEFT_OUT: [(&str, &str); 9] = [
+const LEFT_OUT: [(&str, &str); 10] = [
     ("aggregateBy", "shapes the answer"),
     ("categorize_labels", "shapes the answer"),
     ("exclude_alerts", "shapes the answer"),
     ("explain", "shapes the answer"),
+    ("fields", "shapes the answer"),
     ("group_limit", "divides a list into pages"),
     ("group_next_token", "divides a list into pages"),
     ("delay_for", "delays the answer"),

@@ -41,6 +41,8 @@ components:
     limit: {name: limit, in: query, schema: {type: integer, default: 100}, description: "Maximum number of lines. Ignored by metric queries."}
     direction: {name: direction, in: query, schema: {type: string, enum: [backward, forward], default: backward}, description: "Newest or oldest lines first."}
     explain: {name: explain, in: query, schema: {type: string, enum: ["true"]}, description: "Adds the query's execution details and cost, as text in `data.stats.explanation`."}
+    fields: {name: fields, in: query, schema: {type: string, enum: [all]}, description: "Adds the fields that only `| fields` finds, such as those of access logs."}
+    lineFields: {name: fields, in: query, schema: {type: string, enum: [all]}, description: "Adds to the categorized labels of each line its `fields`, each as a name, a value and the stage that finds it."}
     regexp: {name: regexp, in: query, schema: {type: string}, description: "An additional line filter."}
     label: {name: name, in: path, required: true, schema: {type: string}, description: "Label name."}
     field: {name: name, in: path, required: true, schema: {type: string}, description: "Field name."}
@@ -325,6 +327,7 @@ paths:
         - {$ref: "#/components/parameters/step"}
         - {name: interval, in: query, schema: {type: string}, description: "Thins out the result of a log query, so that its lines are at least this far apart in time, across all streams."}
         - {name: cursor, in: query, schema: {type: string}, description: "`new` reads a log query in pages. Each page but the last has a `data.cursor`, which asks for the next."}
+        - {$ref: "#/components/parameters/lineFields"}
         - {$ref: "#/components/parameters/explain"}
       responses:
         "200": {$ref: "#/components/responses/lines"}
@@ -380,7 +383,7 @@ paths:
       x-roles: [query-frontend]
       x-form: true
       parameters: [{$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}]
-      responses: {"200": {description: "`data` lists the reasons, each with a `message`, a `kind` (`no_lines`, `no_field`, `no_value` or `no_match`) and the `field`, if it is about one.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      responses: {"200": {description: "`data` lists the reasons, each with a `message`, a `kind` (`no_lines`, `no_field`, `no_value` or `no_match`) and the `field`, if it is about one. If a similar query finds lines, `suggestion` has that `query`, and its plain `search` if it has no further stages.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"} | search "stauts:500"'}, status: 200}]
   /loki/api/v1/query:
     x-needs: query
@@ -414,6 +417,7 @@ paths:
         - {name: delay_for, in: query, schema: {type: integer, default: 0, maximum: 5}, description: "Seconds to wait for lines that arrive late."}
         - {$ref: "#/components/parameters/regexp"}
         - {name: categorize_labels, in: query, schema: {type: boolean, default: false}, description: "Separates stream labels, structured metadata and parsed fields. For browsers, which cannot set the header."}
+        - {$ref: "#/components/parameters/lineFields"}
         - {name: cursor, in: query, schema: {type: string}, description: "`new` adds a cursor to each message. Such a cursor resumes the tail, in place of `start` and `limit`."}
       responses: {"101": {description: "The WebSocket is open."}, "200": {description: "Server-sent events follow."}, "400": {$ref: "#/components/responses/wrong"}}
   /mcp:
@@ -596,7 +600,7 @@ paths:
       summary: Detect fields, with their type, parser and cardinality
       x-roles: [query-frontend]
       x-form: true
-      parameters: [{$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/line_limit"}, {$ref: "#/components/parameters/most"}]
+      parameters: [{$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/line_limit"}, {$ref: "#/components/parameters/most"}, {$ref: "#/components/parameters/fields"}]
       responses: {"200": {description: "`fields`, and `warnings` if not every line was read.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"}'}, status: 200}]
   /loki/api/v1/detected_field/{name}/values:
@@ -606,7 +610,7 @@ paths:
       summary: List the values of a field
       x-roles: [query-frontend]
       x-form: true
-      parameters: [{$ref: "#/components/parameters/field"}, {$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/line_limit"}, {$ref: "#/components/parameters/most"}]
+      parameters: [{$ref: "#/components/parameters/field"}, {$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/line_limit"}, {$ref: "#/components/parameters/most"}, {$ref: "#/components/parameters/fields"}]
       responses: {"200": {description: "`values`, and `warnings` if not every line was read.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{path: /loki/api/v1/detected_field/status/values, params: {query: '{app="web"}'}, status: 200}]
   /loki/api/v1/drilldown-limits:

@@ -60,7 +60,8 @@ pub(crate) async fn run(session: &Session, args: &ContrastArgs) -> anyhow::Resul
     }
     let text = match session.mode {
         Mode::Default => {
-            render(&contrast, args.condition.is_some() || args.against.is_some(), session.palette.heading())
+            let has_baseline = args.condition.is_some() || args.against.is_some();
+            render(&contrast, has_baseline, response.warnings.is_empty(), session.palette.heading())
         }
         Mode::Raw => contrast.values.iter().map(|value| format!("{}\n", value.filter)).collect(),
         Mode::Jsonl => {
@@ -71,15 +72,15 @@ pub(crate) async fn run(session: &Session, args: &ContrastArgs) -> anyhow::Resul
     Ok(terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
 }
 
-/// Renders the table, followed by the numbers of all lines.
-fn render(contrast: &Contrast, has_baseline: bool, heading: Style) -> String {
+/// Renders the table, followed by the numbers of all lines. `is_complete` means that no value was left out.
+fn render(contrast: &Contrast, has_baseline: bool, is_complete: bool, heading: Style) -> String {
     let Contrast { selected, baseline, fields, values, .. } = contrast;
     let totals = match has_baseline {
         true => format!("{selected} selected lines, {baseline} in the baseline, {fields} fields compared.\n"),
         false => format!("{selected} lines, {fields} fields.\n"),
     };
     if values.is_empty() {
-        let is_compared = has_baseline && *fields > 0;
+        let is_compared = has_baseline && is_complete && *fields > 0;
         return if is_compared { format!("Nothing differs beyond chance.\n{totals}") } else { totals };
     }
     let row = |value: &Value| -> Vec<Cell> {

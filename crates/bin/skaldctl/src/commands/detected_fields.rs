@@ -42,13 +42,14 @@ struct Detected {
 /// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &DetectedFieldsArgs) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
-    let params = vec![
+    let mut params = vec![
         ("query", args.query.clone()),
         ("start", nanos_param(range.start)),
         ("end", nanos_param(range.end)),
         ("limit", args.limit.to_string()),
         ("line_limit", args.line_limit.to_string()),
     ];
+    params.extend((!session.is_logcli).then(|| ("fields", "all".to_owned())));
     let path = match &args.field {
         Some(field) => format!("loki/api/v1/detected_field/{}/values", path_segment(field)),
         None => "loki/api/v1/detected_fields".to_owned(),

@@ -207,6 +207,8 @@ struct Origin<'a> {
     parsed: bool,
     /// Some parser that resolves escapes has run.
     unescaped: bool,
+    /// Some parser that removes colour codes has run. They leave only plain characters next to each other.
+    is_uncolored: bool,
     /// Some label has the elements of an array, whose text is not that of the line.
     has_arrays: bool,
     /// Labels set by `label_format`.
@@ -223,6 +225,7 @@ impl<'a> Origin<'a> {
             Stage::LineFormat(_) if self.has_arrays => return false,
             Stage::Json(_) | Stage::Logfmt { .. } => (self.parsed, self.unescaped) = (true, true),
             Stage::Regexp(_) | Stage::Pattern(_) => self.parsed = true,
+            Stage::Fields => (self.parsed, self.unescaped, self.is_uncolored) = (true, true, true),
             Stage::LabelFormat(formats) => self.computed.extend(formats.iter().map(|format| format.label.as_str())),
             Stage::LineFormat(template) if self.parsed && self.line_labels.len() < NESTING_MAX => {
                 let Some(label) = only_label(template).filter(|label| !self.is_computed(label)) else { return false };
@@ -264,7 +267,7 @@ impl<'a> Origin<'a> {
         let plain = pieces(value, |character, any_case| {
             escapes::is_plain(character) && !(any_case && "kKsS".contains(character))
         });
-        let rest = if plain == copied {
+        let rest = if plain == copied || self.is_uncolored {
             LineCondition::Always
         } else {
             LineCondition::any([copied, LineCondition::literal(*b"\\")])

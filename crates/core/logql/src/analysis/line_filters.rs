@@ -15,20 +15,49 @@ const PAIRS_COMPARED_MAX: usize = 64;
 
 /// Returns an equivalent query with its line filters merged and moved as far forward as possible.
 pub(crate) fn with_filters_first(log: &LogExpr) -> LogExpr {
-    let movable = log.stages.iter().position(Stage::changes_line).unwrap_or(log.stages.len());
+    let (mut stages, mut others, rest) = split(&log.stages);
+    // A search tests the stored record, so it can pass any stage.
+    let is_search = |stage: &Stage| matches!(stage, Stage::Search(_));
+    let mut rest = rest.to_vec();
+    stages.extend(others.extract_if(.., |stage| is_search(stage)));
+    stages.extend(rest.extract_if(.., |stage| is_search(stage)));
+    // The filters of lines without colours can pass the stages that read only labels.
+    let reads_only_labels = |stage: &Stage| matches!(stage, Stage::LabelFilter(_) | Stage::Drop(_) | Stage::Keep(_));
+    if let [Stage::Decolorize, after @ ..] = &rest[..]
+        && others.iter().all(reads_only_labels)
+    {
+        let (filters, later, last) = split(after);
+        stages.extend([Stage::Decolorize].into_iter().chain(filters));
+        others.extend(later);
+        rest = last.to_vec();
+    }
+    stages.extend(others.into_iter().chain(rest));
+    LogExpr { matchers: log.matchers.clone(), stages }
+}
+
+/// Returns the merged line filters before the first stage that changes the line, the other stages there, and the rest.
+fn split(stages: &[Stage]) -> (Vec<Stage>, Vec<Stage>, &[Stage]) {
+    let (movable, rest) = stages.split_at(stages.iter().position(Stage::changes_line).unwrap_or(stages.len()));
     let (mut filters, mut others) = (Vec::new(), Vec::new());
-    for stage in &log.stages[..movable] {
+    for stage in movable {
         match stage {
             Stage::LineFilter(filter) => add(&mut filters, filter.clone()),
             stage => others.push(stage.clone()),
         }
     }
-    others.extend_from_slice(&log.stages[movable..]);
-    // A search tests the stored record, so it can pass any stage.
-    others.sort_by_key(|stage| !matches!(stage, Stage::Search(_)));
-    LogExpr {
-        matchers: log.matchers.clone(),
-        stages: filters.into_iter().map(Stage::LineFilter).chain(others).collect(),
+    (filters.into_iter().map(Stage::LineFilter).collect(), others, rest)
+}
+
+/// Returns the number of leading `stages` in the order of [`with_filters_first`] whose filters storage can apply: line
+/// filters and searches, and the line filters after one `decolorize`.
+pub(crate) fn stored_filters(stages: &[Stage]) -> usize {
+    let filters = |stages: &[Stage]| {
+        stages.iter().take_while(|stage| matches!(stage, Stage::LineFilter(_) | Stage::Search(_))).count()
+    };
+    let plain = filters(stages);
+    match &stages[plain..] {
+        [Stage::Decolorize, after @ ..] => plain + 1 + filters(after),
+        _ => plain,
     }
 }
 
@@ -94,6 +123,11 @@ mod tests {
         let table = [
             (r#"|= "a" | json |= "b""#, r#"|= "a" |= "b" | json"#),
             (r#"|= "b" | line_format "x" |= "b""#, r#"|= "b" | line_format "x" |= "b""#),
+            (
+                r#"| a="x" | decolorize | json |= "b" | search "c""#,
+                r#"| search "c" | decolorize |= "b" | a="x" | json"#,
+            ),
+            (r#"| json | decolorize |= "b""#, r#"| json | decolorize |= "b""#),
             (r#"|= "err" |= "error" |= "err""#, r#"|= "error""#),
             (r#"|= "error" or "warn" |= "err" or "arn""#, r#"|= "error" or "warn""#),
             (r#"|= "error" or "warn" |= "err""#, r#"|= "error" or "warn" |= "err""#),

@@ -38,6 +38,7 @@ pub(super) fn may_fail(stage: &Stage) -> bool {
         | Stage::Search(_)
         | Stage::Regexp(_)
         | Stage::Pattern(_)
+        | Stage::Fields
         | Stage::Decolorize
         | Stage::Drop(_)
         | Stage::Keep(_)

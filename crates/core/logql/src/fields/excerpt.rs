@@ -4,13 +4,10 @@ use std::ops::Range;
 
 use skald_model::{
     Excerpt, LineKind,
-    json::{string_end, whitespace_end},
+    json::{NOT_JSON, string_end, value_end, whitespace_end},
 };
 
-use super::{
-    marks::MarkedLine,
-    outline::{NOT_JSON, value_end},
-};
+use super::marks::MarkedLine;
 use crate::stage::logfmt::{Token, tokens};
 
 /// Deeper objects are not cut.

@@ -3,6 +3,8 @@
 //! Storage cuts a long JSON string as it cuts text, so the value of `log` in a marked line is text with marks. That is
 //! a shape again, whose slots are those of the stored line. Its fixed text is unescaped already.
 
+use std::ops::RangeInclusive;
+
 use skald_model::{ByteSet, ExampleLine, ExampleValue, LineKind, LineShape, escapes};
 
 use super::{marks::marks_in, slot_bytes::SlotBytes};
@@ -137,6 +139,10 @@ impl LineShape for InnerShape<'_> {
     fn alphabet(&self, slot: usize) -> ByteSet {
         let index = self.line.values.binary_search_by_key(&slot, |value| value.slot);
         index.map_or(ByteSet::ALL, |index| self.alphabets[index])
+    }
+
+    fn number_range(&self, slot: usize) -> Option<RangeInclusive<f64>> {
+        self.outer.number_range(slot)
     }
 
     fn may_be_empty(&self, slot: usize) -> bool {

@@ -126,17 +126,25 @@ pub(super) fn slots_in(value: &str) -> impl Iterator<Item = usize> {
 }
 
 /// Returns the content of a JSON string that gives the marked `value`.
-pub(super) fn escaped_excerpt(value: &str) -> Excerpt {
-    let escaped = |text: &str| text.replace('\\', r"\\").into_bytes();
+pub(super) fn escaped_excerpt(value: &[u8]) -> Excerpt {
     let mut excerpt = Excerpt::default();
     let mut done = 0;
-    for (slot, mark) in marks_in(value.as_bytes()) {
+    for (slot, mark) in marks_in(value) {
+        push_escaped(value.get(done..mark.start).unwrap_or_default(), &mut excerpt.after);
+        excerpt.before.push(std::mem::take(&mut excerpt.after));
         excerpt.slots.push(slot);
-        excerpt.before.push(escaped(value.get(done..mark.start).unwrap_or_default()));
         done = mark.end;
     }
-    excerpt.after = escaped(&value[done..]);
+    push_escaped(&value[done..], &mut excerpt.after);
     excerpt
+}
+
+/// Appends `text` to the content of a JSON string.
+pub(super) fn push_escaped(text: &[u8], out: &mut Vec<u8>) {
+    for &byte in text {
+        out.extend(matches!(byte, b'"' | b'\\').then_some(b'\\'));
+        out.push(byte);
+    }
 }
 
 /// Returns the slot if `value` consists of exactly one mark.

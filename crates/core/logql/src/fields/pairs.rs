@@ -12,7 +12,7 @@ use super::{marks::marks_in, outline::Outline, slot_bytes::SlotBytes};
 use crate::stage::logfmt::{Token, tokens};
 
 /// The bytes that mean something to `logfmt`.
-const SPECIAL: ByteSet = ByteSet::CONTROLS.or(ByteSet::of(b"=\"\\"));
+pub(super) const SPECIAL: ByteSet = ByteSet::CONTROLS.or(ByteSet::of(b"=\"\\"));
 
 /// The place of a slot among the tokens of a line.
 #[derive(Clone, Copy, Debug)]

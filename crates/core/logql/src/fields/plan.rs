@@ -7,9 +7,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use skald_model::{
-    DETECTED_LEVEL, HashedSlot, KeyedSlot, LineTest, MetadataRole, MetadataUse, QueryProfile, ShapeUse, TestedSlot,
-};
+use skald_model::{HashedSlot, KeyedSlot, LineTest, MetadataRole, MetadataUse, QueryProfile, ShapeUse, TestedSlot};
 
 use super::{
     label_test::LabelTest,
@@ -20,6 +18,7 @@ use super::{
 use crate::{
     label_names,
     row::Names,
+    stage::search::Terms,
     syntax::{
         ast::{Conversion, Grouping, LineFilter, LogExpr, RangeAggregation, Stage},
         pattern::PatternToken,
@@ -77,18 +76,23 @@ pub(super) enum TextParser {
 /// The parts of a line that a query reads, if it does not need the whole line.
 #[derive(Debug, Default)]
 pub struct FieldPlan {
-    /// The filters on stored lines, and their tests with the exact ones first.
+    /// The filters on stored lines, those on lines without their colours, and the tests of both, the exact ones first.
     pub(super) line_filters: Vec<LineFilter>,
+    pub(super) uncolored_filters: Vec<LineFilter>,
     pub(super) line_tests: Vec<LineTest>,
     pub(super) reach: Option<Reach>,
+    /// The `search` stages.
+    pub(super) search: Option<Arc<Terms>>,
     /// All other stages.
     stages: Vec<Stage>,
+    /// True if they remove the colours of stored lines. The analysis then holds for the shapes that have none.
+    pub(super) decolorizes: bool,
+    /// The same for `unpack`, and the shapes that [are packed](super::packed::is_packed).
+    pub(super) unpacks: bool,
     /// The parsers among them, by position.
     pub(super) parsers: BTreeMap<usize, Parser>,
     /// Those that also see the text between the values of a shape, each with the line that it reads.
     pub(super) text_parsers: Vec<(Input, TextParser)>,
-    /// The `search` stages. They read the stored line, all stream labels and all metadata but the level.
-    pub(super) searches: Vec<Reach>,
     /// The labels that the query names.
     labels: BTreeMap<String, LabelUse>,
     /// The role of all further labels, if they identify a series.
@@ -118,7 +122,7 @@ impl FieldPlan {
         Pass::at(aggregation, grouping, kept).run(&aggregation.range.selector)
     }
 
-    /// Returns the stages that are left for the examples of groups, whose rows have passed the line filters.
+    /// Returns the stages that are left for the examples of groups, whose rows have passed the filters on stored lines.
     pub fn example_stages(&self) -> LogExpr {
         LogExpr { matchers: Vec::new(), stages: self.stages.clone() }
     }
@@ -128,19 +132,19 @@ impl FieldPlan {
         self.line_tests.iter().all(|test| test.is_exact)
     }
 
-    /// Returns whether a parser or a search sees the text between the values of stored lines.
+    /// Returns whether a parser sees the text between the values of stored lines.
     pub(super) fn parses_text(&self) -> bool {
-        !self.text_parsers.is_empty() || !self.searches.is_empty()
+        !self.text_parsers.is_empty()
     }
 
-    /// Returns whether a search reads the stream label or the metadata with this `name`.
-    pub(super) fn is_searched(&self, name: &str) -> bool {
-        !self.searches.is_empty() && name != DETECTED_LEVEL
-    }
-
-    /// Returns whether a parser or a search reads stored lines.
+    /// Returns whether a parser reads stored lines.
     pub(super) fn parses_lines(&self) -> bool {
-        !self.searches.is_empty() || self.parsers.values().any(|parser| parser.input == Input::Stored)
+        self.parsers.values().any(|parser| parser.input == Input::Stored)
+    }
+
+    /// Returns whether the only parser is `fields`.
+    pub(super) fn reads_any_format(&self) -> bool {
+        self.parsers.values().any(|parser| parser.stage == Stage::Fields)
     }
 
     /// Returns the labels whose values storage passes beside its groups, in the order of their numbers.
@@ -168,10 +172,7 @@ impl FieldPlan {
         let sources = label.iter().flat_map(|label| &label.sources);
         let is_changed = sources.clone().any(|position| !self.parsers.contains_key(position));
         let may_be_removed = label.is_none() && self.stages.iter().any(|stage| matches!(stage, Stage::Keep(_)));
-        if self.is_searched(name)
-            || label_names::may_be_generated(name)
-            || role.is_some() && (is_changed || may_be_removed)
-        {
+        if label_names::may_be_generated(name) || role.is_some() && (is_changed || may_be_removed) {
             return MetadataUse::COMPARED;
         }
         let role = match role {

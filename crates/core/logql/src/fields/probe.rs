@@ -8,12 +8,15 @@
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc};
 
 use hashbrown::HashMap;
-use skald_model::{Excerpt, HashedString, Labels, LineCondition, LineKind, Members, RowsBuilder, ShapeUse, Timestamp};
+use skald_model::{
+    Excerpt, HashedString, Labels, LineCondition, LineKind, Members, RowsBuilder, ShapeUse, Timestamp,
+    json::resembles_json,
+};
 
 use super::{
     excerpt::excerpt,
     marks::{MarkedLine, SLOTS_MAX, escaped_excerpt, has_only_own_marks, only_slot, slots_in},
-    outline::{Outline, VisibleMembers, renumbered, resembles_json},
+    outline::Outline,
     pairs::PairConditions,
     parser::{Input, Parser},
     plan::{FieldPlan, Role},
@@ -133,10 +136,7 @@ pub(super) struct Probe {
     logfmt_keys: Option<Vec<String>>,
     /// The lines that may have such pairs, if the query looks for any.
     pub(super) stray_pairs: Option<LineCondition>,
-    visible: Option<VisibleMembers>,
     uses: HashMap<Box<[u8]>, CachedShape>,
-    /// The uses of outlines that have only the visible members.
-    pruned: HashMap<Outline, Option<Probed>>,
     cached_bytes: usize,
 }
 
@@ -148,16 +148,13 @@ impl Probe {
             parsers: parsers.collect::<Result<_, QueryError>>()?,
             logfmt_keys: logfmt_keys(plan),
             stray_pairs: stray_pairs(plan),
-            visible: VisibleMembers::of(plan).filter(|_| probes_stored_lines(plan)),
             uses: HashMap::new(),
-            pruned: HashMap::new(),
             cached_bytes: 0,
         })
     }
 
     pub(super) fn clear_cache(&mut self) {
         self.uses.clear();
-        self.pruned.clear();
         self.cached_bytes = 0;
     }
 
@@ -172,40 +169,13 @@ impl Probe {
         if self.cached_bytes > CACHE_BYTES_MAX {
             self.clear_cache();
         }
-        let cached = match self.visible.as_ref().and_then(|visible| visible.outline(shape)) {
-            Some((outline, numbers)) => {
-                CachedShape { general: self.probe_pruned(plan, taken, outline, &numbers).map(Arc::new), exact: None }
-            }
-            None => {
-                let outline = Outline::of(shape);
-                let general = self.probe(plan, taken, &outline, Pairs::Any).map(Arc::new);
-                CachedShape { general, exact: self.probe_shown_pairs(plan, taken, &outline) }
-            }
-        };
+        let outline = Outline::of(shape);
+        let general = self.probe(plan, taken, &outline, Pairs::Any).map(Arc::new);
+        let cached = CachedShape { general, exact: self.probe_shown_pairs(plan, taken, &outline) };
         self.cached_bytes += id.len() + cached.heap_bytes(id.len());
         let probed = cached.in_page(slots, self.logfmt_keys.as_deref());
         self.uses.insert(id.into(), cached);
         probed
-    }
-
-    /// Probes the visible members of a shape, whose slots have these `numbers` in it. All parsers are `json`.
-    fn probe_pruned(
-        &mut self,
-        plan: &FieldPlan,
-        taken: &[String],
-        outline: Outline,
-        numbers: &[usize],
-    ) -> Option<Probed> {
-        let of_shape =
-            |probed: &Probed| Probed { used: Arc::new(renumbered(&probed.used, numbers)), ..Probed::default() };
-        if let Some(known) = self.pruned.get(&outline) {
-            return known.as_ref().map(of_shape);
-        }
-        let probed = self.probe(plan, taken, &outline, Pairs::Any);
-        let result = probed.as_ref().map(of_shape);
-        self.cached_bytes += 2 * outline.heap_bytes() + SLOT_BYTES * (1 + numbers.len());
-        self.pruned.insert(outline, probed);
-        result
     }
 
     /// Probes a shape whose text `logfmt` reads, for the pages in which the marked text shows all pairs.
@@ -277,7 +247,7 @@ impl Probe {
         // A slot need not be compared if it is the only source of one label, and is part of no other.
         let string = parsed.hashed_string(plan, taken, shape).filter(|_| !is_partial);
         used.hashed_string = string.map(|at| parsed.labels.remove(at)).map(|UsedLabel { name, value, .. }| {
-            HashedString { value: escaped_excerpt(&value), name_hash: Names::hash_of(&name) }
+            HashedString { value: escaped_excerpt(value.as_bytes()), name_hash: Names::hash_of(&name) }
         });
         read.retain(|&slot| !used.reads(slot));
         for &slot in &read {

@@ -1,4 +1,4 @@
-//! The slots of a shape that a match of a line filter, a `regexp` or a `search` can reach.
+//! The slots of a shape that a match of a line filter or a `regexp` can reach.
 //!
 //! Every match of `" 5\d\d ` has the literal `" 5`, with only digits and spaces after it. So it lies between an
 //! occurrence of that literal and the next other byte in the text of the shape. In an access log, that leaves out the
@@ -14,9 +14,8 @@ use skald_model::{ExampleLine, LineCondition, LineShape};
 use crate::{
     ip::IpMatcher,
     required::regex_condition,
-    stage::{Piece, pieces_of},
     syntax::{
-        ast::{LineFilter, LineFilterOp, LineFilterText, Search},
+        ast::{LineFilter, LineFilterOp, LineFilterText},
         pattern::{PatternToken, tokens},
     },
 };
@@ -31,7 +30,7 @@ const WORD_BYTES_MIN: usize = 4;
 /// For each byte, whether it may occur.
 type Alphabet = [bool; 256];
 
-/// The line filters of a query, one regular expression, or one search.
+/// The line filters of a query, or one regular expression.
 #[derive(Debug)]
 pub(super) struct Reach(Vec<Matches>);
 
@@ -58,7 +57,7 @@ struct Anchor {
 
 impl Reach {
     /// Returns `None` if a filter has no anchor.
-    pub(super) fn of(filters: &[LineFilter]) -> Option<Self> {
+    pub(super) fn of<'f>(filters: impl IntoIterator<Item = &'f LineFilter>) -> Option<Self> {
         let mut all = Vec::new();
         for filter in filters {
             for text in &filter.alternatives {
@@ -74,16 +73,6 @@ impl Reach {
     /// Returns `None` if the expression has no anchor.
     pub(super) fn of_expression(tree: &Hir) -> Option<Self> {
         Some(Self(vec![Matches::of_expression(tree)?]))
-    }
-
-    /// Returns `None` if the search tests a field, or has too many words.
-    pub(super) fn of_search(search: &Search) -> Option<Self> {
-        let around = |Piece { text, any_case, has_wildcard }| {
-            let alphabet = has_wildcard.then(|| std::array::from_fn(|byte| !(byte as u8).is_ascii_whitespace()));
-            Matches::Around(vec![Anchor::within(&text, any_case, alphabet)])
-        };
-        let pieces = pieces_of(search).filter(|pieces| pieces.len() <= MATCHES_MAX)?;
-        Some(Self(pieces.into_iter().map(around).collect()))
     }
 
     /// Returns whether every match has a literal that is long enough to be rare.

@@ -28,6 +28,11 @@ impl<'a> SlotBytes<'a> {
             || self.shape.listed(slot).is_some_and(|values| values.into_iter().all(escapes::are_valid))
     }
 
+    /// Returns whether no value of a slot in this page has an escape that is invalid.
+    pub(super) fn never_fails(&self, slot: usize) -> bool {
+        !self.shape.is_quoted(slot) || !self.alphabet(slot).contains(b'\\') || self.has_valid_escapes(slot)
+    }
+
     /// Returns the bytes that a value of `slot`, or its placeholder, may have.
     pub(super) fn alphabet(&self, slot: usize) -> ByteSet {
         let example = self.value(slot).map_or(&[][..], |value| &self.example().text[value.whole.clone()]);

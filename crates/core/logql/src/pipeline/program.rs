@@ -19,7 +19,7 @@ use crate::{
         self, LineFilterExec, Needed, RowContext, StageExec, Step, StepKind,
         arrays::{Spread, too_many_combinations},
     },
-    syntax::ast::LogExpr,
+    syntax::ast::{LogExpr, Stage},
 };
 
 /// A pipeline with more stages reports its work for each stage, and not only for each row. Stages that can take longer
@@ -34,6 +34,10 @@ pub(crate) struct Program {
     leading: Vec<LineFilterExec>,
     pub(super) hints: Vec<HintExec>,
     stages: Vec<StageExec>,
+    /// The number of leading `stages` whose filters storage applies before it groups rows.
+    stored_filters: usize,
+    /// True while the rows are the examples of such groups.
+    takes_examples: bool,
     /// Descriptions of the filters, hints and stages, in execution order.
     steps: Vec<Step>,
     tally: Tally,
@@ -87,6 +91,11 @@ impl Program {
                 }
             }
         }
+        // Each of these stages is compiled, and only line filters are left out of `stages`.
+        let stored = &log.stages[..analysis::stored_filters(&log.stages)];
+        let unfiltered = stored.iter().filter(|stage| !matches!(stage, Stage::LineFilter(_))).count();
+        let is_filter = |stage: &&StageExec| matches!(stage, StageExec::LineFilter(_));
+        let stored_filters = unfiltered + stages[unfiltered..].iter().take_while(is_filter).count();
         leading.sort_by_key(|(filter, _)| Reverse(filter.priority()));
         let (leading, mut steps): (Vec<LineFilterExec>, Vec<Step>) = leading.into_iter().unzip();
         let hints: Vec<HintExec> = analysis::hints(log).into_iter().filter_map(HintExec::compile).collect();
@@ -99,6 +108,8 @@ impl Program {
             leading,
             hints,
             stages,
+            stored_filters,
+            takes_examples: false,
             steps,
             tally,
             used,
@@ -167,7 +178,7 @@ impl Program {
     }
 
     /// Sets the number of rows that each row of the next batch represents. An empty slice means one each.
-    pub(crate) fn weigh(&mut self, weights: &[u32]) {
+    fn weigh(&mut self, weights: &[u32]) {
         weights.clone_into(&mut self.tally.weights);
     }
 
@@ -200,9 +211,17 @@ impl Program {
         }
     }
 
-    /// Counts `selection` as having passed the column filters, which storage has applied, and the hints.
-    pub(crate) fn skip_line_filters(&mut self, selection: &[u32]) {
+    /// Takes the examples of groups of these `sizes`, until [`Program::end_examples`]. Storage has applied the filters on
+    /// stored lines to their rows, so `selection` counts as having passed these and the hints.
+    pub(crate) fn begin_examples(&mut self, sizes: &[u32], selection: &[u32]) {
+        self.weigh(sizes);
+        self.takes_examples = true;
         (0..=self.leading.len() + self.hints.len()).for_each(|steps| self.tally.left(steps, selection));
+    }
+
+    pub(crate) fn end_examples(&mut self) {
+        self.weigh(&[]);
+        self.takes_examples = false;
     }
 
     /// Returns the view of a run's stream labels and metadata.
@@ -220,6 +239,7 @@ impl Program {
     ) -> Result<(), E> {
         self.tally.entered += self.tally.weight(selection);
         let is_long = self.stages.len() > SHORT_STAGES_MAX;
+        let applied = if self.takes_examples { self.stored_filters } else { 0 };
         for &row in selection {
             let i = row as usize;
             self.labels.reset(i);
@@ -237,7 +257,10 @@ impl Program {
                 scratch: &mut self.scratch,
                 limit_error: &mut self.limit_error,
             };
-            let dropped_by = self.stages.iter_mut().position(|stage| {
+            let dropped_by = self.stages.iter_mut().enumerate().position(|(number, stage)| {
+                if number < applied && !matches!(stage, StageExec::Decolorize) {
+                    return false;
+                }
                 if is_long {
                     skald_job::spend(context.line.get(original).len());
                 }

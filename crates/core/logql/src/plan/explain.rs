@@ -151,9 +151,9 @@ mod tests {
         let cases = [
             ("{a=`b`} | unpack", LineUse::None),
             ("{a=`b`} |= `x` | json | c=`d`", LineUse::Fields("|= \"x\" | json".to_owned())),
-            ("{a=`b`} |= `x` | unpack | c=`d`", LineUse::WholeForStage("| unpack".to_owned())),
+            ("{a=`b`} |= `x` | unpack | c=`d`", LineUse::Fields("|= \"x\" | unpack".to_owned())),
             ("sum(rate({a=`b`} | json | c=~`.*` [1m]))", LineUse::None),
-            ("sum by (c) (rate({a=`b`} | unpack | json [1m]))", LineUse::WholeForStage("| unpack".to_owned())),
+            ("sum by (c) (rate({a=`b`} | json | unpack [1m]))", LineUse::WholeForStage("| unpack".to_owned())),
         ];
         for (query, expect) in cases {
             assert_eq!(explain(query).parts[0].line_use, expect, "{query}");

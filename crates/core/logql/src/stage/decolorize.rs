@@ -1,10 +1,13 @@
 //! `| decolorize`: removes ANSI escape sequences from the line.
 
+use std::borrow::Cow;
+
 use memchr::{memchr, memchr_iter};
+use skald_model::LineColumn;
 
 use super::RowContext;
 
-pub(super) const ESCAPE: u8 = 0x1b;
+pub(crate) const ESCAPE: u8 = 0x1b;
 
 pub(super) fn run(row: &mut RowContext<'_>) {
     let line = row.line.get(row.original);
@@ -14,6 +17,14 @@ pub(super) fn run(row: &mut RowContext<'_>) {
     row.scratch.clear();
     strip(line, row.scratch);
     row.line.replace(row.scratch);
+}
+
+/// Returns `lines` without control sequences.
+pub(crate) fn stripped(lines: &LineColumn) -> Cow<'_, LineColumn> {
+    if memchr(ESCAPE, lines.buffer()).is_none() {
+        return Cow::Borrowed(lines);
+    }
+    Cow::Owned(lines.iter().map(|line| pieces(line).collect::<Vec<_>>().concat()).collect())
 }
 
 /// Appends `line` without control sequences.

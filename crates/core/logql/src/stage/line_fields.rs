@@ -1,162 +1,147 @@
-//! The fields of a line whose format is not known: JSON, an access log, or other text with `key=value` pairs or JSON.
+//! The one reader of the fields of a line whose format is not known.
+//!
+//! A line is JSON, an access log, or other text, which may have `key=value` pairs and JSON. A prefix such as CRI's is
+//! text like any other. The string `log`, in which Docker wraps a line, is read as a line again.
+//!
+//! `fields::locate` finds the same fields in the shapes of stored lines, with the parts that are visible here.
+
+pub(crate) mod access;
+pub(crate) mod json;
+#[cfg(test)]
+mod tests;
 
 use std::borrow::Cow;
 
-use memchr::{memchr, memmem};
+use memchr::{memchr, memchr_iter, memmem};
 use skald_go_compat::text::text;
 use skald_model::escapes::is_plain;
 
-use super::{
-    decolorize,
-    json_text::{Scanner, unescape},
-    logfmt,
-};
-use crate::label_names::sanitize;
+use super::{decolorize, logfmt};
+use crate::label_names::{is_sanitized, sanitize};
 
-/// Maximum nesting depth of JSON. The fields of a deeper line end there.
-const DEPTH_MAX: usize = 128;
+/// One value of a field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Field<'a> {
+    /// A valid label name, as `json` and `logfmt` would give it.
+    pub name: &'a str,
+    /// The value with its escapes resolved. Only a string of JSON may be empty.
+    pub value: &'a [u8],
+    /// The parser of LogQL that also finds it.
+    pub parser: Option<FieldParser>,
+    /// True if colour codes were removed from its line.
+    is_uncolored: bool,
+}
 
-/// The fields of the common and the combined format of access logs, each with the text that follows it. Those without a
-/// name are skipped.
-const ACCESS_LOG: [(&str, &[u8]); 11] = [
-    ("client", b" "),
-    ("", b" "),
-    ("user", b" ["),
-    ("", b"] \""),
-    ("method", b" "),
-    ("path", b" "),
-    ("protocol", b"\" "),
-    ("status", b" "),
-    ("size", b" \""),
-    ("referer", b"\" \""),
-    ("agent", b"\""),
-];
-/// Position of the status in [`ACCESS_LOG`]. The fields after it may be missing.
-const STATUS: usize = 7;
+/// A parser of LogQL that needs no arguments.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum FieldParser {
+    /// `| json`
+    Json,
+    /// `| logfmt`
+    Logfmt,
+}
 
-type Visit<'a> = dyn FnMut(&str, &[u8]) + 'a;
+impl FieldParser {
+    /// The stages that find fields, those of Loki first.
+    pub const STAGES: [&str; 3] = ["json", "logfmt", "fields"];
 
-/// Calls `visit` with the name and the value of each field of `line`. Names are those that `json` and `logfmt` give.
-/// Each element of an array is a value of the array's name.
+    /// Returns the position in [`FieldParser::STAGES`] of the first stage that finds the fields of `parser`.
+    pub fn stage_of(parser: Option<Self>) -> usize {
+        parser.map_or(Self::STAGES.len() - 1, |parser| parser as usize)
+    }
+}
+
+impl Field<'_> {
+    /// Returns the parser that gives this very value. Those of `logfmt` keep their colours.
+    pub fn exact_parser(&self) -> Option<FieldParser> {
+        self.parser.filter(|_| !self.is_uncolored)
+    }
+}
+
+type Visit<'a> = dyn FnMut(Field<'_>) + 'a;
+
+/// Calls `visit` with each field of `line`. A name comes once for each element of an array, and for each repeated key.
 pub fn line_fields(line: &[u8], visit: &mut Visit<'_>) {
+    let mut wrapped = None;
+    unwrapped_fields(line, visit, &mut wrapped);
+    if let Some(wrapped) = wrapped {
+        let mut visit = |field: Field<'_>| visit(Field { parser: None, ..field });
+        unwrapped_fields(without_line_break(&wrapped), &mut visit, &mut None);
+    }
+}
+
+/// Visits the fields of `line`, and leaves the line that it may wrap in `wrapped`.
+fn unwrapped_fields(line: &[u8], visit: &mut Visit<'_>, wrapped: &mut Option<Vec<u8>>) {
     skald_job::spend(line.len());
     if line.trim_ascii_start().starts_with(b"{") {
-        json_fields(line, visit);
-    } else if let Some(values) = access_log(line) {
-        let named = ACCESS_LOG.iter().zip(values).filter(|((name, _), value)| !name.is_empty() && !value.is_empty());
-        named.for_each(|((name, _), value)| visit(name, value));
-    } else {
-        if memchr(b'=', line).is_some() {
-            logfmt::for_each_pair(&without_colors(line), &mut |key, value| visit(&sanitize(&text(key)), value));
-        }
-        // Many loggers put a time and a level before their JSON.
-        if let Some(start) = memmem::find(line, b"{\"") {
-            json_fields(&line[start..], visit);
-        }
+        *wrapped = json::fields(line, Some(FieldParser::Json), visit);
+        return;
     }
-}
-
-fn json_fields(json: &[u8], visit: &mut Visit<'_>) {
-    // The fields before an error count.
-    _ = JsonFields { scanner: Scanner { bytes: json, at: 0 }, name: String::new(), visit }.value(0);
-}
-
-struct JsonFields<'a, 'v> {
-    scanner: Scanner<'a>,
-    /// The keys above the current value, joined by `_`.
-    name: String,
-    visit: &'a mut Visit<'v>,
-}
-
-impl JsonFields<'_, '_> {
-    fn value(&mut self, depth: usize) -> Option<()> {
-        match self.scanner.peek()? {
-            _ if depth > DEPTH_MAX => return None,
-            b'{' => self.items(b'}', |json| json.member(depth))?,
-            b'[' => self.items(b']', |json| json.value(depth + 1))?,
-            b'"' => {
-                let value = self.string()?;
-                self.found(&value);
-            }
-            _ => match self.scanner.bare().ok()? {
-                b"null" => {}
-                value => self.found(value),
-            },
-        }
-        Some(())
-    }
-
-    /// Reads the items of an object or array, from its opening bracket through `close`.
-    fn items(&mut self, close: u8, mut item: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
-        self.scanner.at += 1;
-        while !self.scanner.accept(close) {
-            item(self)?;
-            if !self.scanner.accept(b',') {
-                return self.scanner.accept(close).then_some(());
-            }
-        }
-        Some(())
-    }
-
-    fn member(&mut self, depth: usize) -> Option<()> {
-        let key = self.string()?;
-        self.scanner.accept(b':').then_some(())?;
-        let (key, outer) = (text(&key), self.name.len());
-        let key = key.trim();
-        if !key.is_empty() && (outer > 0 || key.starts_with(|c: char| c.is_ascii_digit())) {
-            self.name.push('_');
-        }
-        self.name.extend(key.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }));
-        self.value(depth + 1)?;
-        self.name.truncate(outer);
-        Some(())
-    }
-
-    fn found(&mut self, value: &[u8]) {
-        // A long key above many short values is more work than the length of the line.
-        skald_job::spend(self.name.len());
-        (self.visit)(&self.name, value);
-    }
-}
-
-impl<'a> JsonFields<'a, '_> {
-    fn string(&mut self) -> Option<Cow<'a, [u8]>> {
-        let (text, has_escapes) = self.scanner.string_with_escapes().ok()?;
-        if !has_escapes {
-            return Some(Cow::Borrowed(text));
-        }
-        let mut unescaped = Vec::with_capacity(text.len());
-        unescape(text, &mut unescaped).ok()?;
-        Some(Cow::Owned(unescaped))
-    }
-}
-
-/// Returns the values of [`ACCESS_LOG`], if `line` has that format. Missing ones are empty.
-fn access_log(line: &[u8]) -> Option<[&[u8]; ACCESS_LOG.len()]> {
-    let mut values = [&line[..0]; ACCESS_LOG.len()];
     let mut rest = line;
-    for (at, (_, after)) in ACCESS_LOG.iter().enumerate() {
-        let len = memchr(after[0], rest).unwrap_or(rest.len());
-        values[at] = &rest[..len];
-        match rest[len..].strip_prefix(*after) {
-            Some(next) => rest = next,
-            None if at > STATUS => break,
-            None => return None,
-        }
+    if let Ok(Some(request)) = access::read(line) {
+        request
+            .fields()
+            .for_each(|(name, place)| visit(Field { name, value: &line[place], parser: None, is_uncolored: false }));
+        rest = &line[request.free_text..];
     }
-    matches!(values[STATUS], [b'1'..=b'5', b'0'..=b'9', b'0'..=b'9']).then_some(values)
+    if memchr(b'=', rest).is_some() {
+        pairs(rest, visit);
+    }
+    // Many loggers put a time and a level before their JSON.
+    if let Some(start) = memchr_iter(b'{', rest).find(|&start| begins_object(&rest[start..])) {
+        *wrapped = json::fields(&rest[start..], None, visit);
+    }
 }
 
-/// Removes the colour codes of `line`. A space replaces those within a word, because text filters know only the words
-/// of the stored line.
+/// Returns the content of a wrapper without the line break that Docker leaves at its end.
+pub(crate) fn without_line_break(line: &[u8]) -> &[u8] {
+    let line = line.strip_suffix(b"\n").unwrap_or(line);
+    line.strip_suffix(b"\r").unwrap_or(line)
+}
+
+/// A quote before a blank ends a quoted value of text, and begins no key.
+fn begins_object(text: &[u8]) -> bool {
+    matches!(text, [b'{', b'"', first, ..] | [b'{', b' ', b'"', first, ..] if *first > b' ')
+}
+
+fn pairs(line: &[u8], visit: &mut Visit<'_>) {
+    let plain = without_colors(line);
+    // Colour codes become part of the keys and values that `logfmt` finds.
+    let mut uncolored_keys = Vec::new();
+    let is_uncolored = plain.len() < line.len();
+    if is_uncolored {
+        logfmt::for_each_pair(line, &mut |key, _| uncolored_keys.push(key.to_vec()));
+        uncolored_keys.sort_unstable();
+    }
+    logfmt::for_each_pair(&plain, &mut |key, value| {
+        let is_parsed = !is_uncolored || uncolored_keys.binary_search_by(|it| it[..].cmp(key)).is_ok();
+        if let Some(name) = name_of_key(key) {
+            visit(Field { name: &name, value, parser: is_parsed.then_some(FieldParser::Logfmt), is_uncolored });
+        }
+    });
+}
+
+/// Returns the name of the field that a `key=` begins, or `None` if the key is the start of a URL.
+pub(crate) fn name_of_key(key: &[u8]) -> Option<Cow<'_, str>> {
+    if is_sanitized(key) {
+        return Some(text(key));
+    }
+    let (_, before_last) = key.split_last()?;
+    let is_url = before_last.contains(&b'?') || key.starts_with(b"/") || memmem::find(key, b"://").is_some();
+    let name = sanitize(&text(key));
+    (!is_url && !name.is_empty()).then_some(Cow::Owned(name))
+}
+
+/// Removes the colour codes of `line`. A space replaces those within a word or an escape, because text filters know only
+/// the words of the stored line.
 fn without_colors(line: &[u8]) -> Cow<'_, [u8]> {
     if memchr(decolorize::ESCAPE, line).is_none() {
         return Cow::Borrowed(line);
     }
-    let plain = |byte: Option<&u8>| byte.is_some_and(|byte| is_plain(char::from(*byte)));
+    let joins = |byte: Option<&u8>| byte.is_some_and(|&byte| is_never_colored(byte) || byte == b'\\');
     let mut out = Vec::with_capacity(line.len());
     for piece in decolorize::pieces(line) {
-        if plain(out.last()) && plain(piece.first()) {
+        if joins(out.last()) && joins(piece.first()) {
             out.push(b' ');
         }
         out.extend_from_slice(piece);
@@ -164,30 +149,7 @@ fn without_colors(line: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(out)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn fields_of_each_format() {
-        let request = r#"10.0.0.1 - ann [10/Oct/2026:13:55:36 +0000] "GET /a?b=1 HTTP/1.1" 502 17"#;
-        let fields = "client=10.0.0.1 user=ann method=GET path=/a?b=1 protocol=HTTP/1.1 status=502 size=17";
-        for (line, expect) in [
-            (r#" {"a.b":{"1":"x\u00e9","":2},"1":null,"2":true}"#, "a_b_1=xé a_b=2 _2=true"),
-            (r#"{"tags":["a",[1],{"k":"v"}],"cut":"x"#, "tags=a tags=1 tags_k=v"),
-            (r#"12:00 INFO paid user.id=7 msg="a \"b\"" empty= x"#, r#"user_id=7 msg=a "b""#),
-            ("\x1b[32mINFO\x1b[0m \x1b[3mqueue\x1b[0m\x1b[2m=\x1b[0mmail\x1b[0mx", "queue=mail"),
-            (r#"12:00 INFO id=7 {"status":502} done"#, "id=7 status=502"),
-            (request, fields),
-            (&format!(r#"{request} "-" "curl 8" 0.2"#), &format!("{fields} referer=- agent=curl 8")),
-            // Without a status it is other text, in which `logfmt` finds this pair too.
-            (&request.replace("502", "x"), "_a_b=1"),
-            (&"{\"a\":".repeat(100_000), ""),
-            ("", ""),
-        ] {
-            let mut found = Vec::new();
-            line_fields(line.as_bytes(), &mut |name, value| found.push(format!("{name}={}", text(value))));
-            assert_eq!(found.join(" "), expect, "{line:.100}");
-        }
-    }
+/// Returns true for the bytes that are neighbours in a line whenever they are neighbours in a field.
+pub(crate) fn is_never_colored(byte: u8) -> bool {
+    !byte.is_ascii() || is_plain(char::from(byte))
 }

@@ -110,6 +110,7 @@ impl Needed {
             | Stage::Regexp(_)
             | Stage::Pattern(_)
             | Stage::Result(_)
+            | Stage::Fields
             | Stage::Unpack
             | Stage::Decolorize => {}
         }

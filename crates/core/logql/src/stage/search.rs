@@ -1,54 +1,48 @@
 //! `| search`: plain search in the stored line, the stream labels and the structured metadata.
 //!
-//! [`SearchExec`] tests rows, and [`SearchCondition`] tells storage what it may skip. Both use the same `leaf` for each
-//! word, so they cannot disagree.
+//! [`SearchExec`] tests rows, [`SearchCondition`] tells which pages may be skipped, and `fields::search` tests columns.
+//! All use the same [`Term`] for each word, so they cannot disagree.
+//!
+//! - `terms`, `term`: a compiled search, and one of its words or fields.
+//! - `list`, `needle`, `script`: find texts, in any case and as whole words.
+//! - `spelling`: the literals of every line in which a text is found.
 
 mod condition;
-mod leaf;
+mod list;
 mod needle;
-mod node;
+mod script;
+mod spelling;
+mod term;
+mod terms;
 #[cfg(test)]
 mod tests;
 
-use skald_model::Labels;
+use skald_model::{Findings, Labels};
 
-pub use condition::{SearchCondition, SearchHits};
-pub(crate) use needle::Piece;
+pub use condition::{SearchCondition, SearchHits, TermLookup};
+pub use spelling::Escapes;
+pub(crate) use term::{Buffers, Term};
+pub(crate) use terms::Terms;
 
 use super::RowContext;
 use crate::syntax::ast::Search;
-use leaf::{Leaf, Seen};
-use needle::Haystack;
-use node::Node;
 
-/// Memory of a compiled search for each byte of its text. Each piece of a word has a searcher for each spelling.
+/// Memory of a compiled search for each byte of its text. Each piece of a word has a searcher, and a list an automaton.
 pub(super) const BYTES_PER_TEXT_BYTE: usize = 2 << 10;
-
-/// Returns the texts whose occurrences in a line decide `search`, or `None` if it parses the line for a field.
-pub(crate) fn pieces_of(search: &Search) -> Option<Vec<Piece>> {
-    let mut leaves = Vec::new();
-    Node::compile(&search.term, &mut leaves);
-    let of_leaves: Vec<Vec<Piece>> = leaves.iter().map(Leaf::pieces).collect::<Option<_>>()?;
-    Some(of_leaves.into_iter().flatten().collect())
-}
 
 /// A compiled search.
 #[derive(Clone, Debug)]
 pub(crate) struct SearchExec {
-    root: Node,
-    leaves: Vec<Leaf>,
-    /// The stream of the last row, and the findings of each leaf in its labels.
+    terms: Terms,
+    /// The stream of the last row, and the findings of each term in its labels.
     stream: Option<Labels>,
-    in_stream: Vec<Seen>,
-    /// Buffer for values in lower case.
-    folded: Vec<u8>,
+    in_stream: Vec<Findings>,
+    buffers: Buffers,
 }
 
 impl SearchExec {
     pub(super) fn compile(search: &Search) -> Self {
-        let mut leaves = Vec::new();
-        let root = Node::compile(&search.term, &mut leaves);
-        Self { root, leaves, stream: None, in_stream: Vec::new(), folded: Vec::new() }
+        Self { terms: Terms::of([search]), stream: None, in_stream: Vec::new(), buffers: Buffers::default() }
     }
 
     /// Returns whether the row passes. Changes that other stages have made to it do not count.
@@ -56,22 +50,21 @@ impl SearchExec {
         if self.stream.as_ref() != Some(row.view.labels) {
             self.enter(row.view.labels);
         }
-        let mut line = Haystack::new(row.original, row.scratch);
-        self.root.passes(&mut |number| {
-            let (leaf, mut seen) = (&self.leaves[number], self.in_stream[number]);
+        self.terms.tree.passes(&mut |number| {
+            let (term, mut found) = (&self.terms.list[number], self.in_stream[number]);
             for (name, value) in row.labels.stored_metadata(row.view) {
-                leaf.see_pair(row.names.text(name), value, &mut self.folded, &mut seen);
+                found |= term.in_pair(row.names.text(name), value, &mut self.buffers);
             }
-            leaf.passes(&mut line, &mut self.folded, seen)
+            term.passes(row.original, found, &mut self.buffers)
         })
     }
 
     fn enter(&mut self, stream: &Labels) {
         self.in_stream.clear();
-        for leaf in &self.leaves {
-            let mut seen = Seen::default();
-            stream.iter().for_each(|(name, value)| leaf.see_pair(name, value.as_bytes(), &mut self.folded, &mut seen));
-            self.in_stream.push(seen);
+        for term in &self.terms.list {
+            let mut found = Findings::NONE;
+            stream.iter().for_each(|(name, value)| found |= term.in_pair(name, value.as_bytes(), &mut self.buffers));
+            self.in_stream.push(found);
         }
         self.stream = Some(stream.clone());
     }

@@ -6,7 +6,8 @@ use super::{
     json_text::{MALFORMED, Scanner, unescape},
 };
 
-const ENTRY: &[u8] = b"_entry";
+/// The key of the packed line.
+pub(crate) const ENTRY: &str = "_entry";
 
 pub(super) fn run(row: &mut RowContext<'_>) {
     let line = row.line.get(row.original);
@@ -22,7 +23,7 @@ pub(super) fn run(row: &mut RowContext<'_>) {
     let mut has_entry = false;
     let scratch = &mut *row.scratch;
     let scanned = strings(line, |key, value| {
-        if key == ENTRY && !has_entry {
+        if key == ENTRY.as_bytes() && !has_entry {
             has_entry = true;
             return unescape(value, scratch);
         }
@@ -40,7 +41,7 @@ pub(super) fn run(row: &mut RowContext<'_>) {
     let view = row.view;
     let mut text = Vec::new();
     let _ = strings(line, |key, value| {
-        if key != ENTRY
+        if key != ENTRY.as_bytes()
             && let Some(name) = names.key(key)
         {
             let name = labels.parsed_name(view, names, name);
@@ -56,11 +57,15 @@ pub(super) fn run(row: &mut RowContext<'_>) {
     row.line.replace(row.scratch);
 }
 
-/// Calls `visit` with the string fields of an object; other fields are skipped.
-fn strings(line: &[u8], mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), &'static str>) -> Result<(), &'static str> {
+/// Calls `visit` with the string fields of an object. Returns the number of the others, which are skipped.
+pub(crate) fn strings(
+    line: &[u8],
+    mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), &'static str>,
+) -> Result<usize, &'static str> {
+    let mut skipped = 0;
     let mut scanner = Scanner { bytes: line, at: 0 };
     if !scanner.accept(b'{') || scanner.accept(b'}') {
-        return Ok(());
+        return Ok(skipped);
     }
     loop {
         let key = scanner.string()?;
@@ -72,9 +77,10 @@ fn strings(line: &[u8], mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), &'stat
             visit(key, value)?;
         } else {
             scanner.skip_value()?;
+            skipped += 1;
         }
         if scanner.accept(b'}') {
-            return Ok(());
+            return Ok(skipped);
         }
         if !scanner.accept(b',') {
             return Err(MALFORMED);

@@ -7,13 +7,18 @@
 use super::ast::{LabelFilter, LogExpr, Stage};
 
 pub(super) const SEARCH: &str = "__search__";
+pub(super) const FIELDS: &str = "__fields__";
 pub(super) const IN: &str = "__in__";
 pub(super) const DISTINCT: &str = "__distinct__";
 pub(super) const CONTEXT: &str = "__context__";
 
+/// The only value of [`FIELDS`].
+pub(super) const ALL_FIELDS: &str = "all";
+
 /// The name of each alias, and a value for the example in its errors.
-const ALIASES: [(&str, &str); 8] = [
+const ALIASES: [(&str, &str); 9] = [
     (SEARCH, "timeout status:>=500"),
+    (FIELDS, ALL_FIELDS),
     (IN, r#"user in ({app="db"} | logfmt)"#),
     (DISTINCT, "user by (country)"),
     (CONTEXT, "5"),

@@ -90,6 +90,7 @@ impl Display for Stage {
             Self::Result(ResultStage::Context { before, after }) => {
                 write!(f, "| context before={before} after={after}")
             }
+            Self::Fields => f.write_str("| fields"),
             Self::Unpack => f.write_str("| unpack"),
             Self::Decolorize => f.write_str("| decolorize"),
             Self::LabelFilter(filter) => write!(f, "| {filter}"),

@@ -17,8 +17,9 @@ use super::{
 };
 use crate::{label_names::sanitize, number::Number};
 
-/// Limit on the words, operators and parentheses of a search. It also bounds the depth of its tree.
-const TOKENS_MAX: usize = 256;
+/// Limit on the words of a search, and on its operators and parentheses, which bound the depth of its tree.
+const WORDS_MAX: usize = 256;
+const TOKENS_MAX: usize = 2 * WORDS_MAX;
 
 /// Limit on the text of a search.
 const TEXT_BYTES_MAX: usize = 8 << 10;
@@ -50,8 +51,9 @@ impl Search {
         if !lexer.groups.is_empty() {
             lexer = Lexer::run(text, false);
         }
-        if lexer.tokens.len() > TOKENS_MAX {
-            return Err(ParseError::general(format!("a search can have at most {TOKENS_MAX} words")));
+        let words = lexer.tokens.iter().filter(|token| matches!(token, Token::Term(_))).count();
+        if words.max(lexer.tokens.len() - words) > WORDS_MAX {
+            return Err(ParseError::general(format!("a search can have at most {WORDS_MAX} words")));
         }
         Ok(Self { text: text.to_owned(), term: group(&mut lexer.tokens.into_iter().peekable()) })
     }
@@ -288,6 +290,8 @@ mod tests {
     fn the_size_is_bounded() {
         for (text, expect) in [
             ("a ".repeat(256), ""),
+            ("a OR ".repeat(255) + "a", ""),
+            ("a ".repeat(257), "a search can have at most 256 words"),
             ("(".repeat(127) + "a" + &")".repeat(127), ""),
             ("NOT ".repeat(257), "a search can have at most 256 words"),
             ("a".repeat(8193), "a search can have at most 8192 bytes"),

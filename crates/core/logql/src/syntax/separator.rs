@@ -1,4 +1,4 @@
-//! The empty filter that separates `| drop a` from a following `!= "b"`, which together would read as one stage.
+//! The empty filter that separates `| drop a` or `| fields` from a following `!= "b"`. They would read as one stage.
 //!
 //! The printer adds one, and the parser removes one, so any list of stages has a text. The filter passes every line, so
 //! a parser that keeps it reads an equivalent query.
@@ -35,9 +35,14 @@ pub(super) fn without_separators(written: Vec<Stage>) -> Vec<Stage> {
 }
 
 fn needs_separator(stage: &Stage, later: &[Stage]) -> bool {
-    let (Stage::Drop(items) | Stage::Keep(items)) = stage else { return false };
+    let ends_with_name = match stage {
+        Stage::Drop(items) | Stage::Keep(items) => matches!(items.last(), Some(NameOrMatcher::Name(_))),
+        stage => *stage == Stage::Fields,
+    };
+    if !ends_with_name {
+        return false;
+    }
     // Looking past the query's own empty filters keeps the parser from taking one of them for the separator.
     let Some(Stage::LineFilter(next)) = later.iter().find(|stage| **stage != *SEPARATOR) else { return false };
-    matches!(items.last(), Some(NameOrMatcher::Name(_)))
-        && matches!(next.op, LineFilterOp::NotContains | LineFilterOp::NotRegex)
+    matches!(next.op, LineFilterOp::NotContains | LineFilterOp::NotRegex)
 }

@@ -102,7 +102,9 @@ impl Stored {
 fn unstored(seed: &Seed, coverage: &mut Coverage) -> (Rows, WriterOptions, usize) {
     let numbers = seed.rows.concat();
     let mut choices = Choices::new(&numbers, coverage);
-    let (syntax, page_bytes) = (choices.below(forms::SYNTAXES), choices.pick(&[1 << 20, 1 << 20, 8000]));
+    // Lines of any format have the most forms and stages, so they get a third of the cases.
+    let syntax = choices.below(forms::SYNTAXES + 2).min(forms::ANY_FORMAT);
+    let page_bytes = choices.pick(&[1 << 20, 1 << 20, 8000]);
     let rows = forms::rows(&mut choices, syntax);
     let format = choices.pick(&FORMATS);
     (rows, WriterOptions { format, fields: true, page_bytes, ..WriterOptions::default() }, syntax)
@@ -146,7 +148,7 @@ pub(crate) fn push_stored(
 
 #[test]
 fn groups_count_as_their_rows_do() {
-    let (count, saved) = (cases(4_000), Cell::new(0));
+    let (count, saved) = (cases(5_000), Cell::new(0));
     run(count, |seed, coverage| {
         let (rows, stored, syntax) = data(seed, coverage);
         let mut choices = Choices::new(&seed.query, coverage);
@@ -211,7 +213,7 @@ fn is_malformed_json(line: &[u8]) -> bool {
 
 #[test]
 fn groups_agree_with_the_reference() {
-    let (count, compared) = (cases(200), Cell::new(0));
+    let (count, compared) = (cases(300), Cell::new(0));
     run(count, |seed, coverage| {
         let (rows, options, syntax) = unstored(seed, coverage);
         let query = forms::metric(&mut Choices::new(&seed.query, coverage), &rows, syntax);
@@ -219,7 +221,8 @@ fn groups_agree_with_the_reference() {
         let request = MetricRequest { start: 30 * SECOND, end: 50 * SECOND, step: 20 * SECOND, lenient: false };
         // Errors, and the labels of malformed JSON, are only in part specified. For these cases, the test above
         // compares the groups with the rows.
-        let is_specified = |&row: &u32| !query.contains("| json") || !is_malformed_json(rows.lines.get(row as usize));
+        let parses_json = query.contains("| json") || query.contains("| unpack");
+        let is_specified = |&row: &u32| !parses_json || !is_malformed_json(rows.lines.get(row as usize));
         let specified: Vec<u32> = (0..rows.len() as u32).filter(is_specified).collect();
         if specified.is_empty() {
             return Ok(());
@@ -284,7 +287,7 @@ pub(crate) fn select_stored(stored: &Stored, log: &LogExpr, selective: &Cell<u32
 
 #[test]
 fn filters_select_exactly_the_rows_that_pass() {
-    let (count, selective) = (cases(4_000), Cell::new(0));
+    let (count, selective) = (cases(5_000), Cell::new(0));
     run(count, |seed, coverage| {
         let (rows, stored, syntax) = data(seed, coverage);
         let mut choices = Choices::new(&seed.query, coverage);

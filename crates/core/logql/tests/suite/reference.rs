@@ -6,6 +6,7 @@
 
 mod arrays;
 mod binary;
+mod fields;
 mod filter;
 mod inner;
 mod json;

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use skald_logql::{
-    LogExpr, Pipeline, SearchCondition,
+    Escapes, LogExpr, Pipeline, SearchCondition,
     syntax::ast::{Search, Stage},
 };
 use skald_model::Timestamp;
@@ -66,7 +66,10 @@ fn no_matching_row_is_skipped() {
                 condition.add_labels(&row.runs[0].labels, &mut hits);
                 condition.add_metadata(&row, &mut hits);
                 let line = row.lines.get(0);
-                let is_read = condition.given(&hits, !skald_model::escapes::may_hide_plain(line)).matches(line);
+                let is_verbatim = !skald_model::escapes::may_hide_plain(line);
+                let in_filters = condition.of_filters(&hits, Escapes::known(is_verbatim, false));
+                let is_read = condition.of_lines(&hits, is_verbatim).matches(line)
+                    && in_filters.matches(&line.to_ascii_lowercase());
                 pipeline.select(&row, &mut passed).unwrap();
                 if !is_read && !passed.is_empty() {
                     return Err(format!("{log} skips {row:?}"));

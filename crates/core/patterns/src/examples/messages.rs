@@ -1,9 +1,12 @@
 //! Messages of structured lines. Such lines share most of their words, the keys, so similarity alone would merge them
 //! all.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::LazyLock,
+};
 
-use memchr::memmem;
+use memchr::memmem::Finder;
 
 use crate::{
     Example,
@@ -11,7 +14,8 @@ use crate::{
 };
 
 /// The texts before a message in JSON and `logfmt`.
-const KEYS: [&str; 4] = ["\"msg\":", "\"message\":", "msg=", "message="];
+static KEYS: LazyLock<[Finder<'static>; 4]> =
+    LazyLock::new(|| ["\"msg\":", "\"message\":", "msg=", "message="].map(Finder::new));
 /// Maximum number of distinct messages per level. Above it they are treated as prose and merged by similarity.
 const MESSAGES_MAX: usize = 64;
 
@@ -31,7 +35,7 @@ pub(crate) fn groups(examples: &[Example]) -> Vec<String> {
 
 /// Returns the concatenated words of a line's message.
 pub(crate) fn words(line: &[u8]) -> Option<Vec<u8>> {
-    let start = KEYS.iter().find_map(|key| Some(memmem::find(line, key.as_bytes())? + key.len()))?;
+    let start = KEYS.iter().find_map(|key| Some(key.find(line)? + key.needle().len()))?;
     let rest = line[start..].trim_ascii_start();
     let (rest, end) = rest.strip_prefix(b"\"").map_or((rest, b' '), |quoted| (quoted, b'"'));
     let message = rest.split(|&byte| byte == end).next()?;

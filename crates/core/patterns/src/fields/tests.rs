@@ -26,8 +26,8 @@ fn answer(query: &str, rows: &[Row<'_>]) -> LogEntries {
 }
 
 fn collect(parts: &[LogEntries], only: Option<&str>, limit: usize) -> BTreeMap<String, Field> {
-    let mut fields = Fields::new(only.map(str::to_owned), limit);
-    parts.iter().for_each(|entries| fields.add_entries(entries, 1).unwrap());
+    let mut fields = Fields::new(only.map(str::to_owned), limit, false);
+    parts.iter().for_each(|entries| fields.add_entries(entries, 1));
     fields.finish()
 }
 
@@ -100,15 +100,14 @@ fn a_stride_skips_no_line_with_new_keys() {
         501 => r#"{"a":1}"#.to_owned(),
         502 => r#"{"b":1}"#.to_owned(),
         503 => "GET /a?id=1".to_owned(),
-        504 => "GET /b?id=1".to_owned(),
         _ => format!("n={i}"),
     };
     let lines: Vec<String> = (0..1000).map(line).collect();
     let rows: Vec<Row<'_>> = lines.iter().zip(0..).map(|(line, i)| (1000 - i, &**line, &[][..])).collect();
-    let mut fields = Fields::new(None, 10);
-    fields.add_entries(&answer("{app=\"x\"}", &rows), 100).unwrap();
+    let mut fields = Fields::new(None, 10, false);
+    fields.add_entries(&answer("{app=\"x\"}", &rows), 100);
     let fields = fields.finish();
-    assert_eq!(fields.keys().collect::<Vec<_>>(), ["_a_id", "_b_id", "a", "b", "n", "rare"]);
+    assert_eq!(fields.keys().collect::<Vec<_>>(), ["a", "b", "n", "rare"]);
     assert!((3..30).contains(&fields["n"].distinct.count()));
 }
 
@@ -136,11 +135,15 @@ fn a_key_that_is_named_like_metadata_has_the_name_that_parsers_give_it() {
 }
 
 #[test]
-fn a_shape_with_a_key_that_is_named_like_metadata_needs_its_rows() {
-    let (mut fields, labels) = (Fields::new(None, 10), Labels::from_pairs([("app", "x")]));
-    for (keys, is_named) in [(&[][..], true), (&["host", "trace"], false), (&["app", "trace"], true)] {
-        fields.begin_page(keys);
-        let slots = fields.of_shape(&labels, skald_model::LineKind::Logfmt, &[b"host=", b" app=", b""]);
-        assert_eq!(slots.is_some(), is_named, "{keys:?}");
+fn fields_that_no_parser_of_loki_finds_are_listed_on_request() {
+    let entries = answer(r#"{app="x"}"#, &[(2, r#"c - - [t] "-" 400 0 rt=1"#, &[]), (1, r#"{"log":"n=1"}"#, &[])]);
+    let of_loki = "log:json rt:logfmt";
+    let all = "client:fields log:json n:fields rt:logfmt size:fields status:fields user:fields";
+    for (takes_all, expect) in [(false, of_loki), (true, all)] {
+        let mut fields = Fields::new(None, 10, takes_all);
+        fields.add_entries(&entries, 1);
+        let found =
+            fields.finish().into_iter().map(|(name, field)| format!("{name}:{}", String::from_iter(field.parsers)));
+        assert_eq!(found.collect::<Vec<_>>().join(" "), expect);
     }
 }

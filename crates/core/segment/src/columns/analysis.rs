@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use skald_model::ShapeUse;
+use skald_model::{FieldPlaces, Hidden, ShapeUse};
 
-use super::places::Places;
+use super::{places::Places, trimmed::TrimmedShapes};
 
 /// A query's use of each code's lines. `None` means that it reads them whole.
 pub(super) type Uses = Vec<Option<Arc<ShapeUse>>>;
@@ -12,19 +12,41 @@ pub(super) type Uses = Vec<Option<Arc<ShapeUse>>>;
 /// The findings about a page for one query.
 #[derive(Debug, Default)]
 pub(crate) struct Analysis {
-    /// The query's use of all codes, if it was needed.
+    /// The shapes as the query's parsers see them.
+    pub(super) trimmed: Option<Arc<TrimmedShapes>>,
+    /// The query's use of all codes, if it was needed. They are those of `trimmed`, if it has any.
     pub(super) uses: Option<Uses>,
     /// The same for its line filters.
     pub(super) filtered: Option<Uses>,
-    /// For its first line tests, the places of each literal.
-    pub(super) places: Vec<Arc<[Places]>>,
+    /// The places of each literal, for the conditions that were searched.
+    pub(super) places: Vec<(Searching, Arc<[Places]>)>,
+    /// For the terms of its search, by their numbers, the places of their fields in each code.
+    pub(super) fields: Vec<(usize, Arc<[FieldPlaces]>)>,
+}
+
+/// One of the conditions of a query, by the number of its line test or term.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Searching {
+    LineTest(usize),
+    Text(usize),
+    EscapedText(usize),
+    Field(usize, Hidden),
 }
 
 impl Analysis {
+    pub(super) fn places_of(&self, searching: Searching) -> Option<Arc<[Places]>> {
+        self.places.iter().find(|(known, _)| *known == searching).map(|(_, places)| places.clone())
+    }
+
     /// Returns the approximate memory that the page holds for it.
     pub(crate) fn heap_bytes(&self) -> usize {
         let uses = self.uses.iter().chain(&self.filtered).map(|uses| size_of_val(&uses[..]));
-        let places = self.places.iter().flat_map(|places| places.iter());
-        uses.chain(places.map(|places| places.of_code.len() + size_of_val(&places.searches[..]))).sum()
+        let fields = self.fields.iter().map(|(_, places)| size_of_val(&places[..]));
+        let places = self.places.iter().flat_map(|(_, places)| places.iter());
+        let trimmed = self.trimmed.iter().map(|trimmed| trimmed.heap_bytes());
+        uses.chain(fields)
+            .chain(trimmed)
+            .chain(places.map(|places| places.of_code.len() + size_of_val(&places.searches[..])))
+            .sum()
     }
 }

@@ -2,12 +2,15 @@
 //!
 //! A short description is the page's head, in the index. A long one is a payload, which readers fetch first.
 
-use std::sync::{Arc, OnceLock};
+use std::{
+    fmt::Debug,
+    sync::{Arc, OnceLock},
+};
 
 use bytes::Bytes;
 use skald_model::{SegmentFormat, varint::Reader};
 
-use super::{directory::PageFields, offsets::SharedOffsets, shapes::SectionShapes};
+use super::{directory::PageFields, member_index::MemberIndex, offsets::SharedOffsets, shapes::SectionShapes};
 use crate::{codec, error::Fault, format::EXPANDED_BYTES_MAX};
 
 const MALFORMED: Fault = Fault::Malformed("description of a page");
@@ -23,26 +26,50 @@ pub(crate) const HAS_SKETCHES: u8 = 2;
 
 /// A description whose shapes are decoded.
 #[derive(Debug)]
-pub(crate) struct Description {
+pub struct PageDescription {
     flags: u8,
     shapes: SectionShapes,
     /// The heads of the codes and the columns.
     columns: Bytes,
     offsets: SharedOffsets,
+    members: OnceLock<MemberIndex>,
 }
 
-impl Description {
+/// Keeps the descriptions of one section's pages for later queries. Decoding one can cost more than the columns that a
+/// query reads.
+pub trait DescriptionCache: Debug + Send + Sync {
+    /// Returns the description of the page with this number, if it is still there.
+    fn get(&self, page: u32) -> Option<Arc<PageDescription>>;
+
+    /// Offers a description that was just decoded.
+    fn insert(&self, page: u32, description: &Arc<PageDescription>);
+}
+
+impl PageDescription {
     /// `offsets` must only ever be used with these `bytes`.
     pub(crate) fn decode(bytes: &Bytes, offsets: SharedOffsets) -> Option<Self> {
         let mut reader = Reader::new(bytes);
         let flags = reader.u8().filter(|&flags| flags <= HAS_WHOLE_LINES | HAS_SKETCHES)?;
         let shapes = SectionShapes::decode_page(&mut reader, flags & HAS_WHOLE_LINES != 0)?;
-        Some(Self { flags, shapes, columns: bytes.slice(reader.position()..), offsets })
+        // A slice would keep the text of the shapes twice, or a whole block of fetched bytes.
+        let columns = Bytes::copy_from_slice(&bytes[reader.position()..]);
+        Some(Self { flags, shapes, columns, offsets, members: OnceLock::new() })
+    }
+
+    /// Returns its memory, with all that readers may add to it.
+    pub fn heap_bytes(&self) -> usize {
+        self.shapes.heap_bytes() + self.shapes.slots() * MemberIndex::SLOT_BYTES + self.columns.len()
     }
 
     pub(crate) fn page(&self) -> PageFields<'_> {
-        let Self { flags, shapes, columns, offsets } = self;
-        PageFields { shapes, head: columns, offsets: Some(&**offsets), format: SegmentFormat::V2, flags: *flags }
+        PageFields {
+            shapes: &self.shapes,
+            head: &self.columns,
+            offsets: Some(&*self.offsets),
+            members: Some(&self.members),
+            format: SegmentFormat::V2,
+            flags: self.flags,
+        }
     }
 }
 
@@ -51,7 +78,9 @@ impl Description {
 pub(crate) struct PlannedShapes {
     head: Bytes,
     offsets: SharedOffsets,
-    decoded: OnceLock<Arc<Description>>,
+    decoded: OnceLock<Arc<PageDescription>>,
+    /// A cache, and the number of the page in it.
+    pub(crate) cache: Option<(Arc<dyn DescriptionCache>, u32)>,
 }
 
 /// The place of a description that is not in the head.
@@ -64,7 +93,12 @@ struct InPayload {
 impl PlannedShapes {
     /// Returns `None` for the empty head of a page in which all lines are whole.
     pub(crate) fn new(head: &Bytes, offsets: &SharedOffsets) -> Option<Self> {
-        (!head.is_empty()).then(|| Self { head: head.clone(), offsets: offsets.clone(), decoded: OnceLock::new() })
+        (!head.is_empty()).then(|| Self {
+            head: head.clone(),
+            offsets: offsets.clone(),
+            decoded: OnceLock::new(),
+            cache: None,
+        })
     }
 
     /// Returns the number of the payload that has the description, unless the head has it.
@@ -80,13 +114,13 @@ impl PlannedShapes {
     }
 
     /// Decodes the description if the head has it. The result is not kept, since plans have many pages.
-    pub(crate) fn in_head(&self) -> Option<Description> {
-        Description::decode(&(self.head[0] == IN_HEAD).then(|| self.head.slice(1..))?, self.offsets.clone())
+    pub(crate) fn in_head(&self) -> Option<PageDescription> {
+        PageDescription::decode(&(self.head[0] == IN_HEAD).then(|| self.head.slice(1..))?, self.offsets.clone())
     }
 
     /// Returns the memory of the decoded description.
     pub(crate) fn heap_bytes(&self) -> usize {
-        self.known().map_or(0, |known| known.shapes.heap_bytes() + known.columns.len())
+        self.decoded.get().map_or(0, |decoded| decoded.heap_bytes())
     }
 
     /// Forgets the decoded description.
@@ -94,20 +128,25 @@ impl PlannedShapes {
         self.decoded.take();
     }
 
-    /// Returns the description if an earlier call of [`PlannedShapes::description`] has decoded it.
-    pub(crate) fn known(&self) -> Option<&Description> {
-        self.decoded.get().map(|description| &**description)
+    /// Returns the description if it is decoded already, here or in the cache.
+    pub(crate) fn known(&self) -> Option<&PageDescription> {
+        let cached = || {
+            let (cache, page) = self.cache.as_ref()?;
+            cache.get(*page).map(|cached| self.decoded.get_or_init(|| cached))
+        };
+        self.decoded.get().or_else(cached).map(|description| &**description)
     }
 
     /// Returns the description. `payload` has the bytes of [`PlannedShapes::payload`].
-    pub(crate) fn description(&self, payload: Option<&Bytes>) -> Result<&Description, Fault> {
+    pub(crate) fn description(&self, payload: Option<&Bytes>) -> Result<&PageDescription, Fault> {
         let description = match self.in_payload().zip(payload) {
             Some((place, stored)) => {
-                Description::decode(&codec::decompress(place.codec, stored, place.raw_len)?, self.offsets.clone())
+                PageDescription::decode(&codec::decompress(place.codec, stored, place.raw_len)?, self.offsets.clone())
             }
             None => self.in_head(),
         };
-        let description = description.ok_or(MALFORMED)?;
-        Ok(self.decoded.get_or_init(|| Arc::new(description)))
+        let description = Arc::new(description.ok_or(MALFORMED)?);
+        self.cache.iter().for_each(|(cache, page)| cache.insert(*page, &description));
+        Ok(self.decoded.get_or_init(|| description))
     }
 }

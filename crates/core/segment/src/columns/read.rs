@@ -7,19 +7,21 @@
 //! - `search_plan`: those values for all shapes, and for all texts of a condition.
 //! - `page_shape`: a shape as a query sees it.
 //! - `projection`: the slots that a query reads.
-//! - `naming`, `listed`: the detected fields of the slots, and the values that the head lists.
+//! - `listed`: the values that the head lists.
 //! - `known`: the shapes and values that a survey has read.
 //!
 //! An [`OpenPage`] loads columns on demand. Each of its operations takes a [`Selection`] of rows:
 //!
 //! - `search`, `typed_search`, `hits`: find the rows that contain a text.
 //! - `filter`, `outcomes`: deselect the rows that line filters and label filters drop.
+//! - `terms`: finds the words and fields of a plain search.
+//! - `parsed_view`: hides the members of JSON that a query cannot see, for all that follows.
 //! - `group`, `partition`: group the rows by the values that a query reads.
 //! - `keyed`: lets groups that differ only in the labels of their series share an example.
 //! - `members`: cuts objects down to the members that a query reads, and searches those of a column of objects.
 //! - `digest`: hashes the values that only tell series apart.
 //! - `restore`, `lengths`: restore the lines, or only their lengths.
-//! - `summary`, `sink`: report features and values, for patterns and detected fields.
+//! - `summary`, `sink`: report features and values, for surveys.
 //!
 //! The bytes to fetch follow from a `dry_run` of the operation itself.
 
@@ -37,11 +39,11 @@ mod listed;
 mod literal;
 mod locator;
 mod members;
-mod naming;
 mod open;
 mod outcomes;
 mod page_head;
 mod page_shape;
+mod parsed_view;
 mod partition;
 mod projection;
 mod restore;
@@ -52,10 +54,12 @@ mod sink;
 mod slot_columns;
 mod summary;
 mod template;
+mod terms;
 mod typed_search;
 
 pub(crate) use dry_run::Loads;
 pub(crate) use keyed::{KeyedGroups, KeyedPartition};
+pub use known::HidesFields;
 pub(crate) use known::KnownLines;
 pub(crate) use listed::{Destination, HeadSummary};
 pub(crate) use open::OpenPage;
@@ -64,3 +68,4 @@ pub(crate) use partition::Partition;
 pub(crate) use projection::Projection;
 pub use selection::Selection;
 pub use sink::ValueSink;
+pub(crate) use terms::PageTerm;

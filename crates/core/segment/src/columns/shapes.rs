@@ -83,6 +83,11 @@ impl<'a> Shape<'a> {
         (0..self.slots.len()).any(|slot| self.slots[slot].ending == Ending::Token && self.before(slot).ends_with(b"\""))
     }
 
+    /// Returns its place in the text of all shapes.
+    pub(super) fn place(&self) -> Range<usize> {
+        self.slots.first().map_or(self.trailer.0, |slot| slot.start) as usize..self.trailer.1 as usize
+    }
+
     /// Returns the text after the last value.
     pub(crate) fn after(&self) -> &'a [u8] {
         &self.text[self.trailer.0 as usize..self.trailer.1 as usize]
@@ -230,6 +235,13 @@ impl SectionShapes {
         }
         assert_eq!(self.keys.len(), self.shapes.slots.len(), "every slot has a key");
         Some(interned)
+    }
+
+    /// Appends an encoded shape whose slots have these `keys`.
+    pub(super) fn push(&mut self, kind: LineKind, written: &[u8], keys: &[usize]) -> Option<()> {
+        self.shapes.push(kind, written)?;
+        self.keys.extend(keys.iter().map(|&key| key as u32));
+        (self.keys.len() == self.shapes.slots.len()).then_some(())
     }
 
     /// Appends the shapes with the keys of their values.

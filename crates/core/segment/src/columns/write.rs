@@ -30,7 +30,7 @@ use skald_model::{ColumnBuilder, varint};
 
 use super::{
     CELLS_MAX, ONE_BYTE_SHAPES_MAX, OpenPage, Selection, SharedOffsets,
-    description::{Description, HAS_SKETCHES, HAS_WHOLE_LINES, IN_HEAD, IN_PAYLOAD},
+    description::{HAS_SKETCHES, HAS_WHOLE_LINES, IN_HEAD, IN_PAYLOAD, PageDescription},
     encoding::{POOLED, Payloads},
 };
 use crate::{
@@ -162,7 +162,7 @@ fn put_columns<'l>(
 
 /// Returns whether a description and its payloads restore exactly `lines`.
 fn restores(description: &Bytes, payloads: &[Payload], lines: &ColumnBuilder, timestamps: &[i64]) -> bool {
-    let Some(description) = Description::decode(description, SharedOffsets::default()) else { return false };
+    let Some(description) = PageDescription::decode(description, SharedOffsets::default()) else { return false };
     let chunks = payloads.iter().map(|payload| Some((payload.stored.clone().into(), crc32fast::hash(&payload.stored))));
     let all = Selection::all(timestamps.to_vec());
     OpenPage::new(description.page(), Payloads::numbered(chunks), 0, all.len(), lines.bytes.len() as u64)

@@ -2,7 +2,7 @@
 
 use std::cell::OnceCell;
 
-use memchr::memmem::{self, Finder};
+use memchr::memmem::Finder;
 use skald_model::LineCondition;
 
 use super::ids::{DIGITS_MIN, is_digit};
@@ -32,7 +32,9 @@ pub(crate) fn fold_case(text: &[u8]) -> Option<Vec<u8>> {
 
 /// Returns whether `text` has a character beyond ASCII that folds to an ASCII letter.
 pub(crate) fn has_odd_cases(text: &[u8]) -> bool {
-    ODD_CASES.iter().any(|odd| memmem::find(text, odd.as_bytes()).is_some())
+    // Their first bytes are rare, so one pass for both is cheapest.
+    let [a, b] = ODD_CASES.map(|odd| odd.as_bytes()[0]);
+    memchr::memchr2_iter(a, b, text).any(|at| ODD_CASES.iter().any(|odd| text[at..].starts_with(odd.as_bytes())))
 }
 
 struct Search<'t> {

@@ -9,7 +9,7 @@ use std::ops::Range;
 use skald_model::varint::{self, Reader};
 
 use super::{
-    grams::{ID_KEY_BITS, WORD_KEY_BITS},
+    grams::{ID_KEY_BITS, Short, WORD_KEY_BITS},
     ribbon::{PLANES_MAX, TableSize, VALUE_PLANES},
     values::VALUE_KEY_BITS,
 };
@@ -33,12 +33,35 @@ pub(super) struct PageTables {
     pub(super) words: TableSize,
     pub(super) ids: TableSize,
     /// Fraction of identifier keys in the table, out of 256. A page with too many keys keeps those with the smallest
-    /// low byte.
+    /// low byte. Greater numbers announce further keys, which release 1.0.0 need not know: see [`PageTables::extended`].
     pub(super) ids_kept: u16,
     pub(super) values: TableSize,
 }
 
+/// The value of [`PageTables::ids_kept`] for a table with all keys of release 1.0.0.
+pub(super) const ALL_KEPT: u16 = 256;
+/// Bits for the number of keys of one kind of short gram.
+const SHORT_KEYS_BITS: u16 = 3;
+
 impl PageTables {
+    /// Returns the `ids_kept` of tables that have all identifier keys, this many keys for each kind of [`Short`], and the
+    /// keys of their text with its escapes resolved.
+    pub(super) fn extended([numbers, names]: [u8; 2]) -> u16 {
+        ALL_KEPT + 1 + (u16::from(names) << SHORT_KEYS_BITS | u16::from(numbers))
+    }
+
+    /// Returns whether the tables also have the keys of their text with its escapes resolved.
+    pub(super) fn resolves_escapes(&self) -> bool {
+        self.ids_kept > ALL_KEPT
+    }
+
+    /// Returns the number of keys that the identifiers table has for each gram of a kind.
+    pub(super) fn short_keys(&self, kind: Short) -> u8 {
+        let counts = self.ids_kept.saturating_sub(ALL_KEPT + 1);
+        let count = counts >> (kind as u16 * SHORT_KEYS_BITS) & ((1 << SHORT_KEYS_BITS) - 1);
+        kind.keys_max().min(count as u8)
+    }
+
     /// Returns whether `key` is among the identifier keys that the table keeps.
     pub(super) fn keeps(&self, key: u32) -> bool {
         key & 0xff < u32::from(self.ids_kept)
@@ -213,6 +236,11 @@ impl FilterDirectory {
     pub(crate) fn bytes_by_table(&self) -> (u64, u64) {
         let words = self.words.bounds.last().copied().unwrap_or(0);
         (words, self.bytes() - words)
+    }
+
+    /// See [`SectionIndex::filters_resolve_escapes`](crate::SectionIndex::filters_resolve_escapes).
+    pub(crate) fn resolves_escapes(&self, page: u32) -> bool {
+        self.pages.get(page as usize).is_some_and(PageTables::resolves_escapes)
     }
 
     /// Returns the number of pages that the filters cover.

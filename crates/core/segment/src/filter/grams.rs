@@ -27,6 +27,58 @@ pub(super) const PAIR_FACTOR: u16 = 0x9e35;
 /// An anchored number yields two keys. It is a single gram, and one bit would not be selective enough.
 pub(super) const NUMBER_KINDS: [u64; 2] = [1, 2];
 
+/// Digits of a short number, and bytes of a short name. They are too short for a window, or have too few.
+pub(super) const SHORT_DIGITS: usize = 6;
+pub(super) const SHORT_NAME_BYTES: usize = 4;
+
+/// A kind of gram that makes short values searchable. A search has only one or two of these, so each gives several keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Short {
+    /// Six digits.
+    Number,
+    /// Four letters and digits, among which are a digit and a letter from `g` to `z`.
+    Name,
+}
+
+impl Short {
+    pub(super) const ALL: [Self; 2] = [Self::Number, Self::Name];
+
+    /// Returns the greatest number of keys for one gram.
+    pub(super) const fn keys_max(self) -> u8 {
+        match self {
+            Self::Number => 5,
+            Self::Name => 3,
+        }
+    }
+
+    /// Returns the grams of the lowercase `text`.
+    pub(super) fn grams(self, text: &[u8]) -> impl Iterator<Item = u32> {
+        let is_gram = move |window: &&[u8]| match self {
+            Self::Number => window.iter().all(u8::is_ascii_digit),
+            Self::Name => {
+                window.iter().all(u8::is_ascii_alphanumeric) && has(window, b'0'..=b'9') && has(window, b'g'..=b'z')
+            }
+        };
+        let bytes = if self == Self::Number { SHORT_DIGITS } else { SHORT_NAME_BYTES };
+        text.windows(bytes).filter(is_gram).map(move |window| self.gram(six(window)))
+    }
+
+    /// Returns the hash of the gram that begins eight little-endian `bytes`. All its keys follow from that.
+    #[inline(always)]
+    pub(super) fn gram(self, bytes: u64) -> u32 {
+        match self {
+            Self::Number => id_key(bytes, 3),
+            Self::Name => id_key(bytes & u64::from(u32::MAX), 4),
+        }
+    }
+
+    /// Returns the first `count` identifier keys of a `gram`.
+    #[inline(always)]
+    pub(super) fn keys(gram: u32, count: u8) -> impl Iterator<Item = u32> {
+        (0..count).map(move |number| id_key(gram.into(), 8 + u64::from(number)))
+    }
+}
+
 /// Mixes `x` so that the upper bits depend on all bits.
 #[inline(always)]
 pub(super) fn mix(x: u64) -> u64 {

@@ -4,12 +4,15 @@ use skald_model::LineCondition;
 
 use super::{
     directory::{FilterDirectory, PageTables, Table},
-    grams, values,
+    grams::{self, Short},
+    values,
 };
 use crate::read::PageRead;
 
 /// Maximum word keys looked up per literal. Further grams of the same phrase add little selectivity.
 const WORD_KEYS_MAX: usize = 32;
+/// Maximum short grams looked up per literal.
+const SHORT_GRAMS_MAX: usize = 3;
 /// Bits of selectivity required beyond log2 of the page count, for a false positive in one section in a thousand. Most
 /// identifiers of 32 digits have fewer keys than that.
 const SPARE_BITS: usize = 10;
@@ -22,6 +25,8 @@ pub(super) enum KeyTest {
     Literal {
         words: Vec<u32>,
         ids: Vec<u32>,
+        /// Grams, for which each page has its own number of keys.
+        short: Vec<(Short, u32)>,
     },
     /// The key of a value, and the number of its metadata key.
     Value {
@@ -62,9 +67,11 @@ impl KeyTest {
     fn literal(bytes: &[u8], any_case: bool, selectivity: &Selectivity) -> Self {
         let mut words = Vec::new();
         let mut ids = Vec::new();
+        let mut short = Vec::new();
         for part in grams::certain_parts(bytes, any_case) {
             words.extend(grams::words(&part));
             ids.extend(grams::ids(&part).chain(grams::numbers(&part)));
+            short.extend(Short::ALL.iter().flat_map(|&kind| kind.grams(&part).map(move |gram| (kind, gram))));
         }
         for keys in [&mut words, &mut ids] {
             keys.sort_unstable();
@@ -77,19 +84,22 @@ impl KeyTest {
         }
         let step = words.len().div_ceil(WORD_KEYS_MAX).max(1);
         let words: Vec<u32> = words.into_iter().step_by(step).collect();
-        if words.is_empty() && ids.is_empty() {
+        // Each key is a further read, and only a short identifier needs more.
+        let lacking_bits = SPARE_BITS.saturating_sub(ids.len());
+        short.truncate(lacking_bits.div_ceil(Short::Name.keys_max().into()).min(SHORT_GRAMS_MAX));
+        if words.is_empty() && ids.is_empty() && short.is_empty() {
             return Self::Maybe;
         }
-        Self::Literal { words, ids }
+        Self::Literal { words, ids, short }
     }
 
     /// Calls `visit` with each key to look up in `table` of a page with `tables`.
     pub(super) fn for_each_key(&self, table: Table, tables: &PageTables, visit: &mut impl FnMut(u32)) {
         match self {
             Self::Maybe => {}
-            Self::Literal { words, ids } => match table {
+            Self::Literal { words, ids, short } => match table {
                 Table::Words => words.iter().for_each(|&key| visit(key)),
-                Table::Ids => ids.iter().filter(|&&key| tables.keeps(key)).for_each(|&key| visit(key)),
+                Table::Ids => id_keys(ids, short, tables).for_each(visit),
                 Table::Values => {}
             },
             Self::Value { key, .. } if table == Table::Values => visit(*key),
@@ -104,9 +114,9 @@ impl KeyTest {
         match self {
             Self::Maybe => true,
             Self::Value { column, key } => covered.binary_search(column).is_err() || may_have(Table::Values, *key),
-            Self::Literal { words, ids } => {
+            Self::Literal { words, ids, short } => {
                 words.iter().all(|&key| may_have(Table::Words, key))
-                    && ids.iter().all(|&key| !tables.keeps(key) || may_have(Table::Ids, key))
+                    && id_keys(ids, short, tables).all(|key| may_have(Table::Ids, key))
             }
             Self::All(tests) => tests.iter().all(|test| test.passes(tables, covered, may_have)),
             Self::Any(tests) => tests.iter().any(|test| test.passes(tables, covered, may_have)),
@@ -121,6 +131,12 @@ impl KeyTest {
             Self::Maybe | Self::Literal { .. } | Self::Value { .. } => passes(self),
         }
     }
+}
+
+/// Returns the keys of a literal that the identifiers table of a page with `tables` would have.
+fn id_keys(ids: &[u32], short: &[(Short, u32)], tables: &PageTables) -> impl Iterator<Item = u32> {
+    let of_short = short.iter().flat_map(|&(kind, gram)| Short::keys(gram, tables.short_keys(kind)));
+    ids.iter().copied().filter(|&key| tables.keeps(key)).chain(of_short)
 }
 
 /// The selectivity in bits that a literal should reach, and whether identifier keys alone can provide it.

@@ -7,7 +7,7 @@ use skald_model::{
 
 use super::{
     blocks::Lanes,
-    grams::{ID_KEY_BITS, NUMBER_KINDS, WORD_BYTES, WORD_KEY_BITS, id_key, word_key},
+    grams::{ID_KEY_BITS, NUMBER_KINDS, Short, WORD_BYTES, WORD_KEY_BITS, id_key, word_key},
     keys::KeySet,
     starts::{BATCH, BatchClasses, BatchStarts},
 };
@@ -29,6 +29,8 @@ pub(super) struct Scanner {
     phrases: Phrases,
     pub(super) words: KeySet<WORD_KEY_BITS>,
     pub(super) ids: KeySet<ID_KEY_BITS>,
+    /// The grams of each kind of [`Short`].
+    pub(super) short: [KeySet<ID_KEY_BITS>; 2],
 }
 
 impl Scanner {
@@ -39,10 +41,11 @@ impl Scanner {
             phrases: Phrases(Box::new([0; _])),
             words: KeySet::new(),
             ids: KeySet::new(),
+            short: [KeySet::new(), KeySet::new()],
         }
     }
 
-    /// Adds the keys of a page to `words` and, if `with_ids` is true, to `ids`.
+    /// Adds the keys of a page to `words` and, if `with_ids` is true, to `ids` and `short`.
     #[inline(always)]
     pub(super) fn scan(&mut self, lines: &ColumnBuilder, with_ids: bool, lanes: impl Lanes) {
         let count = (lines.bytes.len() / BLOCK + 1).next_multiple_of(BATCH);
@@ -66,6 +69,8 @@ impl Scanner {
             if with_ids {
                 grams = self.add_windows(&text, &starts.windows, grams, lanes);
                 self.add_numbers(&text, &starts.numbers);
+                self.add_short(&text, Short::Number, &starts.short[Short::Number as usize]);
+                self.add_short(&text, Short::Name, &starts.short[Short::Name as usize]);
             }
         }
         // Bits left over would be grams that begin in the padding block.
@@ -135,6 +140,17 @@ impl Scanner {
         for kind in NUMBER_KINDS {
             self.ids.extend(numbers.clone().map(|bytes| id_key(bytes, kind)));
         }
+    }
+
+    /// Adds the grams of one kind that begin at `starts`.
+    #[inline(always)]
+    fn add_short(&mut self, text: &Text, kind: Short, starts: &[u64; BATCH]) {
+        self.positions.clear();
+        for (number, &starts) in starts.iter().enumerate() {
+            self.positions.push::<4>(number * BLOCK, starts);
+        }
+        let grams = self.positions.as_slice().iter().map(|&at| kind.gram(u64::from_le_bytes(*bytes_at(text, at))));
+        self.short[kind as usize].extend(grams);
     }
 }
 

@@ -5,7 +5,7 @@ use skald_model::masks::{BLOCK, all_of};
 
 use super::{
     blocks::Classes,
-    grams::{FRACTION_DIGITS, NUMBER_DIGITS, WINDOW_BYTES, WORD_BYTES},
+    grams::{FRACTION_DIGITS, NUMBER_DIGITS, SHORT_DIGITS, SHORT_NAME_BYTES, WINDOW_BYTES, WORD_BYTES},
 };
 
 /// Blocks whose masks are computed in one loop. Their classes stay in the L1 cache.
@@ -18,6 +18,8 @@ pub(super) struct BatchStarts {
     pub(super) windows: [u64; BATCH],
     /// Anchored numbers.
     pub(super) numbers: [u64; BATCH],
+    /// Each kind of [short gram](super::grams::Short).
+    pub(super) short: [[u64; BATCH]; 2],
 }
 
 /// The classes of a batch of blocks and of the next block. Each class has its own array, so that a vector holds the
@@ -58,14 +60,16 @@ impl BatchStarts {
     /// Computes the masks of a batch, given the classes and line breaks of its blocks and of the next block.
     #[inline(always)]
     pub(super) fn new(classes: &BatchClasses, breaks: &[u64; BATCH + 1]) -> Self {
-        let [mut words, mut windows, mut numbers] = [[0; BATCH]; 3];
+        let [mut words, mut windows, mut numbers, mut short_numbers, mut names] = [[0; BATCH]; 5];
         for block in 0..BATCH {
             let starts = Starts::new([classes.get(block), classes.get(block + 1)], [breaks[block], breaks[block + 1]]);
             words[block] = starts.words;
             windows[block] = starts.windows;
             numbers[block] = starts.numbers;
+            short_numbers[block] = starts.short_numbers;
+            names[block] = starts.names;
         }
-        Self { words, windows, numbers }
+        Self { words, windows, numbers, short: [short_numbers, names] }
     }
 }
 
@@ -75,6 +79,8 @@ struct Starts {
     words: u64,
     windows: u64,
     numbers: u64,
+    short_numbers: u64,
+    names: u64,
 }
 
 /// Bits of a word at which a whole window fits. No sequence is longer, so two overlapping words cover a block.
@@ -90,6 +96,8 @@ impl Starts {
             words: splice(first.words, last.words),
             windows: splice(first.windows, last.windows),
             numbers: splice(first.numbers, last.numbers),
+            short_numbers: splice(first.short_numbers, last.short_numbers),
+            names: splice(first.names, last.names),
         }
     }
 
@@ -109,7 +117,14 @@ impl Starts {
             & in_line(breaks, WINDOW_BYTES);
         let numbers =
             join(here.anchors, next.anchors) & all_of(digits, NUMBER_DIGITS) >> 1 & in_line(breaks, 1 + NUMBER_DIGITS);
-        Self { words, windows, numbers }
+        let short_numbers = all_of(digits, SHORT_DIGITS) & in_line(breaks, SHORT_DIGITS);
+        let letters = join(here.hex_letters | here.far_letters, next.hex_letters | next.far_letters);
+        const { assert!(SHORT_NAME_BYTES == WORD_BYTES, "`no_far` is for words") };
+        let names = all_of(digits | letters, SHORT_NAME_BYTES)
+            & !all_of(!digits, SHORT_NAME_BYTES)
+            & !no_far
+            & in_line(breaks, SHORT_NAME_BYTES);
+        Self { words, windows, numbers, short_numbers, names }
     }
 }
 

@@ -50,6 +50,8 @@ const PIECES: &[&str] = &[
     "\0",
     "10.2.33.4 ",
     "12345",
+    "kim42",
+    "004711",
     "-",
     "_",
     "connection refused",
@@ -82,15 +84,15 @@ fn page(lines: &[Vec<u8>]) -> ColumnBuilder {
 }
 
 fn build(pages: &[ColumnBuilder], kinds: TextFilters) -> (FilterDirectory, Vec<u8>) {
-    build_with(pages, kinds, |writer, page| writer.add(page, &[]))
+    build_with(pages, FilterWriter::new(kinds, SegmentFormat::V1), |writer, page| writer.add(page, &[]))
 }
 
 fn build_with(
     pages: &[ColumnBuilder],
-    kinds: TextFilters,
+    writer: Option<FilterWriter>,
     add: impl Fn(&mut FilterWriter, &ColumnBuilder),
 ) -> (FilterDirectory, Vec<u8>) {
-    let mut writer = FilterWriter::new(kinds, SegmentFormat::V1).unwrap();
+    let mut writer = writer.unwrap();
     pages.iter().for_each(|page| add(&mut writer, page));
     let mut bytes = Vec::new();
     let directory = writer.finish(0, |stripe| {
@@ -121,8 +123,10 @@ fn no_substring_of_any_line_is_ever_missed() {
     let mut random = Random(0x5eed);
     let lines = corpus(&mut random);
     let pages: Vec<ColumnBuilder> = lines.iter().map(|lines| page(lines)).collect();
-    let oracles = [TextFilters::Words, TextFilters::Full].map(|kinds| {
-        let (directory, bytes) = build(&pages, kinds);
+    let kinds = [(TextFilters::Words, SegmentFormat::V1), (TextFilters::Full, SegmentFormat::V1)];
+    let oracles = [kinds[0], kinds[1], (TextFilters::Full, SegmentFormat::V2)].map(|(kinds, format)| {
+        let (directory, bytes) =
+            build_with(&pages, FilterWriter::new(kinds, format), |writer, page| writer.add(page, &[]));
         let mut encoded = Vec::new();
         directory.encode(&mut encoded);
         assert_eq!(FilterDirectory::decode(&encoded).unwrap(), directory);
@@ -244,7 +248,9 @@ fn words_are_looked_up_by_keys_that_older_tables_have() {
 #[test]
 fn every_processor_writes_the_same_bytes() {
     let pages: Vec<ColumnBuilder> = corpus(&mut Random(11)).iter().map(|lines| page(lines)).collect();
-    let portable = build_with(&pages, TextFilters::Full, |writer, page| writer.add_with(page, Portable));
+    let portable = build_with(&pages, FilterWriter::new(TextFilters::Full, SegmentFormat::V1), |writer, page| {
+        writer.add_with(page, Portable)
+    });
     assert!(build(&pages, TextFilters::Full) == portable);
 }
 

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use skald_model::{ColumnBuilder, SegmentFormat};
+use skald_model::{ColumnBuilder, SegmentFormat, escapes};
 
 use super::{
     TextFilters,
     blocks::{Lanes, PageSink, Portable},
-    directory::{FilterDirectory, PageTables, STRIPES_MAX, StripeShare, Stripes, Table},
+    directory::{ALL_KEPT, FilterDirectory, PageTables, STRIPES_MAX, StripeShare, Stripes, Table},
+    grams::Short,
     ribbon::{Builder, PLANES_MAX, VALUE_PLANES},
     scan::Scanner,
     values::ValueKeys,
@@ -30,6 +31,9 @@ const ID_KEYS_PER_MIB: u64 = 120_000;
 /// The same where the tables cover metadata, whose values are often nothing but an identifier. Dropping half of the keys makes
 /// a hundred times as many pages pass falsely.
 const ID_KEYS_PER_MIB_WITH_METADATA: u64 = 240_000;
+/// Keys per MiB of lines for each kind of [`Short`]. A page with many grams has fewer keys for each, or none. Real logs
+/// are stored in about 400 000 bits per MiB, and a key takes one.
+const SHORT_KEYS_PER_MIB: [u64; 2] = [64_000, 24_000];
 /// Minimum size of a stripe. Smaller ones would cost more in checksums and requests than they save in bytes read.
 const STRIPE_BYTES: usize = 2048;
 /// The same in large tables, of which a search over many sections fetches single stripes.
@@ -43,11 +47,16 @@ pub(crate) struct FilterWriter {
     covers_metadata: bool,
     /// The metadata values of the next page, if the text filters cover them.
     metadata: ColumnBuilder,
+    /// True if tables get the keys that release 1.0.0 lacks.
+    is_extended: bool,
+    /// The lines and values of the next page that have optional escapes, with these resolved.
+    resolved: ColumnBuilder,
     /// The least size that a page counts as.
     text_bytes_min: usize,
     scanner: Scanner,
     builder: Builder,
     keys: Vec<u32>,
+    grams: Vec<u32>,
     pages: Vec<PageTables>,
     /// The concatenated tables of all pages.
     words: Vec<u8>,
@@ -64,11 +73,14 @@ impl FilterWriter {
             kinds,
             covers_metadata: format >= SegmentFormat::V2,
             metadata: ColumnBuilder::default(),
+            is_extended: format >= SegmentFormat::V2 && kinds == TextFilters::Full,
+            resolved: ColumnBuilder::default(),
             // A page without tables would make every search open its section, whatever the window filters say.
             text_bytes_min: if format >= SegmentFormat::V2 { PAGE_BYTES_MIN } else { 0 },
             scanner: Scanner::new(),
             builder: Builder::default(),
             keys: Vec::new(),
+            grams: Vec::new(),
             pages: Vec::new(),
             words: Vec::new(),
             ids: Vec::new(),
@@ -88,6 +100,10 @@ impl FilterWriter {
         self.metadata.clear();
         if self.covers_metadata {
             metadata.iter().for_each(|(_, values)| collect_values(values, &mut self.metadata));
+        }
+        self.resolved.clear();
+        if self.is_extended {
+            [lines, &self.metadata].into_iter().for_each(|texts| collect_resolved(texts, &mut self.resolved));
         }
         #[cfg(target_arch = "x86_64")]
         if let Some(avx2) = super::avx2::Avx2::detect() {
@@ -132,6 +148,7 @@ pub(super) fn of_labels(values: &ColumnBuilder) -> Option<(FilterDirectory, Vec<
     let mut writer = FilterWriter::new(TextFilters::Full, SegmentFormat::V1)?;
     // Distinct values have more keys for their size than lines may have, but they stand for a whole section.
     writer.text_bytes_min = 1 << 20;
+    writer.is_extended = true;
     writer.add(values, &[]);
     let mut area = Vec::new();
     let directory = writer.finish(0, |stripe| {
@@ -141,6 +158,27 @@ pub(super) fn of_labels(values: &ColumnBuilder) -> Option<(FilterDirectory, Vec<
     Some((directory.ok()??, area))
 }
 
+impl FilterWriter {
+    /// Adds the keys of short grams to the identifier keys of a page, if it has kept all of those.
+    #[inline(always)]
+    fn add_short_keys(&mut self, tables: &mut PageTables, text_bytes: usize) {
+        let is_extended = self.is_extended && tables.ids_kept == ALL_KEPT;
+        let counts = Short::ALL.map(|kind| {
+            self.scanner.short[kind as usize].drain(&mut self.grams);
+            let affordable = SHORT_KEYS_PER_MIB[kind as usize] / per_mib(self.grams.len(), text_bytes).max(1);
+            let count = if is_extended { affordable.min(kind.keys_max().into()) as u8 } else { 0 };
+            self.scanner.ids.extend(self.grams.iter().flat_map(|&gram| Short::keys(gram, count)));
+            count
+        });
+        if is_extended {
+            // The builder takes distinct keys in about their order.
+            self.scanner.ids.extend(self.keys.iter().copied());
+            self.scanner.ids.drain(&mut self.keys);
+            tables.ids_kept = PageTables::extended(counts);
+        }
+    }
+}
+
 impl PageSink for FilterWriter {
     /// All expensive work is inlined here, so that it is compiled with the caller's target features.
     #[inline(always)]
@@ -148,9 +186,8 @@ impl PageSink for FilterWriter {
         let mut tables = PageTables::default();
         let text_bytes = (lines.bytes.len() + self.metadata.bytes.len()).max(self.text_bytes_min);
         if text_bytes >= PAGE_BYTES_MIN {
-            self.scanner.scan(lines, self.kinds == TextFilters::Full, lanes);
-            if !self.metadata.bytes.is_empty() {
-                self.scanner.scan(&self.metadata, self.kinds == TextFilters::Full, lanes);
+            for texts in [lines, &self.metadata, &self.resolved].into_iter().filter(|texts| !texts.bytes.is_empty()) {
+                self.scanner.scan(texts, self.kinds == TextFilters::Full, lanes);
             }
             self.scanner.words.drain(&mut self.keys);
             let density = per_mib(self.keys.len(), text_bytes);
@@ -165,6 +202,7 @@ impl PageSink for FilterWriter {
                 if !tables.keeps(u32::MAX) {
                     self.keys.retain(|&key| tables.keeps(key));
                 }
+                self.add_short_keys(&mut tables, text_bytes);
                 tables.ids = self.builder.build(&self.keys, Table::Ids.key_bits(), ID_BITS, &mut self.ids);
             }
         }
@@ -188,6 +226,26 @@ fn collect_values(values: &ColumnBuilder, out: &mut ColumnBuilder) {
         if !value.is_empty() && value != previous {
             out.push(value);
             previous = value;
+        }
+    }
+}
+
+/// Appends to `out` each of `texts` that has optional escapes, with these resolved once, and again if any remain.
+fn collect_resolved(texts: &ColumnBuilder, out: &mut ColumnBuilder) {
+    if !escapes::has_optional(&texts.bytes) {
+        return;
+    }
+    let mut buffers: [Vec<u8>; escapes::LEVELS_MAX] = Default::default();
+    let mut start = 0;
+    for &end in &texts.ends {
+        let mut text = &texts.bytes[std::mem::replace(&mut start, end as usize)..end as usize];
+        for buffer in &mut buffers {
+            if !escapes::has_optional(text) {
+                break;
+            }
+            escapes::resolve(text, buffer);
+            out.push(buffer);
+            text = buffer;
         }
     }
 }

@@ -21,6 +21,12 @@ impl SectionIndex {
     pub fn filters_cover_metadata(&self) -> bool {
         self.filters.as_ref().is_some_and(|filters| filters.covers_metadata)
     }
+
+    /// Returns true if the text filters of a page also cover its text with the
+    /// [optional escapes](skald_model::escapes::has_optional) resolved, once and twice.
+    pub fn filters_resolve_escapes(&self, page: u32) -> bool {
+        self.filters.as_ref().is_some_and(|filters| filters.resolves_escapes(page))
+    }
 }
 
 impl FilterPlan {

@@ -1,13 +1,15 @@
 //! Reads a columnar page. Rows are selected first, and lines are restored last, if at all.
 
+use std::convert::identity;
+
 use skald_model::{FieldReader, GroupedRows, LineCondition, Rows};
 
-use super::{Fetched, PageRead, PlannedChunk, Precision, groups::LabelColumns};
+use super::{Fetched, PageRead, PlannedChunk, Precision, groups::LabelColumns, parsed::ParsedPage};
 use crate::{
     chunk_encoding,
     columns::{
-        KeyedPartition, Loads, OpenPage, Outcomes, Projection, Selection,
-        description::{Description, PlannedShapes},
+        Loads, OpenPage, Projection, Selection,
+        description::{PageDescription, PlannedShapes},
         encoding::Payloads,
     },
     error::{Fault, SegmentError},
@@ -78,7 +80,7 @@ impl PageRead {
         &self,
         shapes: &'a PlannedShapes,
         fetched: Fetched<'_>,
-    ) -> Result<&'a Description, SegmentError> {
+    ) -> Result<&'a PageDescription, SegmentError> {
         let planned = shapes.payload().and_then(|number| self.chunk(Column::Payload(number)));
         fetched.note(planned.map(PlannedChunk::range));
         if let Some(known) = shapes.known() {
@@ -97,7 +99,7 @@ impl PageRead {
     }
 
     /// Builds an error in the columns of lines, which in format 1 lie in one chunk.
-    fn fail_lines(&self, fault: Fault) -> SegmentError {
+    pub(super) fn fail_lines(&self, fault: Fault) -> SegmentError {
         self.chunk(Column::Fields).map_or_else(|| self.fail_whole(fault), |chunk| self.fail(fault, chunk))
     }
 }
@@ -110,7 +112,8 @@ impl ColumnPage<'_> {
     }
 
     /// Groups the selected rows by the labels, fields and metadata that `reader` reads. All rows that fail its
-    /// line filters are deselected first, and many that fail its label filters. Its query must imply `condition`.
+    /// line filters or its search are deselected first, and many that fail its label filters. Its query must imply
+    /// `condition`.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
@@ -134,110 +137,44 @@ impl ColumnPage<'_> {
         labels.test(&mut self.selection, reader)?;
         let early = self.test_dictionaries(reader).map_err(fail)?;
         let restored = self.fields.filter(&mut self.selection, reader).map_err(fail)?;
+        let searched = self.search_rows(reader)?;
         if self.selection.is_empty() {
-            return Ok(GroupedRows { whole_rows: restored.len(), ..GroupedRows::default() });
+            return Ok(GroupedRows { whole_rows: restored.len().max(searched), ..GroupedRows::default() });
         }
 
         // Without a parser no stage sees a field, so labels and metadata alone make the groups.
-        if !profile.parses_lines {
-            let lengths =
-                if profile.reads_lengths { self.fields.length_samples(&self.selection) } else { Ok(Vec::new()) };
-            let rows = labels.groups(&self.selection, lengths.map_err(fail)?, reader)?;
-            return Ok(GroupedRows { whole_rows: restored.len(), ..rows });
+        let mut rows = if profile.parses_lines {
+            // Line filters and searches may require text in members that the parsers do not see.
+            let is_of_labels = profile.visible.is_none() || profile.line_tests.is_empty() && profile.search.is_none();
+            let condition = if is_of_labels { condition } else { &LineCondition::Always };
+            let selection = &mut self.selection;
+            self.fields.as_parsed(&profile, fail, |fields| {
+                ParsedPage { read, fields, selection }.groups(labels, condition, early, &restored, reader)
+            })?
+        } else {
+            GroupedRows { whole_rows: restored.len(), ..labels.groups(&self.selection, reader)? }
+        };
+        rows.whole_rows = rows.whole_rows.max(searched);
+        if profile.reads_lengths && !self.selection.is_empty() {
+            rows.samples = self.fields.length_samples(&self.selection).map_err(fail)?;
         }
-
-        // Only the shapes of the remaining rows are worth analysing.
-        let mut projection = early.unwrap_or_else(|| self.fields.project(&self.selection, reader));
-        let outcomes = self.test_fields(condition, &mut projection, labels.compares_many(), reader).map_err(fail)?;
-        let whole_rows = self.fields.whole_rows(&self.selection, &projection, &restored);
-        if self.selection.is_empty() {
-            return Ok(GroupedRows { whole_rows, ..GroupedRows::default() });
-        }
-        Ok(GroupedRows { whole_rows, ..self.split(labels, &projection, &outcomes, reader)? })
+        Ok(rows)
     }
 
     /// Applies label filters to dictionaries, which are cheaper to test than lines, if line filters follow. Returns the
     /// projection that this took.
     fn test_dictionaries(&mut self, reader: &mut dyn FieldReader) -> Result<Option<Projection>, Fault> {
-        let profile = reader.profile();
+        let profile = reader.profile().clone();
         if !profile.parses_lines || !profile.drops_by_value || profile.line_tests.is_empty() {
             return Ok(None);
         }
-        let projection = self.fields.project(&self.selection, reader);
-        if let Some(tests) = reader.label_tests() {
-            self.fields.test_listed(&mut self.selection, &projection, tests)?;
-        }
-        Ok(Some(projection))
-    }
-
-    /// Deselects the rows whose fields fail the label filters, and returns the outcomes of the others.
-    fn test_fields(
-        &mut self,
-        condition: &LineCondition,
-        projection: &mut Projection,
-        compares_many: bool,
-        reader: &mut dyn FieldReader,
-    ) -> Result<Outcomes, Fault> {
-        let Self { fields, selection, .. } = self;
-        fields.find_exceptions(selection, projection, reader.profile())?;
-        // The two searches only save work, in columns that are read anyway. So a dry run does without them.
-        let searches = !fields.is_dry_run();
-        if searches {
-            fields.search_tested(selection, condition, projection, reader.profile())?;
-        }
-        let outcomes = match reader.label_tests() {
-            Some(tests) => fields.test(selection, projection, tests)?,
-            None => Outcomes::default(),
-        };
-        if searches {
-            fields.search_costly(selection, condition, projection, reader.profile(), compares_many)?;
-        }
-        Ok(outcomes)
-    }
-
-    /// Divides the selected rows into groups, and restores an example for each.
-    fn split(
-        &mut self,
-        mut labels: LabelColumns<'_>,
-        projection: &Projection,
-        outcomes: &Outcomes,
-        reader: &mut dyn FieldReader,
-    ) -> Result<GroupedRows, SegmentError> {
-        let Self { read, fields, selection, .. } = self;
-        let fail = |fault| read.fail_lines(fault);
-        let keyed_labels = reader.profile().keyed_labels;
-
-        // Stages see labels and metadata as well as the line, so the rows of a group must agree in all three.
-        let mut rows = GroupedRows::default();
-        let mut partition = labels.split(selection, reader, &mut rows.samples)?;
-        // Whole objects hardly repeat, so they are compared by the members that are read.
-        let mut cut = fields.cut_objects(selection, projection).map_err(fail)?;
-        fields.swap_columns(&mut cut);
-        fields.split(selection, projection, reader, &mut partition, &mut rows.samples).map_err(fail)?;
-        outcomes.split(selection, &mut partition);
-
-        // Values that only name a series make groups, but no further examples.
-        let mut keyed_partition = KeyedPartition::new(partition, keyed_labels);
-        labels.split_by_keys(selection, &mut keyed_partition);
-        fields.split_by_keys(selection, projection, &mut keyed_partition).map_err(fail)?;
-        let mut groups = keyed_partition.finish(selection);
-        labels.add_keys(&mut groups);
-        fields.add_keys(projection, keyed_labels, &mut groups).map_err(fail)?;
-        let firsts = groups.into_rows(selection, &mut rows);
-
-        // Values that only tell series apart make no groups either: each row carries their hash.
-        if let Some(converter) = reader.converter() {
-            rows.digests = fields.digests(selection, projection, converter).map_err(fail)?;
-            labels.add_digests(selection, &firsts, converter, &mut rows);
-        }
-
-        // Any row can stand for its group, so only the first of each is restored.
-        let examples = selection.gather(&firsts);
-        let lines = fields.examples(&examples, projection).map_err(fail)?;
-        // The next reader of the page may need other members.
-        fields.swap_columns(&mut cut);
-        rows.examples = labels.examples(&examples, lines)?;
-        Ok(rows)
+        self.fields.as_parsed(&profile, identity, |fields| {
+            let projection = fields.project(&self.selection, reader);
+            if let Some(tests) = reader.label_tests() {
+                fields.test_listed(&mut self.selection, &projection, tests)?;
+            }
+            Ok(Some(projection))
+        })
     }
 
     /// Restores the selected rows.

@@ -87,17 +87,16 @@ impl<'a> LabelColumns<'a> {
             .any(|(planned, used)| used.role == MetadataRole::Compared && planned.chunk.encoding != DICTIONARY)
     }
 
-    /// Groups the selected rows for a query that parses no lines. `lengths` are its samples, if it reads those.
+    /// Groups the selected rows for a query that parses no lines.
     pub(super) fn groups(
         mut self,
         selection: &Selection,
-        lengths: Vec<f64>,
         reader: &mut dyn FieldReader,
     ) -> Result<GroupedRows, SegmentError> {
         if selection.is_empty() {
             return Ok(GroupedRows::default());
         }
-        let mut samples = lengths;
+        let mut samples = Vec::new();
         let partition = self.split(selection, reader, &mut samples)?;
         let mut keyed_partition = KeyedPartition::new(partition, reader.profile().keyed_labels);
         self.split_by_keys(selection, &mut keyed_partition);
@@ -249,7 +248,7 @@ fn value_of<'v>(values: &'v MetadataValues) -> impl Fn(u32) -> &'v [u8] {
 /// Calls `visit` with the index of each selected row and the result of `map` for its value. The entries of a dictionary
 /// are mapped once each.
 #[inline]
-fn each_value<T: Copy>(
+pub(super) fn each_value<T: Copy>(
     values: &MetadataValues,
     selection: &Selection,
     mut map: impl FnMut(&[u8]) -> T,

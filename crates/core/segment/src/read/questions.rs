@@ -178,7 +178,7 @@ impl<R: FieldReader> Question for Groups<'_, R> {
             } else {
                 let mut labels = LabelColumns::begin(page, fetched, reader);
                 labels.test(&mut rows, reader)?;
-                groups.push(labels.groups(&rows, Vec::new(), reader)?);
+                groups.push(labels.groups(&rows, reader)?);
             }
         }
         columns.map(ColumnPage::finish).transpose()?;

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::error::{NOT_FETCHED, SegmentError};
 
-/// Larger shapes are decoded and analysed again after a fetch. Kept, they would take more memory than the columns.
+/// Larger shapes and analyses are made again after a fetch, unless a cache has them. Kept, they would take more memory than the columns.
 const KEPT_BYTES_MAX: usize = 64 << 10;
 
 /// A page with the bytes that it has been given so far. It does no I/O.
@@ -119,7 +119,10 @@ impl PageReader {
             Err(error) => return Err(error),
         };
         if !ranges.is_empty() && self.kept_bytes() > KEPT_BYTES_MAX {
-            self.forget_shapes();
+            self.page.shapes.iter_mut().for_each(|shapes| shapes.forget());
+            if self.kept_bytes() > KEPT_BYTES_MAX {
+                self.analyses.clear();
+            }
         }
         Ok((!ranges.is_empty()).then(|| Lack { ranges: joined(ranges), is_all }))
     }
@@ -157,10 +160,6 @@ impl PageReader {
     /// Frees all that it has been given or has found out.
     pub fn clear(&mut self) {
         (self.ranges, self.bytes, self.may_answer) = Default::default();
-        self.forget_shapes();
-    }
-
-    fn forget_shapes(&mut self) {
         self.analyses.clear();
         self.page.shapes.iter_mut().for_each(|shapes| shapes.forget());
     }

@@ -8,7 +8,10 @@ use skald_model::Labels;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{ColumnPage, PageRead};
-use crate::{columns::KnownLines, error::SegmentError};
+use crate::{
+    columns::{HidesFields, KnownLines},
+    error::SegmentError,
+};
 
 /// A page is shared if at most this part of its rows is in selected streams.
 const SHARED_ROWS_DIVISOR: u64 = 4;
@@ -24,10 +27,10 @@ pub struct KnownFields {
 
 impl KnownFields {
     /// Returns whether the index shows that a shared page has nothing new. Needs no fetch.
-    pub fn has_page(&self, page: &PageRead) -> bool {
+    pub fn has_page(&self, page: &PageRead, hides: &mut HidesFields<'_>) -> bool {
         let description = page.read_shapes().and_then(|shapes| shapes.in_head());
         let Some((description, context)) = description.zip(page.naming_context()) else { return false };
-        self.has_keys(page) && self.lines.has_all(description.page(), context)
+        self.has_keys(page) && self.lines.has_all(description.page(), context, hides)
     }
 
     /// Returns whether all metadata keys are known, of a page for which [`KnownFields::add_lines`] found nothing new.
@@ -55,10 +58,10 @@ impl KnownFields {
     ///
     /// # Errors
     /// As [`PageRead::decode`].
-    pub fn add_lines(&mut self, page: &mut ColumnPage<'_>) -> Result<bool, SegmentError> {
+    pub fn add_lines(&mut self, page: &mut ColumnPage<'_>, hides: &mut HidesFields<'_>) -> Result<bool, SegmentError> {
         let Some(context) = page.read.naming_context().filter(|_| page.read.is_shared()) else { return Ok(true) };
         page.locate_rows()?;
-        Ok(self.lines.add(&page.fields, &page.selection, context))
+        Ok(self.lines.add(&page.fields, &page.selection, context, hides))
     }
 }
 

@@ -1,9 +1,9 @@
 //! Reads the shapes, fields and values of a page instead of its lines.
 
-use skald_model::{DEMOTED_VALUE, Labels};
+use skald_model::Labels;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{ColumnPage, PageRead, PlannedChunk, ranges_of};
+use super::{ColumnPage, PageRead, ranges_of};
 use crate::{
     chunk_encoding::MetadataValues,
     columns::{Destination, HeadSummary, PageFields, ValueSink},
@@ -69,10 +69,7 @@ impl PageRead {
         for planned in &self.chunks {
             let Column::Metadata(number) = planned.chunk.column else { continue };
             let Some(key) = &planned.key else { continue };
-            let destinations = streams.iter().map(|labels| match labels.get(key) {
-                Some(DEMOTED_VALUE) => Destination::Nowhere,
-                _ => sink.metadata(labels, key).into(),
-            });
+            let destinations = streams.iter().map(|labels| sink.metadata(labels, key).into());
             let destination = destinations.reduce(Destination::and).unwrap_or(Destination::Nowhere);
             summary.unlisted.push((SketchKey::Metadata(number), destination));
         }
@@ -135,7 +132,7 @@ impl ColumnPage<'_> {
         Ok(())
     }
 
-    /// Feeds the fields and metadata of the selected rows to `sink`. Only the rows that it needs whole stay selected.
+    /// Feeds the fields and metadata of the selected rows to `sink`. Only the rows whose lines it needs stay selected.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
@@ -151,12 +148,6 @@ impl ColumnPage<'_> {
         self.feed(sink, false)
     }
 
-    /// Returns whether selected lines of one shape may differ in their keys. The rows must be located, as they are after
-    /// [`ColumnPage::values`].
-    pub fn hides_keys(&self) -> bool {
-        self.fields.hides_keys(&self.selection)
-    }
-
     fn feed(&mut self, sink: &mut dyn ValueSink, with_lines: bool) -> Result<(), SegmentError> {
         self.locate_rows()?;
         let rows = self.selection.rows().to_vec();
@@ -169,6 +160,11 @@ impl ColumnPage<'_> {
         let index_of = |bound: usize| rows.partition_point(|&row| (row as usize) < bound) as u32;
         let metadata = self.read.metadata(self.fetched, |_| true)?;
         let mut whole = vec![false; self.read.rows];
+        if sink.counts() {
+            for (labels, range) in self.read.stream_labels().zip(self.read.selection.rows()) {
+                sink.stream(&labels, (index_of(range.end) - index_of(range.start)).into());
+            }
+        }
         // The name of a field depends on the stream's label names, so streams that share them are read together.
         for (labels, ranges) in &self.read.selection.by_names() {
             let indexes: Vec<u32> =
@@ -181,25 +177,17 @@ impl ColumnPage<'_> {
                 self.fields.values(&selection, labels, sink, &mut whole).map_err(|fault| self.fail(fault))?;
             }
             for (planned, values) in &metadata {
-                // Queries show this metadata as a stream label, not as a field.
-                if planned.key.as_ref().is_some_and(|key| labels.get(key) == Some(DEMOTED_VALUE)) {
-                    continue;
-                }
-                let mut feed = MetadataFeed { sink: &mut *sink, labels, planned, field: None, whole: &mut whole };
-                let rows = selection.rows().iter().map(|&row| row as usize);
-                match values {
-                    MetadataValues::Plain(values) => rows.for_each(|row| feed.emit(row, values.get(row))),
-                    MetadataValues::Coded(coded) => {
-                        // Repeats tell the sink nothing new.
-                        let mut seen = vec![false; coded.len()];
-                        let firsts: Vec<usize> = rows
-                            .filter(|&row| !std::mem::replace(&mut seen[usize::from(coded.code(row))], true))
-                            .collect();
-                        let values =
-                            coded.expand(firsts.iter().copied()).map_err(|fault| self.read.fail(fault, planned))?;
-                        firsts.into_iter().zip(values.iter()).for_each(|(row, value)| feed.emit(row, value));
+                let Some(key) = planned.key.as_deref() else { continue };
+                // The sink is asked at the first value, so that a key without values makes no field.
+                let mut field = None;
+                let emit = |value: &[u8], rows: u64| {
+                    if !value.is_empty()
+                        && let Some(field) = *field.get_or_insert_with(|| sink.metadata(labels, key))
+                    {
+                        sink.value(field, value, rows);
                     }
-                }
+                };
+                each_distinct(values, selection.rows(), emit);
             }
         }
         self.selection.retain(|index, _| whole[rows[index] as usize]);
@@ -207,26 +195,14 @@ impl ColumnPage<'_> {
     }
 }
 
-/// Feeds the values of one metadata column to a sink.
-struct MetadataFeed<'a> {
-    sink: &'a mut dyn ValueSink,
-    labels: &'a Labels,
-    planned: &'a PlannedChunk,
-    /// The sink's field for the key. It is asked at the first value, so that a key without values makes no field.
-    field: Option<Option<u32>>,
-    /// Marks the rows that the sink needs in full.
-    whole: &'a mut [bool],
-}
-
-impl MetadataFeed<'_> {
-    #[inline]
-    fn emit(&mut self, row: usize, value: &[u8]) {
-        if value.is_empty() {
-            return;
-        }
-        let field = self.field.get_or_insert_with(|| self.sink.metadata(self.labels, self.planned.key.as_deref()?));
-        if let Some(field) = *field {
-            self.whole[row] |= !self.sink.value(field, value);
+/// Calls `visit` with the values of `rows`, each with the number of rows that it stands for.
+fn each_distinct(values: &MetadataValues, rows: &[u32], mut visit: impl FnMut(&[u8], u64)) {
+    match values {
+        MetadataValues::Plain(values) => rows.iter().for_each(|&row| visit(values.get(row as usize), 1)),
+        MetadataValues::Coded(coded) => {
+            let mut counts = vec![0; coded.len()];
+            rows.iter().for_each(|&row| counts[usize::from(coded.code(row as usize))] += 1);
+            coded.values().zip(counts).filter(|(_, rows)| *rows > 0).for_each(|(value, rows)| visit(value, rows));
         }
     }
 }

@@ -77,7 +77,7 @@ fn conditions_find_their_pages() {
         assert_eq!(found(&two.and(literal("nowhere"))), [0; 0]);
     }
     assert!(passed < 2 * 3 * PAGES as usize, "{passed} pages passed for {} conditions", 3 * PAGES);
-    for maybe in ["", "abc", "k", "7", "1234567"] {
+    for maybe in ["", "abc", "k", "7", "12345"] {
         assert_eq!(probe(&object, &literal(maybe)), None, "{maybe:?} proves nothing");
     }
     let either = LineCondition::any([literal("event"), literal("7")]);

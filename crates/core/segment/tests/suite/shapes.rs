@@ -48,6 +48,18 @@ fn every_kind_of_lines_gets_columns_that_are_smaller_than_its_text() {
 }
 
 #[test]
+fn lines_whose_keys_are_identifiers_stay_text() {
+    let pairs = |n: u64| (0..10).map(move |at| format!("u{:06x}={at}", (n * 10 + at) * 7919));
+    let with_identifiers = |n: u64| row("a", n as i64, 0, &pairs(n).collect::<Vec<_>>().join(" "));
+    let has_columns = |rows: &[Row]| pages(&folded(rows, options()), &Columns::ALL)[0].has_columns();
+    let mut rows: Vec<Row> = (0..1000).map(with_identifiers).collect();
+    assert!(!has_columns(&rows));
+    // The other lines of their page keep their columns.
+    rows.extend((1000..9000).map(|n| row("a", n, 0, &format!("level=info took={}ms user=u{}", n % 97, n % 13))));
+    assert!(has_columns(&rows) && chunks(&folded(&rows, options())).len() < 16);
+}
+
+#[test]
 fn every_codec_restores_lines_and_their_lengths() {
     for codec in [Codec::None, Codec::Zstd(3), Codec::Lz4, Codec::Snappy] {
         for (name, kind) in KINDS {

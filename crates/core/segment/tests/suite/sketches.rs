@@ -1,9 +1,9 @@
 //! Tests of the sketches of values: their size, their bytes, and pages whose sketches are damaged.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use skald_model::{HyperLogLog, Labels, LineKind, Timestamp};
+use skald_model::{HyperLogLog, Labels, LineShape, ShapeFields, Timestamp};
 use skald_segment::*;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -16,20 +16,16 @@ pub(crate) struct Sketches(pub(crate) BTreeMap<u32, (Vec<String>, HyperLogLog)>)
 pub(crate) const METADATA: u32 = 1000;
 
 impl ValueSink for Sketches {
-    fn slots(&mut self, _: &Labels, _: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>> {
-        Some((0..texts.len() as u32 - 1).map(Some).collect())
+    fn shape(&mut self, _: &Labels, shape: &dyn LineShape, _: u64) -> ShapeFields {
+        ShapeFields { slots: (0..shape.slots()).zip(0..).collect(), ..ShapeFields::default() }
     }
 
     fn metadata(&mut self, _: &Labels, _: &str) -> Option<u32> {
         Some(METADATA)
     }
 
-    fn value(&mut self, _: u32, _: &[u8]) -> bool {
-        unreachable!("no column is read")
-    }
-
-    fn parsed(&mut self, field: u32, value: &str) {
-        self.0.entry(field).or_default().1.insert(xxh3_64(value.as_bytes()));
+    fn value(&mut self, field: u32, value: &[u8], _: u64) {
+        self.0.entry(field).or_default().1.insert(xxh3_64(value));
     }
 
     fn sketch(&mut self, field: u32, sketch: &ValueSketch<'_>) -> bool {
@@ -40,10 +36,6 @@ impl ValueSink for Sketches {
             SketchHashes::Estimated(large) => all.merge(large),
         }
         true
-    }
-
-    fn hash_max(&self, _: u32) -> u64 {
-        u64::MAX
     }
 }
 

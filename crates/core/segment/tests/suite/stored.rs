@@ -25,6 +25,8 @@ const WITH_METADATA: &[u8] = include_bytes!("../samples/format-2-metadata.seg");
 const FLUSHED: &[u8] = include_bytes!("../samples/format-2-flushed.seg");
 /// `logfmt` with one whole line, uncompressed so that its sketches pay off.
 const SKETCHED: &[u8] = include_bytes!("../samples/format-2-sketches.seg");
+/// The lines of [`line_with_short_values`], in pages whose filters have the keys that release 1.0.0 lacks.
+const WITH_SHORT_KEYS: &[u8] = include_bytes!("../samples/format-2-short-keys.seg");
 /// Six blocks of streams, and a second section with some of them.
 const STREAMS: &[u8] = include_bytes!("../samples/format-2-streams.seg");
 /// The summary of [`STREAMS`], for the object key `seg/streams`.
@@ -146,6 +148,35 @@ fn a_column_of_objects_is_restored_and_searched() {
     let lines = section.rows.iter().map(|row| String::from_utf8_lossy(&row.line).into_owned());
     assert!(lines.eq((0..400).map(line_with_headers)));
     check_searches(&section.object, &section.pages[0], &section.rows, 0, 300);
+}
+
+fn line_with_short_values(number: usize) -> String {
+    let name = if number == 300 { r"M\u00fcllerstra\u00dfe" } else { "Hauptweg" };
+    format!(r#"{{"order":"a{}","user":"kim{}x","to":"{name}"}}"#, 400_000 + number * 7, number / 50 + 10)
+}
+
+#[test]
+fn short_values_and_escaped_words_find_their_pages() {
+    let section = Section::all(WITH_SHORT_KEYS).remove(0);
+    assert!(
+        section.rows.iter().map(|row| row.line.clone()).eq((0..400).map(|n| line_with_short_values(n).into_bytes()))
+    );
+    assert!(
+        section.pages.len() >= 4 && section.pages.iter().all(|page| section.index.filters_resolve_escapes(page.page))
+    );
+    let (mut absent, mut passed) = (0, 0);
+    for text in (0..400).step_by(9).flat_map(|n| [(400_000 + n * 7).to_string(), format!("kim{}", n / 50 + 10)]) {
+        for (page, passes) in section.pages.iter().zip(section.passes(text.as_bytes(), &[])) {
+            let has_it = section.rows_of(page).iter().any(|row| str::from_utf8(&row.line).unwrap().contains(&text));
+            assert!(passes || !has_it, "{text}");
+            absent += usize::from(!has_it);
+            passed += usize::from(!has_it && passes);
+        }
+    }
+    assert!(passed * 4 < absent, "{passed} of {absent} pages pass without the text");
+    let of_street = section.passes("müllerstraße".as_bytes(), &[]);
+    let has_street = |page| section.rows_of(page).contains(&section.rows[300]);
+    assert_eq!(of_street, section.pages.iter().map(has_street).collect::<Vec<_>>());
 }
 
 #[test]

@@ -220,13 +220,20 @@ fn a_stored_unit_can_be_read_and_is_written_alike() {
     ];
     let (built, _) = Stored::build(&sections, 1 << 20);
     let written = [UnitList { units: vec![built.unit] }.encode(), built.parts.concat()];
-    let list = include_bytes!("../samples/window-filter-v1.list").to_vec();
-    let part = include_bytes!("../samples/window-filter-v1.part").to_vec();
-    let hex = |bytes: &Vec<u8>| String::from_iter(bytes.iter().map(|byte| format!("{byte:02x}")));
-    assert_eq!(written.each_ref().map(hex), [&list, &part].map(hex));
+    let samples: [[&[u8]; 2]; 2] = [
+        [
+            include_bytes!("../samples/window-filter-short-keys.list"),
+            include_bytes!("../samples/window-filter-short-keys.part"),
+        ],
+        [include_bytes!("../samples/window-filter-v1.list"), include_bytes!("../samples/window-filter-v1.part")],
+    ];
+    let hex = |bytes: &[u8]| String::from_iter(bytes.iter().map(|byte| format!("{byte:02x}")));
+    assert_eq!(written.each_ref().map(|bytes| hex(bytes)), samples[0].map(hex));
 
-    let stored = Stored { unit: UnitList::decode(&list).unwrap().units.remove(0), parts: vec![part.into()] };
-    assert_eq!(stored.unit.sections(), [0, 1, 2]);
-    assert!(stored.find(&text(identifier(1, 7))).contains(&(1, 0)));
-    assert!(!stored.find(&text(identifier(0, 7))).contains(&(1, 0)));
+    for [list, part] in samples {
+        let stored = Stored { unit: UnitList::decode(list).unwrap().units.remove(0), parts: vec![part.into()] };
+        assert_eq!(stored.unit.sections(), [0, 1, 2]);
+        assert!(stored.find(&text(identifier(1, 7))).contains(&(1, 0)));
+        assert!(!stored.find(&text(identifier(0, 7))).contains(&(1, 0)));
+    }
 }

@@ -129,7 +129,10 @@ impl TryFrom<pb::SurveyTask> for SurveyTask {
     fn try_from(message: pb::SurveyTask) -> Result<Self, RpcError> {
         let pb::SurveyTask { query, from_ns, to_ns, bytes_max, question } = message;
         let kind = match question.ok_or_else(unknown_task)? {
-            Question::Fields(pb::FieldsRequest { name, limit, .. }) => SurveyKind::Fields { name, limit },
+            Question::Fields(pb::FieldsRequest { name, limit, all }) => SurveyKind::Fields { name, limit, all },
+            Question::Values(pb::ValuesRequest { only }) => {
+                SurveyKind::Values { only: only.into_iter().map(|only| (only.field, only.value)).collect() }
+            }
             Question::Examples(limit) => SurveyKind::Examples { limit },
             Question::Counts(pb::CountsRequest { patterns, step_ns }) => SurveyKind::Counts { patterns, step_ns },
         };

@@ -99,7 +99,11 @@ fn freshness(FreshnessTask { range: (from, to), parts }: FreshnessTask) -> pb::F
 fn survey(task: SurveyTask) -> pb::SurveyTask {
     let SurveyTask { query, range: (from, to), bytes_max, kind } = task;
     let question = match kind {
-        SurveyKind::Fields { name, limit } => Question::Fields(pb::FieldsRequest { name, limit }),
+        SurveyKind::Fields { name, limit, all } => Question::Fields(pb::FieldsRequest { name, limit, all }),
+        SurveyKind::Values { only } => {
+            let only = only.into_iter().map(|(field, value)| pb::FieldValue { field, value }).collect();
+            Question::Values(pb::ValuesRequest { only })
+        }
         SurveyKind::Examples { limit } => Question::Examples(limit),
         SurveyKind::Counts { patterns, step_ns } => Question::Counts(pb::CountsRequest { patterns, step_ns }),
     };

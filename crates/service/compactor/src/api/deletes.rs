@@ -200,6 +200,9 @@ impl Params {
         if log.stages.iter().any(|stage| matches!(stage, Stage::Search(_))) {
             return Err("a delete request cannot have a search stage: use line filters and label filters".into());
         }
+        if log.stages.contains(&Stage::Fields) {
+            return Err("a delete request cannot have a fields stage: use json, logfmt or pattern".into());
+        }
         if let Some(name) = log.literal_alias() {
             return Err(format!("a delete request cannot use {name}, which works only in queries"));
         }

@@ -1,17 +1,19 @@
-//! Survey tasks, which summarise a selection's lines in bounded time: fields, example lines or pattern counts.
+//! Survey tasks, which summarise a selection's lines in bounded time: fields, example lines, or counts of patterns
+//! or of values.
 //!
 //! - `consumer`: feeds a sample of a snapshot into a [`Survey`].
-//! - `detect`, `tally`: the three kinds of survey.
+//! - `detect`, `tally`, `values`: the four kinds of survey.
 
 mod consumer;
 mod detect;
 mod tally;
+mod values;
 
 use std::sync::Arc;
 
-use skald_logql::LogEntries;
+use skald_logql::{LogEntries, LogExpr};
 use skald_model::Rows;
-use skald_segment::{ColumnPage, KnownFields, PageRead, ValueSink};
+use skald_segment::{ColumnPage, PageRead, ValueSink};
 use skald_server::TimeSlice;
 use skald_wire::{
     pb,
@@ -26,6 +28,7 @@ use crate::{
 use consumer::SurveyConsumer;
 use detect::{ExampleSurvey, FieldSurvey};
 use tally::Tally;
+use values::ValueSurvey;
 
 /// A consumer of sampled lines, each of which represents `weight` lines.
 trait Survey: Send + 'static {
@@ -33,11 +36,13 @@ trait Survey: Send + 'static {
     const COUNTS: bool;
     /// Number of bytes of columnar lines that cost as much as one byte of text.
     const COLUMN_BYTES: u64;
+    /// False if it ignores the times of rows.
+    const NEEDS_TIMES: bool;
 
     /// Consumes lines that have passed the query's stages.
-    fn entries(&mut self, entries: &LogEntries, weight: f64) -> Result<(), Failure>;
+    fn entries(&mut self, entries: &LogEntries, weight: f64);
 
-    /// Consumes the selected rows of a page. Returns the rows that it also needs as entries, with their weight.
+    /// Consumes the selected rows of a page, which have passed the query's filters. Returns the rows that it also needs as entries, with their weight.
     fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(Rows, f64), Failure>;
 
     /// Consumes the head of a page that the sample leaves out, and none of whose rows is hidden.
@@ -48,9 +53,14 @@ trait Survey: Send + 'static {
         None
     }
 
-    /// Returns the fields that were read so far, if the survey skims the shared pages that have no others.
-    fn known_fields(&self) -> Option<&KnownFields> {
-        None
+    /// See [`SampleConsumer::skims`](crate::snapshot::SampleConsumer::skims).
+    fn skims(&self) -> bool {
+        false
+    }
+
+    /// See [`SampleConsumer::knows`](crate::snapshot::SampleConsumer::knows).
+    fn knows(&mut self, _page: &PageRead) -> bool {
+        false
     }
 
     fn finish(self) -> pb::SurveyOutcome;
@@ -67,12 +77,15 @@ struct SurveyQuery<S> {
 pub(crate) async fn survey(attempt: &Arc<Attempt>, task: &SurveyTask) -> Result<pb::SurveyOutcome, Failure> {
     let SurveyTask { range, bytes_max, .. } = *task;
     match task.kind.clone() {
-        SurveyKind::Fields { name, limit } => {
-            run(attempt, task, move |_| Ok(FieldSurvey::new(name, limit, bytes_max))).await
+        SurveyKind::Fields { name, limit, all } => {
+            run(attempt, task, move |_, _| Ok(FieldSurvey::new(name, limit, all, bytes_max))).await
         }
-        SurveyKind::Examples { limit } => run(attempt, task, move |_| Ok(ExampleSurvey::new(limit, bytes_max))).await,
+        SurveyKind::Values { only } => {
+            run(attempt, task, move |attempt, expr| ValueSurvey::new(expr, &only, &attempt.budget)).await
+        }
+        SurveyKind::Examples { limit } => run(attempt, task, move |_, _| Ok(ExampleSurvey::new(limit))).await,
         SurveyKind::Counts { patterns, step_ns } => {
-            run(attempt, task, move |attempt| Tally::new(&patterns, step_ns, range, &attempt.budget)).await
+            run(attempt, task, move |attempt, _| Tally::new(&patterns, step_ns, range, &attempt.budget)).await
         }
     }
 }
@@ -81,13 +94,18 @@ pub(crate) async fn survey(attempt: &Arc<Attempt>, task: &SurveyTask) -> Result<
 async fn run<S: Survey>(
     attempt: &Arc<Attempt>,
     task: &SurveyTask,
-    create: impl FnOnce(&Attempt) -> Result<S, Failure> + Send + 'static,
+    create: impl FnOnce(&Attempt, &LogExpr) -> Result<S, Failure> + Send + 'static,
 ) -> Result<pb::SurveyOutcome, Failure> {
-    run_phases(attempt, task.clone(), |attempt, task| compile(attempt, task, create(attempt)?), read, finish).await
+    run_phases(attempt, task.clone(), |attempt, task| compile(attempt, task, create), read, finish).await
 }
 
-fn compile<S: Survey>(attempt: &Attempt, task: SurveyTask, survey: S) -> Result<Option<SurveyQuery<S>>, Failure> {
+fn compile<S: Survey>(
+    attempt: &Attempt,
+    task: SurveyTask,
+    create: impl FnOnce(&Attempt, &LogExpr) -> Result<S, Failure>,
+) -> Result<Option<SurveyQuery<S>>, Failure> {
     let expr = Arc::new(skald_logql::parse_log_task(&task.query)?);
+    let survey = create(attempt, &expr)?;
     let Some(scope) = Scope::of_rows(attempt, expr.clone(), task.range) else { return Ok(None) };
     let consumer = SurveyConsumer::new(attempt, survey, expr, scope.range());
     Ok(Some(SurveyQuery { scope, bytes_max: task.bytes_max, consumer }))

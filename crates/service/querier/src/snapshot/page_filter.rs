@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use skald_logql::{
-    LineConditions, LogExpr, MatchOp, Matcher, SearchCondition, required_numbers, required_values,
+    Escapes, LineConditions, LogExpr, MatchOp, Matcher, SearchCondition, required_numbers, required_values,
     syntax::ast::Comparison,
 };
 use skald_model::LineCondition;
@@ -80,28 +80,36 @@ impl PageFilter {
 
     /// Returns the requirement of the query for a page of which only its window filter is known.
     pub(super) fn requirement(&self, facts: PageFacts<'_>) -> Requirement<'_> {
-        let PageFacts { is_verbatim, covers_metadata, has_label, has_metadata } = facts;
+        let PageFacts { is_verbatim, covers_metadata, resolves_escapes, has_label, has_metadata } = facts;
         let condition = if covers_metadata {
             self.conditions.given_records(is_verbatim, has_label, has_metadata)
         } else {
             self.conditions.given_lines(is_verbatim, &|name| has_label(name) || has_metadata(name))
         };
         let search = self.search.as_ref().filter(|_| covers_metadata);
-        let with_labels = search.map_or(LineCondition::Always, |search| search.given(&search.no_hits(), is_verbatim));
+        let escapes = Escapes::known(is_verbatim, resolves_escapes);
+        let with_labels =
+            search.map_or(LineCondition::Always, |search| search.of_filters(&search.any_names(), escapes));
         let values = self.values[..self.required_count].iter().map(|value| (value.name(), value.value()));
         Requirement { condition, with_labels, values: values.filter(|(name, _)| !has_label(name)).collect() }
     }
 
     /// Returns the requirements for the pages that window filters can best rule out: without metadata, and with it.
     pub(super) fn strictest(&self) -> [Requirement<'_>; 2] {
-        let facts =
-            PageFacts { is_verbatim: true, covers_metadata: true, has_label: &|_| false, has_metadata: &|_| false };
+        let facts = PageFacts {
+            is_verbatim: true,
+            covers_metadata: true,
+            resolves_escapes: true,
+            has_label: &|_| false,
+            has_metadata: &|_| false,
+        };
         [self.requirement(facts), self.requirement(PageFacts { has_metadata: &|_| true, ..facts })]
     }
 
     /// Returns whether the stages of the query may exclude pages.
     pub(super) fn is_search(&self) -> bool {
-        self.filters_values || self.search.is_some() || self.conditions.given(&|_| false) != LineCondition::Always
+        let has_words = self.search.as_ref().is_some_and(|search| search.on_lines_alone() != LineCondition::Always);
+        self.filters_values || has_words || self.conditions.given(&|_| false) != LineCondition::Always
     }
 
     /// Prunes pages with the index and the `verdict` of a window filter, and plans the reads of the text filters.

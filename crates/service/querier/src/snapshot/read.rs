@@ -11,6 +11,7 @@
 //!
 //! `unread` takes them through the portions that no summary has answered.
 
+mod column_filter;
 pub(super) mod counts;
 pub(super) mod freshness;
 pub(super) mod listing;

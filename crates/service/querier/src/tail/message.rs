@@ -31,10 +31,12 @@ struct Categories {
     stream: Labels,
     structured_metadata: Labels,
     parsed: Labels,
+    /// See [`LogEntry::fields`]. Empty unless the client has asked for them.
+    fields: Vec<[String; 3]>,
 }
 
 impl TailEntry {
-    fn new(entry: LogEntry<'_>, categorize: bool) -> Self {
+    fn new(entry: LogEntry<'_>, Encoder { categorize, with_fields, .. }: Encoder) -> Self {
         Self {
             timestamp_ns: entry.timestamp().0,
             line: Bytes::copy_from_slice(entry.line()),
@@ -43,8 +45,13 @@ impl TailEntry {
                 stream: entry.stream().clone(),
                 structured_metadata: Labels::from_all_pairs(entry.structured_metadata()),
                 parsed: Labels::from_all_pairs(entry.parsed()),
+                fields: if with_fields { entry.fields() } else { Vec::new() },
             }),
         }
+    }
+
+    fn fields(&self) -> &[[String; 3]] {
+        self.categories.as_ref().map_or(&[], |categories| &categories.fields)
     }
 
     /// Approximate size in memory.
@@ -53,7 +60,11 @@ impl TailEntry {
             .categories
             .iter()
             .flat_map(|categories| [&categories.stream, &categories.structured_metadata, &categories.parsed]);
-        size_of::<Self>() + self.line.len() + categories.chain([&self.labels]).map(Labels::heap_bytes).sum::<usize>()
+        let fields: usize = self.fields().iter().flatten().map(|text| size_of_val(text) + text.len()).sum();
+        size_of::<Self>()
+            + self.line.len()
+            + fields
+            + categories.chain([&self.labels]).map(Labels::heap_bytes).sum::<usize>()
     }
 }
 
@@ -61,6 +72,7 @@ impl TailEntry {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Encoder {
     pub(super) categorize: bool,
+    pub(super) with_fields: bool,
     pub(super) with_cursor: bool,
 }
 
@@ -73,7 +85,7 @@ impl Encoder {
             && bytes < MESSAGE_BYTES
             && let Some(line) = lines.next()
         {
-            let entry = TailEntry::new(line, self.categorize);
+            let entry = TailEntry::new(line, self);
             bytes += entry.bytes();
             entries.push(entry);
         }
@@ -92,7 +104,7 @@ impl Encoder {
                 let categories = entry.categories.as_ref();
                 let categories =
                     categories.map(|categories| [categories.structured_metadata.iter(), categories.parsed.iter()]);
-                json::log_entry(out, entry.timestamp_ns, &entry.line, categories);
+                json::log_entry(out, entry.timestamp_ns, &entry.line, categories, entry.fields());
             });
             out.push(b'}');
         });
@@ -135,7 +147,7 @@ mod tests {
     use super::*;
 
     const CURSOR: Cursor = Cursor { from_arrival: 1, oldest_ns: 2, sent_arrival: 3 };
-    const PLAIN: Encoder = Encoder { categorize: false, with_cursor: false };
+    const PLAIN: Encoder = Encoder { categorize: false, with_fields: false, with_cursor: false };
 
     fn entry(timestamp_ns: i64, app: &str) -> TailEntry {
         let labels = Labels::from_pairs([("app", app)]);
@@ -154,6 +166,7 @@ mod tests {
             stream: categories(&[("app", "a")]),
             structured_metadata: categories(&[("t", "1")]),
             parsed: Labels::empty(),
+            fields: Vec::new(),
         });
         let entries = [TailEntry { categories, ..entry(1, "a") }];
         let expect = concat!(

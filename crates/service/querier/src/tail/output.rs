@@ -82,7 +82,11 @@ impl<'a> Output<'a> {
             hub,
             tenant,
             expr: Arc::new(params.expr.clone()),
-            encoder: Encoder { categorize: params.categorize, with_cursor: params.resumption != Resumption::Unused },
+            encoder: Encoder {
+                categorize: params.categorize,
+                with_fields: params.with_fields,
+                with_cursor: params.resumption != Resumption::Unused,
+            },
             messages,
             cursor,
             seen: Arc::default(),

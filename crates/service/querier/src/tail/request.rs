@@ -20,6 +20,8 @@ pub(super) struct TailParams {
     pub(super) delay_secs: u64,
     /// Whether labels are sent by origin.
     pub(super) categorize: bool,
+    /// Whether categories include the fields in each line.
+    pub(super) with_fields: bool,
     pub(super) resumption: Resumption,
 }
 
@@ -58,7 +60,16 @@ impl TailParams {
             "new" => Resumption::New,
             cursor => Resumption::From(cursor.parse()?),
         };
-        Ok(Self { query, expr, start_ns, limit, delay_secs, categorize, resumption })
+        Ok(Self {
+            query,
+            expr,
+            start_ns,
+            limit,
+            delay_secs,
+            categorize,
+            with_fields: params.get("fields") == "all",
+            resumption,
+        })
     }
 
     /// Applies the tenant's limits on queries. The stored lines are cut to them rather than refused, because clients

@@ -101,7 +101,9 @@ fn listing(random: &mut Random) -> pb::Selection {
 }
 
 fn survey(random: &mut Random) -> Task {
-    let fields = |name: Option<&str>| Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 99 });
+    let fields = |name: Option<&str>| {
+        Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 99, all: false })
+    };
     let counts = Question::Counts(pb::CountsRequest { patterns: vec!["<_>took<_>".into()], step_ns: 30 * MINUTE });
     let question = Some(random.pick(&[fields(None), fields(Some("pod")), fields(Some("pod_extracted")), counts]));
     let query = if random.below(3) == 0 { random.log_query() } else { random.selector() };

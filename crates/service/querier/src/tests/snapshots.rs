@@ -6,7 +6,7 @@ use skald_limits::{Limits, Period, StreamRetention};
 use skald_logql::{MetricEvaluator, MetricParams};
 use skald_model::Timestamp;
 use skald_retention::Retention;
-use skald_segment::{KnownFields, ValueSink};
+use skald_segment::{PageRead, ValueSink};
 use skald_server::TimeSlice;
 use skald_wire::task::LogTask;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -43,6 +43,7 @@ impl Consumer for Recorder {
 
 impl SampleConsumer for Recorder {
     const COLUMN_BYTES: u64 = 1;
+    const NEEDS_TIMES: bool = true;
 
     fn set_weight(&mut self, weight: f64) {
         assert_eq!(weight, 1.0, "all pages fit the budget");
@@ -52,8 +53,12 @@ impl SampleConsumer for Recorder {
         None
     }
 
-    fn known_fields(&self) -> Option<&KnownFields> {
-        None
+    fn skims(&self) -> bool {
+        false
+    }
+
+    fn knows(&mut self, _: &PageRead) -> bool {
+        false
     }
 }
 

@@ -42,7 +42,31 @@ fn line(i: usize) -> (&'static str, String) {
     }
 }
 
+/// Returns a line that only the reader of any format takes apart.
+fn line_of_any_format(i: usize) -> (&'static str, String) {
+    let n = xxh3_64(&i.to_le_bytes()) as usize % 9973;
+    let (status, name) = ([200, 200, 404, 502][n % 4], ["ada", r"M\u00fcller", "결제"][n % 3]);
+    let access =
+        format!(r#"10.0.0.{} - - [25/Mar/2026:10:00:00 +0000] "GET /p{} HTTP/1.1" {status} {n}"#, n % 9, n % 5);
+    match i % 8 {
+        0 => ("a", access),
+        1 => ("a", format!(r#"shop:443 10.0.0.1 - - [25/Mar/2026:10:00:00 +0000] "\x16{}" 400 0 "-" "a b""#, n % 3)),
+        2 => ("b", format!(r#"{{"log":"{}\n","stream":"stdout"}}"#, access.replace('"', "\\\""))),
+        3 => ("b", format!(r#"{{"log":"status={status} app=x took={n}ms\n","stream":"stderr"}}"#)),
+        4 => ("c", format!(r#"10:00 INFO done {{"user":{{"name":"{name}"}},"tags":["t{}","u"]}}"#, n % 3)),
+        5 => ("c", format!("2026-03-25T10:00:00Z stdout F \u{1b}[2mstatus\u{1b}[0m={status} note=n{}", n % 2)),
+        6 => ("c", format!(r#"{{"k{}":{n},"o":{{"k{}":"{name}"}},"status":{status}}}"#, n % 20, n % 70)),
+        _ => line(i),
+    }
+}
+
+type LineOf = fn(usize) -> (&'static str, String);
+
 async fn world(locations: impl Fn(usize) -> Vec<Location>) -> World {
+    world_of(line, locations).await
+}
+
+async fn world_of(line: LineOf, locations: impl Fn(usize) -> Vec<Location>) -> World {
     let one = |i: usize| {
         let (app, line) = line(i);
         (Row { note: ["", "x", "C:\\y", ""][i % 4].into(), ..row(app, time(i), i as u64, &line) }, locations(i))
@@ -52,11 +76,14 @@ async fn world(locations: impl Fn(usize) -> Vec<Location>) -> World {
 
 /// Returns the same rows in four layouts: memory, text, columns, and a mix with duplicates.
 async fn worlds() -> [World; 4] {
-    let at = |location| world(move |_| vec![location]);
-    let moving =
-        world(
-            |i| if i < ROWS / 3 { vec![Location::Folded] } else { mixed_locations(if i < ROWS / 2 { 3 } else { i }) },
-        );
+    worlds_of(line).await
+}
+
+async fn worlds_of(line: LineOf) -> [World; 4] {
+    let at = |location| world_of(line, move |_| vec![location]);
+    let moving = world_of(line, |i| {
+        if i < ROWS / 3 { vec![Location::Folded] } else { mixed_locations(if i < ROWS / 2 { 3 } else { i }) }
+    });
     [at(Location::Memory(0)).await, at(Location::Flushed(0)).await, at(Location::Folded).await, moving.await]
 }
 
@@ -65,7 +92,7 @@ fn task(query: &str, kind: Question) -> pb::SurveyTask {
 }
 
 fn fields(name: Option<&str>) -> Question {
-    Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 1000 })
+    Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 1000, all: false })
 }
 
 fn counts(patterns: &[&str]) -> Question {
@@ -101,6 +128,37 @@ async fn fields_are_the_same_wherever_rows_are() {
     }
 }
 
+in_both_formats!(lines_of_any_format_have_the_fields_of_the_reader_wherever_rows_are);
+async fn lines_of_any_format_have_the_fields_of_the_reader_wherever_rows_are() {
+    let counted = |outcome: pb::SurveyOutcome| -> BTreeMap<(String, String), u64> {
+        let fields = outcome.values.into_iter().flat_map(|counts| counts.fields);
+        let values = fields.flat_map(|pb::FieldCounts { present, values, .. }| {
+            let name = present.unwrap().text;
+            values.into_iter().map(move |value| ((name.clone(), value.text), value.lines))
+        });
+        values.collect()
+    };
+    let [in_memory, others @ ..] = worlds_of(line_of_any_format).await;
+    let values = || Question::Values(pb::ValuesRequest::default());
+    let all = counted(run_query(&in_memory, task(ALL, values())).await);
+    let failures = (0..ROWS).filter(|&i| i % 8 != 7 && line_of_any_format(i).1.contains("502")).count() as u64;
+    let of_status = all[&("status".to_owned(), "502".to_owned())];
+    assert!(of_status > 800 && of_status <= failures, "{of_status} of {failures}");
+    assert_eq!(all[&("vhost".to_owned(), "shop:443".to_owned())], ROWS as u64 / 8);
+
+    for search in ["", "status:>=500", "müller", "-user.name:결제 app:c", "client:10.0.0.1 OR took:<100ms"] {
+        let query = if search.is_empty() { ALL.to_owned() } else { format!("{ALL} | search `{search}`") };
+        let fields = task(&query, Question::Fields(pb::FieldsRequest { name: None, limit: 1000, all: true }));
+        let expect_fields = run_query(&in_memory, fields.clone()).await.fields;
+        let expect_values = counted(run_query(&in_memory, task(&query, values())).await);
+        assert!(expect_fields.len() > 2, "{query}");
+        for world in &others {
+            assert_eq!(run_query(world, fields.clone()).await.fields, expect_fields, "{query}");
+            assert_eq!(counted(run_query(world, task(&query, values())).await), expect_values, "{query}");
+        }
+    }
+}
+
 in_both_formats!(typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lines);
 async fn typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lines() {
     let line = |i: usize| {
@@ -115,7 +173,8 @@ async fn typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lin
     };
     let (in_memory, folded) = (at(Location::Memory(0)).await, at(Location::Folded).await);
     for (name, count, values) in [(None, 6, 0), (Some("id"), 1, 2000)] {
-        let task = task(ALL, Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 2000 }));
+        let task =
+            task(ALL, Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 2000, all: false }));
         let (mut expect, mut found) =
             (run_query(&in_memory, task.clone()).await.fields, run_query(&folded, task).await.fields);
         let of_lines = found.iter().filter(|field| !field.parsers.is_empty());

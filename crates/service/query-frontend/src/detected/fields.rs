@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use skald_logql::LogExpr;
+use skald_logql::{FieldParser, LogExpr, syntax::ast::Stage};
 use skald_model::HyperLogLog;
-use skald_patterns::fields::{Distinct, Field, Fields, Kind, PARSERS};
+use skald_patterns::fields::{Distinct, Field, Fields, Kind};
 use skald_wire::task::SurveyKind;
 
 use crate::{context::RequestContext, engine::Engine, error::QueryError, request::FieldsRequest, survey};
@@ -25,28 +25,29 @@ impl Engine {
     pub(crate) async fn fields(
         &self,
         request: &RequestContext,
-        FieldsRequest { lines, limit }: FieldsRequest,
+        FieldsRequest { lines, limit, all }: FieldsRequest,
         expr: &LogExpr,
         name: Option<String>,
     ) -> Result<Detected, QueryError> {
+        let all = all || expr.stages.contains(&Stage::Fields);
         // Also read the newest lines, because a survey may miss the few matches of a selective filter.
         let (newest, stats) = self.log(request, &lines, expr).await?;
         let outcomes = if stats.entries < lines.limit {
             Vec::new()
         } else {
-            let kind = SurveyKind::Fields { name: name.clone(), limit };
+            let kind = SurveyKind::Fields { name: name.clone(), limit, all };
             self.survey(request, &lines.query, &survey::parts(&lines), kind).await?
         };
         let warning = outcomes.iter().any(|outcome| outcome.sampled).then_some(SAMPLED);
         self.work_cancellable(move |time_slice| {
             let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-            let mut fields = Fields::new(name, limit);
-            newest.iter().try_for_each(|entries| fields.add_entries(entries, 1)).map_err(QueryError::internal)?;
+            let mut fields = Fields::new(name, limit, all);
+            newest.iter().for_each(|entries| fields.add_entries(entries, 1));
             for found in outcomes.into_iter().flat_map(|outcome| outcome.fields) {
                 time_slice.check()?;
                 let field = Field {
                     kind: Kind::from_code(found.kind),
-                    parsers: PARSERS
+                    parsers: FieldParser::STAGES
                         .into_iter()
                         .filter(|parser| found.parsers.iter().any(|name| name == parser))
                         .collect(),

@@ -27,7 +27,7 @@ pub(super) async fn fields(
     name: Option<String>,
     body: fn(&detected::Detected) -> Vec<u8>,
 ) -> Result<Bytes, QueryError> {
-    let FieldsRequest { mut lines, limit } = FieldsRequest::parse(&call.params, call.now_ns)?;
+    let FieldsRequest { mut lines, limit, all } = FieldsRequest::parse(&call.params, call.now_ns)?;
     let limits = &call.request.limits;
     let expr = lines_query(engine, call, &mut lines.query).await?;
     check::entries(lines.limit, limits)?;
@@ -36,7 +36,7 @@ pub(super) async fn fields(
     };
     let mut lines = RangeRequest { start_ns, end_ns, ..lines };
     let (expr, _) = engine.resolve_log(&call.request, &mut lines, expr).await?;
-    let parameters = FieldsRequest { lines, limit };
+    let parameters = FieldsRequest { lines, limit, all };
     let found = engine.fields(&call.request, parameters, &expr, name).await?;
     encode(engine, move || Ok(body(&found))).await
 }

@@ -54,11 +54,14 @@ pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, 
             inner.add_to(&mut stats);
             let mut stats = stats.shown_to(&call.request.scope, &parts);
             let direction = range.map_or(Direction::Backward, |r| r.direction);
-            let categorize = call.categorize;
+            let (categorize, has_fields) = (call.categorize, crate::request::takes_all_fields(&call.params)?);
             let write = move || {
                 add_explanation(explain_bounds, &expr, &mut stats)?;
                 let mut body = StreamsBody::new(parts, direction, categorize, stats);
                 body.set_cursor(next.map(|cursor| cursor.to_text(inner.hash)));
+                if has_fields {
+                    body.add_fields();
+                }
                 if keeps_order {
                     body.keep_order();
                 }

@@ -1,6 +1,6 @@
 //! The columns that a user has chosen for a CSV export.
 
-use skald_logql::{LogEntry, label_names::sanitize, line_fields};
+use skald_logql::{Field, LogEntry, label_names::sanitize, line_fields};
 
 use crate::error::QueryError;
 
@@ -50,7 +50,7 @@ impl Columns {
         let known: Vec<Option<String>> = self.0.iter().map(known).collect();
         let mut in_line: Vec<Vec<String>> = vec![Vec::new(); known.len()];
         if known.contains(&None) {
-            line_fields(entry.line(), &mut |name, value| {
+            line_fields(entry.line(), &mut |Field { name, value, .. }| {
                 // A parser would have renamed a field that is named like a label.
                 let is_named = |column: &str| skald_logql::label_names::origins(column).any(|origin| origin == name);
                 for (_, values) in self.0.iter().zip(&mut in_line).filter(|((_, column), _)| is_named(column)) {

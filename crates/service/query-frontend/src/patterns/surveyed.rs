@@ -12,8 +12,10 @@ use super::{PatternSeries, Patterns, SECOND_NS, sample::whole_steps};
 use crate::{context::RequestContext, engine::Engine, error::QueryError, request::RangeRequest, survey};
 
 /// Number of examples from which patterns are derived, and the total that all tasks return.
-const EXAMPLES: usize = 10_000;
-const EXAMPLES_SENT: usize = 20_000;
+const EXAMPLES: usize = 6000;
+const EXAMPLES_SENT: usize = 8000;
+/// The examples of one task in a long range, so that each day can show its rare lines.
+const TASK_EXAMPLES_MIN: usize = 600;
 /// Number of newest lines added to the examples if the queriers sampled.
 const NEWEST: u64 = 1000;
 /// Bytes of text in which patterns are counted: the total, and the minimum and maximum per task.
@@ -33,7 +35,9 @@ impl Engine {
         expr: &LogExpr,
     ) -> Result<Option<Patterns>, QueryError> {
         let (mut parts, before) = (survey::parts(range), request.memory.used());
-        let kind = SurveyKind::Examples { limit: EXAMPLES.min(EXAMPLES_SENT / parts.len().max(1)) as u32 };
+        let kind = SurveyKind::Examples {
+            limit: (EXAMPLES_SENT / parts.len().max(1)).clamp(TASK_EXAMPLES_MIN, EXAMPLES) as u32,
+        };
         let outcomes = self.survey(request, &range.query, &parts, kind).await?;
         let all = outcomes.iter().map(|outcome| outcome.stored_bytes).sum::<u64>().max(1) as f64;
         for ((_, bytes_max), outcome) in parts.iter_mut().zip(&outcomes) {

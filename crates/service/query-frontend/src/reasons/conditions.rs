@@ -39,7 +39,7 @@ impl Field {
     /// Returns each parser that the query lacks, with the query for the lines in which it finds the field.
     pub(super) fn with_parsers(&self) -> Vec<(Stage, LogExpr)> {
         let logfmt = Stage::Logfmt { strict: false, keep_empty: false, extractions: Vec::new() };
-        let parsers = [Stage::Json(Vec::new()), logfmt].into_iter();
+        let parsers = [Stage::Json(Vec::new()), logfmt, Stage::Fields].into_iter();
         let lacking = parsers.filter(|parser| self.is_label && !self.lines.stages.contains(parser));
         lacking.map(|parser| (parser.clone(), with(&with(&self.lines, parser), has_label(&self.name)))).collect()
     }

@@ -9,6 +9,8 @@ use skald_logql::{
     syntax::{ast::Stage, quote},
 };
 
+use super::near_miss::Rewrite;
+
 /// Number of names or values that a message suggests, and the length to which each is cut.
 const SUGGESTED_MAX: usize = 5;
 const TEXT_BYTES_MAX: usize = 80;
@@ -23,11 +25,32 @@ pub(crate) struct Reason {
     #[serde(skip_serializing_if = "Option::is_none")]
     field: Option<String>,
     message: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    suggestion: Option<Suggestion>,
+}
+
+/// A query like the empty one that finds lines.
+#[derive(Debug, Serialize)]
+struct Suggestion {
+    query: String,
+    /// Its plain search, unless it needs further stages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    search: Option<String>,
 }
 
 impl Reason {
     fn new(kind: &'static str, field: Option<&str>, message: String) -> Self {
-        Self { kind, field: field.map(str::to_owned), message }
+        Self { kind, field: field.map(str::to_owned), message, suggestion: None }
+    }
+
+    /// Returns true if no stream has lines, whatever the stages are.
+    pub(super) fn is_about_streams(&self) -> bool {
+        self.kind == "no_lines"
+    }
+
+    pub(super) fn suggesting(self, Rewrite { log, search, shown, cause }: Rewrite) -> Self {
+        let message = format!("{} This finds lines: {shown}", cause.unwrap_or(self.message));
+        Self { message, suggestion: Some(Suggestion { query: log.to_string(), search }), ..self }
     }
 
     pub(super) fn no_lines() -> Self {
@@ -106,7 +129,7 @@ fn collect(sample: &[LogEntries], pick: impl Fn(&str, &[u8]) -> Option<String>) 
     };
     for entry in sample.iter().flat_map(|entries| entries.iter()) {
         entry.labels().for_each(|(name, value)| add(name, value.as_bytes()));
-        line_fields(entry.line(), &mut add);
+        line_fields(entry.line(), &mut |field| add(field.name, field.value));
     }
     found
 }

@@ -21,6 +21,7 @@ pub(crate) struct StreamsBody {
     /// Entries of each output stream.
     groups: Vec<Vec<EntryIndex>>,
     categorize: bool,
+    has_fields: bool,
     stats: Stats,
     cursor: Option<String>,
     next: Next,
@@ -48,12 +49,17 @@ enum Next {
 impl StreamsBody {
     pub(crate) fn new(parts: Vec<LogEntries>, direction: Direction, categorize: bool, stats: Stats) -> Self {
         let groups = grouped(&parts, direction, categorize).into_values().collect();
-        Self { parts, groups, categorize, stats, cursor: None, next: Next::Beginning }
+        Self { parts, groups, categorize, has_fields: false, stats, cursor: None, next: Next::Beginning }
     }
 
     /// Adds the cursor of the next page.
     pub(crate) fn set_cursor(&mut self, cursor: Option<String>) {
         self.cursor = cursor;
+    }
+
+    /// Adds the fields in each line to its categories.
+    pub(crate) fn add_fields(&mut self) {
+        self.has_fields = self.categorize;
     }
 
     /// Orders the entries as in the parts, instead of by labels and time. A stream may then appear several times.
@@ -118,7 +124,8 @@ impl StreamsBody {
             out.extend_from_slice(b",\"values\":[");
         }
         let categories = self.categorize.then(|| [entry.structured_metadata(), entry.parsed()]);
-        json::log_entry(out, entry.timestamp().0, entry.line(), categories);
+        let fields = if self.has_fields { entry.fields() } else { Vec::new() };
+        json::log_entry(out, entry.timestamp().0, entry.line(), categories, &fields);
     }
 }
 

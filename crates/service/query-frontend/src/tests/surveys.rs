@@ -35,6 +35,7 @@ fn world(sampled: bool, stored_bytes: u64) -> World {
                 let counts = pb::PatternCounts { steps: vec![task.from_ns / requested.step_ns], lines: vec![2.0] };
                 outcome.counts = vec![counts; requested.patterns.len()];
             }
+            Question::Values(_) => unreachable!("no test here asks for a contrast"),
         }
         Ok(Outcome::Survey(outcome))
     })

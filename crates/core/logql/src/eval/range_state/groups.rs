@@ -69,12 +69,11 @@ impl RangeState {
         let mut kept = vec![None; examples.len()];
         let mut weights = vec![0; examples.len()];
         (0..).zip(&rows.sizes).for_each(|(group, size)| weights[rows.example_of(group)] += size);
-        self.program.weigh(&weights);
-        self.program.skip_line_filters(&selection);
+        self.program.begin_examples(&weights, &selection);
         for run in runs(examples, &selection) {
             self.push_rows(examples, &run, Samples::Kept(&mut kept))?;
         }
-        self.program.weigh(&[]);
+        self.program.end_examples();
         self.end_batch();
         if kept.iter().all(Option::is_none) {
             return Ok(());

@@ -3,14 +3,14 @@
 //! At each stage, the plan describes the needs of all later ones. The stage adds what it reads, and cancels the needs
 //! for what it removes. A label has one role for all its sources, so that must suit each of its readers.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use skald_model::{LineCondition, LineTest};
 use skald_template::{LabelId, Template};
 
 use super::{FieldPlan, LabelUse, Role, Sample, TextParser};
 use crate::{
-    analysis::with_filters_first,
+    analysis::{stored_filters, with_filters_first},
     fields::{
         label_test::LabelTest,
         parser::{Input, Parser},
@@ -20,6 +20,7 @@ use crate::{
     label_names,
     required::{decided_by, found_by},
     row::{NameId, Names},
+    stage::{decolorize::ESCAPE, search::Terms, unpack::ENTRY},
     syntax::{
         ast::{
             Grouping, LabelFilter, LabelFormat, LabelFormatSource, LineFilter, LogExpr, NameOrMatcher,
@@ -32,6 +33,7 @@ use crate::{
 /// Queries with more stages read whole lines. This and the next limit the work per shape and page.
 const STAGES_MAX: usize = 32;
 const LABEL_TESTS_MAX: usize = 16;
+const SEARCH_TERMS_MAX: usize = 16;
 /// A template that joins this many values of a stored line stays below the limit on its output.
 const JOINED_PARTS_MAX: usize = 8;
 
@@ -73,23 +75,23 @@ impl Pass {
             return None;
         }
         let mut stages = with_filters_first(log).stages;
-        let filters = stages.iter().take_while(|stage| matches!(stage, Stage::LineFilter(_))).count();
-        for stage in stages.drain(..filters) {
-            if let Stage::LineFilter(filter) = stage {
-                self.stored_filter(filter);
-            }
-        }
+        self.stored_filters(&mut stages)?;
         for (position, stage) in stages.iter().enumerate().rev() {
             self.position = position;
             self.stage(stage, &stages[..position])?;
         }
-        if self.reads_line {
+        // The probe cannot tell the labels of `fields` from those of other parsers.
+        let is_alone = self.plan.parsers.len() == 1 && self.plan.others.is_none();
+        let is_unknown =
+            |parser: &Parser| parser.stage == Stage::Fields && !(is_alone && parser.input == Input::Stored);
+        if self.reads_line || self.plan.parsers.values().any(is_unknown) {
             return None;
         }
         self.compare_untraceable();
         self.remove_idle_tests();
 
-        let mut plan = FieldPlan { stages, reach: Reach::of(&self.plan.line_filters), ..self.plan };
+        let reach = Reach::of(self.plan.line_filters.iter().chain(&self.plan.uncolored_filters));
+        let mut plan = FieldPlan { stages, reach, ..self.plan };
         plan.line_tests.sort_by_key(|test| !test.is_exact);
         plan.keyed = plan
             .labels
@@ -101,7 +103,6 @@ impl Pass {
             let text_parser = match &parser.stage {
                 Stage::Pattern(text) => TextParser::Pattern(pattern::tokens(text).ok()?),
                 Stage::Regexp(text) => TextParser::Regexp(RegexpForms::of(text)?),
-                Stage::Unpack => return None,
                 _ => continue,
             };
             plan.text_parsers.push((parser.input.clone(), text_parser));
@@ -109,14 +110,37 @@ impl Pass {
         Some(plan)
     }
 
-    fn stored_filter(&mut self, filter: LineFilter) {
-        let exact = decided_by(&filter);
-        let (is_exact, is_negative) = (exact.is_some(), filter.op.is_negative());
-        if is_negative || exact != Some(LineCondition::Always) {
-            let condition = exact.unwrap_or_else(|| found_by(&filter));
-            self.plan.line_tests.push(LineTest { condition, is_exact, is_negative });
-            self.plan.line_filters.push(filter);
+    /// Takes the filters that storage applies out of `stages`. Returns `None` if it cannot search for so many terms.
+    fn stored_filters(&mut self, stages: &mut Vec<Stage>) -> Option<()> {
+        let (mut searches, mut is_uncolored) = (Vec::new(), false);
+        for stage in stages.drain(..stored_filters(stages)) {
+            match stage {
+                Stage::LineFilter(filter) => self.stored_filter(filter, is_uncolored),
+                Stage::Search(search) => searches.push(search),
+                _ => is_uncolored = true,
+            }
         }
+        if is_uncolored {
+            stages.insert(0, Stage::Decolorize);
+        }
+        let terms = Terms::of(&searches);
+        (terms.list.len() <= SEARCH_TERMS_MAX).then_some(())?;
+        self.plan.search = (!searches.is_empty()).then(|| Arc::new(terms));
+        Some(())
+    }
+
+    fn stored_filter(&mut self, filter: LineFilter, is_uncolored: bool) {
+        let exact = decided_by(&filter);
+        let (is_exact, is_negative) = (exact.is_some() && !is_uncolored, filter.op.is_negative());
+        if !is_negative && exact == Some(LineCondition::Always) {
+            return;
+        }
+        let mut condition = exact.unwrap_or_else(|| found_by(&filter));
+        if is_uncolored {
+            condition = LineCondition::any([condition, LineCondition::literal([ESCAPE])]);
+        }
+        self.plan.line_tests.push(LineTest { condition, is_exact, is_negative });
+        if is_uncolored { &mut self.plan.uncolored_filters } else { &mut self.plan.line_filters }.push(filter);
     }
 
     fn stage(&mut self, stage: &Stage, earlier: &[Stage]) -> Option<()> {
@@ -129,13 +153,36 @@ impl Pass {
                 NameOrMatcher::Matcher(matcher) => self.change(matcher.name()),
             }),
             Stage::Keep(items) => self.keep(items),
-            Stage::Json(_) | Stage::Logfmt { .. } | Stage::Pattern(_) | Stage::Regexp(_) | Stage::Unpack => {
+            Stage::Json(_) | Stage::Logfmt { .. } | Stage::Pattern(_) | Stage::Regexp(_) | Stage::Fields => {
                 self.parser(stage)
             }
+            Stage::Unpack => self.unpack(earlier)?,
+            // It leaves the lines of most shapes as they are.
+            Stage::Decolorize if self.plan.sample != Sample::Length && !earlier.iter().any(Stage::changes_line) => {
+                self.plan.decolorizes = true;
+            }
             Stage::LineFilter(_) | Stage::Decolorize => self.reads_line = true,
-            Stage::Search(search) => self.plan.searches.push(Reach::of_search(search)?),
-            Stage::Result(_) => {}
+            Stage::Search(_) | Stage::Result(_) => {}
         }
+        Some(())
+    }
+
+    /// Notes `unpack` as the stages that [packed](crate::fields::packed) shapes cannot tell from it. These also make a
+    /// label of the entry, which nothing else may read.
+    fn unpack(&mut self, earlier: &[Stage]) -> Option<()> {
+        let reads_only_labels = |stage: &Stage| {
+            matches!(stage, Stage::LabelFilter(_) | Stage::Drop(_) | Stage::Keep(_) | Stage::Decolorize)
+        };
+        let names_entry =
+            self.plan.others.is_some() || self.plan.labels.keys().any(|name| label_names::stem(name) == ENTRY);
+        if names_entry || !earlier.iter().all(reads_only_labels) {
+            return None;
+        }
+        if self.reads_line || self.plan.sample == Sample::Length || !self.plan.parsers.is_empty() {
+            self.line_format(&format!("{{{{.{ENTRY}}}}}"), earlier)?;
+        }
+        self.parser(&Stage::Json(Vec::new()));
+        self.plan.unpacks = true;
         Some(())
     }
 
@@ -302,6 +349,7 @@ impl Pass {
                 sources.iter().partition(|parser| parser.is_probed());
             let is_visible = match unprobed[..] {
                 [] => true,
+                [parser] if parser.stage == Stage::Fields => true,
                 [parser] if label.role == Some(Role::Line) => parser.input == Input::Stored && probed.is_empty(),
                 [parser] => parser.reads_text() && probed.iter().all(|parser| parser.json_paths().is_some()),
                 _ => false,

@@ -54,10 +54,15 @@ fn each_label_gets_its_role_and_its_sources() {
         ("by (a)", "| json | line_format `{{div 1 .l}}` | json", "lines"),
         ("by (a)", "| json | label_format l=b | line_format `{{.l}}` | json", "lines"),
         ("by (a)", "| label_format a=`{{__line__}}`", "lines"),
-        ("by (a)", "| search `x -y*z` | json", "a Keyed {1}"),
-        ("by (a)", "| search `x:y`", "lines"),
-        ("by (a)", "| unpack", "lines"),
-        ("by (a)", "| decolorize | json", "lines"),
+        // Storage applies searches, and the filters after `decolorize`.
+        ("by (a)", "| search `x -y*z a:b` | json", "a Keyed {0}"),
+        ("by (a)", "| decolorize | json |= `x`", "a Keyed {1}"),
+        ("by (a)", "| json | decolorize |= `x`", "lines"),
+        ("by (a)", "| unpack", "a Keyed {0}"),
+        ("by (a)", "| unpack | pattern `<a> <_>`", "_entry Line {0}; a Keyed {0, 1}"),
+        ("without (a)", "| unpack", "lines"),
+        ("by (a)", "| fields | b > 1", "a Keyed {0}; b Tested! {0}"),
+        ("by (a)", "| json | fields", "lines"),
     ];
     for (grouping, stages, expect) in cases {
         assert_eq!(describe(grouping, stages), expect, "{grouping} {stages}");

@@ -72,12 +72,11 @@ fn records_that_pass() {
 fn a_word_in_labels_or_metadata_is_not_required_of_lines() {
     let condition = SearchCondition::of(&query("", "mail timeout charge -x")).unwrap();
     let mut hits = condition.no_hits();
-    assert_eq!(condition.given(&hits, true).to_string(), r#"((?i)"mail" and (?i)"timeout" and (?i)"charge")"#);
+    assert_eq!(condition.of_lines(&hits, true).to_string(), r#"((?i)"mail" and (?i)"timeout" and (?i)"charge")"#);
     condition.add_labels(&Labels::from_pairs([("app", "mail")]), &mut hits);
     condition.add_unknown("detected_level", &mut hits);
     condition.add_metadata(&rows(3..4), &mut hits);
-    assert_eq!(condition.given(&hits, true).to_string(), r#"(?i)"charge""#);
+    assert_eq!(condition.of_lines(&hits, true).to_string(), r#"(?i)"charge""#);
     condition.add_unknown("other", &mut hits);
-    assert_eq!(condition.given(&hits, true), LineCondition::Always);
-    assert!(SearchCondition::of(&query("", "a OR -b status:>5")).is_none());
+    assert_eq!(condition.of_lines(&hits, true), LineCondition::Always);
 }

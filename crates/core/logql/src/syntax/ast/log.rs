@@ -27,6 +27,16 @@ impl LogExpr {
         Self { matchers: self.matchers.clone(), stages: self.stages[..last.map_or(0, |last| last + 1)].to_vec() }
     }
 
+    /// Returns whether its stages leave lines and labels as they are, apart from errors and from the labels that
+    /// [`Stage::Fields`] also finds. A summary of its lines can then read them as they are stored.
+    pub fn only_selects(&self) -> bool {
+        self.stages.iter().all(|stage| match stage {
+            Stage::Json(extractions) | Stage::Logfmt { extractions, keep_empty: false, .. } => extractions.is_empty(),
+            Stage::Drop(items) => items.iter().all(|item| crate::label_names::is_reserved(item.name())),
+            stage => stage.is_filter() || *stage == Stage::Fields,
+        })
+    }
+
     /// Removes and returns the [`ResultStage`].
     pub fn take_result_stage(&mut self) -> Option<ResultStage> {
         match self.stages.pop_if(|stage| matches!(stage, Stage::Result(_)))? {
@@ -58,6 +68,8 @@ pub enum Stage {
     Regexp(String),
     /// `| pattern "…"`.
     Pattern(String),
+    /// `| fields`.
+    Fields,
     /// `| unpack`.
     Unpack,
     /// `| decolorize`.

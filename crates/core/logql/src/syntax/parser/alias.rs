@@ -5,7 +5,7 @@ use super::{
     pipeline::{Distinct, Stages},
 };
 use crate::syntax::{
-    alias::{Alias, Aliases, CONTEXT, DISTINCT, IN, SEARCH},
+    alias::{ALL_FIELDS, Alias, Aliases, CONTEXT, DISTINCT, FIELDS, IN, SEARCH},
     ast::{LabelFilter, Search, Stage},
     lexer::{RangeUnit, tokens},
 };
@@ -41,6 +41,8 @@ impl Parser {
         }
         match alias.name {
             SEARCH => stages.list.push(Stage::Search(Search::parse(&value)?)),
+            FIELDS if value == ALL_FIELDS => stages.list.push(Stage::Fields),
+            FIELDS => return Err(misused(alias)),
             DISTINCT => {
                 let distinct = self.within(alias, &value, Self::distinct)?;
                 if stages.distinct.replace(distinct).is_some() {

@@ -75,6 +75,9 @@ impl Parser {
         if self.kind_after() == Kind::String && self.accept_word("search") {
             return Ok(Stage::Search(Search::parse(&self.expect_text(Kind::String)?)?));
         }
+        if !self.is_at_label_filter() && self.accept_word("fields") {
+            return Ok(Stage::Fields);
+        }
         let kind = self.kind();
         match kind {
             Kind::Identifier | Kind::OpenParen => return Ok(Stage::LabelFilter(self.label_filter()?)),
@@ -110,6 +113,12 @@ impl Parser {
             (self.check_stage)(&stage).map_err(ParseError::general)?;
         }
         Ok(stage)
+    }
+
+    /// Returns whether a comparison follows the current word.
+    fn is_at_label_filter(&self) -> bool {
+        use Kind::{CmpEq, Eq, Gt, Gte, Lt, Lte, NotEq, NotRe, Re};
+        matches!(self.kind_after(), CmpEq | Eq | Gt | Gte | Lt | Lte | NotEq | NotRe | Re) || self.is_at_membership()
     }
 
     fn logfmt(&mut self) -> Parsed<Stage> {

@@ -28,6 +28,7 @@ const PIPELINE: &[&str] = &[
     "pattern",
     "unpack",
     "decolorize",
+    "fields",
     "label filter text",
     "label filter regex",
     "label filter number",

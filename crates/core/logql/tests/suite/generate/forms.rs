@@ -10,9 +10,41 @@ use crate::raw_bytes;
 /// Keys in lines. `NAMES` has the labels in queries.
 const KEYS: [&str; 9] = ["n", "level", "dur", "msg", "app", "app_extracted", "a.b", "size", "__error__"];
 const NAMES: [&str; 10] = ["n", "level", "dur", "n", "msg", "app", "app_extracted", "n_extracted", "o_n", "__error__"];
+/// The fields of lines of any format.
+const FIELDS: [&str; 14] =
+    ["n", "n", "level", "dur", "msg", "app", "o_n", "size", "status", "status", "client", "path", "vhost", "log"];
 
 /// The syntaxes of lines: JSON, `logfmt`, text, and text within a JSON string.
 pub(crate) const SYNTAXES: usize = 4;
+/// A further syntax: any of these, an access log, or JSON after a prefix. It may be wrapped, packed or coloured.
+pub(crate) const ANY_FORMAT: usize = SYNTAXES;
+
+/// Generates a line form of [`ANY_FORMAT`].
+fn any_form(choices: &mut Choices<'_>) -> String {
+    const LINES: [&str; 10] = [
+        r##"#0 - #1 [#2 +0000] "GET /#3 HTTP/1.1" #7 #0 "-" "#3""##,
+        r##"#0 - - [#2] "#1 /a?n=#3 HTTP/2" 200 #7"##,
+        r##"#0 - - [#2] "#1 #3 HTTP/1.1" 502 #7 "#3" "curl/#0" n=#0 dur=#2"##,
+        r##"shop:443 #0 - - [#2] "POST /#3 HTTP/1.1" 404 #7 "-" "a b""##,
+        r##"#0 - - [#2] "#3" 400 #7 "-" "-""##,
+        r##"#2 #1 done {"n":#0,"msg":"#3","o":{"n":["#0","#1"]}}"##,
+        r##"#2 level=#1 { "n": "#0" } n=#7"##,
+        "#2 \u{1b}[32m#1\u{1b}[0m \u{1b}[2mn\u{1b}[0m=#0 level=\u{1b}[31m#1\u{1b}[0m",
+        "\u{1b}[1m{\"n\":\"#0\",\"level\":\"#1\"}\u{1b}[0m",
+        r##"level=#1 msg="Gr\u00fc\u00dfe \/#3" /a?n=#0"##,
+    ];
+    let line = match choices.below(2 * SYNTAXES + 1) {
+        syntax if syntax < SYNTAXES => form(choices, syntax),
+        _ => choices.pick(&LINES).to_owned(),
+    };
+    let escaped = line.replace('\\', r"\\").replace('"', "\\\"").replace('\u{1b}', r"\u001b");
+    match choices.below(7) {
+        0 | 1 => format!(r##"{{"log":"{escaped}\n","stream":"stdout","{}":"#2"}}"##, choices.pick(&["time", "n"])),
+        2 => format!(r##"{{"{}":"#1","_entry":"{escaped}"}}"##, choices.pick(&["pod", "level", "app"])),
+        3 => format!("#2 stdout F {line}"),
+        _ => line,
+    }
+}
 
 /// Generates a line form, in which `#` and a digit is a placeholder for a value of the key with that index.
 fn form(choices: &mut Choices<'_>, syntax: usize) -> String {
@@ -43,6 +75,9 @@ fn form(choices: &mut Choices<'_>, syntax: usize) -> String {
         "I0614 #2  main.go:#0] \"#1\" n=#0",
         "\"#1\"#0 \"#3\"",
     ];
+    if syntax == ANY_FORMAT {
+        return any_form(choices);
+    }
     if syntax == 3 {
         let text = choices.pick(&TEXT).replace('"', "\\\"");
         let (end, other) = (choices.pick(&["\\n", " and #3\\n", ""]), choices.pick(&["stream", "level", "n"]));
@@ -61,7 +96,7 @@ fn form(choices: &mut Choices<'_>, syntax: usize) -> String {
     if syntax == 0 { format!("{{{}}}", pairs.join(",")) } else { pairs.join(" ") }
 }
 
-const TYPES: usize = 16;
+const TYPES: usize = 17;
 
 fn value(kind: usize, random: u64) -> String {
     let pick = |list: &[&str]| list[random as usize % list.len()].to_owned();
@@ -81,6 +116,7 @@ fn value(kind: usize, random: u64) -> String {
         12 => format!("{:08x}-0000-4000-8000-00000000{:04x}", random as u32, random % 9973),
         13 => (100 + random % 60).to_string(),
         14 => format!("{}{}", random % 500, pick(&["", ".5", "s", "x"])),
+        15 => pick(&["Müller", "MÜLLER 7", r"M\u00fcller", "错误a", "Заказ-10"]),
         _ => raw_bytes::as_read(&pick(VALUES)),
     }
 }
@@ -184,8 +220,59 @@ fn loose_piece(choices: &mut Choices<'_>, rows: &Rows) -> String {
     [choices.pick(&["", "", r"\b", "[1-9].*"]), &middle, choices.pick(&["", "", r"\b", "[^0]", ".*[1-9]$"])].concat()
 }
 
+/// Generates a plain search for the fields and the words of `rows`.
+fn search(choices: &mut Choices<'_>, rows: &Rows, depth: usize) -> String {
+    let line: String = some_line(choices, rows).into_iter().collect();
+    let words: Vec<&str> =
+        line.split(|c: char| !c.is_alphanumeric() && c != '.').filter(|word| !word.is_empty()).collect();
+    let word =
+        words.get(choices.below(words.len().max(1))).map_or_else(|| "müller".to_owned(), |word| word.to_lowercase());
+    let field = choices.pick(&FIELDS);
+    match choices.below(if depth < 2 { 12 } else { 8 }) {
+        0 | 1 => word,
+        2 => quote(
+            &piece(choices, rows)
+                .replace(|c: char| c.is_control(), "x")
+                .chars()
+                .chain(['7'])
+                .take(4)
+                .collect::<String>(),
+        ),
+        3 | 4 => format!("{field}:{word}"),
+        5 | 6 => {
+            format!("{field}:{}", choices.pick(&[">=404", "<130", ">400ms", "=200", "error", "müller", "5*", "*"]))
+        }
+        7 => format!("{field}:({word} OR 500 OR info)"),
+        8 => format!("-({})", search(choices, rows, depth + 1)),
+        9 => format!("{} {}", search(choices, rows, depth + 1), search(choices, rows, depth + 1)),
+        _ => format!("({} OR {})", search(choices, rows, depth + 1), search(choices, rows, depth + 1)),
+    }
+}
+
+/// Generates the stages that read lines of [`ANY_FORMAT`].
+fn reader(choices: &mut Choices<'_>, rows: &Rows) -> String {
+    let before = choices.pick(&["", "", "", "", " | decolorize", " | unpack"]);
+    let parser = match choices.below(6) {
+        0 if !before.is_empty() => " | logfmt",
+        1 if !before.is_empty() => " | json | drop __error__, __error_details__",
+        0..3 => "",
+        _ => " | fields",
+    };
+    let mut stages = [before, parser].concat();
+    if parser.is_empty() || choices.once_in(4) {
+        stages += &format!(" | search {}", quote(&search(choices, rows, 0)));
+    }
+    if parser == " | fields" && !choices.once_in(3) {
+        stages += &format!(" | label_format level={}", choices.pick(&FIELDS));
+    }
+    stages
+}
+
 /// Generates a parser, mostly of this `syntax`.
 fn parser(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> String {
+    if syntax == ANY_FORMAT {
+        return reader(choices, rows);
+    }
     if syntax == 3 && !choices.once_in(4) {
         let inner = choices.pick(&[
             "pattern `<n> <level> <_>`",

@@ -65,7 +65,7 @@ fn matchers(choices: &mut Choices<'_>) -> Vec<Matcher> {
 }
 
 fn stage(choices: &mut Choices<'_>) -> Stage {
-    match choices.below(20) {
+    match choices.below(21) {
         0 | 1 => line_filter(choices),
         2..=5 => {
             choices.note("json");
@@ -104,6 +104,10 @@ fn stage(choices: &mut Choices<'_>) -> Stage {
         }
         17 => label_format(choices),
         18 => drop(choices),
+        19 => {
+            choices.note("fields");
+            Stage::Fields
+        }
         _ => keep(choices),
     }
 }

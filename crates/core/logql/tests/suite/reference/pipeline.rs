@@ -3,7 +3,7 @@
 use skald_logql::syntax::ast::{LabelFormatSource, NameOrMatcher, Stage};
 
 use super::{
-    arrays,
+    arrays, fields,
     filter::{label_filter, matches},
     json::{self, Json},
     record::{Record, sanitize},
@@ -104,6 +104,11 @@ fn apply(stage: &Stage, record: &mut Record, lenient: bool) -> bool {
         Stage::Pattern(pattern) => {
             for (name, value) in text::captures(pattern, &line) {
                 record.parse(&name, &as_read(&value));
+            }
+        }
+        Stage::Fields => {
+            for (name, value) in fields::of_line(&line).into_iter().filter(|(_, value)| !value.is_empty()) {
+                record.parse(&name, &as_parsed(&value));
             }
         }
         Stage::Unpack => unpack(record, &line),

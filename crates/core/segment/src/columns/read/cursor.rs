@@ -28,8 +28,8 @@ impl<'p> Cursor<'p> {
         }
         let mut advanced: Vec<Vec<usize>> = Vec::with_capacity(head.slot_columns.len());
         let mut codes_of_columns = vec![Vec::new(); head.columns.len()];
-        for (code, columns) in head.slot_columns.iter().enumerate() {
-            advanced.push(columns.iter().copied().filter(|&column| follows(column)).collect());
+        for code in 0..head.slot_columns.len() {
+            advanced.push(head.columns_of(code).filter(|&column| follows(column)).collect());
             advanced[code].iter().for_each(|&column| codes_of_columns[column].push(code as u16));
         }
         // A counter has the number of its first column.

@@ -6,7 +6,7 @@ use super::{
     hits::Hits, open::OpenPage, partition::Partition, projection::Projection, search_plan::Goal, selection::Selection,
 };
 use crate::{
-    columns::{encoding::ColumnHead, places::Hit},
+    columns::{analysis::Searching, encoding::ColumnHead, places::Hit},
     error::Fault,
 };
 
@@ -80,7 +80,7 @@ impl OpenPage<'_> {
         selection: &mut Selection,
         is_undecided: &mut [bool],
     ) -> Result<(), Fault> {
-        let mut hits = self.hits_of_test(selection, number, test)?;
+        let mut hits = self.hits_of_test(selection, Searching::LineTest(number), test)?;
         if !test.is_exact {
             hits = hits.and(Hits::All(Hit::Maybe));
         }

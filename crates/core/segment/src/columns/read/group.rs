@@ -17,7 +17,7 @@ use crate::{
 };
 
 impl OpenPage<'_> {
-    /// Splits the groups of the selected rows by shape and by compared values. Writes the samples that lines give.
+    /// Splits the groups of the selected rows by shape and by compared values. Writes the samples that values give.
     pub(crate) fn split(
         &mut self,
         selection: &Selection,
@@ -33,10 +33,6 @@ impl OpenPage<'_> {
         let codes = self.split_by_compared(selection, projection, Self::reads_whole_or_object, partition)?;
 
         // Samples travel beside the groups. Splitting by them would leave about one row in each.
-        if reader.profile().reads_lengths {
-            *samples = self.length_samples(selection)?;
-            return Ok(());
-        }
         let samples_numbers = reader.profile().samples_numbers;
         let Some(converter) = reader.converter() else { return Ok(()) };
         let sampled = self.varying(&codes, projection, |used| used.sampled.into_iter());
@@ -139,7 +135,7 @@ impl OpenPage<'_> {
         Ok(())
     }
 
-    fn reads_whole_or_object(&self, code: usize, projection: &Projection) -> bool {
+    pub(super) fn reads_whole_or_object(&self, code: usize, projection: &Projection) -> bool {
         let Some((used, shape)) = projection.0[code].as_ref().zip(self.head.shape(code)) else { return true };
         used.compared.iter().any(|&slot| {
             let is_cut = used.members.iter().any(|members| members.slot == slot);

@@ -18,6 +18,14 @@ impl Hits {
         }
     }
 
+    /// Returns whether some row has `hit`.
+    pub(super) fn has(&self, hit: Hit) -> bool {
+        match self {
+            Self::All(all) => *all == hit,
+            Self::Each(hits) => hits.iter().fold(false, |any, &other| any | (other == hit)),
+        }
+    }
+
     /// Returns whether more than half of the rows are sure to meet the condition.
     pub(super) fn are_mostly_sure(&self) -> bool {
         match self {

@@ -1,9 +1,15 @@
 //! Remembers the shapes and kinds of values that a survey of fields has read, so that it can pass over pages without others.
 
 use hashbrown::{HashMap, HashSet};
+use skald_model::LineShape;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::{open::OpenPage, page_head::PageHead, selection::Selection};
+use super::{
+    open::OpenPage,
+    page_head::PageHead,
+    page_shape::{ColumnFacts, PageShape},
+    selection::Selection,
+};
 use crate::columns::{directory::PageFields, encoding::ColumnHead};
 
 /// Maximum number of shapes. Further ones are always new.
@@ -11,6 +17,9 @@ const SHAPES_MAX: usize = 1 << 15;
 /// Maximum number of features of values, in all and for one key. Further ones are never new.
 const VALUES_MAX: usize = 1 << 15;
 const VALUES_OF_KEY_MAX: u32 = 64;
+
+/// Tells whether the lines of a shape may have fields that it does not show.
+pub type HidesFields<'a> = dyn FnMut(&dyn LineShape) -> bool + 'a;
 
 /// Features of the lines that were read. A *context* is a hash of all else that the names of fields depend on.
 #[derive(Debug, Default)]
@@ -23,15 +32,21 @@ pub(crate) struct KnownLines {
 
 impl KnownLines {
     /// Returns whether no row of a page of format 2 has anything new.
-    pub(crate) fn has_all(&self, fields: PageFields<'_>, context: u64) -> bool {
+    pub(crate) fn has_all(&self, fields: PageFields<'_>, context: u64, hides: &mut HidesFields<'_>) -> bool {
         let Some(head) = PageHead::read(fields, 0) else { return false };
-        self.has_codes(&head, &(0..head.shapes.len()).collect::<Vec<_>>(), context)
+        self.has_codes(&head, &head.all_codes().collect::<Vec<_>>(), context, hides)
     }
 
     /// Adds the selected rows. Returns whether they may have something new.
-    pub(crate) fn add(&mut self, page: &OpenPage<'_>, selection: &Selection, context: u64) -> bool {
+    pub(crate) fn add(
+        &mut self,
+        page: &OpenPage<'_>,
+        selection: &Selection,
+        context: u64,
+        hides: &mut HidesFields<'_>,
+    ) -> bool {
         let codes = page.codes_of(selection);
-        if selection.is_empty() || self.has_codes(&page.head, &codes, context) {
+        if selection.is_empty() || self.has_codes(&page.head, &codes, context, hides) {
             return false;
         }
         let room = SHAPES_MAX.saturating_sub(self.shapes.len());
@@ -45,9 +60,10 @@ impl KnownLines {
         true
     }
 
-    fn has_codes(&self, head: &PageHead<'_>, codes: &[usize], context: u64) -> bool {
+    fn has_codes(&self, head: &PageHead<'_>, codes: &[usize], context: u64, hides: &mut HidesFields<'_>) -> bool {
+        let facts = ColumnFacts::default();
         shapes(head, codes, context).all(|shape| self.shapes.contains(&shape))
-            && !codes.iter().any(|&code| head.hides_keys(code))
+            && codes.iter().all(|&code| PageShape::new(head, code, &facts).is_some_and(|shape| !hides(&shape)))
             && values(head, codes).into_iter().all(|(key, value)| self.has_value(key, value))
     }
 

@@ -1,13 +1,15 @@
 //! Summarises a page from its head alone: the values that it lists, and the fields of the other columns.
 
-use std::borrow::Cow;
-
 use skald_model::Labels;
 
-use super::{page_head::PageHead, sink::ValueSink};
+use super::{
+    page_head::PageHead,
+    page_shape::{ColumnFacts, PageShape},
+    sink::{ValueSink, emit_stored},
+};
 use crate::{
     columns::{WHOLE_LINE, directory::PageFields},
-    sketch::{SketchKey, parsed_value},
+    sketch::SketchKey,
 };
 
 /// The field that the values of a column belong to.
@@ -62,68 +64,40 @@ impl PageFields<'_> {
 
         // The head does not say which row has which value. A column is therefore usable only if it is the same field
         // in every shape and every stream.
-        let mut columns: Vec<Option<ColumnUse>> = vec![None; head.columns.len()];
+        let mut columns: Vec<Option<(u32, Destination)>> = vec![None; head.columns.len()];
+        let facts = ColumnFacts::default();
         for (code, number) in head.shapes.iter().enumerate() {
-            let Some((number, shape)) = number.zip(head.shape(code)) else { continue };
-            summary.is_complete &= !head.hides_keys(code);
+            let Some((number, shape)) = number.zip(PageShape::new(&head, code, &facts)) else { continue };
             for labels in streams {
-                let named = head.slot_fields(code, labels, sink);
-                summary.is_complete &= named.as_ref().is_some_and(|named| named.strings.is_empty());
-                for (slot, (&column, &key)) in head.slot_columns[code].iter().zip(self.shapes.keys(number)).enumerate()
-                {
-                    let field = named.as_ref().and_then(|named| named.slots.get(slot).copied());
-                    let destination = field.map_or(Destination::Varies, Destination::from);
-                    let is_quoted = shape.is_quoted(slot);
-                    let known = columns[column].get_or_insert(ColumnUse {
-                        key: head.columns.offsets.sketch_keys.get(column).copied().unwrap_or(key),
-                        destination,
-                        all_quoted: true,
-                        any_quoted: false,
-                    });
-                    known.destination = known.destination.and(destination);
-                    known.all_quoted &= is_quoted;
-                    known.any_quoted |= is_quoted;
+                let named = sink.shape(labels, &shape, 1);
+                summary.is_complete &= !named.is_partial && named.strings.is_empty();
+                let mut destinations = vec![Destination::Nowhere; head.slot_columns[code].len()];
+                for (slot, field) in named.slots {
+                    let is_first = destinations[slot] == Destination::Nowhere;
+                    destinations[slot] = if is_first { Destination::Field(field) } else { Destination::Varies };
+                }
+                let keys = head.slot_columns[code].iter().zip(self.shapes.keys(number));
+                for ((&column, &key), destination) in keys.zip(destinations) {
+                    let key = head.columns.offsets.sketch_keys.get(column).copied().unwrap_or(key);
+                    let (_, known) = columns[column].get_or_insert((key, destination));
+                    *known = known.and(destination);
                 }
             }
         }
 
         // Constants and dictionaries are in the head. The other columns are left to the sketches of the section.
         for (column, used) in columns.into_iter().enumerate() {
-            let Some(used) = used else { continue };
-            match (head.listed(column), used.destination) {
-                (None, _) => summary.unlisted.push((SketchKey::Field(used.key), used.destination)),
+            let Some((key, destination)) = used else { continue };
+            match (head.listed(column), destination) {
+                (None, _) => summary.unlisted.push((SketchKey::Field(key), destination)),
                 (Some(values), Destination::Field(field)) => {
-                    for value in values {
-                        match used.parsed(value) {
-                            Some(value) => sink.parsed(field, &String::from_utf8_lossy(&value)),
-                            None => summary.is_complete = false,
-                        }
-                    }
+                    values.for_each(|value| emit_stored(sink, field, value, 1))
                 }
                 (Some(_), Destination::Nowhere) => {}
                 (Some(_), Destination::Varies) => summary.is_complete = false,
             }
         }
         Some(summary)
-    }
-}
-
-/// The use that the shapes of a page make of a column.
-#[derive(Clone, Copy)]
-struct ColumnUse {
-    key: u32,
-    destination: Destination,
-    /// Whether all of its slots are in quotes, and whether any is.
-    all_quoted: bool,
-    any_quoted: bool,
-}
-
-impl ColumnUse {
-    /// Returns a value as parsers extract it, or `None` if that depends on its row.
-    fn parsed<'v>(&self, stored: &'v [u8]) -> Option<Cow<'v, [u8]>> {
-        let parsed = parsed_value(stored, self.any_quoted)?;
-        // Only a quoted value can have a quote.
-        (self.all_quoted == self.any_quoted || !stored.contains(&b'\\') || stored.contains(&b'"')).then_some(parsed)
     }
 }
 

@@ -71,16 +71,25 @@ impl Literal {
 
     /// Returns whether a search of `column` may leave rows undecided, because the case of its texts cannot be folded.
     pub(super) fn may_not_fold(&self, column: &ColumnHead<'_>, head: &[u8]) -> bool {
-        self.case_insensitive
+        self.has_odd_cases()
             && match column {
                 ColumnHead::Dictionary { texts, .. } => self.touched_entries(texts, head, Cuts::default()).is_none(),
                 _ => column.alphabet().is_some_and(Alphabet::is_beyond_ascii),
             }
     }
 
-    /// Lowercases `text` if the search ignores case. Returns `None` if case folding would change its length.
+    /// Returns whether characters beyond ASCII can match it: the Kelvin sign and the long s.
+    fn has_odd_cases(&self) -> bool {
+        self.case_insensitive && (self.has_byte[usize::from(b'k')] || self.has_byte[usize::from(b's')])
+    }
+
+    /// Lowercases `text` if the search ignores case. Returns `None` if a match in it could have another length.
     pub(super) fn fold<'t>(&self, text: &'t [u8]) -> Option<Cow<'t, [u8]>> {
-        if self.case_insensitive { fold_case(text).map(Cow::Owned) } else { Some(text.into()) }
+        match (self.case_insensitive, self.has_odd_cases()) {
+            (false, _) => Some(text.into()),
+            (true, false) => Some(text.to_ascii_lowercase().into()),
+            (true, true) => fold_case(text).map(Cow::Owned),
+        }
     }
 
     /// Returns whether one of the texts of `template` contains the literal. `all` is its text, [folded](Literal::fold).

@@ -46,14 +46,14 @@ pub(crate) struct OpenPage<'a> {
     pub(super) column_rows: Vec<usize>,
     pub(super) payloads: Payloads,
     pub(super) columns: Vec<Option<LoadedColumn>>,
-    pool: Option<LoadedPool>,
+    pub(super) pool: Option<LoadedPool>,
     pub(super) dry_run: Option<DryRun>,
     /// The findings for the query that is being run. A dry run adds to them.
     pub(crate) analysis: Analysis,
 }
 
 /// The values of all pooled columns, and the position of the first of each column.
-struct LoadedPool {
+pub(super) struct LoadedPool {
     texts: LoadedColumn,
     firsts: Vec<usize>,
 }
@@ -364,7 +364,8 @@ impl<'a> OpenPage<'a> {
 
     /// The loops do not branch on codes, whose order is unpredictable.
     fn positions_in(&self, column: usize, selection: &Selection, is_required: &[bool]) -> Vec<(u32, u32)> {
-        let has_cell: Vec<bool> = self.head.slot_columns.iter().map(|columns| columns.contains(&column)).collect();
+        let has_cell = |code| self.head.columns_of(code).any(|other| other == column);
+        let has_cell: Vec<bool> = (0..self.head.shapes.len()).map(has_cell).collect();
         let codes = if self.codes.is_empty() { &vec![self.head.only_code() as u16; self.rows] } else { &self.codes };
         let mut cells = vec![(0, 0); selection.len()];
         let mut count = 0;

@@ -3,7 +3,7 @@
 //! Grouping by a field with many values, such as a duration, would leave one row in each group. A filter only sorts
 //! those values into a few classes, and the rows that it drops need no group at all.
 
-use std::net::Ipv4Addr;
+use std::{convert::identity, net::Ipv4Addr};
 
 use skald_model::{FieldReader, LabelTests, Outcome};
 
@@ -108,14 +108,20 @@ impl OpenPage<'_> {
         selection: &mut Selection,
         reader: &mut dyn FieldReader,
     ) -> Result<(), Fault> {
-        let profile = reader.profile();
-        let is_worth_it = !self.is_complete() || self.head.shapes.len() <= RULED_OUT_SHAPES_MAX;
+        let profile = reader.profile().clone();
+        let has_few_shapes = profile.visible.is_some() || self.head.shapes.len() <= RULED_OUT_SHAPES_MAX;
+        let is_worth_it = has_few_shapes || !self.is_complete();
         if !(self.head.is_described() && profile.parses_lines && profile.drops_by_value && is_worth_it) {
             return self.locate_rows();
         }
-        let projection = self.project_codes(self.head.all_codes(), reader);
-        let Some(tests) = reader.label_tests() else { return self.locate_rows() };
-        let is_dropped = self.head.dropped_codes(&projection, tests);
+        let mut is_dropped = self.as_parsed(&profile, identity, |page| {
+            let projection = page.project_codes(page.head.all_codes(), reader);
+            let dropped = reader.label_tests().map(|tests| page.head.dropped_codes(&projection, tests));
+            Ok(dropped.unwrap_or_else(|| vec![false; page.head.shapes.len()]))
+        })?;
+        if let Some(codes) = self.parsed_codes() {
+            is_dropped = codes.iter().map(|&code| is_dropped[usize::from(code)]).collect();
+        }
         if self.head.all_codes().all(|code| is_dropped[code]) {
             *selection = Selection::default();
             return Ok(());
@@ -206,7 +212,8 @@ impl OpenPage<'_> {
                 continue;
             }
             let listed = listed[column].take().unwrap_or_default();
-            self.test_cells(column, &cells, selection, listed, of_rows, |value| encode(tests.test(test, value)))?;
+            let test = |value: &[u8]| encode(tests.test(test, value));
+            self.test_cells(column, &cells, selection, listed, test, |row, outcome| of_rows[row] = outcome)?;
         }
         if is_dropped.contains(&true) {
             selection.retain_rows(|row| !is_dropped[self.code(row as u32)]);
@@ -237,15 +244,15 @@ impl OpenPage<'_> {
         Ok(tests.test_addresses(test, &addresses))
     }
 
-    /// Writes the outcome of each cell to `of_rows`. For a dictionary, `known` has the outcome of each code.
-    fn test_cells(
+    /// Calls `set` with the row and the outcome of each cell. If the head lists the values, `known` has their outcomes.
+    pub(super) fn test_cells(
         &self,
         column: usize,
         cells: &Cells,
         selection: &Selection,
         mut known: Vec<u8>,
-        of_rows: &mut [u8],
         mut test: impl FnMut(&[u8]) -> u8,
+        mut set: impl FnMut(usize, u8),
     ) -> Result<(), Fault> {
         let values = self.column(column)?;
         let rows = selection.rows();
@@ -253,9 +260,12 @@ impl OpenPage<'_> {
             LoadedColumn::Dictionary { codes, .. } => {
                 let codes = &codes[..];
                 return cells.each(selection, |index, position| {
-                    of_rows[rows[index] as usize] = *known.get(usize::from(*codes.get(position)?))?;
+                    set(rows[index] as usize, *known.get(usize::from(*codes.get(position)?))?);
                     Some(())
                 });
+            }
+            LoadedColumn::Constant => {
+                return cells.each(selection, |index, _| known.first().map(|&only| set(rows[index] as usize, only)));
             }
             // The head lists no entries of a large dictionary. Each is tested when a row has it.
             LoadedColumn::Coded { len, .. } => known.resize(*len, UNTESTED),
@@ -271,7 +281,7 @@ impl OpenPage<'_> {
             if *outcome == UNTESTED {
                 *outcome = test(self.print(column, position, timestamp, &mut text)?);
             }
-            of_rows[rows[index] as usize] = *outcome;
+            set(rows[index] as usize, *outcome);
             Some(())
         })
     }

@@ -13,6 +13,7 @@ use crate::{
         encoding::{ColumnHead, HeadReader, Payload, Payloads},
         offsets::HeadOffsets,
         shapes::Shape,
+        trimmed::TrimmedShapes,
     },
     error::Fault,
     format::EXPANDED_BYTES_MAX,
@@ -26,6 +27,8 @@ pub(super) struct PageHead<'a> {
     /// For each code, the number of its shape in the section. Code 0 is for whole lines and has no shape.
     pub(super) shapes: Vec<Option<usize>>,
     pub(super) slot_columns: SlotColumns,
+    /// See [`TrimmedShapes::hidden_cells`].
+    hidden_cells: &'a [(usize, usize)],
     pub(super) codes: Vec<Payload<'a>>,
     /// In format 2, the number of the payload that has the codes.
     pub(super) codes_chunk: Option<usize>,
@@ -47,7 +50,7 @@ impl<'a> PageHead<'a> {
             Some(offsets) => ColumnHeads::of_offsets(fields, offsets)?,
             None => ColumnHeads::read(fields, head, slot_columns.all().iter().max().map_or(0, |last| last + 1))?,
         };
-        let page = Self { fields, shapes, slot_columns, codes, codes_chunk, columns };
+        let page = Self { fields, shapes, slot_columns, hidden_cells: &[], codes, codes_chunk, columns };
         // The offset of a payload is the sum of the lengths before it, so the lengths must add up to the chunk.
         if !page.is_described() && page.columns.offsets.data_len != data_len {
             return None;
@@ -59,6 +62,23 @@ impl<'a> PageHead<'a> {
             }
         }
         Some(page)
+    }
+
+    /// Returns the head of a page with the same columns and `trimmed` shapes. It has no stored codes.
+    pub(super) fn with_shapes<'t>(&'t self, trimmed: &'t TrimmedShapes) -> Option<PageHead<'t>> {
+        let flags = self.fields.flags | if self.has_whole_lines() { HAS_WHOLE_LINES } else { 0 };
+        let fields = PageFields { shapes: &trimmed.shapes, members: None, flags, ..self.fields };
+        let (shapes, slot_columns) = described_shapes(fields);
+        let columns = ColumnHeads::of_offsets(fields, &self.columns.offsets)?;
+        let hidden_cells = &trimmed.hidden_cells;
+        Some(PageHead { fields, shapes, slot_columns, hidden_cells, codes: Vec::new(), codes_chunk: None, columns })
+    }
+
+    /// Returns the columns in which the rows of `code` have a cell.
+    pub(super) fn columns_of(&self, code: usize) -> impl Iterator<Item = usize> {
+        let first = self.hidden_cells.partition_point(|&(other, _)| other < code);
+        let hidden = self.hidden_cells[first..].iter().take_while(move |&&(other, _)| other == code);
+        self.slot_columns[code].iter().copied().chain(hidden.map(|&(_, column)| column))
     }
 
     /// Every code has at least one line, so the texts of all codes cannot exceed the line bytes of a page.

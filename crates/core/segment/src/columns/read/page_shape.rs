@@ -1,6 +1,9 @@
 //! A shape in a page, as a query sees it.
 
-use std::cell::{OnceCell, RefCell};
+use std::{
+    cell::{OnceCell, RefCell},
+    ops::RangeInclusive,
+};
 
 use skald_model::{ByteSet, ExampleLine, ExampleValue, LineKind, LineShape};
 
@@ -134,6 +137,10 @@ impl LineShape for PageShape<'_, '_> {
         let known = self.facts.listed_bytes.get_or_init(|| vec![OnceCell::new(); self.head.columns.len()]);
         let listed = known[column].get_or_init(|| self.head.listed(column)?.map(ByteSet::of).reduce(ByteSet::or));
         listed.unwrap_or_else(|| self.head.bytes_of(self.code, slot))
+    }
+
+    fn number_range(&self, slot: usize) -> Option<RangeInclusive<f64>> {
+        self.head.columns[self.head.slot_columns[self.code][slot]].number_range()
     }
 
     fn is_part_of_string(&self, slot: usize) -> bool {

@@ -19,6 +19,7 @@ use super::{
 use crate::{
     buffer::OutputBuffer,
     columns::{
+        analysis::Searching,
         encoding::{ColumnHead, LoadedColumn},
         places::{ColumnSearch, Cuts, Hit, Places},
     },
@@ -117,34 +118,75 @@ impl OpenPage<'_> {
             .hits(&searched.root)
     }
 
-    /// Returns whether the selected lines meet the condition of `test`, which has this `number` in its query.
+    /// Returns whether the selected lines meet the condition of `test`, which is known to its query as `searching`.
     pub(super) fn hits_of_test(
         &mut self,
         selection: &Selection,
-        number: usize,
+        searching: Searching,
         test: &LineTest,
     ) -> Result<Hits, Fault> {
         let goal = Goal::of(test);
-        let known = self.analysis.places.get(number).cloned();
-        if selection.is_empty() || known.is_none() && !self.is_dry_run() {
-            return self.hits(selection, &test.condition, goal, &|_| true);
-        }
-        let codes = self.codes_of(selection);
-        let searched = Searched::new(&test.condition, goal);
-        let places = known.unwrap_or_else(|| {
-            let places: Arc<[Places]> = self.head.places(&searched.literals, &codes, goal).into();
-            self.analysis.places.push(places.clone());
-            places
-        });
-        if !self.is_dry_run() {
-            let mut search =
-                Search { page: self, selection, codes, literals: &searched.literals, places: &places, goal };
-            return search.hits(&searched.root);
+        if !self.is_dry_run() || selection.is_empty() {
+            return self.hits_at_known_places(selection, searching, &test.condition, goal);
         }
         // Every row passes, and needs its line only if the search may leave it undecided.
-        self.load_places(&places)?;
+        let codes = self.codes_of(selection);
+        let (searched, places) = self.note_places(&codes, searching, &test.condition, goal)?;
         let passing = if test.is_negative && test.is_exact { Hit::No } else { Hit::Yes };
         Ok(Hits::All(if self.head.is_decided(&searched, &places, &codes) { passing } else { Hit::Maybe }))
+    }
+
+    /// Returns whether the selected lines may meet `condition`. A dry run rules out the codes that the head does.
+    pub(super) fn candidates(
+        &mut self,
+        selection: &Selection,
+        searching: Searching,
+        condition: &LineCondition,
+    ) -> Result<Hits, Fault> {
+        if !self.is_dry_run() || selection.is_empty() {
+            return self.hits_at_known_places(selection, searching, condition, Goal::Decide);
+        }
+        let (searched, places) = self.note_places(&self.codes_of(selection), searching, condition, Goal::Decide)?;
+        let may_meet = searched.root.possible_codes(&places, self.head.shapes.len());
+        let hit = |&row: &u32| if may_meet[self.code(row)] { Hit::Maybe } else { Hit::No };
+        Ok(Hits::Each(selection.rows().iter().map(hit).collect()))
+    }
+
+    /// Like [`OpenPage::hits`], with the places that a dry run has found, if there was one.
+    fn hits_at_known_places(
+        &mut self,
+        selection: &Selection,
+        searching: Searching,
+        condition: &LineCondition,
+        goal: Goal<'_>,
+    ) -> Result<Hits, Fault> {
+        if *condition == LineCondition::NEVER {
+            return Ok(Hits::All(Hit::No));
+        }
+        let Some(places) = self.analysis.places_of(searching).filter(|_| !selection.is_empty()) else {
+            return self.hits(selection, condition, goal, &|_| true);
+        };
+        let (codes, searched) = (self.codes_of(selection), Searched::new(condition, goal));
+        Search { page: self, selection, codes, literals: &searched.literals, places: &places, goal }
+            .hits(&searched.root)
+    }
+
+    /// Finds the places of a condition in a dry run, keeps them for the real one, and notes their columns.
+    fn note_places(
+        &mut self,
+        codes: &[usize],
+        searching: Searching,
+        condition: &LineCondition,
+        goal: Goal<'_>,
+    ) -> Result<(Searched, Arc<[Places]>), Fault> {
+        let searched = Searched::new(condition, goal);
+        let places = self.analysis.places_of(searching).unwrap_or_else(|| {
+            let places: Arc<[Places]> = self.head.places(&searched.literals, codes, goal).into();
+            self.analysis.places.push((searching, places.clone()));
+            places
+        });
+        self.load_places(&places)?;
+        Ok((searched, places))
     }
 
     fn load_places(&mut self, places: &[Places]) -> Result<(), Fault> {

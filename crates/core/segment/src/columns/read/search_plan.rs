@@ -64,6 +64,31 @@ pub(super) enum Node {
     Unknown,
 }
 
+impl Node {
+    /// Returns for each of `count` codes whether its lines may meet the condition, given the `places` of its literals.
+    pub(super) fn possible_codes(&self, places: &[Places], count: usize) -> Vec<bool> {
+        let combine = |parts: &[Self], start: bool| {
+            let mut all = vec![start; count];
+            for part in parts {
+                let differing = all.iter_mut().zip(part.possible_codes(places, count)).filter(|(_, own)| *own != start);
+                differing.for_each(|(all, own)| *all = own);
+            }
+            all
+        };
+        match self {
+            Self::Literal(number) => {
+                let Places { of_code, searches } = &places[*number];
+                let mut possible: Vec<bool> = of_code.iter().map(|&hit| hit != Hit::No).collect();
+                searches.iter().flat_map(|search| &search.codes).for_each(|&code| possible[code] = true);
+                possible
+            }
+            Self::All(parts) => combine(parts, true),
+            Self::Any(parts) => combine(parts, false),
+            Self::Unknown => vec![true; count],
+        }
+    }
+}
+
 impl Searched {
     pub(super) fn new(condition: &LineCondition, goal: Goal<'_>) -> Self {
         let mut searched = Self { root: Node::All(Vec::new()), literals: Vec::new(), is_complete: true };

@@ -1,8 +1,6 @@
-//! Feeds the values of a column to a [`ValueSink`], skipping those that cannot change its result.
+//! Feeds the values of a column to a [`ValueSink`], each with the number of its rows if repeats are cheap to find.
 
-use std::sync::Arc;
-
-use skald_model::{Labels, LineKind};
+use skald_model::{Labels, LineShape, ShapeFields};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
@@ -14,7 +12,7 @@ use crate::{
     buffer::OutputBuffer,
     columns::encoding::{HeadText, LoadedColumn},
     error::Fault,
-    sketch::ValueSketch,
+    sketch::{ValueSketch, parsed_value},
 };
 
 /// Numbers below this value, and all dictionary codes, are emitted only once per page.
@@ -22,28 +20,54 @@ const REPEATING: usize = 1 << 13;
 
 /// A collector of field values. It assigns the field numbers itself.
 pub trait ValueSink {
+    /// Returns true if it counts rows. It then gets the exact number of rows with each value.
+    fn counts(&self) -> bool {
+        false
+    }
+
     /// Announces the metadata keys of the page whose shapes follow. They affect the names of its fields.
     fn begin_page(&mut self, _metadata_keys: &[&str]) {}
 
-    /// Returns the field of each value between the `texts` of a shape, for streams with the label names of `labels`.
-    /// Returns `None` if the sink needs these lines whole.
-    fn slots(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>>;
+    /// Accepts the labels of some `rows`, if it counts.
+    fn stream(&mut self, _labels: &Labels, _rows: u64) {}
+
+    /// Returns the fields of `rows` of a shape, in streams with the label names of `labels`.
+    fn shape(&mut self, labels: &Labels, shape: &dyn LineShape, rows: u64) -> ShapeFields;
 
     /// Returns the field of a metadata key.
     fn metadata(&mut self, labels: &Labels, key: &str) -> Option<u32>;
 
-    /// Accepts a value in its stored form. Returns false if the sink needs the whole row.
-    fn value(&mut self, field: u32, value: &[u8]) -> bool;
+    /// Returns true if the values of `field` are objects or arrays, which it takes as they are stored.
+    fn takes_json(&self, _field: u32) -> bool {
+        false
+    }
 
-    /// Accepts a value as a parser extracts it.
-    fn parsed(&mut self, field: u32, value: &str);
+    /// Accepts the value of some `rows`, with its escapes resolved.
+    fn value(&mut self, field: u32, value: &[u8], rows: u64);
 
     /// Accepts the sketch of some values. Returns false if the sink needs the values themselves.
-    fn sketch(&mut self, field: u32, sketch: &ValueSketch<'_>) -> bool;
+    fn sketch(&mut self, _field: u32, _sketch: &ValueSketch<'_>) -> bool {
+        false
+    }
 
     /// Returns the largest xxh3-64 of a value that `field` still needs. Numbers, instants, addresses and identifiers
     /// with a larger hash are skipped once the sink has seen one value of their column, and thus its type.
-    fn hash_max(&self, field: u32) -> u64;
+    fn hash_max(&self, _field: u32) -> u64 {
+        u64::MAX
+    }
+}
+
+/// Feeds a stored value of a line to `sink`. One with an invalid escape is empty.
+pub(super) fn emit_stored(sink: &mut dyn ValueSink, field: u32, stored: &[u8], rows: u64) {
+    sink.value(field, &parsed_value(stored, !sink.takes_json(field)).unwrap_or_default(), rows);
+}
+
+/// A cell that stands for its repeats.
+struct Repeated {
+    /// Its index in the selection, and its position in the column.
+    index: u32,
+    position: u32,
+    rows: u32,
 }
 
 /// A loaded column and its selected rows.
@@ -63,16 +87,9 @@ impl<'p> ColumnValues<'p> {
         Ok(Self { values, head: page.head.fields.head, affixes, selection, line_bytes: page.line_bytes })
     }
 
-    /// Feeds the values of `cells` to `sink` as `field`. Marks in `whole` the rows that the sink needs in full.
-    pub(super) fn emit(
-        &self,
-        cells: &Cells,
-        field: u32,
-        sink: &mut dyn ValueSink,
-        whole: &mut [bool],
-    ) -> Result<(), Fault> {
+    /// Feeds the values of `cells` to `sink` as `field`.
+    pub(super) fn emit(&self, cells: &Cells, field: u32, sink: &mut dyn ValueSink) -> Result<(), Fault> {
         let mut text = OutputBuffer::new(64);
-        let rows = self.selection.rows();
         let timestamps = self.selection.timestamps();
         let is_typed = !matches!(
             self.values,
@@ -82,49 +99,43 @@ impl<'p> ColumnValues<'p> {
                 | LoadedColumn::Coded { .. }
         );
         let mut hash_max = u64::MAX;
-        for (index, position) in self.without_repeats(cells) {
-            self.write(position, timestamps[index], &mut text).ok_or(MALFORMED)?;
+        for Repeated { index, position, rows } in self.without_repeats(cells)? {
+            self.write(position as usize, timestamps[index as usize], &mut text).ok_or(MALFORMED)?;
             // The sink counts distinct values by their smallest hashes, so a larger one cannot change its count.
             if hash_max < u64::MAX && xxh3_64(text.bytes()) > hash_max {
                 continue;
             }
-            if !sink.value(field, text.bytes()) {
-                whole[rows[index] as usize] = true;
-            } else if is_typed {
+            emit_stored(sink, field, text.bytes(), rows.into());
+            if is_typed {
                 hash_max = sink.hash_max(field);
             }
         }
         Ok(())
     }
 
-    /// Returns the cells as (index in the selection, position in the column), without repeats that are cheap to detect.
-    fn without_repeats(&self, cells: &Cells) -> Vec<(usize, usize)> {
-        match (cells, self.selection.rows()) {
-            (Cells::All, rows) => self.firsts(rows.iter().map(|&row| row as usize).enumerate()),
-            (Cells::Some(cells), _) => {
-                self.firsts(cells.iter().map(|&(index, position)| (index as usize, position as usize)))
+    /// Returns the cells without the repeats that are cheap to detect.
+    fn without_repeats(&self, cells: &Cells) -> Result<Vec<Repeated>, Fault> {
+        let repeating = match self.values {
+            LoadedColumn::Constant => 1,
+            LoadedColumn::Numbers { .. } => REPEATING,
+            values => values.dictionary_len().unwrap_or(0),
+        };
+        // By dictionary code or number, one more than the position of its first cell in the result.
+        let mut firsts = vec![0; repeating];
+        let mut distinct: Vec<Repeated> = Vec::new();
+        cells.each(self.selection, |index, position| {
+            let number = if repeating <= 1 { Some(0) } else { self.values.number(position, 0) };
+            let mut unlisted = 0;
+            let first =
+                number.and_then(|number| firsts.get_mut(usize::try_from(number).ok()?)).unwrap_or(&mut unlisted);
+            if *first == 0 {
+                distinct.push(Repeated { index: index as u32, position: position as u32, rows: 0 });
+                *first = distinct.len() as u32;
             }
-        }
-    }
-
-    fn firsts(&self, cells: impl Iterator<Item = (usize, usize)>) -> Vec<(usize, usize)> {
-        let mut seen = [false; REPEATING];
-        match self.values {
-            LoadedColumn::Constant => cells.take(1).collect(),
-            LoadedColumn::Dictionary { texts, codes } => cells
-                .filter(|&(_, position)| codes.get(position).is_none_or(|&code| is_new(&mut seen, code.into())))
-                .take(texts.len())
-                .collect(),
-            LoadedColumn::Coded { len, codes, .. } => {
-                let mut seen = vec![false; *len];
-                let mut is_first = |code: &u16| !std::mem::replace(&mut seen[usize::from(*code)], true);
-                cells.filter(|&(_, position)| codes.get(position).is_none_or(&mut is_first)).collect()
-            }
-            LoadedColumn::Numbers { numbers, .. } => cells
-                .filter(|&(_, position)| numbers.get(position).is_none_or(|&number| is_new(&mut seen, number)))
-                .collect(),
-            _ => cells.collect(),
-        }
+            distinct[*first as usize - 1].rows += 1;
+            Some(())
+        })?;
+        Ok(distinct)
     }
 
     /// Replaces `text` with the value at `position`.
@@ -140,11 +151,4 @@ impl<'p> ColumnValues<'p> {
             if suffix.len() > 0 { out.put(self.head, suffix.start, suffix.end) } else { Some(()) }
         })
     }
-}
-
-/// Marks `number` as seen. Returns false if it is known to have been seen before.
-#[inline]
-fn is_new(seen: &mut [bool; REPEATING], number: u64) -> bool {
-    let seen = usize::try_from(number).ok().and_then(|number| seen.get_mut(number));
-    !seen.is_some_and(|seen| std::mem::replace(seen, true))
 }

@@ -5,20 +5,21 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use skald_model::{Excerpt, Labels, LineCondition, ShapeUse};
+use skald_model::{Excerpt, Labels, ShapeUse};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{
     open::{Cells, CodeColumns, OpenPage},
     page_head::PageHead,
+    page_shape::{ColumnFacts, PageShape},
+    partition::sizes,
     projection::Projection,
     selection::Selection,
-    sink::{ColumnValues, ValueSink},
+    sink::{ColumnValues, ValueSink, emit_stored},
 };
 use crate::{
     columns::{WHOLE_LINE, directory::PageFields, encoding::ColumnHead, ending::Ending, shapes::Shape},
     error::Fault,
-    sketch::parsed_value,
 };
 
 /// Lines are unusual only if they are at most this part of their page.
@@ -146,28 +147,34 @@ impl OpenPage<'_> {
 
         // For each column the codes that read it, ascending, with their fields.
         let mut fields: Vec<Vec<(usize, u32)>> = vec![Vec::new(); self.columns.len()];
-        let mut is_named = vec![false; self.head.shapes.len()];
+        let mut is_partial = vec![true; self.head.shapes.len()];
         let mut strings = vec![Vec::new(); self.head.shapes.len()];
         let mut required = Vec::new();
+        let codes: Vec<u16> = selection.rows().iter().map(|&row| self.code(row) as u16).collect();
+        let (rows, facts) = (sizes(&codes, is_partial.len()), ColumnFacts::default());
         for code in self.codes_of(selection) {
-            let named = self.head.slot_fields(code, labels, sink);
-            is_named[code] = named.is_some() && !self.head.hides_keys(code);
-            let (slots, cut) = named.map(|named| (named.slots, named.strings)).unwrap_or_default();
-            strings[code] = cut;
             let mut columns = Vec::new();
-            for (&column, field) in self.head.slot_columns[code].iter().zip(slots.iter()) {
-                if let Some(field) = *field {
+            if let Some(shape) = PageShape::new(&self.head, code, &facts) {
+                let named = sink.shape(labels, &shape, rows[code].into());
+                (is_partial[code], strings[code]) = (named.is_partial, named.strings);
+                for (slot, field) in named.slots {
+                    let column = self.head.slot_columns[code][slot];
+                    // The fields of an access log may also be those of its pairs.
+                    if fields[column].last().is_some_and(|&(last, _)| last == code) {
+                        strings[code]
+                            .push((field, Excerpt { slots: vec![slot], before: vec![Vec::new()], after: Vec::new() }));
+                        continue;
+                    }
                     fields[column].push((code, field));
                     columns.push(column);
                 }
             }
             required.push(CodeColumns { code, columns });
         }
-        // If the slots of a shape are not all its fields, the sink has to parse those lines itself.
-        self.mark_unnamed(selection, &is_named, whole)?;
+        selection.rows().iter().zip(codes).for_each(|(&row, code)| whole[row as usize] = is_partial[usize::from(code)]);
 
         // The head lists the values of all rows, so it can replace a column only if all rows are selected.
-        if selection.len() == self.rows {
+        if selection.len() == self.rows && !sink.counts() {
             let is_done: Vec<bool> =
                 fields.iter().enumerate().map(|(column, fields)| self.emit_from_head(column, fields, sink)).collect();
             required.iter_mut().for_each(|of_code| of_code.columns.retain(|&column| !is_done[column]));
@@ -177,38 +184,16 @@ impl OpenPage<'_> {
             let values = ColumnValues::new(self, column, selection)?;
             let (_, first) = fields[0];
             if fields.iter().all(|&(_, field)| field == first) {
-                values.emit(&cells, first, sink, whole)?;
+                values.emit(&cells, first, sink)?;
             } else {
                 // A column maps to several fields if its key occurs in different JSON objects.
                 for (field, cells) in self.cells_by_field(selection, &cells, fields)? {
-                    values.emit(&Cells::Some(cells), field, sink, whole)?;
+                    values.emit(&Cells::Some(cells), field, sink)?;
                 }
             }
         }
         while strings.iter().any(|of_code| !of_code.is_empty()) {
-            self.emit_strings(selection, strings.iter_mut().map(Vec::pop).collect(), sink, whole)?;
-        }
-        Ok(())
-    }
-
-    /// Marks in `whole` the selected rows whose code is not named, except plain text without a `=`.
-    fn mark_unnamed(&mut self, selection: &Selection, is_named: &[bool], whole: &mut [bool]) -> Result<(), Fault> {
-        let is_searched =
-            is_named.iter().enumerate().map(|(code, is_named)| !is_named && self.head.is_plain_text(code));
-        let is_searched: Vec<bool> = is_searched.collect();
-        let mut indexes = Vec::new();
-        for (&row, index) in selection.rows().iter().zip(0..) {
-            let code = self.code(row);
-            if is_searched[code] {
-                indexes.push(index);
-            } else {
-                whole[row as usize] |= !is_named[code];
-            }
-        }
-        if !indexes.is_empty() {
-            let mut searched = selection.gather(&indexes);
-            self.search(&mut searched, &LineCondition::literal(*b"="))?;
-            searched.rows().iter().for_each(|&row| whole[row as usize] = true);
+            self.emit_strings(selection, strings.iter_mut().map(Vec::pop).collect(), sink)?;
         }
         Ok(())
     }
@@ -219,7 +204,6 @@ impl OpenPage<'_> {
         selection: &Selection,
         strings: Vec<Option<(u32, Excerpt)>>,
         sink: &mut dyn ValueSink,
-        whole: &mut [bool],
     ) -> Result<(), Fault> {
         let field = |index: u32| Some(strings[self.code(selection.rows()[index as usize])].as_ref()?.0);
         let (indexes, fields): (Vec<u32>, Vec<u32>) =
@@ -229,18 +213,8 @@ impl OpenPage<'_> {
         });
         let rows = selection.gather(&indexes);
         let values = self.examples(&rows, &Projection(excerpts.collect()))?;
-        for ((&row, field), value) in rows.rows().iter().zip(fields).zip(values.iter()) {
-            match parsed_value(value, true).as_deref().map(str::from_utf8) {
-                Some(Ok(value)) => sink.parsed(field, value),
-                _ => whole[row as usize] = true,
-            }
-        }
+        fields.into_iter().zip(values.iter()).for_each(|(field, value)| emit_stored(sink, field, value, 1));
         Ok(())
-    }
-
-    /// Returns whether some selected lines may differ in their keys, although they have the same shape.
-    pub(crate) fn hides_keys(&self, selection: &Selection) -> bool {
-        self.head.is_described() && self.codes_of(selection).into_iter().any(|code| self.head.hides_keys(code))
     }
 
     /// Feeds all values of a column to `sink` if the head lists them and they are of one field. Returns false if the
@@ -249,8 +223,9 @@ impl OpenPage<'_> {
         let Some(&(_, field)) = fields.first() else { return false };
         let rows: usize =
             fields.iter().filter(|&&(_, other)| other == field).map(|&(code, _)| self.code_rows[code]).sum();
-        rows == self.column_rows[column]
-            && self.head.listed(column).is_some_and(|mut values| values.all(|value| sink.value(field, value)))
+        let Some(values) = self.head.listed(column).filter(|_| rows == self.column_rows[column]) else { return false };
+        values.for_each(|value| emit_stored(sink, field, value, 1));
+        true
     }
 
     /// Groups `cells` by the field that `fields` assigns to the code of their row.

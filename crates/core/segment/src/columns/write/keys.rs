@@ -6,7 +6,10 @@ use hashbrown::HashMap;
 use skald_model::LineKind;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::mix;
+use super::{
+    mix,
+    structures::{RowStructure, Structures},
+};
 use crate::{
     columns::{ending::Ending, shapes::Shape},
     hasher::BuildSliceHasher,
@@ -18,6 +21,11 @@ const TYPED_NUMBERS: usize = 3;
 const IDENTIFIER_BYTES: usize = 8;
 /// Only the beginning of a value decides its form.
 const FORM_BYTES_MAX: usize = 48;
+/// A key with fewer values in a page is no cheaper as a column than as text.
+const RARE_CELLS: u32 = 4;
+/// A page with more rare keys, which also have this part of its values, has identifiers for keys.
+const RARE_KEYS_MAX: usize = 512;
+const RARE_CELLS_DIVISOR: usize = 16;
 
 /// The identity of a slot's column.
 #[derive(Clone, Copy, Debug)]
@@ -63,6 +71,32 @@ pub(super) fn structure_keys(structure: &Shape<'_>) -> Vec<Key> {
         Key { hash: repeats.distinct(path, structure.slots[slot].ending), is_time: false }
     });
     keys.collect()
+}
+
+/// Returns by structure whether its lines stay whole because some of its keys are identifiers, each of which would get
+/// a column for a value or two.
+pub(super) fn with_own_keys(structures: &Structures) -> Vec<bool> {
+    let count = structures.shapes.len();
+    let mut rows = vec![0; count];
+    for row in &structures.of_rows {
+        if let RowStructure::Keyed { structure, .. } = row {
+            rows[*structure as usize] += 1;
+        }
+    }
+    let shapes = || (0..count).filter_map(|number| Some((structures.shapes.get(number)?, rows[number])));
+    let is_many = |rare: usize| rare > RARE_KEYS_MAX.max(structures.cells.len() / RARE_CELLS_DIVISOR);
+    let is_rare = |rows: u32| (1..RARE_CELLS).contains(&rows);
+    if !is_many(shapes().filter(|(_, rows)| is_rare(*rows)).map(|(shape, _)| shape.slots.len()).sum()) {
+        return vec![false; count];
+    }
+    let keys: Vec<(Vec<Key>, u32)> = shapes().map(|(shape, rows)| (structure_keys(&shape), rows)).collect();
+    let mut cells: HashMap<u64, u32, BuildSliceHasher> = HashMap::default();
+    for (keys, rows) in &keys {
+        keys.iter().for_each(|key| *cells.entry(key.hash).or_default() += rows);
+    }
+    let has_identifiers = is_many(cells.values().filter(|&&cells| is_rare(cells)).count());
+    let rare_keys = |keys: &[Key]| keys.iter().filter(|key| is_rare(cells[&key.hash])).count();
+    keys.iter().map(|(keys, _)| has_identifiers && rare_keys(keys) * RARE_CELLS_DIVISOR > keys.len()).collect()
 }
 
 /// Returns the keys of the `slots` of a message, from the words before them and the forms of one row's `values`.

@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::{
     Cell,
     generalise::{General, Skeleton, Source, generalise},
-    keys::{Key, message_keys, structure_keys},
+    keys::{Key, message_keys, structure_keys, with_own_keys},
     line,
     skeleton::Cutter,
     structures::{RowStructure, Structures, VALUES_MAX},
@@ -136,8 +136,12 @@ impl Classes {
         });
         let fates = generalise(&skeletons.collect::<Vec<_>>(), self.of_rows.len());
         let fates = std::iter::repeat_n(General::Uncut, structures.shapes.len()).chain(fates);
+        let has_own_keys = with_own_keys(structures);
         let mut written = Vec::new();
         let plans = self.classes.iter().zip(fates).map(|(class, fate)| {
+            if class.structure.is_some_and(|structure| has_own_keys[structure as usize]) {
+                return None;
+            }
             let own = self.skeleton(class).unwrap_or_default();
             let (skeleton, message) = match &fate {
                 // One invalid escape changes what parsers make of the whole string.

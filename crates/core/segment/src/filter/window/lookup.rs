@@ -17,6 +17,7 @@ use crate::{
     error::{Fault, SegmentError},
     filter::{
         directory::{PageTables, Table},
+        grams::Short,
         needles::{KeyTest, Selectivity},
     },
 };
@@ -35,6 +36,8 @@ pub struct PageFacts<'a> {
     pub is_verbatim: bool,
     /// See [`SectionIndex::filters_cover_metadata`](crate::SectionIndex::filters_cover_metadata).
     pub covers_metadata: bool,
+    /// See [`SectionIndex::filters_resolve_escapes`](crate::SectionIndex::filters_resolve_escapes).
+    pub resolves_escapes: bool,
     /// Tells whether a stream of the section has a label of this name, demoted or not.
     pub has_label: &'a dyn Fn(&str) -> bool,
     /// Tells whether a row of the page has this metadata key.
@@ -62,7 +65,8 @@ impl Requirement<'_> {
     fn keys(&self, selectivity: &Selectivity) -> Vec<(Table, u32)> {
         let test = KeyTest::new(&self.condition, selectivity).with_values(&self.values, |_| Some(0));
         let test = KeyTest::All(vec![test, KeyTest::new(&self.with_labels, selectivity)]);
-        let all_kept = PageTables { ids_kept: u16::MAX, ..PageTables::default() };
+        let all_kept =
+            PageTables { ids_kept: PageTables::extended(Short::ALL.map(Short::keys_max)), ..PageTables::default() };
         let mut keys = Vec::new();
         for table in [Table::Values, Table::Ids, Table::Words] {
             test.for_each_key(table, &all_kept, &mut |key| keys.push((table, key)));
@@ -227,7 +231,7 @@ struct Tests<'a, F> {
     directory: &'a UnitDirectory<'a>,
     selectivity: &'a Selectivity,
     requirement: F,
-    known: HashMap<(bool, bool, u32, u32), PageTest>,
+    known: HashMap<([bool; 3], u32, u32), PageTest>,
 }
 
 struct PageTest {
@@ -272,10 +276,18 @@ impl<'q, F: Fn(PageFacts<'_>) -> Requirement<'q>> Tests<'_, F> {
             self.known.clear();
         }
         let directory = self.directory;
-        self.known.entry((is_verbatim, covers_metadata, labels, page.keys)).or_insert_with(|| {
+        // The unit may have been built by an older release than its sections.
+        let resolves_escapes = page.tables.resolves_escapes() && section.label_tables.resolves_escapes();
+        self.known.entry(([is_verbatim, covers_metadata, resolves_escapes], labels, page.keys)).or_insert_with(|| {
             let has_label = |name: &str| directory.has(labels, name);
             let has_metadata = |name: &str| directory.has(page.keys, name);
-            let facts = PageFacts { is_verbatim, covers_metadata, has_label: &has_label, has_metadata: &has_metadata };
+            let facts = PageFacts {
+                is_verbatim,
+                covers_metadata,
+                resolves_escapes,
+                has_label: &has_label,
+                has_metadata: &has_metadata,
+            };
             let required = (self.requirement)(facts);
             let is_strictest = required == (self.requirement)(PageFacts { has_label: &|_| false, ..facts });
             let test = KeyTest::new(&required.condition, self.selectivity);

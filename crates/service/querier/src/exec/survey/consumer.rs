@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use skald_logql::{Budget, LogEvaluator, LogExpr, LogParams};
 use skald_model::{Direction, Rows, Stretch, Timestamp};
-use skald_segment::{KnownFields, ValueSink};
+use skald_segment::{PageRead, ValueSink};
 use skald_server::TimeSlice;
 
 use super::Survey;
@@ -36,7 +36,7 @@ impl<S: Survey> SurveyConsumer<S> {
             let mut evaluator = LogEvaluator::new(&self.expr, self.params)?.with_budget(&self.budget);
             evaluator.set_now(self.now);
             evaluator.push(&rows.slice(first..rows.len().min(first + ROWS_AT_ONCE)))?;
-            self.survey.entries(&evaluator.finish(), weight)?;
+            self.survey.entries(&evaluator.finish(), weight);
         }
         Ok(())
     }
@@ -50,7 +50,7 @@ impl<S: Survey> Consumer for SurveyConsumer<S> {
         match batch {
             Batch::Rows(rows) => self.push_rows(&rows, self.weight, time_slice),
             Batch::Columns(page) => {
-                debug_assert!(self.expr.stages.is_empty(), "columns would bypass the stages");
+                debug_assert!(self.expr.only_selects(), "columns would bypass the stages");
                 let (rows, weight) = self.survey.columns(page, self.weight)?;
                 self.push_rows(&rows, weight, time_slice)
             }
@@ -65,6 +65,7 @@ impl<S: Survey> Consumer for SurveyConsumer<S> {
 
 impl<S: Survey> SampleConsumer for SurveyConsumer<S> {
     const COLUMN_BYTES: u64 = S::COLUMN_BYTES;
+    const NEEDS_TIMES: bool = S::NEEDS_TIMES;
 
     fn set_weight(&mut self, weight: f64) {
         self.weight = weight;
@@ -74,7 +75,11 @@ impl<S: Survey> SampleConsumer for SurveyConsumer<S> {
         self.survey.sketch_sink()
     }
 
-    fn known_fields(&self) -> Option<&KnownFields> {
-        self.survey.known_fields()
+    fn skims(&self) -> bool {
+        self.survey.skims()
+    }
+
+    fn knows(&mut self, page: &PageRead) -> bool {
+        self.survey.knows(page)
     }
 }

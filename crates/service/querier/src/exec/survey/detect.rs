@@ -1,10 +1,10 @@
 //! Surveys of fields and of example lines. Duplicates affect neither.
 
-use std::{collections::HashSet, sync::Arc};
+use std::collections::HashSet;
 
 use skald_logql::LogEntries;
-use skald_model::{Labels, LineKind, Rows};
-use skald_patterns::{Examples, Line, fields::Fields};
+use skald_model::{Labels, LineShape, Rows, ShapeFields};
+use skald_patterns::{Examples, Line, fields::Fields, is_container};
 use skald_segment::{ColumnPage, KnownFields, PageRead, SketchHashes, ValueSink, ValueSketch};
 use skald_wire::pb;
 
@@ -16,24 +16,24 @@ const FEATURES_MAX: usize = 1 << 15;
 /// Maximum number of examples per task, regardless of the request.
 const EXAMPLES_MAX: u32 = 20_000;
 /// The stride grows by one after each such fraction of the task's bytes, so work is logarithmic in the lines.
-const UNTHINNED: u64 = 16;
+const UNTHINNED: u64 = 64;
 
-/// A sampling stride that grows with the bytes seen.
+/// A sampling stride that grows with the amount seen, in bytes or in rows.
 struct Thinning {
-    bytes_per_stride: u64,
-    bytes: u64,
+    per_stride: u64,
+    seen: u64,
     features: HashSet<u64>,
     has_thinned: bool,
 }
 
 impl Thinning {
-    fn new(bytes_per_stride: u64) -> Self {
-        Self { bytes_per_stride: bytes_per_stride.max(1), bytes: 0, features: HashSet::new(), has_thinned: false }
+    fn new(per_stride: u64) -> Self {
+        Self { per_stride: per_stride.max(1), seen: 0, features: HashSet::new(), has_thinned: false }
     }
 
     fn stride(&mut self) -> u64 {
-        self.has_thinned |= self.bytes >= self.bytes_per_stride;
-        1 + self.bytes / self.bytes_per_stride
+        self.has_thinned |= self.seen >= self.per_stride;
+        1 + self.seen / self.per_stride
     }
 
     /// Restores a sample of the selected rows that includes all unusual ones. Also returns the weight of each row.
@@ -45,7 +45,6 @@ impl Thinning {
         }
         let rows = page.rows()?;
         let weight = selected as f64 / rows.len().max(1) as f64;
-        self.bytes += (rows.lines.buffer().len() as f64 * weight) as u64;
         Ok((rows, weight))
     }
 }
@@ -53,9 +52,8 @@ impl Thinning {
 /// A survey of fields.
 pub(super) struct FieldSurvey {
     fields: Fields,
+    /// For lines whose shapes hide keys. Any may have a new one, so they are restored as far as text is read.
     restored: Thinning,
-    /// For lines whose shapes hide keys. Any of them may have a new one, so they are restored as far as text is read.
-    restored_for_keys: Thinning,
     parsed: Thinning,
     /// `None` if values are listed, since any page may have a new one.
     known: Option<KnownFields>,
@@ -63,13 +61,14 @@ pub(super) struct FieldSurvey {
 }
 
 impl FieldSurvey {
-    pub(super) fn new(name: Option<String>, limit: u64, bytes_max: u64) -> Self {
+    pub(super) fn new(name: Option<String>, limit: u64, all: bool, bytes_max: u64) -> Self {
+        // Every line may have a further value.
+        let unthinned = bytes_max / if name.is_some() { UNTHINNED / 4 } else { UNTHINNED };
         Self {
+            restored: Thinning::new(bytes_max),
+            parsed: Thinning::new(unthinned),
             known: name.is_none().then(KnownFields::default),
-            fields: Fields::new(name, usize::try_from(limit).unwrap_or(usize::MAX)),
-            restored: Thinning::new(bytes_max / UNTHINNED),
-            restored_for_keys: Thinning::new(bytes_max),
-            parsed: Thinning::new(bytes_max / UNTHINNED),
+            fields: Fields::new(name, usize::try_from(limit).unwrap_or(usize::MAX), all),
             has_skimmed: false,
         }
     }
@@ -80,8 +79,8 @@ impl ValueSink for FieldSurvey {
         self.fields.begin_page(metadata_keys);
     }
 
-    fn slots(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>> {
-        self.fields.of_shape(labels, kind, texts)
+    fn shape(&mut self, labels: &Labels, shape: &dyn LineShape, _: u64) -> ShapeFields {
+        self.fields.of_shape(labels, shape)
     }
 
     fn metadata(&mut self, labels: &Labels, key: &str) -> Option<u32> {
@@ -91,15 +90,23 @@ impl ValueSink for FieldSurvey {
         self.fields.of_metadata(labels, key)
     }
 
-    fn value(&mut self, field: u32, value: &[u8]) -> bool {
-        self.fields.add_stored(field, value)
+    fn takes_json(&self, field: u32) -> bool {
+        is_container(field)
     }
 
-    fn parsed(&mut self, field: u32, value: &str) {
-        self.fields.add(field, value);
+    fn value(&mut self, field: u32, value: &[u8], _: u64) {
+        if is_container(field) {
+            self.fields.add_container(field, value, self.parsed.stride());
+            self.parsed.seen += value.len() as u64;
+        } else {
+            self.fields.add(field, value);
+        }
     }
 
     fn sketch(&mut self, field: u32, sketch: &ValueSketch<'_>) -> bool {
+        if is_container(field) {
+            return false;
+        }
         self.fields.add_sketch(field, &sketch.examples, |distinct| match &sketch.hashes {
             SketchHashes::Exact(hashes) => hashes.iter().for_each(|&hash| _ = distinct.insert(hash)),
             SketchHashes::Estimated(large) => distinct.insert_large(large),
@@ -107,23 +114,23 @@ impl ValueSink for FieldSurvey {
     }
 
     fn hash_max(&self, field: u32) -> u64 {
-        self.fields.hash_max(field)
+        if is_container(field) { u64::MAX } else { self.fields.hash_max(field) }
     }
 }
 
 impl Survey for FieldSurvey {
     const COUNTS: bool = false;
     const COLUMN_BYTES: u64 = 16;
+    const NEEDS_TIMES: bool = false;
 
-    fn entries(&mut self, entries: &LogEntries, _: f64) -> Result<(), Failure> {
-        self.fields.add_entries(entries, self.parsed.stride()).map_err(Failure::internal)?;
-        let parsable = entries.iter().filter(|&entry| Fields::may_have_fields(entry));
-        self.parsed.bytes += parsable.map(|entry| entry.line().len() as u64).sum::<u64>();
-        Ok(())
+    fn entries(&mut self, entries: &LogEntries, _: f64) {
+        self.fields.add_entries(entries, self.parsed.stride());
+        self.parsed.seen += entries.iter().map(|entry| entry.line().len() as u64).sum::<u64>();
     }
 
     fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(Rows, f64), Failure> {
-        let has_new_lines = self.known.as_mut().map_or(Ok(true), |known| known.add_lines(page))?;
+        let hides = &mut |shape: &dyn LineShape| self.fields.are_hidden_in(shape);
+        let has_new_lines = self.known.as_mut().map_or(Ok(true), |known| known.add_lines(page, hides))?;
         if has_new_lines || weight > 0.0 {
             page.values(self)?;
         } else {
@@ -133,8 +140,11 @@ impl Survey for FieldSurvey {
             }
             page.metadata_values(self)?;
         }
-        let thinning = if page.hides_keys() { &mut self.restored_for_keys } else { &mut self.restored };
-        thinning.rows(page)
+        let (rows, each) = self.restored.rows(page)?;
+        self.restored.seen += (rows.lines.buffer().len() as f64 * each) as u64;
+        self.fields.add_lines(&rows, self.parsed.stride());
+        self.parsed.seen += rows.lines.buffer().len() as u64;
+        Ok((Rows::default(), weight))
     }
 
     fn head(&mut self, page: &PageRead) {
@@ -145,8 +155,12 @@ impl Survey for FieldSurvey {
         Some(self)
     }
 
-    fn known_fields(&self) -> Option<&KnownFields> {
-        self.known.as_ref()
+    fn skims(&self) -> bool {
+        self.known.is_some()
+    }
+
+    fn knows(&mut self, page: &PageRead) -> bool {
+        self.known.as_ref().is_some_and(|known| known.has_page(page, &mut |shape| self.fields.are_hidden_in(shape)))
     }
 
     fn finish(self) -> pb::SurveyOutcome {
@@ -167,8 +181,7 @@ impl Survey for FieldSurvey {
                 values: field.values.into_iter().collect(),
             }
         });
-        let sampled =
-            self.has_skimmed || [self.restored, self.restored_for_keys, self.parsed].iter().any(|it| it.has_thinned);
+        let sampled = self.has_skimmed || self.restored.has_thinned || self.parsed.has_thinned;
         pb::SurveyOutcome { fields: fields.collect(), sampled, ..Default::default() }
     }
 }
@@ -180,24 +193,24 @@ pub(super) struct ExampleSurvey {
 }
 
 impl ExampleSurvey {
-    pub(super) fn new(limit: u32, bytes_max: u64) -> Self {
-        Self {
-            examples: Examples::new(limit.min(EXAMPLES_MAX) as usize),
-            restored: Thinning::new(bytes_max / UNTHINNED),
-        }
+    pub(super) fn new(limit: u32) -> Self {
+        let limit = limit.min(EXAMPLES_MAX);
+        Self { examples: Examples::new(limit as usize), restored: Thinning::new(u64::from(limit) / 2) }
     }
 }
 
 impl Survey for ExampleSurvey {
     const COUNTS: bool = false;
     const COLUMN_BYTES: u64 = 16;
+    const NEEDS_TIMES: bool = true;
 
-    fn entries(&mut self, entries: &LogEntries, weight: f64) -> Result<(), Failure> {
+    fn entries(&mut self, entries: &LogEntries, weight: f64) {
         entries.iter().for_each(|entry| self.examples.offer(Line::of(entry), entry.timestamp().0, weight));
-        Ok(())
     }
 
     fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(Rows, f64), Failure> {
+        // The first row of each shape is always restored, so the others need only fill the sample.
+        self.restored.seen += page.selection.len() as u64;
         self.restored.rows(page).map(|(rows, each)| (rows, each * weight))
     }
 

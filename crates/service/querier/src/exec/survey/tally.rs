@@ -54,13 +54,13 @@ fn add(counts: &mut [f64], step: usize, weight: f64) {
 impl Survey for Tally {
     const COUNTS: bool = true;
     const COLUMN_BYTES: u64 = 4;
+    const NEEDS_TIMES: bool = true;
 
-    fn entries(&mut self, entries: &LogEntries, weight: f64) -> Result<(), Failure> {
+    fn entries(&mut self, entries: &LogEntries, weight: f64) {
         for entry in entries.iter() {
             let step = self.step(entry.timestamp().0);
             self.patterns.matching(entry.line()).for_each(|pattern| add(&mut self.counts[pattern], step, weight));
         }
-        Ok(())
     }
 
     fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(Rows, f64), Failure> {

@@ -57,7 +57,8 @@ impl Next {
 
 impl<S> Page<S> {
     /// Creates a page that is fetched whole.
-    pub(crate) fn new(source: &Arc<Source>, plan: PageRead, state: S) -> Self {
+    pub(crate) fn new(source: &Arc<Source>, mut plan: PageRead, state: S) -> Self {
+        plan.use_cache(&source.section.descriptions);
         Self {
             source: source.clone(),
             reader: PageReader::new(plan),

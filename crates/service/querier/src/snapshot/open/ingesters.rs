@@ -136,6 +136,10 @@ pub(crate) async fn rows(attempt: &Attempt, request: &pb::QueryRows) -> Result<R
                 Ok::<_, RpcError>((first, rest))
             };
             // An ingester that refuses the query can still send all rows, since the querier runs the stages too.
+            if request.query.contains("search") {
+                // Release 1.0.0 finds fewer lines for a search. It refuses this stage, which others leave out.
+                request.query += "\n| fields";
+            }
             let unfiltered = may_be_unknown(&request.query);
             let unfiltered = unfiltered.then(|| pb::QueryRows { query: String::new(), limit: 0, ..request.clone() });
             let (mut first, rest) = match (begin(request).await, unfiltered) {
@@ -196,5 +200,5 @@ pub(crate) async fn bounds(attempt: &Attempt) -> Result<Responses<pb::BoundsResp
 /// Returns whether an ingester of an earlier release may refuse `query`, for its stages or for its length.
 fn may_be_unknown(query: &str) -> bool {
     const KNOWN_BYTES_MAX: usize = 128 << 10;
-    query.len() >= KNOWN_BYTES_MAX || query.contains("| search ") || query.contains("[*]")
+    query.len() >= KNOWN_BYTES_MAX || query.contains("fields") || query.contains("[*]")
 }

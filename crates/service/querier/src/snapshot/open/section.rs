@@ -7,7 +7,7 @@ use skald_cache::PAGE_KIND;
 use skald_logql::{MatchOp, Matcher, Reservation};
 use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, StreamRange, Stretch, TimeSet};
 use skald_planner::{Action, Slice, StreamTable};
-use skald_segment::{Histogram, SectionEntry, SectionIndex, Stream, StreamSet, Streams};
+use skald_segment::{DescriptionCache, Histogram, SectionEntry, SectionIndex, Stream, StreamSet, Streams};
 use skald_server::TimeSlice;
 use skald_wire::pb;
 
@@ -32,6 +32,7 @@ pub(crate) struct Section {
     pub(crate) object: Arc<str>,
     pub(crate) entry: SectionEntry,
     pub(crate) index: Arc<SectionIndex>,
+    pub(crate) descriptions: Arc<dyn DescriptionCache>,
     /// Whether its rows may have duplicates in other sections and in ingesters.
     pub(crate) unfolded: bool,
     is_in_memory: bool,
@@ -226,16 +227,26 @@ async fn load_one(
     let read = IndexRead { cost, tenant, object: &located, entry: &entry, around, reservation: &reservation };
     let head = storage.fetcher.index_head(read).await?;
     let Decoded::Head(of_head, loading) = &head.decoded else { unreachable!("parts are cached by their kind") };
+    let section = SectionId::of(&object, &entry);
     let (index, mut held) = match of_head.parts() {
         None => (of_head.clone(), Vec::new()),
         Some(parts) => {
-            let section = SectionId::of(&object, &entry);
             let load = BlockLoad { attempt, object: &object, section, parts, loading, reservation: &reservation };
             Box::pin(load.run(of_head.clone(), need)).await?
         }
     };
     held.push(head);
-    Ok(Section { object, entry, index, unfolded: reference.unfolded, is_in_memory, reservation, _parts: held })
+    let descriptions = storage.fetcher.caches.descriptions.of(section);
+    Ok(Section {
+        object,
+        entry,
+        index,
+        descriptions,
+        unfolded: reference.unfolded,
+        is_in_memory,
+        reservation,
+        _parts: held,
+    })
 }
 
 /// Returns for each section the byte range that covers the first read of its index, and nearby ones of other sections.

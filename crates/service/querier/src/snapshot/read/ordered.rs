@@ -20,6 +20,7 @@ use skald_wire::task::{LogTask, TooLarge};
 
 pub(crate) use horizon::Horizon;
 
+use super::column_filter::ColumnFilter;
 use crate::{
     cpu::Compute,
     error::Failure,
@@ -36,7 +37,6 @@ use crate::{
         scope::Scope,
     },
 };
-use questions::ColumnFilter;
 
 /// Largest limit for which timestamps move the horizon before lines are decoded. These timestamps are kept twice.
 const EARLY_BOUND_ROWS_MAX: u64 = 10_000;

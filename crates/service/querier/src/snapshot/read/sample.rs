@@ -4,7 +4,8 @@
 //! - `choose`: samples the other pages if there are too many.
 //! - `shared`: skims the pages that have few selected rows.
 //!
-//! Columns, heads and sketches are yielded only if the query has no stages and the plan need not ask the rows.
+//! Heads and sketches are yielded only if the query has no stages, and columns only if its stages do nothing but select
+//! rows. None of them is if the plan must ask the rows.
 
 mod choose;
 mod shared;
@@ -14,8 +15,9 @@ use std::sync::Arc;
 
 use futures::stream;
 use skald_planner::Need;
-use skald_segment::{ColumnPage, Columns, Inspect, KnownFields, Matching, PageRead, RowSource, ValueSink};
+use skald_segment::{ColumnPage, Columns, Inspect, Matching, PageRead, RowSource, ValueSink};
 
+use super::column_filter::ColumnFilter;
 use crate::{
     error::Failure,
     snapshot::{
@@ -37,6 +39,8 @@ use crate::{
 
 /// A page costs at least this fraction of the budget, because even a small page needs a request.
 const PAGES_MAX: u64 = 1 << 14;
+/// The limit of that cost, so that a budget can be large enough for all pages.
+const PAGE_COST_MAX: u64 = 1 << 20;
 /// Up to this many ingesters each get the full budget; more share the total. Does not apply to merges.
 const INGESTERS_IN_FULL: u64 = 3;
 
@@ -44,6 +48,8 @@ const INGESTERS_IN_FULL: u64 = 3;
 pub(crate) trait SampleConsumer: Consumer {
     /// Number of bytes of columnar lines that cost as much as one byte of text.
     const COLUMN_BYTES: u64;
+    /// False if it ignores the times of rows.
+    const NEEDS_TIMES: bool;
 
     /// Sets the number of rows that each row of the following batches stands for. It starts at 1, and is 0 for
     /// pages that are skimmed.
@@ -52,9 +58,11 @@ pub(crate) trait SampleConsumer: Consumer {
     /// Returns a sink for the heads and sketches of pages, if the consumer can take these in place of the pages.
     fn sketch_sink(&mut self) -> Option<&mut dyn ValueSink>;
 
-    /// Returns the fields that were read so far, if the consumer needs no weights, and only a few of the shared pages
-    /// that have no other fields.
-    fn known_fields(&self) -> Option<&KnownFields>;
+    /// Returns true if the consumer needs no weights, and only a few of the shared pages that have no new fields.
+    fn skims(&self) -> bool;
+
+    /// Returns whether the index shows such a consumer that a shared page has nothing new.
+    fn knows(&mut self, page: &PageRead) -> bool;
 }
 
 /// The extent of a sample.
@@ -70,7 +78,7 @@ pub(crate) struct Coverage {
 struct Shortcuts {
     /// See [`SampleConsumer::sketch_sink`].
     takes_sketches: bool,
-    /// See [`SampleConsumer::known_fields`].
+    /// See [`SampleConsumer::skims`].
     skims: bool,
 }
 
@@ -91,8 +99,7 @@ impl Snapshot<AllRows> {
         mut consumer: C,
     ) -> Result<(C, Coverage), Failure> {
         assert_eq!(self.query.content(), Content::Whole, "samples consist of whole rows");
-        let shortcuts =
-            Shortcuts { takes_sketches: consumer.sketch_sink().is_some(), skims: consumer.known_fields().is_some() };
+        let shortcuts = Shortcuts { takes_sketches: consumer.sketch_sink().is_some(), skims: consumer.skims() };
         let begun = self.begin_read(|context, inventory, time_slice| {
             let need = if context.scope.takes_every_row() { Need::Columns } else { Need::Lines };
             Plan::new(context, inventory, need, time_slice)
@@ -164,7 +171,7 @@ async fn sample_pages<C: SampleConsumer>(
     if skims {
         coverage.sampled |= shared::skim(context, sections, budget, delivery).await?;
     } else {
-        read_pages(sections, weights, delivery).await?;
+        read_pages(context, sections, weights, delivery).await?;
     }
     Ok(coverage)
 }
@@ -194,7 +201,7 @@ fn choose_pages<C: SampleConsumer>(
         let takes_all = takes_all_rows(context, section.asks_rows);
         pages.extend(section.pages.iter().map(|page| (page, takes_all && page.has_columns())));
     }
-    let cost_min = budget / PAGES_MAX;
+    let cost_min = PAGE_COST_MAX.min(budget / PAGES_MAX);
     let sizes: Vec<_> = pages
         .iter()
         .map(|&(page, as_columns)| (page_cost::<C>(page, as_columns).max(cost_min), page.size().0))
@@ -244,6 +251,7 @@ fn takes_all_rows(context: &ReadContext, asks_rows: bool) -> bool {
 
 /// Delivers the pages of `sections` with their `weights`.
 async fn read_pages<C: SampleConsumer>(
+    context: &ReadContext,
     sections: Vec<SectionPages>,
     weights: Vec<f64>,
     delivery: &mut Delivery<C>,
@@ -251,11 +259,16 @@ async fn read_pages<C: SampleConsumer>(
     let mut weights = weights.into_iter();
     let mut weight = |_: &PageRead| weights.next().expect("each sampled page has a weight");
     let pages: Vec<_> = sections.into_iter().flat_map(|section| section.into_pages(&mut weight)).collect();
-    delivery.pages(Arc::new(Sampled), stream::iter([Ok(pages)])).await
+    let expr = &context.scope.expr;
+    let filter = expr.only_selects().then(|| ColumnFilter::of(expr)).flatten();
+    delivery.pages(Arc::new(Sampled { filter }), stream::iter([Ok(pages)])).await
 }
 
 /// The read of pages that each have a weight.
-struct Sampled;
+struct Sampled {
+    /// `None` if the stages of the query must run on the rows.
+    filter: Option<ColumnFilter>,
+}
 
 impl Reading<f64> for Sampled {}
 
@@ -263,8 +276,8 @@ impl<C: SampleConsumer> Answering<f64, C> for Sampled {
     /// The rows, unless the consumer looks at the columns itself.
     type Answer = Option<Matching>;
 
-    fn answer(&self, context: &ReadContext, page: &mut Page<f64>) -> Result<Self::Answer, Failure> {
-        let as_columns = takes_all_rows(context, page.source.asks_rows) && page.plan().has_columns();
+    fn answer(&self, _: &ReadContext, page: &mut Page<f64>) -> Result<Self::Answer, Failure> {
+        let as_columns = self.filter.is_some() && !page.source.asks_rows && page.plan().has_columns();
         (!as_columns).then(|| page.lines()).transpose()
     }
 
@@ -273,10 +286,14 @@ impl<C: SampleConsumer> Answering<f64, C> for Sampled {
         if let Some(matching) = answer {
             return outlet.matching(matching);
         }
-        // Sketches have no times, so a consumer that takes them needs none.
-        let needs_times = outlet.consumer.sketch_sink().is_none();
-        let inspect =
-            |columns: &mut ColumnPage<'_>| outlet.consumer.consume(Batch::Columns(columns), outlet.time_slice);
-        page.reader.answer(&mut Inspect { needs_times, inspect })?.unwrap_or_else(|| Err(Batch::unrequested()))
+        let inspect = |columns: &mut ColumnPage<'_>| {
+            if let Some(filter) = self.filter.as_ref().filter(|filter| !filter.passes_all()) {
+                filter.narrow(columns, &page.source.condition)?;
+            }
+            outlet.consumer.consume(Batch::Columns(columns), outlet.time_slice)
+        };
+        page.reader
+            .answer(&mut Inspect { needs_times: C::NEEDS_TIMES, inspect })?
+            .unwrap_or_else(|| Err(Batch::unrequested()))
     }
 }

@@ -3,12 +3,14 @@
 //! A page is looked up in the text filters without the words that its labels have. If that excludes it, and the filters
 //! do not cover metadata, its metadata is read, and it is looked up again without the words found there.
 //! Pages with the final verdict of a window filter need no lookup.
+//!
+//! The pages that remain are looked up for each field, since a label or a level often leaves nothing to find in their lines.
 
 use std::{collections::HashMap, sync::Arc};
 
 use futures::future::try_join_all;
-use skald_logql::{SearchCondition, SearchHits};
-use skald_model::LineCondition;
+use skald_logql::{Escapes, SearchCondition, SearchHits, TermLookup};
+use skald_model::{Lacking, LineCondition};
 use skald_segment::{FilterPlan, Lines, PageRead};
 
 use super::{SectionPages, fetch_filters};
@@ -49,6 +51,8 @@ struct Lookup {
     section: usize,
     pages: Vec<usize>,
     plan: FilterPlan,
+    /// The part of a term that the pages lack if they fail it. Without one, they are skipped.
+    term: Option<(Arc<str>, Lacking)>,
 }
 
 /// Removes the pages in which no row passes `search`, and adds it to the sections' conditions. The pages must have
@@ -62,7 +66,7 @@ pub(super) async fn prune(
     let job = context.compute(move |context, time_slice| {
         let begin = |pruned| {
             time_slice.check()?;
-            let fate = if is_judged(context, &pruned) { Fate::Read } else { Fate::Open };
+            let fate = if !condition.has_fields() && is_judged(context, &pruned) { Fate::Read } else { Fate::Open };
             Ok(Section::new(&condition, pruned, fate))
         };
         sections.into_iter().map(begin).collect()
@@ -103,12 +107,15 @@ async fn look_up(
     let fetches: Vec<_> = lookups.iter().map(|lookup| fetch_filters(context, object(lookup), &lookup.plan)).collect();
     let fetched = try_join_all(fetches).await?;
     let job = context.compute(move |context, time_slice| {
-        for (Lookup { section, pages, plan }, fetched) in lookups.into_iter().zip(fetched) {
+        for (Lookup { section, pages, plan, term }, fetched) in lookups.into_iter().zip(fetched) {
             time_slice.check()?;
             let Section { pruned, pages: states } = &mut sections[section];
             let passes = super::evaluate(context, &pruned.section.object, &plan, &fetched);
             for (page, _) in pages.into_iter().zip(passes).filter(|(_, passes)| !passes) {
-                states[page].fate = Fate::Skip;
+                match &term {
+                    Some((term, lacking)) => pruned.pages[page].rule_out(term.clone(), *lacking),
+                    None => states[page].fate = Fate::Skip,
+                }
             }
         }
         Ok(sections)
@@ -151,26 +158,38 @@ impl Section {
         let begin = |read: &PageRead| {
             let mut hits = search.no_hits();
             read.stream_labels().for_each(|labels| search.add_labels(&labels, &mut hits));
+            read.metadata_keys().for_each(|key| search.add_name(key, &mut hits));
             let has_unseen_metadata = read.metadata_keys().any(|key| search.reads(key));
             Searched { fate, hits, has_unseen_metadata }
         };
         Self { pages: pruned.pages.iter().map(begin).collect(), pruned }
     }
 
-    /// Plans one lookup for the open pages with the same hits. Pages are read unless their lookup excludes them.
+    /// Plans the lookups for the open pages, which are read unless theirs excludes them.
     fn plan(&mut self, search: &SearchCondition, number: usize) -> Vec<Lookup> {
         let index = &self.pruned.section.index;
-        let mut groups: HashMap<SearchHits, Vec<usize>> = HashMap::new();
+        let mut groups: HashMap<(SearchHits, Escapes), Vec<usize>> = HashMap::new();
         for (at, page) in self.pages.iter_mut().enumerate().filter(|(_, page)| page.fate == Fate::Open) {
             page.fate = Fate::Read;
-            groups.entry(page.hits.clone()).or_default().push(at);
+            let escapes =
+                Escapes::known(index.is_verbatim(), index.filters_resolve_escapes(self.pruned.pages[at].page));
+            groups.entry((page.hits.clone(), escapes)).or_default().push(at);
         }
-        let plan = |(hits, pages): (SearchHits, Vec<usize>)| {
+        let mut lookups = Vec::new();
+        for ((hits, escapes), pages) in groups {
             let reads: Vec<PageRead> = pages.iter().map(|at| self.pruned.pages[*at].clone()).collect();
-            let plan = FilterPlan::new(index, &search.given(&hits, index.is_verbatim()), &reads)?;
-            Some(Lookup { section: number, pages, plan })
-        };
-        let mut lookups: Vec<Lookup> = groups.into_iter().filter_map(plan).collect();
+            let mut add = |condition: &LineCondition, term| {
+                let plan = FilterPlan::new(index, condition, &reads);
+                lookups.extend(plan.map(|plan| Lookup { section: number, pages: pages.clone(), plan, term }));
+            };
+            let of_search = search.of_filters(&hits, escapes);
+            add(&of_search, None);
+            for TermLookup { term, condition, lacking } in search.lookups(&hits, escapes) {
+                if index.filters_cover_metadata() && condition != of_search {
+                    add(&condition, Some((term, lacking)));
+                }
+            }
+        }
         // The order of requests must not depend on hashes, or a simulation could not be repeated.
         lookups.sort_by_key(|lookup| lookup.pages[0]);
         lookups
@@ -198,7 +217,7 @@ impl Section {
             if has_unseen_metadata {
                 read.metadata_keys().for_each(|key| search.add_unknown(key, &mut hits));
             }
-            conditions.push(search.given(&hits, is_verbatim));
+            conditions.push(search.of_lines(&hits, is_verbatim));
             pruned.pages.push(read);
         }
         pruned.condition = Arc::new(LineCondition::any(conditions).and(LineCondition::clone(&pruned.condition)));

@@ -10,12 +10,7 @@ use skald_model::{LineCondition, Stretch, TimeSet, common, hull};
 use skald_segment::{Columns, PageRead};
 use skald_wire::task::TooLarge;
 
-use super::{
-    OrderedRead,
-    questions::{Candidates, ColumnFilter},
-    sieve::Pages,
-    time_spans,
-};
+use super::{ColumnFilter, OrderedRead, questions::Candidates, sieve::Pages, time_spans};
 use crate::{
     error::Failure,
     snapshot::{

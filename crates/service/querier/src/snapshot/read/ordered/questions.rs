@@ -2,21 +2,18 @@
 //!
 //! The timestamps of matching rows move the horizon, and lines are restored only for the rows that end up within it.
 
-use std::sync::Arc;
-
-use parking_lot::Mutex;
-use skald_logql::{FieldPlan, FieldQuery, LogExpr, Pipeline};
-use skald_model::{LineCondition, Rows, Stretch, Timestamp};
-use skald_segment::{Found, Grouped, Groups, Lines, Matches, PageGroups, PageReader, Precision, Reply, Selection};
+use skald_model::{LineCondition, Rows, Stretch};
+use skald_segment::{Found, Lines, Matches, Precision, Reply};
 
 use super::OrderedRead;
 use crate::{
     cost::{RowPath, add},
     error::Failure,
     snapshot::{
-        delivery::{Answering, Batch, Consumer, Outlet},
+        delivery::{Answering, Consumer, Outlet},
         fetch::Page,
         open::{context::ReadContext, ingester_query::Content},
+        read::column_filter::Tested,
     },
 };
 
@@ -28,72 +25,6 @@ pub(super) struct Candidates {
     pub(super) tested: Option<Tested>,
     /// Whether the horizon has seen their timestamps.
     pub(super) is_observed: bool,
-}
-
-/// The outcome of the filters in a page.
-pub(super) struct Tested {
-    /// The number of rows before the filters.
-    pub(super) searched: usize,
-    pub(super) passing: Selection,
-    /// The number of rows that only their whole lines decide.
-    pub(super) whole_rows: usize,
-}
-
-/// The filters of a query, if none of them needs whole lines.
-pub(super) struct ColumnFilter {
-    filters: LogExpr,
-    plan: Arc<FieldPlan>,
-    /// Compiled filters that are not in use.
-    idle: Mutex<Vec<(FieldQuery, Pipeline)>>,
-}
-
-impl ColumnFilter {
-    pub(super) fn of(expr: &LogExpr) -> Option<Self> {
-        let filters = skald_logql::filters_of(expr);
-        Some(Self { plan: Arc::new(FieldPlan::of_filters(&filters)?), filters, idle: Mutex::default() })
-    }
-
-    /// Returns whether every row matches, so that no column need be read to select rows.
-    pub(super) fn passes_all(&self) -> bool {
-        self.filters.stages.is_empty()
-    }
-
-    /// See [`FieldPlan::searches_decide`].
-    pub(super) fn searches_decide(&self) -> bool {
-        self.plan.searches_decide()
-    }
-
-    /// Finds exactly the matching rows of a page with columns.
-    fn test(
-        &self,
-        page: &mut PageReader,
-        condition: &LineCondition,
-        precision: Precision,
-    ) -> Result<Reply<Tested>, Failure> {
-        let idle = self.idle.lock().pop();
-        let (mut reader, mut pipeline) = match idle {
-            Some(compiled) => compiled,
-            // A query that reads the current time has no plan.
-            None => {
-                (FieldQuery::new(self.plan.clone())?, Pipeline::compile(&self.plan.example_stages(), Timestamp(0))?)
-            }
-        };
-        let reply = match page.ask(&mut Groups { condition, readers: std::slice::from_mut(&mut reader), precision })? {
-            Reply::Lacks(lack) => Reply::Lacks(lack),
-            Reply::Answer(Grouped::Rows(_)) => return Err(Batch::unrequested()),
-            Reply::Answer(Grouped::Groups(PageGroups { searched, groups, rows: mut passing, .. })) => {
-                let groups = &groups[0];
-                let mut passed = Vec::new();
-                pipeline.select(&groups.examples, &mut passed)?;
-                let mut passes = vec![false; groups.sizes.len()];
-                passed.iter().for_each(|&group| passes[group as usize] = true);
-                passing.retain(|row, _| passes[groups.groups[row] as usize]);
-                Reply::Answer(Tested { searched, passing, whole_rows: groups.whole_rows })
-            }
-        };
-        self.idle.lock().push((reader, pipeline));
-        Ok(reply)
-    }
 }
 
 impl OrderedRead {

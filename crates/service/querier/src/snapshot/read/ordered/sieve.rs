@@ -17,17 +17,14 @@ use futures::{TryStreamExt, stream};
 use skald_model::{Direction, Timestamp};
 use skald_segment::{Precision, Reply};
 
-use super::{
-    EARLY_BOUND_ROWS_MAX, OrderedRead,
-    horizon::Horizon,
-    questions::{Candidates, Tested},
-};
+use super::{EARLY_BOUND_ROWS_MAX, OrderedRead, horizon::Horizon, questions::Candidates};
 use crate::{
     cost::{RowPath, add},
     error::Failure,
     snapshot::{
         fetch::{Lease, Next, Page, ReadAhead, Reading, fetch},
         open::context::ReadContext,
+        read::column_filter::Tested,
     },
 };
 

@@ -37,7 +37,7 @@ pub(super) async fn skim<C: SampleConsumer>(
         let pages = std::mem::take(&mut section.pages);
         section.with_pages(pages)
     });
-    read(first.collect(), 1.0, delivery).await?;
+    read(context, first.collect(), 1.0, delivery).await?;
 
     let mut has_skipped = false;
     let mut round_pages = 1usize;
@@ -47,7 +47,7 @@ pub(super) async fn skim<C: SampleConsumer>(
         has_skipped |= rest.len() < before;
         round_pages = round_pages.saturating_mul(GROWTH);
         let round = rest.split_off(rest.len().saturating_sub(round_pages));
-        read(by_section(round, &sections), 0.0, delivery).await?;
+        read(context, by_section(round, &sections), 0.0, delivery).await?;
     }
     Ok(has_skipped)
 }
@@ -77,12 +77,12 @@ fn take_surplus(context: &ReadContext, sections: &mut [SectionPages], line_bytes
 
 fn without_known<C: SampleConsumer>(
     pages: Vec<SharedPage>,
-    outlet: &Outlet<'_, C>,
+    outlet: &mut Outlet<'_, C>,
 ) -> Result<Vec<SharedPage>, Failure> {
     let mut unknown = Vec::new();
     for (section, page) in pages {
         outlet.time_slice.check()?;
-        if !outlet.consumer.known_fields().is_some_and(|known| known.has_page(&page)) {
+        if !outlet.consumer.knows(&page) {
             unknown.push((section, page));
         }
     }
@@ -97,11 +97,12 @@ fn by_section(mut pages: Vec<SharedPage>, sections: &[SectionPages]) -> Vec<Sect
 }
 
 async fn read<C: SampleConsumer>(
+    context: &ReadContext,
     mut sections: Vec<SectionPages>,
     weight: f64,
     delivery: &mut Delivery<C>,
 ) -> Result<(), Failure> {
     sections.retain(|section| !section.pages.is_empty());
     let weights = vec![weight; sections.iter().map(|section| section.pages.len()).sum()];
-    read_pages(sections, weights, delivery).await
+    read_pages(context, sections, weights, delivery).await
 }

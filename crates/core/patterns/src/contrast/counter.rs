@@ -1,0 +1,160 @@
+//! Counts the labels, the metadata and the fields of lines, as `| fields` would show them.
+
+use std::collections::{BTreeSet, HashMap};
+
+use serde_json::Value;
+use skald_logql::{FieldParser, LogEntries, LogExpr, line_fields};
+use skald_model::{DEMOTED_VALUE, Labels, LineShape, Rows, ShapeFields};
+
+use super::ValueCounts;
+use crate::naming::{Record, ShapeNames, add_to, is_container, shown_metadata, text};
+
+/// A collector of [`ValueCounts`].
+#[derive(Debug)]
+pub struct ValueCounter {
+    /// The counts so far.
+    pub counts: ValueCounts,
+    /// False if the stages of the query give no label that the reader of lines would not.
+    has_own_labels: bool,
+    array_labels: Vec<String>,
+    shapes: ShapeNames,
+    numbered: Numbered,
+    /// The number of the last whole line.
+    line: u64,
+}
+
+impl ValueCounter {
+    /// Creates a counter for the lines of `log`: of all values, or `only` of these fields and values.
+    pub fn new(log: &LogExpr, only: &[(String, String)]) -> Self {
+        let pairs = only.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let names: BTreeSet<&str> = pairs.clone().map(|(name, _)| name).collect();
+        Self {
+            counts: if only.is_empty() { ValueCounts::default() } else { ValueCounts::only(pairs) },
+            has_own_labels: !log.only_selects(),
+            array_labels: log.array_labels().into_iter().map(str::to_owned).collect(),
+            shapes: ShapeNames::new((!only.is_empty()).then(|| names.into_iter())),
+            numbered: Numbered::default(),
+            line: 0,
+        }
+    }
+
+    /// Counts lines that have passed the stages of the query.
+    pub fn add_entries(&mut self, entries: &LogEntries) {
+        self.counts.lines += entries.len() as u64;
+        for entry in entries.iter() {
+            self.line += 1;
+            // A parsed label hides any other of its name.
+            for (name, value) in entry.parsed().filter(|_| self.has_own_labels) {
+                match self.array_labels.iter().any(|label| label == name).then(|| elements(value)).flatten() {
+                    Some(elements) => self.counts.add_all(name, elements.iter().map(String::as_str), 1, 0, self.line),
+                    None => self.counts.add(name, value, 1, 0, self.line),
+                }
+            }
+            for (name, value) in entry.structured_metadata().chain(entry.stream().iter()) {
+                self.counts.add(name, value, 1, 0, self.line);
+            }
+            self.add_line(Record::Entry(entry));
+        }
+    }
+
+    /// Counts the fields in the lines of stored rows. Their labels and metadata are counted apart.
+    pub fn add_lines(&mut self, rows: &Rows) {
+        for record in Record::all_of(rows) {
+            self.line += 1;
+            self.add_line(record);
+        }
+    }
+
+    fn add_line(&mut self, record: Record<'_>) {
+        line_fields(record.line(), &mut |field| {
+            let value = text(field.value);
+            self.counts.add(&record.shown(field.name), &value, 1, bit_of(field.exact_parser()), self.line);
+        });
+    }
+
+    /// Sets the metadata keys of the page whose shapes follow.
+    pub fn begin_page(&mut self, metadata_keys: &[&str]) {
+        self.shapes.begin_page(metadata_keys);
+        self.numbered.fields.clear();
+        self.numbered.numbers.clear();
+    }
+
+    /// Counts stored rows with their labels.
+    pub fn add_stream(&mut self, labels: &Labels, rows: u64) {
+        self.counts.lines += rows;
+        let own = labels.iter().filter(|(_, value)| *value != DEMOTED_VALUE);
+        own.for_each(|(name, value)| self.counts.add(name, value, rows, 0, 0));
+    }
+
+    /// Returns the fields of `rows` of a shape, and counts those whose value is the same in all. There are none if it
+    /// needs their lines.
+    pub fn of_shape(&mut self, labels: &Labels, shape: &dyn LineShape, rows: u64) -> ShapeFields {
+        let Self { counts, shapes, numbered, .. } = self;
+        shapes.with(labels, shape, |named| {
+            // Only a line tells which value of a repeated key is its first.
+            let mut names: Vec<&str> = named.fields.iter().map(|(name, _)| &**name).collect();
+            names.sort_unstable();
+            if named.is_partial || names.array_windows().any(|[a, b]| a == b) {
+                return ShapeFields { is_partial: true, ..ShapeFields::default() };
+            }
+            let mut fields = ShapeFields::default();
+            fields.slots.extend(named.containers.iter().map(|(number, field)| (field.value.slots[0], *number)));
+            for (name, field) in &named.fields {
+                let parser = bit_of(field.parser);
+                if let Some(value) = add_to(&mut fields, numbered.number(name, parser), field) {
+                    counts.add(name, &text(&value), rows, parser, 0);
+                }
+            }
+            fields
+        })
+    }
+
+    /// Returns the field of a metadata key.
+    pub fn of_metadata(&mut self, labels: &Labels, key: &str) -> u32 {
+        self.numbered.number(&shown_metadata(labels, key), 0)
+    }
+
+    /// Counts `rows` with a value of a field of the current page.
+    pub fn add_value(&mut self, field: u32, value: &[u8], rows: u64) {
+        if is_container(field) {
+            self.line += 1;
+            let line = self.shapes.line_of(field, value);
+            return self.shapes.fields_in(field, &line, |inner, parser| {
+                self.counts.add(inner.name, &text(inner.value), rows, bit_of(parser), self.line);
+            });
+        }
+        let (name, parser) = &self.numbered.fields[field as usize];
+        self.counts.add(name, &text(value), rows, *parser, 0);
+    }
+}
+
+/// The fields of the current page. Shapes that share a column must agree in its number.
+#[derive(Debug, Default)]
+struct Numbered {
+    /// The name and the parser of each.
+    fields: Vec<(String, u32)>,
+    /// The last number of each name.
+    numbers: HashMap<String, u32, rapidhash::fast::RandomState>,
+}
+
+impl Numbered {
+    fn number(&mut self, name: &str, parser: u32) -> u32 {
+        if let Some(&number) = self.numbers.get(name).filter(|&&number| self.fields[number as usize].1 == parser) {
+            return number;
+        }
+        let number = self.fields.len() as u32;
+        self.fields.push((name.to_owned(), parser));
+        self.numbers.insert(name.to_owned(), number);
+        number
+    }
+}
+
+fn bit_of(parser: Option<FieldParser>) -> u32 {
+    1 << FieldParser::stage_of(parser)
+}
+
+/// Returns the distinct elements in the text of a label that has an array.
+fn elements(text: &str) -> Option<BTreeSet<String>> {
+    let elements: Vec<Value> = serde_json::from_str(text).ok()?;
+    Some(elements.iter().map(|element| element.as_str().map_or_else(|| element.to_string(), str::to_owned)).collect())
+}

@@ -1,0 +1,204 @@
+//! Finds one term of a plain search in the lines of a page.
+//!
+//! The shape of a line shows where most values of a field are. Its text is searched like a line filter's. Only the lines
+//! that neither decides are restored.
+
+use std::sync::Arc;
+
+use skald_model::{
+    FieldConditions, FieldPlaces, Findings, Hidden, Lacking, LineShape, LineTest, Searcher, Shown, TermConditions,
+};
+
+use super::{
+    hits::Hits,
+    open::{CodeColumns, OpenPage},
+    page_shape::{ColumnFacts, PageShape},
+    partition::Partition,
+    projection::Projection,
+    selection::Selection,
+};
+use crate::{
+    columns::{analysis::Searching, places::Hit},
+    error::Fault,
+};
+
+/// One term, and all that is known of it in a page.
+#[derive(Clone, Copy)]
+pub(crate) struct PageTerm<'a> {
+    pub(crate) number: usize,
+    pub(crate) conditions: &'a TermConditions,
+    pub(crate) lacking: Option<Lacking>,
+}
+
+/// The search for one term in one page.
+struct TermSearch<'s, 'a> {
+    page: &'s mut OpenPage<'a>,
+    term: PageTerm<'s>,
+    searcher: &'s mut dyn Searcher,
+    /// By row.
+    findings: &'s mut [Findings],
+    /// By row, whether only its whole line decides it.
+    is_undecided: Vec<bool>,
+}
+
+impl OpenPage<'_> {
+    /// Adds to the `findings` of the `open` rows, until each tells whether its row passes. Returns the number of lines
+    /// that it had to restore.
+    pub(crate) fn find_term(
+        &mut self,
+        term: PageTerm<'_>,
+        searcher: &mut dyn Searcher,
+        open: Selection,
+        findings: &mut [Findings],
+    ) -> Result<usize, Fault> {
+        self.locate_rows()?;
+        let is_undecided = vec![false; self.rows];
+        TermSearch { page: self, term, searcher, findings, is_undecided }.run(open)
+    }
+}
+
+impl TermSearch<'_, '_> {
+    fn run(mut self, mut open: Selection) -> Result<usize, Fault> {
+        let PageTerm { number, conditions, lacking } = self.term;
+        let mut without_field = None;
+        if let Some(field) = &conditions.field {
+            without_field = Some(self.find_field(field, &open)?);
+        }
+        if lacking.is_none() {
+            self.find_text(without_field.as_ref().unwrap_or(&open))?;
+        }
+        if !self.is_undecided.iter().fold(false, |any, &is_undecided| any | is_undecided) {
+            return Ok(0);
+        }
+        open.retain_rows(|row| self.is_undecided[row]);
+        let lines = self.page.lines(&open)?;
+        for (&row, line) in open.rows().iter().zip(lines.iter()).filter(|_| !self.page.is_dry_run()) {
+            let found = &mut self.findings[row as usize];
+            *found = if self.searcher.passes(number, line, *found) { Findings::VALUE } else { Findings::FIELD };
+        }
+        Ok(open.len())
+    }
+
+    /// Looks at the values of the field. Returns the rows in which nothing was found, and that the text must decide.
+    fn find_field(&mut self, conditions: &FieldConditions, open: &Selection) -> Result<Selection, Fault> {
+        let codes = self.page.codes_of(open);
+        let places = self.places(&codes);
+        self.in_slots(open, &codes, &places)?;
+        self.in_excerpts(open, &codes, &places)?;
+        for (hidden, condition) in [(Hidden::AfterKey, &conditions.after_key), (Hidden::Anywhere, &conditions.anywhere)]
+        {
+            if codes.iter().all(|&code| places[code].hidden != Some(hidden)) {
+                continue;
+            }
+            let mut rows = open.clone();
+            let hides = |row: usize| places[self.page.code(row as u32)].hidden == Some(hidden);
+            rows.retain_rows(|row| hides(row) && !self.findings[row].has(Findings::VALUE));
+            let hits = self.page.candidates(&rows, Searching::Field(self.term.number, hidden), condition)?;
+            for (index, &row) in rows.rows().iter().enumerate() {
+                // Text in a label passes unless the line has the field, whatever its value.
+                let is_in_label = self.findings[row as usize] == Findings::TEXT;
+                self.is_undecided[row as usize] |= hits.get(index) != Hit::No || is_in_label;
+            }
+        }
+        if self.term.lacking.is_some() {
+            return Ok(Selection::default());
+        }
+        let mut rest = open.clone();
+        rest.retain_rows(|row| match self.page.is_dry_run() {
+            true => !places[self.page.code(row as u32)].is_in_every_line,
+            false => self.findings[row] == Findings::NONE && !self.is_undecided[row],
+        });
+        Ok(rest)
+    }
+
+    /// Returns the places of the field by code. They are right for the ascending `codes`.
+    fn places(&mut self, codes: &[usize]) -> Arc<[FieldPlaces]> {
+        let number = self.term.number;
+        if let Some((_, known)) = self.page.analysis.fields.iter().find(|(term, _)| *term == number) {
+            return known.clone();
+        }
+        let (head, facts) = (&self.page.head, ColumnFacts::default());
+        let mut places = vec![self.searcher.places(number, None); head.shapes.len()];
+        for &code in codes {
+            let shape = PageShape::new(head, code, &facts);
+            places[code] = self.searcher.places(number, shape.as_ref().map(|shape| shape as &dyn LineShape));
+        }
+        let places: Arc<[FieldPlaces]> = places.into();
+        if self.page.is_dry_run() {
+            self.page.analysis.fields.push((number, places.clone()));
+        }
+        places
+    }
+
+    fn in_slots(&mut self, open: &Selection, codes: &[usize], places: &[FieldPlaces]) -> Result<(), Fault> {
+        let Self { page, term: PageTerm { number, .. }, searcher, findings, .. } = self;
+        let required = codes.iter().map(|&code| match places[code].shown {
+            Shown::Slot(slot) => CodeColumns { code, columns: vec![page.head.slot_columns[code][slot]] },
+            Shown::Nothing | Shown::Excerpt(_) => CodeColumns { code, columns: Vec::new() },
+        });
+        let required = required.collect();
+        for (column, cells) in page.cells(open, required)? {
+            let numbers = page.floats(column, &cells, open)?;
+            if let Some(found) = numbers.and_then(|numbers| searcher.in_numbers(*number, &numbers)) {
+                let mut found = found.into_iter();
+                cells.each(open, |index, _| found.next().map(|it| findings[open.rows()[index] as usize] |= it))?;
+                continue;
+            }
+            let mut test = |value: &[u8]| searcher.in_value(*number, value).to_bits();
+            let listed = page.head.listed(column).into_iter().flatten().map(&mut test).collect();
+            page.test_cells(column, &cells, open, listed, test, |row, bits| {
+                findings[row] |= Findings::from_bits(bits)
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Reads one excerpt for all rows that agree in its slots.
+    fn in_excerpts(&mut self, open: &Selection, codes: &[usize], places: &[FieldPlaces]) -> Result<(), Fault> {
+        let Self { page, term: PageTerm { number, .. }, searcher, findings, .. } = self;
+        let use_of = |code: usize| match &places[code].shown {
+            Shown::Excerpt(used) => Some(used),
+            Shown::Nothing | Shown::Slot(_) => None,
+        };
+        if codes.iter().all(|&code| use_of(code).is_none()) {
+            return Ok(());
+        }
+        let projection = Projection((0..places.len()).map(|code| use_of(code).cloned()).collect());
+        let mut rows = open.clone();
+        rows.retain_rows(|row| use_of(page.code(row as u32)).is_some());
+        let mut cut = page.cut_objects(&rows, &projection)?;
+        page.swap_columns(&mut cut);
+        let mut partition = Partition::of_runs([(rows.len(), 0)].into_iter());
+        page.split_by_compared(&rows, &projection, OpenPage::reads_whole_or_object, &mut partition)?;
+        let groups = partition.finish();
+        let excerpts = page.examples(&rows.gather(&groups.firsts), &projection)?;
+        page.swap_columns(&mut cut);
+        let found: Vec<Findings> = excerpts.iter().map(|excerpt| searcher.in_excerpt(*number, excerpt)).collect();
+        for (&row, &group) in rows.rows().iter().zip(&groups.of_rows) {
+            findings[row as usize] |= found[group as usize];
+        }
+        Ok(())
+    }
+
+    fn find_text(&mut self, rows: &Selection) -> Result<(), Fault> {
+        let PageTerm { number, conditions: TermConditions { has_text, may_have_text, .. }, .. } = self.term;
+        // As a negative test, a dry run keeps open all rows that it can decide.
+        let test = LineTest { condition: has_text.clone(), is_exact: true, is_negative: true };
+        let sure = self.page.hits_of_test(rows, Searching::Text(number), &test)?;
+        let doubtful = self.page.candidates(rows, Searching::EscapedText(number), may_have_text)?;
+        // Most pages have no doubts, and many have no hits.
+        if !matches!(sure, Hits::All(Hit::No)) {
+            for (index, &row) in rows.rows().iter().enumerate() {
+                self.findings[row as usize] |=
+                    if sure.get(index) == Hit::Yes { Findings::TEXT } else { Findings::NONE };
+            }
+        }
+        if sure.has(Hit::Maybe) || !matches!(doubtful, Hits::All(Hit::No)) {
+            for (index, &row) in rows.rows().iter().enumerate() {
+                let sure = sure.get(index);
+                self.is_undecided[row as usize] |= sure != Hit::Yes && sure.max(doubtful.get(index)) != Hit::No;
+            }
+        }
+        Ok(())
+    }
+}

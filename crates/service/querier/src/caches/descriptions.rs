@@ -1,0 +1,85 @@
+//! Cache of the decoded shapes of pages. Sections never change, so neither do these.
+
+use std::{fmt, sync::Arc};
+
+use quick_cache::sync::Cache;
+use skald_memory::{Shrinkable, UseMark};
+use skald_segment::{DescriptionCache, PageDescription};
+
+use super::{MEMORY_PART, SectionId};
+
+/// Memory limit. A page of regular lines takes a few kilobytes, and one of irregular JSON some hundreds.
+const BYTES_MAX: u64 = 96 << 20;
+/// Estimated number of pages, for sizing the cache.
+const COUNT_ESTIMATE: usize = 2048;
+
+type Key = (SectionId, u32);
+type Entry = (Arc<PageDescription>, Arc<UseMark>);
+
+#[derive(Clone)]
+struct ByMemory;
+
+impl quick_cache::Weighter<Key, Entry> for ByMemory {
+    fn weight(&self, _: &Key, (description, _): &Entry) -> u64 {
+        (size_of::<(Key, PageDescription)>() + description.heap_bytes()) as u64
+    }
+}
+
+pub(crate) struct Descriptions {
+    entries: Arc<Cache<Key, Entry, ByMemory>>,
+    bytes_max: u64,
+}
+
+/// The part of the cache for one section.
+struct OfSection {
+    entries: Arc<Cache<Key, Entry, ByMemory>>,
+    section: SectionId,
+}
+
+impl Descriptions {
+    /// Creates the cache of a process that may use `memory` bytes.
+    pub(crate) fn new(memory: u64) -> Self {
+        let bytes_max = BYTES_MAX.min(memory / MEMORY_PART);
+        Self { entries: Arc::new(Cache::with_weighter(COUNT_ESTIMATE, bytes_max, ByMemory)), bytes_max }
+    }
+
+    pub(crate) fn of(&self, section: SectionId) -> Arc<dyn DescriptionCache> {
+        Arc::new(OfSection { entries: self.entries.clone(), section })
+    }
+}
+
+impl DescriptionCache for OfSection {
+    fn get(&self, page: u32) -> Option<Arc<PageDescription>> {
+        let (description, mark) = self.entries.get(&(self.section, page))?;
+        mark.set();
+        Some(description)
+    }
+
+    fn insert(&self, page: u32, description: &Arc<PageDescription>) {
+        self.entries.insert((self.section, page), (description.clone(), Arc::default()));
+    }
+}
+
+impl fmt::Debug for OfSection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("OfSection").finish_non_exhaustive()
+    }
+}
+
+impl Shrinkable for Descriptions {
+    fn held_bytes(&self) -> u64 {
+        self.entries.weight()
+    }
+
+    fn resize(&self, divisor: u64) {
+        self.entries.set_capacity(self.bytes_max / divisor);
+    }
+
+    fn clear(&self) {
+        self.entries.clear();
+    }
+
+    fn evict_unused(&self) {
+        self.entries.retain(|_, (_, mark)| mark.take());
+    }
+}

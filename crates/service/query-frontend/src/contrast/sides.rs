@@ -1,0 +1,103 @@
+//! The counts of the selected lines and of their baseline, and the values that are worth reporting. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use skald_patterns::contrast::{self, Count, LONG_VALUE, Lines, ValueCounts, ValueLines};
+
+/// Limit on the text of the values that are counted again.
+const RECOUNTED_BYTES_MAX: usize = 1 << 20;
+
+/// The counts of one pass.
+pub(super) struct Sides {
+    pub(super) selected: ValueCounts,
+    /// `None` if the most frequent values are listed.
+    pub(super) others: Option<ValueCounts>,
+    /// Whether `others` includes the selected lines.
+    pub(super) overlap: bool,
+}
+
+/// The values that may be reported.
+#[derive(Default)]
+pub(super) struct Candidates {
+    /// Those whose counts are exact.
+    pub(super) exact: Vec<ValueLines>,
+    /// The fields and values that need a second pass.
+    pub(super) unsure: Vec<(String, String)>,
+    /// The fields that were compared, each with the [parsers](contrast::FieldCounts::parsers) that it needs.
+    pub(super) fields: BTreeMap<String, u32>,
+    /// The fields of which a value that could differ is left out.
+    pub(super) skipped: BTreeSet<String>,
+    /// True if a field that could differ is not even known by its name.
+    pub(super) lacks_fields: bool,
+    /// The number of values that were looked at.
+    pub(super) compared: u64,
+}
+
+impl Sides {
+    pub(super) fn totals(&self) -> Lines {
+        self.lines(self.selected.lines, self.others.as_ref().map_or(0, |others| others.lines))
+    }
+
+    fn lines(&self, selected: u64, others: u64) -> Lines {
+        // Lines may arrive between the counts.
+        Lines { selected, baseline: if self.overlap { others.saturating_sub(selected) } else { others } }
+    }
+
+    /// Returns the lines of a value, if as many as possible are selected, and if as few as possible are.
+    pub(super) fn bounds(&self, field: &str, value: &str) -> [Lines; 2] {
+        let selected = self.selected.get(field, value);
+        let others = self.others.as_ref().map_or(Count::default(), |others| others.get(field, value));
+        [self.lines(selected.most(), others.lines), self.lines(selected.lines, others.most())]
+    }
+
+    /// Returns the values that may differ, or the `limit` most frequent ones. `tested` labels select the lines.
+    pub(super) fn candidates(&self, tested: &[String], limit: usize) -> Candidates {
+        let (totals, all) = (self.totals(), || [&self.selected].into_iter().chain(&self.others));
+        let mut found =
+            Candidates { compared: all().map(|counts| counts.seen_values).max().unwrap_or(0), ..Default::default() };
+        let mut values = BTreeSet::new();
+        for (counts, total) in all().zip([totals.selected, totals.baseline]) {
+            let may_hide = self.others.is_some() && contrast::may_differ(counts.unlisted_max, total);
+            found.lacks_fields |= may_hide;
+            for (name, field) in counts.fields().filter(|(name, _)| contrast::is_telling(name, tested)) {
+                *found.fields.entry(name.to_owned()).or_default() |= field.parsers;
+                let listed: u64 = field.values.values().map(|count| count.lines).sum();
+                if may_hide && contrast::may_differ(field.present.most().saturating_sub(listed), total) {
+                    found.skipped.insert(name.to_owned());
+                }
+                let is_frequent = |count: &Count| self.others.is_none() || contrast::may_differ(count.most(), total);
+                let frequent = field.values.iter().filter(|(_, count)| is_frequent(count)).map(|(value, _)| &**value);
+                values.extend(frequent.chain([""]).map(|value| (name, value)));
+            }
+        }
+        let most = |(field, value): (&str, &str)| ValueLines {
+            field: field.to_owned(),
+            value: value.to_owned(),
+            lines: self.bounds(field, value)[0],
+        };
+        let may_differ = |(field, value): &(&str, &str)| {
+            self.bounds(field, value).into_iter().any(|lines| contrast::differs(lines, totals, found.compared))
+        };
+        let values: Vec<ValueLines> = match self.others {
+            Some(_) => values.into_iter().filter(may_differ).map(most).collect(),
+            // Some may repeat others, or turn out to be rarer.
+            None => {
+                contrast::frequent(values.into_iter().map(most).collect(), totals).into_iter().take(4 * limit).collect()
+            }
+        };
+        let mut room = RECOUNTED_BYTES_MAX;
+        for ValueLines { field, value, lines } in values {
+            let is_exact = lines == self.bounds(&field, &value)[1];
+            match room.checked_sub(field.len() + value.len()) {
+                _ if value == LONG_VALUE => _ = found.skipped.insert(field),
+                _ if is_exact => found.exact.push(ValueLines { field, value, lines }),
+                Some(left) => {
+                    room = left;
+                    found.unsure.push((field, value));
+                }
+                None => _ = found.skipped.insert(field),
+            }
+        }
+        found
+    }
+}
