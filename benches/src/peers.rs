@@ -10,6 +10,7 @@ mod derive;
 mod dropped;
 mod folder;
 mod meter;
+mod page;
 mod peer;
 mod querying;
 mod report;
@@ -23,7 +24,7 @@ use clap::{Args, value_parser};
 use skald_bench_corpus::{Pods, Sources};
 
 use self::{
-    address::Address,
+    address::{Address, Product},
     dropped::Dropped,
     folder::{Folder, Log},
     peer::Peer,
@@ -161,7 +162,14 @@ pub(crate) async fn logs(logs: LogsOptions) -> Result<()> {
     let mut run = Run::begin(&logs.options, Corpus::Folder(&folder), plan, &queries).await?;
     run.store(&logs.options).await?;
     let dropped = Dropped::count(&run.peers, &folder, &run.range()).await?;
-    run.query(&logs.options, &dropped).await
+    run.query(&logs.options, &dropped).await?;
+    if let Some(skald) = run.peers.first().filter(|peer| peer.address.product == Product::Skald)
+        && logs.queries.is_none()
+    {
+        let actions = derive::actions(&folder.logs);
+        print!("\n{}", page::measure(skald, &actions, &run.range(), logs.options.repetition()).await?);
+    }
+    Ok(())
 }
 
 /// Six hours from noon of the day before yesterday. The layout of more recent data depends on the time of the run.
@@ -174,6 +182,10 @@ fn plan(start: i64, span: i64, bodies: u64) -> Plan {
 }
 
 impl Options {
+    fn repetition(&self) -> Repetition {
+        Repetition { rounds: self.rounds, sample: Duration::from_millis(self.sample_ms) }
+    }
+
     fn names(&self) -> Vec<&str> {
         self.servers.iter().map(|server| server.name.as_str()).collect()
     }
@@ -227,8 +239,7 @@ impl<'a> Run<'a> {
         let range = self.range();
         // This also warms the caches.
         let differences = querying::compare(&self.peers, &self.queries, &range).await?;
-        let repetition = Repetition { rounds: options.rounds, sample: Duration::from_millis(options.sample_ms) };
-        let costs = querying::measure(&self.peers, &self.queries, &range, repetition).await?;
+        let costs = querying::measure(&self.peers, &self.queries, &range, options.repetition()).await?;
         println!("{}", report::queries(&options.names(), &costs, options.each_query));
         if self.peers.len() == 1 {
             return Ok(());

@@ -4,6 +4,7 @@
 //! the same meaning in every line, and LogsQL then gets its cheapest form: whole words, in the fields that hold them.
 
 mod fields;
+mod page;
 mod record;
 mod scope;
 mod text;
@@ -11,6 +12,7 @@ mod words;
 
 use std::fmt::Write;
 
+pub(super) use self::page::{Action, Request};
 use self::{
     fields::Format,
     scope::{Draft, Scope},
@@ -36,6 +38,18 @@ pub(super) fn queries(logs: &[Log]) -> String {
         append(&mut file, &kind.name, [searches, of_services(kind)].concat());
     }
     file
+}
+
+/// Returns what the search page would send for all `logs`, and for each kind.
+pub(super) fn actions(logs: &[Log]) -> Vec<Action> {
+    let all = Scope::all(logs);
+    let mut actions = page::of_all(&all);
+    for kind in all.split(KIND, |names| &names.kind).iter().take(KINDS_MAX) {
+        let mut services = kind.split(SERVICE, |names| &names.service);
+        services.truncate(SERVICES_MAX);
+        actions.extend(page::of_kind(kind, &services));
+    }
+    actions
 }
 
 fn overview(all: &Scope<'_>) -> Vec<Draft> {
@@ -108,6 +122,13 @@ mod tests {
             assert!(titles.iter().any(|title| title.starts_with(start)), "{start} in {titles:#?}");
         }
         assert!(!titles.iter().any(|title| title.starts_with("t: `json`") || title.starts_with("j: `logfmt`")));
+
+        let actions: Vec<String> = actions(&logs).into_iter().map(|action| action.title).collect();
+        for start in
+            ["all logs: chart of a Korean", "t: chart of a word", "j: chart of `", "l: patterns", "t: contrast"]
+        {
+            assert!(actions.iter().any(|title| title.starts_with(start)), "{start} in {actions:#?}");
+        }
     }
 
     #[test]

@@ -111,6 +111,11 @@ impl Peer {
         self.call(Method::GET, &path).await
     }
 
+    /// Sends a request to a path below Loki's API.
+    pub(super) async fn get(&self, request: &str) -> Result<Bytes> {
+        self.call(Method::GET, &format!("/loki/api/v1/{request}")).await
+    }
+
     /// Waits until the gauge `series` is zero, or absent.
     async fn await_zero(&self, series: &str) -> Result<()> {
         let deadline = Instant::now() + TIMEOUT;

@@ -78,18 +78,23 @@ pub(super) async fn measure(
     for round in 1..=repetition.rounds {
         eprintln!("querying, round {round} of {}", repetition.rounds);
         for (query, cost) in queries.iter().zip(&mut costs) {
-            let sampled = sample(peers, query, range, repetition.sample, round as usize).await;
+            let run = async |peer: &Peer| {
+                for text in &query.texts {
+                    peer.query(text, &query.form, range).await?;
+                }
+                Ok(())
+            };
+            let sampled = sample(peers, run, repetition.sample, round as usize).await;
             cost.rounds.push(sampled.with_context(|| query.title.clone())?);
         }
     }
     Ok(costs)
 }
 
-/// Runs `query` on the servers in turn until each has used `enough`. Returns their mean CPU-milliseconds.
-async fn sample(
+/// Calls `run` with the servers in turn until each has used `enough`. Returns their mean CPU-milliseconds.
+pub(super) async fn sample(
     peers: &[Peer],
-    query: &Query,
-    range: &Range<i64>,
+    run: impl AsyncFn(&Peer) -> Result<()>,
     enough: Duration,
     first_turn: usize,
 ) -> Result<Vec<f64>> {
@@ -101,9 +106,7 @@ async fn sample(
                 continue;
             }
             let meter = peer.meter()?;
-            for text in &query.texts {
-                peer.query(text, &query.form, range).await?;
-            }
+            run(peer).await?;
             tokio::time::sleep(CLOCK_DELAY).await;
             seconds[index] += meter.cpu_seconds()?;
             runs[index] += 1;

@@ -86,6 +86,20 @@ pub(super) fn queries(service: &Scope<'_>, format: Format) -> Vec<Draft> {
     drafts
 }
 
+/// Returns a plain search for the most frequent value of a common field, and the equal stages.
+pub(super) fn common_value(service: &Scope<'_>, format: Format) -> Option<(String, String)> {
+    let census = Census::of(service.lines(), format);
+    let is_plain = |value: &String| value.chars().all(char::is_alphanumeric);
+    let fits = |field: &Field| (2..=FEW_VALUES_MAX).contains(&field.values.len()) && field.values.keys().all(is_plain);
+    let usable = census.usable(service.line_count(), format).into_iter();
+    // A search for a level also reads `detected_level`.
+    let fitting = usable.filter(|(label, field)| fits(field) && *label != "level");
+    let (label, field) = fitting.max_by_key(|(_, field)| (field.lines, field.values.len()))?;
+    let (value, _) = field.values.iter().max_by_key(|&(value, lines)| (lines, value))?;
+    let parsing = Parsing { format, label, key: quoted(&field.key), is_everywhere: true };
+    Some((format!("{label}:={value}"), parsing.equal(value).0))
+}
+
 /// The parts of queries that read one field.
 struct Parsing<'a> {
     format: Format,

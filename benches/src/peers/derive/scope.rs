@@ -61,7 +61,7 @@ impl<'a> Scope<'a> {
     }
 
     /// Returns the selector with the `stages` of LogQL, and with the `filters` and pipes of LogsQL.
-    fn selected(&self, stages: &str, filters: &str) -> (String, String) {
+    pub(super) fn selected(&self, stages: &str, filters: &str) -> (String, String) {
         let (logql, logsql) = if self.matchers.is_empty() {
             (format!(r#"{{{KIND}=~".+"}}"#), if filters.is_empty() { "*" } else { "" }.to_owned())
         } else {

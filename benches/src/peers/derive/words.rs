@@ -47,6 +47,14 @@ pub(super) fn absent(scope: &Scope<'_>) -> Vec<Draft> {
     ABSENT.map(search).into()
 }
 
+/// Returns a word of some lines that is in no label, where a plain search would also find it.
+pub(super) fn unlabelled_word(scope: &Scope<'_>) -> Option<String> {
+    let labels: String = scope.logs.iter().map(|log| format!("{:?} short", log.names).to_lowercase()).collect();
+    let vocabulary = Vocabulary::of(&scope.sample());
+    let mut searches = vocabulary.searches(scope, |word| word.is_ascii() && is_word(word), ANY_CASE_SHARE, Case::Any);
+    searches.find(|search| !labels.contains(&search.word.to_lowercase())).map(|search| search.word)
+}
+
 pub(super) fn queries(scope: &Scope<'_>) -> Vec<Draft> {
     let vocabulary = Vocabulary::of(&scope.sample());
     let contains = |search: &Search| format!("|= {}", quoted(&search.word));
