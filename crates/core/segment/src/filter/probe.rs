@@ -98,11 +98,20 @@ impl FilterPlan {
             ids: Vec::new(),
             values: Vec::new(),
         };
-        plan.values = plan.stripes(Table::Values);
-        plan.words = plan.stripes(Table::Words);
-        plan.ids = plan.stripes(Table::Ids);
         let page_bytes: u64 = pages.iter().map(PageRead::bytes).sum();
-        (plan.bytes() * GAIN_FACTOR_MIN <= page_bytes).then_some(plan)
+        // With the stripes of all pages, the parts of a query request the same bytes, and only one of them has to fetch.
+        // But small tables spread a key over many stripes, so a few candidates may be worth only their own.
+        let all: Vec<u32> = (0..plan.directory.pages.len() as u32).collect();
+        for considered in [all, plan.pages.clone()] {
+            plan.ranges.clear();
+            plan.values = plan.stripes(Table::Values, &considered);
+            plan.words = plan.stripes(Table::Words, &considered);
+            plan.ids = plan.stripes(Table::Ids, &considered);
+            if plan.bytes() * GAIN_FACTOR_MIN <= page_bytes {
+                return Some(plan);
+            }
+        }
+        None
     }
 
     /// Returns the number of bytes to fetch.
@@ -128,13 +137,11 @@ impl FilterPlan {
         FilterResult { passes, faults }
     }
 
-    /// Returns the stripes of `table` that contain the test's keys for any page, and adds their ranges to the plan.
-    fn stripes(&mut self, table: Table) -> Vec<PlannedStripe> {
+    /// Returns the stripes of `table` that contain the test's keys for any of `pages`, and adds their ranges to the plan.
+    fn stripes(&mut self, table: Table, pages: &[u32]) -> Vec<PlannedStripe> {
         let stripes = self.directory.table(table);
         let mut needed = vec![false; stripes.crcs.len()];
-        // Consider all pages, not only the candidates. The parts of a query then request the same bytes, and only one
-        // of them has to fetch.
-        for page in &self.directory.pages {
+        for page in pages.iter().filter_map(|&page| self.directory.pages.get(page as usize)) {
             let size = table.of(page);
             if size.groups == 0 {
                 continue;

@@ -138,6 +138,21 @@ fn subsets_of_pages_fetch_the_same_ranges() {
     }
 }
 
+#[test]
+fn a_few_pages_are_looked_up_although_the_tables_of_others_are_spread_over_all_stripes() {
+    // The first stream has large tables. Those of the second have ever more keys, from next to none on.
+    let line = |n: u64| if n < 100_000 || n % 1000 < (n - 100_000) / 300 { id(n) } else { "-".repeat(32) };
+    let rows: Vec<Row> =
+        (0..160_000).map(|n| row(if n < 100_000 { "a" } else { "b" }, n as i64, 0, &line(n))).collect();
+    let options = WriterOptions { page_bytes: 32_000, text_filters: TextFilters::Full, ..WriterOptions::default() };
+    let object = write(&[to_rows(&rows)], options.in_format(skald_model::SegmentFormat::V2));
+    let index = index(&object, &directory(&object).sections[0]);
+    let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
+    let bytes = |pages: &[PageRead]| FilterPlan::new(&index, &literal("471108"), pages).map(|plan| plan.bytes());
+    let (of_few, of_all) = (bytes(&pages[..3]), bytes(&pages));
+    assert!(of_few.is_some() && of_few < of_all, "{of_few:?} {of_all:?}");
+}
+
 in_both_formats!(filters_of_block_130_are_read);
 /// Block 130 has a superset of the word keys of block 131, so the same lookups work in both.
 fn filters_of_block_130_are_read() {
