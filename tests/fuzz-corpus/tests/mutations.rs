@@ -120,6 +120,11 @@ fn window_filters() {
 }
 
 #[test]
+fn fields_of_lines() {
+    run("line_fields", 200, mutate);
+}
+
+#[test]
 fn stored_records() {
     run("stored_record", 300, mutate);
 }

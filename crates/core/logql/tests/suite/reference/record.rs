@@ -69,7 +69,8 @@ impl Record {
 
     /// Returns the name under which a parser stores a label.
     pub(super) fn parser_name(&self, name: &str) -> String {
-        if self.stored.contains_key(name) || self.metadata.contains_key(name) {
+        let is_reserved = matches!(name, "__error__" | "__error_details__");
+        if is_reserved || self.stored.contains_key(name) || self.metadata.contains_key(name) {
             format!("{name}_extracted")
         } else {
             name.to_owned()
