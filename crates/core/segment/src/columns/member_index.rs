@@ -43,7 +43,7 @@ pub(super) struct Member {
     pub(super) inner: u32,
 }
 
-/// How much of a member a query sees.
+/// The part of a member that a query sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Seen {
     Nothing,
@@ -77,7 +77,7 @@ impl MemberIndex {
         &self.paths[path as usize].key
     }
 
-    /// Returns by path how much of its members is `visible`.
+    /// Returns by path the part of its members that is `visible`.
     pub(super) fn seen(&self, visible: &VisibleMembers) -> Vec<Seen> {
         let mut seen = Vec::with_capacity(self.paths.len());
         // The letters and digits of each path that is seen in part. They are all that a label is sure to keep of it.
