@@ -95,6 +95,16 @@ impl SectionEntry {
         (self.tmin, self.tmax.next())
     }
 
+    /// The memory that a merge needs for its index, in streams. With very many metadata keys, the streams are the lesser part.
+    pub fn index_weight(&self) -> u64 {
+        /// Stored bytes of keys and chunks that take as much memory as a stream.
+        const BYTES_PER_STREAM: u64 = 64;
+        /// An ordinary index is less than this fraction of its section, and the limits on stored bytes bound it.
+        const ORDINARY_PART: u64 = 16;
+        let index_bytes = self.index.end.saturating_sub(self.index.start);
+        self.streams.max(index_bytes.saturating_sub(self.stored_bytes / ORDINARY_PART) / BYTES_PER_STREAM)
+    }
+
     /// Returns whether the section may have rows in `from..to`. A `to` of [`Timestamp::MAX`] is unbounded.
     pub fn overlaps(&self, from: Timestamp, to: Timestamp) -> bool {
         self.tmax >= from && is_before(self.tmin.0, to)

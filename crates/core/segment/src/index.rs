@@ -16,7 +16,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use skald_model::SegmentFormat;
+use skald_model::{RowSums, SegmentFormat};
 
 use crate::{
     adopt,
@@ -48,6 +48,7 @@ const VALUE_FILTERS: u64 = 132;
 const SKETCHES: u64 = 133;
 const SETTINGS: u64 = 134;
 const VERBATIM: u64 = 140;
+const ROW_SUMS: u64 = 150;
 /// Same layout as `FILTERS`, with additional word keys that are never looked up.
 const FILTERS_WITH_MORE_KEYS: u64 = 130;
 
@@ -75,6 +76,7 @@ pub struct SectionIndex {
     histogram: Option<Arc<LazyHistogram>>,
     settings: Option<Bytes>,
     is_verbatim: bool,
+    row_sums: Option<Arc<RowSums>>,
     index_offset: u64,
     damage: Vec<SegmentError>,
 }
@@ -136,6 +138,7 @@ impl SectionIndex {
         let mut sketches = None;
         let mut settings = None;
         let mut is_verbatim = false;
+        let mut row_sums = None;
         for block in blocks {
             match block.tag {
                 // Only some queries need it, so it is decoded on first use.
@@ -158,6 +161,12 @@ impl SectionIndex {
                     Ok(content) => is_verbatim = content[..] == [1],
                     Err(fault) => damage.push(fail(entry, fault, "mark of verbatim lines")),
                 },
+                ROW_SUMS => {
+                    match block.content().and_then(|it| RowSums::decode(&it).ok_or(Fault::Malformed("slots"))) {
+                        Ok(sums) => row_sums = Some(Arc::new(sums)),
+                        Err(fault) => damage.push(fail(entry, fault, "sums of rows")),
+                    }
+                }
                 STREAMS => {
                     let table = decode_streams(&content(entry, &block)?);
                     streams = Some(table.map_err(|fault| fail(entry, fault, "streams table"))?);
@@ -218,6 +227,7 @@ impl SectionIndex {
             histogram,
             settings,
             is_verbatim,
+            row_sums,
             index_offset: entry.index.start,
             damage,
         };
@@ -304,6 +314,11 @@ impl SectionIndex {
         self.is_verbatim
     }
 
+    /// The sums of its rows. Sections of format 1 and of release 1.0.0 have none.
+    pub fn row_sums(&self) -> Option<&Arc<RowSums>> {
+        self.row_sums.as_ref()
+    }
+
     /// Errors in optional parts of the index. The index is usable, but these parts are missing.
     pub fn damage(&self) -> &[SegmentError] {
         &self.damage
@@ -339,6 +354,7 @@ impl SectionIndex {
             + self.sketches.as_ref().map_or(0, |sketches| size_of_val(&*sketches.batches))
             + fields
             + histogram
+            + self.row_sums.as_ref().map_or(0, |sums| sums.heap_bytes())
             + self.keys.iter().map(|k| k.len() + 36).sum::<usize>()
     }
 

@@ -66,6 +66,8 @@ const FORMAT_ROWS_MIN: usize = 32;
 const METADATA_KEYS_RATIO: usize = 4;
 
 /// Writes one object to `W`. For each section, begin it and push its rows in order, then finish the object.
+///
+/// Rows with very many metadata keys become several sections of the same run.
 #[derive(Debug)]
 pub struct ObjectWriter<W> {
     out: W,
@@ -132,7 +134,7 @@ impl<W: Write> ObjectWriter<W> {
         self.end_section()?;
         self.page_size = PageSize::new(self.options.page_bytes);
         self.open = Some(OpenSection::new(key, level, run_id, sources, self.position));
-        self.begin_groups(if level == Level::FLUSHED { Policy::Width } else { Policy::Column });
+        self.begin_groups();
         Ok(())
     }
 
@@ -144,7 +146,7 @@ impl<W: Write> ObjectWriter<W> {
     pub fn begin_draft(&mut self, key: SectionKey, run_id: u128, sources: CommitVector) -> Result<(), WriteError> {
         self.begin_section(key, Level::FLUSHED, run_id, sources)?;
         self.open.as_mut().expect("the section has just begun").is_draft = true;
-        self.begin_groups(Policy::Page);
+        self.begin_groups();
         Ok(())
     }
 
@@ -232,6 +234,11 @@ impl<W: Write> ObjectWriter<W> {
         self.object_bytes() >= pack_bytes || self.chunks >= PACK_CHUNKS
     }
 
+    /// Returns the number of sections that have ended.
+    pub fn section_count(&self) -> usize {
+        self.ended.len()
+    }
+
     /// Returns the number of rows dropped as duplicates of their predecessor.
     pub fn duplicates(&self) -> u64 {
         self.duplicates
@@ -247,7 +254,10 @@ impl<W: Write> ObjectWriter<W> {
                 let section = self.open.as_ref().expect("rows belong to a section");
                 let continues = section.streams.last().is_some_and(|s| s.rows > 0);
                 self.write_page(continues.then_some(rows.timestamps[at]))?;
-                if self.group_is_full() {
+                if let Some(section) = self.open.as_mut().filter(|section| section.has_too_many_keys()) {
+                    let next = section.split_off(labels, rows.timestamps[at]);
+                    self.continue_in(next)?;
+                } else if self.group_is_full() {
                     self.end_group()?;
                 }
             }
@@ -271,13 +281,29 @@ impl<W: Write> ObjectWriter<W> {
                 }
                 cells.add(rows, at..at + len);
             }
+            if self.options.format == SegmentFormat::V2 {
+                section.row_sums.add(labels, rows, at..at + len);
+            }
             section.count(rows, at..at + len);
             at += len;
         }
         Ok(())
     }
 
-    fn begin_groups(&mut self, policy: Policy) {
+    fn continue_in(&mut self, mut next: OpenSection) -> Result<(), WriteError> {
+        self.end_section()?;
+        next.data_start = self.position;
+        self.open = Some(next);
+        self.begin_groups();
+        Ok(())
+    }
+
+    fn begin_groups(&mut self) {
+        let policy = match &self.open {
+            Some(section) if section.is_draft => Policy::Page,
+            Some(section) if section.level == Level::FLUSHED => Policy::Width,
+            _ => Policy::Column,
+        };
         let has_groups = self.options.format == SegmentFormat::V2;
         self.groups = has_groups.then(|| GroupWriter::new(policy, self.options.page_bytes));
     }

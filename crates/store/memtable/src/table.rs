@@ -9,8 +9,8 @@ use std::{
 };
 
 use hashbrown::HashMap;
-use parking_lot::RwLock;
-use skald_model::{Labels, StreamBatch, TenantId, Timestamp};
+use parking_lot::{Mutex, RwLock};
+use skald_model::{Labels, RowSums, StreamBatch, TenantId, Timestamp};
 use smallvec::{SmallVec, smallvec};
 
 /// The batches of all tenants' streams. Shared through an `Arc`, with one inserting thread and any number of readers.
@@ -34,6 +34,8 @@ pub(crate) struct Tenant {
     bytes: AtomicU64,
     min: AtomicI64,
     max: AtomicI64,
+    /// The sums of the batches before an offset.
+    summed: Mutex<(RowSums, u64)>,
 }
 
 impl Default for Tenant {
@@ -43,6 +45,7 @@ impl Default for Tenant {
             bytes: AtomicU64::new(0),
             min: AtomicI64::new(i64::MAX),
             max: AtomicI64::new(i64::MIN),
+            summed: Mutex::default(),
         }
     }
 }
@@ -210,6 +213,20 @@ impl Memtable {
         let table = self.tenant(tenant)?;
         let (min, max) = (table.min.load(Relaxed), table.max.load(Relaxed));
         (min <= max).then_some((Timestamp(min), Timestamp(max)))
+    }
+
+    /// Returns the sums of a tenant's rows. CPU-bound: it decodes the batches since the last call, so pushes pay nothing.
+    pub fn row_sums(&self, tenant: &str) -> RowSums {
+        let Some(table) = self.tenant(tenant) else { return RowSums::default() };
+        let (sums, offset) = &mut *table.summed.lock();
+        let new = *offset..self.tenant_size(tenant).bytes;
+        *offset = new.end;
+        if !new.is_empty() {
+            for stream in self.select_at(tenant, new, &|_| true, Timestamp::MIN, Timestamp::MAX) {
+                stream.batches.iter().for_each(|batch| sums.add(&stream.labels, &batch.rows(), 0..batch.len()));
+            }
+        }
+        sums.clone()
     }
 
     /// Notes that the table has rows that their other replicas neither serve nor flush.

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use skald_model::SegmentFormat;
+use skald_model::{RowSums, SegmentFormat};
 
 use super::{
-    FIELDS, FILTERS, HISTOGRAM, PAGES, SETTINGS, SKETCHES, STREAMS, VALUE_FILTERS, VERBATIM, format1_pages,
+    FIELDS, FILTERS, HISTOGRAM, PAGES, ROW_SUMS, SETTINGS, SKETCHES, STREAMS, VALUE_FILTERS, VERBATIM, format1_pages,
     format1_streams::encode_streams, streams, tables,
 };
 use crate::{
@@ -32,6 +32,7 @@ pub(crate) struct Tables<'a> {
     pub(crate) histogram: Option<&'a [u8]>,
     pub(crate) settings: Option<[u8; 2]>,
     pub(crate) is_verbatim: bool,
+    pub(crate) row_sums: RowSums,
     /// The shapes of lines, and the heads of the columnar pages.
     pub(crate) fields: (&'a SectionShapes, &'a [Vec<u8>]),
 }
@@ -72,8 +73,9 @@ pub(crate) fn encode_index(
     if tables.is_verbatim {
         blocks.push((VERBATIM, vec![1]));
     }
-    // The parts that are loaded by need come last, so that the rest is one range.
     if tables.format == SegmentFormat::V2 {
+        blocks.push((ROW_SUMS, tables.row_sums.encode()));
+        // The parts that are loaded by need come last, so that the rest is one range.
         blocks.extend(streams::encode(tables.streams));
     }
     blocks::encode(&blocks, codec, compressor)

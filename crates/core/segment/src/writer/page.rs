@@ -98,7 +98,7 @@ impl<W: Write> ObjectWriter<W> {
         for (name, values) in page.metadata.columns() {
             scratch.clear();
             let encoded = chunk_encoding::put_values(scratch, values, format);
-            let number = section.key_number(name);
+            let number = section.add_chunk_of(name);
             if let Some(keys) = filters.as_deref_mut().and_then(FilterWriter::value_keys) {
                 keys.add((number, name), values, encoded, scratch);
             }

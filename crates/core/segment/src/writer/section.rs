@@ -3,7 +3,7 @@
 use std::{cmp::Ordering, ops::Range, sync::Arc};
 
 use hashbrown::HashMap;
-use skald_model::{CommitVector, Labels, LineColumn, Rows, Timestamp};
+use skald_model::{CommitVector, Labels, LineColumn, RowSums, Rows, Timestamp};
 
 use crate::{
     append::RowsAppender,
@@ -18,6 +18,11 @@ use crate::{
 
 /// Bytes of a stream in the index beside its labels: their codes, and its rows, times and size.
 const STREAM_RECORD_BYTES: u64 = 40;
+
+/// Metadata keys, and chunks of them, at which a section ends. Writers and readers hold some hundred bytes for each, and
+/// lines whose keys are identifiers have millions.
+const KEYS_MAX: usize = 16 << 10;
+const METADATA_CHUNKS_MAX: usize = 128 << 10;
 
 /// The streams, pages and keys of the section being written.
 #[derive(Debug)]
@@ -41,6 +46,9 @@ pub(super) struct OpenSection {
     /// The head of each columnar page, for the index.
     pub(super) heads: Vec<Vec<u8>>,
     pub(super) sketches: SketchWriter,
+    pub(super) row_sums: RowSums,
+    /// Number of chunks of metadata.
+    metadata_chunks: usize,
     key_numbers: HashMap<Arc<str>, u32, BuildSliceHasher>,
     /// The stream of the first row in the page buffer.
     pub(super) first_stream: u32,
@@ -68,6 +76,8 @@ impl OpenSection {
             shapes: SectionShapes::default(),
             heads: Vec::new(),
             sketches: SketchWriter::default(),
+            row_sums: RowSums::default(),
+            metadata_chunks: 0,
             key_numbers: HashMap::default(),
             first_stream: 0,
             last: (i64::MIN, 0),
@@ -75,8 +85,23 @@ impl OpenSection {
         }
     }
 
-    /// Returns the number of the metadata key `name`, assigning one if it is new.
-    pub(super) fn key_number(&mut self, name: &Arc<str>) -> u32 {
+    pub(super) fn has_too_many_keys(&self) -> bool {
+        self.keys.len() >= KEYS_MAX || self.metadata_chunks >= METADATA_CHUNKS_MAX
+    }
+
+    /// Returns an empty section for the further rows, of which the first is in the stream `labels` at `timestamp`. Its
+    /// `data_start` is not known yet.
+    pub(super) fn split_off(&mut self, labels: &Labels, timestamp: i64) -> Self {
+        self.streams.pop_if(|stream| stream.rows == 0);
+        let empty = Self::new(self.key.clone(), self.level, self.run_id, self.sources.clone(), 0);
+        let mut next = Self { is_draft: self.is_draft, last: self.last, before_page: self.before_page, ..empty };
+        next.begin_stream(labels, timestamp);
+        next
+    }
+
+    /// Counts a chunk of the metadata key `name`. Returns the number of that key, assigning one if it is new.
+    pub(super) fn add_chunk_of(&mut self, name: &Arc<str>) -> u32 {
+        self.metadata_chunks += 1;
         if let Some(number) = self.key_numbers.get(name) {
             return *number;
         }

@@ -41,6 +41,7 @@ impl<W: Write> ObjectWriter<W> {
             shapes,
             heads,
             sketches,
+            row_sums,
             ..
         } = section;
         // Sketches and the filter of values are listed as chunks of the last page, so that a reader that does not know
@@ -83,6 +84,7 @@ impl<W: Write> ObjectWriter<W> {
             histogram: histogram.as_deref(),
             settings,
             is_verbatim: is_verbatim && filters.is_some(),
+            row_sums: row_sums.sized_for(streams.iter().map(|stream| stream.rows).sum()),
             fields: (&shapes, &heads),
         };
         let region = index::encode_index(&tables, self.options.codec, &mut self.compressor)?;

@@ -26,7 +26,7 @@ pub(super) struct DaySize {
 
 impl DaySize {
     pub(super) fn with(self, section: &SectionEntry) -> Self {
-        Self { bytes: self.bytes + section.stored_bytes, streams: self.streams.saturating_add(section.streams) }
+        Self { bytes: self.bytes + section.stored_bytes, streams: self.streams.saturating_add(section.index_weight()) }
     }
 }
 

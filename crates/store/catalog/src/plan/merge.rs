@@ -161,7 +161,7 @@ impl Planner<'_> {
             let run = runs.entry(id).or_insert(Run { id, from, bytes: 0, streams: 0, sections: Vec::new() });
             run.from = run.from.min(from);
             run.bytes += entry.section.stored_bytes;
-            run.streams = run.streams.saturating_add(entry.section.streams);
+            run.streams = run.streams.saturating_add(entry.section.index_weight());
             run.sections.push(entry);
         }
         let mut runs: Vec<Run<'_>> = runs.into_values().collect();
@@ -290,7 +290,7 @@ impl Planner<'_> {
         let outweighs = others.saturating_mul(self.policy.late_factor) < largest.bytes;
         let is_large = largest.bytes >= self.policy.open_run_bytes_max;
         let sections = pieces.iter().flat_map(|piece| &piece.sections);
-        let streams = sections.fold(0u64, |sum, entry| sum.saturating_add(entry.section.streams));
+        let streams = sections.fold(0u64, |sum, entry| sum.saturating_add(entry.section.index_weight()));
         let fits = others + largest.bytes <= self.policy.job_bytes_max && streams <= self.policy.group_streams_max;
         (outweighs && is_large) || !fits
     }

@@ -31,7 +31,8 @@ pub struct MergePolicy {
     pub job_bytes_max: u64,
     /// Limit on the sections of one job.
     pub job_sections_max: usize,
-    /// Limit on the sum of the streams of the sections that are merged into one run. A merge holds them all in memory.
+    /// Limit on the sum of the [index weights](skald_segment::SectionEntry::index_weight) of the sections that are merged
+    /// into one run. A merge holds them all in memory.
     pub group_streams_max: u64,
 }
 

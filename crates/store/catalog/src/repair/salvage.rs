@@ -42,13 +42,11 @@ impl Remains {
             let section = &entry.section;
             writer.begin_section(section.key.clone(), section.level, section.run_id, section.sources.clone())?;
             let unreadable = self.read(section, |rows| Ok(writer.push(rows)?))?;
-            if unreadable.as_ref().is_none_or(|extent| extent.rows != Some(section.rows)) {
-                written.push(entry);
-            }
+            writer.end_section()?;
+            written.resize(writer.section_count(), entry);
             lost.extend(unreadable);
         }
         let (body, directory) = writer.finish(None)?;
-        assert_eq!(directory.sections.len(), written.len(), "a section is written if it has rows");
         let pairs = directory.sections.into_iter().zip(written);
         let entries = pairs.map(|(section, old)| Entry { object: object.clone(), section, ..old.clone() }).collect();
         Ok(Salvaged { body: body.into(), entries, lost })
