@@ -68,7 +68,7 @@ pub use parse::{
     TASK_BYTES_MAX, parse, parse_allow_empty, parse_log_selector, parse_log_selector_allow_empty, parse_log_task,
     parse_matchers, parse_matchers_allow_empty, parse_stored, parse_task,
 };
-pub use pipeline::Pipeline;
+pub use pipeline::{Pipeline, Screen};
 pub use plain::PlainSearch;
 pub use stage::{
     Escapes, Field, FieldParser, PatternFilter, SearchCondition, SearchHits, Step, StepKind, TermLookup, line_fields,

@@ -9,6 +9,7 @@
 mod hint;
 mod program;
 mod run;
+mod screen;
 mod tally;
 
 use std::convert::Infallible;
@@ -24,6 +25,7 @@ use crate::{
 
 pub(crate) use program::{Passed, Program};
 pub(crate) use run::{Run, runs, stored_runs};
+pub use screen::Screen;
 
 /// Selects the rows of a batch that pass the stages of a log query, for filtering rows before they are sent.
 #[derive(Debug)]

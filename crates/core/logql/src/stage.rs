@@ -35,6 +35,7 @@ pub(crate) mod unpack;
 pub(crate) mod unwrap;
 mod words;
 
+pub(crate) use label_filter::read_number;
 pub(crate) use label_filter::{INNER_QUERY_UNSUPPORTED, LabelFilterExec};
 pub use line_fields::{Field, FieldParser, line_fields};
 pub(crate) use line_filter::{DENSE_SHARE, LineFilterExec};

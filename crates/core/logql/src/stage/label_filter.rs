@@ -136,7 +136,7 @@ impl LabelFilterExec {
 ///
 /// # Errors
 /// Go's error message.
-pub(super) fn read_number(text: &str) -> Result<f64, String> {
+pub(crate) fn read_number(text: &str) -> Result<f64, String> {
     let error = |why: &str| Err(format!("strconv.ParseFloat: parsing {}: {why}", quote(text)));
     match parse_float(text) {
         Some(n) if n.is_infinite() && text.contains(|c: char| c.is_ascii_digit()) => error("value out of range"),
