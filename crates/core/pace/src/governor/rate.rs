@@ -1,0 +1,113 @@
+//! The number of requests that start each second.
+//!
+//! There is no limit until the store refuses several requests. The rate is then cut to a little less than the store has
+//! accepted in the last second. It grows back ever faster, until the store refuses again or the cut is forgotten.
+
+use std::{collections::VecDeque, num::NonZeroU32, time::Duration};
+
+const SECOND: Duration = Duration::from_secs(1);
+/// Requests a second with which a store that refuses everything is still asked.
+const RATE_MIN: f64 = 2.0;
+/// The part of the accepted rate that remains after a cut.
+const CUT_FACTOR: f64 = 0.8;
+/// Refusals that cause a cut. Healthy stores refuse a request now and then, so accepted ones make up for them.
+const REFUSALS_MAX: f64 = 4.0;
+const ACCEPTED_PER_REFUSAL: f64 = 20.0;
+/// Seconds after a cut at which the rate has at least doubled. After twice that time it is 16-fold.
+const DOUBLED_AFTER_SECONDS: f64 = 5.0;
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(20);
+/// Growth with each accepted request after a total refusal, which tells nothing about the store's limit.
+const RECOVERY_FACTOR: f64 = 1.25;
+/// Starts may be late by this much and still be made up for, since timers are not exact.
+const SLACK: Duration = Duration::from_millis(20);
+
+#[derive(Debug)]
+pub(super) struct Rate {
+    max: f64,
+    next_start: Duration,
+    /// The ends of the requests that were accepted in the last second.
+    accepted: VecDeque<Duration>,
+    refusals: f64,
+    cut: Option<Cut>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Cut {
+    at: Duration,
+    rate_before: f64,
+    /// Requests that the store accepted in the second before. Their answers may come later than the refusals.
+    accepted: usize,
+    accepted_since: i32,
+}
+
+impl Cut {
+    fn rate(self, now: Duration) -> f64 {
+        let base = match self.accepted {
+            0 => RATE_MIN * RECOVERY_FACTOR.powi(self.accepted_since),
+            accepted => (self.rate_before.min(accepted as f64) * CUT_FACTOR).max(RATE_MIN),
+        };
+        let age = now.saturating_sub(self.at).as_secs_f64() / DOUBLED_AFTER_SECONDS;
+        // The root lets low rates gain on high ones, so that the processes of a cluster approach equal shares.
+        base * (age * age).exp2() + 2.0 * base.sqrt() * age
+    }
+}
+
+impl Rate {
+    pub(super) fn new(max: Option<NonZeroU32>) -> Self {
+        let max = max.map_or(f64::INFINITY, |max| max.get().into());
+        Self { max, next_start: Duration::ZERO, accepted: VecDeque::new(), refusals: 0.0, cut: None }
+    }
+
+    pub(super) fn limit(&self, now: Duration) -> f64 {
+        let cut = self.cut.filter(|cut| now < cut.at + FORGOTTEN_AFTER);
+        cut.map_or(self.max, |cut| cut.rate(now).min(self.max))
+    }
+
+    pub(super) fn is_lowered(&self, now: Duration) -> bool {
+        self.limit(now) < self.max
+    }
+
+    pub(super) fn next_start(&self) -> Duration {
+        self.next_start
+    }
+
+    pub(super) fn start(&mut self, now: Duration) {
+        // Probes start out of turn. They must not put the others off without end.
+        let due = self.next_start.clamp(now.saturating_sub(SLACK), now + SECOND);
+        self.next_start = due + SECOND.div_f64(self.limit(now));
+    }
+
+    pub(super) fn accepted(&mut self, started_at: Duration, now: Duration) {
+        self.expire(now);
+        self.accepted.push_back(now);
+        self.refusals = (self.refusals - 1.0 / ACCEPTED_PER_REFUSAL).max(0.0);
+        let Some(cut) = &mut self.cut else { return };
+        if started_at > cut.at {
+            cut.accepted_since = cut.accepted_since.saturating_add(1);
+            return;
+        }
+        cut.accepted += 1;
+        self.next_start = self.next_start.min(now + SECOND.div_f64(self.limit(now)));
+    }
+
+    pub(super) fn refused(&mut self, started_at: Duration, now: Duration) {
+        // A request from before the last cut says nothing about the new rate.
+        if self.cut.is_some_and(|cut| started_at <= cut.at) {
+            return;
+        }
+        self.refusals += 1.0;
+        if self.refusals < REFUSALS_MAX {
+            return;
+        }
+        self.refusals = 0.0;
+        self.expire(now);
+        self.cut =
+            Some(Cut { at: now, rate_before: self.limit(now), accepted: self.accepted.len(), accepted_since: 0 });
+        self.next_start = now + SECOND.div_f64(self.limit(now));
+    }
+
+    fn expire(&mut self, now: Duration) {
+        let expired = self.accepted.partition_point(|&end| end + SECOND < now);
+        self.accepted.drain(..expired);
+    }
+}
