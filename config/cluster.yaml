@@ -55,7 +55,6 @@ frontend:
 
 query_range:
   align_queries_with_step: true # improves the cache hit rate of dashboards
-  cache_results: true
 
 cache:
   memory_size: 256MB

@@ -22,9 +22,6 @@ ingester:
   memtable_size: 64MB # flush at this size; a larger value uses more memory and creates fewer objects
   memtable_age: 5m # flush at this age, regardless of size
 
-query_range:
-  cache_results: true # a dashboard refresh reads only new data
-
 cache:
   memory_size: 64MB # shared by stored data and query results
 

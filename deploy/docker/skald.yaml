@@ -24,7 +24,6 @@ ingester:
 
 query_range:
   align_queries_with_step: true
-  cache_results: true
 
 cache:
   memory_size: 64MB

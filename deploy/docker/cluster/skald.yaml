@@ -40,7 +40,6 @@ ruler:
 
 query_range:
   align_queries_with_step: true
-  cache_results: true
 
 cache:
   memory_size: 64MB

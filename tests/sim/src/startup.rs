@@ -79,6 +79,7 @@ impl World {
         let skew_ns = SKEWS_S[self.random_below(SKEWS_S.len() as u64) as usize] * 1_000_000_000;
         let limits = self.limits.clone();
         let parts = CompactorParts {
+            workers: skald_server::Workers::new(1),
             config: CompactorConfig { segment_format: rows::format(seed), ..self.compactor_config() },
             instance_id: compactor_id(i),
             store: Arc::new(access),

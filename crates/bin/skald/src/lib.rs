@@ -23,6 +23,8 @@ mod health;
 mod identity;
 mod memory;
 mod notices;
+mod open_files;
+mod pace_metrics;
 mod pages;
 mod peers;
 mod process;
@@ -161,6 +163,7 @@ fn warn(warnings: &[Problem]) {
 }
 
 fn start(parts: &[Part], loaded: Loaded) -> ExitCode {
+    open_files::raise_limit();
     let runtime = match tokio::runtime::Builder::new_multi_thread()
         .thread_keep_alive(memory::THREAD_KEEP_ALIVE)
         .enable_all()

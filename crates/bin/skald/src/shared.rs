@@ -22,13 +22,14 @@ use skald_ring::{
 };
 use skald_ring_store::{RingStores, SyncConfig};
 use skald_runtime::{Clock, MonotonicClock, blocking};
-use skald_server::{Dialer, Lifecycle, Metrics, Server, SyslogTls, Workers};
+use skald_server::{Dialer, Lifecycle, Metrics, Rulers, Server, SyslogTls, Workers};
 use tokio::sync::OnceCell;
 
 use crate::{
     bucket_metrics,
     cache::{self, MemcachedTls},
     identity::Identity,
+    pace_metrics,
     peers::Peers,
     secrets,
     store_check::{self, FatalError, Operations, StoreHealth},
@@ -62,6 +63,7 @@ pub(crate) struct Shared {
     pub(crate) ring_stores: Arc<RingStores>,
     pub(crate) ring: RingConfig,
     pub(crate) peers: Arc<Peers>,
+    pub(crate) rulers: Rulers,
     /// Connects to the HTTP ports of other processes.
     pub(crate) dialer: Dialer,
     /// Loads the certificates of syslog listeners.
@@ -114,13 +116,9 @@ impl Shared {
             let has_ingester = watched.snapshot().records(INGESTER_RING).next().is_some();
             has_ingester.then_some(()).ok_or_else(|| "no ingester in the ring yet".to_owned())
         });
+        let rulers = rulers(gossip.clone());
         if let Some(logins) = server.logins() {
-            let gossip = gossip.clone();
-            logins.admit_rulers(move |hash| {
-                let rings = gossip.snapshot();
-                let mut rulers = rings.records(RULER_RING).map(|record| &record.instance);
-                rulers.any(|ruler| ruler.state != State::Left && ruler.login.as_ref() == Some(hash))
-            });
+            logins.admit_rulers(rulers.clone());
         }
         let zone = config.ingester.lifecycler.availability_zone.clone();
         let peers = Arc::new(Peers::new(server.addressee().clone(), server.tls().grpc_pool(), zone, metrics));
@@ -136,6 +134,7 @@ impl Shared {
             ring_stores,
             ring,
             peers,
+            rulers,
             dialer: server.dialer(),
             syslog_tls: server.tls().syslog(),
             fatal_error: FatalError::default(),
@@ -170,13 +169,16 @@ impl Shared {
     ) -> Result<Arc<dyn BlobStore>> {
         let open = || async {
             let config = Arc::clone(&self.config);
-            let store = blocking(move || skald_storage::open(&config.storage_config))
+            let pacer = self.metrics.register(|registry| pace_metrics::pacer(&config.storage_config, registry));
+            let own_pacer = pacer.clone();
+            let store = blocking(move || skald_storage::open_paced(&config.storage_config, own_pacer))
                 .await
                 .context("opening the object store")??;
             let store = Arc::new(bucket_metrics::metered(store, &self.metrics));
-            let store = store_check::check(store, needs, Arc::clone(&self.store_health), lifecycle, &self.fatal_error)
-                .await
-                .context("storage_config")?;
+            let store =
+                store_check::check(store, pacer, needs, Arc::clone(&self.store_health), lifecycle, &self.fatal_error)
+                    .await
+                    .context("storage_config")?;
             self.start_roster(store.clone(), lifecycle).await;
             Ok::<Arc<dyn BlobStore>, anyhow::Error>(store)
         };
@@ -254,6 +256,15 @@ impl Shared {
         lifecycle.add_drain_step(format!("leave the {ring} ring"), move || async move { member.leave(0).await });
         Ok(())
     }
+}
+
+/// Recognises the rulers in the ring.
+fn rulers(gossip: Gossip) -> Rulers {
+    Rulers::new(move |hash| {
+        let rings = gossip.snapshot();
+        let mut rulers = rings.records(RULER_RING).map(|record| &record.instance);
+        rulers.any(|ruler| ruler.state != State::Left && ruler.login.as_ref() == Some(hash))
+    })
 }
 
 /// Interval between heartbeats.

@@ -6,6 +6,7 @@
 //!   may be other writers, and causes a warning otherwise.
 //! - An unreachable store, a missing bucket or missing permissions must not stop an ingester from accepting pushes
 //!   into its WAL. The process runs, is unready, and probes until the store responds.
+//! - A store that throttles or queues is well as long as it serves other requests. Peers would find it no better.
 
 mod health;
 mod watched;
@@ -17,12 +18,15 @@ use std::{
 
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
-use skald_blob::{BlobError, BlobStore, ProbeResult, probe_create_only, probe_delete, probe_read, probe_write};
+use skald_blob::{
+    BlobError, BlobStore, Pacer, ProbeResult, on_behalf_of, probe_create_only, probe_delete, probe_read, probe_write,
+};
 use skald_catalog::{
     SHARD_ZERO,
     keys::{RESTORE_KEY, roots_prefix},
 };
 use skald_config::Role;
+use skald_pace::Class;
 use skald_runtime::{Backoff, restarting};
 use skald_server::Lifecycle;
 use tokio::{
@@ -31,7 +35,7 @@ use tokio::{
 };
 
 pub(crate) use self::health::StoreHealth;
-use self::watched::WatchedStore;
+use self::{health::Access, watched::WatchedStore};
 
 /// Timeout of the probe at startup.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -123,6 +127,7 @@ fn readiness(state: &State) -> Result<(), String> {
 /// If the store is unsuitable. If that is found only later, `fatal_error` is set and the process is stopped.
 pub(crate) async fn check(
     store: Arc<dyn BlobStore>,
+    pacer: Pacer,
     needs: Operations,
     health: Arc<StoreHealth>,
     lifecycle: &Lifecycle,
@@ -131,7 +136,7 @@ pub(crate) async fn check(
     let state = State::default();
     let trouble = Arc::new(Notify::new());
     let watched = WatchedStore { inner: Arc::clone(&store), trouble: Arc::clone(&trouble) };
-    let mut watch = Watch { store, needs, health, verified: false, state: Arc::clone(&state) };
+    let mut watch = Watch { store, pacer, needs, health, verified: false, state: Arc::clone(&state) };
     let timed_out = || Fault::Unavailable(format!("it does not answer within {} s", STARTUP_TIMEOUT.as_secs()));
     match timeout(STARTUP_TIMEOUT, watch.probe()).await.unwrap_or_else(|_| Err(timed_out())) {
         Ok(()) => watch.verified = true,
@@ -153,6 +158,7 @@ pub(crate) async fn check(
 /// Watches one store.
 struct Watch {
     store: Arc<dyn BlobStore>,
+    pacer: Pacer,
     needs: Operations,
     health: Arc<StoreHealth>,
     /// True once the store has passed the full probe.
@@ -196,20 +202,34 @@ impl Watch {
     async fn probe_reads(&self) -> Result<(), Fault> {
         let prefix = roots_prefix(SHARD_ZERO);
         let probe = async { if self.needs.reads { probe_read(&*self.store, &prefix).await } else { Ok(()) } };
-        Ok(self.health.reads.judge(probe, |result| result.as_ref().err()).await?)
+        self.judge(&self.health.reads, probe).await
     }
 
     async fn probe_writes(&self) -> Result<(), Fault> {
         let (store, writes) = (&*self.store, &self.health.writes);
         if self.needs.writes && !self.verified {
-            let result = writes.judge(probe_create_only(store), unreachable_error).await;
+            let result = writes.judge(probe_create_only(store), unreachable_error, || false).await;
             return evaluate(result, self.needs.other_writers);
         }
         let probe = async { if self.needs.writes { probe_write(store).await } else { Ok(()) } };
-        Ok(writes.judge(probe, |result| result.as_ref().err()).await?)
+        self.judge(writes, probe).await
+    }
+
+    async fn judge(&self, access: &Access, probe: impl Future<Output = Result<(), BlobError>>) -> Result<(), Fault> {
+        let probe = async {
+            match probe.await {
+                Err(BlobError::Throttled { .. }) if self.pacer.is_served() => Ok(()),
+                result => result,
+            }
+        };
+        Ok(access.judge(probe, |result| result.as_ref().err(), || self.pacer.is_held_back()).await?)
     }
 
     async fn probe(&self) -> Result<(), Fault> {
+        on_behalf_of(Class::Probe, self.probe_needs()).await
+    }
+
+    async fn probe_needs(&self) -> Result<(), Fault> {
         let store = &*self.store;
         // Both run in any case, because the roles of a process may depend on one each.
         let (writes, reads) = tokio::join!(self.probe_writes(), self.probe_reads());
@@ -318,7 +338,9 @@ mod tests {
         let (store, health, lifecycle, fatal_error) = process();
         store.reject_next(u64::MAX);
         let watched =
-            check(store.clone(), Operations::of(&Role::ALL, true), health, &lifecycle, &fatal_error).await.unwrap();
+            check(store.clone(), Pacer::default(), Operations::of(&Role::ALL, true), health, &lifecycle, &fatal_error)
+                .await
+                .unwrap();
         assert!(lifecycle.ready().unwrap_err().contains("Object store not ready: "), "{:?}", lifecycle.ready());
         sleep(Duration::from_secs(60)).await;
         assert!(lifecycle.ready().is_err() && !lifecycle.is_stopping() && fatal_error.get().is_none());
@@ -352,7 +374,8 @@ mod tests {
         for (name, fault, works) in cases {
             let (store, health, lifecycle, fatal_error) = process();
             let needs = Operations::of(&Role::ALL, true);
-            let watched = check(store.clone(), needs, health.clone(), &lifecycle, &fatal_error).await.unwrap();
+            let watched =
+                check(store.clone(), Pacer::default(), needs, health.clone(), &lifecycle, &fatal_error).await.unwrap();
             let found = || [health.reads.works(), health.writes.works()];
             assert_eq!(found(), [true; 2], "{name}");
             fault(&store);
@@ -372,21 +395,44 @@ mod tests {
         }
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn throttling_is_sickness_only_while_no_request_is_served() {
+        let (store, health, lifecycle, fatal_error) = process();
+        let (pacer, needs) = (Pacer::default(), Operations::of(&Role::ALL, true));
+        let watched =
+            check(store.clone(), pacer.clone(), needs, health.clone(), &lifecycle, &fatal_error).await.unwrap();
+        let probed = roots_prefix(SHARD_ZERO);
+        store.set_error(&probed, BlobError::Throttled { key: String::new(), reason: String::new() });
+        for is_served in [true, false] {
+            for _ in 0..60 {
+                if is_served {
+                    pacer.read("k", None, |_, _| async { Ok(()) }).await.unwrap();
+                }
+                watched.list(&probed, None, 1).await.unwrap_err();
+                sleep(SLACK).await;
+            }
+            assert_eq!([health.reads.works(), lifecycle.ready().is_ok()], [is_served; 2]);
+        }
+    }
+
     #[tokio::test]
     async fn an_unfinished_restore_stops_the_start() {
         let (store, health, lifecycle, fatal_error) = process();
         store.put(RESTORE_KEY, "id".into()).await.unwrap();
-        let error = check(store.clone(), Operations::of(&Role::ALL, true), health, &lifecycle, &fatal_error)
-            .await
-            .err()
-            .unwrap();
+        let error =
+            check(store.clone(), Pacer::default(), Operations::of(&Role::ALL, true), health, &lifecycle, &fatal_error)
+                .await
+                .err()
+                .unwrap();
         assert!(error.to_string().contains("skaldctl backup restore"), "{error}");
     }
 
     #[tokio::test]
     async fn memory_store_is_accepted_and_left_empty() {
         let (store, health, lifecycle, fatal_error) = process();
-        check(store.clone(), Operations::of(&Role::ALL, true), health, &lifecycle, &fatal_error).await.unwrap();
+        check(store.clone(), Pacer::default(), Operations::of(&Role::ALL, true), health, &lifecycle, &fatal_error)
+            .await
+            .unwrap();
         assert_eq!(lifecycle.ready(), Ok(()));
         assert!(store.list("", None, 1).await.unwrap().is_empty());
     }

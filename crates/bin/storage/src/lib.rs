@@ -2,10 +2,10 @@
 //!
 //! `s3`, `gcs` and `azure` each convert the settings of one backend, `tls` loads its certificates, and `prefix` checks
 //! `object_prefix`.
-use std::sync::Arc;
+use std::{num::NonZeroU32, sync::Arc};
 
 use anyhow::{Context, Result};
-use skald_blob::{BlobStore, PrefixedStore, StoreConfig};
+use skald_blob::{BlobStore, PaceEvent, Pacer, PrefixedStore, StoreConfig};
 use skald_config::{Backend, StorageConfig};
 
 mod azure;
@@ -19,9 +19,22 @@ mod tls;
 /// # Errors
 /// If the settings are invalid or the store cannot be opened.
 pub fn open(storage: &StorageConfig) -> Result<Arc<dyn BlobStore>> {
+    open_paced(storage, pacer(storage, |_| ()))
+}
+
+/// Creates the pacer for the bucket of `storage`.
+pub fn pacer(storage: &StorageConfig, observer: impl Fn(PaceEvent) + Send + Sync + 'static) -> Pacer {
+    Pacer::new(NonZeroU32::new(storage.max_requests_per_second), observer)
+}
+
+/// Like [`open`], for a caller that watches the [`pacer`].
+///
+/// # Errors
+/// See [`open`].
+pub fn open_paced(storage: &StorageConfig, pacer: Pacer) -> Result<Arc<dyn BlobStore>> {
     let prefix = prefix::of(storage)?;
     let config = tls::add(store_config(storage)?, storage)?;
-    let bucket = skald_blob::open(&config).context("object store")?;
+    let bucket = skald_blob::open_paced(&config, pacer).context("object store")?;
     match prefix {
         Some(prefix) => Ok(Arc::new(PrefixedStore::new(bucket, prefix)?)),
         None => Ok(bucket),

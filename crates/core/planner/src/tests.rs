@@ -159,7 +159,7 @@ fn hide(table: &Table, random: &mut Random) -> (Visible, Vec<bool>) {
     let deletions = requests.iter().map(|&((query, _), from, through, arrived_by)| {
         Deletion::new(query, Timestamp(from), Timestamp(through)).unwrap().arrived_by(arrived_by)
     });
-    (Visible::new(Retention::new(&limits).unwrap(), Timestamp(END), deletions.collect()), is_hidden)
+    (Visible::new(Retention::new(&limits).unwrap(), Timestamp(END), deletions.collect::<Vec<_>>()), is_hidden)
 }
 
 /// Returns the need of a count by `labels` in consecutive steps of `step_secs`.
@@ -246,7 +246,7 @@ fn each_row_is_in_one_piece_whose_action_is_right_for_it() {
 
 fn deleting<'q>(requests: impl IntoIterator<Item = (&'q str, i64)>) -> Visible {
     let deletions = requests.into_iter().map(|(query, through)| Deletion::new(query, Timestamp(0), Timestamp(through)));
-    Visible::new(Retention::forever(), Timestamp(END), deletions.map(Result::unwrap).collect())
+    Visible::new(Retention::forever(), Timestamp(END), deletions.map(Result::unwrap).collect::<Vec<_>>())
 }
 
 #[test]

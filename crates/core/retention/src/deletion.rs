@@ -3,8 +3,10 @@
 //! A request may be too costly to evaluate. Its rows must then neither be shown nor be removed, so filtering them
 //! fails. Rows outside its selector and time range are not affected.
 
+use std::ops::Range;
+
 use skald_job::{TooCostly, limited};
-use skald_logql::{LogExpr, Matcher, ParseError, Pipeline, QueryError, demoted, parse_stored};
+use skald_logql::{LogExpr, Matcher, ParseError, Pipeline, QueryError, demoted, parse_stored, syntax::ast::Stage};
 use skald_model::{Labels, Rows, Stretch, Timestamp};
 
 use crate::cost;
@@ -40,6 +42,8 @@ pub enum Covered {
 #[derive(Debug)]
 pub struct Deletion {
     matchers: Vec<Matcher>,
+    /// The source of `pipeline`, if that has compiled.
+    stages: Vec<Stage>,
     /// `None`: every row of a matching stream.
     pipeline: Option<Result<Pipeline, TooCostly>>,
     from: Timestamp,
@@ -59,18 +63,23 @@ impl Deletion {
     /// # Errors
     /// When the query is invalid.
     pub fn new(query: &str, from: Timestamp, through: Timestamp) -> Result<Self, DeletionError> {
+        let mut stages = Vec::new();
         let (matchers, pipeline) = match limited(cost::COMPILING, || parse_stored(query)) {
             Ok(Err(error)) if error.message.contains(TOO_LARGE) => (Vec::new(), Some(Err(TOO_LARGE_LIMIT))),
             Ok(log) => {
                 let mut log = log?;
                 log.anchor_patterns();
                 let pipeline = if log.stages.is_empty() { None } else { Some(compile(&log, through)?) };
+                if matches!(pipeline, Some(Ok(_))) {
+                    stages = log.stages;
+                }
                 (log.matchers, pipeline)
             }
             Err(limit) => (Vec::new(), Some(Err(limit))),
         };
         Ok(Self {
             matchers,
+            stages,
             pipeline,
             from,
             through,
@@ -144,6 +153,10 @@ impl Deletion {
         self.pipeline.is_some()
     }
 
+    pub(crate) fn stages(&self) -> &[Stage] {
+        &self.stages
+    }
+
     /// Names of the labels that its selector tests.
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.matchers.iter().map(Matcher::name)
@@ -169,17 +182,25 @@ impl Deletion {
         self.pipeline.iter().flatten().any(Pipeline::needs_metadata)
     }
 
-    /// Marks the covered rows in `hidden`.
+    /// Marks the covered rows in `hidden`. If there are `candidates`, no other row passes its pipeline.
     ///
     /// # Errors
     /// When its pipeline is too costly for these rows.
-    pub(crate) fn mark(&mut self, rows: &Rows, hidden: &mut [bool]) -> Result<(), QueryError> {
+    pub(crate) fn mark(
+        &mut self,
+        rows: &Rows,
+        candidates: Option<&[u32]>,
+        hidden: &mut [bool],
+    ) -> Result<(), QueryError> {
         let time = self.from.0..=self.through.0;
         let arrived_by = self.arrived_by;
         let is_covered = |i: usize| {
             time.contains(&rows.timestamps[i]) && arrived_by.is_none_or(|arrival| rows.arrivals[i] <= arrival)
         };
-        let streams = rows.streams().filter(|(labels, _)| demoted::may_match(&self.matchers, labels));
+        let streams = rows
+            .streams()
+            .flat_map(|(labels, range)| ranges_among(range, candidates).map(move |range| (labels, range)));
+        let streams = streams.filter(|(labels, _)| demoted::may_match(&self.matchers, labels));
         let matching =
             streams.flat_map(|(labels, range)| demoted::matching_rows(&self.matchers, labels, &rows.metadata, range));
         let mut covered: Vec<u32> = matching.filter(|&i| is_covered(i)).map(|i| i as u32).collect();
@@ -220,6 +241,14 @@ impl Deletion {
     }
 }
 
+/// Returns `range`, or each of the ascending `candidates` within it.
+fn ranges_among(range: Range<usize>, candidates: Option<&[u32]>) -> impl Iterator<Item = Range<usize>> {
+    let listed = candidates.unwrap_or_default();
+    let [start, end] = [range.start, range.end].map(|bound| listed.partition_point(|&row| (row as usize) < bound));
+    let single = listed[start..end].iter().map(|&row| row as usize..row as usize + 1);
+    single.chain(candidates.is_none().then_some(range))
+}
+
 fn compile(log: &LogExpr, now: Timestamp) -> Result<Result<Pipeline, TooCostly>, QueryError> {
     match limited(cost::COMPILING, || Pipeline::compile(log, now)) {
         Ok(Err(error)) if error.to_string().contains(TOO_LARGE) => Ok(Err(TOO_LARGE_LIMIT)),
@@ -250,7 +279,7 @@ mod tests {
             (widened(spares), [false, false, true]),
         ] {
             let mut hidden = [false; 3];
-            Deletion::new(&query, Timestamp(0), Timestamp(9)).unwrap().mark(&rows, &mut hidden).unwrap();
+            Deletion::new(&query, Timestamp(0), Timestamp(9)).unwrap().mark(&rows, None, &mut hidden).unwrap();
             assert_eq!(hidden, expect, "{query}");
         }
     }
@@ -268,7 +297,7 @@ mod tests {
             ("{} | __last__=`1`", [false, false]),
         ] {
             let mut hidden = [false; 2];
-            Deletion::new(query, Timestamp(0), Timestamp(9)).unwrap().mark(&rows, &mut hidden).unwrap();
+            Deletion::new(query, Timestamp(0), Timestamp(9)).unwrap().mark(&rows, None, &mut hidden).unwrap();
             assert_eq!(hidden, expect, "{query}");
         }
     }

@@ -3,7 +3,7 @@
 //! Compactors use this crate to remove rows, and queriers to hide those not yet removed, so both agree on every row.
 //!
 //! - [`Retention`]: how long each stream of a tenant is kept, by Loki's rules.
-//! - [`Deletion`]: the rows that one delete request covers.
+//! - [`Deletion`]: the rows that one delete request covers. [`Deletions`] share their work.
 //! - [`Visible`]: both at one moment. [`Visible::hiding`] decides for a stream whether none of its rows are hidden, all,
 //!   or only the rows can tell. Queries, live tails and compactors all ask it.
 //! - [`HeldPeriod`]: the period by which rows may be removed, from settings that may be mistyped.
@@ -13,6 +13,7 @@
 
 mod cost;
 mod deletion;
+mod deletions;
 mod held_period;
 mod rules;
 mod trusted_time;
@@ -20,6 +21,7 @@ mod visible;
 
 pub use cost::check_cost;
 pub use deletion::{Covered, Deletion, DeletionError};
+pub use deletions::Deletions;
 pub use held_period::{HeldPeriod, is_short};
 pub use rules::{Keep, Retention, SelectorError};
 pub use trusted_time::{Reading, TrustedTime};

@@ -189,6 +189,19 @@ impl Retention {
         self.0.names.iter().map(String::as_str)
     }
 
+    /// Divides `streams` into those whose rows may have the same periods. A section with only one such class expires as a whole.
+    pub fn classes<T>(&self, streams: Vec<T>, labels: impl Fn(&T) -> &Labels) -> Vec<Vec<T>> {
+        if self.uniform().is_some() {
+            return vec![streams];
+        }
+        let mut classes: BTreeMap<(Keep, Vec<Keep>), Vec<T>> = BTreeMap::new();
+        for stream in streams {
+            let labels = labels(&stream);
+            classes.entry((self.of(labels), self.shorter(labels))).or_default().push(stream);
+        }
+        classes.into_values().collect()
+    }
+
     /// Returns the period shared by all streams, if there is only one.
     pub fn uniform(&self) -> Option<Keep> {
         let (shortest, longest) = (self.shortest(), self.longest());

@@ -3,7 +3,7 @@
 use skald_logql::{QueryError, demoted};
 use skald_model::{Labels, Rows, Stretch, TimeSet, Timestamp, common};
 
-use crate::{Covered, Deletion, Keep, Retention};
+use crate::{Covered, Deletion, Deletions, Keep, Retention};
 
 /// The times at which rows of one stream are hidden. The sets are disjoint, and at all other times no row is hidden.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,14 +31,14 @@ pub struct Visible {
     retention: Retention,
     now: Timestamp,
     cutoff: Timestamp,
-    deletions: Vec<Deletion>,
+    deletions: Deletions,
     hidden: Vec<bool>,
 }
 
 impl Visible {
     /// Creates a filter for the rows that `retention` keeps at `now` and no deletion covers.
-    pub fn new(retention: Retention, now: Timestamp, deletions: Vec<Deletion>) -> Self {
-        Self { retention, now, cutoff: Timestamp::MIN, deletions, hidden: Vec::new() }
+    pub fn new(retention: Retention, now: Timestamp, deletions: impl Into<Deletions>) -> Self {
+        Self { retention, now, cutoff: Timestamp::MIN, deletions: deletions.into(), hidden: Vec::new() }
     }
 
     /// Also hides the rows before `cutoff`, in every stream.
@@ -48,7 +48,12 @@ impl Visible {
 
     /// The deletions, with their counts of hidden rows.
     pub fn deletions(&self) -> &[Deletion] {
-        &self.deletions
+        &self.deletions.all
+    }
+
+    /// Removes the deletions, for use in another filter.
+    pub fn take_deletions(&mut self) -> Deletions {
+        std::mem::take(&mut self.deletions)
     }
 
     /// Decides which rows of the stream `labels` are hidden at `times`: none, all, or only the rows can tell.
@@ -62,7 +67,7 @@ impl Visible {
         let kept = (times.0.max(any_kept_since), times.1);
         let mut whole = Vec::new();
         let mut tested = Vec::new();
-        for deletion in &self.deletions {
+        for deletion in self.deletions() {
             let times = common(kept, deletion.times());
             match deletion.covers(labels, times) {
                 Covered::None => {}
@@ -79,13 +84,13 @@ impl Visible {
 
     /// Names of the labels on which [`Visible::hiding`] depends at `times`. They may repeat.
     pub fn names(&self, times: Stretch) -> impl Iterator<Item = &str> {
-        let deletions = self.deletions.iter().filter(move |deletion| deletion.touches(times));
+        let deletions = self.deletions().iter().filter(move |deletion| deletion.touches(times));
         self.retention.names().chain(deletions.flat_map(Deletion::names))
     }
 
     /// True if no row at `times` is hidden, in any stream.
     pub fn shows_all(&self, times: Stretch) -> bool {
-        self.all_retained_since() <= times.0 && !self.deletions.iter().any(|deletion| deletion.touches(times))
+        self.all_retained_since() <= times.0 && !self.deletions().iter().any(|deletion| deletion.touches(times))
     }
 
     /// True if the streams and times of `rows` show that none of them is hidden.
@@ -107,18 +112,18 @@ impl Visible {
 
     /// True when lines are needed to decide about rows at `times`.
     pub fn needs_lines(&self, times: Stretch) -> bool {
-        self.deletions.iter().any(|d| d.needs_lines() && d.touches(times))
+        self.deletions().iter().any(|d| d.needs_lines() && d.touches(times))
     }
 
     /// True when structured metadata is needed to decide about rows at `times`. The values of demoted labels
     /// are always needed.
     pub fn needs_metadata(&self, times: Stretch) -> bool {
-        self.deletions.iter().any(|d| d.needs_metadata() && d.touches(times))
+        self.deletions().iter().any(|d| d.needs_metadata() && d.touches(times))
     }
 
     /// True when arrival numbers are needed to decide about rows.
     pub fn needs_arrivals(&self) -> bool {
-        self.deletions.iter().any(Deletion::needs_arrivals)
+        self.deletions().iter().any(Deletion::needs_arrivals)
     }
 
     /// Returns the visible rows, in their original order.
@@ -132,9 +137,7 @@ impl Visible {
         self.hidden.clear();
         self.hidden.resize(rows.len(), false);
         self.mark_expired(&rows);
-        for deletion in &mut self.deletions {
-            deletion.mark(&rows, &mut self.hidden)?;
-        }
+        self.deletions.mark(&rows, &mut self.hidden)?;
         let kept: Vec<u32> = (0..rows.len() as u32).filter(|&i| !self.hidden[i as usize]).collect();
         Ok(match (kept.first(), kept.last()) {
             _ if kept.len() == rows.len() => rows,
@@ -224,7 +227,7 @@ mod tests {
             let deletion = |&(query, from, through): &(&str, i64, i64)| {
                 Deletion::new(query, second(from), second(through)).unwrap()
             };
-            let deletions = deletions.iter().map(deletion).collect();
+            let deletions: Vec<_> = deletions.iter().map(deletion).collect();
             let mut visible = Visible::new(Retention::new(&limits).unwrap(), second(100), deletions);
             assert_eq!(text(&visible.keep(rows(all)).unwrap()), expect, "{period} {rules:?}");
         }

@@ -31,7 +31,7 @@ use skald_access::{AccessError, Browser, Requirement, Right, User};
 
 pub use audit::{Audit, AuditLine};
 pub use lease::{Lease, Revoked};
-pub use login::{Logins, RULER_TOKEN, RulerToken};
+pub use login::{Logins, RULER_TOKEN, RulerToken, Rulers};
 pub(crate) use resource::Resource;
 pub use source::verify_auth;
 

@@ -64,7 +64,7 @@ mod workers;
 
 pub use address::Addresses;
 pub use addressee::Addressee;
-pub use auth::{Audit, AuditLine, Lease, Logins, RULER_TOKEN, Revoked, RulerToken, verify_auth};
+pub use auth::{Audit, AuditLine, Lease, Logins, RULER_TOKEN, Revoked, RulerToken, Rulers, verify_auth};
 pub use connections::TLS_CONNECTION_BYTES;
 pub use dialer::{Dialer, Duplex};
 pub use encoding_flags::wants_categorized_labels;
@@ -92,7 +92,7 @@ pub use syslog_tls::{SyslogAcceptor, SyslogTls, SyslogTlsStream};
 pub use tail::{TailClient, TailEnd, TailHandshake};
 pub use tenant::{Bounded, ORG_ID, Queryable, Tenant, Tenants};
 pub use tls::Tls;
-pub use workers::{Cancelled, JobError, TimeSlice, Workers};
+pub use workers::{Cancelled, JobError, Jobs, PushGuard, TimeSlice, Workers};
 
 /// Header in which Grafana and the ruler tag the purpose of a query: `name=value,name=value`.
 pub const QUERY_TAGS: &str = "x-query-tags";

@@ -3,32 +3,32 @@
 //! - Work runs off the runtime's threads, so that pushes and probes are served however expensive a query is.
 //! - At most one job per core runs at a time, so that a push gets a core quickly.
 //! - Jobs run in time slices, so that a short query does not wait for a long one to finish.
+//! - Classes, tenants and queries take turns by the time that they use. `permits` has the queue.
 //!
 //! Cancelled work stops at its next [`TimeSlice::check`]. Each job is also the current one of [`skald_job`], through which
 //! pipelines, templates and regular expressions yield, stop and reserve memory by themselves.
 
+mod permits;
+
 use std::{
     any::Any,
     cell::{Cell, RefCell},
-    pin::pin,
-    rc::Rc,
+    rc::{Rc, Weak},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
-    task::{Context, Poll, Wake, Waker},
-    thread::Thread,
     time::{Duration, Instant},
 };
 
 use skald_job::{Host, Interrupt};
 use skald_memory::Memory;
+use skald_pace::Class;
 use skald_runtime::{BlockingError, InlineBlocking, blocking};
-use tokio::{
-    runtime::Handle,
-    sync::{OwnedSemaphorePermit, Semaphore},
-};
 use tokio_util::task::AbortOnDropHandle;
+
+pub use permits::{Jobs, PushGuard};
+use permits::{Permit, Pool};
 
 /// Length of a time slice: long compared to a thread switch, short compared to a query.
 const TIME_SLICE: Duration = Duration::from_millis(20);
@@ -42,10 +42,17 @@ type BoxedWork = Box<dyn FnOnce(&TimeSlice) -> Box<dyn Any + Send> + Send>;
 
 type JobResult = Result<Result<Box<dyn Any + Send>, Interrupt>, BlockingError>;
 
+thread_local! {
+    /// The job that this thread runs.
+    static CURRENT: RefCell<Weak<TimeSlice>> = const { RefCell::new(Weak::new()) };
+}
+
 /// A process's pool for CPU-bound work. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Workers {
-    permits: Arc<Semaphore>,
+    pool: Arc<Pool>,
+    /// The owner of the jobs that this handle runs.
+    jobs: Jobs,
     concurrency: usize,
     memory: Memory,
 }
@@ -82,7 +89,7 @@ impl Workers {
     /// Creates a pool that runs up to `concurrency` jobs at a time.
     pub fn new(concurrency: usize) -> Self {
         let concurrency = concurrency.max(1);
-        Self { permits: Arc::new(Semaphore::new(concurrency)), concurrency, memory: Memory::unlimited() }
+        Self { pool: Pool::new(concurrency), jobs: Jobs::default(), concurrency, memory: Memory::unlimited() }
     }
 
     /// Returns the number of jobs that run at a time.
@@ -94,6 +101,17 @@ impl Workers {
     #[must_use]
     pub fn with_memory(self, memory: Memory) -> Self {
         Self { memory, ..self }
+    }
+
+    /// Returns a handle whose work counts among `jobs`.
+    #[must_use]
+    pub fn for_jobs(&self, jobs: Jobs) -> Self {
+        Self { jobs, ..self.clone() }
+    }
+
+    /// Announces that a push uses a core outside the pool.
+    pub fn begin_push(&self) -> PushGuard {
+        self.pool.begin_push()
     }
 
     /// Runs `work` once a permit is free. Dropping the future cancels it: queued work never starts, and running work
@@ -113,7 +131,7 @@ impl Workers {
     /// so the caller must be able to do that work itself.
     pub fn run_if_free(&self, work: impl FnOnce(&TimeSlice) + Send + 'static) -> Option<AbortOnDropHandle<()>> {
         // A simulation runs one job at a time, on its runtime's thread.
-        let permit = self.permits.clone().try_acquire_owned().ok().filter(|_| !InlineBlocking::is_entered())?;
+        let permit = self.try_acquire().filter(|_| !InlineBlocking::is_entered())?;
         let work: BoxedWork = Box::new(|slice| {
             work(slice);
             Box::new(())
@@ -123,12 +141,13 @@ impl Workers {
     }
 
     /// Runs `work` with a `permit`. Dropping the future cancels it.
-    async fn start(self, permit: OwnedSemaphorePermit, work: BoxedWork) -> JobResult {
+    async fn start(self, permit: Permit, work: BoxedWork) -> JobResult {
         let cancelled = Arc::new(AtomicBool::new(false));
         let _guard = CancelOnDrop(cancelled.clone());
         let job = blocking(move || {
             let (permit, resumed_at) = (RefCell::new(Some(permit)), Cell::new(Instant::now()));
             let slice = Rc::new(TimeSlice { workers: self, cancelled, permit, resumed_at });
+            CURRENT.set(Rc::downgrade(&slice));
             skald_job::run(slice.clone(), || work(&slice))
         });
         job.await
@@ -136,35 +155,27 @@ impl Workers {
 
     async fn run_boxed(&self, work: BoxedWork) -> JobResult {
         let workers = self.clone();
-        let start = move |permit| workers.start(permit, work);
-        let permits = Arc::clone(&self.permits);
         // A query runs a dozen short jobs in a row, so the extra task below would be a large part of its cost.
-        if let Ok(permit) = Arc::clone(&permits).try_acquire_owned() {
-            return start(permit).await;
+        if let Some(permit) = self.try_acquire() {
+            return workers.start(permit, work).await;
         }
         // A separate task acquires the permit and uses it immediately. The caller may stop polling this future while it
         // awaits other work. A permit granted to this future would then sit idle, and that other work could starve.
-        let task = async move { start(permits.acquire_owned().await.expect("the semaphore is never closed")).await };
+        let request = self.pool.request(&self.jobs, false);
+        let task = async move { workers.start(request.granted().await, work).await };
         AbortOnDropHandle::new(tokio::spawn(task)).await?
     }
 
-    /// Runs the blocking call `wait` from within a job, releasing the job's permit meanwhile. Blocking a worker thread
-    /// without this call can deadlock.
-    pub fn wait<T>(&self, wait: impl FnOnce() -> T) -> T {
-        self.permits.add_permits(1);
-        let _reacquire = Reacquire(&self.permits);
-        wait()
+    fn try_acquire(&self) -> Option<Permit> {
+        self.pool.try_acquire(&self.jobs)
     }
-}
 
-/// Reacquires a released permit on drop.
-struct Reacquire<'a>(&'a Semaphore);
-
-impl Drop for Reacquire<'_> {
-    fn drop(&mut self) {
-        // A simulation runs jobs on its runtime's thread, which must not block.
-        let permit = self.0.try_acquire().or_else(|_| Handle::current().block_on(self.0.acquire()));
-        permit.expect("the semaphore is never closed").forget();
+    /// Calls [`TimeSlice::wait`] for the job that this thread runs, if any.
+    pub fn wait<T>(&self, wait: impl FnOnce() -> T) -> T {
+        match CURRENT.with_borrow(Weak::upgrade) {
+            Some(time_slice) => time_slice.wait(wait),
+            None => wait(),
+        }
     }
 }
 
@@ -183,7 +194,7 @@ pub struct TimeSlice {
     workers: Workers,
     cancelled: Arc<AtomicBool>,
     /// `None` after a pause that ended without a permit.
-    permit: RefCell<Option<OwnedSemaphorePermit>>,
+    permit: RefCell<Option<Permit>>,
     /// Time at which the job started or last resumed.
     resumed_at: Cell<Instant>,
 }
@@ -200,7 +211,7 @@ impl TimeSlice {
     /// If the work has been cancelled.
     pub fn check(&self) -> Result<(), Cancelled> {
         if self.resumed_at.get().elapsed() >= TIME_SLICE {
-            self.wait(|| ());
+            self.take_turns(false, Duration::MAX);
         }
         if self.cancelled.load(Relaxed) { Err(Cancelled) } else { Ok(()) }
     }
@@ -210,17 +221,28 @@ impl TimeSlice {
     pub fn stays_free(&self) -> bool {
         if self.resumed_at.get().elapsed() >= TIME_SLICE {
             drop(self.permit.take());
-            self.permit.replace(self.workers.permits.clone().try_acquire_owned().ok());
+            self.permit.replace(self.workers.try_acquire());
             self.resumed_at.set(Instant::now());
         }
         self.permit.borrow().is_some() && !self.cancelled.load(Relaxed)
     }
 
-    /// Calls [`Workers::wait`] and starts a new time slice.
+    /// Runs the blocking call `wait` without the job's permit, and then starts a new time slice. Blocking a worker thread
+    /// without this call can deadlock.
     pub fn wait<T>(&self, wait: impl FnOnce() -> T) -> T {
-        let done = self.workers.wait(wait);
-        self.resumed_at.set(Instant::now());
+        drop(self.permit.take());
+        let done = wait();
+        self.take_turns(false, Duration::MAX);
         done
+    }
+
+    /// Lets the jobs run whose turn it is, for at most `pause_max`.
+    fn take_turns(&self, gives_way_to_pushes: bool, pause_max: Duration) {
+        // It queues before it lets go, because the next turn may be its own again.
+        let request = self.workers.pool.request(&self.workers.jobs, gives_way_to_pushes);
+        drop(self.permit.take());
+        self.permit.replace(request.granted_within(pause_max));
+        self.resumed_at.set(Instant::now());
     }
 }
 
@@ -233,32 +255,9 @@ impl Host for TimeSlice {
         let is_used_up = self.resumed_at.get().elapsed() >= TIME_SLICE;
         // A simulation runs jobs on its runtime's thread, which must not block.
         if is_used_up && !self.cancelled.load(Relaxed) && !InlineBlocking::is_entered() {
-            drop(self.permit.take());
-            self.permit.replace(acquire_within(&self.workers.permits, PAUSE_MAX));
-            self.resumed_at.set(Instant::now());
+            self.take_turns(self.workers.jobs.caller().class == Class::Background, PAUSE_MAX);
         }
         !self.cancelled.load(Relaxed)
-    }
-}
-
-/// Blocks until a permit is free or `timeout` has passed. It uses no timer of the runtime, which may be shutting down.
-fn acquire_within(permits: &Arc<Semaphore>, timeout: Duration) -> Option<OwnedSemaphorePermit> {
-    let started = Instant::now();
-    let waker = Waker::from(Arc::new(Unpark(std::thread::current())));
-    let mut acquire = pin!(permits.clone().acquire_owned());
-    loop {
-        if let Poll::Ready(permit) = acquire.as_mut().poll(&mut Context::from_waker(&waker)) {
-            return permit.ok();
-        }
-        std::thread::park_timeout(timeout.checked_sub(started.elapsed())?);
-    }
-}
-
-struct Unpark(Thread);
-
-impl Wake for Unpark {
-    fn wake(self: Arc<Self>) {
-        self.0.unpark();
     }
 }
 
@@ -267,7 +266,7 @@ mod tests {
     use std::sync::{atomic::AtomicUsize, mpsc};
 
     use futures::future::join_all;
-    use tokio::sync::oneshot;
+    use tokio::{runtime::Handle, sync::oneshot};
 
     use super::*;
 
@@ -323,7 +322,7 @@ mod tests {
         // This job keeps the permit until the spare work has ended.
         let handle = Handle::current();
         workers.run(move |_| handle.block_on(spare.unwrap()).unwrap()).await.unwrap();
-        assert_eq!(workers.permits.available_permits(), 1);
+        assert_eq!(std::iter::from_fn(|| workers.try_acquire()).collect::<Vec<_>>().len(), 1);
     }
 
     #[tokio::test]
@@ -367,7 +366,7 @@ mod tests {
             drop(endless);
         };
         assert!(tokio::join!(blocked, cancel).0.is_ok());
-        assert_eq!(workers.permits.available_permits(), 1);
+        assert_eq!(std::iter::from_fn(|| workers.try_acquire()).collect::<Vec<_>>().len(), 1);
     }
 
     #[tokio::test]

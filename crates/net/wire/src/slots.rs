@@ -1,25 +1,17 @@
 //! The precision with which the results cache tracks changes.
 
-use skald_model::{Stretch, Timestamp};
+use skald_model::{Grain, Stretch, Timestamp};
 
-/// Shorter slots let a refresh reuse a few more steps, and make more fingerprints to send and store.
-const SLOT_NS: i64 = 10_000_000_000;
-
-/// Returns the whole slots that contain `first..=last`. Like the range of a step, a slot ends just after a round time.
+/// Returns the whole slots that contain `first..=last`.
 pub fn slots_of(first: Timestamp, last: Timestamp) -> Stretch {
-    let from = first.saturating_add(-offset(first));
-    let to = last.saturating_add(SLOT_NS - offset(last));
-    (from, to)
-}
-
-/// Returns the nanoseconds since the start of the slot.
-fn offset(time: Timestamp) -> i64 {
-    (time.0 % SLOT_NS - 1).rem_euclid(SLOT_NS)
+    Grain::Seconds.around(first, last)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const SLOT_NS: i64 = 10_000_000_000;
 
     #[test]
     fn a_round_time_belongs_to_the_slot_before_it() {

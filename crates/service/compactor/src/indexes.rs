@@ -42,7 +42,7 @@ pub(crate) async fn map_sections<T>(
     map: impl Fn(usize, &SectionIndex) -> Result<T, CompactError>,
 ) -> Result<Vec<Option<T>>, CompactError> {
     let reader = Reader::direct(store.clone()).reserving(memory);
-    let streams = sections.iter().map(|(_, section)| section.streams).max().unwrap_or(0);
+    let streams = sections.iter().map(|(_, section)| section.index_weight()).max().unwrap_or(0);
     let at_once = ((STREAMS_AT_ONCE / streams.max(1)) as usize).clamp(1, INDEX_READS_MAX);
     let reads: Vec<_> = sections.iter().enumerate().map(|(at, place)| map_index(&reader, *place, at, &map)).collect();
     stream::iter(reads).buffered(at_once).try_collect().await

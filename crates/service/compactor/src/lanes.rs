@@ -17,6 +17,7 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
+    background,
     error::CompactError,
     jobs::{Context, Progress, ReformatJob, Relief},
     notify::{Announcer, Notifier},
@@ -123,7 +124,8 @@ impl Lanes {
     /// Rewrites some sections in `times` that have another format.
     pub(crate) async fn reformat(&self, times: Stretch) -> Result<Progress, CompactError> {
         let job = self.reformat.clone();
-        self.detached(async move { job.lock().await.step(times).await }).await
+        let step = Box::pin(async move { job.lock().await.step(times).await });
+        self.detached(background::run(&self.context.workers, tokio::time::Instant::now(), step)).await
     }
 
     /// Runs `work` and waits for it. It goes on if the caller stops waiting, until the shutdown.
@@ -213,6 +215,7 @@ impl CompactorApi for Lanes {
         let now = Now::at(Timestamp(request.bucket_time_ns));
         let rules = Rules::new(limits, periods, config, now, Vec::new(), root, deletions.clone());
         let merge = Box::pin(rewriter.merge_part(&part, &rules, Timestamp(request.created_ns)));
+        let merge = background::run(&self.context.workers, tokio::time::Instant::now(), merge);
         let outcome = self.shutdown.run_until_cancelled(merge).await;
         let written = outcome.unwrap_or(Err(CompactError::Stopping)).map_err(rpc_error)?;
         metrics.helped_rows.inc_by(written.rows.read);

@@ -30,6 +30,7 @@
 //! - A job that is killed, fails or loses its generation leaves only garbage objects behind.
 
 mod api;
+mod background;
 mod config;
 mod deletions;
 mod disk;

@@ -72,6 +72,8 @@ pub struct CompactorParts {
     pub measure_disk: Option<MeasureDisk>,
     /// Memory budget of the process. Jobs reserve from it.
     pub memory: Memory,
+    /// The process's workers, on which jobs give way to queries.
+    pub workers: Workers,
     /// Stops the lanes. Jobs in progress are dropped.
     pub shutdown: CancellationToken,
 }
@@ -142,6 +144,7 @@ impl Compactor {
             deletes: DeleteLedger::default(),
             deletions,
             rewriter,
+            workers: parts.workers,
             rewriting: Arc::default(),
             configured: Arc::new(parts.config.clone()),
             config: parts.config,

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use tokio::{
     sync::{mpsc, oneshot},
-    time::{MissedTickBehavior, interval},
+    time::{Instant, MissedTickBehavior, interval},
 };
 
 use crate::{
+    background,
     error::CompactError,
     jobs::{
         Context, CutJob, DeleteJob, ExpireJob, FoldJob, GcJob, HealJob, MendJob, MergeJob, ReviewJob, SealJob,
@@ -47,6 +48,8 @@ impl WorkerHandle {
 /// Runs the jobs of one lane, one at a time.
 pub(crate) struct Worker {
     lane: Lane,
+    /// The start of the first of the rounds that have ended with work left.
+    busy_since: Option<Instant>,
     context: Context,
     notifier: Notifier,
     requests: mpsc::Receiver<RunRequest>,
@@ -87,6 +90,7 @@ impl Worker {
             tidy: TidyJob::new(config),
             usage: UsageJob::new(),
             lane,
+            busy_since: None,
             context,
             notifier,
             requests,
@@ -130,7 +134,9 @@ impl Worker {
         }
         Box::pin(self.context.time.prepare()).await;
         self.context.period_recorder.tick().await;
-        let outcome = Box::pin(self.run_jobs(scope)).await;
+        let busy_since = self.busy_since.take().unwrap_or_else(Instant::now);
+        let workers = self.context.workers.clone();
+        let outcome = background::run(&workers, busy_since, Box::pin(self.run_jobs(scope, busy_since))).await;
         if self.lane == Lane::Fold {
             self.context.state.report_unfolded();
             // After a failure, the view may lack rows.
@@ -154,7 +160,7 @@ impl Worker {
 
     /// Runs the lane's [`Job`]s until no work is left. Only a root that cannot be read ends the round early. Any other
     /// error is returned at its end.
-    async fn run_jobs(&mut self, scope: Scope) -> Result<FoldSummary, CompactError> {
+    async fn run_jobs(&mut self, scope: Scope, busy_since: Instant) -> Result<FoldSummary, CompactError> {
         let forced = scope.is_forced();
         let mut round = Round::default();
         self.heal.begin_round();
@@ -176,7 +182,11 @@ impl Worker {
         self.merge.begin_round(&self.context, forced);
         // An ordinary round needs no second pass, since the next one follows at once.
         let end = self.context.clock.now().saturating_add(FORCED_ROUND_MAX);
-        while Box::pin(self.take_turns(&mut round, scope)).await? && forced && self.context.clock.now() < end {
+        while Box::pin(self.take_turns(&mut round, scope)).await? {
+            if !forced || self.context.clock.now() >= end {
+                self.busy_since = Some(busy_since);
+                break;
+            }
             round.resume();
         }
         if round.found_bucket_full() {

@@ -12,6 +12,7 @@ use skald_http_formats::push::Allowance;
 use skald_memory::{Memory, Part, Share};
 use skald_model::Timestamp;
 use skald_runtime::{Clock, blocking};
+use skald_server::Workers;
 
 use crate::{
     age::AgeClock,
@@ -30,6 +31,7 @@ pub(crate) struct Pipeline {
     pub(crate) age_clock: AgeClock,
     /// Limit on the bytes that one push reserves before it knows that it needs them.
     pub(crate) advance_max: usize,
+    workers: Workers,
     preparer: Preparer,
     delivery: Delivery,
 }
@@ -38,13 +40,14 @@ impl Pipeline {
     pub(crate) fn new(
         limits: LimitsHandle,
         memory: Memory,
+        workers: Workers,
         clock: Clock,
         preparer: Preparer,
         delivery: Delivery,
     ) -> Self {
         let advance_max = (memory.part_max(Part::Pushes) / 8) as usize;
         let age_clock = AgeClock::new(Timestamp(clock.now_ns()));
-        Self { limits, memory, clock, age_clock, advance_max, preparer, delivery }
+        Self { limits, memory, clock, age_clock, advance_max, workers, preparer, delivery }
     }
 
     /// Runs one push. `decode` parses the body, calls [`Preparer::prepare`], and returns the rows and the response that
@@ -61,6 +64,7 @@ impl Pipeline {
         let memory = Arc::new(Allowance::new(memory, self.advance_max));
         let _cancel = CancelOnDrop(Arc::clone(&memory));
         let decoding = blocking(move || {
+            let _core = this.workers.begin_push();
             let now = Timestamp(this.clock.now_ns());
             let mut push = Push::new(sender, limits, now, this.age_clock.trusted(now), body, memory);
             let decoded = decode(&this.preparer, &mut push).map_err(|error| push.error_without_secrets(error));

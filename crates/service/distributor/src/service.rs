@@ -8,6 +8,7 @@ use skald_ingestion::Place;
 use skald_memory::Memory;
 use skald_ring::RingView;
 use skald_runtime::Clock;
+use skald_server::Workers;
 use skald_usage::Meter;
 use skald_wire::api::{ClientFactory, IngesterApi};
 
@@ -57,6 +58,8 @@ pub struct DistributorParts<'r> {
     pub replication_factor: usize,
     /// Memory budget of the process, which pushes count against.
     pub memory: Memory,
+    /// The process's workers, whose background work gives way to pushes.
+    pub workers: Workers,
     /// The wall clock.
     pub clock: Clock,
     /// Registry for the distributor's metrics.
@@ -95,7 +98,8 @@ impl Distributor {
         let meter = Arc::new(Meter::new(parts.memory.limit()));
         let delivery = Delivery::new(parts.ingester_ring, catch_up, replicator, reporter.clone(), Arc::clone(&meter));
 
-        let pipeline = Arc::new(Pipeline::new(parts.limits, parts.memory, parts.clock, preparer, delivery));
+        let pipeline =
+            Arc::new(Pipeline::new(parts.limits, parts.memory, parts.workers, parts.clock, preparer, delivery));
         let inflight = metrics.inflight.clone();
         let receiver = Arc::new(Receiver::new(parts.body_bytes_max, inflight, Arc::clone(&pipeline), reporter.clone()));
         let documents = Arc::new(Documents::new(Arc::clone(&receiver), parts.elasticsearch_labels, parts.place));

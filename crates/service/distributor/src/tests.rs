@@ -56,6 +56,7 @@ impl World {
         let (clients, stored) = ingesters([self.ingesters; 3]);
         let view = Arc::new(ring(3));
         let distributor = Distributor::new(DistributorParts {
+            workers: skald_server::Workers::new(1),
             id: "d".to_owned(),
             limits: LimitsHandle::new(LimitsTable::new(self.limits.clone())),
             ingester_ring: Arc::new(move || Arc::clone(&view)),

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use skald_catalog::FlushBody;
 use skald_disk::{Disk, DiskFile};
 use skald_logql::demoted::is_altered;
-use skald_model::{Labels, LogPosition, Rows, TimeSet, Timestamp};
+use skald_model::{Labels, LogPosition, RowSums, Rows, TimeSet, Timestamp};
 use skald_segment::{
     Columns, CommitInfo, Directory, PageRead, RowSource, SectionIndex, SegmentError, Stream, StreamMeta, WriteError,
     plan_read,
@@ -206,6 +206,13 @@ impl FlushFile {
     pub(crate) fn bounds(&self, tenant: &str) -> Option<(Timestamp, Timestamp)> {
         let sections = || self.directory.sections.iter().filter(|e| e.key.tenant.as_str() == tenant);
         Some((sections().map(|e| e.tmin).min()?, sections().map(|e| e.tmax).max()?))
+    }
+
+    /// The sums of each section of `tenant`, if all have them and can be read. Blocking.
+    pub(crate) fn row_sums(&self, tenant: &str) -> Option<Vec<RowSums>> {
+        let sections = self.directory.sections.iter().filter(|entry| entry.key.tenant.as_str() == tenant);
+        let heads = sections.map(|entry| SectionIndex::decode_head(entry, &self.read(&entry.index).ok()?).ok());
+        heads.map(|head| Some(RowSums::clone(head?.row_sums()?))).collect()
     }
 
     /// Indexes of the sections of `tenant` with rows in `from..to`.

@@ -9,6 +9,7 @@ mod limited;
 mod query;
 mod restored;
 mod rows;
+mod sums;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -29,6 +30,7 @@ pub(crate) use limited::limited;
 pub(crate) use query::query;
 use restored::Split;
 pub(crate) use rows::{EncodedParts, select_rows};
+pub(crate) use sums::sums;
 
 use crate::{
     flush_file::{FileError, Pages},

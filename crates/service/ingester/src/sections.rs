@@ -23,6 +23,7 @@ use skald_config::LimitsHandle;
 use skald_limits::ChunkEncoding;
 use skald_memtable::Memtable;
 use skald_model::{SegmentFormat, TenantId};
+use skald_retention::Retention;
 use skald_runtime::Clock;
 use skald_segment::Codec;
 use skald_wire::{MESSAGE_BYTES_MAX, RpcError, pb};
@@ -124,7 +125,7 @@ impl Sections {
         if size.bytes < SECTION_BYTES_MIN || self.has_copies(memtable) {
             return None;
         }
-        self.chains.lock().of(memtable, tenant.as_str()).next_object(size, self.may_adopt(tenant), self.clock.now_ns())
+        self.chains.lock().of(memtable, tenant.as_str()).next_object(size, true, self.clock.now_ns())
     }
 
     /// Returns the sections for the flush of a frozen memtable. Blocking.
@@ -146,10 +147,9 @@ impl Sections {
             rest.start = chain.offset_after(copied);
         }
         for rows in WindowRows::of(memtable, tenant, rest) {
-            let is_adopted = rows.is_worth_adopting() && self.may_adopt(tenant);
             let is_read = is_queried && rows.raw_bytes() >= SECTION_BYTES_MIN;
-            let is_complete = (is_adopted || is_read) && !self.has_copies(memtable);
-            inputs.push(if is_complete { self.complete(tenant, rows) } else { SectionInput::Draft(rows) });
+            let is_complete = (rows.is_worth_adopting() || is_read) && !self.has_copies(memtable);
+            inputs.extend(if is_complete { self.complete(tenant, rows) } else { vec![SectionInput::Draft(rows)] });
         }
         inputs
     }
@@ -160,19 +160,18 @@ impl Sections {
         self.has_replicas && !memtable.is_owned()
     }
 
-    /// Returns false if folds encode the tenant's rows again in any case, to separate their retention periods.
-    fn may_adopt(&self, tenant: &TenantId) -> bool {
-        self.limits.for_tenant(tenant).retention_stream.is_empty()
-    }
-
-    fn complete(&self, tenant: &TenantId, rows: WindowRows) -> SectionInput {
-        let codec = match self.limits.for_tenant(tenant).chunk_encoding {
+    /// Returns a section for each retention class of `rows`, since a fold adopts no other.
+    fn complete(&self, tenant: &TenantId, rows: WindowRows) -> Vec<SectionInput> {
+        let limits = self.limits.for_tenant(tenant);
+        let codec = match limits.chunk_encoding {
             ChunkEncoding::Zstd => Codec::default(),
             ChunkEncoding::Lz4 => Codec::Lz4,
             ChunkEncoding::Snappy => Codec::Snappy,
             ChunkEncoding::None => Codec::None,
         };
-        SectionInput::Complete(rows, codec)
+        // Only the compactor gives a section its period. If its rules differ from these, it encodes the rows again.
+        let retention = Retention::new(&limits).unwrap_or_else(|_| Retention::forever());
+        rows.by_class(&retention).into_iter().map(|rows| SectionInput::Complete(rows, codec)).collect()
     }
 
     /// Drops all sections, because pushes need their memory.

@@ -1,12 +1,17 @@
 //! The caches of decoded values in the memory of a querier. Stored bytes are in [`skald_cache`].
 
 mod comparisons;
+mod deletions;
 mod descriptions;
 mod indexes;
 mod overwritten;
 mod write_only;
 
+use std::sync::Arc;
+
+use quick_cache::sync::Cache;
 use skald_memory::Shrinkable;
+use skald_model::RowSums;
 use skald_segment::{Summary, UnitList};
 
 pub(crate) use comparisons::SectionId;
@@ -14,6 +19,7 @@ pub(crate) use indexes::{CachedPart, Decoded, PartName};
 pub(crate) use write_only::WriteOnly;
 
 use comparisons::Comparisons;
+use deletions::IdleDeletions;
 use descriptions::Descriptions;
 use indexes::IndexCache;
 use overwritten::Overwritten;
@@ -21,11 +27,18 @@ use overwritten::Overwritten;
 /// No cache takes more than this fraction of the memory of the process.
 pub(crate) const MEMORY_PART: u64 = 16;
 
+/// The sums of a section take up to 2 KiB, and those of all under 1 % of the memory.
+const MEMORY_PER_ROW_SUMS: u64 = 256 << 10;
+const ROW_SUMS_MAX: u64 = 16_384;
+
 /// All of them.
 pub(crate) struct Caches {
     pub(crate) indexes: IndexCache,
     pub(crate) descriptions: Descriptions,
     pub(crate) comparisons: Comparisons,
+    pub(crate) deletions: IdleDeletions,
+    /// `None` for a section without any. They outlast the indexes from which they come.
+    pub(crate) row_sums: Cache<SectionId, Option<Arc<RowSums>>>,
     /// By the key of their object.
     pub(crate) summaries: Overwritten<Summary>,
     /// The lists of window filters, by their folder.
@@ -39,14 +52,16 @@ impl Caches {
             indexes: IndexCache::new(memory),
             descriptions: Descriptions::new(memory),
             comparisons: Comparisons::new(memory),
+            deletions: IdleDeletions::new(memory),
+            row_sums: Cache::new((memory / MEMORY_PER_ROW_SUMS).clamp(1, ROW_SUMS_MAX) as usize),
             summaries: Overwritten::summaries(memory),
             unit_lists: Overwritten::unit_lists(memory),
         }
     }
 
-    /// The lists are small, and every search needs them, so they stay.
-    fn shrinkable(&self) -> [&dyn Shrinkable; 4] {
-        [&self.indexes, &self.descriptions, &self.comparisons, &self.summaries]
+    /// The lists and the sums are small, and needed all the time, so they stay.
+    fn shrinkable(&self) -> [&dyn Shrinkable; 5] {
+        [&self.indexes, &self.descriptions, &self.comparisons, &self.deletions, &self.summaries]
     }
 }
 

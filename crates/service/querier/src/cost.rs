@@ -7,18 +7,24 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use skald_model::Rows;
+use skald_model::{Rows, TenantId};
+use skald_pace::{Caller, Class};
 use skald_planner::Piece;
 use skald_segment::Matching;
+use skald_server::Jobs;
 use skald_wire::pb;
 
 /// Cost of one task.
 #[derive(Debug, Default)]
 pub(crate) struct TaskCost {
+    /// The account on which it uses workers and the bucket.
+    pub(crate) jobs: Jobs,
     /// See [`pb::ExecuteRequest::without_read_limit`].
     pub(crate) without_read_limit: bool,
     /// See [`pb::ExecuteRequest::query_ns`].
     pub(crate) query_ns: u64,
+    /// See [`pb::ExecuteRequest::memory_max`].
+    pub(crate) memory_max: u64,
     pub(crate) rows: AtomicU64,
     pub(crate) bytes: AtomicU64,
     pub(crate) rows_after_filter: AtomicU64,
@@ -170,8 +176,23 @@ impl CacheUse {
 }
 
 impl TaskCost {
-    pub(crate) fn of(request: &pb::ExecuteRequest) -> Self {
-        Self { without_read_limit: request.without_read_limit, query_ns: request.query_ns, ..Self::default() }
+    pub(crate) fn of(request: &pb::ExecuteRequest, jobs: Jobs) -> Self {
+        Self {
+            jobs,
+            without_read_limit: request.without_read_limit,
+            query_ns: request.query_ns,
+            memory_max: request.memory_max,
+            ..Self::default()
+        }
+    }
+
+    /// Begins work for `tenant` that no scheduler has sent.
+    pub(crate) fn unscheduled(tenant: &TenantId) -> Self {
+        Self { jobs: Jobs::of(Caller::new(Class::Query, tenant.as_str(), "")), ..Self::default() }
+    }
+
+    pub(crate) fn is_rule(&self) -> bool {
+        self.jobs.caller().class == Class::Rule
     }
 
     /// Forgets the processed rows before they are read again, so that they count once against the read limit.

@@ -29,6 +29,12 @@ pub(crate) trait Compute: Send + Sync + 'static {
     }
 }
 
+impl Compute for Workers {
+    fn workers(&self) -> &Workers {
+        self
+    }
+}
+
 /// Rows evaluated between two cancellation checks. With expensive stages they take some hundred milliseconds.
 pub(crate) const ROWS_AT_ONCE: usize = 8192;
 

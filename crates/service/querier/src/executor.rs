@@ -12,7 +12,7 @@ use skald_memory::{Memory, Part};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::Retention;
 use skald_ring::HealthCheck;
-use skald_server::Workers;
+use skald_server::{Jobs, Workers};
 use skald_wire::{
     pb::{self, task_outcome::Outcome},
     task::{self, Task},
@@ -48,6 +48,8 @@ pub(crate) struct Executor {
     pub(crate) health: HealthCheck,
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) fetcher: Arc<Fetcher>,
+    /// See [`Fetcher::with_own_requests`].
+    pub(crate) rule_fetcher: Arc<Fetcher>,
     pub(crate) workers: Workers,
     /// Whether the tenants' retention periods are enforced.
     pub(crate) retention_enabled: bool,
@@ -68,8 +70,8 @@ impl Compute for Executor {
 
 impl Executor {
     /// Decodes and runs the task of a request. Failures are part of the outcome. Dropping the future cancels the task.
-    pub(crate) async fn execute(&self, request: pb::ExecuteRequest) -> pb::TaskOutcome {
-        let cost = TaskCost::of(&request);
+    pub(crate) async fn execute(&self, request: pb::ExecuteRequest, jobs: Jobs) -> pb::TaskOutcome {
+        let cost = TaskCost::of(&request, jobs);
         let (result, stats) = match task::decode(request) {
             Ok((tenant, task)) => self.run_with_cost(&tenant, cost, |attempt| run_once(attempt, &task)).await,
             Err(error) => (Err(error.into()), cost.to_stats()),
@@ -88,7 +90,7 @@ impl Executor {
         tenant: &TenantId,
         task: impl Fn(Arc<Attempt>) -> F,
     ) -> (Result<T, Failure>, pb::TaskStats) {
-        self.run_with_cost(tenant, TaskCost::default(), task).await
+        self.run_with_cost(tenant, TaskCost::unscheduled(tenant), task).await
     }
 
     async fn run_with_cost<T, F: Future<Output = Result<T, Failure>>>(
@@ -121,7 +123,7 @@ impl Executor {
         // Each attempt leaves here what it has found out.
         let mut storage = Storage {
             cluster: self.cluster.clone(),
-            fetcher: self.fetcher.clone(),
+            fetcher: if cost.is_rule() { self.rule_fetcher.clone() } else { self.fetcher.clone() },
             retention: Retention::forever(),
             deletions: self.deletions.clone(),
             excluded: HashSet::new(),
@@ -175,17 +177,20 @@ impl Executor {
     fn attempt(&self, tenant: &TenantId, cost: &Arc<TaskCost>, mut storage: Storage) -> Result<Arc<Attempt>, Failure> {
         let limits = self.cluster.limits.for_tenant(tenant);
         storage.retention = self.retention(tenant, &limits)?;
-        let budget = self.budget(&limits);
+        let budget = self.budget_below([limits.max_query_memory.bytes(), cost.memory_max]);
         let now = Timestamp(self.cluster.clock.now_ns());
-        Ok(Attempt::new(tenant.clone(), limits, cost.clone(), budget, now, self.workers.clone(), storage))
+        let workers = self.workers.for_jobs(cost.jobs.clone());
+        Ok(Attempt::new(tenant.clone(), limits, cost.clone(), budget, now, workers, storage))
     }
 
     /// Returns the memory budget for one task under `limits`.
     pub(crate) fn budget(&self, limits: &Limits) -> Budget {
-        let memory_max = match limits.max_query_memory.bytes() {
-            0 => u64::MAX,
-            max => max,
-        };
+        self.budget_below([limits.max_query_memory.bytes()])
+    }
+
+    /// Returns a budget within all `limits`, of which 0 is none.
+    fn budget_below(&self, limits: impl IntoIterator<Item = u64>) -> Budget {
+        let memory_max = limits.into_iter().filter(|&limit| limit > 0).min().unwrap_or(u64::MAX);
         Budget::within(self.memory.share(Part::Queries), memory_max)
     }
 

@@ -40,7 +40,6 @@ use window_filters::WindowFilters;
 
 /// Reads ranges of immutable objects through the cache.
 pub(crate) struct Fetcher {
-    /// For all but pages, behind which these small reads must not queue.
     pub(crate) bucket: Arc<Bucket>,
     cache: Arc<dyn Cache>,
     /// The tier of `cache` for memory sections, which are replaced within minutes.
@@ -57,7 +56,7 @@ pub(crate) struct Fetcher {
     /// The budget in which pages that are fetched ahead are reserved.
     pub(crate) memory: Memory,
     flights: Arc<Flights>,
-    fetch_counts: FetchCounts,
+    fetch_counts: Arc<FetchCounts>,
 }
 
 impl Compute for Fetcher {
@@ -81,7 +80,7 @@ impl Fetcher {
             memory_tier: cache.clone().memory_tier().unwrap_or_else(|| Arc::new(TieredCache::new(Vec::new()))),
             window_filters: WindowFilters::new(cache.clone(), memory),
             cache,
-            fetch_counts: FetchCounts::new(),
+            fetch_counts: Arc::new(FetchCounts::new()),
         }
     }
 
@@ -90,6 +89,16 @@ impl Fetcher {
         let cache = Arc::new(WriteOnly(self.cache.clone()));
         let uncached = Self::new(self.bucket.store.clone(), cache, 0, self.workers.clone());
         Self { thresholds: self.thresholds, memory: self.memory.clone(), ..uncached }
+    }
+
+    /// Returns a fetcher with the same caches, whose tasks never wait for the requests of this one. Rules have one, since
+    /// the request of another query may be at the end of a long queue.
+    pub(crate) fn with_own_requests(&self) -> Self {
+        let mut own =
+            Self::new(self.bucket.store.clone(), self.cache.clone(), self.memory.limit(), self.workers.clone());
+        own.window_filters.may_exist = self.window_filters.may_exist;
+        let (caches, fetch_counts) = (self.caches.clone(), self.fetch_counts.clone());
+        Self { caches, fetch_counts, thresholds: self.thresholds, memory: self.memory.clone(), ..own }
     }
 
     fn cache_for(&self, object: &Object<'_>) -> &dyn Cache {

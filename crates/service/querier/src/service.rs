@@ -45,7 +45,7 @@ pub struct QuerierParts<'a> {
     pub retention_enabled: bool,
     /// Whether compactors may write window filters (`compactor.segment_format`).
     pub has_window_filters: bool,
-    /// Maximum number of concurrent tasks per scheduler (`querier.max_concurrent`).
+    /// Maximum number of tasks that compute at once (`querier.max_concurrent`).
     pub max_concurrent: u32,
     /// Memory budget of the process, which queries and tails draw from.
     pub memory: Memory,
@@ -79,6 +79,7 @@ impl Querier {
             id: parts.id,
             health: parts.health,
             cluster: Arc::new(parts.cluster),
+            rule_fetcher: Arc::new(fetcher.with_own_requests()),
             fetcher: Arc::new(fetcher),
             workers: parts.workers,
             retention_enabled: parts.retention_enabled,

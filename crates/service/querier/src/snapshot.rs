@@ -97,6 +97,7 @@ impl<Q: IngesterQuery> Snapshot<Q> {
             // 1. The ingesters. Each reports its rows and the flushed position of its log in one message.
             let requested = attempt.lost_writers();
             let mut responses = query.send(attempt, &scope).await?;
+            attempt.views.lock().lacks_ingester |= responses.by_ingester.len() < responses.asked;
 
             // 2. A view that covers those positions. A row flushed meanwhile is in both, never in neither.
             let view = view::fetch(attempt, &scope, &responses.need).await?;
@@ -118,7 +119,8 @@ impl<Q: IngesterQuery> Snapshot<Q> {
                 [view.deletions.clone(), with_unfolded_rows(&view.finished, &unloaded, &memory_times)].concat();
             if query.hides_deleted() && requests != applied {
                 attempt.remember_deletions(&view.deletions);
-                applied = requests;
+                let replaced = std::mem::replace(&mut applied, requests);
+                attempt.storage.fetcher.caches.deletions.put_back(replaced, visible.take_deletions());
                 visible = attempt.visible_rows(applied.clone()).await?;
                 let may_have_rows = !Q::READS_ROWS || !memory_times.is_empty();
                 if query.adapt_to_visibility(&scope, &visible) && may_have_rows {
@@ -146,7 +148,7 @@ impl<Q: IngesterQuery> Snapshot<Q> {
                 Box::pin(window_filters::rule_out(attempt, &scope, &view.filtered_days, &mut unloaded)).await?;
             let searched_bytes = prune::searched_bytes(&unloaded, scope.range, attempt.cost.query_ns);
             let context =
-                Arc::new(ReadContext::new(attempt.clone(), scope, visible, imports, verdicts, searched_bytes));
+                Arc::new(ReadContext::new(attempt.clone(), scope, visible, applied, imports, verdicts, searched_bytes));
             return Ok(Self {
                 context,
                 query,

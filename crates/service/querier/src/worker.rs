@@ -1,4 +1,6 @@
-//! Connections to the schedulers, each of which sends tasks up to this querier's number of slots.
+//! Connections to the schedulers, each of which sends tasks as far as this querier has room.
+
+mod states;
 
 use std::{
     collections::{HashMap, HashSet},
@@ -7,17 +9,20 @@ use std::{
 };
 
 use futures::{FutureExt, StreamExt};
+use skald_pace::{Caller, Class};
 use skald_ring::Health;
 use skald_runtime::restarting;
+use skald_server::Jobs;
 use skald_wire::{
     api::SchedulerApi,
     pb::{self, scheduler_message, worker_message},
 };
-use tokio::{sync::mpsc, task::JoinHandle, task::JoinSet};
+use tokio::{sync::mpsc, task::JoinHandle, task::JoinSet, time::MissedTickBehavior};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
 use crate::executor::Executor;
+use states::{LOOK_PERIOD, RunningTasks};
 
 /// Returns the currently reachable schedulers with their addresses.
 pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Send + Sync>;
@@ -102,28 +107,24 @@ async fn session(
     send(&sender, ready(executor, slots, health)).await;
     let mut incoming = scheduler.work(ReceiverStream::new(receiver).boxed()).await?;
     let mut tasks: JoinSet<(u64, pb::TaskOutcome)> = JoinSet::new();
-    let mut handles = HashMap::new();
+    let mut running = RunningTasks::default();
+    let mut looks = tokio::time::interval(LOOK_PERIOD);
+    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut leaving = false;
     let mut health_checks = executor.cluster.clock.ticks(POLL_PERIOD);
-    while !(leaving && handles.is_empty()) {
+    while !(leaving && running.is_empty()) {
         tokio::select! {
             message = incoming.next() => {
                 let Some(message) = message.transpose()? else { return Ok(()) };
                 match message.message {
                     Some(scheduler_message::Message::Start(start)) => {
                         let id = start.id;
-                        let executor = executor.clone();
-                        let caller = start.request.as_ref().map(|r| (r.request_id.clone(), r.traceparent.clone()));
-                        let (request_id, traceparent) = caller.unwrap_or_default();
-                        let task = async move {
-                            let work = execute(&executor, start);
-                            (id, skald_server::with_request(request_id.into(), &traceparent, work).await)
-                        };
-                        handles.insert(id, tasks.spawn(task));
+                        let (jobs, task) = begin(executor.clone(), start, slots);
+                        running.insert(id, tasks.spawn(task), jobs);
                     }
                     Some(scheduler_message::Message::Cancel(cancel)) => {
                         // The slot is free immediately. The aborted task is joined below.
-                        if let Some(task) = handles.remove(&cancel.id) {
+                        if let Some(task) = running.remove(cancel.id) {
                             task.abort();
                             let done = pb::TaskDone { id: cancel.id, outcome: Some(pb::TaskOutcome::default()) };
                             send(&sender, worker_message::Message::Done(done)).await;
@@ -135,9 +136,14 @@ async fn session(
             Some(done) = tasks.join_next() => {
                 // An aborted task was reported when it was cancelled.
                 if let Ok((id, outcome)) = done
-                    && handles.remove(&id).is_some()
+                    && running.remove(id).is_some()
                 {
                     send(&sender, worker_message::Message::Done(pb::TaskDone { id, outcome: Some(outcome) })).await;
+                }
+            }
+            _ = looks.tick(), if !running.is_empty() => {
+                if let Some(states) = running.look(&executor.memory) {
+                    send(&sender, worker_message::Message::States(states)).await;
                 }
             }
             _ = health_checks.tick(), if !leaving => {
@@ -172,14 +178,32 @@ async fn send(
 /// Announces how many tasks the querier takes at a time, and its health.
 fn ready(executor: &Executor, slots: u32, health: Health) -> worker_message::Message {
     let is_well = (health != Health::Unknown).then_some(health == Health::Well);
-    worker_message::Message::Ready(pb::WorkerReady { querier: executor.id.clone(), slots, is_well })
+    let places = states::places(slots, &executor.memory, executor.fetcher.thresholds.read_ahead_bytes);
+    worker_message::Message::Ready(pb::WorkerReady { querier: executor.id.clone(), slots, places, is_well })
 }
 
-async fn execute(executor: &Arc<Executor>, start: pb::TaskStart) -> pb::TaskOutcome {
-    let started = Instant::now();
+/// Returns the jobs of a task, and the future that runs it.
+fn begin(
+    executor: Arc<Executor>,
+    start: pb::TaskStart,
+    slots: u32,
+) -> (Jobs, impl Future<Output = (u64, pb::TaskOutcome)>) {
     let request = start.request.unwrap_or_default();
+    let class = if request.is_rule { Class::Rule } else { Class::Query };
+    let jobs = Jobs::of_task(Caller::new(class, &request.tenant, &request.request_id), slots as usize);
+    let own_jobs = jobs.clone();
+    let task = async move {
+        let (request_id, traceparent) = (request.request_id.clone(), request.traceparent.clone());
+        let work = execute(&executor, request, start.queued_ns, own_jobs);
+        (start.id, skald_server::with_request(request_id.into(), &traceparent, work).await)
+    };
+    (jobs, task)
+}
+
+async fn execute(executor: &Executor, request: pb::ExecuteRequest, queued_ns: u64, jobs: Jobs) -> pb::TaskOutcome {
+    let started = Instant::now();
     let timeout_ms = request.timeout_ms;
-    let work = std::panic::AssertUnwindSafe(executor.execute(request)).catch_unwind();
+    let work = std::panic::AssertUnwindSafe(executor.execute(request, jobs)).catch_unwind();
     // A panic is a bug, but it must be reported to the scheduler or the slot would leak.
     let work = async { work.await.unwrap_or_else(|_| failed(500, "a task panicked")) };
     let mut outcome = match timeout_ms {
@@ -191,7 +215,7 @@ async fn execute(executor: &Arc<Executor>, start: pb::TaskStart) -> pb::TaskOutc
         },
     };
     let stats = outcome.stats.get_or_insert_default();
-    stats.queue_ns = start.queued_ns;
+    stats.queue_ns = queued_ns;
     stats.exec_ns = started.elapsed().as_nanos() as u64;
     outcome
 }

@@ -16,6 +16,8 @@ pub(crate) struct Bases {
     tenants: HashMap<TenantId, Agreement>,
     /// Whether a task has reported no basis, or one that differs for all times.
     is_spoiled: bool,
+    /// True if a result has not heard an ingester, whose unacknowledged rows a sum may include.
+    pub(crate) lacks_ingester: bool,
 }
 
 /// The basis that the tasks of one tenant have in common.
@@ -46,6 +48,7 @@ impl Bases {
             agreement.add(purpose, basis)
         });
         self.is_spoiled |= !agrees;
+        self.lacks_ingester |= purpose == Purpose::Result && basis.is_some_and(|basis| basis.lacks_ingester);
     }
 
     /// Returns whether results that read only `times` may be stored under the stamps.

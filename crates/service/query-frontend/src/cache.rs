@@ -8,8 +8,8 @@
 
 mod extents;
 mod lookup;
+mod steps;
 
-pub(crate) use extents::Extent;
 pub use extents::RESULT_REWRITE_AGE_MAX;
 pub(crate) use lookup::CachedQuery;
 
@@ -18,7 +18,7 @@ use skald_logql::SEMANTICS_VERSION;
 use skald_model::TenantId;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::split::StepSplit;
+use crate::{context::RequestContext, split::StepSplit};
 
 /// Keeps entries apart from those of versions that do not check the basis.
 const KEY_VERSION: u32 = 2;
@@ -31,6 +31,13 @@ impl QueryHash {
     pub(crate) fn of(query: &str) -> Self {
         Self(xxh3_128(query.as_bytes()))
     }
+}
+
+/// Returns the key that tells which parts of a query were too large. It changes every hour, since the lines do too.
+pub(crate) fn detail_key(request: &RequestContext, query: &str, now_ns: i64) -> String {
+    const HOUR_NS: i64 = 3600 * 1_000_000_000;
+    let hash = QueryHash::of(&format!("detail of {}", request.scope.cached_as(query)));
+    key(&request.scope.sources()[0].tenant, hash, 1, HOUR_NS, StepSplit { start_ns: now_ns, end_ns: now_ns })
 }
 
 /// Returns the cache key of a split, a hash of everything that affects the result. The tenant is prefixed with its

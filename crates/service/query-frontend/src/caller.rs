@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::http::{HeaderMap, request::Parts};
 use skald_access::User;
 use skald_limits::{Limits, QueryLimits};
-use skald_server::QUERY_TAGS;
+use skald_server::{QUERY_TAGS, Rulers};
 
 use crate::{error::QueryError, scope::Scope};
 
@@ -22,6 +22,8 @@ const ACTOR_LEVELS_MAX: usize = 3;
 pub(crate) struct Caller {
     /// The login comes first, so that inventing actors gains a user no turns.
     pub(crate) actors: Vec<String>,
+    /// Whether a ruler has proved itself by its token. Unlike the tag that anyone can send, this earns priority.
+    pub(crate) has_ruler_token: bool,
     /// The value of `X-Query-Tags`.
     pub(crate) tags: String,
     /// Whether the lookback is shorter than the tenant's, which is the one that queriers enforce.
@@ -31,7 +33,12 @@ pub(crate) struct Caller {
 
 impl Caller {
     /// Identifies the sender, and tightens the tenants' `limits` with those of the user and the request.
-    pub(crate) fn of(parts: &Parts, scope: &Scope, limits: &mut Arc<Limits>) -> Result<Self, QueryError> {
+    pub(crate) fn of(
+        parts: &Parts,
+        scope: &Scope,
+        rulers: &Rulers,
+        limits: &mut Arc<Limits>,
+    ) -> Result<Self, QueryError> {
         let user = parts.extensions.get::<Arc<User>>();
         let requested = parts.headers.get(QUERY_LIMITS).map(|value| parse_limits(value.as_bytes())).transpose()?;
         let mut own: Vec<&QueryLimits> = requested.iter().collect();
@@ -46,6 +53,7 @@ impl Caller {
         let login = user.map_or("", |user| user.name());
         Ok(Self {
             actors: std::iter::once(login).chain(levels).map(str::to_owned).collect(),
+            has_ruler_token: rulers.have_sent(&parts.headers),
             tags: header_text(&parts.headers, QUERY_TAGS),
             has_own_lookback: limits.max_query_lookback != lookback,
             has_own_limits: !own.is_empty(),

@@ -30,14 +30,16 @@ pub(crate) struct RequestContext {
     pub(crate) query_ns: u64,
     /// Whether to bypass the results cache.
     pub(crate) no_cache: bool,
-    /// Collects the bases of the tasks, while their results may be cached.
-    pub(crate) bases: Option<Arc<Mutex<Bases>>>,
+    /// Collects the bases of the tasks, while their results may be cached. Those of parts follow those of their graph.
+    pub(crate) bases: Vec<Arc<Mutex<Bases>>>,
     /// Whether exceeding the series limit returns the largest series instead of an error.
     pub(crate) wants_largest: bool,
     /// Series limit in place of `max_query_series`. Queriers do not know it, and are asked for one series more.
     pub(crate) own_series_max: Option<u32>,
     /// Memory budget for the outputs of the tasks, and then for the response.
     pub(crate) memory: Budget,
+    /// A limit on the memory of each task below the tenant's, or 0.
+    pub(crate) task_memory_max: u64,
     /// Bytes that the tasks of the request have read so far.
     pub(crate) bytes_read: Arc<AtomicU64>,
     /// Maximum number of concurrent tasks (`max_query_parallelism`), and a permit for each.

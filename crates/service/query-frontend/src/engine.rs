@@ -6,6 +6,7 @@
 use std::{sync::Arc, time::Instant};
 
 use skald_cache::Cache;
+use skald_memory::Memory;
 use skald_runtime::Clock;
 use skald_server::{TimeSlice, Workers};
 use skald_wire::api::UsageGateways;
@@ -18,6 +19,7 @@ pub(crate) struct Engine {
     pub(crate) gateways: UsageGateways,
     /// Results cache; `None` disables caching.
     pub(crate) cache: Option<Arc<dyn Cache>>,
+    pub(crate) memory: Memory,
     /// The wall clock, which dates cached results.
     pub(crate) clock: Clock,
     /// Thread pool for work that grows with the size of queries and results.

@@ -53,6 +53,11 @@ impl QueryError {
         self.status == 400 && self.message.contains("(max_query_memory)")
     }
 
+    /// Returns whether the request was found wrong or too costly.
+    pub(crate) fn is_refusal(&self) -> bool {
+        matches!(self.status, 400 | 429)
+    }
+
     /// Adds the configured `timeout` to the message of a timeout error.
     pub(crate) fn after(mut self, timeout: Period) -> Self {
         if self.status == 504 {

@@ -16,7 +16,7 @@ pub(crate) struct Freshness(Vec<pb::Stamps>);
 impl Freshness {
     /// Takes the stamps within `part` from each tenant's outcome.
     pub(crate) fn of(outcomes: &[pb::FreshnessOutcome], (from, to): Stretch) -> Self {
-        let whole = pb::Stamp { from_ns: from.0, to_ns: to.0, fingerprint: 0 };
+        let whole = pb::Stamp { from_ns: from.0, to_ns: to.0, fingerprint: 0, is_sum: false };
         let tenants = outcomes.iter().map(|outcome| {
             let all = outcome.stamps.iter().flat_map(|all| &all.stamps);
             pb::Stamps { stamps: all.filter_map(|stamp| clip(stamp, &whole)).collect() }
@@ -36,6 +36,10 @@ impl Freshness {
         }
         let tenants = self.0.iter().zip(&earlier.0).map(|(now, earlier)| unchanged(&now.stamps, &earlier.stamps));
         tenants.reduce(|a, b| a.intersection(&b)).unwrap_or_default()
+    }
+
+    pub(crate) fn drop_sums(&mut self) {
+        self.0.iter_mut().for_each(|tenant| tenant.stamps.retain(|stamp| !stamp.is_sum));
     }
 
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
@@ -68,7 +72,7 @@ fn unchanged(now: &[pb::Stamp], earlier: &[pb::Stamp]) -> TimeSet {
 fn clip(stamp: &pb::Stamp, other: &pb::Stamp) -> Option<pb::Stamp> {
     let from_ns = stamp.from_ns.max(other.from_ns);
     let to_ns = stamp.to_ns.min(other.to_ns);
-    (from_ns < to_ns).then_some(pb::Stamp { from_ns, to_ns, fingerprint: stamp.fingerprint })
+    (from_ns < to_ns).then_some(pb::Stamp { from_ns, to_ns, ..*stamp })
 }
 
 #[cfg(test)]
@@ -79,7 +83,12 @@ mod tests {
 
     fn freshness(tenants: Tenants<'_>) -> Freshness {
         let tenants = tenants.iter().map(|stamps| {
-            let stamps = stamps.iter().map(|&(from_ns, to_ns, fingerprint)| pb::Stamp { from_ns, to_ns, fingerprint });
+            let stamps = stamps.iter().map(|&(from_ns, to_ns, fingerprint)| pb::Stamp {
+                from_ns,
+                to_ns,
+                fingerprint,
+                is_sum: false,
+            });
             pb::Stamps { stamps: stamps.collect() }
         });
         Freshness(tenants.collect())

@@ -5,7 +5,8 @@
 //!
 //! - HTTP: `routes` and `endpoints` handle a request, `request` parses its parameters, and `check` applies the limits.
 //! - Queries: `log_query`, `metric_instant`, `metric_range`, `streams`, `volume`, `detected` and `patterns` each add
-//!   one kind to the `engine`. `shards` divides large metric queries, and `cache` stores results of range queries.
+//!   one kind to the `engine`. `shards` divides large metric queries. `cache` stores the steps of graphs, and the `parts`
+//!   of long ranges.
 //! - `lines` adds to a log query its `cursor`, its top lines (`pick`) or its context (`neighbours`). `export` reads one
 //!   page after another.
 //! - `inner` runs the inner queries of `in` before any of these. `contrast` compares the fields of two sets of lines.
@@ -48,6 +49,7 @@ mod metric_range;
 mod metrics;
 mod neighbours;
 mod output;
+mod parts;
 mod patterns;
 mod pick;
 mod reasons;

@@ -1,8 +1,5 @@
 //! Instant metric queries.
 
-mod cached;
-mod pieces;
-
 use std::time::Instant;
 
 use skald_logql::{Expr, MetricExpr};
@@ -15,6 +12,7 @@ use crate::{
     largest,
     merge::{MetricMerge, Order, Series},
     output::TaskOutput,
+    parts::{self, Detail},
     stats::Stats,
     tree,
 };
@@ -29,7 +27,8 @@ impl Engine {
     ) -> Result<(Vec<Series>, Stats), QueryError> {
         let (query, expr) = self.work(move || Ok(skald_logql::parse_task(&query).map(|expr| (query, expr))?)).await?;
         let Expr::Metric(expr) = expr else { return Err(unexpected_outcome()) };
-        let (series, _, stats) = self.metric_instant(request, &query, time_ns, &expr).await?;
+        // Nobody refreshes such a query, so short parts would not pay.
+        let (series, _, stats) = self.instant(request, &query, time_ns, &expr, Detail::Splits).await?;
         Ok((series, stats))
     }
 
@@ -41,11 +40,26 @@ impl Engine {
         time_ns: i64,
         expr: &MetricExpr,
     ) -> Result<(Vec<Series>, bool, Stats), QueryError> {
+        self.instant(request, query, time_ns, expr, Detail::Minutes).await
+    }
+
+    async fn instant(
+        &self,
+        request: &RequestContext,
+        query: &str,
+        time_ns: i64,
+        expr: &MetricExpr,
+        finest: Detail,
+    ) -> Result<(Vec<Series>, bool, Stats), QueryError> {
         let started = Instant::now();
         self.check_size(request, tree::metric_selections(expr, time_ns, time_ns)).await?;
         let mut stats = Stats { splits: 1, ..Stats::default() };
         let task = MetricTask::new(query.to_owned(), time_ns, time_ns, 0);
-        let outcome = match self.instant_from_cache(request, &task, expr, &mut stats).await? {
+        let from_parts = match parts::may_have_parts(expr) {
+            true => self.step_from_parts(request, &task, finest, &mut stats).await?,
+            false => None,
+        };
+        let outcome = match from_parts {
             Some(outcome) => outcome,
             None => self.metric_task(request, task, &mut stats).await?,
         };

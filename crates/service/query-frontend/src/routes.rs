@@ -21,7 +21,7 @@ use skald_logql::Budget;
 use skald_memory::{Memory, Part, Shortage};
 use skald_runtime::Clock;
 use skald_server::{
-    ApiError, Audit, AuditLine, FORM_BYTES_MAX, Lease, Tenants, current_request_id, is_long_get,
+    ApiError, Audit, AuditLine, FORM_BYTES_MAX, Lease, Rulers, Tenants, current_request_id, is_long_get,
     wants_categorized_labels,
 };
 use tokio::sync::Semaphore;
@@ -43,6 +43,7 @@ use crate::{
 pub(crate) struct RouteState {
     pub(crate) engine: Arc<Engine>,
     pub(crate) limits: LimitsHandle,
+    pub(crate) rulers: Rulers,
     pub(crate) memory: Memory,
     pub(crate) clock: Clock,
     pub(crate) log_queries_longer_than: Duration,
@@ -120,7 +121,7 @@ async fn serve_inner(
     let audit = parts.extensions.get::<Audit>();
     audit.iter().for_each(|audit| audit.note(params.iter()));
     let mut limits = scope.limits(&shared.limits);
-    let caller = Arc::new(Caller::of(&parts, &scope, &mut limits)?);
+    let caller = Arc::new(Caller::of(&parts, &scope, &shared.rulers, &mut limits)?);
     let query_timeout = limits.query_timeout;
     let timeout = query_timeout.duration();
     let parallelism = limits.max_query_parallelism.max(1) as usize;
@@ -129,7 +130,8 @@ async fn serve_inner(
     let call = Call {
         request: RequestContext {
             query_ns: 0,
-            bases: None,
+            bases: Vec::new(),
+            task_memory_max: 0,
             parallelism,
             slots: Arc::new(Semaphore::new(parallelism)),
             scope: scope.clone(),

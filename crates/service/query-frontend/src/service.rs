@@ -8,7 +8,7 @@ use skald_cache::Cache;
 use skald_config::LimitsHandle;
 use skald_memory::Memory;
 use skald_runtime::Clock;
-use skald_server::Workers;
+use skald_server::{Rulers, Workers};
 use skald_usage::Meter;
 use skald_wire::api::UsageGateways;
 
@@ -29,6 +29,8 @@ pub struct QueryFrontendParts<'a> {
     pub spare_schedulers: Schedulers,
     /// Index gateways to ask for usage.
     pub gateways: UsageGateways,
+    /// The rulers, whose queries have room of their own.
+    pub rulers: Rulers,
     /// The tenants' limits.
     pub limits: LimitsHandle,
     /// The results cache; `None`: results are not cached (`query_range.cache_results`).
@@ -77,6 +79,7 @@ impl QueryFrontend {
             ),
             gateways: parts.gateways,
             cache: parts.cache,
+            memory: parts.memory.clone(),
             clock: parts.clock.clone(),
             workers: parts.workers,
             align_with_step: parts.align_queries_with_step,
@@ -85,6 +88,7 @@ impl QueryFrontend {
         let shared = RouteState {
             engine: Arc::new(engine),
             limits: parts.limits,
+            rulers: parts.rulers,
             memory: parts.memory,
             clock: parts.clock,
             log_queries_longer_than: parts.log_queries_longer_than,

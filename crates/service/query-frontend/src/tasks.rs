@@ -271,6 +271,8 @@ fn to_message(
         actors: request.caller.actors.clone(),
         avoided_queriers,
         query_ns: request.query_ns,
+        is_rule: request.caller.has_ruler_token,
+        memory_max: request.task_memory_max,
     })
 }
 
@@ -288,8 +290,10 @@ fn check_response(
         Outcome::Freshness(_) => Some(Purpose::Stamps),
         _ => Some(Purpose::Result),
     };
-    if let Some((bases, purpose)) = request.bases.as_ref().zip(purpose) {
-        bases.lock().add(tenant, purpose, basis.as_ref());
+    if let Some(((own, outer), purpose)) = request.bases.split_last().zip(purpose) {
+        own.lock().add(tenant, purpose, basis.as_ref());
+        // The stamps of parts vouch for cached results, which go into a result of the graph.
+        outer.iter().for_each(|bases| bases.lock().add(tenant, Purpose::Result, basis.as_ref()));
     }
     Ok((outcome, stats.unwrap_or_default()))
 }

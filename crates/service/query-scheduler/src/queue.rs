@@ -1,25 +1,35 @@
-//! The fair queue: round-robin across tenants and across the actors within each, and first in, first out for an actor.
+//! The queued tasks. Tenants take turns by the time that they have used, and so do the actors within each.
 
-mod turns;
+use std::{sync::Arc, time::Duration};
 
-use std::{collections::HashMap, sync::Arc};
+use skald_pace::{FairQueue, Order};
+use skald_wire::pb;
 
-use turns::Turns;
+/// The lead in time that the queue remembers.
+const LEAD_MAX: Duration = Duration::from_secs(60);
 
-/// A tenant, a user and three levels of actors. Missing names are empty.
-type Path = [Arc<str>; 5];
+/// The first names of paths. Rules and other queries have separate room, in the queue and at queriers.
+const RULES: &str = "rules";
+const QUERIES: &str = "queries";
 
-/// A task in the queue.
-pub(crate) trait Queued {
-    /// Those who take turns within the tenant, outermost first.
-    fn actors(&self) -> &[String];
+/// The owners of a task: its kind, its tenant, its user and three levels of actors. Missing names are empty.
+pub(crate) type Path = [Arc<str>; 6];
+
+/// Number of the names of a path up to its tenant.
+pub(crate) const TO_TENANT: usize = 2;
+
+pub(crate) fn path_of(request: &pb::ExecuteRequest) -> Path {
+    std::array::from_fn(|level| match level {
+        0 => Arc::from(if request.is_rule { RULES } else { QUERIES }),
+        1 => Arc::from(request.tenant.as_str()),
+        _ => request.actors.get(level - TO_TENANT).map_or_else(Arc::default, |name| Arc::from(name.as_str())),
+    })
 }
 
 /// Queue of the tasks of all tenants. Task numbers ascend in order of arrival, so a requeued task regains its position.
 #[derive(Debug)]
-pub(crate) struct FairQueue<T> {
-    tasks: HashMap<u64, (Path, T)>,
-    turns: Turns,
+pub(crate) struct TaskQueue<T> {
+    tasks: FairQueue<Arc<str>, T, 6>,
     tasks_per_tenant_max: usize,
 }
 
@@ -28,74 +38,62 @@ pub(crate) struct FairQueue<T> {
 #[error("too many outstanding requests: {0} parts of the tenant's queries wait already, which is the limit")]
 pub(crate) struct QueueFull(pub(crate) usize);
 
-fn path_of(tenant: &Arc<str>, task: &impl Queued) -> Path {
-    std::array::from_fn(|level| match level {
-        0 => tenant.clone(),
-        _ => task.actors().get(level - 1).map_or_else(Arc::default, |name| Arc::from(name.as_str())),
-    })
-}
-
-impl<T: Queued> FairQueue<T> {
-    /// Creates an empty queue that allows `tasks_per_tenant_max` tasks per tenant.
+impl<T> TaskQueue<T> {
+    /// Creates an empty queue that allows `tasks_per_tenant_max` tasks per tenant, and as many for its rules.
     pub(crate) fn new(tasks_per_tenant_max: usize) -> Self {
-        Self { tasks: HashMap::new(), turns: Turns::default(), tasks_per_tenant_max }
+        Self { tasks: FairQueue::new(LEAD_MAX.as_micros() as u64), tasks_per_tenant_max }
     }
 
-    /// Adds a task of `tenant`.
+    /// Checks that a new task may be added at `path`.
     ///
     /// # Errors
     /// When the tenant's queue is full. One actor must not lock the others out, so those who hold less than half of the
     /// limit may fill the queue to twice the limit.
-    pub(crate) fn push(&mut self, tenant: &Arc<str>, number: u64, task: T) -> Result<(), QueueFull> {
+    pub(crate) fn check_room(&self, path: &Path) -> Result<(), QueueFull> {
         let max = self.tasks_per_tenant_max;
-        let queued = self.len_of(tenant);
-        if queued >= max && (queued / 2 >= max || 2 * self.turns.count(&path_of(tenant, &task)) >= max) {
-            return Err(QueueFull(max));
-        }
-        self.requeue(tenant, number, task);
-        Ok(())
+        let queued = self.tasks.count(&path[..TO_TENANT]);
+        let is_full = queued >= max && (queued / 2 >= max || 2 * self.tasks.count(path) >= max);
+        if is_full { Err(QueueFull(max)) } else { Ok(()) }
     }
 
-    /// Puts a task back into the queue. The limit does not apply, because the task was already admitted.
-    pub(crate) fn requeue(&mut self, tenant: &Arc<str>, number: u64, task: T) {
-        let path = path_of(tenant, &task);
-        self.turns.insert(&path, number);
-        self.tasks.insert(number, (path, task));
+    /// Adds a task, whatever the limit.
+    pub(crate) fn push(&mut self, path: Path, number: u64, task: T) {
+        self.tasks.push(path, number, task);
     }
 
-    /// Removes the oldest task of the next actor of the next tenant.
-    pub(crate) fn pop(&mut self) -> Option<(Arc<str>, u64, T)> {
-        let number = self.turns.pop()?;
-        let ([tenant, ..], task) = self.tasks.remove(&number)?;
-        Some((tenant, number, task))
+    /// Returns the next task that is `ready`. `has_room` is asked for a kind, and then for that kind and a tenant.
+    pub(crate) fn find(
+        &self,
+        order: Order,
+        has_room: impl Fn(&[Arc<str>]) -> bool,
+        ready: impl Fn(&T) -> bool,
+    ) -> Option<(u64, &T)> {
+        self.tasks.find(order, |names| names.len() > TO_TENANT || has_room(names), ready)
+    }
+
+    /// Records that a task has held a slot for this `time`.
+    pub(crate) fn charge(&mut self, path: &Path, time: Duration) {
+        self.tasks.charge(path, time.as_micros() as u64);
     }
 
     /// Removes the task with this number, if it is queued.
     pub(crate) fn remove(&mut self, number: u64) -> Option<T> {
-        let (path, task) = self.tasks.remove(&number)?;
-        self.turns.remove(&path, number);
-        Some(task)
+        self.tasks.remove(number)
     }
 
     /// Removes all tasks.
     pub(crate) fn drain(&mut self) -> Vec<T> {
-        self.turns = Turns::default();
-        self.tasks.drain().map(|(_, (_, task))| task).collect()
+        self.tasks.drain()
     }
 
     /// Number of queued tasks of `tenant`.
     pub(crate) fn len_of(&self, tenant: &str) -> usize {
-        self.turns.count(&[tenant])
+        [RULES, QUERIES].into_iter().map(|kind| self.tasks.count(&[kind.into(), tenant.into()])).sum()
     }
 
     /// Number of queued tasks.
     pub(crate) fn len(&self) -> usize {
         self.tasks.len()
-    }
-
-    /// Returns whether no task is queued.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.tasks.is_empty()
     }
 }
 
@@ -103,90 +101,31 @@ impl<T: Queued> FairQueue<T> {
 mod tests {
     use super::*;
 
-    impl Queued for () {
-        fn actors(&self) -> &[String] {
-            &[]
-        }
-    }
-
-    impl Queued for Vec<String> {
-        fn actors(&self) -> &[String] {
-            self
-        }
-    }
-
     #[test]
-    fn actors_take_turns_on_each_level() {
-        // The limit, the actors of the tasks 0, 1 and so on, and the order in which those admitted come out.
-        let cases: [(usize, &str, &[u64]); 5] = [
-            (9, "a a a b b", &[0, 3, 1, 4, 2]),
-            (9, "a|x a|y a|z b b", &[0, 3, 1, 4, 2]),
-            (9, "a|x a|x a a|y", &[0, 2, 3, 1]),
-            (4, "a a a a a b b b", &[0, 5, 1, 6, 2, 3]),
-            (2, "a b c d e", &[0, 1, 2, 3]),
+    fn tenants_and_actors_take_turns_within_their_limits() {
+        // The limit, the tenant and actors of the tasks 0, 1 and so on, and the order in which those admitted come out.
+        let cases: [(usize, &str, &[u64]); 8] = [
+            (9, "t t t u v u", &[0, 3, 4, 1, 5, 2]),
+            (9, "t|a t|a t|a t|b t|b", &[0, 3, 1, 4, 2]),
+            (9, "t|a|x t|a|y t|a|z t|b t|b", &[0, 3, 1, 4, 2]),
+            (9, "t|a|x t|a|x t|a t|a|y", &[0, 2, 3, 1]),
+            (4, "t|a t|a t|a t|a t|a t|b t|b t|b", &[0, 5, 1, 6, 2, 3]),
+            (2, "t|a t|b t|c t|d t|e", &[0, 1, 2, 3]),
+            (2, "t t t u", &[0, 3, 1]),
+            (1, "t|a t|b t|c t|rule", &[0, 3, 1]),
         ];
         for (limit, paths, expect) in cases {
-            let mut queue = FairQueue::new(limit);
-            for (number, path) in (0..).zip(paths.split(' ')) {
-                let _ = queue.push(&Arc::from("t"), number, path.split('|').map(str::to_owned).collect::<Vec<_>>());
+            let mut queue = TaskQueue::new(limit);
+            for (number, names) in (0..).zip(paths.split(' ')) {
+                let mut actors: Vec<_> = names.split('|').map(str::to_owned).collect();
+                let (tenant, is_rule) = (actors.remove(0), names.ends_with("rule"));
+                let path = path_of(&pb::ExecuteRequest { tenant, actors, is_rule, ..Default::default() });
+                if queue.check_room(&path).is_ok() {
+                    queue.push(path, number, number);
+                }
             }
-            let order: Vec<u64> = std::iter::from_fn(|| queue.pop()).map(|(_, number, _)| number).collect();
-            assert_eq!(order, expect, "{paths}");
+            let pop = || queue.remove(queue.find(Order::OldestFirst, |_| true, |_| true)?.0);
+            assert_eq!(std::iter::from_fn(pop).collect::<Vec<_>>(), expect, "{paths}");
         }
-    }
-
-    /// Pushes `(tenant, number)` in order and returns the order in which they come out.
-    fn order(pushed: &[(&str, u64)]) -> Vec<(String, u64)> {
-        let mut queue = FairQueue::new(100);
-        for (tenant, number) in pushed {
-            queue.push(&Arc::from(*tenant), *number, ()).unwrap();
-        }
-        std::iter::from_fn(|| queue.pop()).map(|(tenant, number, ())| (tenant.to_string(), number)).collect()
-    }
-
-    #[test]
-    fn tenants_take_turns_and_tasks_come_in_order() {
-        type Case<'a> = (&'a [(&'a str, u64)], &'a [(&'a str, u64)]);
-        let cases: &[Case<'_>] = &[
-            (&[], &[]),
-            (&[("a", 1), ("a", 2), ("a", 3)], &[("a", 1), ("a", 2), ("a", 3)]),
-            (
-                &[("a", 1), ("a", 2), ("a", 3), ("b", 4), ("c", 5), ("b", 6)],
-                &[("a", 1), ("b", 4), ("c", 5), ("a", 2), ("b", 6), ("a", 3)],
-            ),
-        ];
-        for (pushed, expect) in cases {
-            let expect: Vec<_> = expect.iter().map(|(t, n)| ((*t).to_owned(), *n)).collect();
-            assert_eq!(order(pushed), expect, "{pushed:?}");
-        }
-    }
-
-    #[test]
-    fn the_bound_holds_for_new_tasks_only() {
-        let (a, b) = (Arc::from("a"), Arc::from("b"));
-        let mut queue = FairQueue::new(2);
-        queue.push(&a, 1, ()).unwrap();
-        queue.push(&a, 2, ()).unwrap();
-        assert_eq!(queue.push(&a, 3, ()), Err(QueueFull(2)));
-        queue.push(&b, 4, ()).unwrap();
-        let (tenant, number, ()) = queue.pop().unwrap();
-        queue.push(&a, 5, ()).unwrap();
-        queue.requeue(&tenant, number, ());
-        assert_eq!((queue.len_of("a"), queue.len()), (3, 4));
-        assert_eq!(queue.pop().unwrap().1, 4, "b has its turn");
-        assert_eq!(queue.pop().unwrap().1, 1, "put back to its old place");
-    }
-
-    #[test]
-    fn removed_tasks_leave_nothing_behind() {
-        let a = Arc::from("a");
-        let mut queue = FairQueue::new(2);
-        queue.push(&a, 1, ()).unwrap();
-        assert_eq!(queue.remove(2), None);
-        assert_eq!(queue.remove(1), Some(()));
-        assert!(queue.is_empty() && queue.pop().is_none());
-        queue.push(&a, 3, ()).unwrap();
-        assert_eq!(queue.drain(), [()]);
-        assert!(queue.pop().is_none());
     }
 }

@@ -1,9 +1,6 @@
 //! The implementation of [`SchedulerApi`] on top of the state.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures::StreamExt;
@@ -14,7 +11,10 @@ use skald_wire::{
     api::{RpcStream, SchedulerApi},
     pb,
 };
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::{
+    sync::{Notify, mpsc, oneshot},
+    time::Instant,
+};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
@@ -122,6 +122,7 @@ impl SchedulerApi for QueryScheduler {
                 match message.message {
                     Some(pb::worker_message::Message::Ready(ready)) => state.lock().ready(worker, ready, now),
                     Some(pb::worker_message::Message::Done(done)) => state.lock().done(worker, done, now),
+                    Some(pb::worker_message::Message::States(states)) => state.lock().update(worker, &states, now),
                     None => {}
                 }
             }
@@ -177,7 +178,7 @@ mod tests {
         }
 
         async fn announce(&self, name: &str, slots: u32, is_well: bool) {
-            let ready = pb::WorkerReady { querier: name.into(), slots, is_well: Some(is_well) };
+            let ready = pb::WorkerReady { querier: name.into(), slots, places: 0, is_well: Some(is_well) };
             self.send(worker_message::Message::Ready(ready)).await;
         }
 

@@ -19,7 +19,7 @@ use reqwest::{StatusCode, Url};
 use crate::remote::{self, Remote, object_path};
 use crate::transport::chain_text;
 use crate::upload::{self, Body, Mode, response_error};
-use crate::{BlobError, BlobMeta, BlobStore, check_key, renewal};
+use crate::{BlobError, BlobMeta, BlobStore, Pacer, check_key, renewal};
 
 mod config;
 mod lister;
@@ -46,6 +46,10 @@ impl AzureStore {
     /// # Errors
     /// If the endpoint is not a URL, or the credentials are incomplete.
     pub fn new(config: &AzureConfig) -> Result<AzureStore, BlobError> {
+        Self::paced(config, Pacer::default())
+    }
+
+    pub(crate) fn paced(config: &AzureConfig, pacer: Pacer) -> Result<AzureStore, BlobError> {
         // This fails only if a provider is already installed, which is fine.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let fault = |reason: String| BlobError::Other { key: config.container.clone(), reason };
@@ -53,17 +57,18 @@ impl AzureStore {
         let container = Url::parse(&container).map_err(|e| fault(format!("{container}: {e}")))?;
         let build = |builder: MicrosoftAzureBuilder| builder.build().map(Arc::new).map_err(|e| fault(chain_text(&e)));
         let environment = MicrosoftAzureBuilder::from_env();
-        let login = config.builder(&environment).with_retry(remote::read_retry());
+        let login = config.builder(&environment).with_retry(remote::login_retry());
         let login = build(login.with_client_options(remote::login_options(container.scheme() == "http")))?;
         let credentials = renewal::keeping_old(login.credentials().clone());
-        let client = |timeout, retry| {
-            let builder = config.builder(&environment).with_credentials(credentials.clone()).with_retry(retry);
-            build(builder.with_http_connector(config.tls.connector(timeout).map_err(fault)?))
+        let client = || {
+            let builder =
+                config.builder(&environment).with_credentials(credentials.clone()).with_retry(remote::no_retry());
+            build(builder.with_http_connector(config.tls.connector().map_err(fault)?))
         };
-        let reads = client(remote::READ_TIMEOUT, remote::read_retry())?;
-        let writes = client(remote::WRITE_TIMEOUT, remote::write_retry())?;
+        let reads = client()?;
+        let writes = client()?;
         let http = config.tls.client().map_err(fault)?;
-        let remote = Remote::new(reads.clone(), writes, Arc::new(lister::Lister(reads.clone())));
+        let remote = Remote::new(reads.clone(), writes, Arc::new(lister::Lister(reads.clone())), pacer);
         Ok(AzureStore { remote, client: reads, account: config.account.clone(), container, http })
     }
 
@@ -75,14 +80,17 @@ impl AzureStore {
             let request = request.header("x-ms-blob-type", "BlockBlob");
             self.signed(key, if mode == Mode::Create { request.header(IF_NONE_MATCH, "*") } else { request })
         };
-        upload::write(key, body, mode, request, |response| response_error(key, response, write_error)).await
+        upload::write(&self.remote.pacer, key, body, mode, request, |response| {
+            response_error(key, response, write_error)
+        })
+        .await
     }
 
     /// Deletes one object. Some servers reject signatures on batch requests, and the client does not retry those.
     async fn delete_one(&self, key: &str) -> Result<(), BlobError> {
         let url = self.url(&object_path(key)?);
         let request = || self.signed(key, http::Request::delete(url.as_str()).header(CONTENT_LENGTH, 0));
-        upload::delete(key, request, write_error).await
+        upload::delete(&self.remote.pacer, key, request, write_error).await
     }
 
     /// Adds authorization to `request`.

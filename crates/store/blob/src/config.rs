@@ -6,7 +6,8 @@ use std::sync::Arc;
 use skald_disk::RealDisk;
 
 use crate::{
-    AzureConfig, AzureStore, BlobError, BlobStore, FilesystemStore, GcsConfig, GcsStore, MemoryStore, S3Config, S3Store,
+    AzureConfig, AzureStore, BlobError, BlobStore, FilesystemStore, GcsConfig, GcsStore, MemoryStore, Pacer, S3Config,
+    S3Store,
 };
 
 /// A bucket to open with [`open`].
@@ -30,12 +31,17 @@ pub enum StoreConfig {
 /// Opens a store. Blocks for a few file operations and sends no request. Use [`crate::probe_create_only`] to check that
 /// the bucket works.
 pub fn open(config: &StoreConfig) -> Result<Arc<dyn BlobStore>, BlobError> {
+    open_paced(config, Pacer::default())
+}
+
+/// Like [`open`], with the `pacer` for the requests of a cloud backend.
+pub fn open_paced(config: &StoreConfig, pacer: Pacer) -> Result<Arc<dyn BlobStore>, BlobError> {
     match config {
         StoreConfig::Filesystem { directory } => Ok(Arc::new(FilesystemStore::open(Arc::new(RealDisk), directory)?)),
         StoreConfig::Memory => Ok(Arc::new(MemoryStore::new())),
-        StoreConfig::S3(s3) => Ok(Arc::new(S3Store::new(s3)?)),
-        StoreConfig::Gcs(gcs) => Ok(Arc::new(GcsStore::new(gcs)?)),
-        StoreConfig::Azure(azure) => Ok(Arc::new(AzureStore::new(azure)?)),
+        StoreConfig::S3(s3) => Ok(Arc::new(S3Store::paced(s3, pacer)?)),
+        StoreConfig::Gcs(gcs) => Ok(Arc::new(GcsStore::paced(gcs, pacer)?)),
+        StoreConfig::Azure(azure) => Ok(Arc::new(AzureStore::paced(azure, pacer)?)),
     }
 }
 

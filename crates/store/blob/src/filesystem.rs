@@ -24,6 +24,8 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use skald_disk::Disk;
+use tokio::sync::Semaphore;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::{BlobError, BlobMeta, BlobStore, check_key, check_prefix};
 use write::Source;
@@ -31,10 +33,14 @@ use write::Source;
 /// Temporary files older than this are abandoned, since no write exceeds 128 MB. Age is measured against a new file.
 const TEMP_AGE_MS_MAX: i64 = 60 * 60 * 1000;
 
+/// Concurrent reads of ranges. Each takes a blocking thread, of which pushes need some too.
+const RANGE_READS_MAX: usize = 256;
+
 /// Objects as files. Clones share the directory.
 #[derive(Clone)]
 pub struct FilesystemStore {
     inner: Arc<Inner>,
+    range_reads: Arc<Semaphore>,
 }
 
 struct Inner {
@@ -57,7 +63,7 @@ impl FilesystemStore {
             durable_dirs: Mutex::new(HashSet::new()),
         };
         inner.prepare().map_err(|e| failed(&directory.display().to_string(), &e))?;
-        Ok(FilesystemStore { inner: Arc::new(inner) })
+        Ok(FilesystemStore { inner: Arc::new(inner), range_reads: Arc::new(Semaphore::new(RANGE_READS_MAX)) })
     }
 
     async fn with_inner<T: Send + 'static>(
@@ -238,7 +244,21 @@ impl BlobStore for FilesystemStore {
     }
 
     async fn get_range(&self, key: &str, range: Range<u64>) -> Result<Bytes, BlobError> {
-        self.with_inner(key, move |inner, key| inner.read_at(key, range)).await
+        let read = |store: Self, key: String, permit| async move {
+            let read = move |inner: &Inner, key: &str| {
+                let _permit = permit;
+                inner.read_at(key, range)
+            };
+            store.with_inner(&key, read).await
+        };
+        let (store, owned_key) = (self.clone(), key.to_owned());
+        if let Ok(permit) = self.range_reads.clone().try_acquire_owned() {
+            return read(store, owned_key, Some(permit)).await;
+        }
+        // A task of its own uses its permit even while the caller is not polled.
+        let permit = self.range_reads.clone().acquire_owned();
+        let task = AbortOnDropHandle::new(tokio::spawn(async move { read(store, owned_key, permit.await.ok()).await }));
+        task.await.map_err(|e| BlobError::Other { key: key.to_owned(), reason: e.to_string() })?
     }
 
     async fn get_suffix(&self, key: &str, len: u64) -> Result<(Bytes, u64), BlobError> {

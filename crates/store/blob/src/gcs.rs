@@ -13,10 +13,9 @@ use reqwest::header::{CONTENT_RANGE, CONTENT_TYPE, RANGE};
 use reqwest::{Method, StatusCode, Url};
 use serde::Deserialize;
 
-use crate::hedge::Pace;
 use crate::remote::LIST_PAGE_KEYS_MAX;
 use crate::upload::{self, Body, Mode, response_error};
-use crate::{BlobError, BlobMeta, BlobStore, check_key, check_prefix};
+use crate::{BlobError, BlobMeta, BlobStore, Pacer, check_key, check_prefix};
 
 mod client;
 mod config;
@@ -37,7 +36,6 @@ pub struct GcsStore {
     objects: Url,
     /// URL for uploads.
     uploads: Url,
-    pace: Pace,
 }
 
 impl GcsStore {
@@ -46,6 +44,10 @@ impl GcsStore {
     /// # Errors
     /// If the endpoint is not a URL, or the credentials cannot be read.
     pub fn new(config: &GcsConfig) -> Result<GcsStore, BlobError> {
+        Self::paced(config, Pacer::default())
+    }
+
+    pub(crate) fn paced(config: &GcsConfig, pacer: Pacer) -> Result<GcsStore, BlobError> {
         // This fails only if a provider is already installed, which is fine.
         let _ = rustls::crypto::ring::default_provider().install_default();
         // Endpoints for Google's own client, and so for Loki, include the path of the API.
@@ -56,7 +58,7 @@ impl GcsStore {
             Url::parse(&text).map_err(|e| fault(format!("{}: {e}", config.endpoint)))
         };
         let (objects, uploads) = (url("storage/v1")?, url("upload/storage/v1")?);
-        Ok(GcsStore { client: Client::new(config)?, objects, uploads, pace: Pace::default() })
+        Ok(GcsStore { client: Client::new(config, pacer)?, objects, uploads })
     }
 
     fn object(&self, key: &str) -> Result<Url, BlobError> {
@@ -76,15 +78,15 @@ impl GcsStore {
         Ok(url)
     }
 
-    /// Reads the object, or the given `range` of it.
-    async fn read(&self, key: &str, range: Option<String>) -> Result<FullResponse, BlobError> {
+    /// Reads the object, or the given `range` of it, which has `bytes` if that is known.
+    async fn read(&self, key: &str, range: Option<String>, bytes: Option<u64>) -> Result<FullResponse, BlobError> {
         let mut url = self.object(key)?;
         url.query_pairs_mut().append_pair("alt", "media");
         let mut request = self.client.reads.request(Method::GET, url);
         if let Some(range) = range {
             request = request.header(RANGE, range);
         }
-        self.client.read(key, request).await
+        self.client.read(key, bytes, request).await
     }
 
     async fn write(&self, key: &str, body: &Body, mode: Mode) -> Result<(), BlobError> {
@@ -97,7 +99,10 @@ impl GcsStore {
             let request = self.client.writes.post(url.clone()).header(CONTENT_TYPE, "application/octet-stream");
             self.client.authorized(key, request)
         };
-        upload::write(key, body, mode, request, |response| response_error(key, response, write_error)).await
+        upload::write(&self.client.pacer, key, body, mode, request, |response| {
+            response_error(key, response, write_error)
+        })
+        .await
     }
 }
 
@@ -154,7 +159,7 @@ impl BlobStore for GcsStore {
     }
 
     async fn get(&self, key: &str) -> Result<Bytes, BlobError> {
-        Ok(self.read(key, None).await?.success(key)?.body)
+        Ok(self.read(key, None, None).await?.success(key)?.body)
     }
 
     async fn get_range(&self, key: &str, range: Range<u64>) -> Result<Bytes, BlobError> {
@@ -163,8 +168,8 @@ impl BlobStore for GcsStore {
         if range.start >= range.end {
             return if range.start == range.end { Ok(Bytes::new()) } else { Err(outside()) };
         }
-        let request = || self.read(key, Some(format!("bytes={}-{}", range.start, range.end - 1)));
-        let response = self.pace.repeated(range.end - range.start, request).await?;
+        let header = format!("bytes={}-{}", range.start, range.end - 1);
+        let response = self.read(key, Some(header), Some(range.end - range.start)).await?;
         if response.status == StatusCode::RANGE_NOT_SATISFIABLE {
             return Err(outside());
         }
@@ -174,7 +179,7 @@ impl BlobStore for GcsStore {
     }
 
     async fn get_suffix(&self, key: &str, len: u64) -> Result<(Bytes, u64), BlobError> {
-        let response = self.read(key, Some(format!("bytes=-{len}"))).await?.success(key)?;
+        let response = self.read(key, Some(format!("bytes=-{len}")), None).await?.success(key)?;
         if response.status == StatusCode::OK {
             // A server without suffix ranges returns the whole object.
             let size = response.body.len();
@@ -189,7 +194,7 @@ impl BlobStore for GcsStore {
     async fn head(&self, key: &str) -> Result<BlobMeta, BlobError> {
         let mut url = self.object(key)?;
         url.query_pairs_mut().append_pair("fields", META_FIELDS);
-        let response = self.client.read(key, self.client.reads.request(Method::GET, url)).await?;
+        let response = self.client.read(key, None, self.client.reads.request(Method::GET, url)).await?;
         response.success(key)?.json::<Object>(key)?.meta()
     }
 
@@ -209,7 +214,7 @@ impl BlobStore for GcsStore {
                 .append_pair("fields", &fields)
                 .extend_pairs(start_after.map(|key| ("startOffset", key)))
                 .extend_pairs(page_token.take().map(|token: String| ("pageToken", token)));
-            let response = self.client.read(error_key, self.client.reads.request(Method::GET, url)).await?;
+            let response = self.client.read(error_key, None, self.client.reads.request(Method::GET, url)).await?;
             let page: Page = response.listing(error_key)?.json(error_key)?;
             for object in page.items {
                 // A name with a final slash marks a folder. Some emulators ignore the offset.
@@ -235,7 +240,7 @@ impl BlobStore for GcsStore {
             keys.iter().map(|key| Ok((key.clone(), self.object(key)?))).collect::<Result<Vec<_>, BlobError>>()?;
         let delete = |(key, url): (String, Url)| async move {
             let request = || self.client.authorized(&key, self.client.writes.delete(url.clone()));
-            upload::delete(&key, request, write_error).await
+            upload::delete(&self.client.pacer, &key, request, write_error).await
         };
         // Try all keys, even after a failure.
         let results = stream::iter(urls).map(delete).buffer_unordered(DELETES_MAX);

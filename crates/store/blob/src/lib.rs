@@ -6,8 +6,8 @@
 //!
 //! - Backends: [`S3Store`], [`GcsStore`], [`AzureStore`], [`FilesystemStore`], [`MemoryStore`]; see [`open`].
 //! - Wrappers: [`PrefixedStore`] keeps to a part of a bucket, [`MeteredStore`] counts requests, and [`FaultStore`] injects faults.
-//! - `remote`, `upload`, `hedge`, `transport`, `renewal`: reads, writes, hedging, HTTP clients and credentials, shared
-//!   by the cloud backends.
+//! - `remote`, `upload`, `transport`, `resolver`, `renewal`: reads, writes, HTTP clients, name lookups and credentials,
+//!   shared by the cloud backends. Their requests all wait for a [`Pacer`].
 //! - `probe`: checks that a bucket supports the required operations.
 //! - `key`, `ranges`: portable keys, and coalescing of ranged reads.
 mod azure;
@@ -16,23 +16,24 @@ mod error;
 mod fault;
 mod filesystem;
 mod gcs;
-mod hedge;
 mod key;
 mod memory;
 mod metered;
 mod operation;
+mod pacer;
 mod prefixed;
 mod probe;
 mod ranges;
 mod remote;
 mod renewal;
+mod resolver;
 mod s3;
 mod store;
 mod transport;
 mod upload;
 
 pub use azure::{AzureConfig, AzureLogin, AzureStore};
-pub use config::{StoreConfig, open};
+pub use config::{StoreConfig, open, open_paced};
 pub use error::BlobError;
 pub use fault::{FaultPlan, FaultStore};
 pub use filesystem::FilesystemStore;
@@ -41,6 +42,7 @@ pub use key::{KEY_BYTES_MAX, check_key, check_prefix};
 pub use memory::MemoryStore;
 pub use metered::{MeteredStore, OperationStats, StoreStats};
 pub use operation::Operation;
+pub use pacer::{Attempt, PaceEvent, Pacer, Progress, on_behalf_of};
 pub use prefixed::PrefixedStore;
 pub use probe::{ProbeResult, probe_create_only, probe_delete, probe_read, probe_write};
 pub use ranges::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges, slice_joined};

@@ -13,11 +13,9 @@ mod write;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use object_store::RetryConfig;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 
 pub use checksum::S3Checksum;
@@ -27,7 +25,7 @@ pub use options::{S3Encryption, S3Options};
 use crate::remote::{self, Remote};
 use crate::transport::chain_text;
 use crate::upload::{Body, Mode};
-use crate::{BlobError, BlobMeta, BlobStore};
+use crate::{BlobError, BlobMeta, BlobStore, Pacer};
 use write::Uploader;
 
 /// Default region for signatures.
@@ -43,12 +41,16 @@ impl S3Store {
     /// Creates the clients without sending a request. Blocks to read profiles. Installs the
     /// process's TLS provider if there is none.
     pub fn new(config: &S3Config) -> Result<S3Store, BlobError> {
-        // This fails only if a provider is already installed, which is fine.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        S3Store::open(config).map_err(|reason| BlobError::Other { key: config.bucket.clone(), reason })
+        Self::paced(config, Pacer::default())
     }
 
-    fn open(config: &S3Config) -> Result<S3Store, String> {
+    pub(crate) fn paced(config: &S3Config, pacer: Pacer) -> Result<S3Store, BlobError> {
+        // This fails only if a provider is already installed, which is fine.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        S3Store::open(config, pacer).map_err(|reason| BlobError::Other { key: config.bucket.clone(), reason })
+    }
+
+    fn open(config: &S3Config, pacer: Pacer) -> Result<S3Store, String> {
         // Web identity, container and instance credentials, AWS_REGION, AWS_ENDPOINT_URL.
         let environment = AmazonS3Builder::from_env();
         let variable = |key| environment.get_config_value(&key);
@@ -64,27 +66,28 @@ impl S3Store {
         let profile = profile::Profile::locate(|name| std::env::var(name).ok());
         let credentials = credentials::provider(config, &environment, &profile, &region)?;
         let tls = &config.options.tls;
-        let client = |timeout: Duration, retry: RetryConfig| -> Result<Arc<AmazonS3>, String> {
+        let client = || -> Result<Arc<AmazonS3>, String> {
             let builder = environment.clone().with_bucket_name(&config.bucket).with_region(&region);
             // With virtual-hosted style the client uses the URL unchanged. It already contains the bucket.
             let builder =
                 builder.with_config(AmazonS3ConfigKey::S3Endpoint, &url).with_virtual_hosted_style_request(true);
-            let builder = builder.with_credentials(credentials.clone()).with_retry(retry);
-            let builder = builder.with_http_connector(tls.connector(timeout)?);
+            let builder = builder.with_credentials(credentials.clone()).with_retry(remote::no_retry());
+            let builder = builder.with_http_connector(tls.connector()?);
             builder.build().map(Arc::new).map_err(|e| chain_text(&e))
         };
-        let reads = client(remote::READ_TIMEOUT, remote::read_retry())?;
-        let writes = client(remote::WRITE_TIMEOUT, remote::write_retry())?;
+        let reads = client()?;
+        let writes = client()?;
         let uploader = Uploader {
             requester_pays: variable(AmazonS3ConfigKey::RequestPayer).is_some_and(|value| is_requester(&value)),
             bucket_url: url,
             region,
+            pacer: pacer.clone(),
             credentials,
             http: tls.client()?,
             headers: config.options.headers()?,
             checksum: config.options.checksum,
         };
-        Ok(S3Store { remote: Remote::new(reads.clone(), writes, reads), uploader })
+        Ok(S3Store { remote: Remote::new(reads.clone(), writes, reads, pacer), uploader })
     }
 }
 

@@ -1,17 +1,15 @@
-//! HTTP clients of the cloud backends: TLS, redirects and name resolution.
+//! HTTP clients of the cloud backends: TLS and redirects.
 
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use object_store::ClientOptions;
 use object_store::client::{HttpClient, HttpConnector};
-use rand::seq::SliceRandom;
-use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Client, ClientBuilder, StatusCode, redirect};
 use rustls::ClientConfig;
 
 use crate::BlobError;
+use crate::resolver::Resolver;
 
 /// Buckets are nearby, so a connection that takes longer will not open.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -44,7 +42,7 @@ impl StoreTls {
             .connect_timeout(CONNECT_TIMEOUT)
             .pool_idle_timeout(IDLE_MAX)
             .redirect(redirect::Policy::custom(follow))
-            .dns_resolver(Arc::new(Shuffled))
+            .dns_resolver(Arc::new(Resolver::system()))
             // One connection per request, so that neither a large response nor one that hangs blocks others.
             .http1_only()
             .no_gzip();
@@ -59,9 +57,9 @@ impl StoreTls {
         self.builder().build().map_err(|e| chain_text(&e))
     }
 
-    /// A client for `object_store`, with `timeout` for each request.
-    pub(crate) fn connector(&self, timeout: Duration) -> Result<Connector, String> {
-        Connector::new(self.builder().timeout(timeout))
+    /// A client for `object_store`. Its callers watch the progress of each request.
+    pub(crate) fn connector(&self) -> Result<Connector, String> {
+        Connector::new(self.builder())
     }
 }
 
@@ -103,23 +101,6 @@ impl Connector {
 impl HttpConnector for Connector {
     fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
         Ok(HttpClient::new(self.0.clone()))
-    }
-}
-
-/// A resolver that shuffles addresses. The system sorts them, which would send all connections to one of a service's
-/// hundreds of servers.
-struct Shuffled;
-
-impl Resolve for Shuffled {
-    fn resolve(&self, name: Name) -> Resolving {
-        Box::pin(async move {
-            let mut found: Vec<_> = tokio::net::lookup_host((name.as_str(), 0)).await?.collect();
-            if found.is_empty() {
-                return Err(io::Error::new(io::ErrorKind::NotFound, "the name has no address").into());
-            }
-            found.shuffle(&mut rand::rng());
-            Ok(Box::new(found.into_iter()) as Addrs)
-        })
     }
 }
 

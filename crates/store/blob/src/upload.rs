@@ -14,14 +14,15 @@ use std::time::Duration;
 use futures::future::select;
 use reqwest::header::CONTENT_LENGTH;
 use reqwest::{RequestBuilder, Response, StatusCode};
+use skald_pace::Outcome;
+use skald_runtime::Backoff;
 
 pub(crate) use body::Body;
 
-use crate::BlobError;
-use crate::hedge::Progress;
-use crate::remote::jittered_backoff;
+use crate::pacer::Place;
 use crate::store::check_size;
 use crate::transport::{chain_text, connection_error};
+use crate::{BlobError, Pacer, Progress};
 
 /// Time without progress after which a write is hedged. It is longer than for reads, because the store syncs its disks
 /// before responding.
@@ -56,6 +57,7 @@ impl Mode {
 
 /// Uploads `body`. `request` builds and signs each request, and `to_error` maps an unsuccessful response.
 pub(crate) async fn write<R, J>(
+    pacer: &Pacer,
     key: &str,
     body: &Body,
     mode: Mode,
@@ -80,11 +82,29 @@ where
             }
         }
     };
-    retry(mode, || hedged(HEDGE_AFTER + body.buffering_time(), &attempt)).await
+    send(pacer, mode, body.buffering_time(), attempt).await
+}
+
+/// Makes a write, of which `attempt` sends one request. That may show no progress for `buffering` although it works.
+pub(crate) async fn send<F>(
+    pacer: &Pacer,
+    mode: Mode,
+    buffering: Duration,
+    attempt: impl Fn(Progress) -> F,
+) -> Result<(), BlobError>
+where
+    F: Future<Output = Result<(), BlobError>>,
+{
+    retry(mode, || hedged(pacer, HEDGE_AFTER + buffering, &attempt)).await
 }
 
 /// Deletes an object, ignoring a missing one. `request` builds each request.
-pub(crate) async fn delete<R>(key: &str, request: impl Fn() -> R, mapping: ErrorMapping) -> Result<(), BlobError>
+pub(crate) async fn delete<R>(
+    pacer: &Pacer,
+    key: &str,
+    request: impl Fn() -> R,
+    mapping: ErrorMapping,
+) -> Result<(), BlobError>
 where
     R: Future<Output = Result<RequestBuilder, BlobError>>,
 {
@@ -94,7 +114,7 @@ where
             _ => response_error(key, response, mapping).await,
         }
     };
-    match write(key, &Body::Bytes(bytes::Bytes::new()), Mode::Replace, request, to_error).await {
+    match write(pacer, key, &Body::Bytes(bytes::Bytes::new()), Mode::Replace, request, to_error).await {
         Err(BlobError::NotFound { .. }) => Ok(()),
         other => other,
     }
@@ -135,20 +155,36 @@ where
     }
 }
 
+/// A backoff whose mean delay doubles from `min` to `max`. Jitter spreads out processes that failed together.
+#[allow(clippy::disallowed_methods, reason = "jitter between processes; no outcome depends on it")]
+fn jittered_backoff(min: Duration, max: Duration) -> Backoff {
+    // Jitter adds half of a delay on average.
+    Backoff::new(min * 2 / 3, max * 2 / 3).with_jitter(rand::random())
+}
+
 /// Sends a request, and hedges it after `delay` without progress. The first continues, since the store may only be
 /// slow.
-async fn hedged<F>(delay: Duration, attempt: impl Fn(Progress) -> F) -> Result<(), BlobError>
+async fn hedged<F>(pacer: &Pacer, delay: Duration, attempt: impl Fn(Progress) -> F) -> Result<(), BlobError>
 where
     F: Future<Output = Result<(), BlobError>>,
 {
+    let place = pacer.admit_write().await;
     let progress = Progress::new();
-    let mut first = pin!(attempt(progress.clone()));
-    tokio::select! {
+    let mut first = pin!(in_place(place, attempt(progress.clone())));
+    let hedge = async {
+        progress.stalled(delay).await;
+        while !pacer.may_hedge_write() {
+            tokio::time::sleep(delay).await;
+            progress.stalled(delay).await;
+        }
+        pacer.admit_write().await
+    };
+    let place = tokio::select! {
         biased;
         result = &mut first => return result,
-        () = progress.stalled(delay) => {}
-    }
-    let second = pin!(attempt(Progress::new()));
+        place = hedge => place,
+    };
+    let second = pin!(in_place(place, attempt(Progress::new())));
     let (earlier, other) = select(first, second).await.factor_first();
     let earlier = match earlier {
         Ok(()) | Err(BlobError::NotFound { .. }) => return earlier,
@@ -161,6 +197,12 @@ where
         Err(_) if matches!(earlier, BlobError::Ambiguous { .. }) => Err(earlier),
         later => later,
     }
+}
+
+async fn in_place(place: Place, request: impl Future<Output = Result<(), BlobError>>) -> Result<(), BlobError> {
+    let result = request.await;
+    place.finish(&result, Outcome::Written);
+    result
 }
 
 fn possibly_own_write(key: String) -> BlobError {

@@ -9,6 +9,7 @@ nginx writes only to the temporary directory.
 worker_processes 4;
 pid /tmp/nginx.pid;
 error_log stderr warn;
+worker_rlimit_nofile 8192;
 events { worker_connections 4096; }
 http {
   # A load balancer in front must close idle connections first. Google's does so after 600 seconds.

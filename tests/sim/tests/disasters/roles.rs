@@ -52,7 +52,7 @@ pub(crate) struct Started {
 
 impl Started {
     fn serving(routes: Router) -> Self {
-        Self { server: Server { process: Handle::current(), routes }, ingester: None }
+        Self { server: Server { process: Handle::current(), routes, header: None }, ingester: None }
     }
 
     pub(crate) fn is_ready(&self) -> bool {
@@ -92,6 +92,7 @@ impl Start {
     pub(crate) async fn distributor(self) -> Result<Started> {
         let Environment { gossip, ring, network, clock, .. } = self.environment;
         let distributor = Distributor::new(DistributorParts {
+            workers: Workers::new(WORKERS),
             id: self.role.id(),
             limits: self.limits,
             ingester_ring: Arc::new(move || Arc::new(gossip.view(INGESTER_RING, &ring))),
@@ -203,6 +204,7 @@ impl Start {
             gateways: environment.network.gateway_clients(),
             compactors: environment.network.compactor_clients(),
             measure_disk: None,
+            workers: Workers::new(WORKERS),
             memory: Memory::unlimited(),
             shutdown: CancellationToken::new(),
         };
@@ -261,6 +263,7 @@ impl Start {
         let frontend = QueryFrontend::start(QueryFrontendParts {
             gateways: Arc::new(Vec::new),
             spare_schedulers: Arc::new(Vec::new),
+            rulers: skald_server::Rulers::new(|_| true),
             schedulers: Arc::new(move || vec![("scheduler".to_owned(), Arc::clone(&scheduler))]),
             limits: self.limits.clone(),
             cache: environment.scenario.caches_results.then_some(results),

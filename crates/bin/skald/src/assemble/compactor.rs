@@ -13,13 +13,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::process::Process;
 
-/// With replication, objects are folded after this many compaction intervals. A fold then takes several objects at once
+/// Objects are folded after this many compaction intervals. A fold then takes several objects at once
 /// and can remove their duplicates.
 const FOLD_AFTER_INTERVALS: u32 = 5;
-
-/// Without replication, objects wait an hour, or until their stored bytes fill a whole job.
-const FOLD_AFTER_INTERVALS_UNREPLICATED: u32 = 60;
-const FOLD_BYTES_UNREPLICATED: u64 = 512 << 20;
 
 /// Margin on top of the memtable's flush age, for the upload, retries and a slow bucket.
 const SETTLE_MARGIN: Duration = Duration::from_secs(3600);
@@ -32,15 +28,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     shared.join_as(LifecyclerConfig { health, ..shared.member(COMPACTOR_RING) }, &process.lifecycle).await?;
     let settings = &shared.config.compactor;
     let interval = settings.compaction_interval.0;
-    let policy = match shared.config.common.replication_factor {
-        // There are no duplicates, so waiting only increases the number of objects that a query opens.
-        0 | 1 => FoldPolicy {
-            fold_age: interval * FOLD_AFTER_INTERVALS_UNREPLICATED,
-            fold_bytes: FOLD_BYTES_UNREPLICATED,
-            ..FoldPolicy::default()
-        },
-        _ => FoldPolicy { fold_age: interval * FOLD_AFTER_INTERVALS, ..FoldPolicy::default() },
-    };
+    let policy = FoldPolicy { fold_age: interval * FOLD_AFTER_INTERVALS, ..FoldPolicy::default() };
     let limits = shared.limits.clone();
     let (announcing, marking) = (shared.gossip.clone(), shared.gossip.clone());
     let parts = CompactorParts {
@@ -73,6 +61,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         compactors: shared.peers.compactors(),
         measure_disk: measure_disk(&shared.config),
         memory: shared.memory.clone(),
+        workers: shared.workers.clone(),
         // Never cancelled: the drain step stops the service.
         shutdown: CancellationToken::new(),
     };

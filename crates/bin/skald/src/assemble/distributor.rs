@@ -50,6 +50,7 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
             elasticsearch_labels: shared.config.distributor.elasticsearch_labels.clone(),
             replication_factor: shared.ring.replication_factor,
             memory: shared.memory.clone(),
+            workers: shared.workers.clone(),
             clock: shared.clock.clone(),
             registry,
         })

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Result;
+use skald_cache::Cache;
 use skald_config::Role;
 use skald_mcp::McpParts;
 use skald_query_frontend::{QueryFrontend, QueryFrontendParts};
@@ -17,8 +18,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let shared = Arc::clone(&process.shared);
     schedulers::await_one(&shared, &process.lifecycle);
     let config = &shared.config;
-    let cache = match config.query_range.cache_results {
-        true => Some(shared.cache(&process.lifecycle, &process.metrics).await?),
+    let cache = match config.caches_results() {
+        true => open_cache(process).await,
         false => None,
     };
     let (rings, spare_rings) = (Arc::clone(&shared), Arc::clone(&shared));
@@ -30,6 +31,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             schedulers: Arc::new(move || schedulers::discover(&rings)),
             spare_schedulers: Arc::new(move || schedulers::spares(&spare_rings)),
             limits: shared.limits.clone(),
+            rulers: shared.rulers.clone(),
             cache,
             workers: workers.clone(),
             max_retries: RETRIES_MAX,
@@ -58,4 +60,10 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     }
     process.lifecycle.add_drain_step("query frontend", move || async move { frontend.shutdown().await });
     Ok(())
+}
+
+/// A file that all roles share may name a directory that only queriers have. A frontend starts without it.
+async fn open_cache(process: &Process) -> Option<Arc<dyn Cache>> {
+    let opened = process.shared.cache(&process.lifecycle, &process.metrics).await;
+    opened.inspect_err(|error| tracing::warn!(error = format!("{error:#}"), "results are not cached")).ok()
 }

@@ -44,12 +44,22 @@ impl Access {
     }
 
     /// Runs `probe` to its end, and records whether it passes in time. A full store passes: it is equally full for all
-    /// processes, and they must go on to free it.
-    pub(super) async fn judge<T>(&self, probe: impl Future<Output = T>, error_of: fn(&T) -> Option<&BlobError>) -> T {
+    /// processes, and they must go on to free it. The probe gets more time while the process `is_held_back`.
+    pub(super) async fn judge<T>(
+        &self,
+        probe: impl Future<Output = T>,
+        error_of: fn(&T) -> Option<&BlobError>,
+        is_held_back: impl Fn() -> bool,
+    ) -> T {
         let mut probe = pin!(probe);
-        let Ok(result) = timeout(PROBE_TIME_MAX, &mut probe).await else {
-            self.record(false);
-            return probe.await;
+        let result = loop {
+            if let Ok(result) = timeout(PROBE_TIME_MAX, &mut probe).await {
+                break result;
+            }
+            if !is_held_back() {
+                self.record(false);
+                return probe.await;
+            }
         };
         self.record(matches!(error_of(&result), None | Some(BlobError::Full { .. })));
         result

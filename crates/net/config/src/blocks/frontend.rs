@@ -29,13 +29,19 @@ impl Default for FrontendConfig {
 }
 
 /// Step alignment and the results cache.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct QueryRangeConfig {
     /// Default `false`. If true, start and end are aligned to multiples of the step, so that refreshing dashboards hit
     /// the cache more often and their graphs do not flicker.
     pub align_queries_with_step: bool,
-    /// Default `false`. If true, the results of metric queries are kept in `cache`. A cached result is used only while
-    /// the lines in its time range are unchanged. Without a configuration file, the default is `true`.
+    /// Default `true`. If true, the results of metric queries are kept in `cache`. A cached result is used only while
+    /// the lines in its time range are unchanged.
     pub cache_results: bool,
+}
+
+impl Default for QueryRangeConfig {
+    fn default() -> Self {
+        Self { align_queries_with_step: false, cache_results: true }
+    }
 }

@@ -100,8 +100,16 @@ impl Config {
         let mut config = Self { auth_enabled: false, limits_config: Limits::unconfigured(), ..Self::default() };
         config.common.replication_factor = 1;
         config.storage_config.backend = Backend::Filesystem;
-        config.query_range.cache_results = true;
         config
+    }
+
+    /// Returns whether results are to be cached, and there is a tier to keep them in.
+    pub fn caches_results(&self) -> bool {
+        let cache = &self.cache;
+        let has_redis = cache.redis.endpoint.iter().any(|endpoint| !endpoint.is_empty());
+        let has_memcached = cache.memcached_blocks().iter().any(|(_, block)| !block.servers().is_empty());
+        let has_local = cache.memory_size.0 > 0 || self.disk_cache_directory().is_some();
+        self.query_range.cache_results && (has_local || has_redis || has_memcached)
     }
 
     /// Returns whether this process is standalone, with neither members to join nor a ring store.

@@ -123,13 +123,8 @@ fn caches(found: &mut Found<'_>, config: &Config) {
     }
     memcached(found, "cache.memcached.", &cache.memcached);
     memcached(found, "cache.results_memcached.", &cache.results_memcached);
-    let has_memcached = cache.memcached_blocks().iter().any(|(_, block)| !block.servers().is_empty());
     if !config.query_range.cache_results && !cache.results_memcached.servers().is_empty() {
         found.add("cache.", "results_memcached", "while query_range.cache_results is false");
-    }
-    if cache.memory_size.0 == 0 && config.disk_cache_directory().is_none() && !has_redis && !has_memcached {
-        let reason = "while cache.memory_size is 0 and there is no other cache";
-        off!(found, "query_range.", &config.query_range, [cache_results], reason);
     }
 }
 

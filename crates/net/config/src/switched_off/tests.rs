@@ -48,7 +48,6 @@ max_item_size cache: {memcached: {max_item_size: 1MB, host: '<|h>'}}
 memcached.host cache: {memcached: {host: h, addresses: '<m:1|>'}}
 memcached.tls_ca_path cache: {memcached: {host: h, tls_ca_path: /a, tls_enabled: <false|true>}}
 results_memcached {cache: {results_memcached: {host: h}}, query_range: {cache_results: <false|true>}}
-cache_results {cache: {memory_size: <0|1MB>}, query_range: {cache_results: true}}
 limit_burst limits_config: {per_stream_rate_limit_burst: 9MB, per_stream_rate_limit: <0|1MB>}
 rate_limit limits_config: {per_stream_rate_limit: 1MB, per_stream_rate_limit_burst: <0|9MB>}
 truncate limits_config: {max_line_size_truncate: true, max_line_size: <0|1KB>}

@@ -81,7 +81,7 @@ query_range:
             ("", chunks("host: '', addresses: '', service: memcached, max_item_size: 0"), "", "", ""),
             ("-store.chunks-cache.memcached.hostname=m", String::new(), "dnssrvnoa+_memcached._tcp.m", "", ""),
             (
-                "-frontend.memcached.addresses=r:1 -frontend.memcached.batchsize=4",
+                "-frontend.memcached.addresses=r:1 -frontend.memcached.batchsize=4 -querier.cache-results=false",
                 String::new(),
                 "",
                 "r:1",

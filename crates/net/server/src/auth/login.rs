@@ -43,7 +43,24 @@ const FAILURE_DELAY: Duration = Duration::from_millis(250);
 /// At most one failed login is logged per period. The metric counts all of them.
 const LOG_PERIOD: Duration = Duration::from_secs(1);
 
-type IsRuler = Box<dyn Fn(&Digest) -> bool + Send + Sync>;
+/// Recognises the requests of the cluster's rulers. The default knows no ruler.
+#[derive(Clone, Default)]
+pub struct Rulers(Option<IsRuler>);
+
+type IsRuler = Arc<dyn Fn(&Digest) -> bool + Send + Sync>;
+
+impl Rulers {
+    /// The rulers whose [`RulerToken::hash`] satisfies `is_valid`.
+    pub fn new(is_valid: impl Fn(&Digest) -> bool + Send + Sync + 'static) -> Self {
+        Self(Some(Arc::new(is_valid)))
+    }
+
+    /// Whether `headers` have the token of one of them.
+    pub fn have_sent(&self, headers: &HeaderMap) -> bool {
+        let Some((token, is_valid)) = headers.get(RULER_TOKEN).zip(self.0.as_ref()) else { return false };
+        is_valid(&TokenHash::of(token.as_bytes()).0)
+    }
+}
 
 /// A ruler's credential for frontends and other rulers.
 ///
@@ -105,7 +122,7 @@ pub struct Logins {
     /// `auth.jwt.token_header`
     token_header: Option<HeaderName>,
     ruler: Arc<User>,
-    is_ruler: OnceLock<IsRuler>,
+    rulers: OnceLock<Rulers>,
     failures: Family<[(&'static str, &'static str); 1], Counter>,
     last_logged: Mutex<Option<Instant>>,
 }
@@ -137,7 +154,7 @@ impl Logins {
             // `Authorization` is read anyway, and may also hold a password.
             token_header: config.jwt.token_header.parse().ok().filter(|name| *name != header::AUTHORIZATION),
             ruler: Arc::new(User::ruler()),
-            is_ruler: OnceLock::new(),
+            rulers: OnceLock::new(),
             failures,
             last_logged: Mutex::default(),
         });
@@ -162,9 +179,9 @@ impl Logins {
         }
     }
 
-    /// Accepts rulers whose [`RulerToken::hash`] satisfies `is_valid`.
-    pub fn admit_rulers(&self, is_valid: impl Fn(&Digest) -> bool + Send + Sync + 'static) {
-        self.is_ruler.get_or_init(|| Box::new(is_valid));
+    /// Accepts `rulers`.
+    pub fn admit_rulers(&self, rulers: Rulers) {
+        self.rulers.get_or_init(|| rulers);
     }
 
     /// Returns the user of an earlier login as it is now, or `None` if the credential is no longer valid.
@@ -191,9 +208,7 @@ impl Logins {
         client: Option<IpAddr>,
         is_cross_site: bool,
     ) -> Result<Login, Denial> {
-        if let (Some(token), Some(is_valid)) = (headers.get(RULER_TOKEN), self.is_ruler.get())
-            && is_valid(&TokenHash::of(token.as_bytes()).0)
-        {
+        if self.rulers.get().is_some_and(|rulers| rulers.have_sent(headers)) {
             return Ok(Login { user: Arc::clone(&self.ruler), proof: Proof::Ruler });
         }
         // This includes tokens, since an authenticating proxy may add one to a browser's request.

@@ -94,7 +94,7 @@ async fn requests_need_a_user_with_the_right_and_the_tenant() {
         .unwrap();
     let fixture = Fixture::start(|config| config.auth.users_file = file.path().into()).await.unwrap();
     let ruler = RulerToken::random();
-    fixture.server.logins().unwrap().admit_rulers(move |hash| *hash == ruler.hash);
+    fixture.server.logins().unwrap().admit_rulers(crate::Rulers::new(move |hash| *hash == ruler.hash));
 
     let (get, query) = (|path| fixture.get(path), || fixture.get("/loki/api/v1/query"));
     let as_ruler = |path, token: &http::HeaderValue| get(path).header(RULER_TOKEN, token).header(crate::ORG_ID, "z");

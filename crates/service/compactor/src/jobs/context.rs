@@ -6,6 +6,7 @@ use skald_blob::BlobError;
 use skald_catalog::{Change, Content, DeleteChange, DeleteLedger, Entry, EntryKey, keys};
 use skald_model::Timestamp;
 use skald_runtime::{Clock, MonotonicClock};
+use skald_server::Workers;
 use skald_wire::api::{ClientFactory, CompactorApi};
 use tokio::sync::RwLock;
 
@@ -39,6 +40,7 @@ pub(crate) struct Context {
     pub(crate) deletes: DeleteLedger,
     pub(crate) deletions: Deletions,
     pub(crate) rewriter: Rewriter,
+    pub(crate) workers: Workers,
     /// Held for reading while a job has output that no root references yet.
     pub(crate) rewriting: Arc<RwLock<()>>,
     /// The settings, with jobs no larger than the disk of a directory store allows.

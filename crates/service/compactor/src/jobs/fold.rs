@@ -117,7 +117,7 @@ impl FoldJob {
 
 /// The part of the unfolded logs that one fold consumes.
 struct FoldInput {
-    /// One group per tenant and window, or per tenant and day.
+    /// One group per tenant and window, or per tenant and day. More if their indexes are too large for one.
     groups: Vec<Group>,
     objects: u64,
     /// Writers whose SEAL the fold consumes.
@@ -145,7 +145,8 @@ impl FoldInput {
             }
         }
         let groups =
-            inputs.into_iter().map(|(key, inputs)| Group::new(key, inputs).compared_with_imports(view.content()));
+            inputs.into_iter().flat_map(|(key, inputs)| Group::bounded(&key, inputs, policy.group_streams_max));
+        let groups = groups.map(|group| group.compared_with_imports(view.content()));
         Self { groups: groups.collect(), objects, ended }
     }
 }

@@ -23,7 +23,7 @@ use skald_model::{CommitVector, Timestamp};
 
 use self::{roots::Roots, scrub::Scrub};
 use super::context::Context;
-use crate::{config::CompactorConfig, error::CompactError, schedule::Schedule, state::CatalogState};
+use crate::{background, config::CompactorConfig, error::CompactError, schedule::Schedule, state::CatalogState};
 
 /// Keys per delete request: the limit of S3.
 const KEYS_PER_DELETE: usize = 1000;
@@ -122,7 +122,7 @@ impl GcJob {
         let roots = expired.iter().map(|&generation| keys::root_key(catalog.shard(), generation));
         let garbage_keys: Vec<String> = garbage.keys().chain(roots).collect();
         for batch in garbage_keys.chunks(KEYS_PER_DELETE) {
-            catalog.store().delete(batch).await?;
+            background::transfer(catalog.store().delete(batch)).await?;
         }
         self.deleted.merge(&garbage.collected());
         context.metrics.deleted.inc_by(garbage_keys.len() as u64);

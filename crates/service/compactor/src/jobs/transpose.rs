@@ -13,6 +13,7 @@ use std::{
     time::Duration,
 };
 
+use futures::future::join;
 use skald_blob::BlobError;
 use skald_catalog::{Content, Entry, day_of, keys};
 use skald_model::SegmentFormat;
@@ -89,41 +90,48 @@ impl TransposeJob {
         }
         let is_delayed = self.first_review.is_none_or(|first| started < first + VERIFICATION_DELAY);
         let verifies = forced || (!is_delayed && self.review.is_due(started));
-        if verifies || self.first_review.is_none() {
-            self.begin_review(context).await?;
-            self.first_review = self.first_review.or(Some(started));
+        let reviews = verifies || self.first_review.is_none();
+        if reviews {
+            self.known.values_mut().for_each(|digest| *digest = None);
+            self.finished = 0;
         }
         if verifies {
             self.verifiable = VERIFIED_BYTES_MAX;
-            self.review.restart(started);
         }
         if generation == self.finished && !self.replan.is_due(started) {
             return Ok(None);
         }
         let content = context.state.content();
         let days = large_days(context, &content);
-        self.delete_others(context, &days).await?;
         let deadline = (!forced).then(|| started + WORK_TIME_MAX);
-        for day in days.iter().filter(|day| context.division.owns_day(&day.key)) {
-            if !self.update(context, day, deadline).await? {
-                return Ok(None);
-            }
+        let listing = list_folders(context, reviews && context.division.is_leader);
+        let (listed, updated) = join(listing, self.update_own(context, &days, deadline)).await;
+        listed?.into_iter().for_each(|folder| _ = self.known.entry(folder).or_default());
+        self.first_review = self.first_review.or(Some(started));
+        if verifies {
+            self.review.restart(started);
         }
-        self.finished = generation;
-        self.replan.restart(started);
+        self.delete_others(context, &days).await?;
+        if updated? {
+            self.finished = generation;
+            self.replan.restart(started);
+        }
         Ok(None)
     }
 
-    async fn begin_review(&mut self, context: &Context) -> Result<(), CompactError> {
-        if context.division.is_leader {
-            let listed = context.state.catalog().list_all(keys::FILTERS_PREFIX).await?;
-            let folders = listed.iter().filter_map(|meta| Some(&meta.key[..=meta.key.rfind('/')?]));
-            let of_days = folders.filter(|folder| keys::is_filters_folder(folder));
-            self.known.extend(of_days.map(|folder| (folder.to_owned(), None)));
+    /// Updates this compactor's share of the `days`. Returns `false` if the `deadline` has left work.
+    async fn update_own(
+        &mut self,
+        context: &Context,
+        days: &[LargeDay<'_>],
+        deadline: Option<Duration>,
+    ) -> Result<bool, CompactError> {
+        for day in days.iter().filter(|day| context.division.owns_day(&day.key)) {
+            if !self.update(context, day, deadline).await? {
+                return Ok(false);
+            }
         }
-        self.known.values_mut().for_each(|digest| *digest = None);
-        self.finished = 0;
-        Ok(())
+        Ok(true)
     }
 
     /// Deletes the known folders that belong to none of the `days`.
@@ -198,6 +206,16 @@ enum Progress {
     /// A later plan must look at it again.
     Waiting,
     OutOfTime,
+}
+
+/// Returns the folders of all days in the bucket, if the listing `is_due`.
+async fn list_folders(context: &Context, is_due: bool) -> Result<Vec<String>, CompactError> {
+    if !is_due {
+        return Ok(Vec::new());
+    }
+    let listed = context.state.catalog().list_all(keys::FILTERS_PREFIX).await?;
+    let folders = listed.iter().filter_map(|meta| Some(&meta.key[..=meta.key.rfind('/')?]));
+    Ok(folders.filter(|folder| keys::is_filters_folder(folder)).map(str::to_owned).collect())
 }
 
 fn is_past(context: &Context, deadline: Option<Duration>) -> bool {

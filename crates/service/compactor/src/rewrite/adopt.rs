@@ -5,7 +5,6 @@ use std::{collections::BTreeSet, sync::Arc};
 use futures::future::{try_join, try_join_all};
 use skald_copies::Overlaps;
 use skald_retention::{Retention, Visible};
-use skald_runtime::blocking;
 use skald_segment::{LabelFilter, Level, PACK_BYTES, SectionEntry, SectionIndex, is_worth_adopting, verify_checksums};
 
 use super::{
@@ -15,16 +14,21 @@ use super::{
     pages::INPUT_READS_MAX,
     reader::Reader,
 };
-use crate::error::CompactError;
+use crate::{background, error::CompactError};
 
 /// Bytes of the sections that are fetched at a time, unless one is larger.
 const FETCHED_BYTES_MAX: u64 = 32 << 20;
 
-/// Returns whether the catalog's entry allows a section to be adopted.
-pub(super) fn is_large_flush(section: &SectionEntry) -> bool {
+/// Returns whether the entries allow `input` to be adopted. A flush has a section for each retention class, so its sections
+/// among `all` count together.
+fn is_of_large_flush(input: &Input, all: &[Input]) -> bool {
+    let section = &input.section;
+    let siblings = all.iter().filter(|other| other.object == input.object && other.section.key == section.key);
+    let sum = |size: fn(&SectionEntry) -> u64| siblings.clone().map(|other| size(&other.section)).sum();
     section.level == Level::FLUSHED
-        && is_worth_adopting(section.raw_bytes, section.streams)
         && section.stored_bytes <= PACK_BYTES
+        && (is_worth_adopting(section.raw_bytes, section.streams)
+            || is_worth_adopting(sum(|it| it.raw_bytes), sum(|it| it.streams)))
 }
 
 /// Returns the positions of the inputs that can be adopted if they have no copies in their own streams.
@@ -38,8 +42,10 @@ pub(super) fn candidates(
 ) -> BTreeSet<usize> {
     let variant_times = variants.times();
     let mut candidates = BTreeSet::new();
-    for (position, (Input { section, skipped_pages, .. }, index)) in group.inputs.iter().zip(indexes).enumerate() {
-        if is_large_flush(section)
+    for (position, (input @ Input { section, skipped_pages, .. }, index)) in
+        group.inputs.iter().zip(indexes).enumerate()
+    {
+        if is_of_large_flush(input, &group.inputs)
             && skipped_pages.is_empty()
             && packs.would_encode_like(index)
             && index.streams().iter().all(|stream| visible.hiding(&stream.labels(), stream.times()).is_empty())
@@ -55,12 +61,8 @@ pub(super) fn candidates(
 
 /// Returns whether all streams have the same retention periods, so that the section can expire as a whole.
 fn has_one_class(index: &SectionIndex, retention: &Retention) -> bool {
-    let mut classes = index
-        .streams()
-        .iter()
-        .map(|stream| stream.labels())
-        .map(|labels| (retention.of(&labels), retention.shorter(&labels)));
-    retention.uniform().is_some() || classes.next().is_none_or(|first| classes.all(|class| class == first))
+    let streams = || index.streams().iter().map(|stream| stream.labels()).collect();
+    retention.uniform().is_some() || retention.classes(streams(), |labels| labels).len() <= 1
 }
 
 /// Copies those `candidates` among the inputs of `group` into the run `run_id` that are intact and have no copies. Returns
@@ -82,7 +84,7 @@ pub(super) async fn adopt(
     for batch in batches(&group.inputs, unique) {
         let reads: Vec<_> = batch.iter().map(|&position| read_section(reader, &group.inputs[position])).collect();
         for (section, position) in try_join_all(reads).await?.into_iter().zip(batch) {
-            let verified = blocking(move || verified(section)).await.map_err(CompactError::from_blocking)?;
+            let verified = background::compute(move || verified(section)).await?;
             let Some(mut section) = verified else { continue };
             section.entry = SectionEntry { key: group.key.clone(), level: Level::FOLDED, run_id, ..section.entry };
             packs.copy(section).await?;

@@ -45,6 +45,29 @@ impl Group {
         Self { key, inputs, target_run: None, existing: Vec::new(), imported: Vec::new(), generation: 0 }
     }
 
+    /// Divides `inputs` into groups whose [index weights](SectionEntry::index_weight) add up to at most `weight_max`.
+    pub(crate) fn bounded(key: &SectionKey, mut inputs: Vec<Input>, weight_max: u64) -> Vec<Self> {
+        let total = inputs.iter().map(|input| input.section.index_weight()).fold(0, u64::saturating_add);
+        if total > weight_max {
+            // Copies are dropped only within a group.
+            inputs.sort_by_cached_key(|input| (input.section.first.clone(), input.section.tmin));
+        }
+        let mut groups: Vec<Self> = Vec::new();
+        let mut weight = 0u64;
+        for input in inputs {
+            let own = input.section.index_weight();
+            weight = weight.saturating_add(own);
+            match groups.last_mut() {
+                Some(group) if weight <= weight_max => group.inputs.push(input),
+                _ => {
+                    groups.push(Self::new(key.clone(), vec![input]));
+                    weight = own;
+                }
+            }
+        }
+        groups
+    }
+
     /// A group that rewrites one section, keeping its run and level.
     pub(crate) fn single(entry: &Entry) -> Self {
         let run = TargetRun { run_id: entry.section.run_id, late: entry.section.level == Level::LATE };

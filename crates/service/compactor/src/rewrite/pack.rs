@@ -17,7 +17,7 @@ use super::{
     lifetime::Lifetime,
     spool::{Body, Spool},
 };
-use crate::{error::CompactError, ids::RandomIds, rules::LimitsOf};
+use crate::{background, error::CompactError, ids::RandomIds, rules::LimitsOf};
 
 /// Packs that are uploaded from the disk while the next one is written.
 const UPLOADS_MAX: usize = 4;
@@ -188,10 +188,10 @@ impl Packs {
         let lifetime = self.lifetime;
         // The memory of a task has room for one pack.
         if matches!(body, Body::Memory(_)) {
-            return Ok(body.upload(&*store, &object, lifetime).await?);
+            return Ok(background::transfer(body.upload(&*store, &object, lifetime)).await?);
         }
         self.uploads.wait_until_at_most(UPLOADS_MAX - 1).await?;
-        let upload = tokio::spawn(async move { body.upload(&*store, &object, lifetime).await });
+        let upload = tokio::spawn(background::transfer(async move { body.upload(&*store, &object, lifetime).await }));
         self.uploads.0.push_back(AbortOnDropHandle::new(upload));
         Ok(())
     }

@@ -16,7 +16,7 @@ use super::{
     requests::{self, requests},
     slices::{Slice, StreamSize},
 };
-use crate::error::CompactError;
+use crate::{background, error::CompactError};
 
 /// Concurrent reads of inputs: all those of a full fold, in one round trip.
 pub(super) const INPUT_READS_MAX: usize = 64;
@@ -70,13 +70,14 @@ pub(crate) async fn add_rows<S: Send + 'static>(
     mut sum: S,
     add: impl Fn(&mut S, &Rows) + Send + 'static,
 ) -> Result<S, CompactError> {
-    let added = blocking(move || {
+    let added = background::compute(move || {
         while let Some(rows) = pages.next().map_err(|(object, error)| CompactError::damaged(&object)(error))? {
+            skald_job::spend(rows.raw_bytes() as usize);
             add(&mut sum, &rows);
         }
         Ok(sum)
     });
-    added.await.map_err(CompactError::from_blocking)?
+    added.await?
 }
 
 /// Fetches the pages of the first few `slices` in one round trip: of at least one, and of as many as fit into `bytes_max`.

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use skald_blob::BlobStore;
 use skald_model::Writer;
+use skald_segment::is_worth_adopting;
 
-use super::{adopt::is_large_flush, copies::Indexed, group::Input, pages::read_indexes, reader::Reader};
+use super::{copies::Indexed, group::Input, pages::read_indexes, reader::Reader};
 use crate::error::CompactError;
 
 /// Number of new sections that are examined at a time.
@@ -28,7 +29,7 @@ impl CopyProbe {
         store: &Arc<dyn BlobStore>,
         mut new: Vec<Input>,
     ) -> Result<bool, CompactError> {
-        new.retain(|input| is_large_flush(&input.section));
+        new.retain(|input| is_worth_adopting(input.section.raw_bytes, input.section.streams));
         new.truncate(NEW_SECTIONS_MAX);
         if new.is_empty() {
             return Ok(false);

@@ -19,6 +19,7 @@ use super::{
     index_memory::{Claim, IndexMemory},
     requests::requests,
 };
+use crate::background;
 
 /// Read-ahead budget for all inputs of a job. Part of the job's memory.
 const READ_AHEAD_BYTES: u64 = 32 << 20;
@@ -72,6 +73,10 @@ impl Region {
 }
 
 impl Reader {
+    async fn request(&self, object: &str, range: Range<u64>) -> Result<Bytes, BlobError> {
+        background::transfer(self.store.get_range(object, range)).await
+    }
+
     /// Creates a reader of any object, without read-ahead.
     pub(crate) fn direct(store: Arc<dyn BlobStore>) -> Self {
         Self { store, objects: HashMap::new(), read_ahead: 0, index_memory: None }
@@ -149,7 +154,7 @@ impl Reader {
     /// Reads the index at `range`.
     pub(super) async fn index(&self, object: &Arc<str>, range: &Range<u64>) -> Result<Bytes, BlobError> {
         if self.objects.get(object).is_none_or(|known| known.whole.is_none() && known.interleaved.contains(range)) {
-            return self.store.get_range(object, range.clone()).await;
+            return self.request(object, range.clone()).await;
         }
         self.get(object, &self.objects[object].index, range).await
     }
@@ -157,7 +162,7 @@ impl Reader {
     /// Reads all `data` of a section.
     pub(super) async fn whole(&self, object: &Arc<str>, data: &Range<u64>) -> Result<Bytes, BlobError> {
         if self.is_partial(object) && data.end - data.start > self.read_ahead {
-            return self.store.get_range(object, data.clone()).await;
+            return self.request(object, data.clone()).await;
         }
         self.get(object, &self.objects[object].data, data).await
     }
@@ -190,7 +195,7 @@ impl Reader {
 
     async fn get_ranges(&self, object: &str, ranges: &[Range<u64>], allowance: u64) -> Result<Vec<Bytes>, BlobError> {
         let requests = requests(ranges, allowance);
-        let reads: Vec<_> = requests.iter().map(|range| self.store.get_range(object, range.clone())).collect();
+        let reads: Vec<_> = requests.iter().map(|range| self.request(object, range.clone())).collect();
         let parts: Vec<Bytes> = stream::iter(reads).buffered(PAGE_REQUESTS_MAX).try_collect().await?;
         Ok(slice_joined(ranges, &requests, &parts))
     }
@@ -205,7 +210,7 @@ impl Reader {
             && span.start <= range.start
             && range.end <= span.end
         {
-            let bytes = whole.get_or_try_init(|| self.store.get_range(object, span.clone())).await?;
+            let bytes = whole.get_or_try_init(|| self.request(object, span.clone())).await?;
             return Ok(bytes.slice((range.start - span.start) as usize..(range.end - span.start) as usize));
         }
         {
@@ -215,7 +220,7 @@ impl Reader {
             }
         }
         let end = range.end.max(region.needed.end.min(range.start + self.read_ahead));
-        let bytes = self.store.get_range(object, range.start..end).await?;
+        let bytes = self.request(object, range.start..end).await?;
         let found = bytes.slice(..(range.end - range.start) as usize);
         *region.buffer.lock() = (range.start, bytes);
         Ok(found)

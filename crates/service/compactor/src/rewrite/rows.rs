@@ -31,6 +31,11 @@ impl RowCounts {
     }
 }
 
+/// Reports the work on `rows`, so that the job pauses if it is the turn of a query.
+fn give_way(rows: &Rows) {
+    skald_job::spend(rows.raw_bytes() as usize);
+}
+
 /// Merges `sources` and passes the rows that remain visible to `each`.
 fn merge_kept(
     sources: Vec<PagesSource>,
@@ -41,6 +46,7 @@ fn merge_kept(
     let mut dropped = 0;
     let damaged = |(object, source): (Arc<str>, SegmentError)| CompactError::damaged(&object)(source);
     while let Some(rows) = merge.next().map_err(damaged)? {
+        give_way(&rows);
         let before = rows.len();
         let kept = visible.keep(rows)?;
         dropped += (before - kept.len()) as u64;
@@ -79,7 +85,7 @@ pub(super) fn write_new(
     mut writer: PackWriter,
     counts: RowCounts,
 ) -> Result<(PackWriter, RowCounts), CompactError> {
-    new.iter().try_for_each(|rows| writer.push(rows))?;
+    new.iter().inspect(|rows| give_way(rows)).try_for_each(|rows| writer.push(rows))?;
     let written: u64 = new.iter().map(|rows| rows.len() as u64).sum();
     Ok((writer, RowCounts { duplicates: counts.read - counts.dropped - written, ..counts }))
 }

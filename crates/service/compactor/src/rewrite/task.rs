@@ -1,12 +1,12 @@
 //! A task: the piece of a job that one core does, with a reader and packs of its own.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{HashMap, VecDeque};
 
 use skald_catalog::{Entry, keys};
 use skald_copies::{Identity, Origin};
 use skald_memory::Memory;
 use skald_model::{TenantId, Timestamp};
-use skald_retention::{Keep, Retention, Visible};
+use skald_retention::{Retention, Visible};
 use skald_runtime::blocking;
 use skald_segment::Level;
 
@@ -25,6 +25,7 @@ use super::{
     variants,
 };
 use crate::{
+    background,
     error::CompactError,
     rules::{LimitsOf, Removed, Rules},
 };
@@ -163,7 +164,7 @@ impl<'a> Task<'a> {
         let overlaps = variants::overlaps(inputs, indexes);
         let level = if run.late { Level::LATE } else { Level::FOLDED };
         let section = Section { key: group.key.clone(), level, run_id: run.run_id, sources: group.sources() };
-        let classes = by_class(&self.retention(&group.key.tenant), slices::sizes(indexes));
+        let classes = self.retention(&group.key.tenant).classes(slices::sizes(indexes), |size| &size.labels);
         let reader = &self.reader;
         let _labels = reader.claim(classes.iter().flatten().map(StreamSize::merge_bytes).sum()).await;
         for streams in &classes {
@@ -183,17 +184,15 @@ impl<'a> Task<'a> {
                 let retried = if variants::may_have_retries(&overlaps, slice, streams) { &inputs[..] } else { &[] };
                 let is_merge_enough = retried.is_empty() && group.existing.is_empty() && group.imported.is_empty();
                 let (writer, counts, returned) = if is_merge_enough {
-                    blocking(move || merge_into(pages, visible, writer))
-                        .await
-                        .map_err(CompactError::from_blocking)??
+                    background::compute(move || merge_into(pages, visible, writer)).await??
                 } else {
                     let (merged, counts, returned) =
-                        blocking(move || merge_to_vec(pages, visible)).await.map_err(CompactError::from_blocking)??;
+                        background::compute(move || merge_to_vec(pages, visible)).await??;
                     let new = without_stored(reader, retried, Origin::Same, merged).await?;
                     let new = without_stored(reader, &group.existing, Origin::Any, new).await?;
                     let new = without_stored(reader, &group.imported, Origin::Pushed(identity.clone()), new).await?;
                     let write = move || write_new(&new, writer, counts);
-                    let (writer, counts) = blocking(write).await.map_err(CompactError::from_blocking)??;
+                    let (writer, counts) = background::compute(write).await??;
                     (writer, counts, returned)
                 };
                 visible = returned;
@@ -220,16 +219,4 @@ async fn identity(limits: &LimitsOf, group: &Group) -> Result<Identity, CompactE
 
 pub(super) fn row_count(inputs: &[Input]) -> u64 {
     inputs.iter().map(|input| input.section.rows).sum()
-}
-
-/// Partitions the streams by the retention periods that their rows may have.
-fn by_class(retention: &Retention, streams: Vec<StreamSize>) -> Vec<Vec<StreamSize>> {
-    if retention.uniform().is_some() {
-        return vec![streams];
-    }
-    let mut classes: BTreeMap<(Keep, Vec<Keep>), Vec<StreamSize>> = BTreeMap::new();
-    for size in streams {
-        classes.entry((retention.of(&size.labels), retention.shorter(&size.labels))).or_default().push(size);
-    }
-    classes.into_values().collect()
 }

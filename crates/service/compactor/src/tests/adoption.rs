@@ -79,6 +79,16 @@ async fn exactly_the_large_sections_without_copies_are_adopted() {
 }
 
 #[tokio::test]
+async fn a_small_retention_class_is_adopted_with_the_rest_of_its_flush() {
+    let cluster = cluster();
+    let rule = StreamRetention { selector: "{app=\"b\"}".into(), priority: 1, period: Period::days(50_000) };
+    cluster.limits.lock().retention_stream = vec![rule];
+    let large = format!("a - 1 {} -", "x".repeat(2 << 20));
+    cluster.flush_rows("i", 1, [(key(), rows(&[&large], PUSHED)), (key(), rows(&["b - 1 y -"], PUSHED))]).await;
+    assert_eq!(cluster.compactor().run_now().await.unwrap().adopted_rows, 2);
+}
+
+#[tokio::test]
 async fn a_section_that_the_fold_would_change_is_encoded_again() {
     // The cause, the adopted rows, and the stored ones without the padding.
     for (cause, expect) in [

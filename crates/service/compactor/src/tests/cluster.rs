@@ -131,6 +131,7 @@ impl Cluster {
         let next_id = self.next_id.clone();
         let (announced, gateway) = (self.announced.clone(), self.gateway.clone());
         let parts = CompactorParts {
+            workers: skald_server::Workers::new(2),
             config: CompactorConfig {
                 retention_enabled,
                 delete_cancel_period: self.cancel_period,

@@ -59,7 +59,7 @@ async fn round_trips(format: SegmentFormat, compactors: usize) -> Vec<u128> {
 async fn a_fold_takes_six_round_trips_and_so_does_a_merge() {
     assert_eq!(round_trips(SegmentFormat::V1, 1).await, [8, 13, 3]);
     // The first round also writes window filters, and the second deletes them.
-    assert_eq!(round_trips(SegmentFormat::V2, 1).await, [8 + 9, 13 + 4, 3]);
+    assert_eq!(round_trips(SegmentFormat::V2, 1).await, [8 + 5, 13 + 4, 3]);
 }
 
 #[tokio::test(start_paused = true)]

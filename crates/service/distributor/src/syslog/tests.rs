@@ -60,6 +60,7 @@ impl World {
         let (lacks_quorum, view, started) = (Arc::new(AtomicBool::new(false)), Arc::new(ring(3)), Instant::now());
         let (is_broken, mut registry) = (Arc::clone(&lacks_quorum), Registry::default());
         let distributor = Distributor::new(DistributorParts {
+            workers: skald_server::Workers::new(1),
             id: "d".to_owned(),
             limits: LimitsHandle::new(LimitsTable::new(limits)),
             ingester_ring: Arc::new(move || Arc::clone(&view)),

@@ -8,6 +8,7 @@ use std::{
 use skald_catalog::{SHARD_ZERO, WINDOW_NS};
 use skald_memtable::{Batches, Memtable, SortedBatches, StreamRows};
 use skald_model::{StreamBatch, TenantId, Timestamp};
+use skald_retention::Retention;
 use skald_segment::{SectionKey, is_worth_adopting};
 
 /// Bytes of lines passed to the writer at a time. They are still in the core's cache when it copies them.
@@ -41,6 +42,12 @@ impl WindowRows {
     /// Returns whether a fold would adopt a section of this size.
     pub(crate) fn is_worth_adopting(&self) -> bool {
         is_worth_adopting(self.raw_bytes(), self.streams.len() as u64)
+    }
+
+    /// Divides the streams by their retention periods.
+    pub(crate) fn by_class(self, retention: &Retention) -> Vec<Self> {
+        let classes = retention.classes(self.streams, |stream| &stream.labels);
+        classes.into_iter().map(|streams| Self { key: self.key.clone(), end: self.end, streams }).collect()
     }
 
     /// Divides the streams into at most `count` pieces of about equal size.

@@ -5,8 +5,9 @@ use std::{mem::take, sync::Arc};
 use futures::{StreamExt, stream};
 use skald_logql::demoted;
 use skald_model::{Direction, Rows, TimeSet, Timestamp};
+use skald_pace::{Caller, Class};
 use skald_segment::{Merge, RowSource};
-use skald_server::{TimeSlice, Workers};
+use skald_server::{Jobs, TimeSlice, Workers};
 use skald_wire::{RpcError, api::RpcStream, pb};
 use tokio::sync::{
     OwnedSemaphorePermit,
@@ -44,6 +45,7 @@ pub(crate) async fn query(
 ) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
     let permit = shared.query_permit().await?;
     let standby = StandbyRead::begin(&shared.replication, selection_of(&request)?)?;
+    let workers = &workers.for_jobs(Jobs::of(Caller::new(Class::Query, &selection_of(&request)?.tenant, "")));
     let for_job = shared.clone();
     let (first, begun) = if standby.needs_frames() {
         let job = on_worker(workers, move |time_slice| {

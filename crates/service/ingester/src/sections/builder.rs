@@ -102,7 +102,7 @@ impl Builder {
         let position = LogPosition { writer: manifest.writer, seq: manifest.committed + 1 };
         let encoding = Encoding { position, run_id: id, format, field_columns: self.sections.field_columns, bytes_max };
         let windows = WindowRows::of(memtable, tenant, offsets);
-        let inputs = windows.into_iter().map(|rows| self.sections.complete(tenant, rows)).collect();
+        let inputs = windows.into_iter().flat_map(|rows| self.sections.complete(tenant, rows)).collect();
         let (bytes, directory) = encoding.write_in_memory(inputs, None).ok()?;
         reservation.force_hold(bytes.len() as u64);
         Some(MemoryObject { id, bytes, sections: directory.sections, _reservation: reservation })

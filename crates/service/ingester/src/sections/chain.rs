@@ -12,7 +12,7 @@ use super::policy::{self, Encoded, Recent};
 /// Time without pushes after which a tenant has paused. Agents send at least once a second while they have lines.
 const PAUSE_NS: i64 = 2_000_000_000;
 
-/// An object in memory, with a section for each window of its rows.
+/// An object in memory, with a section for each window and retention class of its rows.
 pub(super) struct MemoryObject {
     /// Random id of its bytes.
     pub(super) id: u128,
@@ -54,9 +54,9 @@ impl Chain {
         self.offset_after(self.encoded.len())
     }
 
-    /// Notes the tenant's `size`, and returns the object that should be encoded now. Unless a fold `may_adopt`
-    /// it, queries must have paid for it.
-    pub(super) fn next_object(&mut self, size: TenantSize, may_adopt: bool, now_ns: i64) -> Option<NextObject> {
+    /// Notes the tenant's `size`, and returns the object that should be encoded now. Unless it `may_anticipate`
+    /// the flush, queries must have paid for it.
+    pub(super) fn next_object(&mut self, size: TenantSize, may_anticipate: bool, now_ns: i64) -> Option<NextObject> {
         if size.bytes > self.seen_bytes {
             self.seen_bytes = size.bytes;
             self.seen_ns = now_ns;
@@ -64,7 +64,7 @@ impl Chain {
         let bytes = self.seen_bytes - self.end();
         let recent = Recent {
             bytes,
-            is_adopted: may_adopt && is_worth_adopting(bytes, size.streams),
+            is_adopted: may_anticipate && is_worth_adopting(bytes, size.streams),
             read_cost: self.read_cost,
             is_paused: now_ns.saturating_sub(self.seen_ns) >= PAUSE_NS,
         };

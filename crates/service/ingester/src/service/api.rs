@@ -60,18 +60,14 @@ impl IngesterApi for Ingester {
     async fn bounds(&self, request: pb::BoundsRequest) -> Result<pb::BoundsResponse, RpcError> {
         self.shared.integrity.admit_read().await?;
         let (snapshot, standby) = self.shared.replication.snapshot_with_times(&request)?;
-        let bounds = standby.into_iter().chain(read::bounds(&snapshot, &request.tenant));
+        let bounds = standby.iter().copied().chain(read::bounds(&snapshot, &request.tenant));
         let bounds = bounds.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
         let (min_ns, max_ns) = bounds.map_or((0, 0), |(min, max)| (min.0, max.0));
         let arrivals = Some(self.shared.arrivals.of(&request.tenant));
-        Ok(pb::BoundsResponse {
-            need: Some((&snapshot.need).into()),
-            reliance: Some((&snapshot.reliance).into()),
-            any: bounds.is_some(),
-            min_ns,
-            max_ns,
-            arrivals,
-        })
+        let (need, reliance) = (Some((&snapshot.need).into()), Some((&snapshot.reliance).into()));
+        let sum = move |_: &TimeSlice| Ok(read::sums(&snapshot, &request.tenant, standby));
+        let sums = if bounds.is_some() { read::on_worker(&self.workers, sum).await? } else { Default::default() };
+        Ok(pb::BoundsResponse { need, reliance, sums: Some(sums), any: bounds.is_some(), min_ns, max_ns, arrivals })
     }
 
     async fn tenants(&self, request: pb::TenantsRequest) -> Result<pb::TenantList, RpcError> {

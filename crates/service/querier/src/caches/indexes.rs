@@ -121,11 +121,12 @@ impl IndexCache {
         self.large.parts.insert(key, part.clone());
     }
 
-    /// Returns the head of a section's index. Of concurrent callers, only one runs `decode`.
+    /// Returns the head of a section's index. Of concurrent callers, only one runs `decode`, and so does each that `is_urgent`.
     pub(crate) async fn head(
         &self,
         section: SectionId,
         has_many_streams: bool,
+        is_urgent: bool,
         decode: impl Future<Output = Result<Arc<CachedPart>, Failure>>,
     ) -> Result<Arc<CachedPart>, Failure> {
         let key = (section, PartName::Head);
@@ -136,7 +137,14 @@ impl IndexCache {
             }
         };
         let tier = if has_many_streams { &self.large } else { &self.small };
-        tier.parts.get_or_insert_async(&key, load).await.inspect(|head| head.mark.set())
+        let head = if !is_urgent {
+            tier.parts.get_or_insert_async(&key, load).await
+        } else if let Some(head) = tier.parts.get(&key) {
+            Ok(head)
+        } else {
+            load.await.inspect(|head| tier.parts.insert(key, head.clone()))
+        };
+        head.inspect(|head| head.mark.set())
     }
 
     fn tiers(&self) -> [&Tier; 2] {

@@ -124,7 +124,7 @@ impl Running {
 }
 
 impl Request {
-    /// A task of its own frees the permit even while no caller is polled.
+    /// A task of its own fills the cache even while no caller is polled.
     async fn run(self) -> Result<Arc<[Bytes]>, Failure> {
         AbortOnDropHandle::new(tokio::spawn(self.send())).await?
     }

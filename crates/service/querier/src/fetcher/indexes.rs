@@ -37,8 +37,8 @@ impl Fetcher {
             Box::pin(self.decode_head(&read)).await
         };
         let section = SectionId::of(read.object.name, read.entry);
-        let head =
-            self.caches.indexes.head(section, read.entry.streams > self.thresholds.whole_streams_max, decode).await?;
+        let has_many_streams = read.entry.streams > self.thresholds.whole_streams_max;
+        let head = self.caches.indexes.head(section, has_many_streams, read.cost.is_rule(), decode).await?;
         if was_cached {
             let Range { start, end } = self.thresholds.first_read(read.entry);
             read.cost.index_cache.requested(1);
@@ -68,7 +68,8 @@ impl Fetcher {
             bytes = self.extend(read, bytes, size.head_len).await?;
         }
         let entry = read.entry.clone();
-        let job = self.compute(move |_, _| {
+        let workers = Arc::new(self.workers.for_jobs(read.cost.jobs.clone()));
+        let job = workers.compute(move |_, _| {
             let decode = if is_whole { SectionIndex::decode } else { SectionIndex::decode_head };
             Ok(CachedPart::new(Decoded::Head(Arc::new(decode(&entry, &bytes)?), Default::default())))
         });

@@ -145,7 +145,10 @@ impl Attempt {
         if requests.is_empty() {
             return Ok(self.retained_rows());
         }
-        let deletions = self.compute(move |_, _| requests.iter().map(compile).collect()).await?;
+        let deletions = match self.storage.fetcher.caches.deletions.take(&requests) {
+            Some(compiled) => compiled,
+            None => self.compute(move |_, _| requests.iter().map(compile).collect::<Result<Vec<_>, _>>()).await?.into(),
+        };
         Ok(Visible::new(self.storage.retention.clone(), self.now, deletions))
     }
 

@@ -53,12 +53,6 @@ pub(super) fn attempt_with(storage: Storage, now: Timestamp, workers: usize) -> 
     Attempt::new(tenant, limits, Arc::default(), skald_logql::Budget::unlimited(), now, Workers::new(workers), storage)
 }
 
-impl Compute for Workers {
-    fn workers(&self) -> &Workers {
-        self
-    }
-}
-
 #[tokio::test]
 async fn a_task_that_is_dropped_fetches_nothing_more() {
     type Run = fn(Arc<Attempt>) -> BoxFuture<'static, ()>;

@@ -332,7 +332,7 @@ impl World {
     async fn execute(&self, tenant: &str, task: Task) -> pb::TaskOutcome {
         let task = Some(pb::QueryTask { task: Some(task) });
         let request = pb::ExecuteRequest { tenant: tenant.into(), task, ..Default::default() };
-        self.executor.execute(request).await
+        self.executor.execute(request, Default::default()).await
     }
 }
 
@@ -377,6 +377,7 @@ fn executor(
     };
     let workers = Workers::new(2);
     let cache = Arc::new(MemoryCache::new(MemoryConfig::default()));
+    let fetcher = Fetcher::new(store, cache, u64::MAX, workers.clone());
     Executor {
         retention_enabled: true,
         deletions: Arc::default(),
@@ -385,7 +386,8 @@ fn executor(
         id: "querier-0".into(),
         health: Arc::new(move || *health.lock()),
         cluster: Arc::new(cluster),
-        fetcher: Arc::new(Fetcher::new(store, cache, u64::MAX, workers.clone())),
+        rule_fetcher: Arc::new(fetcher.with_own_requests()),
+        fetcher: Arc::new(fetcher),
         workers,
         metrics: PrometheusMetrics::new(&mut Registry::default(), 4),
     }

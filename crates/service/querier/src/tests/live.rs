@@ -132,8 +132,11 @@ async fn the_worker_works_and_leaves_in_order() {
     let stop = CancellationToken::new();
     let schedulers: worker::Schedulers = Arc::new(move || vec![("s".to_owned(), scheduler.clone())]);
     let working = tokio::spawn(worker::run(world.executor.clone(), schedulers, 3, stop.clone()));
-    let mut from_querier = accepted.recv().await.unwrap();
-    let mut receive = async || from_querier.next().await.map(|m| m.unwrap().message.unwrap());
+    let messages = accepted.recv().await.unwrap().map(|message| message.unwrap().message.unwrap());
+    // Reports of waiting tasks may come at any time.
+    let mut messages =
+        messages.filter(|message| std::future::ready(!matches!(message, worker_message::Message::States(_))));
+    let mut receive = async || messages.next().await;
 
     let Some(worker_message::Message::Ready(ready)) = receive().await else { panic!() };
     assert_eq!((ready.querier.as_str(), ready.slots), ("querier-0", 3));

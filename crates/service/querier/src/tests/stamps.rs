@@ -12,21 +12,30 @@ fn row_at(second: i64) -> Row {
 }
 
 async fn world() -> World {
-    let locations = [Location::Folded, Location::Flushed(1), Location::Memory(0), Location::Memory(0)];
+    world_of([Location::Folded, Location::Flushed(1), Location::Memory(0), Location::Memory(0)]).await
+}
+
+async fn world_of(locations: [Location; 4]) -> World {
     let rows: Vec<_> = SECONDS.into_iter().zip(locations).map(|(second, at)| (row_at(second), vec![at])).collect();
     World::new(&rows).await
 }
 
-/// Returns the fingerprint of each of [`SECONDS`].
-async fn fingerprints(world: &World) -> [Option<u64>; 5] {
+/// Returns those of [`SECONDS`] that have kept none of their fingerprints.
+fn invalid(before: &[Vec<u64>; 5], after: &[Vec<u64>; 5]) -> Vec<i64> {
+    let has_changed = |&at: &usize| !after[at].iter().any(|fingerprint| before[at].contains(fingerprint));
+    (0..SECONDS.len()).filter(has_changed).map(|at| SECONDS[at]).collect()
+}
+
+/// Returns the fingerprints of each of [`SECONDS`].
+async fn fingerprints(world: &World) -> [Vec<u64>; 5] {
     let to_ns = WINDOW + 3600 * SECOND;
     let parts = vec![pb::TimeStretch { from_ns: WINDOW, to_ns }];
     let task = pb::FreshnessTask { from_ns: WINDOW, to_ns, parts, ..Default::default() };
     let Outcome::Freshness(outcome) = world.run(Task::Freshness(task)).await else { panic!("the task failed") };
     let stamps = outcome.stamps.unwrap().stamps;
     SECONDS.map(|second| {
-        let stamp = stamps.iter().find(|stamp| (stamp.from_ns..stamp.to_ns).contains(&row_at(second).time));
-        stamp.map(|stamp| stamp.fingerprint)
+        let own = stamps.iter().filter(|stamp| (stamp.from_ns..stamp.to_ns).contains(&row_at(second).time));
+        own.map(|stamp| stamp.fingerprint).collect()
     })
 }
 
@@ -45,8 +54,7 @@ async fn a_change_invalidates_only_its_own_times() {
         let before = fingerprints(&world).await;
         change(&world);
         let after = fingerprints(&world).await;
-        let invalid = (0..SECONDS.len()).filter(|&i| after[i].is_none() || after[i] != before[i]);
-        assert_eq!(invalid.map(|i| SECONDS[i]).collect::<Vec<_>>(), expected, "{name}");
+        assert_eq!(invalid(&before, &after), expected, "{name}");
     }
 }
 
@@ -54,5 +62,14 @@ async fn a_change_invalidates_only_its_own_times() {
 async fn unflushed_times_have_no_stamp_while_an_ingester_is_silent() {
     let world = world().await;
     world.kill(2);
-    assert_eq!(fingerprints(&world).await.map(|fingerprint| fingerprint.is_some()), [true, true, false, false, true]);
+    assert_eq!(fingerprints(&world).await.map(|own| !own.is_empty()), [true, true, false, false, true]);
+}
+
+#[tokio::test]
+async fn rows_keep_their_stamps_wherever_they_lie() {
+    let before = fingerprints(&world().await).await;
+    for location in [Location::Memory(2), Location::Flushed(0), Location::Folded] {
+        let after = fingerprints(&world_of([location; 4]).await).await;
+        assert_eq!(invalid(&before, &after), [0; 0], "{location:?}");
+    }
 }

@@ -54,10 +54,19 @@ impl Extents {
         out.into()
     }
 
+    /// Returns whether the results are too old to be written again.
+    pub(crate) fn is_old(&self, now_ns: i64) -> bool {
+        Duration::from_nanos(now_ns.abs_diff(self.begun_ns)) >= RESULT_REWRITE_AGE_MAX
+    }
+
+    /// Keeps only the stamps that hold for results without every ingester.
+    pub(crate) fn drop_sums(&mut self) {
+        self.stamps.drop_sums();
+    }
+
     /// Begins the entry anew if it is empty, or too old to be written again. Returns true if it did.
     pub(crate) fn restart_if_old(&mut self, now_ns: i64) -> bool {
-        let age = Duration::from_nanos(now_ns.abs_diff(self.begun_ns));
-        if age < RESULT_REWRITE_AGE_MAX && !self.extents.is_empty() {
+        if !self.is_old(now_ns) && !self.extents.is_empty() {
             return false;
         }
         self.extents.clear();
@@ -176,7 +185,7 @@ pub(crate) fn cut(result: &pb::MetricOutcome, steps: StepSplit) -> pb::MetricOut
 }
 
 /// Appends later samples.
-fn append(result: &mut pb::MetricOutcome, later: pb::MetricOutcome) {
+pub(super) fn append(result: &mut pb::MetricOutcome, later: pb::MetricOutcome) {
     result.scalar |= later.scalar;
     let mut positions: HashMap<Bytes, usize> =
         result.series.iter().enumerate().map(|(position, series)| (series.labels.clone(), position)).collect();
@@ -261,7 +270,7 @@ mod tests {
     /// Stamps with the same fingerprint for all times but the nanosecond `changed`.
     fn stamps(changed: i64) -> Freshness {
         let stamps = [(i64::MIN, changed), (changed + 1, i64::MAX)];
-        let stamps = stamps.map(|(from_ns, to_ns)| pb::Stamp { from_ns, to_ns, fingerprint: 7 }).into();
+        let stamps = stamps.map(|(from_ns, to_ns)| pb::Stamp { from_ns, to_ns, fingerprint: 7, is_sum: false }).into();
         let outcome = pb::FreshnessOutcome { stamps: Some(pb::Stamps { stamps }), ..Default::default() };
         Freshness::of(&[outcome], (Timestamp::MIN, Timestamp::MAX))
     }

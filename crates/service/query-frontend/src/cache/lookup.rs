@@ -1,5 +1,7 @@
 //! Finds the cached results of a query that are still valid.
 
+use std::time::{Duration, Instant};
+
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, future::try_join_all, stream};
 use skald_cache::Cache;
@@ -21,6 +23,12 @@ use crate::{
     stats::Stats,
 };
 
+/// A rule waits this long for stamps and entries, which may need services that its lines do not.
+const RULE_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Other queries wait for one in this many of their remaining seconds.
+const LOOKUP_TIME_DIVISOR: u32 = 4;
+
 /// The properties of a query that its cache entries depend on.
 #[derive(Clone, Copy)]
 pub(crate) struct CachedQuery {
@@ -30,6 +38,8 @@ pub(crate) struct CachedQuery {
     pub(crate) interval_ns: i64,
     /// How far a step reads before and after its time.
     pub(crate) reach: (i64, i64),
+    /// True if a few missing steps are put together from [parts](crate::parts).
+    pub(crate) has_parts: bool,
 }
 
 /// Cache state of one split.
@@ -49,6 +59,11 @@ struct Entry {
 }
 
 impl Engine {
+    /// Returns the results cache, unless the request does without.
+    pub(crate) fn cache_for(&self, request: &RequestContext) -> Option<&dyn Cache> {
+        self.cache.as_deref().filter(|_| request.limits.split_queries_by_interval.as_nanos() > 0 && !request.no_cache)
+    }
+
     /// Looks up all splits. Call this before computing, so that rows which arrive in between only invalidate results.
     pub(crate) async fn look_up(
         &self,
@@ -56,10 +71,30 @@ impl Engine {
         query: CachedQuery,
         splits: Vec<StepSplit>,
         stats: &mut Stats,
+    ) -> Vec<CachedSplit> {
+        if let Some(cache) = self.cache_for(request) {
+            let timeout = match request.caller.has_ruler_token {
+                true => RULE_LOOKUP_TIMEOUT,
+                false => request.deadline.saturating_duration_since(Instant::now()) / LOOKUP_TIME_DIVISOR,
+            };
+            let lookup = tokio::time::timeout(timeout, self.try_look_up(request, cache, query, splits.clone(), stats));
+            match lookup.await.unwrap_or_else(|_| Err(QueryError::timed_out())) {
+                Ok(found) => return found,
+                // Stamps span whole intervals, so the query itself may not meet what failed them.
+                Err(error) => tracing::debug!(request_id = %request.id, %error, "query runs without the results cache"),
+            }
+        }
+        splits.into_iter().map(CachedSplit::uncached).collect()
+    }
+
+    async fn try_look_up(
+        &self,
+        request: &RequestContext,
+        cache: &dyn Cache,
+        query: CachedQuery,
+        splits: Vec<StepSplit>,
+        stats: &mut Stats,
     ) -> Result<Vec<CachedSplit>, QueryError> {
-        let Some(cache) = self.cache.as_deref().filter(|_| query.interval_ns > 0 && !request.no_cache) else {
-            return Ok(splits.into_iter().map(CachedSplit::uncached).collect());
-        };
         let runs = split::joined(splits, query.step_ns).into_iter().map(|run| self.stamp_run(request, query, run));
         let mut runs = stream::iter(runs).buffered(request.parallelism);
         let mut stamped = Vec::new();
@@ -175,7 +210,7 @@ impl CachedSplit {
         let mut extents = Extents::decode(stored);
         let has_changed = extents.revalidate(stamps, query.reach, query.step_ns);
         let (cached, gaps) = extents.lookup(split, query.step_ns);
-        if !has_changed && gaps.is_empty() {
+        if gaps.is_empty() && (!has_changed || extents.is_old(now_ns)) {
             return Self { entry: None, cached, gaps };
         }
         let (cached, gaps) = if extents.restart_if_old(now_ns) { (Vec::new(), vec![split]) } else { (cached, gaps) };
@@ -191,9 +226,16 @@ impl CachedSplit {
         }
     }
 
+    pub(crate) fn has_entry(&self) -> bool {
+        self.entry.is_some()
+    }
+
     /// Returns the key and value to write to the cache, if any.
     pub(crate) fn into_entry(self, bases: &Bases) -> Option<(String, Bytes)> {
-        let entry = self.entry.filter(|entry| bases.agree_on(entry.times))?;
+        let mut entry = self.entry.filter(|entry| bases.agree_on(entry.times))?;
+        if bases.lacks_ingester {
+            entry.extents.drop_sums();
+        }
         Some((entry.key, entry.extents.encode()))
     }
 }
@@ -205,8 +247,9 @@ mod tests {
     #[test]
     fn rewriting_an_entry_does_not_renew_its_results() {
         const MINUTE_NS: i64 = 60_000_000_000;
-        let query = CachedQuery { hash: QueryHash::of("q"), step_ns: 1, interval_ns: 100, reach: (1, 0) };
-        let stamps = vec![pb::Stamp { from_ns: -100, to_ns: 100, fingerprint: 7 }];
+        let query =
+            CachedQuery { hash: QueryHash::of("q"), step_ns: 1, interval_ns: 100, reach: (1, 0), has_parts: false };
+        let stamps = vec![pb::Stamp { from_ns: -100, to_ns: 100, fingerprint: 7, is_sum: false }];
         let outcomes = [pb::FreshnessOutcome { stamps: Some(pb::Stamps { stamps }), ..Default::default() }];
         let mut stored = Bytes::new();
         // The minute of a query, its last step, and the first step that it computes.

@@ -144,6 +144,7 @@ async fn a_dropped_request_drops_its_tasks() {
         limits: LimitsHandle::default(),
         cache: None,
         workers: Workers::new(2),
+        rulers: Default::default(),
         max_retries: 2,
         align_queries_with_step: false,
         log_queries_longer_than: std::time::Duration::ZERO,

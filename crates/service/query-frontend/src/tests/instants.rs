@@ -39,7 +39,7 @@ fn world(limits: Limits, read: Arc<AtomicUsize>, fingerprint: Arc<AtomicUsize>) 
             Task::Leaf(leaf) => evaluate(leaf.metric.as_ref().unwrap()),
             Task::Freshness(task) => {
                 let fingerprint = fingerprint.load(Ordering::Relaxed) as u64;
-                let stamps = vec![pb::Stamp { from_ns: task.from_ns, to_ns: task.to_ns, fingerprint }];
+                let stamps = vec![pb::Stamp { from_ns: task.from_ns, to_ns: task.to_ns, fingerprint, is_sum: false }];
                 (
                     Outcome::Freshness(pb::FreshnessOutcome {
                         stamps: Some(pb::Stamps { stamps }),
@@ -65,14 +65,14 @@ fn uri(query: &str, time_ns: i64) -> String {
 async fn a_later_instant_reads_only_the_ends_of_its_range() {
     // The query, and the most lines that its repetition may read.
     for (query, read_max) in [
-        ("topk(2, sum by (path) (count_over_time(L [23h])))", 12),
-        ("sum by (path) (count_over_time(L [6h] offset 95m))", 12),
-        ("rate(L | keep path [23h])", 12),
-        ("bytes_rate(L | keep path [10d])", 96),
-        ("rate(L | keep path, ms | unwrap ms [23h])", 12),
-        ("min(min_over_time(L | unwrap ms [5h]))", 12),
-        ("max_over_time(L | unwrap ms [23h]) by (path)", 12),
-        ("sum(count_over_time(L [30m])) / sum(count_over_time(L [23h]))", 15),
+        ("topk(2, sum by (path) (count_over_time(L [23h])))", 2),
+        ("sum by (path) (count_over_time(L [6h] offset 95m))", 2),
+        ("rate(L | keep path [23h])", 2),
+        ("bytes_rate(L | keep path [10d])", 2),
+        ("rate(L | keep path, ms | unwrap ms [23h])", 2),
+        ("min(min_over_time(L | unwrap ms [5h]))", 2),
+        ("max_over_time(L | unwrap ms [23h]) by (path)", 2),
+        ("sum(count_over_time(L [30m])) / sum(count_over_time(L [23h]))", 4),
         ("avg_over_time(L | unwrap ms [23h]) by (path)", 138),
     ] {
         let (read, fingerprint) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(1)));
@@ -96,7 +96,7 @@ async fn a_later_instant_reads_only_the_ends_of_its_range() {
 }
 
 #[tokio::test]
-async fn the_series_limit_applies_to_the_result_and_not_to_its_pieces() {
+async fn the_series_limit_applies_to_the_result_and_not_to_its_parts() {
     let world = world(
         Limits { max_query_series: 2, max_instant_query_series: 2, ..Limits::default() },
         Arc::default(),
@@ -111,10 +111,49 @@ async fn the_series_limit_applies_to_the_result_and_not_to_its_pieces() {
 }
 
 #[tokio::test]
-async fn only_pieces_have_ranges_finer_than_a_millisecond() {
+async fn only_parts_have_ranges_finer_than_a_millisecond() {
     let world = world(Limits::default(), Arc::default(), Arc::default());
     let (status, body) = world.get(&uri("sum(count_over_time(L [23h]))", NOW - 1), &[]).await;
     assert!(status == 200 && body.contains("\"138\""), "{body}");
     let (status, body) = world.get(&uri("sum(count_over_time(L [1.5s]))", NOW), &[]).await;
     assert!(status == 400 && body.contains("unknown unit"), "a user's range is whole milliseconds: {body}");
+}
+
+#[tokio::test]
+async fn a_refreshed_graph_of_a_long_range_reads_only_its_new_lines() {
+    let read = Arc::new(AtomicUsize::new(0));
+    let world = world(Limits::default(), read.clone(), Arc::default());
+    let mut reads = Vec::new();
+    for end_ns in (0..4).map(|refresh| NOW - HOUR + refresh * 10 * MINUTE) {
+        let uri = uri("sum by (path) (rate(L [6h]))", 0).replace("/query?", "/query_range?");
+        let uri = format!("{uri}&start={}&end={end_ns}&step=300", end_ns - HOUR);
+        let expected = world.get(&uri, &[("cache-control", "no-cache")]).await;
+        assert!(expected.0 == 200 && expected.1.contains("\"values\""), "{expected:?}");
+        read.store(0, Ordering::Relaxed);
+        assert_eq!(world.get(&uri, &[]).await, expected);
+        reads.push(read.load(Ordering::Relaxed));
+    }
+    assert_eq!(reads[2..], [1, 1], "the first refresh computes the parts: {reads:?}");
+}
+
+#[tokio::test]
+async fn a_query_runs_whole_if_its_parts_or_stamps_are_refused() {
+    let too_large = skald_logql::QueryError::Memory { limit: 1 }.to_string();
+    // The refusal, and whether the next request tries parts again.
+    for (status, message, tries_again) in [(400, too_large, false), (429, "no memory".to_owned(), true)] {
+        let refusals = Arc::new(AtomicUsize::new(0));
+        let counter = refusals.clone();
+        let world = World::new(Limits::default(), move |task| match task {
+            Task::Metric(task) if task.step_ns == 0 => Ok(evaluate(task).0),
+            _ => {
+                counter.fetch_add(1, Ordering::Relaxed);
+                Ok(Outcome::Error(pb::TaskError { status, message: message.clone() }))
+            }
+        });
+        for tries in [true, tries_again] {
+            let (status, body) = world.get(&uri("sum(count_over_time(L [23h]))", NOW - 1), &[]).await;
+            assert!(status == 200 && body.contains("\"138\""), "{body}");
+            assert_eq!(refusals.swap(0, Ordering::Relaxed) > 0, tries);
+        }
+    }
 }

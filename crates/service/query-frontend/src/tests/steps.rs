@@ -20,8 +20,9 @@ fn clockwork(
         Task::Freshness(task) => {
             let fingerprint = fingerprint.load(Ordering::Relaxed) as u64;
             let flushed = task.parts.iter().filter(|part| part.to_ns <= memory_from);
-            let stamps =
-                flushed.map(|part| pb::Stamp { from_ns: part.from_ns, to_ns: part.to_ns, fingerprint }).collect();
+            let stamps = flushed
+                .map(|part| pb::Stamp { from_ns: part.from_ns, to_ns: part.to_ns, fingerprint, is_sum: false })
+                .collect();
             Ok(Outcome::Freshness(pb::FreshnessOutcome { stamps: Some(pb::Stamps { stamps }), ..Default::default() }))
         }
         other => panic!("unexpected task {other:?}"),
@@ -65,8 +66,8 @@ async fn a_refresh_takes_one_freshness_task_and_the_changed_steps() {
         let edge = NOW - 90 * SECOND;
         let fingerprint = arrivals.fetch_add(1, Ordering::Relaxed) as u64;
         let stamps = vec![
-            pb::Stamp { from_ns: task.from_ns, to_ns: edge, fingerprint: 0 },
-            pb::Stamp { from_ns: edge, to_ns: task.to_ns, fingerprint },
+            pb::Stamp { from_ns: task.from_ns, to_ns: edge, fingerprint: 0, is_sum: false },
+            pb::Stamp { from_ns: edge, to_ns: task.to_ns, fingerprint, is_sum: false },
         ];
         Ok(Outcome::Freshness(pb::FreshnessOutcome { stamps: Some(pb::Stamps { stamps }), ..Default::default() }))
     });
@@ -83,6 +84,7 @@ async fn a_refresh_takes_one_freshness_task_and_the_changed_steps() {
 async fn a_result_is_cached_only_under_the_state_that_it_was_computed_from() {
     let basis = |generation, deletions, retention, horizon_ns| {
         Some(pb::Basis {
+            lacks_ingester: false,
             view: Some(pb::ViewBasis { generation, deletions }),
             retention,
             horizons_ns: vec![horizon_ns],

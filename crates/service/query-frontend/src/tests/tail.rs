@@ -58,6 +58,7 @@ async fn frontend(tail_proxy_url: &str) -> (String, Arc<QueryFrontend>) {
         limits: LimitsHandle::default(),
         cache: None,
         workers: Workers::new(2),
+        rulers: Default::default(),
         max_retries: 0,
         align_queries_with_step: false,
         log_queries_longer_than: std::time::Duration::ZERO,

@@ -117,6 +117,7 @@ impl World {
             limits: LimitsHandle::new(LimitsTable::new(limits)),
             cache: Some(cache),
             workers: Workers::new(2),
+            rulers: Default::default(),
             max_retries: 2,
             align_queries_with_step: false,
             log_queries_longer_than: std::time::Duration::ZERO,

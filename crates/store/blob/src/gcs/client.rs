@@ -1,26 +1,21 @@
-//! HTTP clients for Google Cloud Storage, and retries of reads.
-
-use std::time::Duration;
+//! HTTP clients for Google Cloud Storage.
 
 use bytes::Bytes;
 use object_store::gcp::GcpCredentialProvider;
 use reqwest::header::HeaderMap;
 use reqwest::{RequestBuilder, StatusCode};
 use serde::de::DeserializeOwned;
-use tokio::time::Instant;
 
 use super::GcsConfig;
-use crate::BlobError;
-use crate::remote;
 use crate::transport::{chain_text, connection_error};
+use crate::{Attempt, BlobError, OBJECT_BYTES_MAX, Pacer, Progress, remote};
 
-/// Idle timeout of a read. After it, a retry is faster than waiting.
-const READ_IDLE_TIMEOUT: Duration = Duration::from_secs(4);
-
-/// Two HTTP clients: reads have an idle timeout, and writes do not.
+/// Two HTTP clients with separate connections. That for writes also sends hedged reads.
+#[derive(Clone)]
 pub(super) struct Client {
     pub(super) reads: reqwest::Client,
     pub(super) writes: reqwest::Client,
+    pub(super) pacer: Pacer,
     credentials: Option<GcpCredentialProvider>,
 }
 
@@ -32,11 +27,11 @@ pub(super) struct FullResponse {
 }
 
 impl Client {
-    pub(super) fn new(config: &GcsConfig) -> Result<Self, BlobError> {
+    pub(super) fn new(config: &GcsConfig, pacer: Pacer) -> Result<Self, BlobError> {
         let fault = |e: &dyn std::error::Error| BlobError::Other { key: config.bucket.clone(), reason: chain_text(e) };
-        let reads = config.tls.builder().read_timeout(READ_IDLE_TIMEOUT).build().map_err(|e| fault(&e))?;
+        let reads = config.tls.builder().build().map_err(|e| fault(&e))?;
         let writes = config.tls.builder().build().map_err(|e| fault(&e))?;
-        Ok(Self { reads, writes, credentials: config.credentials().map_err(|e| fault(&e))? })
+        Ok(Self { reads, writes, pacer, credentials: config.credentials().map_err(|e| fault(&e))? })
     }
 
     /// Adds a bearer token to `request`.
@@ -46,31 +41,35 @@ impl Client {
         Ok(if credential.bearer.is_empty() { request } else { request.bearer_auth(&credential.bearer) })
     }
 
-    /// Sends `request`, and retries transient failures.
-    pub(super) async fn read(&self, key: &str, request: RequestBuilder) -> Result<FullResponse, BlobError> {
-        let retry = remote::read_retry();
-        let deadline = Instant::now() + retry.retry_timeout;
-        let mut backoff = remote::jittered_backoff(retry.backoff.init_backoff, retry.backoff.max_backoff);
-        let mut tries = 0;
-        loop {
-            let copy = request.try_clone().expect("the body is in memory, so it can be sent again");
-            let remaining = deadline.saturating_duration_since(Instant::now());
-            let response = self.send(key, copy.timeout(remaining)).await;
-            let delay = backoff.next_delay();
-            match response {
-                Err(e) if e.is_transient() && tries < retry.max_retries && Instant::now() + delay < deadline => {}
-                other => return other,
-            }
-            tokio::time::sleep(delay).await;
-            tries += 1;
-        }
+    /// Sends `request` through the pacer. Its response has `bytes`, if that is known.
+    pub(super) async fn read(
+        &self,
+        key: &str,
+        bytes: Option<u64>,
+        request: RequestBuilder,
+    ) -> Result<FullResponse, BlobError> {
+        let request = request.build().map_err(|e| BlobError::Other { key: key.to_owned(), reason: chain_text(&e) })?;
+        let (client, owned_key) = (self.clone(), key.to_owned());
+        let send = move |attempt, progress| {
+            let (client, key) = (client.clone(), owned_key.clone());
+            let http = if attempt == Attempt::First { &client.reads } else { &client.writes };
+            let copy = RequestBuilder::from_parts(http.clone(), request.try_clone().expect("a read has no body"));
+            async move { client.send(&key, copy, progress).await }
+        };
+        self.pacer.read(key, bytes, send).await
     }
 
-    async fn send(&self, key: &str, request: RequestBuilder) -> Result<FullResponse, BlobError> {
+    async fn send(&self, key: &str, request: RequestBuilder, progress: Progress) -> Result<FullResponse, BlobError> {
         let lost = |e: reqwest::Error| connection_error(key.to_owned(), chain_text(&e.without_url()));
-        let response = self.authorized(key, request).await?.send().await.map_err(lost)?;
+        let mut response = self.authorized(key, request).await?.send().await.map_err(lost)?;
+        progress.record();
         let (status, headers) = (response.status(), response.headers().clone());
-        let response = FullResponse { status, headers, body: response.bytes().await.map_err(lost)? };
+        let mut body = Vec::with_capacity(response.content_length().unwrap_or(0).min(OBJECT_BYTES_MAX) as usize);
+        while let Some(chunk) = response.chunk().await.map_err(lost)? {
+            progress.receive(chunk.len());
+            body.extend_from_slice(&chunk);
+        }
+        let response = FullResponse { status, headers, body: body.into() };
         match status.as_u16() {
             429 => Err(BlobError::Throttled { key: key.to_owned(), reason: response.error_text() }),
             408 | 500.. => Err(BlobError::Unavailable { key: key.to_owned(), reason: response.error_text() }),

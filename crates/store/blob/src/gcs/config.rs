@@ -61,7 +61,7 @@ impl GcsConfig {
         };
         let builder = builder.with_bucket_name(&self.bucket);
         let store =
-            builder.with_client_options(remote::login_options(false)).with_retry(remote::read_retry()).build()?;
+            builder.with_client_options(remote::login_options(false)).with_retry(remote::login_retry()).build()?;
         Ok(Some(renewal::keeping_old(store.credentials().clone())))
     }
 }

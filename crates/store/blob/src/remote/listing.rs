@@ -1,9 +1,8 @@
 //! Listings of S3 and Azure, and the ways in which compatible servers differ from them.
 
-use object_store::list::PaginatedListOptions;
+use object_store::list::{PaginatedListOptions, PaginatedListResult};
 
-use super::{LIST_PAGE_KEYS_MAX, READ_TIMEOUT, Remote, blob_meta, map_error};
-use crate::hedge::hedged;
+use super::{LIST_PAGE_KEYS_MAX, Remote, blob_meta, map_error};
 use crate::{BlobError, BlobMeta, check_prefix};
 
 impl Remote {
@@ -14,7 +13,6 @@ impl Remote {
         limit: usize,
     ) -> Result<Vec<BlobMeta>, BlobError> {
         check_prefix(prefix)?;
-        let folder = Some(prefix).filter(|prefix| !prefix.is_empty());
         let mut listing = Listing { prefix, start_after, found: Vec::new() };
         let mut page_token = None;
         while listing.found.len() < limit {
@@ -24,8 +22,7 @@ impl Remote {
                 page_token: page_token.take(),
                 ..PaginatedListOptions::default()
             };
-            let page = hedged(READ_TIMEOUT, |_, _| self.lister.list_paginated(folder, options.clone())).await;
-            let page = page.map_err(|e| map_error(folder.unwrap_or("/"), &e))?;
+            let page = self.list_page(prefix, options).await?;
             for object in page.result.objects {
                 listing.push(blob_meta(object))?;
             }
@@ -37,6 +34,19 @@ impl Remote {
         listing.found.sort_unstable_by(|a, b| a.key.cmp(&b.key));
         listing.found.truncate(limit);
         Ok(listing.found)
+    }
+
+    async fn list_page(&self, prefix: &str, options: PaginatedListOptions) -> Result<PaginatedListResult, BlobError> {
+        let lister = self.lister.clone();
+        let folder = (!prefix.is_empty()).then(|| prefix.to_owned());
+        let request = move |_, _| {
+            let (lister, folder, options) = (lister.clone(), folder.clone(), options.clone());
+            async move {
+                let page = lister.list_paginated(folder.as_deref(), options).await;
+                page.map_err(|e| map_error(folder.as_deref().unwrap_or("/"), &e))
+            }
+        };
+        self.pacer.read(prefix, None, request).await
     }
 }
 
@@ -87,7 +97,7 @@ mod tests {
     use std::sync::Arc;
 
     use async_trait::async_trait;
-    use object_store::list::{PaginatedListResult, PaginatedListStore};
+    use object_store::list::PaginatedListStore;
     use object_store::memory::InMemory;
     use object_store::path::Path;
     use object_store::{ListResult, ObjectMeta, Result};
@@ -133,7 +143,7 @@ mod tests {
         ] {
             let store = Arc::new(InMemory::new());
             let lister = Arc::new(Always(keys.split_whitespace().collect()));
-            let remote = Remote::new(store.clone(), store, lister);
+            let remote = Remote::new(store.clone(), store, lister, crate::Pacer::default());
             match (remote.list(prefix, after, limit).await, expect) {
                 (Ok(found), Ok(expect)) => {
                     assert_eq!(found.into_iter().map(|meta| meta.key).collect::<Vec<_>>().join(" "), expect);

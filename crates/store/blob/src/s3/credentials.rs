@@ -47,10 +47,10 @@ pub(super) fn provider(
     }
     let builder = environment.clone().with_bucket_name(&config.bucket).with_region(region);
     let builder = builder.with_config(AmazonS3ConfigKey::StsEndpoint, sts_endpoint(config, environment, region));
-    let mut builder = builder.with_client_options(remote::login_options(false)).with_retry(remote::read_retry());
+    let mut builder = builder.with_client_options(remote::login_options(false)).with_retry(remote::login_retry());
     if has_web_identity && variable(AmazonS3ConfigKey::RoleArn).is_some() {
         // The identity is a secret, and never travels without TLS.
-        let client = config.options.sts_tls.builder().https_only(true).timeout(remote::READ_TIMEOUT);
+        let client = config.options.sts_tls.builder().https_only(true).timeout(remote::LOGIN_TIMEOUT);
         builder = builder.with_http_connector(Connector::new(client)?);
     }
     let store = builder.build().map_err(|e| chain_text(&e))?;

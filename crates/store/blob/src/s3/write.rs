@@ -10,7 +10,7 @@ use super::S3Checksum;
 use super::options::STORAGE_CLASS;
 use crate::store::check_size;
 use crate::upload::{self, Body, ERROR_TEXT_BYTES_MAX, Mode};
-use crate::{BlobError, check_key, remote};
+use crate::{BlobError, Pacer, check_key, remote};
 
 /// The bytes of a key that a signed URL encodes.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
@@ -28,6 +28,7 @@ pub(super) struct Uploader {
     pub(super) region: String,
     pub(super) credentials: AwsCredentialProvider,
     pub(super) requester_pays: bool,
+    pub(super) pacer: Pacer,
     pub(super) http: reqwest::Client,
     /// Headers for a long-lived object. Other objects get them without the storage class.
     pub(super) headers: HeaderMap,
@@ -55,8 +56,8 @@ impl Uploader {
         if mode == Mode::Create {
             headers.insert(IF_NONE_MATCH, HeaderValue::from_static("*"));
         }
-        upload::write(key, body, mode, || self.request(key, headers.clone()), |response| response_error(key, response))
-            .await
+        let request = || self.request(key, headers.clone());
+        upload::write(&self.pacer, key, body, mode, request, |response| response_error(key, response)).await
     }
 
     /// Signs in a header, as Amazon's clients do, because a bucket's policy may deny signatures in the URL. The

@@ -8,8 +8,7 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
 use tokio::io::AsyncReadExt;
 
-use crate::BlobError;
-use crate::hedge::Progress;
+use crate::{BlobError, Progress};
 
 /// Base timeout of an attempt. The time for its bytes at [`BYTES_PER_SECOND_MIN`] is added.
 const TRY_TIMEOUT: Duration = Duration::from_secs(15);

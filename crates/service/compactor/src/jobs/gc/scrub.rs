@@ -7,11 +7,10 @@ use std::{collections::BTreeSet, sync::Arc};
 use futures::{StreamExt, stream};
 use skald_blob::BlobError;
 use skald_catalog::{LossState, LossSubject, matches_checksums};
-use skald_runtime::blocking;
 use skald_segment::SectionEntry;
 
 use super::roots::Roots;
-use crate::{error::CompactError, jobs::context::Context};
+use crate::{background, error::CompactError, jobs::context::Context};
 
 /// Rounds that a collection waits for objects to be read or healed. One bad object must not fill the bucket.
 const WAITS_MAX: u32 = 20;
@@ -86,9 +85,9 @@ async fn check(
 
 async fn is_intact(context: &Context, object: &str, sections: Vec<SectionEntry>) -> Result<bool, CompactError> {
     let _memory = context.rewriter.reserve_memory().await;
-    let body = match context.state.catalog().store().get(object).await {
+    let body = match background::transfer(context.state.catalog().store().get(object)).await {
         Err(BlobError::NotFound { .. }) => return Ok(false),
         body => body?,
     };
-    blocking(move || matches_checksums(&sections, &body)).await.map_err(CompactError::from_blocking)
+    background::compute(move || matches_checksums(&sections, &body)).await
 }

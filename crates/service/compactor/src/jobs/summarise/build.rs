@@ -13,6 +13,7 @@ use skald_segment::{
 
 use super::copies;
 use crate::{
+    background,
     error::CompactError,
     rewrite::{Indexed, Input, PAGES_AT_ONCE, Reader, add_rows, fetch_pages},
 };
@@ -72,7 +73,7 @@ pub(super) async fn extend(
     }
     let bytes = compute(move || builder.finish(format)).await??;
     tracing::debug!(object, sections = added, left_out = sections.len() - added, bytes = bytes.len(), "summarised");
-    store.put(object, bytes.into()).await?;
+    background::transfer(store.put(object, bytes.into())).await?;
     Ok(true)
 }
 
@@ -86,7 +87,7 @@ fn is_second_copy(streams: u64, sections: &[&Entry]) -> bool {
 
 /// Continues the stored summary if it is intact and names only `sections`. A fold then costs only its own indexes.
 async fn resume(store: &dyn BlobStore, object: &str, sections: &[&Entry]) -> Result<SummaryBuilder, CompactError> {
-    let bytes = match store.get(object).await {
+    let bytes = match background::transfer(store.get(object)).await {
         Err(BlobError::NotFound { .. }) => return Ok(SummaryBuilder::default()),
         bytes => bytes?,
     };

@@ -3,7 +3,11 @@
 //! The tables are read section by section, and written stripe by stripe. In between, the runs of a large unit wait in the
 //! bucket, so that compactors need no disk for them.
 
-use std::{collections::BTreeMap, ops::Range, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    ops::{Range, RangeInclusive},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, future::try_join_all, stream};
@@ -13,12 +17,16 @@ use skald_runtime::blocking;
 use skald_segment::{Transposer, Unit, UnitBuilder, UnitRun};
 
 use crate::{
+    background,
     error::CompactError,
     rewrite::{Reader, read_index},
 };
 
-/// Sections whose indexes or filters are read at a time. Each has a few MB.
-const READS_MAX: usize = 8;
+/// Sections whose indexes or filters are read at a time: a few of any size, and more within these stored bytes. An index grows
+/// when it is decoded.
+const READS: RangeInclusive<u64> = 8..=64;
+const INDEX_BYTES_MAX: u64 = 2 << 20;
+const FILTER_BYTES_MAX: u64 = 24 << 20;
 
 /// Sections, by their ids.
 pub(super) type Sections<'a> = BTreeMap<u64, &'a Entry>;
@@ -75,7 +83,7 @@ impl Build<'_> {
             fetched.push(last.slice(in_last.start as usize..in_last.end as usize));
             let (unit, runs) = (unit.clone(), runs.clone());
             let bytes = compute(move || unit.join_runs(part, &runs, &fetched)).await?;
-            self.store.put(&format!("{}{name}", self.folder), bytes.into()).await?;
+            background::transfer(self.store.put(&format!("{}{name}", self.folder), bytes.into())).await?;
         }
         Ok(Arc::unwrap_or_clone(unit))
     }
@@ -84,7 +92,8 @@ impl Build<'_> {
         let reader = Reader::direct(self.store.clone());
         let reads: Vec<_> =
             self.sections.values().map(|entry| read_index(&reader, &entry.object, &entry.section)).collect();
-        let mut indexes = stream::iter(reads).buffered(READS_MAX);
+        let count = reads_at_once(self.sections.values().map(|entry| &entry.section.index), INDEX_BYTES_MAX);
+        let mut indexes = stream::iter(reads).buffered(count);
         let mut builder = UnitBuilder::default();
         for &id in self.sections.keys() {
             let Some(index) = indexes.try_next().await? else { break };
@@ -98,7 +107,9 @@ impl Build<'_> {
     }
 
     async fn read_filters(&mut self, mut transposer: Transposer) -> Result<Transposer, CompactError> {
-        for areas in transposer.areas().chunks(READS_MAX) {
+        let all = transposer.areas();
+        let count = reads_at_once(all.iter().map(|(_, area)| area), FILTER_BYTES_MAX);
+        for areas in all.chunks(count) {
             let sections = self.sections;
             let reads: Vec<_> = areas.iter().map(|(id, area)| self.read(&sections[id].object, area.clone())).collect();
             let fetched = try_join_all(reads).await?;
@@ -121,13 +132,22 @@ impl Build<'_> {
         let ((run, bytes), transposer) = compute(move || (transposer.take_run(), transposer)).await?;
         self.runs.push(run);
         self.spilled.push(object.clone());
-        self.store.put(&object, bytes).await?;
+        background::transfer(self.store.put(&object, bytes)).await?;
         Ok(transposer)
     }
 
     async fn read(&self, object: &str, range: Range<u64>) -> Result<Bytes, BlobError> {
-        if range.is_empty() { Ok(Bytes::new()) } else { self.store.get_range(object, range).await }
+        if range.is_empty() {
+            Ok(Bytes::new())
+        } else {
+            background::transfer(self.store.get_range(object, range)).await
+        }
     }
+}
+
+fn reads_at_once<'a>(ranges: impl Iterator<Item = &'a Range<u64>>, bytes_max: u64) -> usize {
+    let largest = ranges.map(|range| range.end - range.start).fold(1, u64::max);
+    (bytes_max / largest).clamp(*READS.start(), *READS.end()) as usize
 }
 
 /// Runs `work` off the runtime.

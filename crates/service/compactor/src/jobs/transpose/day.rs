@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures::future::join;
 use skald_blob::{BlobError, BlobMeta};
 use skald_catalog::Catalog;
 use skald_segment::{Unit, UnitList};
@@ -45,8 +46,8 @@ impl<'a> Day<'a> {
         now_ms: i64,
         forced: bool,
     ) -> Result<Self, CompactError> {
-        let stored = read_list(catalog, folder).await?;
-        let listed = catalog.list_all(folder).await?;
+        let (stored, listed) = join(read_list(catalog, folder), catalog.list_all(folder)).await;
+        let (stored, listed) = (stored?, listed?);
         let names = listed.iter().filter_map(|meta| Some((meta.key.strip_prefix(folder)?, meta)));
         let found: BTreeMap<&str, &BlobMeta> = names.filter(|(name, _)| !name.is_empty()).collect();
         let is_intact = |unit: &&Unit| {

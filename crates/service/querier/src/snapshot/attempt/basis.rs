@@ -14,6 +14,8 @@ pub(in crate::snapshot) struct Views {
     deletions: Option<u64>,
     /// True if a replica is lost, which may have no copy, or the views differ in their delete requests.
     is_unsettled: bool,
+    /// See [`pb::Basis::lacks_ingester`].
+    pub(in crate::snapshot) lacks_ingester: bool,
 }
 
 impl Views {
@@ -39,6 +41,7 @@ impl Attempt {
         let horizons = retention.horizons(self.now).chain([self.lookback_start()]);
         Some(pb::Basis {
             view: view.map(|(generation, deletions)| pb::ViewBasis { generation, deletions }),
+            lacks_ingester: views.lacks_ingester,
             retention: retention.fingerprint(),
             semantics_version: skald_logql::SEMANTICS_VERSION,
             horizons_ns: horizons.map(|horizon| horizon.0).collect(),

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 use skald_retention::{Deletion, Visible};
-
 use skald_server::Workers;
+use skald_wire::pb;
 
 use super::{loki_imports::LokiImports, stream_blocks::StreamNeed, window_filters::Verdicts};
 use crate::{
@@ -24,6 +24,8 @@ pub(crate) struct ReadContext {
     pub(crate) searched_bytes: u64,
     /// Locked because the pipelines of delete requests have buffers. Only one job at a time runs them.
     visible: Mutex<Visible>,
+    /// The delete requests that `visible` applies.
+    applied: Vec<pb::Deletion>,
 }
 
 impl ReadContext {
@@ -31,6 +33,7 @@ impl ReadContext {
         attempt: Arc<Attempt>,
         scope: Arc<Scope>,
         visible: Visible,
+        applied: Vec<pb::Deletion>,
         imports: LokiImports,
         verdicts: Verdicts,
         searched_bytes: u64,
@@ -39,7 +42,7 @@ impl ReadContext {
         let hiding = || visible.names(scope.range).map(Arc::from);
         let labels = scope.labels.as_ref().map(|used| used.iter().cloned().chain(hiding()).collect());
         let stream_need = Arc::new(StreamNeed { matchers: scope.expr.matchers.clone(), labels });
-        Self { attempt, scope, stream_need, imports, verdicts, searched_bytes, visible: Mutex::new(visible) }
+        Self { attempt, scope, stream_need, imports, verdicts, searched_bytes, visible: Mutex::new(visible), applied }
     }
 
     /// Returns the filter for expired and deleted rows. Drop it before checking the time slice: the job that gets the
@@ -60,5 +63,7 @@ impl Drop for ReadContext {
         for problem in self.visible.get_mut().deletions().iter().filter_map(Deletion::problem) {
             tracing::warn!(tenant = %self.attempt.tenant, problem, "a query withholds lines for a delete request");
         }
+        let compiled = self.visible.get_mut().take_deletions();
+        self.attempt.storage.fetcher.caches.deletions.put_back(std::mem::take(&mut self.applied), compiled);
     }
 }

@@ -2,7 +2,7 @@
 
 use futures::StreamExt;
 use skald_logql::RangeNeed;
-use skald_model::{Direction, Rows, Stretch, TimeSet, Timestamp};
+use skald_model::{Direction, RowSums, Rows, Stretch, TimeSet, Timestamp};
 use skald_retention::{Deletion, Visible};
 use skald_wire::{
     pb, slots_of,
@@ -269,6 +269,9 @@ pub(crate) struct Unflushed {
     pub(crate) times: TimeSet,
     /// `None` unless every ingester has reported. A row could otherwise reach its quorum unnoticed.
     pub(crate) arrivals: Option<ByIngester<pb::Arrivals>>,
+    pub(crate) sums: Vec<RowSums>,
+    /// Contains the rows in memory that are in none of the `sums`.
+    pub(crate) unsummed: TimeSet,
 }
 
 impl IngesterQuery for MemoryTimes {
@@ -284,9 +287,20 @@ impl IngesterQuery for MemoryTimes {
         let with_rows = responses.iter().map(|(_, bounds)| bounds).filter(|bounds| bounds.any);
         let times =
             TimeSet::union(with_rows.map(|bounds| slots_of(Timestamp(bounds.min_ns), Timestamp(bounds.max_ns))));
+        let (sums, unsummed) = sums_of(&responses).unwrap_or_else(|| (Vec::new(), times.clone()));
         let arrivals = responses.into_iter().map(|(instance, bounds)| Some((instance, bounds.arrivals?))).collect();
-        Ok((Unflushed { times, arrivals }, TimeSet::new()))
+        Ok((Unflushed { times, arrivals, sums, unsummed }, TimeSet::new()))
     }
+}
+
+/// Returns the sums of all ingesters and the times that they leave out, if every one has reported them.
+fn sums_of(responses: &ByIngester<pb::BoundsResponse>) -> Option<(Vec<RowSums>, TimeSet)> {
+    let reports = responses.iter().map(|(_, bounds)| bounds.sums.as_ref().filter(|_| bounds.arrivals.is_some()));
+    let reports: Vec<_> = reports.collect::<Option<_>>()?;
+    let sums = reports.iter().flat_map(|report| &report.sums).map(|bytes| RowSums::decode(bytes));
+    let unsummed = reports.iter().flat_map(|report| &report.unsummed);
+    let unsummed = unsummed.map(|times| (Timestamp(times.from_ns), Timestamp(times.to_ns)));
+    Some((sums.collect::<Option<_>>()?, TimeSet::union(unsummed)))
 }
 
 /// Returns the times from the first to the last row of each batch.

@@ -32,7 +32,7 @@ pub(crate) struct Responses<T> {
     pub(crate) need: CommitVector,
     quorum: ReadQuorum,
     /// Number of ingesters that were asked.
-    asked: usize,
+    pub(crate) asked: usize,
 }
 
 /// A memory section, and the ingester that has it.

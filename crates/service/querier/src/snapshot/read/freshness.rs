@@ -1,23 +1,27 @@
 //! Freshness tasks, which validate cached results with stamps: fingerprints of the rows in stretches of time.
 //!
-//! A part of the task's range gets up to two kinds of stamps:
+//! A part of the task's range gets up to three kinds of stamps, and one that has stayed the same is enough:
 //!
-//! - Without rows in memory, one for the whole part. It hashes the newest log positions that added rows, so folds and
-//!   merges do not change it.
+//! - Sums of the rows themselves, which flushes, folds and merges keep. Not all rows have them.
+//! - Without rows in memory, one for the whole part. It hashes the newest log positions that added rows, and needs no index.
 //! - With unfolded rows, one for every few seconds. It hashes the sections there and the ingesters' last arrivals, so
 //!   a push or a flush changes only the stamps of its own times.
 //!
-//! Both change when retention or a delete request hides rows.
+//! All change when retention or a delete request hides rows.
 
 mod marks;
+mod sums;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use skald_model::{CommitVector, Stretch, TimeSet, Timestamp};
+use skald_model::{CommitVector, Grain, Stretch, TimeSet, Timestamp};
 use skald_segment::{Level, SectionEntry};
 use skald_wire::{pb, slots_of, task::FreshnessTask};
 
-use self::marks::{Marks, hash};
+use self::{
+    marks::{Marks, hash},
+    sums::{Totals, whole_slots},
+};
 use crate::{
     error::Failure,
     snapshot::{
@@ -35,7 +39,8 @@ const UNCACHEABLE: pb::FreshnessOutcome = pb::FreshnessOutcome { fingerprint: 0,
 /// Runs a freshness task.
 pub(crate) async fn freshness(attempt: &Arc<Attempt>, task: &FreshnessTask) -> Result<pb::FreshnessOutcome, Failure> {
     let range = task.range;
-    let mut scope = Scope::of_tenant(range);
+    // The sum of a slot must not depend on which of its sections the range happens to touch.
+    let mut scope = Scope::of_tenant(whole_slots(Grain::Quarter, [range]).hull());
     // The frontend divides a long task that returns no stamps. That is cheaper than a whole view of a large tenant.
     if task.parts.len() > 1 {
         scope = scope.abridged_if_long();
@@ -48,6 +53,7 @@ pub(crate) async fn freshness(attempt: &Arc<Attempt>, task: &FreshnessTask) -> R
         Ok(snapshot) if snapshot.windows.is_abridged => return Ok(UNCACHEABLE),
         snapshot => snapshot?,
     };
+    let totals = Totals::of(&snapshot).await;
     // Completing a delete request must not change a fingerprint, since its rows stay hidden.
     let content = Content {
         attempt,
@@ -59,6 +65,7 @@ pub(crate) async fn freshness(attempt: &Arc<Attempt>, task: &FreshnessTask) -> R
     for &part in &task.parts {
         stamps.extend(content.whole_stamp(part));
         stamps.extend(content.fine_stamps(part));
+        stamps.extend(content.retention_cut(part).into_iter().flat_map(|cut| totals.stamps(part, cut)));
     }
     let whole = content.whole_stamp(range);
     Ok(pb::FreshnessOutcome {
@@ -90,7 +97,12 @@ impl Content<'_> {
         let (from, to) = part;
         let deletes = self.deletes.iter().filter(|(_, times)| times.0 < to && from < times.1);
         let deletes: Vec<u64> = deletes.map(|(number, _)| *number).collect();
-        Some(pb::Stamp { from_ns: from.0, to_ns: to.0, fingerprint: hash((cut, deletes, positions(&sources))) })
+        Some(pb::Stamp {
+            from_ns: from.0,
+            to_ns: to.0,
+            fingerprint: hash((cut, deletes, positions(&sources))),
+            is_sum: false,
+        })
     }
 
     fn fine_stamps(&self, part: Stretch) -> Vec<pb::Stamp> {

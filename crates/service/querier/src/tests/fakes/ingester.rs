@@ -255,7 +255,10 @@ impl IngesterApi for FakeIngester {
         let range = rows.time_range();
         let arrivals = rows.timestamps.iter().zip(&rows.arrivals);
         let last = arrivals.map(|(&time, &number)| pb::Arrival { from_ns: time, to_ns: time + 1, number }).collect();
+        let mut sums = skald_model::RowSums::default();
+        rows.streams().for_each(|(labels, range)| sums.add(labels, &rows, range));
         Ok(pb::BoundsResponse {
+            sums: Some(pb::UnflushedSums { sums: vec![sums.encode().into()], unsummed: Vec::new() }),
             need: Some(pb::CommitVector::from(&self.need)),
             any: range.is_some(),
             min_ns: range.map_or(0, |r| r.0.0),

@@ -39,7 +39,7 @@ impl Marks {
                     fingerprint = fingerprint.wrapping_add(*change);
                 }
                 let to = changes.peek().map_or(end, |(time, _)| end.min(**time));
-                stamps.push(pb::Stamp { from_ns: from.0, to_ns: to.0, fingerprint });
+                stamps.push(pb::Stamp { from_ns: from.0, to_ns: to.0, fingerprint, is_sum: false });
                 from = to;
             }
         }

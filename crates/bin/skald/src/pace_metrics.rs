@@ -1,0 +1,56 @@
+//! Metrics of the pace at which the bucket is asked.
+
+use prometheus_client::{
+    collector::Collector,
+    encoding::{DescriptorEncoder, EncodeMetric},
+    metrics::{counter::Counter, family::Family, gauge::ConstGauge, histogram::Histogram},
+    registry::Registry,
+};
+use skald_blob::{PaceEvent, Pacer};
+use skald_config::StorageConfig;
+use skald_pace::Class;
+use skald_server::{MetricRegistry, duration_histogram};
+
+/// Creates the pacer for `storage`, and exports its state and its events.
+pub(crate) fn pacer(storage: &StorageConfig, registry: &mut Registry) -> Pacer {
+    let waits: Family<[(&str, &str); 1], Histogram> = registry.add(
+        "skald_bucket_wait_seconds",
+        "Time that requests to the bucket waited for their start, by class",
+        Family::new_with_constructor(duration_histogram as fn() -> Histogram),
+    );
+    let waits = Class::ALL.map(|class| waits.get_or_create_owned(&[("class", class.name())]));
+    let throttled: Counter =
+        registry.metric("skald_bucket_throttled_requests", "Requests that the bucket refused as too many");
+    let hedged: Counter = registry.metric("skald_bucket_hedged_requests", "Slow requests that were sent a second time");
+    let pacer = skald_storage::pacer(storage, move |event| match event {
+        PaceEvent::Started(class, waited) => waits[class as usize].observe(waited.as_secs_f64()),
+        PaceEvent::Throttled => _ = throttled.inc(),
+        PaceEvent::Hedged => _ = hedged.inc(),
+    });
+    registry.register_collector(Box::new(PaceCollector(pacer.clone())));
+    pacer
+}
+
+#[derive(Debug)]
+struct PaceCollector(Pacer);
+
+impl Collector for PaceCollector {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
+        let pace = self.0.pace();
+        let rate = if pace.rate.is_finite() { pace.rate } else { 0.0 };
+        for (name, help, value) in [
+            (
+                "skald_bucket_rate_limit",
+                "Requests to the bucket that may start each second, or 0 without a limit",
+                rate,
+            ),
+            ("skald_bucket_concurrency_limit", "Requests to the bucket that may be under way", pace.concurrency as f64),
+            ("skald_bucket_running_requests", "Requests to the bucket that are under way", pace.running as f64),
+            ("skald_bucket_waiting_requests", "Requests to the bucket that wait for their start", pace.waiting as f64),
+        ] {
+            let gauge = ConstGauge::new(value);
+            gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,158 @@
+//! Puts one step with a long range together from parts of that range, which the results cache keeps.
+//!
+//! Every series takes memory for each part. So parts run under a small limit, and a query that exceeds it gets longer parts
+//! or none. Parts never decide that a query is refused: if they are, it runs whole.
+
+mod plan;
+
+use std::sync::{Arc, atomic::Ordering};
+
+use bytes::Bytes;
+use futures::future::{BoxFuture, try_join_all};
+use skald_logql::{Budget, MetricExpr, MetricParams, plan::Distribution};
+use skald_memory::Part;
+use skald_wire::{pb, task::MetricTask};
+
+use crate::{
+    cache::{CachedQuery, QueryHash, detail_key},
+    context::RequestContext,
+    engine::Engine,
+    error::{QueryError, unexpected_outcome},
+    merge::{MetricMerge, Order, Series},
+    output::TaskOutput,
+    shards,
+    split::{self, StepSplit},
+    stats::Stats,
+    tree,
+};
+pub(crate) use plan::Detail;
+use plan::{Plan, Run};
+
+/// The parts of one query take at most one in this many bytes of the process's memory.
+const MEMORY_DIVISOR: u64 = 16;
+
+/// Returns whether `expr` has a range that is worth dividing.
+pub(crate) fn may_have_parts(expr: &MetricExpr) -> bool {
+    tree::longest_range(expr) >= plan::RANGE_NS_MIN
+}
+
+impl Engine {
+    /// Computes the only step of `task` with at most the `finest` detail. Returns `None` if it must run whole.
+    pub(crate) fn step_from_parts<'a>(
+        &'a self,
+        request: &'a RequestContext,
+        task: &'a MetricTask,
+        finest: Detail,
+        stats: &'a mut Stats,
+    ) -> BoxFuture<'a, Result<Option<pb::MetricOutcome>, QueryError>> {
+        Box::pin(async move {
+            let Some(cache) = self.cache_for(request) else { return Ok(None) };
+            let distribution = self.distribution(task).await?;
+            if !distribution.leaves().iter().all(Plan::suits) {
+                return Ok(None);
+            }
+            let key = detail_key(request, &task.query, self.clock.now_ns());
+            let refused = cache.get(&key).await.and_then(|value| value.first().copied());
+            let details = Detail::ALL.into_iter().filter(|&detail| detail >= finest && Some(detail as u8) > refused);
+            for detail in details.collect::<Vec<_>>() {
+                match self.try_detail(request, task, distribution.clone(), detail, stats).await {
+                    Err(error) if error.is_memory_limit() => cache.put(&key, Bytes::from(vec![detail as u8])).await,
+                    Err(error) if error.is_refusal() => break,
+                    result => return result,
+                }
+            }
+            Ok(None)
+        })
+    }
+
+    async fn try_detail(
+        &self,
+        request: &RequestContext,
+        task: &MetricTask,
+        distribution: Distribution,
+        detail: Detail,
+        stats: &mut Stats,
+    ) -> Result<Option<pb::MetricOutcome>, QueryError> {
+        let (time, split_ns) = (task.start, request.limits.split_queries_by_interval.as_nanos());
+        let divide = move || {
+            let plans = distribution.leaves().iter().map(|leaf| Plan::of(leaf, time.0, split_ns, detail));
+            Ok((plans.collect::<Option<Vec<_>>>(), distribution))
+        };
+        let (plans, distribution) = self.work_on(task.query.len(), divide).await?;
+        let Some(plans) = plans.filter(|plans| plans.iter().any(|plan| !plan.runs.is_empty())) else { return Ok(None) };
+
+        let bounded = self.context_of_parts(request, detail);
+        let read_before = bounded.bytes_read.load(Ordering::Relaxed);
+        let mut results = Vec::with_capacity(plans.len());
+        for (series, cost) in try_join_all(plans.iter().map(|plan| self.run_plan(&bounded, plan))).await? {
+            stats.merge(&cost);
+            results.push(series);
+        }
+
+        let max_series = if request.series_max() == 0 { usize::MAX } else { request.series_max() as usize };
+        let params = MetricParams { start: time, end: time, step_ns: task.step_ns, max_series };
+        let combine = move || {
+            let mut merged = Vec::with_capacity(plans.len());
+            for (leaf, (plan, series)) in plans.iter().zip(results).enumerate() {
+                let samples = plan.gather(series, time.as_millis());
+                merged.push(distribution.merge(leaf, &params, vec![samples])?.ok_or_else(unexpected_outcome)?);
+            }
+            Ok(shards::outcome(distribution.combine(&params, merged)?))
+        };
+        let outcome = self.work(combine).await?;
+        request.count_bytes(bounded.bytes_read.load(Ordering::Relaxed) - read_before)?;
+        request.memory.charge(outcome.memory_bytes())?;
+        Ok(Some(outcome))
+    }
+
+    /// Returns a context with accounts of its own, so that parts which are given up leave the request's limits unspent.
+    fn context_of_parts(&self, request: &RequestContext, detail: Detail) -> RequestContext {
+        let memory_max = detail.memory_max().min(self.memory.limit() / MEMORY_DIVISOR);
+        RequestContext {
+            // The series limit applies to the query's result, not to its parts.
+            own_series_max: Some(0),
+            wants_largest: false,
+            memory: Budget::within(self.memory.share(Part::Queries), memory_max),
+            task_memory_max: memory_max,
+            bytes_read: Arc::new(request.bytes_read.load(Ordering::Relaxed).into()),
+            ..request.clone()
+        }
+    }
+
+    /// Returns the samples of all parts and ends. A series may occur once for each task.
+    async fn run_plan(&self, request: &RequestContext, plan: &Plan) -> Result<(Vec<Series>, Stats), QueryError> {
+        let runs = try_join_all(plan.runs.iter().map(|run| self.run_parts(request, run)));
+        let ends = try_join_all(plan.ends.iter().map(|task| self.run_end(request, task.clone())));
+        let (runs, ends) = futures::try_join!(runs, ends)?;
+        let mut stats = Stats::default();
+        runs.iter().for_each(|(_, cost)| stats.merge(cost));
+        ends.iter().for_each(|(_, cost)| stats.merge(cost));
+        let collect = move || {
+            let mut of_ends = MetricMerge::new(0);
+            ends.into_iter().try_for_each(|(outcome, _)| of_ends.add(outcome))?;
+            let merges = runs.into_iter().map(|(merge, _)| merge).chain([of_ends]);
+            Ok(merges.flat_map(|merge| merge.finish(Order::Unchanged)).collect())
+        };
+        Ok((self.work_on(request.memory.used() as usize, collect).await?, stats))
+    }
+
+    async fn run_parts(&self, request: &RequestContext, run: &Run) -> Result<(MetricMerge, Stats), QueryError> {
+        let (task, step_ns) = (&run.task, run.task.step_ns);
+        // A graph must not find these entries, because they may exceed its series limit.
+        let hash = QueryHash::of(&format!("pieces of {}", request.scope.cached_as(&task.query)));
+        let query = CachedQuery { hash, step_ns, interval_ns: run.interval_ns, reach: (step_ns, 0), has_parts: false };
+        let steps = StepSplit { start_ns: task.start.0, end_ns: task.end.0 };
+        let splits = split::step_splits(steps, step_ns, run.interval_ns, step_ns);
+        let mut stats = Stats::default();
+        Ok((self.cached_steps(request, task, query, splits, &mut stats).await?, stats))
+    }
+
+    async fn run_end(
+        &self,
+        request: &RequestContext,
+        task: MetricTask,
+    ) -> Result<(pb::MetricOutcome, Stats), QueryError> {
+        let mut stats = Stats::default();
+        Ok((self.metric_task(request, task, &mut stats).await?, stats))
+    }
+}

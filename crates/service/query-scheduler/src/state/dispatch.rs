@@ -1,0 +1,122 @@
+//! Sends queued tasks to the queriers that have [room](crate::room) for them.
+
+use std::sync::Arc;
+
+use skald_pace::Order;
+use skald_wire::pb;
+use tokio::time::Instant;
+
+use super::{Running, State, Task, Worker};
+use crate::{
+    choice::{Candidate, affinity, choose},
+    queue::TO_TENANT,
+    room::Admission,
+};
+
+/// Maximum number of retries that wait for particular queriers. Further ones take any free slot.
+const RETRIES_WAITING_MAX: usize = 256;
+
+impl State {
+    /// Dispatches the waiting retries, then queued tasks, while queriers have room for them.
+    pub(super) fn dispatch(&mut self, now: Instant) {
+        for (number, task) in std::mem::take(&mut self.retries) {
+            self.place(number, task, now);
+        }
+        while let Some(number) = self.next_regular().or_else(|| self.next_guest()) {
+            let task = self.queue.remove(number).expect("it has just been found");
+            self.place(number, task, now);
+        }
+        self.displace_guest();
+    }
+
+    fn next_regular(&self) -> Option<u64> {
+        // The slot of a waiting task is for other queries. More tasks of its own query would only wait as well.
+        let slots = self.slots();
+        let has_room = |owners: &[Arc<str>]| self.has_room(Admission::Regular, owners);
+        let (number, _) = self.queue.find(Order::OldestFirst, has_room, |task| task.query.running() < slots)?;
+        Some(number)
+    }
+
+    /// The newest goes first, so that a small query does not wait for the trial of each panel of an open dashboard.
+    fn next_guest(&self) -> Option<u64> {
+        let has_room = |owners: &[Arc<str>]| self.has_room(Admission::Guest, owners);
+        let (number, _) = self.queue.find(Order::NewestFirst, has_room, |task| task.query.may_be_guest())?;
+        Some(number)
+    }
+
+    /// Takes a long guest back, if another query waits for its room.
+    fn displace_guest(&mut self) {
+        let hosts = self.workers.iter().filter(|(_, worker)| worker.is_serving() && worker.room.has_long_guest());
+        let hosts: Vec<_> = hosts.collect();
+        let in_the_way = |owners: &[Arc<str>]| {
+            hosts.iter().find_map(|&(&id, worker)| Some((id, worker.room.guest_to_displace(owners)?)))
+        };
+        let can_get_room = |owners: &[Arc<str>]| match owners.len() {
+            TO_TENANT => in_the_way(owners).is_some(),
+            _ => !hosts.is_empty(),
+        };
+        let next = self.queue.find(Order::NewestFirst, can_get_room, |task| task.query.may_be_guest());
+        let Some((worker, number)) = next.and_then(|(_, task)| in_the_way(&task.path[..TO_TENANT])) else { return };
+        let Some(task) = self.take_running(worker, number) else { return };
+        self.send_cancel(worker, number);
+        self.metrics.displaced.inc();
+        task.query.note_displaced();
+        self.enqueue(number, task);
+    }
+
+    /// Starts a task whose turn has come, or sets it aside until a querier that it does not avoid has room.
+    fn place(&mut self, number: u64, task: Task, now: Instant) {
+        let may_wait = self.retries.len() < RETRIES_WAITING_MAX;
+        let avoided: &[String] = if may_wait { &task.request.avoided_queriers } else { &[] };
+        let admit = |admission| {
+            // A querier that is still stopping this task would report that as its outcome.
+            let free =
+                |worker: &Worker| if worker.room.has(number) { 0 } else { worker.room.free(admission, &task.path) };
+            Some((self.choose(free, avoided, affinity(&task.request))?, admission))
+        };
+        let admitted =
+            admit(Admission::Regular).or_else(|| admit(Admission::Guest).filter(|_| task.query.may_be_guest()));
+        let tenant = task.request.tenant.clone();
+        match admitted {
+            Some((worker, admission)) => self.start(worker, admission, number, task, now),
+            None => _ = self.retries.insert(number, task),
+        }
+        self.update_gauges(&tenant);
+    }
+
+    fn has_room(&self, admission: Admission, owners: &[Arc<str>]) -> bool {
+        self.choose(|worker| worker.room.free(admission, owners), &[], 0).is_some()
+    }
+
+    fn choose(&self, free: impl Fn(&Worker) -> u32, avoided: &[String], affinity: u64) -> Option<u64> {
+        let serving = self.workers.iter().filter(|(_, worker)| worker.is_serving());
+        let candidates = serving.map(|(&number, worker)| Candidate {
+            number,
+            name: &worker.name,
+            free_slots: free(worker),
+            is_well: worker.is_well,
+        });
+        choose(candidates.collect(), avoided, affinity)
+    }
+
+    fn start(&mut self, id: u64, admission: Admission, number: u64, mut task: Task, now: Instant) {
+        let waited = now.saturating_duration_since(task.queued_at);
+        if let Some(deadline) = task.deadline {
+            let left = deadline.saturating_duration_since(now);
+            task.request.timeout_ms = (left.as_millis() as u64).max(1);
+        }
+        let start =
+            pb::TaskStart { id: number, request: Some(task.request.clone()), queued_ns: waited.as_nanos() as u64 };
+        let message = pb::SchedulerMessage { message: Some(pb::scheduler_message::Message::Start(start)) };
+        let worker = self.workers.get_mut(&id).expect("the worker was selected from this map");
+        if worker.messages.try_send(message).is_ok() {
+            worker.room.enter(number, task.path.clone(), admission, now);
+            self.metrics.queue_seconds.observe(waited.as_secs_f64());
+            self.running.insert(number, Running { worker: id, _counted: task.query.start_task(), task });
+        } else {
+            // The querier is stuck or has just disconnected. Stop using it and requeue the task.
+            worker.room.resize(0, 0);
+            self.enqueue(number, task);
+        }
+    }
+}
