@@ -174,7 +174,10 @@ impl Client {
         let environment = &self.environment;
         match environment.below(4) {
             0 => Question::all_lines(environment, tenant),
-            1 => Question::panel(environment, tenant),
+            1 => {
+                let panels = Question::panels(environment, tenant);
+                panels[environment.below(panels.len())].clone()
+            }
             _ => Question::new(environment, tenant, environment.choose(&Kind::all(environment))),
         }
     }

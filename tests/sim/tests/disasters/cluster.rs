@@ -209,7 +209,7 @@ impl Cluster {
         Ok(())
     }
 
-    fn ask(&self, question: Question) -> Result<Query> {
+    pub(crate) fn ask(&self, question: Question) -> Result<Query> {
         let server = self.server_for(&question).context("a running server")?;
         Ok(self.client.ask(&server, question))
     }

@@ -4,7 +4,7 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc,
+        Arc, LazyLock,
         atomic::{AtomicI64, Ordering::Relaxed},
     },
     time::Duration,
@@ -24,6 +24,7 @@ use crate::{
     network::Network,
     scenario::Scenario,
     storage::Bucket,
+    throttling::RateLimit,
 };
 
 /// The ingesters at the start of a history.
@@ -186,6 +187,8 @@ impl Environment {
     fn connect(&self, role: Role) -> Arc<FaultStore> {
         let store = FaultStore::new(self.bucket.0.clone(), 0);
         let (faults, coverage) = (Arc::clone(&self.faults), self.coverage.clone());
+        // It must read the clock of the process that uses it.
+        let rate_limit = LazyLock::new(RateLimit::default);
         store.set_hook(move |_, key| {
             if matches!(role, Role::Querier(_)) {
                 match key.strip_prefix("sum/") {
@@ -193,6 +196,9 @@ impl Environment {
                     Some(name) if name.starts_with("filters/") => coverage.note(WINDOW_FILTER_READ),
                     Some(_) => coverage.note(SUMMARY_READ),
                     None => {}
+                }
+                if faults.lock().contains_key(&Fault::Throttling) {
+                    return Box::pin(rate_limit.clone().pass(coverage.clone()));
                 }
                 // No latency: the clock stands still while a worker waits for a page.
                 return Box::pin(async {});

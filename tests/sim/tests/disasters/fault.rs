@@ -29,6 +29,8 @@ pub(crate) enum Fault {
     FullDisk(Role),
     /// The clocks of the bucket and the compactors are a year ahead.
     ClockAhead,
+    /// The bucket refuses the requests of a querier beyond a rate.
+    Throttling,
     FullBucket,
     Outage,
 }
@@ -123,7 +125,7 @@ impl Fault {
             | Self::Hung(role)
             | Self::Slow(role)
             | Self::FullDisk(role) => Some(role),
-            Self::ClockAhead | Self::FullBucket | Self::Outage => None,
+            Self::ClockAhead | Self::Throttling | Self::FullBucket | Self::Outage => None,
         }
     }
 }

@@ -82,7 +82,14 @@ fn ask_everything(cluster: &mut Cluster) -> Result<()> {
     cluster.client.allow_failures(false);
     let environment = cluster.environment.clone();
     let question = |kind| Question::new(&environment, environment.choose(&TENANTS), kind);
-    cluster.ask_at_rest(Kind::all(&environment).map(question).into())
+    cluster.ask_at_rest(Kind::all(&environment).map(question).into())?;
+    ask_panels(cluster)
+}
+
+/// Checks that a dashboard gets the same answers with the results cache and without it.
+fn ask_panels(cluster: &mut Cluster) -> Result<()> {
+    let panels = Question::panels(&cluster.environment, cluster.environment.choose(&TENANTS));
+    cluster.ask_at_rest(panels.into_iter().flat_map(|panel| [panel.clone().uncached(), panel]).collect())
 }
 
 fn check_answers(cluster: &mut Cluster, outlook: Outlook) -> Result<()> {

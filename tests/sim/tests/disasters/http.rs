@@ -1,6 +1,9 @@
 //! Requests to the HTTP routes of a process.
 
-use std::fmt;
+use std::{
+    fmt,
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
+};
 
 use axum::{
     Router,
@@ -30,11 +33,21 @@ impl fmt::Display for Parameters {
     }
 }
 
+pub(crate) type Header = (&'static str, &'static str);
+
+pub(crate) const NO_CACHE: Header = ("Cache-Control", "no-cache");
+pub(crate) const FROM_RULER: Header = (skald_server::RULER_TOKEN, "any");
+
+/// Schedulers tell queries apart by the IDs of their requests.
+static REQUESTS: AtomicU64 = AtomicU64::new(0);
+
 /// The HTTP routes of a process.
 #[derive(Clone)]
 pub(crate) struct Server {
     pub(crate) process: Handle,
     pub(crate) routes: Router,
+    /// A further header for each request.
+    pub(crate) header: Option<Header>,
 }
 
 impl Server {
@@ -63,8 +76,11 @@ impl Server {
     ) -> (StatusCode, String) {
         let request = Request::builder().method(method).uri(format!("/loki/api/v1/{path}?{parameters}"));
         let request = request.header("X-Scope-OrgID", tenant).header("Content-Type", "application/json");
+        let request = self.header.into_iter().fold(request, |request, (name, value)| request.header(name, value));
         let request = request.body(Body::from(json)).expect("a valid request");
-        let response = self.routes.clone().oneshot(request).await.expect("routes do not fail");
+        let id = REQUESTS.fetch_add(1, Relaxed).to_string();
+        let response = skald_server::with_request(id.into(), "", self.routes.clone().oneshot(request));
+        let response = response.await.expect("routes do not fail");
         let mut status = response.status();
         let mut body = Vec::new();
         let mut chunks = response.into_body().into_data_stream();

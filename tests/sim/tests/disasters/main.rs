@@ -9,6 +9,7 @@
 //!   the thresholds for fetching.
 //! - `disaster`: volumes and buckets that are put back, damaged files and objects, and reused addresses.
 //! - `fault`: sick processes, wrong clocks and full disks. `history`: the steps around either. `seeded`: the tests.
+//! - `throttling`: a bucket with a rate limit, and a greedy tenant.
 //! - `client`: pushes, deletes and queries. `question` checks each answer against the `reference`, a list of `line`s.
 //! - `cluster`: starts, kills and runs the processes. `roles` assembles their services from an `environment`.
 //! - `process`, `network`, `http`, `storage`: the simulated infrastructure. `coverage`: what the histories have reached.
@@ -32,6 +33,7 @@ mod roles;
 mod scenario;
 mod seeded;
 mod storage;
+mod throttling;
 
 use std::time::Duration;
 

@@ -16,6 +16,7 @@ use anyhow::{Result, ensure};
 pub(crate) use self::ask::Refusal;
 use crate::{
     environment::{DAY, Environment, HOUR, SECOND},
+    http::{FROM_RULER, Header, NO_CACHE},
     line::{Filter, Label, Line, Stage},
     reference::Bounds,
 };
@@ -134,6 +135,7 @@ pub(crate) struct Question {
     filter: Filter,
     /// The timestamps that it reads.
     times: Range<i64>,
+    header: Option<Header>,
 }
 
 impl Question {
@@ -146,17 +148,32 @@ impl Question {
             Kind::Graph(_, _, step) => next_multiple(now, step) - 30 * step + 1..next_multiple(now, step) + 1,
             _ => end - OLDEST..end,
         };
-        Self { tenant, kind, filter: Filter::default(), times }
+        Self { tenant, kind, filter: Filter::default(), times, header: None }
     }
 
     pub(crate) fn all_lines(environment: &Environment, tenant: &'static str) -> Self {
         Self::unfiltered(environment, tenant, Kind::Lines { limit: NO_LIMIT, is_forward: false })
     }
 
-    /// A graph of a dashboard. It is asked again and again, so that the results cache has most of its steps.
-    pub(crate) fn panel(environment: &Environment, tenant: &'static str) -> Self {
-        let (label, step) = environment.choose(&[(Label::App, 600 * SECOND), (Label::Kind, HOUR)]);
-        Self::unfiltered(environment, tenant, Kind::Graph(Metric::Count, label, step))
+    /// The panels of a dashboard. They are asked again and again, so that the results cache has most steps and parts.
+    pub(crate) fn panels(environment: &Environment, tenant: &'static str) -> [Self; 4] {
+        let graph = |label, step| Self::unfiltered(environment, tenant, Kind::Graph(Metric::Count, label, step));
+        let total = Self::total(environment, tenant, HOUR);
+        [graph(Label::App, 600 * SECOND), graph(Label::Kind, HOUR), graph(Label::Pod, 10 * SECOND), total]
+    }
+
+    /// The query of a rule.
+    pub(crate) fn rule(environment: &Environment, tenant: &'static str) -> Self {
+        Self { header: Some(FROM_RULER), ..Self::total(environment, tenant, 60 * SECOND) }
+    }
+
+    fn total(environment: &Environment, tenant: &'static str, range: i64) -> Self {
+        let all = Self::unfiltered(environment, tenant, Kind::Instant(Metric::Count, Label::Kind));
+        Self { times: all.times.end - range..all.times.end, ..all }
+    }
+
+    pub(crate) fn uncached(self) -> Self {
+        Self { header: Some(NO_CACHE), ..self }
     }
 
     /// A question with a random filter and range.

@@ -25,6 +25,7 @@ pub(crate) struct Refusal {
 impl Question {
     /// Asks `server`. The error is a [`Refusal`], unless the response is malformed.
     pub(crate) async fn ask(self, server: Server) -> Result<Tally> {
+        let server = Server { header: self.header, ..server };
         let mut tally = Tally::new();
         for (key, amount) in self.items(&server).await? {
             *tally.entry(key).or_default() += amount;
