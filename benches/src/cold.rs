@@ -1,6 +1,7 @@
 //! `skald-bench cold`: the wait for queries over lines that lie only in the bucket.
 
 mod kept;
+mod limits;
 mod queries;
 mod relay;
 
@@ -23,8 +24,9 @@ use crate::{
     server, table,
 };
 use kept::Pushed;
+use limits::Limits;
 use queries::{Query, Target, count_rows};
-use relay::{Mode, Relay};
+use relay::{Mode, Relay, Traffic};
 
 const BODY_BYTES: u64 = 1_000_000;
 /// Number of bodies that are generated at a time.
@@ -41,6 +43,7 @@ const RETENTION: [(&str, &str); 3] = [
 
 const COLUMNS: [&str; 9] =
     ["rows", "seconds", "MB", "requests", "round trips", "CPU-s", "again: seconds", "again: MB", "peak MB"];
+const LIMITED_COLUMNS: [&str; 3] = ["limited: seconds", "limited: MB", "limited: requests"];
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -59,6 +62,11 @@ pub(crate) struct Options {
     /// Delay of each request to the bucket while a query is timed.
     #[arg(long, default_value_t = 30)]
     latency_ms: u64,
+    #[command(flatten)]
+    limits: Limits,
+    /// The server's `query_timeout`. A query is not asked under limits that alone take longer.
+    #[arg(long, default_value_t = 600)]
+    timeout_seconds: u64,
     /// Minutes to wait before the last merges. Windows are merged only once no fold has added to them for 15.
     #[arg(long, default_value_t = 16)]
     rest_minutes: u64,
@@ -77,19 +85,24 @@ struct Run {
     process: Process,
     relay: Relay,
     latency: Duration,
+    limits: Option<Limits>,
+    timeout: Duration,
 }
 
 pub(crate) async fn run(options: Options) -> Result<()> {
     let bucket = S3Server::start((Ipv4Addr::LOCALHOST, 0).into()).await?;
     let relay = Relay::start(bucket.address()).await?;
     let process = Process::new(options.skald.clone(), &format!("http://{}", relay.address), &settings(&options))?;
-    let mut run = Run { process, relay, latency: Duration::from_millis(options.latency_ms) };
+    let limits = Some(options.limits).filter(|limits| *limits != Limits::default());
+    let (latency, timeout) = (Duration::from_millis(options.latency_ms), Duration::from_secs(options.timeout_seconds));
+    let mut run = Run { process, relay, latency, limits, timeout };
     let Pushed { megabytes, hours, end } = run.fill(&bucket.handle, &options).await?;
 
     run.process.start().await?;
     let target = Target::new(&run.process.url, end, hours * 3600);
     let title = format!("{megabytes} MB over {hours} h, {} ms a request", options.latency_ms);
-    print!("{}", table::head(&title, &COLUMNS));
+    let columns = [&COLUMNS[..], if limits.is_some() { &LIMITED_COLUMNS } else { &[] }].concat();
+    print!("{}", table::head(&title, &columns));
     let queries = if options.queries.is_empty() { target.queries().await? } else { Query::numbered(&options.queries) };
     let mut waits = Vec::new();
     for query in queries.iter().filter(|query| query.name.contains(&options.only)) {
@@ -108,9 +121,9 @@ fn settings(options: &Options) -> Vec<(&'static str, String)> {
         ("compactor.compaction_interval", "24h"),
         ("limits_config.reject_old_samples", "false"),
         ("limits_config.max_query_series", "100000"),
-        ("limits_config.query_timeout", "10m"),
     ];
     let mut settings: Vec<_> = fixed.iter().chain(&RETENTION).map(|&(name, value)| (name, value.to_owned())).collect();
+    settings.push(("limits_config.query_timeout", format!("{}s", options.timeout_seconds)));
     settings.extend(options.segment_format.map(|format| ("compactor.segment_format", format.to_string())));
     settings
 }
@@ -179,21 +192,13 @@ impl Run {
 
         let id = self.restart().await?;
         self.relay.set_mode(Mode::Delay(self.latency));
-        let timed = async || {
-            self.relay.take_traffic();
-            let started = Instant::now();
-            let result = target.run(query).await?;
-            let seconds = started.elapsed().as_secs_f64();
-            ensure!(count_rows(&result) == rows, "{}: the results of two runs differ", query.name);
-            anyhow::Ok((seconds, self.relay.take_traffic()))
-        };
         let cpu_before = server::cpu_seconds(id)?;
-        let (seconds, cold) = timed().await?;
+        let (seconds, cold) = self.timed(target, query, rows).await?;
         let cpu = server::cpu_seconds(id)? - cpu_before;
-        let (seconds_again, again) = timed().await?;
+        let (seconds_again, again) = self.timed(target, query, rows).await?;
         self.relay.set_mode(Mode::Delay(Duration::ZERO));
 
-        let cells = [
+        let mut cells = vec![
             rows.to_string(),
             table::number(seconds),
             format!("{:.1}", cold.bytes as f64 / 1e6),
@@ -204,7 +209,41 @@ impl Run {
             format!("{:.1}", again.bytes as f64 / 1e6),
             format!("{:.0}", server::resident_mib(id)?.1 * 1.048_576),
         ];
+        if let Some(limits) = self.limits {
+            if limits.time_for(cold.requests, cold.bytes) < self.timeout {
+                let (seconds, Traffic { requests, bytes }) = self.measure_limited(target, query, rows, limits).await?;
+                cells.extend([table::number(seconds), format!("{:.1}", bytes as f64 / 1e6), requests.to_string()]);
+            } else {
+                cells.extend(LIMITED_COLUMNS.map(|_| "-".to_owned()));
+            }
+        }
         print!("{}", table::row(&query.name, cells.into_iter()));
         Ok(seconds)
+    }
+
+    async fn measure_limited(
+        &mut self,
+        target: &Target,
+        query: &Query,
+        rows: usize,
+        limits: Limits,
+    ) -> Result<(f64, Traffic)> {
+        self.restart().await?;
+        self.relay.set_mode(Mode::Delay(self.latency));
+        self.relay.set_limits(limits);
+        let measured = self.timed(target, query, rows).await;
+        self.relay.set_limits(Limits::default());
+        self.relay.set_mode(Mode::Delay(Duration::ZERO));
+        measured
+    }
+
+    /// Asks a `query` that must return `rows`, and returns its seconds and traffic.
+    async fn timed(&self, target: &Target, query: &Query, rows: usize) -> Result<(f64, Traffic)> {
+        self.relay.take_traffic();
+        let started = Instant::now();
+        let result = target.run(query).await?;
+        let seconds = started.elapsed().as_secs_f64();
+        ensure!(count_rows(&result) == rows, "{}: the results of two runs differ", query.name);
+        Ok((seconds, self.relay.take_traffic()))
     }
 }

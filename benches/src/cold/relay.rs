@@ -1,4 +1,4 @@
-//! A relay in front of the bucket that delays and counts its requests.
+//! A relay in front of the bucket that delays, limits and counts its requests.
 //!
 //! A client sends a request only after the last response on its connection, so the relay need not parse them: a request
 //! begins with the first bytes that follow a response.
@@ -20,7 +20,12 @@ use tokio::{
     task::JoinSet,
 };
 
+use super::limits::{Limits, Usage};
+
 const BUFFER_BYTES: usize = 128 << 10;
+/// Connections take turns on a slow link with this many bytes.
+const TURN_BYTES: usize = 8 << 10;
+const SLOW_DOWN: &[u8] = b"HTTP/1.1 503 Slow Down\r\ncontent-length: 36\r\n\r\n<Error><Code>SlowDown</Code></Error>";
 /// Interval at which the relay looks whether a wave is complete, and the number of times that it must seem so.
 const LOOK_INTERVAL: Duration = Duration::from_millis(8);
 const QUIET_LOOKS: u32 = 3;
@@ -51,6 +56,8 @@ pub(super) struct Relay {
 
 struct State {
     mode: watch::Sender<Mode>,
+    limits: watch::Sender<Limits>,
+    usage: Usage,
     wave: Notify,
     requests: AtomicU64,
     bytes: AtomicU64,
@@ -66,7 +73,8 @@ impl Relay {
         let address = listener.local_addr()?;
         let [requests, bytes, held, unanswered] = Default::default();
         let mode = watch::Sender::new(Mode::Delay(Duration::ZERO));
-        let state = Arc::new(State { mode, wave: Notify::new(), requests, bytes, held, unanswered });
+        let (limits, usage) = (watch::Sender::default(), Usage::new());
+        let state = Arc::new(State { mode, limits, usage, wave: Notify::new(), requests, bytes, held, unanswered });
         let mut accepting = JoinSet::new();
         accepting.spawn(accept(listener, bucket, state.clone()));
         Ok(Self { address, state, _accepting: accepting })
@@ -75,6 +83,10 @@ impl Relay {
     pub(super) fn set_mode(&self, mode: Mode) {
         self.state.mode.send_replace(mode);
         self.state.release();
+    }
+
+    pub(super) fn set_limits(&self, limits: Limits) {
+        self.state.limits.send_replace(limits);
     }
 
     /// Returns the traffic since the last call.
@@ -123,6 +135,26 @@ impl State {
         }
     }
 
+    /// Returns whether `request` is a whole read that exceeds the rate.
+    async fn refuses(&self, request: &[u8]) -> bool {
+        let limits = *self.limits.borrow();
+        request.starts_with(b"GET ") && request.ends_with(b"\r\n\r\n") && !self.usage.accepts(limits).await
+    }
+
+    /// Sends a part of a response over the link.
+    async fn respond(&self, client: &mut TcpStream, bytes: &[u8]) -> std::io::Result<()> {
+        let limits = *self.limits.borrow();
+        let is_slow = limits.megabits_per_second.is_some();
+        for turn in bytes.chunks(if is_slow { TURN_BYTES } else { BUFFER_BYTES }) {
+            if is_slow {
+                self.usage.transfer(limits, turn.len()).await;
+            }
+            self.bytes.fetch_add(turn.len() as u64, Relaxed);
+            client.write_all(turn).await?;
+        }
+        Ok(())
+    }
+
     fn release(&self) {
         self.wave.notify_waiters();
     }
@@ -166,6 +198,10 @@ async fn forward(mut client: TcpStream, bucket: SocketAddr, state: Arc<State>) -
                 let count @ 1.. = count? else { return Ok(()) };
                 if unanswered.is_none() {
                     state.admit().await;
+                    if state.refuses(&request[..count]).await {
+                        state.respond(&mut client, SLOW_DOWN).await?;
+                        continue;
+                    }
                     unanswered = Some(Counted::new(&state.unanswered));
                 }
                 bucket.write_all(&request[..count]).await?;
@@ -173,8 +209,7 @@ async fn forward(mut client: TcpStream, bucket: SocketAddr, state: Arc<State>) -
             count = bucket.read(&mut response) => {
                 let count @ 1.. = count? else { return Ok(()) };
                 drop(unanswered.take());
-                state.bytes.fetch_add(count as u64, Relaxed);
-                client.write_all(&response[..count]).await?;
+                state.respond(&mut client, &response[..count]).await?;
             }
         }
     }
