@@ -89,6 +89,12 @@ impl OpenSection {
         self.keys.len() >= KEYS_MAX || self.metadata_chunks >= METADATA_CHUNKS_MAX
     }
 
+    /// Returns true if the index is to stay uncompressed. Merges judge its memory by its stored size, and numbered keys with
+    /// equal values would compress to next to nothing.
+    pub(super) fn has_heavy_index(&self) -> bool {
+        self.keys.len() >= KEYS_MAX / 8 || self.metadata_chunks >= METADATA_CHUNKS_MAX / 2
+    }
+
     /// Returns an empty section for the further rows, of which the first is in the stream `labels` at `timestamp`. Its
     /// `data_start` is not known yet.
     pub(super) fn split_off(&mut self, labels: &Labels, timestamp: i64) -> Self {

@@ -27,6 +27,7 @@ impl<W: Write> ObjectWriter<W> {
         let Some(section) = self.open.take().filter(|section| !section.streams.is_empty()) else {
             return Ok(());
         };
+        let index_codec = if section.has_heavy_index() { Codec::None } else { self.options.codec };
         let OpenSection {
             key,
             level,
@@ -87,7 +88,7 @@ impl<W: Write> ObjectWriter<W> {
             row_sums: row_sums.sized_for(streams.iter().map(|stream| stream.rows).sum()),
             fields: (&shapes, &heads),
         };
-        let region = index::encode_index(&tables, self.options.codec, &mut self.compressor)?;
+        let region = index::encode_index(&tables, index_codec, &mut self.compressor)?;
         let Some(first) = streams.first() else { return Ok(()) };
         let Some(last) = streams.last() else { return Ok(()) };
         let entry = SectionEntry {

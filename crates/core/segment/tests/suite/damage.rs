@@ -45,10 +45,12 @@ fn every_flipped_byte_is_reported_and_costs_no_more_than_its_part() {
                 assert!(fault.location.offset <= at && at - fault.location.offset < 2000, "byte {at}: {fault}");
             }
             Some(entry) => {
-                assert_eq!(found.rows, whole.rows - entry.rows, "byte {at}");
                 assert_eq!(fault.location.section, entry.key.to_string(), "byte {at}");
                 // Blocks that are read on their own have their own offset.
                 let block = index_blocks(&object, entry).into_iter().find(|(_, block)| block.contains(&at));
+                // The sums of rows are the only optional block here.
+                let is_optional = block.as_ref().is_some_and(|(tag, _)| *tag == 150);
+                assert_eq!(found.rows, whole.rows - if is_optional { 0 } else { entry.rows }, "byte {at}");
                 let is_own = block.is_some_and(|(_, block)| block.start == fault.location.offset);
                 assert!(is_own || fault.location.offset == entry.index.start, "byte {at}: {fault}");
             }
