@@ -1,14 +1,14 @@
 //! Line sampling for patterns: all lines if they are few, otherwise some from each time slice.
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_logql::{Expr, LogEntries, LogEntry, LogExpr, Matcher};
+use skald_logql::{LogEntries, LogEntry, LogExpr, Matcher};
 use skald_model::{Direction, Stretch};
 
 use super::SECOND_NS;
 use crate::{
     context::RequestContext,
     engine::Engine,
-    error::{QueryError, unexpected_outcome},
+    error::QueryError,
     request::{RangeRequest, StreamsRequest},
     split::log_splits,
     stats::Stats,
@@ -117,11 +117,7 @@ impl Engine {
         // Lines with pipeline errors count too.
         let length_ms = from.0.abs_diff(to.0).div_ceil(1_000_000);
         let query = format!("sum(count_over_time({expr} | drop __error__, __error_details__[{length_ms}ms]))");
-        let text = query.clone();
-        let Expr::Metric(counting) = self.work(move || Ok(skald_logql::parse_task(&text)?)).await? else {
-            return Err(unexpected_outcome());
-        };
-        let (series, _, stats) = self.metric_instant(request, &query, to.0 - 1, &counting).await?;
+        let (series, stats) = self.own_instant(request, query, to.0 - 1).await?;
         let lines = series.first().and_then(|series| series.samples.first()).map_or(0.0, |(_, lines)| *lines);
         Ok((lines, stats))
     }

@@ -86,7 +86,9 @@ async fn a_later_instant_reads_only_the_ends_of_its_range() {
         };
         let (first, whole) = ask(NOW - HOUR).await;
         assert_eq!(first, whole, "{query}: each line is read once");
-        for later_ns in [0, 1, 11 * MINUTE + 123_456_789] {
+        // The start of the range now cuts a long part, whose shorter parts are computed once.
+        ask(NOW - HOUR + 1).await;
+        for later_ns in [0, 2, 11 * MINUTE + 123_456_789] {
             let (again, _) = ask(NOW - HOUR + later_ns).await;
             assert!(again <= read_max, "{query}: {again} lines after {later_ns} ns");
         }
