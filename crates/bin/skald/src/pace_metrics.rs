@@ -38,7 +38,7 @@ impl Collector for PaceCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
         let pace = self.0.pace();
         let rate = if pace.rate.is_finite() { pace.rate } else { 0.0 };
-        for (name, help, value) in [
+        let gauges = [
             (
                 "skald_bucket_rate_limit",
                 "Requests to the bucket that may start each second, or 0 without a limit",
@@ -47,7 +47,8 @@ impl Collector for PaceCollector {
             ("skald_bucket_concurrency_limit", "Requests to the bucket that may be under way", pace.concurrency as f64),
             ("skald_bucket_running_requests", "Requests to the bucket that are under way", pace.running as f64),
             ("skald_bucket_waiting_requests", "Requests to the bucket that wait for their start", pace.waiting as f64),
-        ] {
+        ];
+        for (name, help, value) in gauges {
             let gauge = ConstGauge::new(value);
             gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)?;
         }

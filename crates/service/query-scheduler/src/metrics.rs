@@ -13,7 +13,7 @@ use skald_server::ExpiringFamily;
 
 type PerUser<M> = Family<[(&'static str, String); 1], M>;
 
-/// The scheduler's metrics.
+/// The scheduler's metrics, all starting with `loki_query_scheduler_`.
 #[derive(Debug)]
 pub(crate) struct Metrics {
     pub(crate) queue_length: PerUser<Gauge>,
@@ -37,17 +37,17 @@ impl Metrics {
             displaced: Counter::default(),
             requeued: Counter::default(),
         };
-        registry.register(
-            "skald_query_scheduler_displaced_tasks",
-            "Long tasks queued again to make room for a new query",
-            metrics.displaced.clone(),
-        );
         let registry = registry.sub_registry_with_prefix("loki_query_scheduler");
         registry.register("queue_length", "Tasks waiting", metrics.queue_length.clone());
         registry.register(
             "discarded_requests",
             "Tasks refused because a tenant's queue was full",
             metrics.discarded.clone(),
+        );
+        registry.register(
+            "displaced_tasks",
+            "Long tasks queued again to make room for a new query",
+            metrics.displaced.clone(),
         );
         registry.register("inflight_requests", "Tasks waiting or at a querier", metrics.inflight.clone());
         registry.register(

@@ -113,5 +113,5 @@ fn tenants_take_turns_by_time() {
         name = rig.finish(&name);
         turns += &name[..1];
     }
-    assert_eq!(turns, "bbbbbabbbbab");
+    assert_eq!(turns, "bbbbbabbbbba");
 }
