@@ -37,12 +37,12 @@ const FOREIGN_TYPES: [&str; 3] = ["Refresh", "Offline", "Logout"];
 pub struct Provider {
     /// The value of `iss`.
     pub issuer: String,
-    /// A value of `aud`.
-    pub audience: String,
+    /// `aud` must have one of these.
+    pub audiences: Vec<String>,
     /// Whether `client_id` stands in for a missing `aud`.
     pub client_id_as_audience: bool,
-    /// The value of `azp`; empty for any.
-    pub authorized_party: String,
+    /// The accepted values of `azp`; empty for any.
+    pub authorized_parties: Vec<String>,
     /// The claim with the name.
     pub name_claim: String,
     /// The claim with the groups.
@@ -99,7 +99,8 @@ impl Provider {
         if !self.is_audience_of(&claims) {
             return reject("auth.jwt.audience is not among its audiences");
         }
-        if !self.authorized_party.is_empty() && claims.text("azp") != Some(self.authorized_party.as_str()) {
+        let parties = &self.authorized_parties;
+        if !parties.is_empty() && !parties.iter().any(|party| claims.text("azp") == Some(party)) {
             return reject("it was not issued to auth.jwt.authorized_party");
         }
         // Logouts and other security events need no type in their header, but they have this claim.
@@ -121,7 +122,7 @@ impl Provider {
     }
 
     fn is_audience_of(&self, claims: &Claims) -> bool {
-        let is_ours = |audience: &Value| audience.as_str() == Some(self.audience.as_str());
+        let is_ours = |audience: &Value| self.audiences.iter().any(|ours| audience.as_str() == Some(ours));
         match claims.get("aud") {
             Some(Value::Array(all)) => all.iter().any(is_ours),
             Some(one) => is_ours(one),

@@ -26,6 +26,7 @@ mod load;
 mod load_tests;
 #[cfg(test)]
 mod loki_tests;
+mod one_or_many;
 pub mod overrides;
 mod ruler;
 mod short_period;
@@ -48,5 +49,6 @@ pub use keys::{
     foreign::{Condition, Severity, foreign_keys},
 };
 pub use load::{FileTraits, Loaded};
+pub use one_or_many::OneOrMany;
 pub use short_period::short_period_warning;
 pub use skald_limits::{Secret, mask_urls};

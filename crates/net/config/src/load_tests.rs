@@ -414,3 +414,21 @@ fn shipped_files_are_valid_without_warnings() {
     assert_eq!(warnings, []);
     assert_eq!(table.tenants().count(), 4);
 }
+
+#[test]
+fn an_audience_is_one_text_or_a_list() {
+    for (written, expected) in [
+        ("'CN=a,O=b'", Some(&["CN=a,O=b"][..])),
+        ("42", Some(&["42"])),
+        ("[a, 'https://b/mcp']", Some(&["a", "https://b/mcp"])),
+        ("[]", None),
+        ("[a, '']", None),
+    ] {
+        let file = format!("auth: {{jwt: {{issuer: i, jwks_file: keys.json, audience: {written}}}}}");
+        match (load("-config.file=c.yaml", &file), expected) {
+            (Ok(loaded), Some(expected)) => assert_eq!(loaded.config.auth.jwt.audience.as_slice(), expected),
+            (Err(error), None) => assert!(error.to_string().contains("auth.jwt.audience"), "{error}"),
+            (loaded, _) => panic!("{written}: {:?}", loaded.err()),
+        }
+    }
+}

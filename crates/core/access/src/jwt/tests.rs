@@ -39,9 +39,9 @@ fn sign(algorithm: Algorithm, id: &str, key: &EncodingKey, claims: &Value) -> St
 fn provider() -> Provider {
     Provider {
         issuer: "https://id".into(),
-        audience: "skald".into(),
+        audiences: vec!["https://logs/mcp".into(), "skald".into()],
         client_id_as_audience: false,
-        authorized_party: String::new(),
+        authorized_parties: Vec::new(),
         name_claim: "sub".into(),
         groups_claim: "groups".into(),
         tenants_claim: "https://x.example/tenants".into(),
@@ -187,7 +187,11 @@ fn access(provider: &Provider, changes: &Value, right: Right) -> Result<String, 
 fn the_file_gives_roles_to_subjects_and_groups() {
     use Right::{Delete, Push, Query};
     let plain = provider();
-    let keycloak = Provider { audience: "account".into(), authorized_party: "grafana".into(), ..provider() };
+    let keycloak = Provider {
+        audiences: vec!["account".into()],
+        authorized_parties: vec!["assistant".into(), "grafana".into()],
+        ..provider()
+    };
     let entra = Provider { tenants_claim: "roles".into(), rights_claim: "roles".into(), ..provider() };
     let prefixed = Provider { require_rights_prefix: true, ..entra.clone() };
     let google = Provider { name_claim: "email".into(), ..provider() };
@@ -229,6 +233,7 @@ fn the_client_stands_in_for_a_missing_audience_on_request() {
         (json!({"aud": null}), [false, false]),
         (json!({"aud": "other", "client_id": "skald"}), [false, false]),
         (json!({"client_id": "other"}), [true, true]),
+        (json!({"aud": "https://logs/mcp"}), [true, true]),
     ] {
         let token = sign(Algorithm::ES256, "1", &private, &claims(&changes));
         let passes = [false, true].map(|client_id_as_audience| {

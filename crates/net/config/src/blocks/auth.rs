@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::one_or_many::OneOrMany;
+
 /// Users and their rights. Without a users file or a JWT issuer, no login is required.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -23,17 +25,21 @@ pub struct JwtConfig {
     /// Default empty. A JSON Web Token (JWT) is accepted only if its `iss` claim has this value. If empty, JWTs are not
     /// accepted.
     pub issuer: String,
-    /// Default empty. A token's `aud` claim must contain this value. It is required if `issuer` is set.
-    pub audience: String,
-    /// Default `false`. If true, a token without an `aud` claim is accepted if its `client_id` claim equals `audience`,
+    /// Default empty. A token's `aud` claim must contain this value, or one from a list of them. It is required if
+    /// `issuer` is set.
+    pub audience: OneOrMany,
+    /// Default `false`. If true, a token without an `aud` claim is accepted if its `client_id` claim is an `audience`,
     /// as in the access tokens of Amazon Cognito.
     pub client_id_as_audience: bool,
     /// Default empty. A request that has this header logs in with the JWT in it, and its `Authorization` is ignored.
     /// Grafana sends the ID token of its user in `X-ID-Token`.
     pub token_header: String,
-    /// Default empty. If set, a token's `azp` claim must have this value, which names the client that the token was
-    /// issued to. Set it if several clients share the audience, as they do Keycloak's `account`.
-    pub authorized_party: String,
+    /// Default empty. If set, a token's `azp` claim must have this value, or one from a list of them. It names the client
+    /// that the token was issued to. Set it if several clients share the audience, as they do Keycloak's `account`.
+    pub authorized_party: OneOrMany,
+    /// Default `openid`. Assistants ask the provider for these OAuth scopes when they sign in. A token need not have them,
+    /// and they grant nothing.
+    pub scopes: Vec<String>,
     /// Default empty. This file holds the identity provider's public keys as a JSON Web Key Set. It is reloaded when it
     /// changes.
     pub jwks_file: PathBuf,
@@ -67,10 +73,11 @@ impl Default for JwtConfig {
     fn default() -> Self {
         Self {
             issuer: String::new(),
-            audience: String::new(),
+            audience: OneOrMany::default(),
             client_id_as_audience: false,
             token_header: String::new(),
-            authorized_party: String::new(),
+            authorized_party: OneOrMany::default(),
+            scopes: vec!["openid".to_owned()],
             jwks_file: PathBuf::new(),
             jwks_url: String::new(),
             jwks_ca_file: PathBuf::new(),

@@ -16,7 +16,17 @@ impl Config {
                 "auth.jwt.issuer must be set for the rest of auth.jwt to be used",
             );
         }
-        check(!jwt.audience.is_empty(), "auth.jwt.audience must be set, or tokens for other programs would pass");
+        let (audiences, parties) = (jwt.audience.as_slice(), jwt.authorized_party.as_slice());
+        check(
+            !audiences.iter().chain(parties).any(String::is_empty),
+            "the lists auth.jwt.audience and auth.jwt.authorized_party must have no empty entry",
+        );
+        let is_of_scope = |byte: u8| byte.is_ascii_graphic() && !matches!(byte, b'"' | b'\\');
+        check(
+            jwt.scopes.iter().all(|scope| !scope.is_empty() && scope.bytes().all(is_of_scope)),
+            "auth.jwt.scopes must be a list of words without spaces, quotes and backslashes",
+        );
+        check(!audiences.is_empty(), "auth.jwt.audience must be set, or tokens for other programs would pass");
         check(
             jwt.jwks_file.as_os_str().is_empty() != jwt.jwks_url.is_empty(),
             "exactly one of auth.jwt.jwks_file and auth.jwt.jwks_url must be set",
@@ -46,7 +56,8 @@ impl Config {
         if jwt.jwks_url.starts_with("http://") {
             hints.push("auth.jwt.jwks_url uses http://: whoever can change its response can log in as anyone");
         }
-        if jwt.audience == SHARED_AUDIENCE && jwt.authorized_party.is_empty() {
+        let is_shared = jwt.audience.as_slice().iter().any(|audience| audience == SHARED_AUDIENCE);
+        if is_shared && jwt.authorized_party.as_slice().is_empty() {
             hints.push("auth.jwt.audience admits the tokens of all clients of Keycloak: set auth.jwt.authorized_party");
         }
         hints

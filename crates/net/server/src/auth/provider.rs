@@ -154,9 +154,9 @@ impl Provider {
 fn rules(config: JwtConfig) -> jwt::Provider {
     jwt::Provider {
         issuer: config.issuer,
-        audience: config.audience,
+        audiences: config.audience.as_slice().to_vec(),
         client_id_as_audience: config.client_id_as_audience,
-        authorized_party: config.authorized_party,
+        authorized_parties: config.authorized_party.as_slice().to_vec(),
         name_claim: config.name_claim,
         groups_claim: config.groups_claim,
         tenants_claim: config.tenants_claim,

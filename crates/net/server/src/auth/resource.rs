@@ -20,6 +20,7 @@ pub(super) const ASSISTANTS: &str = "/mcp";
 #[derive(Clone)]
 pub(crate) struct Resource {
     issuer: String,
+    scopes: Vec<String>,
     /// `server.http_path_prefix`
     prefix: String,
     has_tls: bool,
@@ -30,6 +31,7 @@ impl Resource {
     pub(crate) fn of(config: &Config) -> Option<Self> {
         (!config.auth.jwt.issuer.is_empty()).then(|| Self {
             issuer: config.auth.jwt.issuer.clone(),
+            scopes: config.auth.jwt.scopes.clone(),
             prefix: config.server.http_path_prefix.clone(),
             has_tls: config.server.http_tls_config.has_cert(),
         })
@@ -51,8 +53,10 @@ impl Resource {
         let Some(url) = self.url(request).filter(|_| response.status() == StatusCode::UNAUTHORIZED) else { return };
         let error = if has_credentials { ", error=\"invalid_token\"" } else { "" };
         let metadata = format!("{url}/.well-known/oauth-protected-resource{ASSISTANTS}");
+        let scope =
+            if self.scopes.is_empty() { String::new() } else { format!(", scope=\"{}\"", self.scopes.join(" ")) };
         if let Ok(value) =
-            HeaderValue::try_from(format!("Bearer realm=\"Skald\"{error}, resource_metadata=\"{metadata}\""))
+            HeaderValue::try_from(format!("Bearer realm=\"Skald\"{error}, resource_metadata=\"{metadata}\"{scope}"))
         {
             response.headers_mut().insert(header::WWW_AUTHENTICATE, value);
         }
@@ -86,6 +90,7 @@ fn metadata(resource: Option<&Resource>, path: &str, request: &Parts) -> Respons
         "resource_name": "Skald",
         "authorization_servers": [resource.issuer],
         "bearer_methods_supported": ["header"],
+        "scopes_supported": resource.scopes,
     });
     // The document depends on headers, so a shared cache must not give it to other clients.
     ([(header::CACHE_CONTROL, "no-store")], Json(document)).into_response()

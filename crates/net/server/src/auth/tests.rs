@@ -248,7 +248,7 @@ async fn tokens_of_a_provider_follow_its_keys() {
 #[tokio::test]
 async fn keys_may_be_in_a_file() {
     let (file, (set, sign)) = (tempfile::NamedTempFile::new().unwrap(), key("1"));
-    let (issuer, audience, jwks_file) = ("i".to_owned(), "a".to_owned(), file.path().to_owned());
+    let (issuer, audience, jwks_file) = ("i".to_owned(), "a".into(), file.path().to_owned());
     let auth = skald_config::AuthConfig {
         jwt: skald_config::JwtConfig { issuer, audience, jwks_file, ..Default::default() },
         ..Default::default()
@@ -307,8 +307,9 @@ async fn assistants_learn_where_to_sign_in() {
     let (own, public) = (format!("http://{}{PREFIX}", fixture.server.http_addr()), format!("https://x:8443{PREFIX}"));
     let proxied =
         |path: &str| fixture.get(path).header("x-forwarded-host", "x:8443, y").header("x-forwarded-proto", "https");
-    let bearer =
-        |error: &str, url: &str| format!("Bearer realm=\"Skald\"{error}, resource_metadata=\"{url}{METADATA}/mcp\"");
+    let bearer = |error: &str, url: &str| {
+        format!("Bearer realm=\"Skald\"{error}, resource_metadata=\"{url}{METADATA}/mcp\", scope=\"openid\"")
+    };
     for (request, expect) in [
         (fixture.get("/mcp"), bearer("", &own)),
         (proxied("/mcp").bearer_auth(sign("t", -600)), bearer(", error=\"invalid_token\"", &public)),
@@ -323,6 +324,7 @@ async fn assistants_learn_where_to_sign_in() {
     {
         let document: Value = request.send().await.unwrap().json().await.unwrap();
         assert_eq!((&document["resource"], &document["authorization_servers"]), (&json!(resource), &json!(["i"])));
+        assert_eq!(document["scopes_supported"], json!(["openid"]));
     }
     assert!(send(fixture.get(METADATA).header("x-forwarded-host", "a\"b")).await.starts_with("400 "));
     let open = Fixture::start(|_| {}).await.unwrap();
