@@ -89,6 +89,8 @@ fn definition() -> clap::Command {
         .about("The commands of Loki's logcli, carried out by skaldctl.")
         .args_override_self(true)
         .args(PROFILE_FLAGS.map(|name| with_value(name).global(true)))
+        // There is no log whose level it could set.
+        .arg(with_value("log.level").global(true))
         .mut_arg("headers", |arg| arg.short('H'))
         // `logcli` waits for as long as the server does.
         .mut_arg("timeout", |arg| arg.default_value("1d"))

@@ -64,7 +64,8 @@ impl LokiLog {
         let fields = fields(line);
         let text = |name: &str| fields.get(name).map_or("", String::as_str);
         let kind = if text("msg") == "executing query" { text("type") } else { text("range_type") };
-        if !matches!(kind, "range" | "instant") {
+        // Requests such as `detected_labels` have a range too.
+        if !matches!(kind, "range" | "instant") || !text("api").is_empty() {
             return false;
         }
         if text("query").trim().is_empty() {
@@ -242,6 +243,7 @@ mod tests {
             r#"caller=roundtrip.go:1 msg="executing query" type=labels query="{a=\"b\"}""#,
             r#"component=frontend range_type=range query="{a=\"cut"#,
             "msg=other",
+            "component=frontend api=detected_labels range_type=range query=",
         ];
         let short =
             |query: &Query| (query.origin.clone(), query.range.end / SECOND, query.is_instant, query.step_ns / SECOND);

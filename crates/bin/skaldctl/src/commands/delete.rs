@@ -44,6 +44,9 @@ async fn create(session: &Session, args: &DeleteCreateArgs) -> anyhow::Result<()
     params.extend(args.max_interval.iter().filter(|text| !text.is_empty()).map(|text| ("max_interval", text.clone())));
     session.client.call(Method::POST, PATH, params).await?;
     session.notes.print(&format!("a delete request from {start} to {end} is created"));
+    if session.is_logcli {
+        writeln!(terminal::stdout(), "Delete request created successfully").map_err(mark_closed_output)?;
+    }
     Ok(())
 }
 
