@@ -37,9 +37,28 @@ async fn rollout_of_every_service() -> Result<()> {
         }
         load.snapshot().check_counts(&client).await?;
     }
+    another_store_keeps_new_processes_unready(&mut cluster).await?;
     let oracle = load.finish().await?;
     oracle.check_lines(&client).await?;
     oracle.check_counts(&client).await
+}
+
+/// A rollout then stops before it has replaced a good process.
+async fn another_store_keeps_new_processes_unready(cluster: &mut Cluster) -> Result<()> {
+    cluster.set("storage_config.object_prefix", "elsewhere/");
+    let http = cluster.http()?;
+    for service in [Service::IndexGateway, Service::Querier, Service::Compactor] {
+        let name = cluster.add(service)?;
+        let process = cluster.process(&name)?;
+        let explained = async {
+            while !process.log_end().contains("names another store") {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        };
+        tokio::time::timeout(TIMEOUT, explained).await.with_context(|| process.log_end())?;
+        ensure!(http.get(format!("{}/ready", process.http_url())).send().await?.status() == 503, "{name} is ready");
+    }
+    Ok(())
 }
 
 /// Scales down under load. The newest ingester is prepared, gets SIGTERM, flushes and leaves the ring, and its volume

@@ -32,6 +32,7 @@ mod schedulers;
 mod secrets;
 mod serve;
 mod shared;
+mod stateful_set;
 mod store_check;
 mod usage;
 

@@ -2,6 +2,7 @@
 
 use std::{
     any::Any,
+    pin::Pin,
     sync::{Arc, OnceLock},
 };
 
@@ -12,6 +13,8 @@ use skald_model::Timestamp;
 use skald_server::{Lifecycle, Metrics, Mount};
 
 use crate::{shared::Shared, store_check::Operations};
+
+type AsyncStep = Box<dyn FnOnce() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
 /// A process under construction: the shared resources, and the routes added by roles.
 pub struct Process {
@@ -28,6 +31,8 @@ pub struct Process {
     pub(crate) distributor: Option<Arc<dyn Any + Send + Sync>>,
     /// Steps that run once the routes are served.
     pub(crate) when_serving: Vec<Box<dyn FnOnce() + Send + Sync>>,
+    /// Steps that run at shutdown, while the ports are still open.
+    pub(crate) before_closing: Vec<AsyncStep>,
     /// The compactor's trusted time, for the distributor.
     pub(crate) trusted_time: Arc<OnceLock<Arc<dyn Fn() -> Option<Timestamp> + Send + Sync>>>,
     roles: Vec<Role>,
@@ -43,6 +48,7 @@ impl Process {
             metrics,
             distributor: None,
             when_serving: Vec::new(),
+            before_closing: Vec::new(),
             trusted_time: Arc::default(),
             roles,
         }

@@ -55,7 +55,7 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
     pages::add(&mut process);
     notices::add(&mut process, &loaded).await;
     api::add(&mut process);
-    let Process { shared, mount, when_serving, .. } = process;
+    let Process { shared, mount, when_serving, before_closing, .. } = process;
     let has_page = mount.home.is_some();
     server.mount(mount).await;
     when_serving.into_iter().for_each(|step| step());
@@ -66,6 +66,9 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
 
     lifecycle.stop_requested().await;
     server.set_not_serving().await;
+    for step in before_closing {
+        step().await;
+    }
     // Processes that accept external requests close their ports first. An ingester in a process without such a role
     // keeps serving queries while it flushes.
     let is_entry_point = parts.iter().any(|p| matches!(p.role, Role::Distributor | Role::QueryFrontend));

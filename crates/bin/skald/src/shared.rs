@@ -180,6 +180,7 @@ impl Shared {
                     .await
                     .context("storage_config")?;
             self.start_roster(store.clone(), lifecycle).await;
+            self.await_own_bucket(lifecycle).await?;
             Ok::<Arc<dyn BlobStore>, anyhow::Error>(store)
         };
         self.store.get_or_try_init(open).await.cloned()

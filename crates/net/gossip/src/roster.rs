@@ -58,6 +58,18 @@ impl Roster {
         self.gossip.cluster().filter(|_| shares_bucket)
     }
 
+    /// Returns whether the running members have an id, and this bucket has neither one nor any of their records.
+    ///
+    /// # Errors
+    /// If the bucket fails.
+    pub async fn lacks_running_cluster(&self) -> Result<bool, CatalogError> {
+        if self.gossip.cluster().is_none() || self.catalog.cluster_id().await?.is_some() {
+            return Ok(false);
+        }
+        self.restore().await?;
+        Ok(self.running_cluster().is_none())
+    }
+
     fn is_news(&self, entry: &Entry) -> bool {
         let rings = self.gossip.snapshot();
         match rings.get(INGESTER_RING, &entry.record.id).map(|known| &known.instance) {

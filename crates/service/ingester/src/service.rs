@@ -12,9 +12,12 @@ mod maintenance;
 mod shutdown;
 mod start;
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering::Relaxed},
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
 };
 
 use parking_lot::Mutex;
@@ -81,6 +84,17 @@ impl Ingester {
         let leaves = self.shared.settings.unregister_on_shutdown || self.is_prepared();
         let flush = if leaves { FinalFlush::All } else { FinalFlush::Own };
         self.stop(StopOptions { flush, delete_token: false }).await;
+    }
+
+    /// Flushes all rows and leaves the ring, whatever is configured. The volume gets no mark of that. Distributors have the
+    /// time of `notice` to send their lines elsewhere, so that any number of ingesters may leave at once.
+    pub async fn leave(&self, notice: Duration) {
+        if !self.is_stopping() {
+            self.set_read_only(true);
+            tokio::time::sleep(notice).await;
+            self.prepared.store(true, Relaxed);
+        }
+        self.shutdown().await;
     }
 
     /// Freezes the active memtable, and asks the owners of standby frames to do the same.

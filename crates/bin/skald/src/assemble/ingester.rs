@@ -28,7 +28,7 @@ use skald_wire::{
 use tokio_util::sync::CancellationToken;
 
 use super::instance_name;
-use crate::{process::Process, shared::Shared};
+use crate::{process::Process, shared::Shared, stateful_set};
 
 /// Heartbeats after which an ingester reports ready (15 s).
 const SETTLED_HEARTBEATS: u32 = 3;
@@ -97,8 +97,22 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         true => ingester.activate(),
         false => join_when_serving(process, Arc::clone(&ingester)),
     }
+    leave_if_surplus(process, Arc::clone(&ingester));
     process.lifecycle.add_drain_step("ingester", move || async move { ingester.shutdown().await });
     Ok(())
+}
+
+/// All surplus pods stop at once, which is more than a quorum can miss. So each serves until its rows are in the bucket.
+fn leave_if_surplus(process: &mut Process, ingester: Arc<Ingester>) {
+    let notice = process.shared.heartbeat_period();
+    process.before_closing.push(Box::new(move || {
+        Box::pin(async move {
+            if stateful_set::is_surplus().await {
+                tracing::info!("this pod is scaled down, so it flushes every copy and leaves the ring");
+                ingester.leave(notice).await;
+            }
+        })
+    }));
 }
 
 fn bucket_kind(storage: &StorageConfig) -> BucketKind {

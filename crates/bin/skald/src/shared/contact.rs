@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use skald_blob::BlobStore;
+use skald_config::Role;
 use skald_gossip::Roster;
 use skald_runtime::restarting;
 use skald_server::Lifecycle;
@@ -35,6 +36,30 @@ impl Shared {
         });
         let mut rings = self.gossip.subscribe();
         let _ = timeout(ROSTER_WAIT, rings.wait_for(|rings| !rings.awaits_restore())).await;
+    }
+
+    /// Waits while the bucket is not that of the running members. A process that went on would become ready, so a rollout
+    /// would replace the good ones. An ingester judges by its volume instead.
+    pub(super) async fn await_own_bucket(&self, lifecycle: &Lifecycle) -> anyhow::Result<()> {
+        const REASON: &str = "storage_config names another store than the running members use: it lacks their cluster's id. \
+                              Set it back. To move a cluster, stop it and copy its bucket";
+        let Some(roster) = self.roster.get().filter(|_| !self.config.roles().contains(&Role::Ingester)) else {
+            return Ok(());
+        };
+        self.gossip.joined(self.join_wait()).await;
+        let mut is_another = false;
+        loop {
+            // An outage of the bucket changes no verdict, and delays no start.
+            if let Ok(Ok(verdict)) = timeout(ROSTER_WAIT, roster.lacks_running_cluster()).await {
+                is_another = verdict;
+            }
+            if !is_another {
+                return Ok(());
+            }
+            tracing::error!("{REASON}");
+            let is_stopped = timeout(self.heartbeat_period(), lifecycle.stop_requested()).await.is_ok();
+            anyhow::ensure!(!is_stopped, REASON);
+        }
     }
 
     /// True if news of the ring may not be arriving.
