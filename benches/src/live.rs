@@ -32,7 +32,7 @@ const BYTES_PER_POD: u64 = 5_000_000;
 #[derive(Args)]
 pub(crate) struct Options {
     /// A cluster to start: `NAME=PROGRAM`. With `,kill` after it, an ingester is killed and restarted midway. With
-    /// `,single`, one process runs all roles. The first is the baseline.
+    /// `,single`, one process runs all roles, and with `,replicated` three do. The first is the baseline.
     #[arg(value_name = "CLUSTER", required = true)]
     builds: Vec<Build>,
     /// Duration of the load.

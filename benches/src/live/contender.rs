@@ -49,16 +49,20 @@ pub(super) enum Layout {
     /// A cluster in which an ingester is killed and restarted.
     ClusterWithKill,
     SingleProcess,
+    /// Three processes with all roles.
+    Replicated,
 }
 
 impl FromStr for Build {
     type Err = anyhow::Error;
 
     fn from_str(text: &str) -> Result<Self> {
-        let (name, rest) = text.split_once('=').context("expected NAME=PROGRAM, and maybe ,kill or ,single")?;
+        let (name, rest) =
+            text.split_once('=').context("expected NAME=PROGRAM, and maybe ,kill ,single or ,replicated")?;
         let (path, layout) = match rest.rsplit_once(',') {
             Some((path, "kill")) => (path, Layout::ClusterWithKill),
             Some((path, "single")) => (path, Layout::SingleProcess),
+            Some((path, "replicated")) => (path, Layout::Replicated),
             _ => (rest, Layout::Cluster),
         };
         let program = std::fs::canonicalize(path).with_context(|| format!("there is no program {path}"))?;
@@ -88,7 +92,12 @@ impl Contender {
     pub(super) async fn start(build: &Build, settings: &[(String, String)]) -> Result<Self> {
         let topology = match build.layout {
             Layout::SingleProcess => Topology::single_process(),
-            _ => Topology { redis: false, settings: Vec::new(), ..Topology::laptop() },
+            layout => Topology {
+                all_in_one: layout == Layout::Replicated,
+                redis: false,
+                settings: Vec::new(),
+                ..Topology::laptop()
+            },
         };
         let mut topology = SETTINGS.iter().fold(topology, |topology, (path, value)| topology.with(path, value));
         // Repeating the flag of a list would append to it.
@@ -178,7 +187,7 @@ impl Contender {
 
     /// Keeps one ingester slow. If the build says so, another is dead for a tenth of the time, from the middle on.
     async fn disturb(&mut self, seconds: Range<i64>) -> Result<()> {
-        if self.build.layout == Layout::SingleProcess {
+        if matches!(self.build.layout, Layout::SingleProcess | Layout::Replicated) {
             return Ok(());
         }
         if self.build.layout == Layout::ClusterWithKill {

@@ -7,7 +7,7 @@ use super::{Cluster, Ports, Secrets, Service, workspace_root};
 /// The shape of a cluster.
 #[derive(Clone, Debug)]
 pub struct Topology {
-    /// If true, one process runs all roles, and the numbers of processes below do not apply.
+    /// If true, one process for each replica runs all roles, and the numbers of processes below do not apply.
     pub all_in_one: bool,
     /// Distributors.
     pub distributors: usize,
@@ -95,7 +95,7 @@ impl Topology {
 
     pub(super) fn count(&self, service: Service) -> usize {
         match service {
-            Service::AllInOne => usize::from(self.all_in_one),
+            Service::AllInOne => usize::from(self.all_in_one) * self.replication_factor,
             _ if self.all_in_one => 0,
             Service::Distributor => self.distributors,
             Service::Ingester => self.ingesters,
