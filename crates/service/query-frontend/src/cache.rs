@@ -11,6 +11,7 @@ mod lookup;
 mod steps;
 
 pub use extents::RESULT_REWRITE_AGE_MAX;
+pub(crate) use extents::append;
 pub(crate) use lookup::CachedQuery;
 
 use skald_cache::cache_key;

@@ -14,7 +14,7 @@ use skald_memory::Part;
 use skald_wire::{pb, task::MetricTask};
 
 use crate::{
-    cache::{CachedQuery, QueryHash, detail_key},
+    cache::{CachedQuery, QueryHash, append, detail_key},
     context::RequestContext,
     engine::Engine,
     error::{QueryError, unexpected_outcome},
@@ -31,12 +31,39 @@ use plan::{Plan, Run};
 /// The parts of one query take at most one in this many bytes of the process's memory.
 const MEMORY_DIVISOR: u64 = 16;
 
+/// A refresh lacks no more steps than this. More are cheaper to compute together than one by one from parts.
+const REFRESHED_STEPS_MAX: i64 = 3;
+
 /// Returns whether `expr` has a range that is worth dividing.
 pub(crate) fn may_have_parts(expr: &MetricExpr) -> bool {
     tree::longest_range(expr) >= plan::RANGE_NS_MIN
 }
 
 impl Engine {
+    /// Computes the new `steps` of a graph. Returns `None` if they must run whole.
+    pub(crate) async fn steps_from_parts(
+        &self,
+        request: &RequestContext,
+        task: &MetricTask,
+        steps: StepSplit,
+        stats: &mut Stats,
+    ) -> Result<Option<pb::MetricOutcome>, QueryError> {
+        let count = (steps.end_ns - steps.start_ns) / task.step_ns + 1;
+        if count > REFRESHED_STEPS_MAX {
+            return Ok(None);
+        }
+        let mut result = pb::MetricOutcome::default();
+        // One after the other, so that each finds the parts of the previous one.
+        for time_ns in (0..count).map(|step| steps.start_ns + step * task.step_ns) {
+            let step = MetricTask::new(task.query.clone(), time_ns, time_ns, task.step_ns);
+            let Some(later) = self.step_from_parts(request, &step, Detail::Minutes, stats).await? else {
+                return Ok(None);
+            };
+            append(&mut result, later);
+        }
+        Ok(Some(result))
+    }
+
     /// Computes the only step of `task` with at most the `finest` detail. Returns `None` if it must run whole.
     pub(crate) fn step_from_parts<'a>(
         &'a self,

@@ -13,11 +13,8 @@ use rand::seq::SliceRandom;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use tokio::time::Instant;
 
-use crate::transport::CONNECT_TIMEOUT;
-
-/// Time from the start of a lookup for which it is shared. S3's addresses are valid for five seconds. A connection that has
-/// timed out on a lost lookup must not meet it again.
-const SHARED_FOR: Duration = CONNECT_TIMEOUT;
+/// Time from the start of a lookup for which it is shared. S3's addresses are valid for five seconds.
+pub(crate) const SHARED_FOR: Duration = Duration::from_secs(3);
 
 type Lookup = BoxFuture<'static, Result<Vec<SocketAddr>, Arc<io::Error>>>;
 

@@ -9,10 +9,11 @@ use reqwest::{Client, ClientBuilder, StatusCode, redirect};
 use rustls::ClientConfig;
 
 use crate::BlobError;
-use crate::resolver::Resolver;
+use crate::resolver::{self, Resolver};
 
-/// Buckets are nearby, so a connection that takes longer will not open.
-pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Buckets are nearby, so a connection that takes longer will not open. One that has timed out on a lost lookup must not
+/// meet that lookup again.
+pub(crate) const CONNECT_TIMEOUT: Duration = resolver::SHARED_FOR;
 
 /// Idle timeout of pooled connections. It closes them before servers or middleboxes silently drop them, which would
 /// make a request hang.

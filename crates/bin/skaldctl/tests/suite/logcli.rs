@@ -80,10 +80,10 @@ async fn results_look_as_in_logcli() {
             "Request ID: 7\nQuery: {a=\"b\"}\nStart Time: 1970-01-01T00:00:00Z\nEnd Time: 1970-01-01T00:01:00Z\nStatus: received\n---\n",
         ),
         (
-            &format!("delete create q {RANGE}"),
+            &format!("delete create q --log.level=error {RANGE}"),
             "delete?query=q&start=2023-11-14T21%3A00%3A00Z&end=2023-11-14T23%3A00%3A00Z",
             "",
-            "",
+            "Delete request created successfully\n",
         ),
         ("delete cancel --request-id=7 --force", "delete?request_id=7&force=true", "", ""),
     ] {

@@ -185,7 +185,7 @@ pub(crate) fn cut(result: &pb::MetricOutcome, steps: StepSplit) -> pb::MetricOut
 }
 
 /// Appends later samples.
-pub(super) fn append(result: &mut pb::MetricOutcome, later: pb::MetricOutcome) {
+pub(crate) fn append(result: &mut pb::MetricOutcome, later: pb::MetricOutcome) {
     result.scalar |= later.scalar;
     let mut positions: HashMap<Bytes, usize> =
         result.series.iter().enumerate().map(|(position, series)| (series.labels.clone(), position)).collect();

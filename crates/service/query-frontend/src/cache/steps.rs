@@ -6,12 +6,9 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
-use skald_wire::{pb, task::MetricTask};
+use skald_wire::task::MetricTask;
 
-use super::{
-    CachedQuery,
-    extents::{Extent, append},
-};
+use super::{CachedQuery, extents::Extent};
 use crate::{
     basis::Bases,
     context::RequestContext,
@@ -19,14 +16,10 @@ use crate::{
     error::QueryError,
     merge::MetricMerge,
     output::TaskOutput,
-    parts::Detail,
     split::{self, StepSplit},
     stats::Stats,
     steps::StepResults,
 };
-
-/// A refresh lacks no more steps than this. More are cheaper to compute together than one by one from parts.
-const REFRESHED_STEPS_MAX: i64 = 3;
 
 impl Engine {
     /// Returns the results of `task` for the steps of `splits`. It computes and stores those that the cache lacks.
@@ -97,28 +90,5 @@ impl Engine {
             }
         }
         self.compute(request, task.clone(), gaps).await
-    }
-
-    async fn steps_from_parts(
-        &self,
-        request: &RequestContext,
-        task: &MetricTask,
-        steps: StepSplit,
-        stats: &mut Stats,
-    ) -> Result<Option<pb::MetricOutcome>, QueryError> {
-        let count = (steps.end_ns - steps.start_ns) / task.step_ns + 1;
-        if count > REFRESHED_STEPS_MAX {
-            return Ok(None);
-        }
-        let mut result = pb::MetricOutcome::default();
-        // One after the other, so that each finds the parts of the previous one.
-        for time_ns in (0..count).map(|step| steps.start_ns + step * task.step_ns) {
-            let step = MetricTask::new(task.query.clone(), time_ns, time_ns, task.step_ns);
-            let Some(later) = self.step_from_parts(request, &step, Detail::Minutes, stats).await? else {
-                return Ok(None);
-            };
-            append(&mut result, later);
-        }
-        Ok(Some(result))
     }
 }
