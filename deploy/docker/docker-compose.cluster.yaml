@@ -90,7 +90,7 @@ services:
 
   # The gateway: the one address for agents, Grafana and the host.
   skald:
-    image: docker.io/nginxinc/nginx-unprivileged:1.28-alpine
+    image: docker.io/nginxinc/nginx-unprivileged:1.30-alpine
     entrypoint: [nginx, -c, /etc/skald-gateway/nginx.conf, -e, stderr, -g, "daemon off;"]
     ports: ["127.0.0.1:3100:3100"]
     volumes:

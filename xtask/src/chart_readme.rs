@@ -16,7 +16,7 @@ const HEAD: &str = "\
 
 # Helm chart of Skald
 
-Installs Skald on Kubernetes: as microservices, or with `mode=single` as one process with one volume.
+Installs Skald on Kubernetes: as microservices, as [three equal pods](../../../docs/kubernetes.md), or as one process with one volume.
 
 ```sh
 helm install skald deploy/helm/skald -f deploy/helm/skald/values-trial.yaml --wait

@@ -19,3 +19,4 @@ components:
   indexGateway: {resources: {requests: {cpu: 20m, memory: 64Mi}, limits: {memory: 512Mi}}}
   compactor: {resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 512Mi}}}
   ruler: {volume: {size: 1Gi}}
+replicated: {volume: {size: 2Gi}, resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {memory: 1Gi}}}

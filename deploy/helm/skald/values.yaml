@@ -1,4 +1,5 @@
-# -- `microservices`: one workload per role. `single`: one process with one volume.
+# -- `microservices`: one workload per role. `replicated`: three or more equal pods with all roles. `single`: one process with
+# one volume. `growing`: the step from `replicated` to `microservices`, in which both run.
 mode: microservices
 # -- Replaces the chart's name in object names.
 nameOverride: ""
@@ -25,7 +26,8 @@ config: {}
 overrides: {}
 # -- Replicas of each line: 1, 3 or 5. Always 1 in mode `single`.
 replicationFactor: 3
-# -- Of all Services, from Kubernetes 1.31 on. `PreferClose` keeps connections in their zone. Empty spreads them evenly.
+# -- Of all Services, from Kubernetes 1.31 on. `PreferClose` keeps connections in their zone, and is written as
+# `PreferSameZone` from 1.34 on. Empty spreads them evenly.
 trafficDistribution: PreferClose
 # -- Requests name their tenant in `X-Scope-OrgID`. If false, all requests belong to the tenant `fake`.
 authEnabled: true
@@ -87,6 +89,10 @@ serviceAccount:
   # -- Empty: the full name.
   name: ""
   annotations: {}
+
+rbac:
+  # -- Lets ingesters read their own StatefulSets, so that they flush and leave the ring by themselves at a scale-down.
+  create: true
 
 # -- Security context of every pod, including nginx, MinIO, Redis and `helm test`. `null` omits a key.
 # The default satisfies the `restricted` policy.
@@ -202,11 +208,41 @@ single:
   pages: [/, /status, /ring]
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
 
+# -- The only component of mode `replicated`, with the keys of `defaults`. It has the paths and pages of `single`.
+replicated:
+  replicas: 3
+  volume: {size: 20Gi}
+  terminationGracePeriodSeconds: 300
+  resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 2Gi}}
+
+collector:
+  # -- Runs the OpenTelemetry Collector on every node, to send the logs of all pods. It reads the node's files as root, which the
+  # policies `restricted` and `baseline` forbid.
+  enabled: false
+  image: docker.io/otel/opentelemetry-collector-k8s:0.165.0
+  # -- The tenant of these logs, if `authEnabled` is true.
+  tenant: kubernetes
+  # -- Secret whose key `token` is the token of a user with the right `push`. A closed cluster needs it.
+  tokenSecret: ""
+  # -- Merged over `files/collector.yaml`.
+  config: {}
+  nodeSelector: {kubernetes.io/os: linux}
+  tolerations: [{operator: Exists}]
+  priorityClassName: ""
+  resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {memory: 512Mi}}
+
+dataSource:
+  # -- Adds a ConfigMap from which Grafana's sidecar makes a data source of type Loki, for `collector.tenant`.
+  enabled: false
+  labels: {grafana_datasource: "1"}
+  # -- Merged over the data source, for example to add a login.
+  config: {}
+
 gateway:
   # -- Runs nginx as the single address for agents and Grafana. It routes each path to its component.
   enabled: true
   replicas: 2
-  image: docker.io/nginxinc/nginx-unprivileged:1.28-alpine
+  image: docker.io/nginxinc/nginx-unprivileged:1.30-alpine
   # -- HTTP port. With `closed.enabled`, the gateway uses HTTPS on 443, and this port only during `closed.transition`.
   port: 80
   # -- Port for OTLP over gRPC, or `0` for none. With `closed.enabled`, the gateway uses TLS on 4443, and this port only

@@ -28,8 +28,8 @@ pub type Case = (&'static str, &'static [&'static str]);
 /// A case's name, and the objects that it renders to.
 pub type Rendered = (&'static str, Vec<Object>);
 
-/// The test cases: every values file, both modes, and every switch on and off.
-pub const CASES: [Case; 20] = [
+/// The test cases: every values file, every mode, and every switch on and off.
+pub const CASES: [Case; 22] = [
     ("defaults", &[]),
     ("trial", &["-f", TRIAL]),
     ("trial, on SeaweedFS", &["-f", TRIAL, "-f", "deploy/helm/skald/values-seaweedfs.yaml"]),
@@ -95,6 +95,11 @@ pub const CASES: [Case; 20] = [
     ),
     ("closing", &["--set", "closed.enabled=true,closed.secret=users,closed.tlsSecret=mine,closed.transition=accept"]),
     ("single, closed", &["--set", "mode=single,closed.enabled=true,closed.secret=users,closed.tlsSecret=mine"]),
+    (
+        "replicated",
+        &["-f", SOURCES, "--set", "mode=replicated,dataSource.enabled=true,monitoring.serviceMonitor.enabled=true"],
+    ),
+    ("growing", &["-f", SOURCES, "--set", "mode=growing"]),
     ("every source", &["-f", SOURCES]),
     (
         "single, every source",

@@ -193,7 +193,8 @@ fn volumes_configs_and_secrets_exist() -> Result<()> {
             for volume in entries(pod, "/volumes") {
                 let mut maps = vec![text(volume, "/configMap/name")];
                 maps.extend(entries(volume, "/projected/sources").iter().map(|source| text(source, "/configMap/name")));
-                for map in maps.into_iter().filter(|name| !name.is_empty()) {
+                // Kubernetes puts its CA into every namespace.
+                for map in maps.into_iter().filter(|name| !matches!(*name, "" | "kube-root-ca.crt")) {
                     ensure!(exists("ConfigMap", map), "{}: no ConfigMap {map}", workload.name());
                 }
                 let secret = text(volume, "/secret/secretName");
@@ -220,7 +221,8 @@ fn budgets_and_autoscalers_fit() -> Result<()> {
     every_case(|all| {
         for budget in of_kind(all, "PodDisruptionBudget") {
             let spares_unready = budget.text("/spec/unhealthyPodEvictionPolicy") == "IfHealthyBudget";
-            ensure!(spares_unready == budget.name().ends_with("-ingester"), "the policy of {}", budget.name());
+            let holds_copies = ["-ingester", "-all"].iter().any(|role| budget.name().ends_with(role));
+            ensure!(spares_unready == holds_copies, "the policy of {}", budget.name());
             let selector: Labels = budget.labels("/spec/selector/matchLabels");
             let chosen: Vec<_> = workloads(all).filter(|w| selects(&selector, &w.pod_labels())).collect();
             let pods = |w: &&Object| w.0.pointer("/spec/replicas").and_then(Value::as_u64).unwrap_or(2);

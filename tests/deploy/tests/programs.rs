@@ -62,11 +62,12 @@ fn rendered_arguments_and_files_are_accepted() -> Result<()> {
             arguments.push(format!("-runtime_config.file={}", path("overrides.yaml")));
             verify(&arguments).context(*case)?;
         }
-        let every: BTreeSet<_> = match case.starts_with("single") {
+        let every: BTreeSet<_> = match case.starts_with("single") || *case == "replicated" {
             true => BTreeSet::from(["all".to_owned()]),
             false => {
-                let kafka = (*case == "every source").then_some(Role::Kafka);
-                Role::ALL.into_iter().chain(kafka).map(|role| role.name().to_owned()).collect()
+                let kafka = matches!(*case, "every source" | "growing").then_some(Role::Kafka);
+                let equal_pods = (*case == "growing").then(|| "all".to_owned());
+                Role::ALL.into_iter().chain(kafka).map(|role| role.name().to_owned()).chain(equal_pods).collect()
             }
         };
         ensure!(roles == every, "{case} starts {roles:?}");

@@ -63,6 +63,9 @@ fn wrong_values_are_refused_with_a_reason() -> Result<()> {
             "zones need an object store",
         ),
         ("size=huge", "size huge is not among sizes"),
+        ("mode=replicated,replicated.replicas=2", "replicated: 2 replicas are too few"),
+        ("mode=growing,replicationFactor=1,components.ingester.zones[0].name=a", "both must have zones"),
+        ("collector.enabled=true,closed.enabled=true,closed.secret=s,closed.tlsSecret=t", "collector.tokenSecret"),
         ("single.replicas=2", "replicas"),
         ("components.ingester.autoscaling.enabled=true", "scaled by hand"),
         ("image.digest=latest", "digest"),
@@ -118,9 +121,9 @@ fn secrets_are_in_secrets() -> Result<()> {
 #[test]
 fn traffic_can_stay_in_its_zone() -> Result<()> {
     let zones = "size=medium,components.querier.zones[0].name=a,components.querier.zones[1].name=b";
-    for (version, prefers_zone) in [("1.30.0", false), ("1.31.0", true)] {
+    for (version, expected) in [("1.30.0", None), ("1.31.0", Some("PreferClose")), ("1.34.0", Some("PreferSameZone"))] {
         let text = render_text(&["-f", PRODUCTION, "--set", zones, "--kube-version", version])?;
-        ensure!(text.contains("trafficDistribution: PreferClose") == prefers_zone, "{version}");
+        ensure!(text.lines().find_map(|line| line.strip_prefix("  trafficDistribution: ")) == expected, "{version}");
         for part in ["-querier-b\n", "-querier-b}", "-ingester.availability-zone=b", "{name: ZONE, value: \"b\"}"] {
             ensure!(text.contains(part), "{part}");
         }
@@ -143,4 +146,25 @@ fn disk_caches_are_requested_and_fit_a_small_node() -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// It is no case of the others, because it breaks the policy `restricted`.
+#[test]
+fn grafana_reads_the_tenant_that_the_collector_writes() -> Result<()> {
+    let on = "mode=replicated,collector.enabled=true,dataSource.enabled=true,collector.tenant=shop";
+    let closed = "closed.enabled=true,closed.secret=users,closed.tlsSecret=mine,collector.tokenSecret=agent";
+    let all = objects(&render_text(&["--set", on, "--set", closed])?)?;
+    let file = |name, pointer| anyhow::Ok(yaml_serde::from_str::<Value>(find(&all, "ConfigMap", name)?.text(pointer))?);
+    let exporter = &file("skald-collector", "/data/collector.yaml")?["exporters"]["otlp_http"];
+    ensure!(exporter["endpoint"] == "https://skald-all.logs.svc:3100/otlp", "{exporter}");
+    ensure!(
+        exporter["headers"]["X-Scope-OrgID"] == "shop" && exporter["headers"]["Authorization"].is_string(),
+        "{exporter}"
+    );
+    let source = &file("skald-data-source", "/data/skald.yaml")?["datasources"][0];
+    ensure!(
+        source["url"] == "https://skald-gateway.logs.svc" && source["secureJsonData"]["httpHeaderValue1"] == "shop",
+        "{source}"
+    );
+    validate(&[("collector", all)], None)
 }

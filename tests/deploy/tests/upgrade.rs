@@ -75,6 +75,7 @@ async fn unsafe_upgrades_are_rejected() -> Result<()> {
         ("replicationFactor=1,components.ingester.zones[0].name=a", leave),
         ("fullnameOverride=another", leave),
         ("mode=single", leave),
+        ("mode=replicated", leave),
         ("components.ingester.volume.size=10240Mi", ""),
         ("components.ingester.volume.size=20Gi", volumes),
         ("components.ingester.volume.storageClass=fast", volumes),
@@ -86,6 +87,25 @@ async fn unsafe_upgrades_are_rejected() -> Result<()> {
         let output_text =
             skald_runtime::blocking(arguments).await?.map_or_else(|error| error.to_string(), |_| String::new());
         ensure!(output_text.contains(reason) && output_text.is_empty() == reason.is_empty(), "{values}: {output_text}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn equal_pods_are_removed_only_once_both_shapes_are_ready() -> Result<()> {
+    for (equal_pods, ingesters, is_accepted) in [(3, 0, false), (2, 3, false), (3, 3, true)] {
+        let sets = [("all", equal_pods), ("ingester", ingesters)].map(|(role, ready)| {
+            let mut set = set(&format!("skald-{role}"), "skald", role, 3);
+            set["status"] = json!({"readyReplicas": ready});
+            set
+        });
+        let server = api(sets.into()).await?;
+        let upgraded =
+            skald_runtime::blocking(move || render_text(&["--dry-run=server", "--kube-apiserver", &server])).await?;
+        match upgraded {
+            Ok(_) => ensure!(is_accepted, "{equal_pods} and {ingesters} ready pods are enough"),
+            Err(error) => ensure!(!is_accepted && error.to_string().contains("skald-all has 3 ingesters"), "{error}"),
+        }
     }
     Ok(())
 }

@@ -50,7 +50,7 @@ start_control_plane() {
   serve kube-apiserver --etcd-servers http://127.0.0.1:2379 --advertise-address "$NODE_ADDRESS" --cert-dir "$NODE" \
     --service-cluster-ip-range "$SERVICES" --token-auth-file "$NODE/tokens" --kubelet-preferred-address-types InternalIP \
     --service-account-key-file "$NODE/key" --service-account-signing-key-file "$NODE/key" \
-    --service-account-issuer https://skald.invalid
+    --service-account-issuer https://skald.invalid --authorization-mode RBAC
   within 300 kubectl get --raw /readyz
   serve kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0 \
     --service-account-private-key-file "$NODE/key" --root-ca-file "$NODE/apiserver.crt" \

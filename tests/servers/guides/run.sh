@@ -23,8 +23,10 @@ here=$(dirname "$0")
 . "$here/compose.sh"
 # shellcheck source=tests/servers/guides/chart.sh
 . "$here/chart.sh"
+# shellcheck source=tests/servers/guides/gitops.sh
+. "$here/gitops.sh"
 
-ALL=(image compose compose-s3 compose-single compose-closed chart chart-s3)
+ALL=(image compose compose-s3 compose-single compose-closed chart chart-s3 chart-gitops)
 
 prepare() {
   [ $# -ge 3 ] || fail "usage: run.sh TOOLS PROGRAMS PREVIOUS [SCENARIO...]"

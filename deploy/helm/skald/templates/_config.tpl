@@ -32,8 +32,13 @@ common:
   instance_addr: ${POD_IP}
   replication_factor: {{ if .single }}1{{ else }}{{ $values.replicationFactor }}{{ end }}
 {{- if not .single }}
+{{- $ofIngesters := not (empty (dig "ingester" "zones" list $values.components)) }}
+{{- $ofEqualPods := not (empty ($values.replicated | default dict).zones) }}
+{{- if and (eq $values.mode "growing") (ne $ofIngesters $ofEqualPods) }}
+{{- fail "mode growing: replicated and components.ingester share one ring, so both must have zones, or neither" }}
+{{- end }}
   ring:
-    zone_awareness_enabled: {{ gt (len (dig "ingester" "zones" list $values.components)) 0 }}
+    zone_awareness_enabled: {{ ternary $ofEqualPods $ofIngesters (eq $values.mode "replicated") }}
 memberlist:
   bind_port: 7946
   cluster_label: {{ .root.Release.Namespace }}.{{ include "skald.fullname" .root }}
@@ -62,7 +67,7 @@ ingester:
   lifecycler:
     # A stopped pod keeps its ring entry and its write-ahead log, so that a restart moves no streams.
     unregister_on_shutdown: false
-{{- if not .single }}
+{{- if has $values.mode (list "microservices" "growing") }}
 frontend:
   # Frontends proxy live tails to the queriers, which serve them.
   tail_proxy_url: {{ (include "skald.closed" .root | fromYaml).scheme }}://{{ include "skald.fullname" .root }}-querier.{{ .root.Release.Namespace }}.svc:3100

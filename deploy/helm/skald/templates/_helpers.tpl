@@ -128,6 +128,11 @@ order, and has `role`, the value of -target. The other templates iterate over th
 {{- $chosen := omit .Values.components "kafka" -}}
 {{- if (.Values.config.kafka | default dict).topics }}{{ $_ := set $chosen "kafka" (.Values.components.kafka | default dict) }}{{ end -}}
 {{- if eq .Values.mode "single" }}{{ $chosen = dict "single" .Values.single }}{{ end -}}
+{{- if eq .Values.mode "replicated" }}{{ $chosen = dict }}{{ end -}}
+{{- if has .Values.mode (list "replicated" "growing") -}}
+{{- $own := required "mode replicated needs its values: upgrade without --reuse-values" .Values.replicated -}}
+{{- $_ := set $chosen "replicated" (merge (deepCopy $own) (pick .Values.single "paths" "pages")) -}}
+{{- end -}}
 {{- $size := dict -}}
 {{- with .Values.size -}}
 {{- if not (hasKey $root.Values.sizes .) }}{{ fail (printf "size %s is not among sizes" .) }}{{ end -}}
@@ -136,26 +141,32 @@ order, and has `role`, the value of -target. The other templates iterate over th
 {{- range $key, $own := $chosen }}
 {{- $sized := index $size $key | default dict }}
 {{- $component := mergeOverwrite (deepCopy $root.Values.defaults) (deepCopy (default dict $own)) (deepCopy $sized) }}
-{{- $_ := set $component "role" (ternary "all" (kebabcase $key) (eq $key "single")) }}
-{{- $_ := set $component "name" (ternary (include "skald.fullname" $root) (printf "%s-%s" (include "skald.fullname" $root) (kebabcase $key)) (eq $key "single")) }}
+{{- $_ := set $component "role" (ternary "all" (kebabcase $key) (has $key (list "single" "replicated"))) }}
+{{- $_ := set $component "holdsCopies" (has $key (list "ingester" "replicated")) }}
+{{- $path := ternary $key (printf "components.%s" $key) (eq $component.role "all") }}
+{{- if and (eq $root.Values.mode "growing") (ne $key "replicated") }}
+{{- /* Requests go to the equal pods until these are removed. */}}
+{{- $_ := set (set $component "paths" list) "pages" list }}
+{{- end }}
+{{- $_ := set $component "name" (ternary (include "skald.fullname" $root) (printf "%s-%s" (include "skald.fullname" $root) $component.role) (eq $key "single")) }}
 {{- $_ := set $component "stateful" (ne (toString $component.volume.size) "") }}
 {{- $_ := set $component "sharedClaim" (include "skald.sharedClaim" $root) }}
 {{- if and $component.zones $component.sharedClaim }}
-{{- fail (printf "components.%s: zones need an object store, because a shared volume keeps all pods on one node" $key) }}
+{{- fail (printf "%s: zones need an object store, because a shared volume keeps all pods on one node" $path) }}
 {{- end }}
 {{- if and $component.autoscaling.enabled $component.stateful }}
-{{- fail (printf "components.%s: a component with a volume is scaled by hand, see docs/upgrade-and-scale-down.md" $key) }}
+{{- fail (printf "%s: a component with a volume is scaled by hand, see docs/upgrade-and-scale-down.md" $path) }}
 {{- end }}
-{{- if eq $component.role "ingester" }}
+{{- if $component.holdsCopies }}
 {{- $copies := int $root.Values.replicationFactor }}
 {{- if lt (int $component.replicas) $copies }}
-{{- fail (printf "components.ingester: %v replicas are too few for replicationFactor %d" $component.replicas $copies) }}
+{{- fail (printf "%s: %v replicas are too few for replicationFactor %d" $path $component.replicas $copies) }}
 {{- end }}
 {{- if and $component.zones (lt (len $component.zones) $copies) }}
-{{- fail (printf "components.ingester: fewer zones than replicationFactor %d, and each copy goes to another one" $copies) }}
+{{- fail (printf "%s: fewer zones than replicationFactor %d, and each copy goes to another one" $path $copies) }}
 {{- end }}
 {{- if gt (int $component.maxUnavailable) (max 1 (div $copies 2)) }}
-{{- fail (printf "components.ingester: replicationFactor %d does not survive maxUnavailable %v" $copies $component.maxUnavailable) }}
+{{- fail (printf "%s: replicationFactor %d does not survive maxUnavailable %v" $path $copies $component.maxUnavailable) }}
 {{- end }}
 {{- end }}
 {{- if $component.zones }}
@@ -164,6 +175,17 @@ order, and has `role`, the value of -target. The other templates iterate over th
 {{ kebabcase $key }}:
 {{ toYaml $component | indent 2 }}
 {{- end }}
+{{- end -}}
+
+{{/* The name of the Service that takes the requests for a role. Takes {root, role}. */}}
+{{- define "skald.serviceFor" -}}
+{{- $all := include "skald.components" .root | fromYaml -}}
+{{- (coalesce $all.single $all.replicated (index $all .role)).name -}}
+{{- end -}}
+
+{{/* The URL of that Service. Takes {root, role}. */}}
+{{- define "skald.urlFor" -}}
+{{ (include "skald.closed" .root | fromYaml).scheme }}://{{ include "skald.serviceFor" . }}.{{ .root.Release.Namespace }}.svc:3100
 {{- end -}}
 
 {{/* The values of the gateway as YAML, overridden by its block of the chosen size. */}}
@@ -193,31 +215,6 @@ replicas: {{ div (int .component.replicas) (max 1 (len (.component.zones | defau
 {{- if not (or (dig "annotations" "skald/replicas" "" .metadata) (and $isApplied $isScaled)) -}}
 replicas: {{ .spec.replicas }}
 {{- end -}}
-{{- end -}}
-{{- end -}}
-{{- end -}}
-
-{{/*
-Rejects an upgrade that would remove ingesters which still hold lines (fewer replicas, other zones). It queries the
-cluster, so it has no effect in `helm template`.
-*/}}
-{{- define "skald.nobodyLeavesUnprepared" -}}
-{{- $left := dict -}}
-{{- $ingester := index (include "skald.components" . | fromYaml) "ingester" -}}
-{{- if $ingester -}}
-{{- range $zone := default (list nil) $ingester.zones -}}
-{{- $name := $ingester.name -}}
-{{- with $zone }}{{ $name = printf "%s-%s" $name .name }}{{ end -}}
-{{- $_ := set $left $name (div (int $ingester.replicas) (max 1 (len $ingester.zones))) -}}
-{{- end -}}
-{{- end -}}
-{{- $release := .Release.Name -}}
-{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items -}}
-{{- $labels := default dict .metadata.labels -}}
-{{- $ours := eq (get $labels "app.kubernetes.io/instance") $release -}}
-{{- $stay := int (get $left .metadata.name) -}}
-{{- if and $ours (eq (get $labels "app.kubernetes.io/component") "ingester") (gt (int .spec.replicas) $stay) -}}
-{{- fail (printf "%s has %v ingesters and would keep %d: those that go must flush first, see docs/upgrade-and-scale-down.md" .metadata.name .spec.replicas $stay) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -260,6 +257,7 @@ the Deployments had been updated.
 {{/* Keeps the connections to a Service in the caller's zone, where Kubernetes supports that. */}}
 {{- define "skald.trafficDistribution" -}}
 {{- if and .Values.trafficDistribution (semverCompare ">=1.31.0-0" .Capabilities.KubeVersion.Version) -}}
-trafficDistribution: {{ .Values.trafficDistribution }}
+{{- $isRenamed := and (eq .Values.trafficDistribution "PreferClose") (semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version) -}}
+trafficDistribution: {{ ternary "PreferSameZone" .Values.trafficDistribution $isRenamed }}
 {{- end -}}
 {{- end -}}

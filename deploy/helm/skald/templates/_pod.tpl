@@ -5,6 +5,7 @@ The pod of a component. Takes {root, component, zone}; zone is an entry of `zone
 {{- $root := .root -}}
 {{- $c := .component -}}
 {{- $closed := include "skald.closed" $root | fromYaml -}}
+{{- $asks := and $c.holdsCopies $c.stateful (include "skald.asksKubernetes" $root) -}}
 {{- $alive := "httpGet: {path: /services, port: http-metrics}" -}}
 {{- /* Probes have no credentials, and `/ready` fails while the write-ahead log is replayed. */ -}}
 {{- if $closed.enabled }}{{ $alive = "tcpSocket: {port: http-metrics}" }}{{ end -}}
@@ -57,6 +58,9 @@ spec:
         {{- if and .zone (ne $c.role "ingester") }}
         - {name: ZONE, value: {{ .zone.name | quote }}}
         {{- end }}
+        {{- if $asks }}
+        - {name: SKALD_KUBERNETES_DIR, value: /etc/skald-kubernetes}
+        {{- end }}
         {{- range $key := list "S3_ACCESS_KEY" "S3_SECRET_KEY" "REDIS_PASSWORD" }}
         - name: {{ $key }}
           valueFrom: {secretKeyRef: {name: {{ include "skald.secretName" $root }}, key: {{ $key }}, optional: true}}
@@ -90,7 +94,8 @@ spec:
         httpGet: {path: /ready, port: http-metrics{{ if $closed.enabled }}, scheme: HTTPS{{ end }}}
         periodSeconds: 5
         timeoutSeconds: 3
-      {{- if and (not $c.stateful) (semverCompare ">=1.30.0-0" $root.Capabilities.KubeVersion.Version) }}
+      {{- $isBalanced := or (not $c.stateful) (and $c.holdsCopies (eq $c.role "all")) }}
+      {{- if and $isBalanced (semverCompare ">=1.30.0-0" $root.Capabilities.KubeVersion.Version) }}
       lifecycle:
         # The pod keeps serving requests until every node has learnt that it is terminating.
         preStop: {sleep: {seconds: 5}}
@@ -109,6 +114,9 @@ spec:
         - {name: skald-store, mountPath: /var/lib/skald-store}
         {{- end }}
         - {name: tmp, mountPath: /tmp}
+        {{- if $asks }}
+        - {name: skald-kubernetes, mountPath: /etc/skald-kubernetes, readOnly: true}
+        {{- end }}
         {{- if $closed.enabled }}
         - {name: skald-tls, mountPath: /etc/skald-tls, readOnly: true}
         - {name: skald-users, mountPath: /etc/skald-users, readOnly: true}
@@ -123,6 +131,17 @@ spec:
           - configMap: {name: {{ include "skald.fullname" $root }}}
           - configMap: {name: {{ include "skald.fullname" $root }}-overrides}
     - {name: tmp, emptyDir: {}}
+    {{- if $asks }}
+    - name: skald-kubernetes
+      projected:
+        sources:
+          - serviceAccountToken: {path: token}
+          - configMap: {name: kube-root-ca.crt}
+          - downwardAPI:
+              items:
+                - {path: namespace, fieldRef: {fieldPath: metadata.namespace}}
+                - {path: pod, fieldRef: {fieldPath: metadata.name}}
+    {{- end }}
     {{- with $c.sharedClaim }}
     - {name: skald-store, persistentVolumeClaim: {claimName: {{ . }}}}
     {{- end }}

@@ -18,7 +18,7 @@ spec:
   maxUnavailable: {{ $c.maxUnavailable }}
   # A pod that is not ready must not block a node drain. But ingesters are also unready during an outage of the
   # bucket, when they still accept pushes.
-  unhealthyPodEvictionPolicy: {{ ternary "IfHealthyBudget" "AlwaysAllow" (eq $c.role "ingester") }}
+  unhealthyPodEvictionPolicy: {{ ternary "IfHealthyBudget" "AlwaysAllow" (not (empty $c.holdsCopies)) }}
   selector:
     matchLabels:
       {{- include "skald.selector" (dict "root" $root "component" $c.role) | nindent 6 }}

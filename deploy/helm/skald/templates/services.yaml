@@ -44,7 +44,7 @@ spec:
     - {name: {{ $name }}, port: {{ $listener.port }}, targetPort: {{ $name }}, protocol: {{ $listener.protocol }}}
     {{- end }}
 {{- end }}
-{{- if $listeners }}
+{{- if and $listeners (eq $c.name (include "skald.serviceFor" (dict "root" $root "role" "distributor"))) }}
 {{- $syslog := $root.Values.syslog | default dict }}
 {{- $type := $syslog.serviceType | default "ClusterIP" }}
 ---

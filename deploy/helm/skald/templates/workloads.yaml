@@ -20,7 +20,7 @@ metadata:
     skald/zone: {{ .name }}
     rollout-group: {{ $c.name }}
     {{- end }}
-    {{- if eq $c.role "ingester" }}
+    {{- if $c.holdsCopies }}
     {{- if $prepares }}
     grafana.com/prepare-downscale: "true"
     {{- end }}

@@ -33,11 +33,8 @@ spec:
       image: {{ .Values.test.image }}
       command: [sh, /test/roundtrip.sh]
       env:
-        {{- $components := include "skald.components" . | fromYaml }}
-        {{- $push := index (default (index $components "single") (index $components "distributor")) "name" }}
-        {{- $query := index (default (index $components "single") (index $components "query-frontend")) "name" }}
-        - {name: PUSH_URL, value: "{{ $closed.scheme }}://{{ $push }}.{{ .Release.Namespace }}.svc:3100"}
-        - {name: QUERY_URL, value: "{{ $closed.scheme }}://{{ $query }}.{{ .Release.Namespace }}.svc:3100"}
+        - {name: PUSH_URL, value: "{{ include "skald.urlFor" (dict "root" . "role" "distributor") }}"}
+        - {name: QUERY_URL, value: "{{ include "skald.urlFor" (dict "root" . "role" "query-frontend") }}"}
         - {name: TENANT, value: helm-test}
         {{- if $closed.enabled }}
         - {name: CA_FILE, value: /closed/ca.crt}

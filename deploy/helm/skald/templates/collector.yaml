@@ -1,0 +1,88 @@
+{{- /* The OpenTelemetry Collector on every node. It sends to the distributors, past the gateway. */}}
+{{- $c := .Values.collector | default dict }}
+{{- if $c.enabled }}
+{{- $name := printf "%s-collector" (include "skald.fullname" .) }}
+{{- $component := dict "root" . "component" "collector" }}
+{{- $closed := include "skald.closed" . | fromYaml }}
+{{- if and $closed.strict (not $c.tokenSecret) }}{{ fail "collector.tokenSecret must name the login for a closed cluster" }}{{ end }}
+{{- $headers := dict }}
+{{- if .Values.authEnabled }}{{ $_ := set $headers "X-Scope-OrgID" $c.tenant }}{{ end }}
+{{- if $c.tokenSecret }}{{ $_ := set $headers "Authorization" "Bearer ${env:SKALD_TOKEN}" }}{{ end }}
+{{- $exporter := dict "endpoint" (printf "%s/otlp" (include "skald.urlFor" (dict "root" . "role" "distributor"))) "headers" $headers }}
+{{- if $closed.enabled }}
+{{- $_ := set $exporter "tls" (dict "ca_file" "/etc/collector/ca.crt" "server_name_override" $closed.serverName) }}
+{{- end }}
+{{- $config := .Files.Get "files/collector.yaml" | fromYaml }}
+{{- $config = mergeOverwrite $config (dict "exporters" (dict "otlp_http" $exporter)) (deepCopy ($c.config | default dict)) | toYaml }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "skald.labels" $component | nindent 4 }}
+data:
+  collector.yaml: |
+    {{- $config | nindent 4 }}
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "skald.labels" $component | nindent 4 }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "skald.selector" $component | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "skald.selector" $component | nindent 8 }}
+      annotations:
+        checksum/config: {{ sha256sum $config }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ . }}
+        {{- end }}
+      {{- end }}
+      {{- pick $c "nodeSelector" "tolerations" "priorityClassName" | toYaml | nindent 6 }}
+      # Only root may read the files of containers.
+      securityContext: {runAsUser: 0, runAsGroup: 0, seccompProfile: {type: RuntimeDefault}}
+      containers:
+        - name: skald-collector
+          image: {{ required "collector.image is not set: upgrade without --reuse-values" $c.image }}
+          args: [--config=/etc/collector/collector.yaml]
+          env:
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            {{- with $c.tokenSecret }}
+            - name: SKALD_TOKEN
+              valueFrom: {secretKeyRef: {name: {{ . }}, key: token}}
+            {{- end }}
+          securityContext:
+            {{- include "skald.containerSecurity" . | nindent 12 }}
+          resources:
+            {{- toYaml $c.resources | nindent 12 }}
+          volumeMounts:
+            - {name: config, mountPath: /etc/collector, readOnly: true}
+            - {name: pods, mountPath: /var/log/pods, readOnly: true}
+            - {name: docker, mountPath: /var/lib/docker/containers, readOnly: true}
+            - {name: state, mountPath: /var/lib/collector}
+      volumes:
+        - name: config
+          projected:
+            sources:
+              - configMap: {name: {{ $name }}}
+              {{- if $closed.enabled }}
+              - secret: {name: {{ $closed.tlsSecret }}, items: [{key: ca.crt, path: ca.crt}]}
+              {{- end }}
+        - {name: pods, hostPath: {path: /var/log/pods}}
+        # With Docker, the files of pods are links to here.
+        - {name: docker, hostPath: {path: /var/lib/docker/containers}}
+        - {name: state, hostPath: {path: /var/lib/skald-collector/{{ .Release.Namespace }}/{{ $name }}, type: DirectoryOrCreate}}
+{{- end }}

@@ -1,0 +1,31 @@
+{{- /* A data source for the sidecar of Grafana's chart. Only the gateway also leads to the rules. */}}
+{{- $values := .Values.dataSource | default dict }}
+{{- if $values.enabled }}
+{{- $full := include "skald.fullname" . }}
+{{- $url := include "skald.urlFor" (dict "root" . "role" "query-frontend") }}
+{{- if .Values.gateway.enabled }}
+{{- $host := printf "%s-gateway.%s.svc" $full .Release.Namespace }}
+{{- $isClosed := (include "skald.closed" . | fromYaml).enabled }}
+{{- $url = ternary (printf "https://%s" $host) (printf "http://%s:%v" $host .Values.gateway.port) $isClosed }}
+{{- end }}
+{{- $source := dict "name" (title $full) "uid" $full "type" "loki" "access" "proxy" "url" $url }}
+{{- if .Values.authEnabled }}
+{{- $_ := set $source "jsonData" (dict "httpHeaderName1" "X-Scope-OrgID") }}
+{{- $_ := set $source "secureJsonData" (dict "httpHeaderValue1" .Values.collector.tenant) }}
+{{- end }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $full }}-data-source
+  labels:
+    {{- include "skald.labels" (dict "root" . "component" "") | nindent 4 }}
+    {{- with $values.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+data:
+  {{ $full }}.yaml: |
+    apiVersion: 1
+    datasources:
+      {{- mergeOverwrite $source (deepCopy ($values.config | default dict)) | list | toYaml | nindent 6 }}
+{{- end }}
