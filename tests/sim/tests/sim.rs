@@ -77,9 +77,19 @@ fn a_seed_is_a_history() {
 
 #[test]
 fn broken_variants_are_caught() {
+    assert_caught(Variant::BROKEN.into_iter().filter(|variant| *variant != Variant::ShowDeleted));
+}
+
+/// It takes about as long as all others together.
+#[test]
+fn the_rarest_broken_variant_is_caught() {
+    assert_caught([Variant::ShowDeleted].into_iter());
+}
+
+fn assert_caught(variants: impl Iterator<Item = Variant>) {
     let only = std::env::var("SKALD_SIM_VARIANT").unwrap_or_default();
     let mut unnoticed = Vec::new();
-    for variant in Variant::BROKEN.into_iter().filter(|variant| format!("{variant:?}").starts_with(&only)) {
+    for variant in variants.filter(|variant| format!("{variant:?}").starts_with(&only)) {
         // A leaver's last rows are missed in one history of sixteen, an old view misleads in one of twelve, and deleted
         // rows are shown in one of fifty. Every other variant is caught in one of four.
         let rarity = match variant {
