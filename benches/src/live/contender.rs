@@ -138,7 +138,8 @@ impl Contender {
             Ok(gauges.iter().all(|gauge| usage.sum(gauge, &[]) == 0.0))
         })
         .await?;
-        while self.call(Service::Compactor, Method::POST, "/compactor/run", "").await? != [StatusCode::NO_CONTENT] {}
+        let run = async || self.call(Service::Compactor, Method::POST, "/compactor/run", "").await;
+        while run().await?.iter().any(|&status| status != StatusCode::NO_CONTENT) {}
         Ok(())
     }
 
