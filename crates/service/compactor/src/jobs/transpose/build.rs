@@ -25,7 +25,7 @@ use crate::{
 /// Sections whose indexes or filters are read at a time: a few of any size, and more within these stored bytes. An index grows
 /// when it is decoded.
 const READS: RangeInclusive<u64> = 8..=64;
-const INDEX_BYTES_MAX: u64 = 4 << 20;
+const INDEX_BYTES_MAX: u64 = 2 << 20;
 const FILTER_BYTES_MAX: u64 = 24 << 20;
 
 /// Sections, by their ids.
