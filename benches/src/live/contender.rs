@@ -243,7 +243,9 @@ impl Contender {
 
     /// Sends a request to all processes of `service` at once, and returns their statuses.
     async fn call(&self, service: Service, method: Method, path: &str, body: &str) -> Result<Vec<StatusCode>> {
-        let requests = processes(&self.cluster, service).map(|process| {
+        // Rulers share their rules.
+        let count = if service == Service::Ruler { 1 } else { usize::MAX };
+        let requests = processes(&self.cluster, service).take(count).map(|process| {
             let request = self.http.request(method.clone(), format!("{}{path}", process.http_url()));
             request.header("x-scope-orgid", TENANT).body(body.to_owned()).send()
         });
