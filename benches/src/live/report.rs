@@ -98,9 +98,9 @@ fn titled(figures: &[(&str, f64)]) -> Column {
     figures.iter().map(|&(title, figure)| (title.to_owned(), figure)).collect()
 }
 
-/// Hides a figure that a single process does not have.
+/// Hides a figure that only separate ingesters have.
 fn in_cluster(contender: &Contender, figure: f64) -> f64 {
-    if contender.build.layout == Layout::SingleProcess { f64::NAN } else { figure }
+    if matches!(contender.build.layout, Layout::SingleProcess | Layout::Replicated) { f64::NAN } else { figure }
 }
 
 /// Names the panels for which each cluster's dashboard waits longest.
