@@ -56,7 +56,7 @@ pub struct Pace {
     pub running: usize,
     /// Requests that wait for their start.
     pub waiting: usize,
-    /// Whether a limit is lowered because the store throttles or queues.
+    /// True if a limit is lowered because the store throttles or queues.
     pub is_lowered: bool,
 }
 

@@ -29,7 +29,7 @@ impl From<Vec<Deletion>> for Deletions {
 }
 
 impl Deletions {
-    /// Whether they will hide the same rows as newly compiled ones would.
+    /// True if they will hide the same rows as newly compiled ones would.
     pub fn are_reusable(&self) -> bool {
         !self.is_marking && self.all.iter().all(|deletion| deletion.problem().is_none())
     }

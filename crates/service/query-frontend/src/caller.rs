@@ -22,7 +22,7 @@ const ACTOR_LEVELS_MAX: usize = 3;
 pub(crate) struct Caller {
     /// The login comes first, so that inventing actors gains a user no turns.
     pub(crate) actors: Vec<String>,
-    /// Whether a ruler has proved itself by its token. Unlike the tag that anyone can send, this earns priority.
+    /// True if a ruler has proved itself by its token. Unlike the tag that anyone can send, this earns priority.
     pub(crate) has_ruler_token: bool,
     /// The value of `X-Query-Tags`.
     pub(crate) tags: String,

@@ -24,7 +24,7 @@ impl Query {
         self.running.load(Relaxed)
     }
 
-    /// Whether it makes no progress, and may be small.
+    /// True if it makes no progress, and may be small.
     pub(crate) fn may_be_guest(&self) -> bool {
         self.running() == 0 && !self.was_displaced.load(Relaxed)
     }

@@ -98,7 +98,7 @@ impl Pacer {
         self.0.state.lock().governor.pace(self.now())
     }
 
-    /// Whether the store has served a request in the last seconds, apart from probes.
+    /// True if the store has served a request in the last seconds, apart from probes.
     pub fn is_served(&self) -> bool {
         let answered_at = self.0.state.lock().governor.answered_at();
         answered_at.is_some_and(|at| self.now() <= at + SERVING_WITHIN)

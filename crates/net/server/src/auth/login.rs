@@ -55,7 +55,7 @@ impl Rulers {
         Self(Some(Arc::new(is_valid)))
     }
 
-    /// Whether `headers` have the token of one of them.
+    /// True if `headers` have the token of one of them.
     pub fn have_sent(&self, headers: &HeaderMap) -> bool {
         let Some((token, is_valid)) = headers.get(RULER_TOKEN).zip(self.0.as_ref()) else { return false };
         is_valid(&TokenHash::of(token.as_bytes()).0)

@@ -49,7 +49,7 @@ impl Jobs {
         self.0.caller
     }
 
-    /// Whether no job is on a core or waits for one.
+    /// True if no job is on a core or waits for one.
     pub fn are_idle(&self) -> bool {
         self.0.wanted.load(Relaxed) == 0
     }

@@ -99,7 +99,7 @@ fn clues_of(stages: &[Stage]) -> Vec<Clue> {
     clues
 }
 
-/// Whether a template may read the current time, which differs between the pipelines.
+/// True if a template may read the current time, which differs between the pipelines.
 fn may_depend_on_time(stage: &Stage) -> bool {
     let reads_time = |template: &str| template.contains("now") || template.contains("date");
     match stage {
