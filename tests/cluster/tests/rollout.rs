@@ -12,6 +12,9 @@ use crate::{TIMEOUT, cluster_of};
 /// Interval between polls of the ring.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
+/// The stored id of some other cluster.
+const FOREIGN_ID: &[u8] = b"SKALDCLU\x01\x02\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\xc5\x2e\x63\x3a";
+
 async fn cluster() -> Cluster {
     cluster_of(Topology::quick().with("ingester.lifecycler.unregister_on_shutdown", "false")).await
 }
@@ -37,15 +40,18 @@ async fn rollout_of_every_service() -> Result<()> {
         }
         load.snapshot().check_counts(&client).await?;
     }
-    another_store_keeps_new_processes_unready(&mut cluster).await?;
+    cluster.s3().put_object("skald", "foreign/cluster/id", FOREIGN_ID.into())?;
+    for prefix in ["empty/", "foreign/"] {
+        another_store_keeps_new_processes_unready(&mut cluster, prefix).await?;
+    }
     let oracle = load.finish().await?;
     oracle.check_lines(&client).await?;
     oracle.check_counts(&client).await
 }
 
 /// A rollout then stops before it has replaced a good process.
-async fn another_store_keeps_new_processes_unready(cluster: &mut Cluster) -> Result<()> {
-    cluster.set("storage_config.object_prefix", "elsewhere/");
+async fn another_store_keeps_new_processes_unready(cluster: &mut Cluster, prefix: &str) -> Result<()> {
+    cluster.set("storage_config.object_prefix", prefix);
     let http = cluster.http()?;
     for service in [Service::IndexGateway, Service::Querier, Service::Compactor] {
         let name = cluster.add(service)?;

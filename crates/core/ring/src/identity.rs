@@ -12,7 +12,7 @@ pub const INCARNATION_HEADER: &str = "x-skald-incarnation";
 pub const ADDRESSED_PREFIX: &str = "/addressed.";
 
 /// The id of a cluster, as its bucket stores it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClusterTag(pub u128);
 
 impl ClusterTag {

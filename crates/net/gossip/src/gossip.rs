@@ -127,6 +127,11 @@ impl Gossip {
         *self.shared.cluster.borrow()
     }
 
+    /// Returns whether a join member belongs to another cluster than `own`.
+    pub(crate) fn has_joined_other_than(&self, own: ClusterTag) -> bool {
+        self.shared.joined_clusters.lock().iter().any(|cluster| *cluster != own)
+    }
+
     /// Subscribes to [`Gossip::cluster`].
     pub fn subscribe_cluster(&self) -> watch::Receiver<Option<ClusterTag>> {
         self.shared.cluster.subscribe()

@@ -58,12 +58,16 @@ impl Roster {
         self.gossip.cluster().filter(|_| shares_bucket)
     }
 
-    /// Returns whether the running members have an id, and this bucket has neither one nor any of their records.
+    /// Returns whether the running members have an id that this bucket lacks, and no running ingester uses it.
     ///
     /// # Errors
     /// If the bucket fails.
     pub async fn lacks_running_cluster(&self) -> Result<bool, CatalogError> {
-        if self.gossip.cluster().is_none() || self.catalog.cluster_id().await?.is_some() {
+        let lacks_id = match self.catalog.cluster_id().await? {
+            Some(id) => self.gossip.has_joined_other_than(ClusterTag(id.0)),
+            None => self.gossip.cluster().is_some(),
+        };
+        if !lacks_id {
             return Ok(false);
         }
         self.restore().await?;

@@ -35,6 +35,8 @@ pub(crate) struct SharedState {
     pub(crate) cluster: watch::Sender<Option<ClusterTag>>,
     /// The cluster of the last process that has joined this one.
     pub(crate) joined_by: Mutex<Option<ClusterTag>>,
+    /// The clusters of the join members that have answered.
+    pub(crate) joined_clusters: Mutex<HashSet<ClusterTag>>,
     /// Notified if a message names a cluster while this process has none. Its join members may know the id by now.
     pub(crate) id_seen: Notify,
 }
@@ -58,6 +60,7 @@ impl SharedState {
             restarts: AtomicU64::new(0),
             cluster: watch::Sender::new(None),
             joined_by: Mutex::default(),
+            joined_clusters: Mutex::default(),
             id_seen: Notify::new(),
         }
     }

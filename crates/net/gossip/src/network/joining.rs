@@ -97,6 +97,7 @@ impl Joiner<'_> {
             let Some(sender) = next else { break };
             joined |= sender.is_some_and(|sender| sender.is_admitted_by(own));
             if let Some(Sender::Of(Some(cluster))) = sender {
+                self.shared.joined_clusters.lock().insert(cluster);
                 *votes.entry(cluster).or_default() += 1;
             }
         }
