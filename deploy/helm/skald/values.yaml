@@ -151,7 +151,7 @@ defaults:
 components:
   # -- Accepts pushes and sends each line to its ingesters.
   distributor:
-    paths: [/loki/api/v1/push, /api/prom/push, /otlp/v1/logs, /insert/jsonline, /elasticsearch, /elasticsearch/]
+    paths: [/loki/api/v1/push, /api/prom/push, /otlp/v1/logs, /insert/jsonline, /insert/journald/upload, /elasticsearch, /elasticsearch/]
     pages: [/distributor/ring]
     resources: {requests: {cpu: 500m, memory: 256Mi}, limits: {memory: 1Gi}}
   # -- Keeps recent lines in a write-ahead log until they are flushed to the bucket.
@@ -187,7 +187,7 @@ components:
   # samples until they are delivered.
   ruler:
     volume: {size: 1Gi}
-    paths: [/loki/api/v1/rules, /loki/api/v1/rules/, /api/prom/rules, /api/prom/rules/, /prometheus/api/v1/rules, /prometheus/api/v1/alerts]
+    paths: [/loki/api/v1/rules, /loki/api/v1/rules/, /loki/api/v1/searches, /loki/api/v1/searches/, /loki/api/v1/alerts/test, /api/prom/rules, /api/prom/rules/, /prometheus/api/v1/rules, /prometheus/api/v1/alerts]
     pages: [/ruler/ring]
   # -- Consumes `config.kafka.topics`, and exists only if there are any. Replicas beyond the number of partitions idle.
   kafka:
@@ -204,7 +204,7 @@ single:
   replicas: 1
   volume: {size: 20Gi}
   terminationGracePeriodSeconds: 300
-  paths: [/loki/api/v1/, /api/prom/, /assets/, /mcp, /.well-known/oauth-protected-resource, /.well-known/oauth-protected-resource/mcp, /otlp/v1/logs, /insert/jsonline, /elasticsearch, /elasticsearch/, /prometheus/api/v1/rules, /prometheus/api/v1/alerts]
+  paths: [/loki/api/v1/, /api/prom/, /assets/, /mcp, /.well-known/oauth-protected-resource, /.well-known/oauth-protected-resource/mcp, /otlp/v1/logs, /insert/jsonline, /insert/journald/upload, /elasticsearch, /elasticsearch/, /prometheus/api/v1/rules, /prometheus/api/v1/alerts]
   pages: [/, /status, /ring]
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
 

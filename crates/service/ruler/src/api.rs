@@ -4,6 +4,7 @@
 //! - `prometheus`, `filter`, `form`: the state of rules and alerts, as Grafana reads it.
 //! - `peers`: collects that state from the other rulers.
 //! - `checkpoint`: this ruler's checkpoint, for the other rulers.
+//! - `searches`: saved searches. `test_message`: an alert that tries the receivers.
 //! - `bound`: restricts users with a selector to their own groups.
 
 mod bound;
@@ -13,7 +14,9 @@ mod filter;
 mod form;
 mod peers;
 mod prometheus;
+mod searches;
 mod store;
+mod test_message;
 
 use std::sync::Arc;
 
@@ -29,5 +32,9 @@ pub(crate) fn peer_router(shared: &Arc<Shared>) -> Router {
 /// Routes of the API.
 pub(crate) fn router(shared: &Arc<Shared>) -> Router {
     let own = Router::new().route(peers::PATH, get(peers::own_groups));
-    own.merge(store::routes()).merge(prometheus::routes()).with_state(Arc::clone(shared))
+    own.merge(store::routes())
+        .merge(prometheus::routes())
+        .merge(searches::routes())
+        .merge(test_message::routes())
+        .with_state(Arc::clone(shared))
 }

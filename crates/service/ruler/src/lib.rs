@@ -40,6 +40,7 @@ mod response;
 mod rulers;
 mod rules;
 mod saved_alerts;
+mod searches;
 mod senders;
 mod service;
 mod shared;

@@ -107,6 +107,8 @@ pub(crate) struct Notifier {
     resend: Duration,
     discovery: Arc<Discovery>,
     tenants: Mutex<HashMap<TenantId, Tenant>>,
+    /// The times of recent test messages.
+    tests: Mutex<HashMap<TenantId, Instant>>,
     senders: Senders,
 }
 
@@ -128,6 +130,7 @@ impl Notifier {
             resend,
             discovery: Arc::default(),
             tenants: Mutex::default(),
+            tests: Mutex::default(),
             senders: Senders::default(),
         }
     }
@@ -154,6 +157,21 @@ impl Notifier {
         if let Some(webhook) = &state.webhook {
             webhook.push(&alerts);
         }
+    }
+
+    pub(crate) fn has_receivers(&self, tenant: &TenantId) -> bool {
+        let limits = self.limits.for_tenant(tenant);
+        let config = limits.ruler_alertmanager_config.as_ref().unwrap_or(&self.defaults);
+        !config.alertmanager_url.trim().is_empty() || !config.webhook_url.reveal().is_empty()
+    }
+
+    /// Counts a test message, unless `tenant` has had one within `interval`.
+    pub(crate) fn admit_test(&self, tenant: &TenantId, interval: Duration) -> bool {
+        let mut tests = self.tests.lock();
+        tests.retain(|_, sent| sent.elapsed() < interval);
+        let is_due = !tests.contains_key(tenant);
+        tests.entry(tenant.clone()).or_insert_with(Instant::now);
+        is_due
     }
 
     fn targets(&self, tenant: &TenantId, config: &AlertmanagerConfig) -> Vec<Target> {

@@ -29,6 +29,7 @@ use crate::{
     rulers::Rulers,
     rules::{BucketRules, LocalRules, RuleStore},
     saved_alerts::AlertStore,
+    searches::SearchStore,
     shared::Shared,
 };
 
@@ -145,6 +146,7 @@ impl Ruler {
             workers,
             rules,
             checkpoints,
+            searches: SearchStore(Arc::clone(&parts.store)),
             saved_alerts: AlertStore::new(parts.store),
             frontend: Frontend::new(parts.dialer, &parts.frontend_url, parts.token)?,
             in_effect: Mutex::default(),

@@ -23,6 +23,7 @@ use crate::{
     rulers::Rulers,
     rules::{GroupKey, RuleSet, RuleStore},
     saved_alerts::AlertStore,
+    searches::SearchStore,
 };
 
 /// State shared by the parts of a ruler.
@@ -44,6 +45,7 @@ pub(crate) struct Shared {
     pub(crate) rules: RuleStore,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) saved_alerts: AlertStore,
+    pub(crate) searches: SearchStore,
     pub(crate) frontend: Frontend,
     pub(crate) links: Links,
     pub(crate) notifier: Notifier,

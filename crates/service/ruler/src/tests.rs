@@ -4,6 +4,7 @@
 mod costs;
 mod failures;
 mod files;
+mod searches;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

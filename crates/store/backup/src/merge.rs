@@ -80,7 +80,8 @@ impl Merge<'_> {
         let now = self.now();
         cure::remove_replaced(source, selection, &mut self.live, now, &mut merged).await?;
         if selection.rules {
-            merged.rule_groups = self.restore_rules().await?;
+            merged.rule_groups = self.restore_missing("rules/").await?;
+            merged.searches = self.restore_missing("saved-searches/").await?;
         }
         Ok(merged)
     }
@@ -129,11 +130,11 @@ impl Merge<'_> {
             && self.live.overlapping(section).iter().any(|entry| *entry.object == *key && entry.section == *section))
     }
 
-    /// Adds the selected tenants' rule groups that the cluster lacks, and returns their number.
-    async fn restore_rules(&self) -> Result<usize> {
+    /// Adds the selected tenants' objects below `prefix` that the cluster lacks, and returns their number.
+    async fn restore_missing(&self, prefix: &str) -> Result<usize> {
         let mut added = 0;
         for (key, copy) in &self.source.manifest.objects {
-            let is_selected = tenant_of_rule_group(key).is_some_and(|tenant| self.selection.has_tenant(&tenant));
+            let is_selected = tenant_of(key, prefix).is_some_and(|tenant| self.selection.has_tenant(&tenant));
             if is_selected && self.live.bucket.get(key).await?.is_none() {
                 self.live.bucket.put(key, self.repository.read(copy).await?).await?;
                 added += 1;
@@ -147,8 +148,8 @@ impl Merge<'_> {
     }
 }
 
-/// The tenant in the key of a rule group, which is percent-encoded with `=` as the escape character.
-fn tenant_of_rule_group(key: &str) -> Option<String> {
-    let (escaped, _) = key.strip_prefix("rules/")?.split_once('/')?;
+/// The tenant in a key of the ruler, which is percent-encoded with `=` as the escape character.
+fn tenant_of(key: &str, prefix: &str) -> Option<String> {
+    let (escaped, _) = key.strip_prefix(prefix)?.split_once('/')?;
     String::from_utf8(percent::decode_form_value(&escaped.replace('=', "%")).ok()?).ok()
 }

@@ -98,7 +98,7 @@ http {
     location / { return 404; }
     {{- range $key, $c := include "skald.components" . | fromYaml }}
     {{- range $c.paths }}
-    location {{ if not (hasSuffix "/" .) }}= {{ end }}{{ . }} { {{ if eq . "/assets/" }}auth_basic off; {{ end }}proxy_pass {{ $closed.scheme }}://{{ $c.name }}; }
+    location {{ if not (hasSuffix "/" .) }}= {{ end }}{{ . }} { {{ if eq . "/assets/" }}auth_basic off; {{ else if eq . "/insert/journald/upload" }}client_max_body_size 0; proxy_request_buffering off; proxy_send_timeout 600s; {{ end }}proxy_pass {{ $closed.scheme }}://{{ $c.name }}; }
     {{- end }}
     {{- range $c.pages }}
     location = {{ . }} {

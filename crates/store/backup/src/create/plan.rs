@@ -8,8 +8,15 @@ use skald_model::{CommitVector, LogPosition};
 use crate::{bucket::Bucket, error::Result};
 
 /// The objects beside the catalog. Others are rebuilt by the servers, describe running processes, or are not Skald's.
-const SIDE_PREFIXES: [&str; 6] =
-    [keys::WRITERS_PREFIX, keys::LOSSES_PREFIX, keys::USAGE_PREFIX, "import/", "rules/", "rules-state/"];
+const SIDE_PREFIXES: [&str; 7] = [
+    keys::WRITERS_PREFIX,
+    keys::LOSSES_PREFIX,
+    keys::USAGE_PREFIX,
+    "import/",
+    "rules/",
+    "rules-state/",
+    "saved-searches/",
+];
 
 /// An object to back up.
 pub(super) struct Item {

@@ -15,7 +15,7 @@ pub struct Selection {
     pub tenants: BTreeSet<TenantId>,
     /// Half-open range of the rows.
     pub times: Stretch,
-    /// Whether to add the tenants' rule groups that the cluster lacks.
+    /// Whether to add the tenants' rule groups and saved searches that the cluster lacks.
     pub rules: bool,
     /// Ids of the delete requests to cancel, so that their rows return.
     pub undo: Vec<String>,
@@ -65,6 +65,8 @@ pub struct Merged {
     pub cured: BTreeSet<String>,
     /// Number of rule groups added.
     pub rule_groups: usize,
+    /// Number of saved searches added.
+    pub searches: usize,
     /// The objects, of the backup or of the cluster, whose rows may still be missing.
     pub faults: Vec<Fault>,
 }

@@ -188,7 +188,8 @@ async fn only_missing_rule_groups_of_the_tenants_return() {
     let site = Site::new();
     let store = &site.cluster.store;
     site.cluster.rewrite("a1").await;
-    let groups = ["rules/a=21/n/changed", "rules/a=21/n/gone", "rules/b/n/gone"].map(String::from);
+    let groups =
+        ["rules/a=21/n/changed", "rules/a=21/n/gone", "rules/b/n/gone", "saved-searches/a=21/gone"].map(String::from);
     for key in &groups {
         store.put(key, "old".into()).await.unwrap();
     }
@@ -198,6 +199,7 @@ async fn only_missing_rule_groups_of_the_tenants_return() {
     site.merge(&Selection { tenants: [TenantId::new("a!").unwrap()].into(), rules: true, ..Selection::default() })
         .await;
     assert_eq!(site.cluster.keys("rules/").await, groups[..2]);
+    assert_eq!(site.cluster.keys("saved-searches/").await, groups[3..]);
     assert_eq!(store.get(&groups[0]).await.unwrap(), "new");
 }
 

@@ -1,0 +1,48 @@
+//! An alert that tries the receivers of a tenant. The caller chooses none of its text, and learns nothing of the receivers.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use axum::{Json, Router, extract::State, http::StatusCode, routing::get};
+use serde_json::{Value, json};
+use skald_model::Labels;
+use skald_rules::Notification;
+use skald_server::{ApiError, Bounded};
+
+use super::error::api_error;
+use crate::{notify::WireAlert, shared::Shared};
+
+/// Least time between two test messages of a tenant at one ruler.
+const INTERVAL: Duration = Duration::from_secs(30);
+
+/// The alert outlasts the wait of Alertmanager's groups.
+const FIRING_NS: i64 = 120_000_000_000;
+
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new().route("/loki/api/v1/alerts/test", get(describe).post(send))
+}
+
+async fn describe(State(shared): State<Arc<Shared>>, Bounded(tenant, _): Bounded) -> Json<Value> {
+    Json(json!({"has_receivers": shared.notifier.has_receivers(&tenant)}))
+}
+
+async fn send(State(shared): State<Arc<Shared>>, Bounded(tenant, _): Bounded) -> Result<StatusCode, ApiError> {
+    if !shared.notifier.has_receivers(&tenant) {
+        return Err(api_error(
+            StatusCode::BAD_REQUEST,
+            "alerts have no receiver: set ruler.webhook_url or ruler.alertmanager_url",
+        ));
+    }
+    if !shared.notifier.admit_test(&tenant, INTERVAL) {
+        return Err(ApiError::rate_limited(format!("a test message can be sent every {INTERVAL:?}"), INTERVAL));
+    }
+    let now = shared.clock.now_ns();
+    let test = Notification {
+        labels: Labels::from_pairs([("alertname", "SkaldTestMessage")]),
+        annotations: BTreeMap::from([("summary".to_owned(), "This is a test. Skald's alerts arrive here.".to_owned())]),
+        starts_at: now,
+        ends_at: now + FIRING_NS,
+    };
+    let link = shared.links.of(&tenant, "", shared.clock.now_ms(), shared.clock.now_ms());
+    shared.notifier.send(&tenant, vec![WireAlert::new(test, &shared.config.external_labels, link)]);
+    Ok(StatusCode::ACCEPTED)
+}

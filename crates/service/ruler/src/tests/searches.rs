@@ -1,0 +1,32 @@
+//! Saved searches and test messages through the router.
+
+use super::*;
+
+/// A search in version 1 of its format.
+const STORED: &str = r#"{"name":"Zü/1","query":"{app=\"shop\"}"}"#;
+
+#[tokio::test]
+async fn statuses_and_bodies() {
+    let (folder, store) = (tempfile::tempdir().unwrap(), Arc::new(MemoryStore::new()));
+    for (key, body) in [("t/Z=c3=bc=2f1", STORED), ("t/broken", "{"), ("t2/other", STORED)] {
+        store.put(&format!("saved-searches/{key}"), body.into()).await.unwrap();
+    }
+    let url = Arc::new(World::default()).serve().await;
+    let ruler = ruler(&url, config(&url), &folder, store, Limits::default()).await;
+    for (method, path, body, status, part) in [
+        (Method::POST, "searches/a", "{a=`b`}", 204, ""),
+        (Method::GET, "searches", "", 200, &*format!(r#"[{{"name":"a","query":"{{a=`b`}}"}},{STORED}]"#)),
+        (Method::POST, "searches/a", "{a=", 400, "parse error"),
+        (Method::POST, "searches/a", "vector(1)", 400, "only a query for lines"),
+        (Method::POST, "searches/a", &format!("{{a=`{}`}}", "b".repeat(20_000)), 400, "at most 16384 bytes"),
+        (Method::POST, "searches/a%0A", "{a=`b`}", 400, "in one line"),
+        (Method::DELETE, "searches/Z%C3%BC%2F1", "", 204, ""),
+        (Method::DELETE, "searches/Z%C3%BC%2F1", "", 404, "no search"),
+        (Method::GET, "alerts/test", "", 200, "true"),
+        (Method::POST, "alerts/test", "", 202, ""),
+        (Method::POST, "alerts/test", "", 429, "every 30s"),
+    ] {
+        let (got, text) = call(&ruler, method, &format!("/loki/api/v1/{path}"), body).await;
+        assert!(got == status && text.contains(part), "{path}: {got} {text}");
+    }
+}
