@@ -79,7 +79,8 @@ impl Severity {
         }
     }
 
-    pub(crate) fn from_number(number: u8) -> Option<Self> {
+    /// The severity with a number from 0 to 7.
+    pub fn from_number(number: u8) -> Option<Self> {
         use Severity::*;
         [Emergency, Alert, Critical, Error, Warning, Notice, Informational, Debug].get(usize::from(number)).copied()
     }

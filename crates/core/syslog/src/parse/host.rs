@@ -82,7 +82,7 @@ pub(super) fn parse(input: &[u8]) -> Option<(&str, &[u8])> {
     let tag = tokens::tag(text.trim_ascii_start()).filter(|(_, rest)| rest.starts_with(b":"));
     let is_host = match tag {
         // Paths and mail addresses begin many texts, so such a name needs a header after it.
-        _ if is_compound(word) => tag.is_some() || has_vendor_header(text),
+        _ if is_compound(word) => tag.is_some() || has_vendor_header(text) || after_severity(text).is_some(),
         Some((tag, _)) if tag.proc_id.is_some() => is_name(word) || word.bytes().all(|byte| byte.is_ascii_digit()),
         Some(_) => is_name(word) && !is_first_word(word),
         None if has_device_id(text) => is_name(word),
@@ -98,6 +98,13 @@ fn forwarded(input: &[u8]) -> Option<(&str, &[u8])> {
     let rest = input.strip_prefix(b"Message forwarded from ").or_else(|| input.strip_prefix(b"Forwarded from "))?;
     let (word, text) = tokens::word(rest)?;
     Some((word.strip_suffix(':').filter(|name| is_name(name) || is_compound(name))?, text))
+}
+
+/// F5 writes `notice tag[1]:` after the host. Returns the severity, and the text from the tag on.
+pub(super) fn after_severity(text: &[u8]) -> Option<(Severity, &[u8])> {
+    let (word, rest) = tokens::word(text)?;
+    tokens::tag(rest).filter(|(_, rest)| rest.starts_with(b":"))?;
+    Some((Severity::from_name(word)?, rest))
 }
 
 fn has_vendor_header(text: &[u8]) -> bool {

@@ -60,6 +60,11 @@ fn tag<'a>(message: &Message<'a>) -> Option<Message<'a>> {
         return None;
     }
     let input = message.text.trim_ascii_start();
+    if let Some((severity, rest)) =
+        host::after_severity(input).filter(|_| message.hostname.is_some_and(host::is_compound))
+    {
+        return tag_at(&Message { severity: message.severity.or(Some(severity)), ..*message }, rest);
+    }
     let input = match tokens::word(input) {
         // Some of UniFi's programs leave a field empty after it.
         Some((_, rest)) if host::has_device_id(input) => rest.strip_prefix(b": ").unwrap_or(rest),

@@ -57,6 +57,18 @@ fn rfc5424() {
 }
 
 #[test]
+fn f5() {
+    check(
+        "
+<133>Mar  1 13:00:00 slot1/LB-01 notice mcpd[1]: 01070638:5: Pool is down
+    local0.notice|12:00:00Z|slot1/LB-01|mcpd|1||01070638:5: Pool is down
+Mar  1 13:00:00 slot2/lb.example.com err logger: text
+    error|12:00:00Z|slot2/lb.example.com|logger|||text
+",
+    );
+}
+
+#[test]
 fn rfc3164() {
     check(
         r#"
