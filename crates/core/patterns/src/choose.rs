@@ -70,7 +70,7 @@ pub(crate) fn choose<E>(
         if (index as usize).is_multiple_of(LINES_PER_CHECK / 16) {
             check_cancelled()?;
         }
-        patterns.matching(line.text).for_each(|pattern| matches[pattern].push(index));
+        patterns.each_match(line.text, |pattern| matches[pattern].push(index));
     }
     let candidates = valid.into_iter().zip(matches);
     let candidates: Vec<Candidate> =

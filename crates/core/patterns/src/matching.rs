@@ -23,12 +23,13 @@ impl Grams {
     fn of<'a>(texts: impl IntoIterator<Item = &'a [u8]>) -> Self {
         let mut grams = Self::default();
         for text in texts {
-            each_gram(text, |_, gram| {
-                let bit = bit_of(gram);
-                grams.0[usize::from(bit / 64)] |= 1 << (bit % 64);
-            });
+            each_gram(text, |_, gram| grams.insert(bit_of(gram)));
         }
         grams
+    }
+
+    fn insert(&mut self, bit: u16) {
+        self.0[usize::from(bit / 64)] |= 1 << (bit % 64);
     }
 
     fn contains(&self, bits: &[u16]) -> bool {
@@ -111,6 +112,10 @@ struct Compiled {
 #[derive(Debug)]
 pub struct PatternSet {
     patterns: Vec<Compiled>,
+    /// The patterns by the first of their bits, the bits that have any, and the patterns that every line must try.
+    by_bit: Vec<Vec<usize>>,
+    first_bits: Grams,
+    unlisted: Vec<usize>,
     profile: Arc<QueryProfile>,
     /// Number of searches in the free text of the current page.
     searches: usize,
@@ -134,17 +139,37 @@ impl PatternSet {
         let mut users = [0; size_of::<Grams>() * 8];
         patterns.iter().flat_map(|pattern| &pattern.bits).for_each(|&bit| users[usize::from(bit)] += 1);
         patterns.iter_mut().for_each(|pattern| pattern.bits.sort_by_key(|&bit| users[usize::from(bit)]));
+        let (mut by_bit, mut first_bits, mut unlisted) = (vec![Vec::new(); users.len()], Grams::default(), Vec::new());
+        for (number, pattern) in patterns.iter().enumerate() {
+            match pattern.bits.first().filter(|_| patterns.len() >= GRAM_FILTER_PATTERNS_MIN) {
+                Some(&bit) => {
+                    first_bits.insert(bit);
+                    by_bit[usize::from(bit)].push(number);
+                }
+                None => unlisted.push(number),
+            }
+        }
         let profile = Arc::new(QueryProfile { parses_lines: true, ..QueryProfile::default() });
-        Ok(Self { patterns, profile, searches: 0 })
+        Ok(Self { patterns, by_bit, first_bits, unlisted, profile, searches: 0 })
     }
 
-    /// Returns the indexes of the patterns that match `line`.
-    pub fn matching(&self, line: &[u8]) -> impl Iterator<Item = usize> {
-        let grams = (self.patterns.len() >= GRAM_FILTER_PATTERNS_MIN).then(|| Grams::of([line]));
-        (0..self.patterns.len()).filter(move |&number| {
-            let pattern = &self.patterns[number];
-            grams.as_ref().is_none_or(|grams| grams.contains(&pattern.bits)) && pattern.filter.matches(line)
-        })
+    /// Calls `visit` with the index of each pattern that matches `line`.
+    pub fn each_match(&self, line: &[u8], mut visit: impl FnMut(usize)) {
+        let matches = |number: &usize| self.patterns[*number].filter.matches(line);
+        self.unlisted.iter().copied().filter(matches).for_each(&mut visit);
+        if self.unlisted.len() == self.patterns.len() {
+            return;
+        }
+        let grams = Grams::of([line]);
+        let has_words = |number: &usize| grams.contains(&self.patterns[*number].bits);
+        for (word, listed) in self.by_bit.chunks(64).enumerate() {
+            let mut bits = grams.0[word] & self.first_bits.0[word];
+            while bits != 0 {
+                let candidates = listed[bits.trailing_zeros() as usize].iter().copied();
+                candidates.filter(has_words).filter(matches).for_each(&mut visit);
+                bits &= bits - 1;
+            }
+        }
     }
 }
 

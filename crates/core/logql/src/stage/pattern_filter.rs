@@ -57,6 +57,10 @@ impl PatternFilter {
         let Some((last, inner)) = self.literals.split_last() else {
             return if self.start == Lead::Gap { !line.is_empty() } else { line.is_empty() };
         };
+        // This needs no search, and rules out most lines.
+        if !self.ends_with_gap && !line.ends_with(last.needle()) {
+            return false;
+        }
         let (mut rest, mut lead) = (line, self.start);
         for finder in inner {
             let Some(after) = after(finder, rest, lead) else { return false };

@@ -1,6 +1,6 @@
 //! Applies a plain search to the rows of a columnar page: their labels first, then their metadata, and last their lines.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use skald_model::{
     DEMOTED_VALUE, DETECTED_LEVEL, FieldReader, Findings, Labels, Lacking, SearchProfile, SearchTree, Searcher,
@@ -106,13 +106,13 @@ impl<'a> PageSearch<'_, 'a> {
         if lacking == Some(Lacking::All) {
             return Ok(findings);
         }
-        let mut open = rows.clone();
+        let mut open = Cow::Borrowed(rows);
         if findings.iter().fold(false, |any, found| any | found.has(settled)) {
-            open.retain_rows(|row| !findings[row].has(settled));
+            open.to_mut().retain_rows(|row| !findings[row].has(settled));
         }
         if !open.is_empty() {
             let term = PageTerm { number, conditions, lacking };
-            let restored = self.page.fields.find_term(term, self.searcher, open, &mut findings);
+            let restored = self.page.fields.find_term(term, self.searcher, &open, &mut findings);
             self.restored += restored.map_err(|fault| self.page.fail(fault))?;
         }
         Ok(findings)

@@ -45,6 +45,11 @@ pub trait ValueSink {
     /// Accepts the value of some `rows`, with its escapes resolved.
     fn value(&mut self, field: u32, value: &[u8], rows: u64);
 
+    /// Returns true if it does not tell apart the instants that are written like `example`. One then stands for all.
+    fn ignores_instants(&self, _example: &[u8]) -> bool {
+        false
+    }
+
     /// Accepts the sketch of some values. Returns false if the sink needs the values themselves.
     fn sketch(&mut self, _field: u32, _sketch: &ValueSketch<'_>) -> bool {
         false
@@ -99,8 +104,16 @@ impl<'p> ColumnValues<'p> {
                 | LoadedColumn::Coded { .. }
         );
         let mut hash_max = u64::MAX;
-        for Repeated { index, position, rows } in self.without_repeats(cells)? {
+        let distinct = self.without_repeats(cells)?;
+        for (number, &Repeated { index, position, rows }) in distinct.iter().enumerate() {
             self.write(position as usize, timestamps[index as usize], &mut text).ok_or(MALFORMED)?;
+            if number == 0
+                && matches!(self.values, LoadedColumn::Instants { .. })
+                && sink.ignores_instants(text.bytes())
+            {
+                emit_stored(sink, field, text.bytes(), distinct.iter().map(|cell| u64::from(cell.rows)).sum());
+                break;
+            }
             // The sink counts distinct values by their smallest hashes, so a larger one cannot change its count.
             if hash_max < u64::MAX && xxh3_64(text.bytes()) > hash_max {
                 continue;

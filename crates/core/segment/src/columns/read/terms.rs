@@ -48,7 +48,7 @@ impl OpenPage<'_> {
         &mut self,
         term: PageTerm<'_>,
         searcher: &mut dyn Searcher,
-        open: Selection,
+        open: &Selection,
         findings: &mut [Findings],
     ) -> Result<usize, Fault> {
         self.locate_rows()?;
@@ -58,18 +58,19 @@ impl OpenPage<'_> {
 }
 
 impl TermSearch<'_, '_> {
-    fn run(mut self, mut open: Selection) -> Result<usize, Fault> {
+    fn run(mut self, open: &Selection) -> Result<usize, Fault> {
         let PageTerm { number, conditions, lacking } = self.term;
         let mut without_field = None;
         if let Some(field) = &conditions.field {
-            without_field = Some(self.find_field(field, &open)?);
+            without_field = Some(self.find_field(field, open)?);
         }
         if lacking.is_none() {
-            self.find_text(without_field.as_ref().unwrap_or(&open))?;
+            self.find_text(without_field.as_ref().unwrap_or(open))?;
         }
         if !self.is_undecided.iter().fold(false, |any, &is_undecided| any | is_undecided) {
             return Ok(0);
         }
+        let mut open = open.clone();
         open.retain_rows(|row| self.is_undecided[row]);
         let lines = self.page.lines(&open)?;
         for (&row, line) in open.rows().iter().zip(lines.iter()).filter(|_| !self.page.is_dry_run()) {

@@ -59,7 +59,7 @@ impl Survey for Tally {
     fn entries(&mut self, entries: &LogEntries, weight: f64) {
         for entry in entries.iter() {
             let step = self.step(entry.timestamp().0);
-            self.patterns.matching(entry.line()).for_each(|pattern| add(&mut self.counts[pattern], step, weight));
+            self.patterns.each_match(entry.line(), |pattern| add(&mut self.counts[pattern], step, weight));
         }
     }
 
@@ -69,7 +69,7 @@ impl Survey for Tally {
         let mut patterns = Vec::new();
         let mut bounds = vec![0];
         for line in rows.examples.lines.iter() {
-            patterns.extend(self.patterns.matching(line));
+            self.patterns.each_match(line, |pattern| patterns.push(pattern));
             bounds.push(patterns.len());
         }
         for (&timestamp, &group) in rows.timestamps.iter().zip(&rows.groups) {

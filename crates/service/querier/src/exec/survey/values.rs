@@ -46,6 +46,10 @@ impl ValueSink for ValueSurvey {
         skald_patterns::is_container(field)
     }
 
+    fn ignores_instants(&self, example: &[u8]) -> bool {
+        str::from_utf8(example).is_ok_and(contrast::is_time)
+    }
+
     fn value(&mut self, field: u32, value: &[u8], rows: u64) {
         self.0.add_value(field, value, rows);
     }
