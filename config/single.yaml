@@ -32,3 +32,5 @@ limits_config:
   per_stream_rate_limit: 64MB
   per_stream_rate_limit_burst: 128MB
   max_global_streams_per_user: 200000
+  reject_old_samples: false # the default refuses lines that are older than a week
+  max_query_length: 0s # the default refuses queries over more than 30 days

@@ -1,16 +1,16 @@
-//! A folder of the user's logs as a corpus: its streams ([`files`]), their lines ([`lines`]), and a time for each line.
+//! A folder of the user's logs as a corpus: its streams ([`names`]), their lines ([`reading`]), and a time for each line.
 //!
-//! The times in the lines are not read. They may span years, and their formats are many.
+//! The times in the lines are not used, because they may span years.
 
-mod files;
-mod lines;
+mod names;
+mod reading;
 
 use std::{collections::BTreeMap, ops::Range, path::Path};
 
 use anyhow::{Result, ensure};
 use skald_bench_corpus::{Entry, Random, Stream};
 
-pub(super) use self::files::Names;
+pub(super) use self::names::Names;
 
 /// The labels. Their prefix keeps them apart from the fields of the lines, with which they share a namespace.
 pub(super) const KIND: &str = "log_kind";
@@ -50,22 +50,24 @@ impl Folder {
     /// Reads the logs below `root`, and spreads each over `seconds`. If they have more than `bytes_max`, each gives the
     /// same share of its lines, from its beginning.
     pub(super) fn read(root: &Path, bytes_max: u64, seconds: i64) -> Result<Self> {
-        let mut notes = Vec::new();
-        let mut streams = Vec::new();
-        for (names, paths) in files::find(root, &mut notes)? {
-            let (paths, bytes) = lines::text_files(paths, &mut notes);
-            streams.push((names, paths, bytes));
-        }
-        let total: u64 = streams.iter().map(|(.., bytes)| bytes).sum();
+        let mut sizes: BTreeMap<Names, u64> = BTreeMap::new();
+        let size_of = |line: &str| line.len() as u64 + 1;
+        let mut notes =
+            reading::each_line(root, |names, line| *sizes.entry(names.clone()).or_default() += size_of(line))?;
+        let total: u64 = sizes.values().sum();
         let share = bytes_max as f64 / total as f64;
         if share < 1.0 {
             notes.push(format!("the files have {} MB, and --megabytes takes the first of each", total / 1_000_000));
         }
-        let mut logs = Vec::new();
-        for (names, paths, bytes) in streams {
-            let wanted = if share < 1.0 { (bytes as f64 * share) as u64 } else { u64::MAX };
-            logs.push(Log { names, lines: lines::read(&paths, wanted, &mut notes) });
-        }
+        let mut streams: BTreeMap<Names, (u64, Vec<String>)> =
+            sizes.into_iter().map(|(names, bytes)| (names, ((bytes as f64 * share) as u64, Vec::new()))).collect();
+        reading::each_line(root, |names, line| {
+            if let Some((bytes_left @ 1.., lines)) = streams.get_mut(names) {
+                *bytes_left = bytes_left.saturating_sub(size_of(line));
+                lines.push(line.to_owned());
+            }
+        })?;
+        let mut logs: Vec<Log> = streams.into_iter().map(|(names, (_, lines))| Log { names, lines }).collect();
         logs.retain(|log| !log.lines.is_empty());
         let reasons: String = notes.iter().map(|note| format!("\n{note}")).collect();
         ensure!(!logs.is_empty(), "--folder: {} has no lines of text{reasons}", root.display());
@@ -180,7 +182,7 @@ mod tests {
             ("latin \"1\".log", b"gr\xfcn\n"),
             ("torn.gz", &whole[..whole.len() - 4]),
             ("wtmp", b"\x07\0\0\0root\n"),
-            ("old.log.xz", b"\xfd7zXZ"),
+            ("old.log.xz", b"\xfd7zXZ\0"),
             (".git/config", b"hidden\n"),
         ]);
         std::os::unix::fs::symlink(root.path(), root.path().join("web/loop")).unwrap();

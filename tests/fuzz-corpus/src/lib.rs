@@ -17,6 +17,7 @@ mod fields;
 mod http;
 mod line_seeds;
 mod lines;
+mod log_file;
 mod logql;
 mod loki;
 mod otlp;
@@ -38,6 +39,7 @@ pub use entries::log_entries;
 pub use fields::fields;
 pub use http::http_connection;
 pub use lines::{json, line_fields, logfmt, pattern, regexp, template, unpack};
+pub use log_file::log_file;
 pub use logql::logql;
 pub use loki::{loki_chunk, loki_index};
 pub use otlp::otlp_body;
@@ -55,12 +57,13 @@ pub use window_filter::window_filter;
 pub type Body = fn(&[u8]);
 
 /// All targets, each with the name of its binary and corpus.
-pub const TARGETS: [(&str, Body); 25] = [
+pub const TARGETS: [(&str, Body); 26] = [
     ("http_connection", http_connection),
     ("push_body", push_body),
     ("otlp_body", otlp_body),
     ("bulk_body", bulk_body),
     ("syslog", syslog),
+    ("log_file", log_file),
     ("logql", logql),
     ("wal_record", wal_record),
     ("segment", segment),

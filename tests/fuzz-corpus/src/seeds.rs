@@ -35,6 +35,7 @@ pub fn seeds() -> Vec<Seed> {
     add("push_body", push_bodies());
     add("otlp_body", exports());
     add("bulk_body", crate::bulk::seeds());
+    add("log_file", crate::log_file::SEEDS.map(<[u8]>::to_vec).into());
     add("syslog", crate::syslog::SEEDS.map(<[u8]>::to_vec).into());
     add("logql", QUERIES.iter().map(|query| query.as_bytes().to_vec()).collect());
     add("wal_record", wal_files());

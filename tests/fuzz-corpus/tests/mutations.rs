@@ -125,6 +125,11 @@ fn fields_of_lines() {
 }
 
 #[test]
+fn log_file() {
+    run("log_file", 200, mutate);
+}
+
+#[test]
 fn stored_records() {
     run("stored_record", 300, mutate);
 }

@@ -46,6 +46,7 @@ pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_pag
 Skald is running, everything in one process.
 
   open      {url}/  {home}
+  try       skaldctl push --addr {url} /var/log
   push      {url}/loki/api/v1/push, or {url}/otlp as endpoint of an OpenTelemetry exporter
   query     {url}/loki/api/v1/query_range, or {url} as a Loki data source in Grafana
   data      {data}
@@ -53,8 +54,10 @@ Skald is running, everything in one process.
   gRPC      on {grpc}, for calls between processes, {callers}
 
 Without a configuration file {tenants}the limits are
-generous: {rate} MB/s and {streams} streams instead of 4 MB/s and 5000. Ctrl-C stops it; nothing is lost.
+generous: {rate} MB/s and {streams} streams instead of 4 MB/s and 5000.{age}
+Ctrl-C stops it; nothing is lost.
 ",
+        age = if limits.reject_old_samples { "" } else { " Lines may have any age." },
         data = data.display(),
         rate = limits.ingestion_rate_mb,
         streams = limits.max_global_streams_per_user,

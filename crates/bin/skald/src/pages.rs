@@ -1,7 +1,9 @@
 //! Web pages: the search page on query frontends, and status pages on every process. A status page shows the view of
 //! the process that serves it.
 
+mod figures;
 mod gossip;
+mod overview;
 mod tenants;
 
 use std::sync::Arc;
@@ -50,6 +52,8 @@ pub(crate) fn add(process: &mut Process) {
     process.route(members(process.shared.gossip.clone(), Arc::clone(&process.shared.ring_stores)));
     process.mount.links.push(("/ring", "the ring of ingesters"));
     process.mount.links.push(("/memberlist", "members of the cluster"));
+    let (metrics, shared) = (process.metrics.clone(), Arc::clone(&process.shared));
+    process.mount.overview = Some(Arc::new(move || Box::pin(overview::render(metrics.clone(), Arc::clone(&shared)))));
     process.route(tenants::router(process.metrics.clone(), process.shared.clone()));
     process.mount.links.push(("/tenants", "tenants, and what each sends, stores and asks"));
 }

@@ -14,11 +14,11 @@ mod rules;
 mod server;
 mod users;
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Parser, Subcommand};
 
-use crate::values::{self, ColorChoice, Mode, TimestampFormat};
+use crate::values::{self, ColorChoice, Mode, Moment, TimestampFormat};
 pub(crate) use backup::{
     BackupCommand, BackupCreateArgs, BackupListArgs, BackupPruneArgs, BackupRestoreArgs, RepositoryArgs,
 };
@@ -102,7 +102,7 @@ pub(crate) enum Command {
     Labels(LabelsArgs),
     /// List streams
     Series(SeriesArgs),
-    /// Show how much data a selector covers
+    /// Show how much data a selector or a search covers
     Stats(StatsArgs),
     /// Show the log volume in bytes by label
     Volume(VolumeArgs),
@@ -120,7 +120,7 @@ pub(crate) enum Command {
     /// Format a query canonically
     #[command(alias = "fmt")]
     Format(FormatArgs),
-    /// Push the lines of files or stdin; also reads gzip, zstd, bzip2, UTF-16 and code pages
+    /// Push log files, folders, archives or stdin
     Push(PushArgs),
     /// Show what the ingestion rules of a configuration make of sample lines; needs no server
     TryRules(TryRulesArgs),
@@ -162,6 +162,35 @@ pub(crate) enum Command {
     Login,
     /// Remove the saved login
     Logout,
+    /// Print the script that completes commands and options in a shell
+    Completion {
+        /// For example: source <(skaldctl completion bash)
+        shell: clap_complete::Shell,
+    },
+    /// Write the manual pages
+    Man {
+        /// For example /usr/local/share/man/man1
+        folder: PathBuf,
+    },
+}
+
+impl Command {
+    /// The query and the range of a command that takes a plain search.
+    pub(crate) fn search(&mut self) -> Option<(&mut String, RangeArgs)> {
+        Some(match self {
+            Self::Query(args) => (&mut args.query, args.range.clone()),
+            Self::Export(args) => (&mut args.query, args.range.clone()),
+            Self::DetectedFields(args) => (&mut args.query, args.range.clone()),
+            Self::Patterns(args) => (&mut args.query, args.range.clone()),
+            Self::Contrast(args) => (&mut args.query, args.range.clone()),
+            Self::Stats(args) => (&mut args.matcher, args.range.clone()),
+            Self::Tail(args) => {
+                let to = Moment::BeforeNow(Duration::ZERO);
+                (&mut args.query, RangeArgs { since: args.since, from: args.from.clone(), to })
+            }
+            _ => return None,
+        })
+    }
 }
 
 impl Cli {
@@ -181,6 +210,8 @@ impl Cli {
                     | Command::Segment(_)
                     | Command::Backup(_)
                     | Command::Users(_)
+                    | Command::Completion { .. }
+                    | Command::Man { .. }
             )
     }
 }
@@ -274,7 +305,7 @@ mod tests {
             ("fmt", true),
             ("push -l a=b x.log y.log", true),
             ("push --labels a=b", true),
-            ("push x.log", false),
+            ("push x.log", true),
             ("push --labels a x.log", false),
             ("ring --ring distributor", true),
             ("ready --wait 30s --timeout 5s", true),

@@ -240,6 +240,14 @@ impl Client {
         Ok(WebSocket::from_raw_socket(upgraded, Role::Client, None).await)
     }
 
+    /// The address of the search page, without any login.
+    pub(crate) fn page_url(&self) -> Url {
+        let mut url = self.base.clone();
+        // These fail only for an address without a host.
+        let _ = url.set_password(None).and(url.set_username(""));
+        url
+    }
+
     fn url(&self, path: &str) -> Url {
         self.base.join(path).expect("a path joined to an http address is one")
     }

@@ -9,6 +9,7 @@ mod delete;
 mod detected_fields;
 mod export;
 mod format;
+mod help;
 mod import;
 mod labels;
 mod login;
@@ -31,6 +32,7 @@ mod volume;
 
 use crate::{
     cli::{BucketCommand, CatalogCommand, Cli, Command, ImportCommand, RetentionCommand, SegmentCommand},
+    marks::Marks,
     session::Session,
 };
 
@@ -40,8 +42,11 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         let needs_user = cli.needs_user();
         login::apply_saved(&mut cli.global.server, needs_user)?;
     }
-    let session = Session::new(&cli.global)?;
+    let mut session = Session::new(&cli.global)?;
     search::translate(&session, &mut cli.command).await?;
+    if let Some((query, _)) = cli.command.search().filter(|_| !session.is_logcli) {
+        session.marks = Marks::of(query);
+    }
     match cli.command {
         Command::Query(args) => query::run(&session, &args).await,
         Command::InstantQuery(args) => query::run_instant(&session, &args).await,
@@ -59,7 +64,7 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::Contrast(args) => contrast::run(&session, &args).await,
         Command::Usage(args) => usage::run(&session, &args).await,
         Command::Format(args) => format::run(&session, &args).await,
-        Command::Push(args) => push::run(&session, &args).await,
+        Command::Push(args) => push::run(&session, cli.global.server.org_id().as_deref(), &args).await,
         Command::TryRules(args) => try_rules::run(&session, cli.global.server.org_id().as_deref(), &args),
         Command::Ring(args) => ring::run(&session, &args).await,
         Command::Retention(RetentionCommand::Preview(args)) => retention::preview(&session, &args).await,
@@ -76,5 +81,7 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::Users(command) => users::run(&command),
         Command::Login => login::login(cli.global.server, session.notes).await,
         Command::Logout => login::logout(),
+        Command::Completion { shell } => help::completion(shell),
+        Command::Man { folder } => help::manual(&folder),
     }
 }

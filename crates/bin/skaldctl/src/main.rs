@@ -4,11 +4,11 @@
 //! The modules, from top to bottom:
 //!
 //! - `commands`: one module per command, and the dispatch.
-//! - `output`, `table`, `palette`, `notes`, `progress`: printing. `paging` reads long results, `input` reads files.
+//! - `output`, `table`, `palette`, `marks`, `notes`, `progress`: printing. `paging` reads long results.
 //! - `session`: the state shared by all commands.
 //! - `client`, with `access`, `params`, `response` and `retry`: all HTTP.
 //! - `bucket`, `secret`: direct access to buckets, and prompts for passwords.
-//! - `logcli`: the command line when the program is called by that name.
+//! - `parsing`: the command line. `logcli`: that when the program is called by that name.
 //! - `cli`: the options of each command.
 //! - `values`: the types and parsers of option values.
 //! - `time`, `error`, `terminal`: timestamps, exit statuses, and the escaping of all output.
@@ -24,13 +24,14 @@ mod cli;
 mod client;
 mod commands;
 mod error;
-mod input;
 mod logcli;
+mod marks;
 mod notes;
 mod output;
 mod paging;
 mod palette;
 mod params;
+mod parsing;
 mod progress;
 mod response;
 mod retry;
@@ -43,8 +44,6 @@ mod values;
 
 use std::process::ExitCode;
 
-use clap::Parser;
-
 use crate::cli::Cli;
 
 fn main() -> ExitCode {
@@ -53,7 +52,7 @@ fn main() -> ExitCode {
     let is_logcli = logcli::is_own_name();
     let outcome = match is_logcli {
         true => logcli::parse(std::env::args_os()).and_then(|cli| cli.map_or(Ok(()), run)),
-        false => run(Cli::parse()),
+        false => run(parsing::parse(std::env::args_os()).unwrap_or_else(|error| error.exit())),
     };
     match outcome.map_or_else(|failure| error::report(&failure), |()| ExitCode::SUCCESS) {
         status if is_logcli && status != ExitCode::SUCCESS => ExitCode::FAILURE,

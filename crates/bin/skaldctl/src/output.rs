@@ -8,7 +8,7 @@ mod jsonl;
 mod logcli;
 mod raw;
 
-use std::io::{self, BufWriter, Stdout, Write};
+use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 
 use jiff::tz::TimeZone;
 use skald_model::Labels;
@@ -16,6 +16,7 @@ use skald_model::Labels;
 use crate::{
     cli::OutputArgs,
     error,
+    marks::Marks,
     paging::Line,
     palette::Palette,
     response::{Point, QueryResult},
@@ -57,6 +58,9 @@ pub(crate) struct Printer<W: Write> {
     /// Selects the output formats of `logcli`.
     is_logcli: bool,
     palette: Palette,
+    marks: Marks,
+    /// Leaves out a column that has only `{}`. Scripts may count on it, so this is for terminals.
+    drops_empty_labels: bool,
     zone: TimeZone,
     time_format: Option<TimestampFormat>,
     view: LabelView,
@@ -69,7 +73,11 @@ pub(crate) struct Printer<W: Write> {
 impl Printer<BufWriter<Escaping<Stdout>>> {
     /// A printer to stdout, configured by the options.
     pub(crate) fn to_stdout(session: &Session, args: &OutputArgs) -> Self {
-        Self::with_options(session, args, BufWriter::new(terminal::stdout().unless(session.mode == Mode::Raw)))
+        let out = BufWriter::new(terminal::stdout().unless(session.mode == Mode::Raw));
+        Self {
+            drops_empty_labels: !session.is_logcli && io::stdout().is_terminal(),
+            ..Self::with_options(session, args, out)
+        }
     }
 }
 
@@ -84,7 +92,7 @@ impl<W: Write> Printer<W> {
             length_min: args.labels_length,
         };
         let plain = Self::new(session.mode, session.palette, session.zone.clone(), view, out);
-        Self { time_format: session.time_format, is_logcli: session.is_logcli, ..plain }
+        Self { time_format: session.time_format, is_logcli: session.is_logcli, marks: session.marks.clone(), ..plain }
     }
 
     /// A printer with the default timestamp format.
@@ -93,6 +101,8 @@ impl<W: Write> Printer<W> {
             mode,
             is_logcli: false,
             palette,
+            marks: Marks::default(),
+            drops_empty_labels: false,
             zone,
             time_format: None,
             view,
@@ -157,16 +167,20 @@ impl<W: Write> Printer<W> {
     fn lines(&mut self, lines: &[Line]) -> io::Result<()> {
         match self.mode {
             Mode::Default => {
-                let labels: Vec<String> = match self.view.hidden {
+                let mut labels: Vec<String> = match self.view.hidden {
                     true => Vec::new(),
                     false => lines.iter().map(|l| self.view.select(&l.labels, &self.common).to_string()).collect(),
                 };
+                if self.drops_empty_labels && labels.iter().all(|text| text == "{}") {
+                    labels.clear();
+                }
                 let longest = labels.iter().map(|text| text.chars().count()).max().unwrap_or(0);
                 let earlier = if self.is_logcli { 0 } else { self.labels_width };
                 self.labels_width = earlier.max(longest).max(self.view.length_min);
                 let columns = default::Columns {
                     width: self.labels_width,
                     palette: &self.palette,
+                    marks: &self.marks,
                     zone: &self.zone,
                     time_format: self.time_format,
                     trims: self.is_logcli,

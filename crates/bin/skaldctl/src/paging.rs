@@ -118,6 +118,11 @@ impl Pager {
         Some(Page { range: self.range, limit })
     }
 
+    /// Returns whether the limit has ended the query.
+    pub(crate) fn is_at_limit(&self) -> bool {
+        self.remaining == Some(0)
+    }
+
     /// Number of lines seen at the next page's first timestamp, if they fill a batch.
     pub(crate) fn edge_lines(&self) -> Option<u64> {
         Some(self.edge.len()).filter(|&edge_lines| edge_lines >= self.batch)

@@ -38,6 +38,11 @@ impl Palette {
         if self.on { Style::new().bold() } else { Style::new() }
     }
 
+    /// Style of the text that was searched for, as in `grep`.
+    pub(crate) fn found(self) -> Style {
+        if self.on { AnsiColor::Red.on_default().bold() } else { Style::new() }
+    }
+
     /// Style of problems.
     pub(crate) fn alarm(self) -> Style {
         if self.on { AnsiColor::Red.on_default() } else { Style::new() }

@@ -10,6 +10,7 @@ use crate::{
     cli::Global,
     client::Client,
     error::Usage,
+    marks::Marks,
     notes::Notes,
     palette::Palette,
     response::Stats,
@@ -29,6 +30,8 @@ pub(crate) struct Session {
     pub(crate) is_logcli: bool,
     /// Colours of stdout.
     pub(crate) palette: Palette,
+    /// The text that the query searches for.
+    pub(crate) marks: Marks,
     /// Timestamp format of the default output; `None` for RFC 3339 with milliseconds.
     pub(crate) time_format: Option<TimestampFormat>,
     /// Whether to query stdin instead of the server.
@@ -58,6 +61,7 @@ impl Session {
             notes: Notes { quiet: global.quiet },
             mode: global.output,
             palette: Palette::new(coloured),
+            marks: Marks::default(),
             is_logcli: global.logcli_output,
             time_format: global.output_timestamp_format.or(global.logcli_output.then_some(TimestampFormat::Rfc3339)),
             stdin: global.stdin,
@@ -75,12 +79,12 @@ impl Session {
         if let Some(Stats { summary, .. }) = stats.filter(|_| self.stats) {
             // `--stats` is an explicit request, so `--quiet` does not suppress it.
             crate::notes::print(&format!(
-                "{} and {} lines processed in {:.3} s ({:.3} s queued), {} lines returned",
+                "{} and {} processed in {:.3} s ({:.3} s queued), {} returned",
                 table::bytes(summary.total_bytes_processed),
-                summary.total_lines_processed,
+                table::counted(summary.total_lines_processed, "line"),
                 summary.exec_time,
                 summary.queue_time,
-                summary.total_entries_returned
+                table::counted(summary.total_entries_returned, "line")
             ));
         }
     }

@@ -1,6 +1,6 @@
 //! Text tables and human-readable sizes.
 
-use std::fmt::Write;
+use std::fmt::{Display, Write};
 
 use anstyle::Style;
 
@@ -38,6 +38,15 @@ pub(crate) fn render(headings: &[(&str, Align)], rows: &[Vec<Cell>], heading: St
         out.push('\n');
     }
     out
+}
+
+/// Formats a count with its noun, like `1 line` or `2 entries`.
+pub(crate) fn counted(count: impl Display, noun: &str) -> String {
+    match (count.to_string(), noun.strip_suffix("ry")) {
+        (one, _) if one == "1" => format!("1 {noun}"),
+        (count, Some(stem)) => format!("{count} {stem}ries"),
+        (count, None) => format!("{count} {noun}s"),
+    }
 }
 
 /// Formats a size like `1.5 MB`, in decimal units as in the server's messages.

@@ -354,6 +354,8 @@ impl Limits {
             per_stream_rate_limit: ByteSize::mib(64),
             per_stream_rate_limit_burst: ByteSize::mib(128),
             max_global_streams_per_user: 200_000,
+            reject_old_samples: false,
+            max_query_length: Period::ZERO,
             ..Self::default()
         }
     }

@@ -115,6 +115,8 @@ pub(crate) fn parse(args: impl IntoIterator<Item = String>) -> Result<Flags, Vec
                         Some(files) => flags.files = files.split(',').map(|f| f.trim().to_owned()).collect(),
                         None => problems.push(Problem::new(location(), "needs a path")),
                     }
+                } else if matches!(name, "c" | "config" | "config-file" | "config_file") {
+                    problems.push(Problem::new(location(), "unknown flag, did you mean -config.file?"));
                 } else if name == "health.url" {
                     match value {
                         Some(url) => flags.health_url = Some(url),

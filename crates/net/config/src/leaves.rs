@@ -51,12 +51,27 @@ pub(crate) fn with_leaves<T: DeserializeOwned>(
             Err(error) => {
                 let error = error.to_string();
                 let path = format!("{}: ", leaf.path.join("."));
-                let reason = error.strip_prefix(&path).unwrap_or(&error);
+                let reason = in_plain_words(error.strip_prefix(&path).unwrap_or(&error));
                 problems.push(Problem::new(leaf.location, format!("{}: {reason}", leaf.written)));
             }
         }
     }
     build(&good).map_err(|error| problems.push(Problem::new("", error.to_string()))).ok()
+}
+
+/// Replaces the name of a Rust type at the end of a parser's error.
+fn in_plain_words(error: &str) -> String {
+    let Some((start, expected)) = error.rsplit_once("expected ") else { return error.to_owned() };
+    let expected = match expected {
+        "f32" | "f64" => "a number without a unit",
+        "i32" | "i64" => "a whole number without a unit",
+        "u8" => "a whole number from 0 to 255",
+        "u16" => "a whole number from 0 to 65535",
+        "u32" => "a whole number without a unit, from 0 to 4294967295",
+        "u64" | "usize" => "a whole number without a unit, from 0 on",
+        other => other,
+    };
+    format!("{start}expected {expected}")
 }
 
 /// The locations of all settings, for problems that are found only after merging.

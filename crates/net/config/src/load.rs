@@ -137,6 +137,10 @@ impl Config {
         };
         let binds_instants =
             inputs.sets("limits_config.max_query_series") && !inputs.sets("limits_config.max_instant_query_series");
+        // Without a file, lines may have any age until a flag limits it.
+        if inputs.sets("limits_config.reject_old_samples_max_age") {
+            schema::set(&mut tree, &["limits_config", "reject_old_samples"].map(str::to_owned), true.into());
+        }
         let (config, Findings { problems, warnings, harmless }) = inputs.resolve(&tree);
         match config {
             Some(mut config) if problems.is_empty() => {

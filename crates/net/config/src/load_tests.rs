@@ -432,3 +432,27 @@ fn an_audience_is_one_text_or_a_list() {
         }
     }
 }
+
+#[test]
+fn common_mistakes_are_explained() {
+    for (flag, text, expected) in [
+        ("-config.file=f", "compactor: {retention_disk_percent: 80%}", "a whole number without a unit"),
+        ("-config.file=f", "limits_config: {ingestion_rate_mb: 64MB}", "a number without a unit"),
+        ("-config.file=f", "server:\n\tlog_level: info", "line 2: a tab cannot indent"),
+        ("-config.file=f", "retention_period: 30d", "it belongs in 'limits_config'"),
+        ("--config=f", "", "did you mean -config.file?"),
+    ] {
+        let error = Config::load_with([flag.to_owned()], |_| None, |_| Ok(text.to_owned())).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn without_a_file_only_flags_limit_the_age_of_lines() {
+    let (age, reject) = ("-limits_config.reject_old_samples_max_age=1d", "-limits_config.reject_old_samples");
+    for (flags, rejects) in [("", false), (age, true), (reject, true), (&format!("{age} {reject}=false"), false)] {
+        let loaded =
+            Config::load_with(flags.split_whitespace().map(str::to_owned), |_| None, |_| unreachable!()).unwrap();
+        assert_eq!(loaded.config.limits_config.reject_old_samples, rejects, "{flags}");
+    }
+}

@@ -47,10 +47,17 @@ pub(crate) fn parse_yaml(file: &str, text: &str) -> Result<Value, ConfigError> {
             return ConfigError::one(format!("{file} line {again}"), text);
         }
         match error.location() {
+            Some(at) if text.lines().nth(at.line().saturating_sub(1)).is_some_and(is_indented_by_tab) => {
+                ConfigError::one(format!("{file} line {}", at.line()), "a tab cannot indent YAML: use spaces")
+            }
             Some(at) => ConfigError::one(format!("{file} line {}", at.line()), reason),
             None => ConfigError::one(file, reason),
         }
     })
+}
+
+fn is_indented_by_tab(line: &str) -> bool {
+    line.trim_start_matches(' ').starts_with('\t')
 }
 
 /// The key in the parser's error message, if the error is a duplicate key.

@@ -6,6 +6,7 @@
 //!
 //! Messages between Skald's own processes are in `skald-wire`, HTTP statuses in `skald-server`.
 
+pub mod journal;
 pub mod json;
 pub mod params;
 pub mod push;

@@ -8,6 +8,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{MethodRouter, get},
 };
+use futures::future::BoxFuture;
 use http::{HeaderMap, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use skald_config::{Config, LogLevel, as_yaml, diff_yaml};
@@ -19,11 +20,15 @@ use crate::{
     html::{Markup, accepts_html, root_of, status_page},
 };
 
+/// Renders the figures at the top of `/status`.
+pub type Overview = Arc<dyn Fn() -> BoxFuture<'static, Markup> + Send + Sync>;
+
 /// State of the admin handlers.
 pub(crate) struct Admin {
     pub(crate) parts: Arc<ServerParts>,
     /// Pages of the services, linked from `/status`.
     pub(crate) links: Vec<(&'static str, &'static str)>,
+    pub(crate) overview: Option<Overview>,
 }
 
 /// Paths and descriptions of the built-in pages.
@@ -39,7 +44,8 @@ const PAGES: [(&str, &str); 6] = [
 /// Builds the admin routes. `/` serves `home`, or the list of pages if there is none.
 pub(crate) fn router(admin: Admin, home: Option<MethodRouter>) -> Router {
     let admin = Arc::new(admin);
-    let list = |path: &'static str| get(move |State(admin): State<Arc<Admin>>| async move { index(&admin, path) });
+    let list =
+        |path: &'static str| get(move |State(admin): State<Arc<Admin>>| async move { index(&admin, path).await });
     let home = home.unwrap_or_else(|| list("/").with_state(Arc::clone(&admin)));
     Router::new()
         .route("/status", list("/status"))
@@ -134,7 +140,11 @@ async fn build_info() -> Json<BuildInfo> {
     Json(BuildInfo::THIS)
 }
 
-fn index(admin: &Admin, path: &str) -> Response {
+async fn index(admin: &Admin, path: &str) -> Response {
+    let overview = match &admin.overview {
+        Some(overview) => overview().await,
+        None => Markup::default(),
+    };
     let parts = &admin.parts;
     let root = root_of(&parts.config.server.http_path_prefix, path);
     let roles: Vec<&str> = parts.config.roles().into_iter().map(|role| role.name()).collect();
@@ -147,7 +157,11 @@ fn index(admin: &Admin, path: &str) -> Response {
         let url = format!("{root}{}", path.trim_start_matches('/'));
         Markup::row(None, [Markup::link(&url, path), Markup::text(description)])
     });
-    status_page(&root, "Status", &Markup::from_iter([Markup::paragraph(&summary), Markup::table(&[], rows)]))
+    status_page(
+        &root,
+        "Status",
+        &Markup::from_iter([Markup::paragraph(&summary), overview, Markup::table(&["Page", "Shows"], rows)]),
+    )
 }
 
 /// Responds with an HTML page to browsers and with plain text to other clients.

@@ -64,6 +64,7 @@ mod workers;
 
 pub use address::Addresses;
 pub use addressee::Addressee;
+pub use admin::Overview;
 pub use auth::{Audit, AuditLine, Lease, Logins, RULER_TOKEN, Revoked, RulerToken, Rulers, verify_auth};
 pub use connections::TLS_CONNECTION_BYTES;
 pub use dialer::{Dialer, Duplex};

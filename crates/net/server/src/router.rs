@@ -35,10 +35,11 @@ pub(crate) fn http_router(
     logins: Option<Arc<Logins>>,
     services: Router,
     links: &[(&'static str, &'static str)],
+    overview: Option<admin::Overview>,
     home: Option<MethodRouter>,
 ) -> Router {
     let has_page = home.is_some();
-    let admin = Admin { parts: Arc::clone(parts), links: links.to_vec() };
+    let admin = Admin { parts: Arc::clone(parts), links: links.to_vec(), overview };
     let routes = admin::router(admin, home.clone())
         .merge(Resource::router(&parts.config))
         .merge(services)

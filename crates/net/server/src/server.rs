@@ -31,6 +31,8 @@ pub struct Mount {
     pub external_grpc: Router,
     /// Paths and descriptions of pages to link from `/status`.
     pub links: Vec<(&'static str, &'static str)>,
+    /// The figures on `/status`.
+    pub overview: Option<crate::Overview>,
     /// Handler of `/`. Without one, `/` shows the same page as `/status`.
     pub home: Option<MethodRouter>,
 }
@@ -108,7 +110,7 @@ impl Server {
         let logins = logins.await.map_err(ServerError::Auth)?;
         let (health, _) = tonic_health::server::health_reporter();
         let starting = Router::new().fallback(|| async { ApiError::unavailable("starting", Duration::from_secs(1)) });
-        let starting = http_router(&parts, logins.clone(), starting, &[], None);
+        let starting = http_router(&parts, logins.clone(), starting, &[], None, None);
         let http_routes = Switch::new(starting.clone());
         let grpc_starting =
             Router::new().fallback(|| async { tonic::Status::unavailable("starting").into_http::<axum::body::Body>() });
@@ -199,7 +201,7 @@ impl Server {
 
     /// Installs the routes of the services. The process is not ready before this call.
     pub async fn mount(&mut self, mount: Mount) {
-        let Mount { http, mut grpc, external_grpc, links, home } = mount;
+        let Mount { http, mut grpc, external_grpc, links, overview, home } = mount;
         let (health, service) = tonic_health::server::health_reporter();
         health.set_service_status("", ServingStatus::Serving).await;
         self.health = health;
@@ -210,7 +212,7 @@ impl Server {
         }
         self.grpc_routes.set(self.addressee.guard_grpc(grpc_router(&self.parts, grpc.routes(), external)));
         let http = http.fallback(|| async { ApiError::not_found() });
-        let http = http_router(&self.parts, self.logins.clone(), http, &links, home);
+        let http = http_router(&self.parts, self.logins.clone(), http, &links, overview, home);
         if let Some((_, routes)) = &self.admin {
             routes.set(admin_port::router(http.clone()));
         }

@@ -1,10 +1,11 @@
-//! The entry point for sources that retry by themselves: syslog listeners and Kafka consumers.
+//! The entry point for sources that retry by themselves: syslog listeners, uploads of the journal and Kafka consumers.
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use skald_http_formats::push::{IngestError, Records};
 use skald_memory::{Owner, Part};
+use skald_runtime::Backoff;
 
 use crate::{
     error::PushError,
@@ -14,6 +15,49 @@ use crate::{
     rejection::{Reason, Rejections},
     sender::Sender,
 };
+
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// An event of [`ingest_all`].
+pub(crate) enum Progress<'a> {
+    /// An attempt has failed with this error, and is repeated.
+    Retry(&'a str),
+    /// This many records are stored, or rejected for good.
+    Done(usize),
+    /// One record alone exceeds a burst limit, and is dropped.
+    TooLarge,
+}
+
+/// Stores the records of `range` in order, with any number of retries, and in several parts if they exceed a burst limit.
+pub(crate) async fn ingest_all(
+    pipeline: &Arc<Pipeline>,
+    sender: &Arc<Sender>,
+    range: Range<usize>,
+    records_of: impl Fn(Range<usize>) -> Arc<dyn Records>,
+    mut report: impl FnMut(Progress<'_>),
+) {
+    let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX).with_jitter(rand::random());
+    let mut parts = vec![range];
+    while let Some(part) = parts.pop() {
+        match ingest(pipeline, Arc::clone(sender), records_of(part.clone())).await {
+            Ok(()) => {
+                report(Progress::Done(part.len()));
+                backoff.reset();
+            }
+            Err(IngestError::TooLarge(_)) if part.len() > 1 => {
+                let middle = part.start.midpoint(part.end);
+                parts.extend([middle..part.end, part.start..middle]);
+            }
+            Err(IngestError::TooLarge(_)) => report(Progress::TooLarge),
+            Err(IngestError::Retryable(error)) => {
+                report(Progress::Retry(&error));
+                parts.push(part);
+                backoff.sleep().await;
+            }
+        }
+    }
+}
 
 /// Stores `records` as one push, and reduces its outcome to whether the source should retry, split or go on.
 pub(crate) async fn ingest(

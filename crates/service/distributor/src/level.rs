@@ -1,9 +1,10 @@
 //! Detection of a log line's level, stored as `detected_level`.
 //!
-//! The sources, in order, are: a label or metadata pair with a level name, OpenTelemetry's severity number, a JSON
-//! field, a logfmt field, and the first level word in the text. This runs for every pushed line, so the last three scan
+//! The sources, in order, are: a label or metadata pair with a level name, OpenTelemetry's severity number, a known header,
+//! a JSON field, a logfmt field, and the first level word in the text. This runs for every pushed line, so the last three scan
 //! the line once and stop at the first match. A number in place of a word takes a second look at the record: see `numbered`.
 
+mod headers;
 mod json;
 mod keyword;
 mod logfmt;
@@ -91,6 +92,9 @@ impl<'n> LevelDetector<'n> {
 
     /// Detects the level from the content of a line. Returns `unknown` if there is none.
     pub(crate) fn of_line(&self, line: &[u8]) -> &'static str {
+        if let Some(level) = headers::find(line) {
+            return level;
+        }
         let field = match line.iter().find(|b| !b.is_ascii_whitespace()) {
             Some(b'{') => self.of_json(line),
             Some(b'<') => self.of_logfmt(line).or_else(|| of_priority(line)),

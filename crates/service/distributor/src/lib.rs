@@ -4,7 +4,7 @@
 //! Modules, in the order in which a push passes through them:
 //!
 //! - `service`: [`Distributor`], which wires the parts together.
-//! - `http`, `otlp_grpc`, `elasticsearch`, `json_lines`: the endpoints and their responses. `syslog`: its listeners.
+//! - `http`, `otlp_grpc`, `elasticsearch`, `json_lines`, `journal`: the endpoints and their responses. `syslog`: its listeners.
 //! - `receive`: reads the body of an HTTP push. `ingest`: the entry point for sources without responses.
 //! - `pipeline`: the steps of a push. `decode`: parses Loki's formats and OTLP. `documents`: parses JSON documents.
 //! - `prepare`: the steps between parsing and delivery, which are the next three.
@@ -16,7 +16,7 @@
 //! Modules that these share:
 //!
 //! - `push`, `sender`, `error`: a push, its tenant and client, and its failures. `tenants`: state by tenant.
-//! - `age`: the time by which lines are too old.
+//! - `age`: the time by which lines are too old. `room`: the metadata that still fits an entry.
 //! - `rejection`, `excerpt`: reasons for rejected lines. `report`, `rejection_log`, `metrics`: the operator's view.
 //!
 //! `skald_http_formats::push` decodes bodies, and `skald_ring` places streams on ingesters.
@@ -38,6 +38,7 @@ mod fakes;
 mod footprint;
 mod http;
 mod ingest;
+mod journal;
 mod json_lines;
 mod labels;
 mod level;
@@ -54,6 +55,7 @@ mod rejection;
 mod rejection_log;
 mod replicate;
 mod report;
+mod room;
 mod rules;
 mod sender;
 mod service;

@@ -164,7 +164,7 @@ async fn read_body(
 }
 
 /// Resizes `memory` to `bytes`, and waits for room until `deadline`.
-async fn reserve(memory: &Share, bytes: u64, deadline: Instant) -> Result<(), PushError> {
+pub(crate) async fn reserve(memory: &Share, bytes: u64, deadline: Instant) -> Result<(), PushError> {
     match memory.hold(bytes) {
         Err(shortage @ Shortage::Full { .. }) => {
             timeout_at(deadline, memory.wait_for(bytes)).await.map_err(|_| shortage.into())

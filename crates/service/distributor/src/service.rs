@@ -19,7 +19,7 @@ use crate::{
     documents::Documents,
     elasticsearch, http,
     ingest::ingest,
-    json_lines,
+    journal, json_lines,
     metrics::Metrics,
     otlp_grpc,
     pipeline::Pipeline,
@@ -120,7 +120,12 @@ impl Distributor {
     pub fn router(&self) -> axum::Router {
         let elasticsearch = elasticsearch::router(Arc::clone(&self.documents));
         let json_lines = json_lines::router(Arc::clone(&self.documents));
-        http::router(Arc::clone(&self.receiver)).merge(self.grpc_router()).merge(elasticsearch).merge(json_lines)
+        let journal = journal::router(Arc::clone(&self.pipeline), self.reporter.clone());
+        http::router(Arc::clone(&self.receiver))
+            .merge(self.grpc_router())
+            .merge(elasticsearch)
+            .merge(json_lines)
+            .merge(journal)
     }
 
     /// The gRPC calls of external clients. [`Distributor::router`] includes them.

@@ -4,6 +4,7 @@ mod catch_up;
 mod demotion;
 mod documents;
 mod elasticsearch;
+mod journal;
 mod otlp_grpc;
 mod retries;
 mod rules;

@@ -1,10 +1,12 @@
 //! The reasons why a query finds nothing, or groups by a label that no line has.
 //!
 //! They come from small queries under the caller's own scope and limits, so they tell nothing of hidden streams or
-//! deleted lines. `conditions` takes a query apart, `near_miss` rewrites its search, and `wording` has the messages.
+//! deleted lines. `conditions` takes a query apart, `near_miss` rewrites its search, `other_times` looks outside its
+//! range, and `wording` has the messages.
 
 mod conditions;
 mod near_miss;
+mod other_times;
 mod wording;
 
 use skald_logql::{
@@ -30,8 +32,6 @@ const SAMPLE_LINES: u64 = 100;
 /// Limits on the parts of a query that are examined. Each takes a query or two.
 const SELECTORS_MAX: usize = 4;
 const CONDITIONS_MAX: usize = 8;
-/// Days before and after an empty range in which its streams are looked for.
-const NEARBY_DAYS: i64 = 7;
 
 /// The examination of one time range.
 #[derive(Clone, Copy)]
@@ -124,12 +124,9 @@ impl<'a> Inquiry<'a> {
 
     /// Explains a selector without lines.
     async fn of_selector(self, selector: &LogExpr) -> Result<Reason, QueryError> {
-        let nearby_ns = NEARBY_DAYS * DAY_NS;
-        let before = self.between(self.start_ns.saturating_sub(nearby_ns), self.start_ns);
-        let after = self.between(self.end_ns, self.end_ns.saturating_add(nearby_ns).min(self.now_ns));
-        for (inquiry, when) in [(before, "earlier"), (after, "later")] {
-            if !inquiry.labels(&selector.matchers, "").await?.is_empty() {
-                return Ok(Reason::at_other_times(selector, when));
+        for direction in [Direction::Backward, Direction::Forward] {
+            if let Some(time) = self.line_outside(selector, direction).await? {
+                return Ok(Reason::at_other_times(selector, direction, time));
             }
         }
         let names = self.labels(&[], "").await?;

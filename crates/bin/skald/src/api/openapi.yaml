@@ -174,6 +174,18 @@ paths:
         - type: application/x-ndjson
           body: "{\"message\":\"order packed\",\"service\":{\"name\":\"warehouse\"}}\n"
           status: 204
+  /insert/journald/upload:
+    x-needs: push
+    post:
+      tags: [Pushing lines]
+      summary: Upload the systemd journal
+      description: The body may have any size. Rate limits slow it down.
+      x-roles: [distributor]
+      requestBody: {required: true, content: {application/vnd.fdo.journal: {}}}
+      responses:
+        "202": {description: "Each entry is stored, or rejected permanently and counted."}
+        "400": {description: "The body has no entry in the journal's export format."}
+        "503": {description: "Entries could not be stored for five minutes. Send the upload again."}
   /elasticsearch/_bulk:
     x-needs: push
     post:
@@ -383,7 +395,7 @@ paths:
       x-roles: [query-frontend]
       x-form: true
       parameters: [{$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}]
-      responses: {"200": {description: "`data` lists the reasons, each with a `message`, a `kind` (`no_lines`, `no_field`, `no_value` or `no_match`) and the `field`, if it is about one. If a similar query finds lines, `suggestion` has that `query`, and its plain `search` if it has no further stages.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      responses: {"200": {description: "`data` lists the reasons, each with a `message`, a `kind` (`no_lines`, `no_field`, `no_value` or `no_match`) and the `field`, if it is about one. `timestamp` is that of a line outside the range. If a similar query finds lines, `suggestion` has that `query`, and its plain `search` if it has no further stages.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"} | search "stauts:500"'}, status: 200}]
   /loki/api/v1/query:
     x-needs: query
@@ -728,6 +740,49 @@ paths:
       x-roles: [ruler]
       responses: {"200": {description: "`alerts`.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
+  /loki/api/v1/alerts/test:
+    x-needs: rules
+    get:
+      tags: [Rules and alerts]
+      summary: Tell whether the tenant's alerts have receivers
+      x-roles: [ruler]
+      responses: {"200": {description: "`has_receivers`.", content: {application/json: {}}}}
+      x-examples: [{params: {}, status: 200}]
+    post:
+      tags: [Rules and alerts]
+      summary: Send the alert `SkaldTestMessage` to the tenant's receivers
+      x-roles: [ruler]
+      responses:
+        "202": {description: "It is queued. The ruler logs a failure."}
+        "400": {description: "The tenant has no receiver."}
+        "429": {description: "The last one is less than 30 seconds old."}
+  /loki/api/v1/searches:
+    x-needs: query
+    get:
+      tags: [Rules and alerts]
+      summary: List the saved searches that are within the user's selector
+      x-roles: [ruler]
+      responses: {"200": {description: "`data` has the `name` and the `query` of each.", content: {application/json: {}}}}
+      x-examples: [{params: {}, status: 200}]
+  /loki/api/v1/searches/{name}:
+    x-needs: rules
+    parameters: [{name: name, in: path, required: true, description: "The name of the search.", schema: {type: string}}]
+    post:
+      tags: [Rules and alerts]
+      summary: Save a search, or replace it
+      description: The body is a log query, to which the user's selector is added. A tenant has up to 200, of 16 KiB each.
+      x-roles: [ruler]
+      requestBody: {required: true, content: {text/plain: {}}}
+      responses:
+        "204": {description: "It is saved."}
+        "400": {description: "The name or the query is invalid, or a limit is reached."}
+    delete:
+      tags: [Rules and alerts]
+      summary: Delete a saved search
+      x-roles: [ruler]
+      responses:
+        "204": {description: "It is deleted."}
+        "404": {description: "The user sees no search of this name."}
   /ruler/checkpoint:
     x-needs: ruler
     get:

@@ -44,7 +44,9 @@ fn lowered_limits(config: &Config) -> String {
         ingestion_burst_size_mb,
         per_stream_rate_limit,
         per_stream_rate_limit_burst,
-        max_global_streams_per_user
+        max_global_streams_per_user,
+        reject_old_samples,
+        max_query_length
     );
     let lines: Vec<String> = lowered.into_iter().flatten().collect();
     if lines.is_empty() {

@@ -3,19 +3,16 @@
 //! The figures of the process come from `/metrics`, so that the page agrees with dashboards. Those of the bucket come
 //! from an index gateway, and are omitted if none responds.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{Router, http::HeaderMap, routing::get};
-use skald_ring::INDEX_GATEWAY_RING;
 use skald_server::{Markup, Metrics, status_page};
-use tokio::time::timeout;
 
-use super::page;
+use super::{
+    figures::{size, stored, sums_by},
+    page,
+};
 use crate::shared::Shared;
-
-/// Timeout per gateway, and the number of gateways to try.
-const GATEWAY_TIMEOUT: Duration = Duration::from_secs(5);
-const GATEWAYS_MAX: usize = 2;
 
 /// Columns from metrics: the metric, its tenant label, the title, and whether it counts bytes.
 const COLUMNS: [(&str, &str, &str, bool); 6] = [
@@ -37,6 +34,7 @@ type Stored = Result<BTreeMap<String, (u64, u64)>, String>;
 pub(super) fn router(metrics: Metrics, shared: Arc<Shared>) -> Router {
     let show = move |headers: HeaderMap| async move {
         let stored = stored(&shared).await;
+        let stored: Stored = stored.map(|all| all.into_iter().map(|one| (one.tenant, (one.rows, one.bytes))).collect());
         // Encoding reads files below /proc and walks every series.
         let text = skald_runtime::blocking(move || metrics.encode()).await.unwrap_or_default();
         let mut tenants = read(&text);
@@ -48,22 +46,6 @@ pub(super) fn router(metrics: Metrics, shared: Arc<Shared>) -> Router {
     Router::new().route("/tenants", get(show))
 }
 
-async fn stored(shared: &Shared) -> Stored {
-    let ring = shared.view(INDEX_GATEWAY_RING);
-    let gateways: Vec<_> = ring.members().iter().filter(|member| member.takes_writes()).take(GATEWAYS_MAX).collect();
-    let mut reason = "no index gateway is in the ring.".to_owned();
-    for gateway in gateways {
-        let addr = &gateway.instance.addr;
-        reason = match timeout(GATEWAY_TIMEOUT, shared.peers.usage(&gateway.instance).stored(Default::default())).await
-        {
-            Ok(Ok(all)) => return Ok(all.into_iter().map(|one| (one.tenant, (one.rows, one.bytes))).collect()),
-            Ok(Err(error)) => format!("the index gateway {addr} has failed. {error}"),
-            Err(_) => format!("the index gateway {addr} does not answer in time."),
-        };
-    }
-    Err(reason)
-}
-
 /// Lines and bytes of `tenant` in the bucket, if they are known.
 fn stored_of(stored: &Stored, tenant: &str) -> Option<(u64, u64)> {
     Some(stored.as_ref().ok()?.get(tenant).copied().unwrap_or_default())
@@ -72,14 +54,9 @@ fn stored_of(stored: &Stored, tenant: &str) -> Option<(u64, u64)> {
 /// Parses each tenant's numbers from metrics text. A tenant's series that differ in other labels are summed.
 fn read(metrics: &str) -> BTreeMap<&str, Numbers> {
     let mut tenants = BTreeMap::<&str, Numbers>::new();
-    for line in metrics.lines() {
-        let Some((name, rest)) = line.split_once('{') else { continue };
-        let Some(column) = COLUMNS.iter().position(|(metric, ..)| *metric == name) else { continue };
-        let Some((labels, value)) = rest.rsplit_once("} ") else { continue };
-        let label = format!("{}=\"", COLUMNS[column].1);
-        let tenant = labels.split(',').find_map(|pair| pair.strip_prefix(&label)?.strip_suffix('"'));
-        if let (Some(tenant), Ok(value)) = (tenant, value.parse::<f64>()) {
-            tenants.entry(tenant).or_default()[column] += value;
+    for (column, (metric, label, ..)) in COLUMNS.iter().enumerate() {
+        for (tenant, sum) in sums_by(metrics, metric, label) {
+            tenants.entry(tenant).or_default()[column] = sum;
         }
     }
     tenants
@@ -124,13 +101,6 @@ fn table_row(tenant: &str, numbers: &Numbers, stored: &Stored) -> Markup {
         None => ["unknown"; 2].map(str::to_owned),
     });
     Markup::row(None, cells.into_iter().map(Markup::text))
-}
-
-fn size(bytes: f64) -> String {
-    match [(1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "KB")].into_iter().find(|(unit, _)| bytes >= *unit) {
-        Some((unit, name)) => format!("{:.1} {name}", bytes / unit),
-        None => format!("{bytes} B"),
-    }
 }
 
 #[cfg(test)]

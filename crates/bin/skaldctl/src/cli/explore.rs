@@ -21,8 +21,8 @@ pub(crate) struct SeriesArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct StatsArgs {
-    /// For example '{app="shop"}'
-    #[arg(value_name = "SELECTOR")]
+    /// For example '{app="shop"}', or a plain search
+    #[arg(value_name = "QUERY")]
     pub(crate) matcher: String,
     #[command(flatten)]
     pub(crate) range: RangeArgs,

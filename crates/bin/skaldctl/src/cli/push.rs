@@ -5,19 +5,21 @@ use std::path::PathBuf;
 use clap::Args;
 use encoding_rs::Encoding;
 use regex::Regex;
+use skald_files::CodePage;
 use skald_model::Labels;
 
-use crate::{input::CodePage, values};
+use crate::values;
 
 #[derive(Debug, Args)]
 pub(crate) struct PushArgs {
-    /// Labels of the stream: app=shop,env=prod or '{app="shop"}'
+    /// Send files and stdin line by line as one stream, such as app=shop,env=prod. Folders and archives get these
+    /// labels beside their own
     #[arg(long, short, value_name = "LABELS", value_parser = values::parse_labels)]
-    pub(crate) labels: Labels,
+    pub(crate) labels: Option<Labels>,
     /// Encoding of files without a byte order mark, such as windows-1252, cp1251, gbk or shift_jis [default: UTF-8]
     #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
     pub(crate) encoding: Option<CodePage>,
-    /// Take times from the lines instead of the clock: the formats and JSON fields of common loggers
+    /// With --labels: take times from the lines instead of the clock
     #[arg(long)]
     pub(crate) parse_time: bool,
     /// Take times in this strptime format from the lines, such as '%d.%m.%Y %H:%M:%S%.f'
@@ -26,13 +28,13 @@ pub(crate) struct PushArgs {
     /// Take times from this field of JSON or logfmt lines
     #[arg(long, value_name = "NAME")]
     pub(crate) time_field: Option<String>,
-    /// Join stack traces and indented lines to the line before them
+    /// With --labels: join stack traces and indented lines to the line before them
     #[arg(long)]
     pub(crate) multiline: bool,
     /// Join all lines that do not match this regular expression to the line before them
     #[arg(long, value_name = "REGEX", value_parser = Regex::new)]
     pub(crate) firstline: Option<Regex>,
-    /// Files to push; - for stdin
+    /// Files, folders and archives to push; - for stdin
     #[arg(default_value = "-", value_name = "FILE")]
     pub(crate) files: Vec<PathBuf>,
 }

@@ -80,22 +80,22 @@ pub(crate) struct ExportArgs {
 #[command(next_help_heading = "Long ranges")]
 pub(crate) struct PartsArgs {
     /// Number of parts to read concurrently; reading in parts prints all lines and ignores --limit
-    #[arg(long, value_name = "N", default_value = "1")]
+    #[arg(long, hide_short_help = true, value_name = "N", default_value = "1")]
     pub(crate) parallel_max_workers: NonZeroUsize,
     /// Length of a part; its lines must fit into memory
-    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = values::parse_duration)]
+    #[arg(long, hide_short_help = true, value_name = "DURATION", default_value = "1h", value_parser = values::parse_duration)]
     pub(crate) parallel_duration: Duration,
     /// Write each part to PREFIX_<start>_<end>.part instead of printing it; skips parts whose file exists
-    #[arg(long, value_name = "PREFIX")]
+    #[arg(long, hide_short_help = true, value_name = "PREFIX")]
     pub(crate) part_path_prefix: Option<String>,
     /// Also read parts whose file exists
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub(crate) overwrite_completed_parts: bool,
     /// Print the parts in order, and remove their files
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub(crate) merge_parts: bool,
     /// With --merge-parts: keep the files
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub(crate) keep_parts: bool,
 }
 

@@ -18,7 +18,7 @@ pub(crate) struct RangeArgs {
     /// Length of the range, unless --from is given
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = values::parse_duration)]
     pub(crate) since: Duration,
-    /// Start of the range, for example 2024-01-31T10:00:00Z, now-15m or a Unix time in s, ms, µs or ns
+    /// Start of the range, for example 2024-01-31T10:00:00Z, now-15m, yesterday or a Unix time in s, ms, µs or ns
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = values::parse_moment)]
     pub(crate) from: Option<Moment>,
     /// End of the range, exclusive
@@ -59,6 +59,7 @@ mod tests {
             (None, "now", Some((NOW - hour, NOW))),
             (None, "1700003600", Some((NOW, NOW + hour))),
             (Some("now-2h"), "now-1h", Some((NOW - 2 * hour, NOW - hour))),
+            (Some("yesterday 22:13:20"), "today", Some((NOW - 24 * hour, NOW - NOW % (24 * hour)))),
             (Some("now"), "now", None),
             (Some("now"), "now-1h", None),
         ];

@@ -77,7 +77,7 @@ fn render(contrast: &Contrast, has_baseline: bool, is_complete: bool, heading: S
     let Contrast { selected, baseline, fields, values, .. } = contrast;
     let totals = match has_baseline {
         true => format!("{selected} selected lines, {baseline} in the baseline, {fields} fields compared.\n"),
-        false => format!("{selected} lines, {fields} fields.\n"),
+        false => format!("{}, {}.\n", table::counted(selected, "line"), table::counted(fields, "field")),
     };
     if values.is_empty() {
         let is_compared = has_baseline && is_complete && *fields > 0;

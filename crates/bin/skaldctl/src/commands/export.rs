@@ -85,20 +85,22 @@ pub(super) fn ordered_query(args: &QueryArgs) -> Option<(String, u64)> {
 pub(super) async fn print(session: &Session, args: &QueryArgs, query: String, limit: u64) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
     let mut params = params(query, range, args.forward);
-    let mut is_empty = true;
+    let mut matches = 0;
     params.extend((limit > 0).then(|| ("limit", limit.to_string())));
     let mut printer = Printer::to_stdout(session, &args.output);
     download(session, params, |text| {
         let lines = text.split_inclusive(|byte| *byte == b'\n').map(parse_line).collect::<Result<Vec<_>, _>>()?;
-        is_empty = false;
+        matches += lines.iter().filter(|line| line.labels.get("__context__").is_none()).count() as u64;
         if let Some(common) = printer.page(&lines)? {
             session.notes.print(&format!("Common labels: {common}"));
         }
         Ok(())
     })
     .await?;
-    if is_empty {
+    if matches == 0 {
         search::explain(session, &args.query, range).await;
+    } else if matches == limit {
+        search::note_limit(session, limit);
     }
     Ok(())
 }

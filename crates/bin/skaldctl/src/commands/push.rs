@@ -1,282 +1,231 @@
-//! `push`: sends lines as one stream, in requests of about a megabyte.
+//! `push`: sends the lines of files, folders, archives or stdin, in requests of about a megabyte.
 //!
 //! A thread reads the input while the command batches the lines. Requests are sent one at a time, which keeps the lines
 //! in order. A retry has the same timestamps, so the server deduplicates it.
 
 mod batch;
-mod entries;
+mod pusher;
 mod signals;
-mod times;
+mod streams;
 
-use std::time::Duration;
+use std::{
+    io::{self, IsTerminal},
+    path::Path,
+    time::Duration,
+};
 
-use anyhow::{Context, anyhow, ensure};
-use indicatif::{ProgressBar, ProgressStyle};
-use reqwest::{Response, StatusCode, header::RETRY_AFTER};
+use anyhow::{Result, anyhow, ensure};
+use skald_files::{Chunk, Entries, Entry, EntryOptions, Event, LogFile, Reader, Sources, Stop};
 use tokio::{
     sync::mpsc,
-    time::{Instant, sleep, timeout_at},
+    time::{Instant, timeout_at},
 };
 
-use crate::{
-    cli::PushArgs,
-    client,
-    input::{self, CodePage, Source, Stop},
-    notes, retry, session,
-    session::Session,
-    table,
-};
-use batch::{Batch, Batcher};
-use entries::{Entries, Entry, Joining};
-use times::Times;
+use crate::{cli::PushArgs, error::Usage, session, session::Session, table::counted};
+use pusher::Pusher;
+use streams::Streams;
 
 /// Maximum time that a line of a slow source waits for its batch to fill.
 const LINGER: Duration = Duration::from_secs(1);
-/// Capacity of the channel from the reader, in chunks of about 64 kB. It keeps both sides busy and takes at most a few
-/// megabytes.
-const CHUNKS_MAX: usize = 16;
-/// Attempts per request. With the backoff they take about two minutes, which is longer than a server's restart.
-const TRIES_MAX: u32 = 10;
-/// The push stops after this many requests with rejected lines, since later ones would probably be rejected too.
-const REJECTED_MAX: u64 = 10;
+/// Capacity of the channel from the reader, whose chunks have about 64 kB. It keeps both sides busy and takes at most a
+/// few megabytes.
+const EVENTS_MAX: usize = 32;
 
-/// Runs `push`.
+/// Runs `push`. `tenant` is for the link to the lines.
 ///
 /// # Errors
 /// If a file cannot be read, or the server rejects lines or stays unreachable or busy for too long.
-pub(crate) async fn run(session: &Session, args: &PushArgs) -> anyhow::Result<()> {
+pub(crate) async fn run(session: &Session, tenant: Option<&str>, args: &PushArgs) -> Result<()> {
+    if args.labels.is_none() && args.files == [Path::new("-")] && io::stdin().is_terminal() {
+        return Err(anyhow!(Usage("name files or folders, as in `skaldctl push /var/log`".to_owned())));
+    }
     let stop = Stop::default();
-    signals::run(send(session, args, stop.clone()), &stop).await
+    signals::run(send(session, tenant, args, stop.clone()), &stop).await
 }
 
-async fn send(session: &Session, args: &PushArgs, stop: Stop) -> anyhow::Result<()> {
-    // Check all files first, so that a typo does not leave a partial push.
-    let (sources, total) = input::sources(&args.files)?;
-    let batcher = Batcher::new(&args.labels);
-    let mut pusher =
-        Pusher { session, batcher, flush_at: None, progress: progress(session, total), sent: Sent::default() };
-    let mut entries = entries(session, args);
-    let (progress, notes) = (pusher.progress.clone(), session.notes);
-    let mut chunks =
-        read_in_background(stop, sources, args.encoding, move |text| progress.suspend(|| notes.print(text)));
-    let mut last_read = Instant::now();
+async fn send(session: &Session, tenant: Option<&str>, args: &PushArgs, stop: Stop) -> Result<()> {
+    let sources = Sources::find(&args.files)?;
+    let mut push = Push::new(session, args, sources.bytes);
+    let reader = Reader { stop, code_page: args.encoding, keeps_named_text: args.labels.is_some() };
+    let mut events = read_in_background(reader, sources);
     let failure = loop {
-        let next = match pusher.flush_at {
-            Some(at) => timeout_at(at, chunks.recv()).await,
-            None => Ok(chunks.recv().await),
+        let next = match push.pusher.flush_at {
+            Some(at) => timeout_at(at, events.recv()).await,
+            None => Ok(events.recv().await),
         };
         match next {
             Ok(None) => break None,
             Ok(Some(Err(error))) => break Some(error),
-            Ok(Some(Ok(chunk))) => {
-                let was_intact = entries.first_garbled.is_none();
-                chunk.iter().try_for_each(|line| entries.add(line, session::now()))?;
-                if let Some(number) = entries.first_garbled.filter(|_| was_intact) {
-                    pusher.warn_of_encoding(number, args.encoding);
-                }
-                if chunk.last().is_some_and(|line| !line.ends_with(b"\n") && line.trim_ascii().contains(&b'\r')) {
-                    pusher.print(
-                        r"warning: lines that end with CR alone are sent as one; convert them with tr '\r' '\n'",
-                    );
-                }
-                pusher.add(entries.take_complete()).await?;
-                last_read = Instant::now();
-                pusher.flush_at.get_or_insert(last_read + LINGER);
-            }
-            // A stack trace may still be arriving.
-            Err(_elapsed) if last_read.elapsed() < LINGER => {
-                pusher.flush().await?;
-                pusher.flush_at = Some(last_read + LINGER);
-            }
-            Err(_elapsed) => {
-                pusher.add(entries.take_all()).await?;
-                pusher.flush().await?;
-            }
+            Ok(Some(Ok(event))) => push.handle(event).await?,
+            Err(_elapsed) => push.send_waiting().await?,
         }
     };
-    pusher.add(entries.take_all()).await?;
-    pusher.flush().await?;
-    if let Some(error) = failure {
-        let sent = pusher.sent.lines;
-        return Err(if sent == 0 { error } else { error.context(format!("stopped after {sent} lines")) });
+    // The next push of an interrupted file must give the same entries, so its open one is not sent.
+    push.current.take_if(|(file, _)| !file.is_verbatim && file.modified.is_some());
+    let ended = push.end_file().await;
+    push.pusher.flush().await?;
+    match failure {
+        Some(error) if push.pusher.sent_lines() == 0 => Err(error),
+        Some(error) => Err(push.pusher.stopped_by(error)),
+        None => ended.and_then(|()| push.finish(tenant)),
     }
-    entries.check_times()?;
-    if entries.undated > 0 {
-        pusher.print(&format!("warning: {} lines state no time, and got that of a neighbour", entries.undated));
-    }
-    pusher.finish()
 }
 
-fn entries(session: &Session, args: &PushArgs) -> Entries {
-    let format = args.time_format.as_deref();
-    let field = args.time_field.as_deref();
-    let has_times = args.parse_time || format.is_some() || field.is_some();
-    let times = has_times.then(|| Times::new(format, field, session.zone.clone(), jiff::Timestamp::now()));
-    let joining = match &args.firstline {
-        Some(regex) => Joining::AllBut(regex.clone()),
-        None if args.multiline => Joining::traces(),
-        None => Joining::Nothing,
-    };
-    Entries::new(times, joining, args.encoding.is_some())
-}
-
-fn read_in_background(
-    stop: Stop,
-    sources: Vec<Source>,
-    code_page: Option<CodePage>,
-    note: impl Fn(&str) + Send + 'static,
-) -> mpsc::Receiver<anyhow::Result<input::Chunk>> {
-    let (sender, chunks) = mpsc::channel(CHUNKS_MAX);
+fn read_in_background(reader: Reader, sources: Sources) -> mpsc::Receiver<Result<Event>> {
+    let (sender, events) = mpsc::channel(EVENTS_MAX);
     // A plain thread, because the runtime would wait at exit for a read of stdin that never returns.
     std::thread::spawn(move || {
-        input::read_until(&stop, sources, code_page, note, |chunk| sender.blocking_send(chunk).is_ok())
+        if let Err(error) = reader.read(sources, &mut |event| Ok(sender.blocking_send(Ok(event))?)) {
+            // The receiver is gone only if the push has failed already.
+            let _ = sender.blocking_send(Err(error));
+        }
     });
-    chunks
+    events
 }
 
-fn progress(session: &Session, total: Option<u64>) -> ProgressBar {
-    if session.notes.quiet {
-        return ProgressBar::hidden();
-    }
-    // The bar is drawn on stderr, and only on a terminal.
-    let template = match total {
-        Some(_) => {
-            "{bar:30} {percent:>3}%  {decimal_bytes} of {decimal_total_bytes}  {decimal_bytes_per_sec}  {eta} left  {msg}"
-        }
-        None => "{spinner} {decimal_bytes}  {decimal_bytes_per_sec}  {elapsed}  {msg}",
-    };
-    let style = ProgressStyle::with_template(template).expect("a constant template");
-    let bar = match total {
-        Some(bytes) => ProgressBar::new(bytes),
-        None => ProgressBar::new_spinner(),
-    };
-    bar.with_style(style)
-}
-
-#[derive(Default)]
-struct Sent {
-    lines: u64,
-    bytes: u64,
-    requests: u64,
-    rejected: u64,
-}
-
-struct Pusher<'a> {
+/// The state between the events of the reader.
+struct Push<'a> {
     session: &'a Session,
-    batcher: Batcher,
-    /// The time at which the waiting lines are sent, even if they fill no batch.
-    flush_at: Option<Instant>,
-    progress: ProgressBar,
-    sent: Sent,
+    args: &'a PushArgs,
+    options: EntryOptions,
+    pusher: Pusher<'a>,
+    streams: Streams,
+    /// Verbatim files share their entries, since they are one stream.
+    current: Option<(LogFile, Entries)>,
+    last_read: Instant,
+    skipped_files: u64,
+    failed_files: u64,
 }
 
-/// Outcome of one attempt.
-enum Outcome {
-    Stored,
-    /// Some lines were rejected and the others stored.
-    Rejected(anyhow::Error),
-    /// A transient failure, with the server's `Retry-After` if any.
-    Busy(anyhow::Error, Option<Duration>),
-}
-
-impl Pusher<'_> {
-    async fn add(&mut self, entries: Vec<Entry>) -> anyhow::Result<()> {
-        for entry in entries {
-            if let Some(batch) = self.batcher.add(entry) {
-                self.push(batch).await?;
-                self.flush_at = None;
-            }
-        }
-        Ok(())
-    }
-
-    async fn flush(&mut self) -> anyhow::Result<()> {
-        self.flush_at = None;
-        match self.batcher.take() {
-            Some(batch) => self.push(batch).await,
-            None => Ok(()),
-        }
-    }
-
-    fn warn_of_encoding(&self, line: u64, code_page: Option<CodePage>) {
-        let name = code_page.map_or("UTF-8", |code_page| code_page.name());
-        self.print(&format!(
-            "warning: line {line} is not {name}, and its invalid bytes are sent as U+FFFD, like any later ones; name the encoding with --encoding, such as windows-1252 or gbk"
-        ));
-    }
-
-    async fn push(&mut self, batch: Batch) -> anyhow::Result<()> {
-        let body = batch.snappy().context("cannot compress a request")?;
-        let (mut tries, mut backoff) = (0, retry::backoff());
-        loop {
-            match self.attempt(body.clone()).await? {
-                Outcome::Stored => break,
-                Outcome::Rejected(error) => {
-                    self.sent.rejected += 1;
-                    self.print(&format!("warning: lines were refused: {error:#}"));
-                    ensure!(self.sent.rejected < REJECTED_MAX, "lines of {REJECTED_MAX} requests were refused");
-                    break;
-                }
-                Outcome::Busy(error, retry_after) => {
-                    tries += 1;
-                    if tries >= TRIES_MAX {
-                        let sent = self.sent.lines;
-                        return Err(error.context(format!("given up after {tries} tries and {sent} lines sent")));
-                    }
-                    let delay = retry::next_delay(&mut backoff, retry_after);
-                    self.print(&format!("{error:#}; trying again in {:.1} s", delay.as_secs_f64()));
-                    sleep(delay).await;
-                }
-            }
-        }
-        self.sent.lines += batch.lines();
-        self.sent.bytes += batch.read_bytes;
-        self.sent.requests += 1;
-        self.progress.inc(batch.read_bytes);
-        self.progress.set_message(format!("{} lines", self.sent.lines));
-        Ok(())
-    }
-
-    /// Sends `body` once.
-    ///
-    /// # Errors
-    /// If a retry cannot fix the failure, such as the server's error or a refused certificate.
-    async fn attempt(&self, body: bytes::Bytes) -> anyhow::Result<Outcome> {
-        let response = match self.session.client.push(body).await {
-            Ok(response) => response,
-            Err(error) if client::is_permanent(&error) => {
-                return Err(error.context(format!("stopped after {} lines", self.sent.lines)));
-            }
-            Err(error) => return Ok(Outcome::Busy(error, None)),
+impl<'a> Push<'a> {
+    fn new(session: &'a Session, args: &'a PushArgs, bytes: Option<u64>) -> Self {
+        let options = EntryOptions {
+            parse_time: args.parse_time,
+            time_format: args.time_format.clone(),
+            time_field: args.time_field.clone(),
+            zone: Some(session.zone.clone()),
+            multiline: args.multiline,
+            firstline: args.firstline.clone(),
+            is_converted: args.encoding.is_some(),
         };
-        let status = response.status();
-        let retry_after = retry_after(&response);
-        match client::error_for_status(response).await {
-            Ok(_) => Ok(Outcome::Stored),
-            Err(error) if status == StatusCode::BAD_REQUEST => Ok(Outcome::Rejected(error)),
-            Err(error) if status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error() => {
-                Ok(Outcome::Busy(error, retry_after))
+        let (pusher, streams) = (Pusher::new(session, bytes), Streams::new(args.labels.as_ref()));
+        Self {
+            session,
+            args,
+            options,
+            pusher,
+            streams,
+            current: None,
+            last_read: Instant::now(),
+            skipped_files: 0,
+            failed_files: 0,
+        }
+    }
+
+    async fn handle(&mut self, event: Event) -> Result<()> {
+        match event {
+            Event::Begin(file) => self.begin_file(file).await?,
+            Event::Records(chunk) => self.add(&chunk).await?,
+            Event::End if self.is_verbatim() => {}
+            Event::End => self.end_file().await?,
+            Event::Progress(bytes) => self.pusher.read_bytes = bytes,
+            Event::Skipped(text) => {
+                self.skipped_files += 1;
+                self.pusher.warn(&text);
             }
-            Err(error) => Err(error.context(format!("stopped after {} lines", self.sent.lines))),
+            Event::Failed(text) => {
+                self.failed_files += 1;
+                self.pusher.warn(&text);
+            }
         }
+        Ok(())
     }
 
-    fn print(&self, text: &str) {
-        self.progress.suspend(|| notes::print(text));
+    fn is_verbatim(&self) -> bool {
+        self.current.as_ref().is_some_and(|(file, _)| file.is_verbatim)
     }
 
-    fn finish(self) -> anyhow::Result<()> {
-        self.progress.finish_and_clear();
-        let Sent { lines, bytes, requests, rejected } = self.sent;
-        self.session.notes.print(&format!("sent {lines} lines ({}) in {requests} requests", table::bytes(bytes)));
-        match rejected {
-            0 => Ok(()),
-            _ => Err(anyhow!("lines of {rejected} of {requests} requests were refused")),
+    async fn begin_file(&mut self, file: LogFile) -> Result<()> {
+        if file.is_verbatim && !file.formats.is_empty() {
+            self.pusher.note(&format!("{} is read as {}", file.name, file.formats.join(", ")));
         }
+        if file.is_verbatim && self.is_verbatim() {
+            return Ok(());
+        }
+        self.end_file().await?;
+        self.pusher.begin_stream(&self.streams.begin(&file), file.is_verbatim);
+        let entries = Entries::of_file(&file, &self.options, session::now());
+        self.current = Some((file, entries));
+        Ok(())
     }
-}
 
-/// The `Retry-After` header, in seconds. Servers of this API do not use its date form.
-fn retry_after(response: &Response) -> Option<Duration> {
-    response.headers().get(RETRY_AFTER)?.to_str().ok()?.parse().ok().map(Duration::from_secs)
+    async fn add(&mut self, chunk: &Chunk) -> Result<()> {
+        let Some((file, entries)) = &mut self.current else { return Ok(()) };
+        let was_intact = entries.first_garbled.is_none();
+        chunk.iter().try_for_each(|line| entries.add(line, session::now()))?;
+        let place = if file.is_verbatim { String::new() } else { format!("{}: ", file.name) };
+        if let Some(line) = entries.first_garbled.filter(|_| was_intact) {
+            let name = self.args.encoding.map_or("UTF-8", |code_page| code_page.name());
+            self.pusher.warn(&format!(
+                "{place}line {line} is not {name}, and its invalid bytes are sent as U+FFFD, like any later ones; name \
+                 the encoding with --encoding, such as windows-1252 or gbk"
+            ));
+        }
+        if chunk.last().is_some_and(|line| !line.contains(&b'\n') && line.trim_ascii().contains(&b'\r')) {
+            self.pusher
+                .warn(&format!(r"{place}lines that end with CR alone are sent as one; convert them with tr '\r' '\n'"));
+        }
+        let complete = entries.take_complete();
+        self.send(complete).await?;
+        self.last_read = Instant::now();
+        self.pusher.flush_at.get_or_insert(self.last_read + LINGER);
+        Ok(())
+    }
+
+    async fn send(&mut self, entries: Vec<Entry>) -> Result<()> {
+        self.streams.cover(&entries);
+        self.pusher.add(entries).await
+    }
+
+    /// Sends the lines that fill no batch.
+    async fn send_waiting(&mut self) -> Result<()> {
+        // A stack trace may still be arriving.
+        let is_quiet = self.last_read.elapsed() >= LINGER;
+        if let Some((file, entries)) = &mut self.current
+            && is_quiet
+            && (file.is_verbatim || file.modified.is_none())
+        {
+            let all = entries.take_all();
+            self.send(all).await?;
+        }
+        self.pusher.flush().await?;
+        self.pusher.flush_at = (!is_quiet).then(|| self.last_read + LINGER);
+        Ok(())
+    }
+
+    async fn end_file(&mut self) -> Result<()> {
+        let Some((file, mut entries)) = self.current.take() else { return Ok(()) };
+        self.send(entries.take_all()).await?;
+        entries.check_times()?;
+        if entries.undated > 0 && file.is_verbatim {
+            self.pusher
+                .warn(&format!("{} stated no time, and got that of a neighbour", counted(entries.undated, "line")));
+        } else if entries.undated > 0 && !entries.is_dated() && file.modified.is_some() {
+            self.pusher
+                .note(&format!("{}: no time is recognised, so its lines get that of its last change", file.name));
+        }
+        Ok(())
+    }
+
+    fn finish(self, tenant: Option<&str>) -> Result<()> {
+        let sent_lines = self.pusher.sent_lines();
+        let outcome = self.pusher.finish(self.streams.files());
+        if let Some(link) = self.streams.link(self.session.client.page_url(), tenant) {
+            self.session.notes.print(&format!("see them at {link}"));
+        }
+        outcome?;
+        ensure!(self.failed_files == 0, "{} could not be read", counted(self.failed_files, "file"));
+        ensure!(sent_lines > 0 || self.skipped_files == 0, "none of the files is a log");
+        Ok(())
+    }
 }

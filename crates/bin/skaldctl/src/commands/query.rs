@@ -104,6 +104,9 @@ pub(crate) async fn print_pages<W: Write>(
             }
         }
     }
+    if pager.is_at_limit() {
+        search::note_limit(session, limit);
+    }
     if explains && is_empty {
         search::explain(session, &args.query, range).await;
     }

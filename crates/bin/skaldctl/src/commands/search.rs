@@ -5,13 +5,13 @@ use skald_logql::{Expr, PlainSearch, grouped_labels};
 use skald_model::Labels;
 
 use crate::{
-    cli::{Command, RangeArgs},
+    cli::Command,
     client::{Params, ServerError},
     params::nanos_param,
     response::{Envelope, QueryResult},
     session::Session,
+    table::counted,
     time::Range,
-    values::Moment,
 };
 
 #[derive(Default, Deserialize)]
@@ -29,18 +29,7 @@ struct Reason {
 /// # Errors
 /// If the range is invalid, or the request fails.
 pub(super) async fn translate(session: &Session, command: &mut Command) -> anyhow::Result<()> {
-    let (query, range) = match command {
-        Command::Query(args) => (&mut args.query, args.range.clone()),
-        Command::Export(args) => (&mut args.query, args.range.clone()),
-        Command::DetectedFields(args) => (&mut args.query, args.range.clone()),
-        Command::Patterns(args) => (&mut args.query, args.range.clone()),
-        Command::Contrast(args) => (&mut args.query, args.range.clone()),
-        Command::Tail(args) => {
-            let to = Moment::BeforeNow(std::time::Duration::ZERO);
-            (&mut args.query, RangeArgs { since: args.since, from: args.from.clone(), to })
-        }
-        _ => return Ok(()),
-    };
+    let Some((query, range)) = command.search() else { return Ok(()) };
     if session.is_logcli || session.stdin || PlainSearch::of(query).is_none() {
         return Ok(());
     }
@@ -81,6 +70,15 @@ pub(super) async fn explain(session: &Session, query: &str, range: Range) {
         session.client.get::<Envelope<Vec<Reason>>>("loki/api/v1/search/reasons", params(query, range)).await;
     for reason in response.map(|response| response.data).unwrap_or_default() {
         session.notes.print(&reason.message);
+    }
+}
+
+/// Says that `limit` has ended a result.
+pub(super) fn note_limit(session: &Session, limit: u64) {
+    if !session.is_logcli {
+        session
+            .notes
+            .print(&format!("Cut at {}, and there may be more: --limit 0 prints all.", counted(limit, "line")));
     }
 }
 

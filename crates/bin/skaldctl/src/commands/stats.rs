@@ -1,10 +1,17 @@
-//! `stats`: shows how much data a selector covers.
+//! `stats`: shows how much data a selector covers, and how many of its lines pass the stages.
 
 use std::io::Write;
 
+use skald_logql::LogExpr;
+
 use crate::{
-    cli::StatsArgs, error::mark_closed_output, params::nanos_param, response::IndexStats, session::Session, table,
-    terminal,
+    cli::StatsArgs,
+    error::mark_closed_output,
+    params::nanos_param,
+    response::{Envelope, IndexStats, QueryData, QueryResult},
+    session::Session,
+    table, terminal,
+    time::Range,
 };
 
 /// Runs `stats`.
@@ -13,12 +20,26 @@ use crate::{
 /// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &StatsArgs) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
-    let params =
-        vec![("query", args.matcher.clone()), ("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
+    let parsed = skald_logql::parse_log_selector(&args.matcher).ok();
+    let search = parsed.filter(|log| !log.stages.is_empty() && !session.is_logcli);
+    let selector = search.clone().map_or(args.matcher.clone(), |log| LogExpr { stages: Vec::new(), ..log }.to_string());
+    let params = vec![("query", selector), ("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
     let stats: IndexStats = session.client.get("loki/api/v1/index/stats", params).await?;
-    let text = if session.is_logcli { logcli_text(&stats) } else { text(&stats) };
+    let mut text = if session.is_logcli { logcli_text(&stats) } else { text(&stats) };
+    if let Some(log) = search {
+        text += &format!("matches  {}\n", count(session, &log.filtering(), range).await?);
+    }
     terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
     Ok(())
+}
+
+async fn count(session: &Session, log: &LogExpr, range: Range) -> anyhow::Result<String> {
+    let query = format!("sum(count_over_time({log} | drop __error__ [{}ns]))", range.end - range.start);
+    // A window includes its end and not its start.
+    let params = vec![("query", query), ("time", nanos_param(range.end - 1))];
+    let response: Envelope<QueryData> = session.client.get("loki/api/v1/query", params).await?;
+    let QueryResult::Vector(samples) = response.data.result else { anyhow::bail!("the server has sent no count") };
+    Ok(samples.first().map_or("0", |sample| &sample.value.1).to_owned())
 }
 
 fn text(stats: &IndexStats) -> String {

@@ -6,11 +6,12 @@ use anyhow::{Context, anyhow, ensure};
 use serde_json::json;
 use skald_config::{Config, overrides};
 use skald_distributor::{Trial, TrialOutcome};
+use skald_files::{Chunk, read_lines, without_ending};
 use skald_http_formats::push::DocumentMapping;
 use skald_limits::Limits;
 use skald_model::{Labels, Timestamp};
 
-use crate::{cli::TryRulesArgs, input, notes, session::Session, terminal, values::Mode};
+use crate::{cli::TryRulesArgs, notes, session::Session, terminal, values::Mode};
 
 /// The tenant of a server with `auth_enabled: false`.
 const DEFAULT_TENANT: &str = "fake";
@@ -68,21 +69,10 @@ fn each_line(
     args: &TryRulesArgs,
     mut each: impl FnMut(i64, &[u8]) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let (sources, _) = input::sources(&args.files)?;
     let mut numbers = 1..;
-    let mut outcome = Ok(());
-    input::read(
-        sources,
-        None,
-        |text| session.notes.print(text),
-        |chunk| {
-            outcome = chunk.and_then(|lines| {
-                lines.iter().zip(&mut numbers).try_for_each(|(line, number)| each(number, input::without_ending(line)))
-            });
-            outcome.is_ok()
-        },
-    );
-    outcome
+    let mut each_of =
+        |lines: Chunk| lines.iter().zip(&mut numbers).try_for_each(|(line, number)| each(number, without_ending(line)));
+    args.files.iter().try_for_each(|file| read_lines(file, |text| session.notes.print(text), &mut each_of))
 }
 
 fn describe(mode: Mode, number: i64, TrialOutcome { rules, row }: &TrialOutcome) -> String {

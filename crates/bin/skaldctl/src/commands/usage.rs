@@ -98,7 +98,12 @@ fn render_patterns(patterns: &[CostlyPattern], is_last_day: bool) -> String {
     let when = if is_last_day { " in the last 24 hours of the range" } else { "" };
     let mut text = format!("\nPatterns with the most bytes{when}. Add either rule to limits_config.ingestion_rules:\n");
     for CostlyPattern { selector, lines, bytes, share, drop_rule, sample_rule, .. } in patterns {
-        text += &format!("\n{} ({:.1}%) in {lines} lines: {selector}\n", table::bytes(*bytes), 100.0 * share);
+        text += &format!(
+            "\n{} ({:.1}%) in {}: {selector}\n",
+            table::bytes(*bytes),
+            100.0 * share,
+            table::counted(lines, "line")
+        );
         text += &format!("  {drop_rule}\n  {sample_rule}\n");
     }
     text

@@ -125,7 +125,9 @@ fn selectors(options: &[String]) -> anyhow::Result<BTreeMap<String, String>> {
 
 fn list(path: &Path) -> anyhow::Result<String> {
     let mut file = UsersFile::read(path)?;
-    file.check()?;
+    if !file.entries.is_empty() {
+        file.check()?;
+    }
     file.entries.sort_by(|a, b| a.holder().cmp(&b.holder()));
     file.entries.iter().for_each(warn_of_unlisted_tenants);
     let headings = ["NAME", "TENANTS", "RIGHTS", "SELECTORS"].map(|head| (head, Align::Left));

@@ -6,6 +6,7 @@ use jiff::tz::TimeZone;
 use skald_model::Labels;
 
 use crate::{
+    marks::Marks,
     paging::Line,
     palette::Palette,
     response::{Point, QueryResult},
@@ -18,6 +19,7 @@ pub(super) struct Columns<'a> {
     /// Labels are padded to this many characters.
     pub(super) width: usize,
     pub(super) palette: &'a Palette,
+    pub(super) marks: &'a Marks,
     pub(super) zone: &'a TimeZone,
     /// `None`: RFC 3339 with milliseconds.
     pub(super) time_format: Option<TimestampFormat>,
@@ -39,7 +41,7 @@ impl Columns<'_> {
             write!(out, "{style}{labels:<width$}{style:#} ", width = self.width)?;
         }
         let text = if self.trims { line.line.trim() } else { line.line.strip_suffix('\n').unwrap_or(&line.line) };
-        writeln!(out, "{text}")
+        writeln!(out, "{}", self.marks.paint(text, self.palette.found()))
     }
 }
 

@@ -34,6 +34,8 @@ pub(crate) enum Moment {
     BeforeNow(Duration),
     /// A date and time in the session's time zone.
     Civil(civil::DateTime),
+    /// A time of the day that lies this many days back in the session's time zone.
+    DaysAgo(i8, civil::Time),
 }
 
 impl Moment {
@@ -46,6 +48,10 @@ impl Moment {
             Self::At(nanos) => Ok(*nanos),
             Self::BeforeNow(before) => {
                 Ok(now.saturating_sub_unsigned(before.as_nanos().try_into().unwrap_or(u64::MAX)))
+            }
+            Self::DaysAgo(days, time) => {
+                let day = zoned(now, zone).date().checked_sub(jiff::Span::new().days(*days))?;
+                Self::Civil(day.to_datetime(*time)).resolve(now, zone)
             }
             Self::Civil(time) => {
                 let zoned = time.to_zoned(zone.clone()).map_err(|e| anyhow!(Usage(format!("{time}: {e}"))))?;
@@ -79,7 +85,7 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     Ok(Duration::from_nanos(total as u64))
 }
 
-/// Parses RFC 3339, a date, a date and time, `now`, `now-1h` or a Unix time. The number of digits gives the unit of a
+/// Parses RFC 3339, a date, a date and time, `now`, `now-1h`, `yesterday 14:00` or a Unix time. The number of digits gives the unit of a
 /// Unix time: seconds (up to 11), milliseconds (up to 14), microseconds (up to 17) or nanoseconds.
 pub(crate) fn parse_moment(text: &str) -> Result<Moment, String> {
     let invalid = || {
@@ -91,6 +97,13 @@ pub(crate) fn parse_moment(text: &str) -> Result<Moment, String> {
             Some(before) => Ok(Moment::BeforeNow(parse_duration(before)?)),
             None => Err(invalid()),
         };
+    }
+    for (days, name) in [(0, "today"), (1, "yesterday")] {
+        match text.strip_prefix(name).map(str::trim) {
+            Some("") => return Ok(Moment::DaysAgo(days, civil::Time::midnight())),
+            Some(clock) => return clock.parse().map(|time| Moment::DaysAgo(days, time)).map_err(|_| invalid()),
+            None => {}
+        }
     }
     if let Some(nanos) = unix(text) {
         return nanos.map(Moment::At).ok_or_else(invalid);
@@ -221,7 +234,8 @@ mod tests {
             ("2023-11-14", Some(1_699_916_400_000_000_000)),
             ("2023-02-29T00:00:00Z", None),
             ("9999-01-01T00:00:00Z", None),
-            ("yesterday", None),
+            ("yesterday", Some(1_699_830_000_000_000_000)),
+            ("tomorrow", None),
             ("", None),
             ("1.", None),
         ];

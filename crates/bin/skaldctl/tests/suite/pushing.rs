@@ -29,7 +29,7 @@ async fn files_and_stdin_arrive_in_order() {
     let server = Server::start([(204, "")]).await;
     let run = server.run(&["push", "--labels", "app=shop", file.to_str().unwrap(), "-"], b"3\n4").await;
     assert_eq!((run.code, &*run.stdout), (Some(0), ""), "{}", run.stderr);
-    assert_eq!(run.stderr, "sent 4 lines (7 B) in 1 requests\n");
+    assert_eq!(run.stderr, "sent 4 lines (7 B) in 1 request\n");
     let received = server.received();
     assert_eq!(lines(&received), [["1", "2", "3", "4"]]);
     assert_eq!(received[0].uri, "/loki/api/v1/push");
@@ -126,7 +126,7 @@ async fn terminal_shows_progress() {
     command.env("SKALD_ADDR", &server.addr).env("TERM", "xterm").env_remove("NO_COLOR");
     let run = finish(command, b"").await;
     assert_eq!(run.code, Some(0), "{run:?}");
-    let (bar, summary) = run.stdout.rsplit_once("sent 2 lines (4 B) in 1 requests").unwrap();
+    let (bar, summary) = run.stdout.rsplit_once("sent 2 lines (4 B) in 1 request").unwrap();
     assert!(bar.contains("100%  4 B of 4 B") && bar.contains("2 lines"), "{bar:?}");
     assert_eq!(summary.trim(), "");
 }
@@ -145,13 +145,13 @@ async fn large_inputs_are_cut_into_requests() {
 async fn error_responses() {
     // Responses, exit status, number of requests, end of stderr.
     let cases: &[(&[(u16, &'static str)], i32, usize, &str)] = &[
-        (&[(503, "busy"), (204, "")], 0, 2, "sent 2 lines (4 B) in 1 requests\n"),
+        (&[(503, "busy"), (204, "")], 0, 2, "sent 2 lines (4 B) in 1 request\n"),
         (
             &[(400, "entry too old")],
             1,
             1,
             "warning: lines were refused: the server answered 400 Bad Request: entry too old\n\
-             sent 2 lines (4 B) in 1 requests\nerror: lines of 1 of 1 requests were refused\n",
+             sent 2 lines (4 B) in 1 request\nerror: lines of 1 of 1 request were refused\n",
         ),
         (
             &[(401, "no org id")],
@@ -181,7 +181,13 @@ async fn code_pages_times_and_stack_traces() {
         ("--encoding=cp850", b"", 2, &[], "iconv -f cp850"),
         ("--quiet", b"a\nK\xf6ln", 0, &["a", "K\u{fffd}ln"], "line 2 is not UTF-8"),
         ("--quiet", b"a\rb\r", 0, &["a\rb\r"], "CR alone"),
-        ("--multiline", b"a\r\n\tat b\r\nc", 0, &["a\n\tat b", "c"], "sent 2"),
+        (
+            "--multiline",
+            b"a\r\n\tat b\r\nc",
+            0,
+            &["a\n\tat b", "c"],
+            "3 lines (11 B) in 1 request, joined into 2 entries",
+        ),
         ("--parse-time", b"01/02/2024 10:00:00 a", 1, &[], "--time-format"),
     ];
     for (option, input, code, expect, message) in cases {
@@ -190,4 +196,39 @@ async fn code_pages_times_and_stack_traces() {
         assert!(run.code == Some(code) && run.stderr.contains(message), "{option}: {}", run.stderr);
         assert_eq!(lines(&server.received()).concat(), expect, "{option}");
     }
+}
+
+#[tokio::test]
+async fn a_folder_has_a_stream_for_each_log_and_is_sent_alike_again() {
+    let folder = tempfile::tempdir().unwrap();
+    let files = [
+        ("shop.log.1", "2024-01-01 10:00:00 a\n\tat b\n"),
+        ("shop.log", "no time"),
+        ("db.json", "[{\"a\":1},{"),
+        ("wtmp", "\0"),
+    ];
+    for (name, text) in files {
+        std::fs::write(folder.path().join(name), text).unwrap();
+    }
+    let server = Server::start([(204, ""); 9]).await;
+    let path = folder.path().to_str().unwrap();
+    let mut rows = Vec::new();
+    for argument in [path.to_owned(), format!("{path}/./")] {
+        let earlier = server.received().len();
+        let run = server.run(&["push", "-z", "UTC", &argument], b"").await;
+        assert_eq!(run.code, Some(1));
+        for part in
+            ["wtmp is left out", "db.json: its JSON ends", "sent 4 lines", "&from=1704103200000&", "1 file could not"]
+        {
+            assert!(run.stderr.contains(part), "{part}: {}", run.stderr);
+        }
+        let decode = |received: &Received| {
+            PushRequest::decode(&*snap::raw::Decoder::new().decompress_vec(&received.body).unwrap()).unwrap()
+        };
+        for stream in server.received()[earlier..].iter().flat_map(|received| decode(received).streams) {
+            rows.extend(stream.entries.into_iter().map(|entry| (stream.labels.clone(), entry)));
+        }
+    }
+    assert_eq!(rows[..3], rows[3..]);
+    assert!(rows[1].0 == rows[2].0 && rows[1].0.ends_with(r#"service_name="shop"}"#), "{rows:?}");
 }

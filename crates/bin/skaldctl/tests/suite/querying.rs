@@ -105,7 +105,9 @@ async fn options_reach_the_server_and_the_screen() {
         let run = server.run(&[&["query", "{q=`q`}"][..], &RANGE, options].concat(), b"").await;
         assert_eq!((run.code, &*run.stdout), (Some(0), *stdout), "{options:?}: {}", run.stderr);
         let message = run.stderr.replace("Common labels: {app=\"shop\"}\n", "");
-        assert_eq!(message, *stderr, "{options:?}");
+        let is_noted = options.windows(2).any(|pair| pair == ["--limit", "1"]) && !options.contains(&"-q");
+        let note = if is_noted { "Cut at 1 line, and there may be more: --limit 0 prints all.\n" } else { "" };
+        assert_eq!(message, format!("{stderr}{note}"), "{options:?}");
         assert!(server.received()[0].uri.contains(uri), "{options:?}: {}", server.received()[0].uri);
     }
 }

@@ -21,8 +21,8 @@ pub struct CompactorConfig {
     /// Default `24h`. A delete request can be cancelled for this long. Its lines are removed afterwards, but queries
     /// hide them immediately.
     pub delete_request_cancel_period: Period,
-    /// Default `true`. If true, JSON, `logfmt` and similar lines are stored as one column per field. This takes a third
-    /// less space, and queries read only the fields that they use. If false, lines are folded as text, and existing
+    /// Default `true`. If true, the fields of lines and the varying parts of plain text are stored as columns, so that
+    /// queries read only those that they use. If false, lines are folded as text, and existing
     /// columns stay readable.
     pub field_columns: bool,
     /// Default `0`. The segment format that ingesters and compactors write: `1` or `2`, or `0` for the newest, which

@@ -54,7 +54,6 @@ pub(crate) fn set(tree: &mut Value, path: &[String], value: Value) {
 }
 
 /// The paths of all settings.
-#[cfg(test)]
 pub(crate) fn leaves(schema: &Value) -> Vec<String> {
     match schema {
         // An empty mapping is a setting with user-chosen names.

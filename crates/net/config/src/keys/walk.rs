@@ -181,9 +181,16 @@ pub(crate) fn unknown(schema: &Value, written: &[String], ours: &[String]) -> St
     }
     let suggestion = match nearest::nearest(last, known.into_iter()) {
         Some(candidate) => format!(", did you mean '{candidate}'?"),
-        None => String::new(),
+        None => only_block_of(schema, last).map(|block| format!(", it belongs in '{block}'")).unwrap_or_default(),
     };
     format!("unknown key '{}'{suggestion}", written.join("."))
+}
+
+/// Returns the block that has a setting `name`, if just one does.
+fn only_block_of(schema: &Value, name: &str) -> Option<String> {
+    let paths = schema::leaves(schema);
+    let mut blocks = paths.iter().filter_map(|path| path.strip_suffix(name)?.strip_suffix('.'));
+    blocks.next().filter(|_| blocks.next().is_none()).map(str::to_owned)
 }
 
 fn child(path: &[String], key: &str) -> Vec<String> {

@@ -37,6 +37,14 @@ fn dialects() {
     let names = names();
     let detector = LevelDetector::new(&names, Origin::Lines);
     let cases: &[(&str, &str)] = &[
+        // klog, MongoDB, Celery
+        ("E0301 12:00:00.123456       1 watch.go:7] no info", "error"),
+        ("2026-03-01T12:00:00.1Z stderr F I0301 12:00:00.123456 1 a.go:7] \"retry\" err=\"x\"", "info"),
+        (r#"{"log":"W20260301 12:00:00.123456 1 a.cc:7] slow\n"}"#, "warn"),
+        ("E0301 is the code", "unknown"),
+        (r#"{"t":{"$date":"2026-03-01T12:00:00.123+00:00"},"s":"D2", "attr":{"error":"x"}}"#, "debug"),
+        (r#"{"s":"E"}"#, "unknown"),
+        ("[2026-03-01 12:00:00,123: WARNING/ForkPoolWorker-1] no error", "warn"),
         // pino, bunyan
         (r#"{"level":40,"time":1700000000000,"msg":"no error"}"#, "warn"),
         (r#"{"name":"api","pid":7,"level":60,"msg":"x"}"#, "fatal"),

@@ -8,6 +8,7 @@ use skald_model::Timestamp;
 use skald_syslog::{Facility, Message, Severity};
 
 use super::listener::{Listener, Received};
+use crate::room::Room;
 
 /// Names of the fields that are labels, unless the listener has a label of the same name.
 const FIELDS: [&str; 3] = ["hostname", "app_name", "facility"];
@@ -134,30 +135,4 @@ fn replaced_bytes(line: &[u8]) -> Option<String> {
 
 fn pairs<'a>(fields: impl Iterator<Item = (&'a str, Option<&'a str>)>) -> impl Iterator<Item = Pair<'a>> {
     fields.filter_map(|(name, value)| Some((name.into(), value?.into())))
-}
-
-/// The structured metadata that the tenant's limits still allow for an entry.
-struct Room {
-    pairs: usize,
-    bytes: usize,
-}
-
-impl Room {
-    fn left(limits: &Limits, used: &[Pair<'_>]) -> Self {
-        let left = |limit: usize, used: usize| if limit == 0 { usize::MAX } else { limit.saturating_sub(used) };
-        Self {
-            pairs: left(limits.max_structured_metadata_entries_count as usize, used.len()),
-            bytes: left(limits.max_structured_metadata_size.as_usize(), used.iter().map(size).sum()),
-        }
-    }
-
-    /// Returns `pair` if there is room for it.
-    fn take<'a>(&mut self, pair: Pair<'a>) -> Option<Pair<'a>> {
-        (self.pairs, self.bytes) = (self.pairs.checked_sub(1)?, self.bytes.checked_sub(size(&pair))?);
-        Some(pair)
-    }
-}
-
-fn size((name, value): &Pair<'_>) -> usize {
-    name.len() + value.len()
 }

@@ -1,15 +1,11 @@
 //! Stores the batches of a listener, one at a time and in order.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use skald_http_formats::push::IngestError;
-use skald_runtime::{Backoff, blocking};
+use skald_runtime::blocking;
 
 use super::{listener::Listener, mapping::Batch, metrics::Dropped, placement::Placement, queue::Batches};
-use crate::ingest::ingest;
-
-const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
-const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
+use crate::ingest::{Progress, ingest_all};
 
 /// Runs until the readers have ended and all of their messages are stored.
 pub(super) async fn run(listener: Arc<Listener>, batches: &mut Batches) {
@@ -28,36 +24,21 @@ pub(super) async fn run(listener: Arc<Listener>, batches: &mut Batches) {
     }
 }
 
-/// Stores `batch`, in several parts if it exceeds a burst limit.
 async fn store(batch: Batch) {
     let listener = &batch.listener;
-    let mut parts = vec![batch.range.clone()];
-    while let Some(range) = parts.pop() {
-        if !store_part(Arc::new(Batch { range: range.clone(), ..batch.clone() })).await {
-            if range.len() > 1 {
-                let middle = range.start.midpoint(range.end);
-                parts.extend([middle..range.end, range.start..middle]);
-                continue;
-            }
+    let report = |progress: Progress<'_>| match progress {
+        Progress::Retry(error) => {
+            listener.metrics.retries.inc();
+            listener.warn("retry", 0, error);
+        }
+        Progress::Done(messages) => {
+            listener.metrics.queued.dec_by(messages as i64);
+        }
+        Progress::TooLarge => {
             listener.dropped(Dropped::TooLarge, 1);
+            listener.metrics.queued.dec();
         }
-        listener.metrics.queued.dec_by(range.len() as i64);
-    }
-}
-
-/// Retries until `part` is stored. Returns false if it is too large.
-async fn store_part(part: Arc<Batch>) -> bool {
-    let listener = &part.listener;
-    let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX).with_jitter(rand::random());
-    loop {
-        match ingest(&listener.pipeline, Arc::clone(&listener.sender), part.clone()).await {
-            Ok(()) => return true,
-            Err(IngestError::TooLarge(_)) => return false,
-            Err(IngestError::Retryable(error)) => {
-                listener.metrics.retries.inc();
-                listener.warn("retry", 0, &error);
-                backoff.sleep().await;
-            }
-        }
-    }
+    };
+    let part = |range| Arc::new(Batch { range, ..batch.clone() }) as _;
+    ingest_all(&listener.pipeline, &listener.sender, batch.range.clone(), part, report).await;
 }

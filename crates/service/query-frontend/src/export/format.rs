@@ -1,6 +1,9 @@
 //! The formats of an export.
 
-use std::sync::Arc;
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
 
 use skald_http_formats::json;
 use skald_logql::{LogEntries, LogEntry};
@@ -142,8 +145,14 @@ fn cell(out: &mut Vec<u8>, text: &str) {
 
 /// Returns whether `text` looks like a number, a date, a time or a truth value.
 fn is_value(text: &str) -> bool {
-    let is_numeric = !text.contains(char::is_alphabetic) && text.contains(char::is_numeric);
+    let is_numeric = !text.contains(char::is_alphabetic) && text.contains(char::is_numeric) && !is_address(text);
     is_numeric || text.parse::<f64>().is_ok() || ["true", "false"].iter().any(|word| text.eq_ignore_ascii_case(word))
+}
+
+/// Returns whether `text` is an IP address, perhaps with a port or the length of a prefix.
+fn is_address(text: &str) -> bool {
+    let address = text.split_once('/').map_or(text, |(address, _)| address);
+    address.parse::<IpAddr>().is_ok() || text.parse::<SocketAddr>().is_ok()
 }
 
 #[cfg(test)]
@@ -180,6 +189,9 @@ mod tests {
             ("@a", "'@a"),
             ("007", "'007"),
             ("1/2", "'1/2"),
+            ("1.2.3", "'1.2.3"),
+            ("203.0.113.7", "203.0.113.7"),
+            ("203.0.113.7:22", "203.0.113.7:22"),
             ("TRUE", "'TRUE"),
             ("", ""),
         ] {

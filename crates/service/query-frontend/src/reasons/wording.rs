@@ -8,6 +8,7 @@ use skald_logql::{
     LogEntries, LogExpr, Matcher, line_fields,
     syntax::{ast::Stage, quote},
 };
+use skald_model::{Direction, Timestamp};
 
 use super::near_miss::Rewrite;
 
@@ -27,6 +28,9 @@ pub(crate) struct Reason {
     message: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     suggestion: Option<Suggestion>,
+    /// The time of a line outside the range, in nanoseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    timestamp: Option<String>,
 }
 
 /// A query like the empty one that finds lines.
@@ -40,7 +44,7 @@ struct Suggestion {
 
 impl Reason {
     fn new(kind: &'static str, field: Option<&str>, message: String) -> Self {
-        Self { kind, field: field.map(str::to_owned), message, suggestion: None }
+        Self { kind, field: field.map(str::to_owned), message, suggestion: None, timestamp: None }
     }
 
     /// Returns true if no stream has lines, whatever the stages are.
@@ -62,8 +66,11 @@ impl Reason {
         Self::new("no_lines", None, message)
     }
 
-    pub(super) fn at_other_times(selector: &LogExpr, when: &str) -> Self {
-        Self::new("no_lines", None, format!("{selector} has no lines in this time range, but it has {when} ones."))
+    pub(super) fn at_other_times(selector: &LogExpr, direction: Direction, time: Timestamp) -> Self {
+        let when = if direction == Direction::Backward { "earlier ones, up to" } else { "later ones, such as at" };
+        let shown = jiff::Timestamp::from_nanosecond(time.0.into()).unwrap_or_default();
+        let message = format!("{selector} has no lines in this time range, but it has {when} {shown:.0}.");
+        Self { timestamp: Some(time.0.to_string()), ..Self::new("no_lines", None, message) }
     }
 
     pub(super) fn no_stream(selector: &LogExpr) -> Self {

@@ -100,6 +100,7 @@ fn report_merge(
     }
     if selection.rules {
         console.result(&format!("rule groups added: {}", merged.rule_groups))?;
+        console.result(&format!("saved searches added: {}", merged.searches))?;
     }
     merged.deletes.values().for_each(|request| report_delete(console, request));
     for tenant in selection.tenants.iter().filter(|tenant| !merged.lines.contains_key(*tenant)) {
@@ -114,7 +115,10 @@ fn report_merge(
     }
     console.faults(&merged.faults);
     ensure!(merged.faults.is_empty(), "the lines of these objects may be missing; everything else is restored");
-    if merged.lines.values().any(|lines| lines.restored > 0) || !merged.cured.is_empty() || merged.rule_groups > 0 {
+    if merged.lines.values().any(|lines| lines.restored > 0)
+        || !merged.cured.is_empty()
+        || merged.rule_groups + merged.searches > 0
+    {
         console.summary("The servers see the result within a minute, or at once after `skaldctl bucket compact`.");
         return Ok(());
     }

@@ -7,11 +7,9 @@ use std::{
 
 use anyhow::{Context, anyhow, ensure};
 use skald_compare::{Dashboard, LokiLog};
+use skald_files::{Chunk, read_lines};
 
-use crate::{
-    input,
-    notes::{self, Notes},
-};
+use crate::notes::{self, Notes};
 
 /// A larger file can only be a log, and is not kept in memory.
 const DASHBOARD_BYTES_MAX: usize = 64 << 20;
@@ -65,29 +63,21 @@ fn read_file(
     log: &mut LokiLog,
     notes: Notes,
 ) -> anyhow::Result<Vec<Dashboard>> {
-    let (sources, _) = input::sources(&[file.to_owned()])?;
-    let (mut text, mut number, mut is_log, mut outcome) = (String::new(), 0, false, Ok(()));
-    input::read(
-        sources,
-        None,
-        |note| notes.print(note),
-        |chunk| {
-            outcome = chunk.map(|lines| {
-                for line in lines.iter().map(|line| String::from_utf8_lossy(line)) {
-                    // A carriage return also ends a line. Within a value, Loki escapes it.
-                    for record in line.trim_end().split('\r') {
-                        number += 1;
-                        is_log |= log.add(record, name, number);
-                    }
-                    if !is_log && text.len() <= DASHBOARD_BYTES_MAX {
-                        text.push_str(&line);
-                    }
-                }
-            });
-            outcome.is_ok()
-        },
-    );
-    outcome?;
+    let (mut text, mut number, mut is_log) = (String::new(), 0, false);
+    let add = |lines: Chunk| {
+        for line in lines.iter().map(|line| String::from_utf8_lossy(line)) {
+            // A carriage return also ends a line. Within a value, Loki escapes it.
+            for record in line.trim_end().split('\r') {
+                number += 1;
+                is_log |= log.add(record, name, number);
+            }
+            if !is_log && text.len() <= DASHBOARD_BYTES_MAX {
+                text.push_str(&line);
+            }
+        }
+        Ok(())
+    };
+    read_lines(file, |note| notes.print(note), add)?;
     if is_log {
         return Ok(Vec::new());
     }

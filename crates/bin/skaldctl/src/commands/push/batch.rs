@@ -2,10 +2,9 @@
 
 use bytes::Bytes;
 use prost::Message;
+use skald_files::Entry;
 use skald_http_formats::logproto::{EntryAdapter, PushRequest, StreamAdapter};
 use skald_model::Labels;
-
-use super::entries::Entry;
 
 /// Target size of a request. It makes the overhead per line small, and is a fraction of the one second's worth of lines
 /// that rate limits allow as a burst.
@@ -14,16 +13,18 @@ const BATCH_BYTES: usize = 1_000_000;
 const ENTRY_BYTES: usize = 16;
 
 /// The lines of one request.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Batch {
     request: PushRequest,
+    /// Number of lines before they were joined.
+    pub(super) lines: u64,
     /// Input bytes of the batch, including line endings.
     pub(super) read_bytes: u64,
 }
 
 impl Batch {
-    /// Number of lines.
-    pub(super) fn lines(&self) -> u64 {
+    /// Number of entries.
+    pub(super) fn entries(&self) -> u64 {
         self.request.streams.iter().map(|stream| stream.entries.len() as u64).sum()
     }
 
@@ -33,19 +34,18 @@ impl Batch {
     }
 }
 
-/// Collects lines of one stream.
-#[derive(Debug)]
+/// Collects entries, stream after stream.
+#[derive(Debug, Default)]
 pub(super) struct Batcher {
     labels: String,
-    entries: Vec<EntryAdapter>,
+    batch: Batch,
     bytes: usize,
-    read_bytes: u64,
 }
 
 impl Batcher {
-    /// A batcher for the stream `labels`.
-    pub(super) fn new(labels: &Labels) -> Self {
-        Self { labels: labels.to_string(), entries: Vec::new(), bytes: 0, read_bytes: 0 }
+    /// Sets the labels of the following entries.
+    pub(super) fn begin_stream(&mut self, labels: &Labels) {
+        self.labels = labels.to_string();
     }
 
     /// Adds an entry. Returns the previous batch if the entry did not fit into it.
@@ -56,25 +56,22 @@ impl Batcher {
             seconds: entry.timestamp.div_euclid(1_000_000_000),
             nanos: entry.timestamp.rem_euclid(1_000_000_000) as i32,
         };
-        self.entries.push(EntryAdapter {
-            timestamp: Some(timestamp),
-            line: entry.text,
-            structured_metadata: Vec::new(),
-        });
         self.bytes += size;
-        self.read_bytes += entry.read_bytes;
+        self.batch.read_bytes += entry.read_bytes;
+        self.batch.lines += entry.text.split('\n').count() as u64;
+        let entry = EntryAdapter { timestamp: Some(timestamp), line: entry.text, structured_metadata: Vec::new() };
+        let streams = &mut self.batch.request.streams;
+        match streams.last_mut().filter(|stream| stream.labels == self.labels) {
+            Some(stream) => stream.entries.push(entry),
+            None => streams.push(StreamAdapter { labels: self.labels.clone(), entries: vec![entry], hash: 0 }),
+        }
         full
     }
 
     /// Takes the current batch, unless it is empty.
     pub(super) fn take(&mut self) -> Option<Batch> {
-        if self.entries.is_empty() {
-            return None;
-        }
         self.bytes = 0;
-        let stream = StreamAdapter { labels: self.labels.clone(), entries: std::mem::take(&mut self.entries), hash: 0 };
-        let request = PushRequest { streams: vec![stream] };
-        Some(Batch { request, read_bytes: std::mem::take(&mut self.read_bytes) })
+        Some(std::mem::take(&mut self.batch)).filter(|batch| batch.lines > 0)
     }
 }
 
@@ -83,7 +80,9 @@ mod tests {
     use super::*;
 
     fn batcher() -> Batcher {
-        Batcher::new(&Labels::from_pairs([("app", "x")]))
+        let mut batcher = Batcher::default();
+        batcher.begin_stream(&Labels::from_pairs([("app", "x")]));
+        batcher
     }
 
     fn sizes(lines: &[(usize, usize)]) -> Vec<u64> {
@@ -96,7 +95,7 @@ mod tests {
         }
         batches.extend(batcher.take());
         assert!(batcher.take().is_none());
-        batches.iter().map(Batch::lines).collect()
+        batches.iter().map(Batch::entries).collect()
     }
 
     #[test]

@@ -4,12 +4,13 @@ use std::{io, pin::pin, task::Poll, time::Duration};
 
 use anyhow::{Context, anyhow};
 use libc::c_int;
+use skald_files::Stop;
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
     time::{Instant, timeout},
 };
 
-use crate::{error, input::Stop};
+use crate::error;
 
 /// Time to send the remaining lines. Docker kills a process ten seconds after its signal.
 const SENDING_MAX: Duration = Duration::from_secs(8);

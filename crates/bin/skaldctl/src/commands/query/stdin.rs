@@ -1,17 +1,12 @@
 //! `query --stdin`: runs a log query over stdin, without a server.
 
+use skald_files::{Chunk, read_lines};
 use skald_logql::{
     LogEntry, LogEvaluator, LogParams, PlainSearch, parse_log_selector_allow_empty, syntax::ast::LogExpr,
 };
 use skald_model::{Direction, Labels, RowsBuilder, Timestamp};
 
-use crate::{
-    cli::QueryArgs,
-    input::{self, Chunk, Source},
-    output::Printer,
-    paging::Line,
-    session::Session,
-};
+use crate::{cli::QueryArgs, output::Printer, paging::Line, session::Session};
 
 /// Prints matching lines as they arrive. The lines have no labels, so the selector is optional.
 ///
@@ -25,21 +20,12 @@ pub(crate) fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<()> {
     let query = parse_log_selector_allow_empty(&plain.map_or_else(|| text.clone(), |plain| plain.to_logql("")))?;
     let mut printer = Printer::to_stdout(session, &args.output);
     let mut time = session.now;
-    let mut outcome = Ok(());
-    input::read(
-        vec![Source::Stdin],
-        None,
-        |text| session.notes.print(text),
-        |chunk| {
-            outcome = chunk.and_then(|chunk| {
-                let lines = evaluate(&query, &chunk, time)?;
-                time += chunk.len() as i64;
-                Ok(printer.live_lines(&lines)?)
-            });
-            outcome.is_ok()
-        },
-    );
-    outcome
+    let print = |chunk: Chunk| {
+        let lines = evaluate(&query, &chunk, time)?;
+        time += chunk.len() as i64;
+        Ok(printer.live_lines(&lines)?)
+    };
+    read_lines("-".as_ref(), |text| session.notes.print(text), print)
 }
 
 /// Runs `query` over `chunk`. Lines get consecutive timestamps from `start`, because equal lines with equal timestamps

@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context, bail};
 use skald_rules::{RuleFile, RuleGroup, unit::TestFile};
 
-use crate::{error::mark_closed_output, session::Session, terminal};
+use crate::{error::mark_closed_output, session::Session, table, terminal};
 
 /// Reads and checks a rule file.
 pub(super) fn read(path: &Path) -> anyhow::Result<RuleFile> {
@@ -24,7 +24,12 @@ pub(super) fn check(session: &Session, files: &[PathBuf]) -> anyhow::Result<()> 
         let report = match read(path) {
             Ok(file) => {
                 let rules: usize = file.groups.iter().map(|group| group.rules.len()).sum();
-                format!("{}: ok, {rules} rules in {} groups\n", path.display(), file.groups.len())
+                format!(
+                    "{}: ok, {} in {}\n",
+                    path.display(),
+                    table::counted(rules, "rule"),
+                    table::counted(file.groups.len(), "group")
+                )
             }
             Err(error) => {
                 invalid += 1;
@@ -34,7 +39,7 @@ pub(super) fn check(session: &Session, files: &[PathBuf]) -> anyhow::Result<()> 
         terminal::stdout().write_all(report.as_bytes()).map_err(mark_closed_output)?;
     }
     if invalid > 0 {
-        bail!("{invalid} of {} files cannot be used", files.len());
+        bail!("{invalid} of {} cannot be used", table::counted(files.len(), "file"));
     }
     session.notes.print("all files can be used");
     Ok(())
@@ -68,8 +73,8 @@ pub(super) fn test(session: &Session, files: &[PathBuf]) -> anyhow::Result<()> {
         }
     }
     if failed > 0 {
-        bail!("{failed} tests failed, {passed} passed");
+        bail!("{} failed, {passed} passed", table::counted(failed, "test"));
     }
-    session.notes.print(&format!("{passed} tests passed"));
+    session.notes.print(&format!("{} passed", table::counted(passed, "test")));
     Ok(())
 }

@@ -44,7 +44,7 @@ pub(super) async fn run(session: &Session, args: &RulesListArgs) -> anyhow::Resu
     terminal::stdout()
         .write_all(text(&response.data.groups, session.palette).as_bytes())
         .map_err(mark_closed_output)?;
-    session.notes.print(&format!("{} groups", response.data.groups.len()));
+    session.notes.print(&table::counted(response.data.groups.len(), "group"));
     Ok(())
 }
 

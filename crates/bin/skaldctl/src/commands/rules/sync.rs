@@ -13,7 +13,7 @@ use crate::{
     error::mark_closed_output,
     params::path_segment,
     session::Session,
-    terminal,
+    table, terminal,
 };
 
 const API: &str = "loki/api/v1/rules";
@@ -46,7 +46,7 @@ impl Change {
 pub(super) async fn diff(session: &Session, args: &RulesSyncArgs) -> anyhow::Result<()> {
     let (local, changes) = plan(session, args).await?;
     show(&changes)?;
-    session.notes.print(&format!("{} of {} groups differ", changes.len(), local.len()));
+    session.notes.print(&format!("{} of {} would change", changes.len(), table::counted(local.len(), "group")));
     Ok(())
 }
 
@@ -69,7 +69,11 @@ pub(super) async fn push(session: &Session, args: &RulesSyncArgs) -> anyhow::Res
         session.client.write(method, &path, body).await.with_context(|| format!("{}/{name}", key.0))?;
         show(&[(key.clone(), *change)])?;
     }
-    session.notes.print(&format!("{} groups changed, {} as they were", changes.len(), unchanged(&local, &changes)));
+    session.notes.print(&format!(
+        "{} changed, {} unchanged",
+        table::counted(changes.len(), "group"),
+        unchanged(&local, &changes)
+    ));
     Ok(())
 }
 
@@ -85,7 +89,7 @@ pub(super) async fn pull(session: &Session, args: &RulesPullArgs) -> anyhow::Res
         fs::write(&path, text).with_context(|| path.display().to_string())?;
         writeln!(terminal::stdout(), "{}", path.display()).map_err(mark_closed_output)?;
     }
-    session.notes.print(&format!("{files} files written"));
+    session.notes.print(&format!("{} written", table::counted(files, "file")));
     Ok(())
 }
 

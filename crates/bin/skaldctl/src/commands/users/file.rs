@@ -22,7 +22,8 @@ pub(super) struct UsersFile<'a> {
 impl<'a> UsersFile<'a> {
     pub(super) fn read(path: &'a Path) -> anyhow::Result<Self> {
         let text = fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-        let entries = if text.trim().is_empty() { Ok(Vec::new()) } else { Entry::parse_all(&text) };
+        let is_empty = text.lines().map(str::trim).all(|line| matches!(line, "" | "---") || line.starts_with('#'));
+        let entries = if is_empty { Ok(Vec::new()) } else { Entry::parse_all(&text) };
         Ok(Self { path, text, entries: entries.map_err(|error| anyhow!("{}: {error}", path.display()))? })
     }
 

@@ -2,7 +2,7 @@
 
 use std::{
     fs::File,
-    io::{self, Read},
+    io::{self, Read, Seek, SeekFrom},
     os::fd::AsRawFd,
     sync::{Arc, OnceLock},
     time::{Duration, Instant},
@@ -16,19 +16,21 @@ const POLL_MS: libc::c_int = 250;
 
 /// A request to stop reading, shared between threads.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Stop(Arc<OnceLock<Instant>>);
+pub struct Stop(Arc<OnceLock<Instant>>);
 
 impl Stop {
-    pub(crate) fn request(&self) {
+    /// Asks all readers to stop.
+    pub fn request(&self) {
         self.0.get_or_init(Instant::now);
     }
 
-    pub(crate) fn is_requested(&self) -> bool {
+    /// Returns whether a stop was requested.
+    pub fn is_requested(&self) -> bool {
         self.0.get().is_some()
     }
 
     /// Returns a reader of `file` that obeys the request.
-    pub(super) fn reader(&self, file: File) -> io::Result<impl Read + use<>> {
+    pub(crate) fn reader(&self, file: File) -> io::Result<impl Read + Seek + use<>> {
         Ok(Stoppable { is_regular: file.metadata()?.is_file(), file, stop: self.clone() })
     }
 }
@@ -50,6 +52,12 @@ impl Read for Stoppable {
                 _ => {}
             }
         }
+    }
+}
+
+impl Seek for Stoppable {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.file.seek(to)
     }
 }
 

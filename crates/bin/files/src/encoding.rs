@@ -5,11 +5,16 @@ use std::io::{self, BufReader, Cursor, Read};
 use bzip2::read::MultiBzDecoder;
 use encoding_rs::{UTF_16BE, UTF_16LE};
 use flate2::read::MultiGzDecoder;
+use lzma_rust2::XzReader;
 
-use super::{CodePage, decode::Decoded};
+use crate::{decode::Decoded, lines::READ_BYTES};
 
-/// Size of the read buffer.
-const READ_BYTES: usize = 256 * 1024;
+/// An encoding that the user has named.
+pub type CodePage = &'static encoding_rs::Encoding;
+
+/// The mark in the first header of a tar archive, and its offset.
+const TAR_MARKS: [&[u8]; 2] = [b"ustar\x0000", b"ustar  \0"];
+const TAR_MARK_AT: usize = 257;
 
 /// Magic bytes of a format. [`ANY`] matches any byte.
 type Magic = &'static [u16];
@@ -21,6 +26,7 @@ enum Compression {
     Gzip,
     Zstd,
     Bzip2,
+    Xz,
     /// An unsupported format: its name, and a command that decompresses it.
     Unsupported(&'static str, &'static str),
 }
@@ -31,7 +37,7 @@ const COMPRESSIONS: [(Magic, Compression); 9] = [
     // "BZh", the level, and the magic of a block or, in an empty file, of the end of the stream.
     (&[0x42, 0x5a, 0x68, ANY, 0x31, 0x41, 0x59, 0x26, 0x53, 0x59], Compression::Bzip2),
     (&[0x42, 0x5a, 0x68, ANY, 0x17, 0x72, 0x45, 0x38, 0x50, 0x90], Compression::Bzip2),
-    (&[0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00], Compression::Unsupported("xz", "xz -dc")),
+    (&[0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00], Compression::Xz),
     (&[0x04, 0x22, 0x4d, 0x18], Compression::Unsupported("lz4", "lz4 -dc")),
     (&[0x1f, 0x9d], Compression::Unsupported("compress", "gzip -dc")),
     (&[0x50, 0x4b, 0x03, 0x04], Compression::Unsupported("zip", "unzip -p")),
@@ -62,66 +68,62 @@ const MARKS: [(Magic, Encoding); 5] = [
     (&[0xfe, 0xff], Encoding::Utf16(Order::Big)),
 ];
 
-/// Returns the names of the detected formats (none for plain text), and a reader of the text as UTF-8 without a byte
-/// order mark. `code_page` applies unless the input shows its own encoding.
-///
-/// # Errors
-/// If the input cannot be read or its format is unsupported.
-pub(super) fn open<'a>(
-    mut input: impl Read + 'a,
-    code_page: Option<CodePage>,
-) -> io::Result<(Vec<&'static str>, Box<dyn Read + 'a>)> {
-    let mut formats = Vec::new();
-    let prefix = prefix(&mut input, |prefix| COMPRESSIONS.iter().any(|(mark, _)| may_match(mark, prefix)))?;
-    let compression =
-        COMPRESSIONS.iter().find(|(mark, _)| starts_with(&prefix, mark)).map(|(_, compression)| *compression);
-    let buffered = BufReader::with_capacity(READ_BYTES, Cursor::new(prefix).chain(input));
-    let mut text: Box<dyn Read + 'a> = match compression {
-        None => Box::new(buffered),
-        Some(Compression::Gzip) => Box::new(MultiGzDecoder::new(buffered)),
-        Some(Compression::Zstd) => Box::new(zstd::stream::read::Decoder::with_buffer(buffered)?),
-        Some(Compression::Bzip2) => Box::new(MultiBzDecoder::new(buffered)),
-        Some(Compression::Unsupported(name, program)) => {
-            return Err(unsupported(&format!("it is compressed with {name}; send what {program} makes of it")));
-        }
-    };
-    formats.extend(match compression {
-        Some(Compression::Gzip) => Some("gzip"),
-        Some(Compression::Zstd) => Some("zstd"),
-        Some(Compression::Bzip2) => Some("bzip2"),
-        Some(Compression::Unsupported(..)) | None => None,
-    });
-    let prefix = self::prefix(&mut text, is_encoding_undecided)?;
-    let (encoding, mark) = encoding(&prefix).map_or((None, 0), |(encoding, mark)| (Some(encoding), mark));
-    let mut rest = Cursor::new(prefix);
-    rest.set_position(mark as u64);
-    let text = rest.chain(text);
-    let text: Box<dyn Read + 'a> = match encoding {
-        None => match code_page {
-            Some(code_page) => Box::new(Decoded::new(text, code_page)),
-            None => Box::new(text),
-        },
-        Some(Encoding::Utf8) => {
-            formats.push("UTF-8 with a byte order mark");
-            Box::new(text)
-        }
-        Some(Encoding::Utf16(order)) => {
-            formats.push(if order == Order::Little { "UTF-16, little endian" } else { "UTF-16, big endian" });
-            Box::new(Decoded::new(text, if order == Order::Little { UTF_16LE } else { UTF_16BE }))
-        }
-        Some(Encoding::Utf32) => {
-            return Err(unsupported("it is UTF-32; send what iconv -f utf-32 -t utf-8 makes of it"));
-        }
-    };
-    Ok((formats, text))
+/// An input without its compression.
+pub(crate) struct Decompressed<'a> {
+    compression: Option<&'static str>,
+    pub(crate) is_tar: bool,
+    pub(crate) bytes: Box<dyn Read + 'a>,
 }
 
-/// Whether the input is text that needs no decoding.
-///
-/// # Errors
-/// See [`open`].
-pub(super) fn is_plain(input: impl Read) -> io::Result<bool> {
-    open(input, None).map(|(formats, _)| formats.is_empty())
+impl<'a> Decompressed<'a> {
+    /// # Errors
+    /// If the input cannot be read or its compression is unsupported.
+    pub(crate) fn open(mut input: impl Read + 'a) -> io::Result<Self> {
+        let start = prefix(&mut input, |prefix| COMPRESSIONS.iter().any(|(mark, _)| may_match(mark, prefix)))?;
+        let found = COMPRESSIONS.iter().find(|(mark, _)| starts_with(&start, mark));
+        let buffered = BufReader::with_capacity(READ_BYTES, Cursor::new(start).chain(input));
+        let (compression, mut bytes): (_, Box<dyn Read + 'a>) = match found.map(|(_, compression)| compression) {
+            None => (None, Box::new(buffered)),
+            Some(Compression::Gzip) => (Some("gzip"), Box::new(MultiGzDecoder::new(buffered))),
+            Some(Compression::Zstd) => (Some("zstd"), Box::new(zstd::stream::read::Decoder::with_buffer(buffered)?)),
+            Some(Compression::Bzip2) => (Some("bzip2"), Box::new(MultiBzDecoder::new(buffered))),
+            Some(Compression::Xz) => (Some("xz"), Box::new(XzReader::new(buffered, true))),
+            Some(Compression::Unsupported(name, program)) => {
+                return Err(unsupported(&format!("it is compressed with {name}; send what {program} makes of it")));
+            }
+        };
+        let header_bytes = TAR_MARK_AT + TAR_MARKS[0].len();
+        let start = prefix(&mut bytes, |prefix| prefix.len() < header_bytes && !prefix.ends_with(b"\n"))?;
+        let is_tar = start.get(TAR_MARK_AT..).is_some_and(|mark| TAR_MARKS.contains(&mark));
+        Ok(Self { compression, is_tar, bytes: Box::new(Cursor::new(start).chain(bytes)) })
+    }
+
+    /// Returns the names of the compression and the encoding (none for plain text), and a reader of the text as UTF-8
+    /// without a byte order mark. `code_page` applies unless the input shows its own encoding.
+    ///
+    /// # Errors
+    /// If the input cannot be read or its encoding is unsupported.
+    pub(crate) fn text(mut self, code_page: Option<CodePage>) -> io::Result<(Vec<&'static str>, Box<dyn Read + 'a>)> {
+        let prefix = prefix(&mut self.bytes, is_encoding_undecided)?;
+        let (encoding, mark) = encoding(&prefix).unzip();
+        let mut rest = Cursor::new(prefix);
+        rest.set_position(mark.unwrap_or(0) as u64);
+        let text = rest.chain(self.bytes);
+        let (name, code_page) = match encoding {
+            None => (None, code_page),
+            Some(Encoding::Utf8) => (Some("UTF-8 with a byte order mark"), None),
+            Some(Encoding::Utf16(Order::Little)) => (Some("UTF-16, little endian"), Some(UTF_16LE)),
+            Some(Encoding::Utf16(Order::Big)) => (Some("UTF-16, big endian"), Some(UTF_16BE)),
+            Some(Encoding::Utf32) => {
+                return Err(unsupported("it is UTF-32; send what iconv -f utf-32 -t utf-8 makes of it"));
+            }
+        };
+        let names = self.compression.into_iter().chain(name).collect();
+        Ok(match code_page {
+            Some(code_page) => (names, Box::new(Decoded::new(text, code_page))),
+            None => (names, Box::new(text)),
+        })
+    }
 }
 
 fn unsupported(reason: &str) -> io::Error {
@@ -177,8 +179,13 @@ mod tests {
 
     use super::*;
 
+    const XZ: &[u8] = b"\xfd\x37\x7a\x58\x5a\x00\x00\x04\xe6\xd6\xb4\x46\x02\x00\x21\x01\x0c\x00\x00\x00\
+        \x8f\x98\x41\x9c\x01\x00\x01\x61\x0a\x00\x00\x00\x13\x47\x3f\xb8\x93\x9d\x45\xd4\
+        \x00\x01\x1a\x02\xdc\x2e\xa5\x7e\x1f\xb6\xf3\x7d\x01\x00\x00\x00\x00\x04\x59\x5a";
+
     fn read(input: &[u8]) -> Result<(String, String), String> {
-        let (formats, mut text) = open(input, None).map_err(|error| error.to_string())?;
+        let (formats, mut text) =
+            Decompressed::open(input).and_then(|bytes| bytes.text(None)).map_err(|error| error.to_string())?;
         let mut got = String::new();
         text.read_to_string(&mut got).map_err(|error| error.to_string())?;
         Ok((formats.join(", "), got))
@@ -223,6 +230,7 @@ mod tests {
             ([zstd(b"a\n"), zstd(b"b\n")].concat(), "zstd", "a\nb\n"),
             (bzip2(b"a\nb"), "bzip2", "a\nb"),
             ([bzip2(b"a\n"), bzip2(b"b\n")].concat(), "bzip2", "a\nb\n"),
+            (XZ.repeat(2), "xz", "a\na\n"),
             (bzip2(b""), "bzip2", ""),
             (gzip(&utf16("a\n", b"\xff\xfe")), "gzip, UTF-16, little endian", "a\n"),
         ];
@@ -234,7 +242,7 @@ mod tests {
     #[test]
     fn other_formats_are_named() {
         let table: [(&[u8], &str); 3] = [
-            (b"\xfd7zXZ\0...", "it is compressed with xz; send what xz -dc makes of it"),
+            (b"\x04\x22\x4d\x18", "it is compressed with lz4; send what lz4 -dc makes of it"),
             (b"PK\x03\x04...", "it is compressed with zip; send what unzip -p makes of it"),
             (b"\xff\xfe\0\0a\0\0\0", "it is UTF-32; send what iconv -f utf-32 -t utf-8 makes of it"),
         ];
@@ -255,7 +263,7 @@ mod tests {
             }
         }
         for line in ["\n", "a\n", "BZ\n", "(\n"] {
-            let (_, mut text) = open(Paused(line.as_bytes()), None).unwrap();
+            let (_, mut text) = Decompressed::open(Paused(line.as_bytes())).unwrap().text(None).unwrap();
             let mut got = vec![0; line.len()];
             text.read_exact(&mut got).unwrap();
             assert_eq!(got, line.as_bytes());

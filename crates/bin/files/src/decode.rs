@@ -8,7 +8,7 @@ use encoding_rs::{Decoder, Encoding};
 const BLOCK_BYTES: usize = 64 * 1024;
 
 /// A reader that converts text to UTF-8. Invalid and incomplete characters become U+FFFD.
-pub(super) struct Decoded<R> {
+pub(crate) struct Decoded<R> {
     input: R,
     /// `None` after the end of the input.
     decoder: Option<Decoder>,
@@ -16,7 +16,7 @@ pub(super) struct Decoded<R> {
 }
 
 impl<R: Read> Decoded<R> {
-    pub(super) fn new(input: R, encoding: &'static Encoding) -> Self {
+    pub(crate) fn new(input: R, encoding: &'static Encoding) -> Self {
         Self { input, decoder: Some(encoding.new_decoder_without_bom_handling()), text: Cursor::default() }
     }
 

@@ -9,7 +9,7 @@ use skald_timestamps::{FIELDS, Time, exact, formats, in_fields, in_line, of_valu
 const START_BYTES_MAX: usize = 80;
 
 /// Reads times in one way.
-pub(super) struct Times {
+pub(crate) struct Times {
     /// The user's format, which replaces the usual ones.
     format: Option<String>,
     fields: Vec<String>,
@@ -20,18 +20,18 @@ pub(super) struct Times {
 }
 
 impl Times {
-    pub(super) fn new(format: Option<&str>, field: Option<&str>, zone: TimeZone, now: jiff::Timestamp) -> Self {
+    pub(crate) fn new(format: Option<&str>, field: Option<&str>, zone: TimeZone, now: Timestamp) -> Self {
         Self {
             format: format.map(str::to_owned),
             fields: field.map_or_else(|| FIELDS.map(str::to_owned).into(), |field| vec![field.to_owned()]),
             has_own_field: field.is_some(),
             zone,
-            now: Timestamp::from_secs(now.as_second()),
+            now,
         }
     }
 
     /// Returns the time of `line` in nanoseconds since the epoch.
-    pub(super) fn find(&self, line: &str) -> Option<i64> {
+    pub(crate) fn find(&self, line: &str) -> Option<i64> {
         let json = line.starts_with('{').then(|| json_fields(line.as_bytes(), &self.fields).ok()).flatten();
         let time = match json {
             Some(values) => self.of_fields(|field| values[field].as_deref()),
@@ -138,7 +138,7 @@ mod tests {
             (None, None, "\tat main", None),
         ] {
             let times =
-                Times::new(format, field, TimeZone::fixed(jiff::tz::offset(1)), "2024-01-05T00:00Z".parse().unwrap());
+                Times::new(format, field, TimeZone::fixed(jiff::tz::offset(1)), Timestamp::from_secs(1_704_412_800));
             assert_eq!(times.find(line).map(|nanos| nanos / 1_000_000 - 1_700_000_000_000), expect, "{line}");
         }
     }

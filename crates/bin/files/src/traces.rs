@@ -1,0 +1,24 @@
+//! Recognises the lines of stack traces.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+/// A joined entry ends before the default of `max_line_size`. The rest of its lines form the next one.
+pub(crate) const JOINED_BYTES_MAX: usize = 250_000;
+
+/// The lines of a stack trace in Java, .NET, Python, Node, Ruby, PHP, Go and Rust.
+const TRACE_LINE: &str = r"(?x) ^(?: \s | $ | [\]})]+[,;]?$
+    | Caused\ by: | Traceback\ \( | During\ handling\ of | The\ above\ exception | ---\ End\ of
+    | (?i:stack\ ?(?:back)?trace): | \#\d+\s | goroutine\ \d+\ \[ | created\ by\ \S+\.
+    | [\w./-]+\.[\w.()*\[\]]+\(.*\)$ | [\w.$]+(?:Exception|Error)(?::|$) | Exception: )";
+
+pub(crate) fn is_trace_line(line: &str) -> bool {
+    static REGEX: LazyLock<Regex> = LazyLock::new(|| Regex::new(TRACE_LINE).expect("a constant pattern"));
+    REGEX.is_match(line)
+}
+
+/// Returns whether `line` belongs to the entry that begins with `start`. Some loggers indent all of their lines.
+pub(crate) fn continues_trace(start: &str, line: &str) -> bool {
+    is_trace_line(line) && !(start.starts_with(' ') && line.starts_with(' '))
+}

@@ -1,0 +1,78 @@
+//! The top of `/status`: disk, retention, the oldest line and refused pushes.
+
+use std::{path::Path, sync::Arc};
+
+use skald_config::{Backend, Config, Role};
+use skald_server::{Markup, Metrics};
+use skald_wire::pb::TenantStored;
+
+use super::figures::{size, stored, sums_by};
+use crate::shared::Shared;
+
+pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>) -> Markup {
+    let stored = stored(&shared).await;
+    let rows = skald_runtime::blocking(move || {
+        let config = &shared.config;
+        let mut rows = vec![("Disk", disk(&config.common.path_prefix))];
+        let directory = &config.storage_config.filesystem.directory;
+        if config.storage_config.backend == Backend::Filesystem && !directory.starts_with(&config.common.path_prefix) {
+            rows.push(("Disk of the store", disk(directory)));
+        }
+        rows.push(("Retention", retention(config)));
+        rows.push(("Oldest line", stored.map_or_else(|reason| format!("Unknown: {reason}"), |all| oldest(&all))));
+        rows.push(("Refused lines", refused(config, &metrics.encode())));
+        rows
+    });
+    let rows = rows.await.unwrap_or_default().into_iter();
+    Markup::table(&[], rows.map(|(name, text)| Markup::row(None, [Markup::text(name), Markup::text(text)])))
+}
+
+fn disk(path: &Path) -> String {
+    match rustix::fs::statvfs(path) {
+        Ok(stat) => {
+            let usable = stat.f_blocks.saturating_sub(stat.f_bfree) + stat.f_bavail;
+            let [free, all] = [stat.f_bavail, usable].map(|blocks| size(blocks as f64 * stat.f_frsize as f64));
+            format!("{free} of {all} are free for {}.", path.display())
+        }
+        Err(error) => format!("Unknown for {}: {error}.", path.display()),
+    }
+}
+
+fn retention(config: &Config) -> String {
+    if !config.compactor.retention_enabled {
+        return "Off: lines are kept for ever (compactor.retention_enabled).".to_owned();
+    }
+    let limits = &config.limits_config;
+    let period =
+        if limits.retention_period.is_zero() { "ever".to_owned() } else { limits.retention_period.to_string() };
+    let mut text = format!("Lines are kept for {period}, unless their tenant or stream has a period of its own.");
+    if limits.retention_size.0 > 0 {
+        text += &format!(" The oldest go early when a tenant has {}.", limits.retention_size);
+    }
+    if let percent @ 1.. = config.compactor.retention_disk_percent {
+        text += &format!(" The oldest go early when the disk is {percent} % full.");
+    }
+    text
+}
+
+fn oldest(tenants: &[TenantStored]) -> String {
+    let Some(nanos) = tenants.iter().filter_map(|tenant| tenant.oldest_ns).min() else {
+        return "No line is flushed to the store yet.".to_owned();
+    };
+    let time = jiff::Timestamp::from_nanosecond(nanos.into()).unwrap_or_default();
+    let bytes = size(tenants.iter().map(|tenant| tenant.bytes as f64).sum());
+    format!("{time:.0}, among the flushed ones. They take {bytes}.")
+}
+
+fn refused(config: &Config, metrics: &str) -> String {
+    if !config.roles().contains(&Role::Distributor) {
+        return "This process takes no pushes. Each distributor shows its own.".to_owned();
+    }
+    let counts =
+        sums_by(metrics, "loki_discarded_samples_total", "reason").into_iter().filter(|(_, lines)| *lines > 0.0);
+    let counts: Vec<String> = counts.map(|(reason, lines)| format!("{reason}: {lines}")).collect();
+    match counts.is_empty() {
+        true => "None at this process.".to_owned(),
+        false => format!("{}. The log of this process names the senders.", counts.join(", ")),
+    }
+}

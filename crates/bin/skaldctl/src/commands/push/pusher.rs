@@ -1,0 +1,212 @@
+//! Sends batches one at a time, with retries, and shows the progress.
+
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use indicatif::{ProgressBar, ProgressStyle};
+use reqwest::{Response, StatusCode, header::RETRY_AFTER};
+use skald_files::Entry;
+use skald_model::Labels;
+use tokio::time::{Instant, sleep};
+
+use super::batch::{Batch, Batcher};
+use crate::{
+    client, notes, retry,
+    session::Session,
+    table::{self, counted},
+};
+
+/// Attempts per request. With the backoff they take about two minutes, which is longer than a server's restart.
+const TRIES_MAX: u32 = 10;
+/// A push of one stream stops after this many requests with rejected lines, since later ones would probably be rejected
+/// too. That of a folder goes on without further warnings, since its old files may be the only ones.
+const REJECTED_MAX: u64 = 10;
+
+fn progress(session: &Session, total: Option<u64>) -> ProgressBar {
+    if session.notes.quiet {
+        return ProgressBar::hidden();
+    }
+    // The bar is drawn on stderr, and only on a terminal.
+    let template = match total {
+        Some(_) => {
+            "{bar:30} {percent:>3}%  {decimal_bytes} of {decimal_total_bytes}  {decimal_bytes_per_sec}  {eta} left  {msg}"
+        }
+        None => "{spinner} {decimal_bytes}  {decimal_bytes_per_sec}  {elapsed}  {msg}",
+    };
+    let style = ProgressStyle::with_template(template).expect("a constant template");
+    let bar = match total {
+        Some(bytes) => ProgressBar::new(bytes),
+        None => ProgressBar::new_spinner(),
+    };
+    bar.with_style(style)
+}
+
+#[derive(Default)]
+struct Sent {
+    lines: u64,
+    entries: u64,
+    bytes: u64,
+    requests: u64,
+    rejected: u64,
+}
+
+pub(super) struct Pusher<'a> {
+    session: &'a Session,
+    batcher: Batcher,
+    /// The time at which the waiting lines are sent, even if they fill no batch.
+    pub(super) flush_at: Option<Instant>,
+    /// The bytes of the files that are read, as they are stored.
+    pub(super) read_bytes: u64,
+    is_one_stream: bool,
+    progress: ProgressBar,
+    sent: Sent,
+}
+
+/// Outcome of one attempt.
+enum Outcome {
+    Stored,
+    /// Some lines were rejected and the others stored.
+    Rejected(anyhow::Error),
+    /// A transient failure, with the server's `Retry-After` if any.
+    Busy(anyhow::Error, Option<Duration>),
+}
+
+impl<'a> Pusher<'a> {
+    pub(super) fn new(session: &'a Session, total: Option<u64>) -> Self {
+        Self {
+            session,
+            batcher: Batcher::default(),
+            flush_at: None,
+            read_bytes: 0,
+            is_one_stream: true,
+            progress: progress(session, total),
+            sent: Sent::default(),
+        }
+    }
+
+    pub(super) fn begin_stream(&mut self, labels: &Labels, is_verbatim: bool) {
+        self.batcher.begin_stream(labels);
+        self.is_one_stream &= is_verbatim;
+    }
+
+    pub(super) async fn add(&mut self, entries: Vec<Entry>) -> anyhow::Result<()> {
+        for entry in entries {
+            if let Some(batch) = self.batcher.add(entry) {
+                self.push(batch).await?;
+                self.flush_at = None;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn flush(&mut self) -> anyhow::Result<()> {
+        self.flush_at = None;
+        match self.batcher.take() {
+            Some(batch) => self.push(batch).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn push(&mut self, batch: Batch) -> anyhow::Result<()> {
+        let body = batch.snappy().context("cannot compress a request")?;
+        let (mut tries, mut backoff) = (0, retry::backoff());
+        loop {
+            match self.attempt(body.clone()).await? {
+                Outcome::Stored => break,
+                Outcome::Rejected(error) => {
+                    self.sent.rejected += 1;
+                    if self.sent.rejected <= REJECTED_MAX {
+                        self.warn(&format!("lines were refused: {error:#}"));
+                    }
+                    ensure!(
+                        self.sent.rejected < REJECTED_MAX || !self.is_one_stream,
+                        "lines of {REJECTED_MAX} requests were refused"
+                    );
+                    break;
+                }
+                Outcome::Busy(error, retry_after) => {
+                    tries += 1;
+                    if tries >= TRIES_MAX {
+                        let sent = counted(self.sent.lines, "line");
+                        return Err(error.context(format!("given up after {tries} tries and {sent} sent")));
+                    }
+                    let delay = retry::next_delay(&mut backoff, retry_after);
+                    self.print(&format!("{error:#}; trying again in {:.1} s", delay.as_secs_f64()));
+                    sleep(delay).await;
+                }
+            }
+        }
+        self.sent.lines += batch.lines;
+        self.sent.entries += batch.entries();
+        self.sent.bytes += batch.read_bytes;
+        self.sent.requests += 1;
+        self.progress.set_position(if self.progress.length().is_some() { self.read_bytes } else { self.sent.bytes });
+        self.progress.set_message(counted(self.sent.lines, "line"));
+        Ok(())
+    }
+
+    /// Sends `body` once.
+    ///
+    /// # Errors
+    /// If a retry cannot fix the failure, such as the server's error or a refused certificate.
+    async fn attempt(&self, body: bytes::Bytes) -> anyhow::Result<Outcome> {
+        let response = match self.session.client.push(body).await {
+            Ok(response) => response,
+            Err(error) if client::is_permanent(&error) => {
+                return Err(self.stopped_by(error));
+            }
+            Err(error) => return Ok(Outcome::Busy(error, None)),
+        };
+        let status = response.status();
+        let retry_after = retry_after(&response);
+        match client::error_for_status(response).await {
+            Ok(_) => Ok(Outcome::Stored),
+            Err(error) if status == StatusCode::BAD_REQUEST => Ok(Outcome::Rejected(error)),
+            Err(error) if status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error() => {
+                Ok(Outcome::Busy(error, retry_after))
+            }
+            Err(error) => Err(self.stopped_by(error)),
+        }
+    }
+
+    fn print(&self, text: &str) {
+        self.progress.suspend(|| notes::print(text));
+    }
+
+    pub(super) fn warn(&self, text: &str) {
+        self.print(&format!("warning: {text}"));
+    }
+
+    /// Prints `text`, unless the push is quiet.
+    pub(super) fn note(&self, text: &str) {
+        self.progress.suspend(|| self.session.notes.print(text));
+    }
+
+    pub(super) fn sent_lines(&self) -> u64 {
+        self.sent.lines
+    }
+
+    pub(super) fn stopped_by(&self, error: anyhow::Error) -> anyhow::Error {
+        error.context(format!("stopped after {}", counted(self.sent.lines, "line")))
+    }
+
+    /// Prints the summary. `files` is the number of those that got a stream of their own.
+    pub(super) fn finish(self, files: u64) -> anyhow::Result<()> {
+        self.progress.finish_and_clear();
+        let Sent { lines, entries, bytes, requests, rejected } = self.sent;
+        let requests = counted(requests, "request");
+        let mut text = format!("sent {} ({})", counted(lines, "line"), table::bytes(bytes));
+        text += &if files == 0 { format!(" in {requests}") } else { format!(" of {}", counted(files, "file")) };
+        if entries < lines {
+            text += &format!(", joined into {}", counted(entries, "entry"));
+        }
+        self.session.notes.print(&text);
+        ensure!(rejected == 0, "lines of {rejected} of {requests} were refused");
+        Ok(())
+    }
+}
+
+/// The `Retry-After` header, in seconds. Servers of this API do not use its date form.
+fn retry_after(response: &Response) -> Option<Duration> {
+    response.headers().get(RETRY_AFTER)?.to_str().ok()?.parse().ok().map(Duration::from_secs)
+}
