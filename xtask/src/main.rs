@@ -5,6 +5,7 @@
 //! - `release_check`: the rollout from the last release and the long simulations, before a version gets its number.
 //! - `dev_cluster`: builds the binaries and runs a local cluster.
 //! - `chart_readme`: generates the Helm chart's README from the comments in its values.
+//! - `pictures`: takes the pictures of the manual.
 //! - `page_tools`: installs a browser and the checkers for the search page.
 //! - `senders`: installs the client libraries with which a cluster test pushes.
 //! - `servers`: installs Apache Kafka and Kubernetes' API server, and runs the tests that need them.
@@ -26,6 +27,7 @@ mod guides;
 mod nextest;
 mod page_tools;
 mod phases;
+mod pictures;
 mod release_check;
 mod senders;
 mod servers;
@@ -93,6 +95,8 @@ enum Command {
     DefaultSenders,
     /// Write the README of the Helm chart from the comments of its values.
     ChartReadme,
+    /// Take the pictures in docs/pictures anew, with a browser and generated logs.
+    Pictures,
 }
 
 fn main() -> ExitCode {
@@ -110,6 +114,7 @@ fn main() -> ExitCode {
         Command::Senders => senders::ensure(root),
         Command::DefaultSenders => default_senders::run(root),
         Command::ChartReadme => chart_readme::write(root),
+        Command::Pictures => pictures::take(root),
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,

@@ -24,12 +24,12 @@ impl Browser {
         self.until(&format!("document.getElementById('query').value === {}", json!(text))).await.map(drop)
     }
 
-    /// Makes the page put the text of a download into `window.saved`, and copied text into `window.copied`.
+    /// Makes the page put the text of a download into `window.downloaded`, and copied text into `window.copied`.
     ///
     /// # Errors
     /// If the script throws.
     pub async fn keep_downloads(&self) -> Result<()> {
-        let script = "URL.createObjectURL = (blob) => { blob.text().then((text) => { window.saved = text; }); };
+        let script = "URL.createObjectURL = (blob) => { blob.text().then((text) => { window.downloaded = text; }); };
                       HTMLAnchorElement.prototype.click = () => {};
                       navigator.clipboard.writeText = async (text) => { window.copied = text; };";
         self.run(script).await.map(drop)

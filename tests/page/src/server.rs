@@ -80,6 +80,21 @@ impl Skald {
         Ok(())
     }
 
+    /// Pushes a folder with the manual's generated logs, and returns the link that `skaldctl` ends with.
+    ///
+    /// # Errors
+    /// If a program fails.
+    pub async fn push_example(&self) -> Result<String> {
+        let logs = self.folder.path().join("logs");
+        let generator = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/example-logs.py");
+        ensure!(Command::new(generator).arg(&logs).status().await?.success(), "{generator} fails");
+        let mut push = Command::new(Binaries::locate()?.all_in_one().with_file_name("skaldctl"));
+        let output = push.args(["push", "--addr", &self.url()]).arg(logs).output().await?;
+        let notes = String::from_utf8(output.stderr)?;
+        ensure!(output.status.success(), "{notes}");
+        Ok(notes.split_whitespace().last().context("a link")?.to_owned())
+    }
+
     /// Kills the server with SIGKILL.
     ///
     /// # Errors

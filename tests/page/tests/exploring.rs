@@ -65,7 +65,7 @@ async fn patterns_fields_downloads_and_usage_cover_all_lines() -> Result<()> {
     browser.keep_downloads().await?;
     browser.click("#download", "Download").await?;
     browser.click(".panel button", "Download all as text").await?;
-    browser.until("window.saved?.trim().split('\\n').length === 602").await?;
+    browser.until("window.downloaded?.trim().split('\\n').length === 602").await?;
 
     browser.click("#views button", "Patterns").await?;
     browser.shows("#patterns tr:first-child mark", "+200%").await?;

@@ -41,7 +41,7 @@ async fn a_line_can_be_found_without_logql() -> Result<()> {
     browser.open(&server.url()).await?;
     browser.click(".volumes button", "payments").await?;
     browser.shows("#summary", "2 lines").await?;
-    browser.shows("#lines li:first-child .text", r#""id":7"#).await?;
+    browser.shows("#lines li:first-child .text", "user_id=7").await?;
     // Select another value of the same label with the keyboard.
     browser.click(".chip button", "payments").await?;
     browser.shows(".panel li", "shop").await?;
@@ -68,7 +68,7 @@ async fn a_field_and_the_chart_narrow_what_is_shown_and_a_link_shows_others_the_
     browser.click("#lines .line", "card refused").await?;
     browser.click("button[aria-label='Filter for user_id 7']", "Filter for").await?;
     browser.shows("#summary", "1 line ").await?;
-    browser.shows("#lines .text", r#""id":7"#).await?;
+    browser.shows("#lines .text", "user_id=7").await?;
     browser.value("history.back()").await?;
     browser.shows("#summary", "52 lines").await?;
 

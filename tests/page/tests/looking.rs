@@ -51,7 +51,7 @@ async fn colours_of_terminals_fields_and_neighbours_are_shown() -> Result<()> {
     browser.shows("#lines .bold", "bold").await?;
     browser.click("#lines .line", "took=3ms").await?;
     browser.shows(".details tr", "so it is").await?;
-    browser.click("#lines .line", r#""a":"#).await?;
+    browser.click("#lines .line", "a_b=1").await?;
     browser.shows(".details tr", "a_b").await?;
     // The context shows the whole stream, including lines that the query filters out.
     browser.click("#lines .open:has(.text) .actions button", "Show context").await?;

@@ -3,6 +3,7 @@
 mod exploring;
 mod files;
 mod finding;
+mod first_hour;
 mod following;
 mod grafana;
 mod looking;

@@ -24,7 +24,9 @@ async fn lines_are_counted_by_a_field_and_shown_as_curves_bars_and_a_table() -> 
     browser.keep_downloads().await?;
     browser.click("#download", "Download").await?;
     browser.click(".panel button", "series as CSV").await?;
-    browser.until(r#"window.saved?.startsWith('timestamp,"status=""200""","status=""500"""\r\n') ?? false"#).await?;
+    browser
+        .until(r#"window.downloaded?.startsWith('timestamp,"status=""200""","status=""500"""\r\n') ?? false"#)
+        .await?;
     browser.click("#metric .choice button", "Bars").await?;
     browser.until("document.querySelectorAll('#metric rect').length >= 30").await?;
     browser.click("#metric .choice button", "Table").await?;

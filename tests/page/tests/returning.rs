@@ -5,7 +5,7 @@ use serde_json::json;
 use skald_page_tests::{Browser, Key, Skald};
 
 async fn site(width: u32) -> Result<(Skald, Browser)> {
-    let server = Skald::start(&[]).await?;
+    let server = Skald::start(&["-limits_config.max_query_length=30d1h"]).await?;
     server.push(&[("app", "web"), ("env", "prod")], &[(3000, "n=1 first"), (1000, "n=2 second")]).await?;
     server.push(&[("app", "db"), ("env", "prod")], &[(2000, "between")]).await?;
     let browser = Browser::start(width, 800).await?;

@@ -5,7 +5,10 @@ use serde_json::Value;
 use skald_access::TokenHash;
 use skald_page_tests::{Browser, Skald};
 use tempfile::TempDir;
-use tokio::{io::AsyncReadExt, net::TcpListener};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpListener,
+};
 
 const RULES: &str = r#"
 groups:
@@ -32,14 +35,15 @@ async fn server(setting: &str) -> Result<(Skald, TempDir)> {
     Ok((server, folder))
 }
 
-/// The body of the first request to `webhook`.
-async fn first_message(webhook: TcpListener) -> Result<Value> {
+/// Accepts the next request to `webhook`, and returns its body.
+pub(crate) async fn next_message(webhook: &TcpListener) -> Result<Value> {
     let (mut connection, _) = webhook.accept().await?;
     let mut request = Vec::new();
     loop {
         ensure!(connection.read_buf(&mut request).await? > 0, "the request ends early");
         let text = String::from_utf8_lossy(&request);
         if let Some(body) = text.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str(body).ok()) {
+            connection.write_all(b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n").await?;
             return Ok(body);
         }
     }
@@ -49,7 +53,7 @@ async fn first_message(webhook: TcpListener) -> Result<Value> {
 async fn an_alert_leads_to_its_query_and_to_the_list() -> Result<()> {
     let webhook = TcpListener::bind("127.0.0.1:0").await?;
     let (server, _folder) = server(&format!("-ruler.webhook_url=http://{}", webhook.local_addr()?)).await?;
-    let message = tokio::time::timeout(std::time::Duration::from_secs(60), first_message(webhook)).await??;
+    let message = tokio::time::timeout(std::time::Duration::from_secs(60), next_message(&webhook)).await??;
     let browser = Browser::start(1280, 900).await?;
     browser.open(message["alerts"][0]["generatorURL"].as_str().context("a link")?).await?;
     browser.shows("#metric", "kernel").await?;

@@ -100,7 +100,7 @@ async fn a_click_runs_the_form_that_a_near_miss_needs() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn access_logs_and_coloured_lines_have_fields() -> Result<()> {
     let (_server, browser) = shop().await?;
-    for (app, name, value, line) in [("nginx", "status", "502", "\" 502 "), ("worker", "queue", "post", "post")] {
+    for (app, name, value, line) in [("nginx", "status", "502", "502 GET"), ("worker", "queue", "post", "post")] {
         browser.search(&format!("{{app=`{app}`}}")).await?;
         browser.shows("#fields summary", name).await?;
         ensure!(browser.value("document.getElementById('fields').innerText.includes('_0m')").await? == false);

@@ -39,7 +39,7 @@ async fn chosen_columns_are_in_the_table_the_link_and_the_csv() -> Result<()> {
     browser.keep_downloads().await?;
     browser.click("#download", "Download").await?;
     browser.click(".panel button", "the columns as CSV").await?;
-    let csv = browser.until("window.saved ?? null").await?;
+    let csv = browser.until("window.downloaded ?? null").await?;
     let rows: Vec<&str> = csv.as_str().context("a file")?.lines().collect();
     ensure!(rows.len() == 1201 && rows[0] == r#""timestamp","user","msg","version""#, "{}", rows[0]);
     ensure!(rows[1].ends_with(r#"Z,"'=1+1","request 1199.","'2.4.0""#), "{}", rows[1]);

@@ -68,6 +68,20 @@ export async function send(path, parameters, signal) {
   const long = form.toString().length > ADDRESS_MAX;
   const address = new URL(long ? path : `${path}?${form}`, document.baseURI);
   const options = long ? { method: 'POST', body: form, headers, signal } : { headers, signal };
+  return request(address, options);
+}
+
+/** Saves or deletes something. @param {'POST' | 'DELETE'} method @param {string[]} path below the API @param {string} [body] */
+export function change(method, path, body) {
+  // A browser would resolve these, and the request would go to another route.
+  if (path.some((part) => /^\.{0,2}$/.test(part))) return Promise.reject(new ApiError(400, 'Choose another name.'));
+  const address = new URL(`loki/api/v1/${path.map(encodeURIComponent).join('/')}`, document.baseURI);
+  return request(address, { method, body, headers: commonHeaders() });
+}
+
+/** @param {URL} address @param {RequestInit & { signal?: AbortSignal }} options */
+async function request(address, options) {
+  const { signal } = options;
   const answer = await fetch(address, options).catch((error) => unanswered(error, signal));
   compare(answer);
   if (!answer.ok) {

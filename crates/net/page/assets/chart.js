@@ -49,7 +49,8 @@ export class Chart {
   }
 
   /** @param {import('./counts.js').Counts} counts */
-  set({ bars, parts }) {
+  set({ bars, parts, gap }) {
+    this.uncounted = gap;
     this.bars = bars;
     this.parts = parts;
     this.at = -1;
@@ -82,8 +83,9 @@ export class Chart {
       });
     });
     const span = { from: bars[0].from, to: bars[bars.length - 1].to };
+    const xOf = (/** @type {number} */ ms) => ((ms - span.from) / (span.to - span.from)) * width;
     const marks = ticks(span, Math.max(2, width / 110)).map(({ at, text }) => {
-      const x = ((at - span.from) / (span.to - span.from)) * width;
+      const x = xOf(at);
       return x < width - 30 && svg('text', { x: x.toFixed(1), y: HEIGHT + 14 }, text);
     });
     this.band = svg('rect', { class: 'band', y: 0, height: HEIGHT, width: 0 });
@@ -96,6 +98,8 @@ export class Chart {
       'svg',
       { width, height: HEIGHT + 18, 'aria-hidden': true },
       this.band,
+      this.uncounted &&
+        svg('rect', { class: 'uncounted', y: TOP, height: HEIGHT - TOP, width: xOf(this.uncounted.to) }),
       svg('line', { class: 'grid', x1: 0, x2: width, y1: TOP, y2: TOP }),
       ...rects,
       ...marks,
@@ -133,7 +137,7 @@ export class Chart {
       this.tip,
       el('b', null, when),
       ...shown.map(({ name, colour, lines }) => el('span', { class: colour }, `${name}: ${count(lines)}`)),
-      !shown.length && el('span', null, 'no lines'),
+      !shown.length && el('span', null, bars[0].from < (this.uncounted?.to ?? 0) ? 'not counted' : 'no lines'),
     );
     this.tip.hidden = false;
     const middle = (first + bars.length / 2) * each;

@@ -1,7 +1,10 @@
 // Query completion, based on the tokens before the caret. Label names and values come from the stored lines.
 
 import { ask, labelNames, labelValues, within } from './api.js';
+import { labelName } from './fields.js';
 import { quote, tokens } from './logql.js';
+import { settings } from './settings.js';
+import { isPlain, spelled, split } from './words.js';
 
 /**
  * @typedef {object} Choice
@@ -71,6 +74,9 @@ const FUNCTIONS = [
 
 const OPERATORS = ['=', '!=', '=~', '!~'];
 
+/** The last choices for a plain search, so that each further letter needs no request. */
+let known = { key: '', choices: Promise.resolve(/** @type {Choice[]} */ ([])) };
+
 /** @param {string[][]} list @returns {Choice[]} */
 function fixed(list) {
   return list.map(([marked, about]) => {
@@ -86,6 +92,7 @@ function fixed(list) {
  * @returns {Completion | null}
  */
 export function complete(query, caret, span) {
+  if (isPlain(query)) return completeWords(query, caret, span);
   const before = tokens(query.slice(0, caret)).filter((token) => token.kind !== 'comment' || token.end === caret);
   const last = before.at(-1);
   if (last?.kind === 'comment') return null;
@@ -146,6 +153,40 @@ export function complete(query, caret, span) {
     return /\s$/.test(query.slice(0, caret)) || previous.text === '}' ? { from, typed, choices: fixed(FILTERS) } : null;
   }
   return null;
+}
+
+/**
+ * Completes the name of a field in a plain search, or its value after the colon.
+ *
+ * @param {string} query @param {number} caret @param {import('./time.js').Span} span @returns {Completion | null}
+ */
+function completeWords(query, caret, span) {
+  const { selector } = split(query);
+  const before = query.slice(0, caret);
+  if (caret < selector.length) return complete(selector, caret, span);
+  const word = /(?:^|[\s(}])-?(?:([\w.]+):=?([^\s"()<>]*)|([\w.]*))$/.exec(before);
+  if (!word || before.split('"').length % 2 === 0) return null;
+  const [, name, value, start] = word;
+  const typed = value ?? start;
+  const lines = selector || '{service_name=~".+"}';
+  const key = JSON.stringify([settings.tenant, lines, name, Math.floor(span.from / 60e3), Math.floor(span.to / 60e3)]);
+  if (known.key !== key) known = { key, choices: name ? valuesOf(name, lines, span) : namesOf(lines, span) };
+  // The first word may also begin a function.
+  const functions = before.trim() === typed ? fixed(FUNCTIONS) : [];
+  return { from: caret - typed.length, typed, choices: known.choices.then((choices) => [...choices, ...functions]) };
+}
+
+/** @param {string} selector @param {import('./time.js').Span} span */
+async function namesOf(selector, span) {
+  const found = await names(selector, [], span);
+  return found.map(({ text }) => ({ text: `${text}:`, insert: `${text}:` }));
+}
+
+/** @param {string} name @param {string} selector @param {import('./time.js').Span} span */
+async function valuesOf(name, selector, span) {
+  const label = name === 'level' ? 'detected_level' : labelName(name);
+  const found = await Promise.all([labelValues(label, span, selector), fieldValues(label, selector, [], span)]);
+  return [...new Set(found.flat())].filter(Boolean).map((text) => ({ text, insert: spelled(text) }));
 }
 
 /**

@@ -2,7 +2,8 @@
 
 import { ApiError, ask, nanos } from './api.js';
 import { LEVELS, levelOf } from './levels.js';
-import { quote, tokens, withStage } from './logql.js';
+import { needsWholeRange, quote, tokens, withStage } from './logql.js';
+import { Slices } from './slices.js';
 import { duration, stepFor } from './time.js';
 
 /** @typedef {import('./time.js').Span} Span */
@@ -17,61 +18,86 @@ import { duration, stepFor } from './time.js';
  * @property {number} lines
  * @property {string[]} values the values of the field that it stands for; empty if no filter can select it
  */
-/** @typedef {{ bars: Bar[], total: number, parts: Part[] }} Counts the last part is at the bottom of a bar */
+/** @typedef {{ bars: Bar[], total: number, parts: Part[], gap?: Span }} Counts the last part is at the bottom; `gap` is not counted */
+/** @typedef {{ query: string, by: string, keyOf: (labels: Record<string, string>) => string }} Grouping `keyOf` assigns a series to a part */
+/** @typedef {{ span: Span, width: number, progress: import('./progress.js').Progress }} Scope `width` is that of the chart */
 
 /** Number of a field's values that the chart tells apart. */
 const SPLIT_MAX = 8;
 
-/**
- * Counts the lines in each bar. `keyOf` assigns each series to a part.
- *
- * @param {string} query @param {string} by @param {Span} span @param {number} width of the chart
- * @param {AbortSignal} signal @param {(labels: Record<string, string>) => string} keyOf
- * @returns {Promise<Bar[]>}
- */
-async function countBars(query, by, span, width, signal, keyOf) {
-  const step = stepFor(span, Math.max(20, Math.min(120, width / 9)));
+/** Returns bars without lines. @param {Span} span @param {number} most @returns {Bar[]} */
+function emptyBars(span, most) {
+  const step = stepFor(span, most);
   // Align bars to round times, so that they stay stable when the range moves.
   const first = Math.floor(span.from / step) * step;
-  const length = Math.ceil((span.to - first) / step);
-  const inner = { from: Math.min(first + step, span.to), to: first + (length - 1) * step };
-  const parameters = {
+  const starts = Array.from({ length: Math.ceil((span.to - first) / step) }, (_, at) => first + at * step);
+  return starts.map((from) => ({ from, to: from + step, total: 0, parts: new Map() }));
+}
+
+/**
+ * Adds the lines of `slice` to `bars`.
+ *
+ * @param {Bar[]} bars @param {Grouping} grouping @param {Span} slice @param {AbortSignal} signal
+ */
+async function countInto(bars, { query, by, keyOf }, slice, signal) {
+  const step = bars[0].to - bars[0].from;
+  const from = Math.min(Math.ceil(slice.from / step) * step, slice.to);
+  const to = Math.max(Math.floor(slice.to / step) * step, from);
+  const steps = {
     query: counting(query, by, duration(step)),
-    start: nanos(inner.from + step),
-    end: nanos(inner.to),
+    start: nanos(from + step),
+    end: nanos(to),
     step: step / 1000,
   };
-  // The outer bars count only what is within the range, so that the total agrees with the lines.
-  const edges =
-    length > 1
-      ? [
-          { from: span.from, to: inner.from },
-          { from: inner.to, to: span.to },
-        ]
-      : [span];
+  // The outer bars count only what is within the slice, so that the total agrees with the lines.
+  const edges = [
+    { ...slice, to: from },
+    { ...slice, from: to },
+  ].filter((edge) => edge.from < edge.to);
   const answers = await Promise.all([
-    ...edges.map(({ from, to }) =>
-      ask('loki/api/v1/query', { query: counting(query, by, `${Math.ceil(to - from)}ms`), time: nanos(to) }, signal),
+    ...edges.map((edge) =>
+      ask(
+        'loki/api/v1/query',
+        { query: counting(query, by, `${Math.ceil(edge.to - edge.from)}ms`), time: nanos(edge.to) },
+        signal,
+      ),
     ),
-    ...(length > 2 ? [ask('loki/api/v1/query_range', parameters, signal)] : []),
+    ...(from < to ? [ask('loki/api/v1/query_range', steps, signal)] : []),
   ]);
-  /** @type {Bar[]} */
-  const bars = Array.from({ length }, (_, at) => ({
-    from: first + at * step,
-    to: first + (at + 1) * step,
-    total: 0,
-    parts: new Map(),
-  }));
   for (const { metric, value: only, values = [only] } of answers.flatMap((answer) => answer.data.result)) {
     const key = keyOf(metric);
     for (const [time, value] of values) {
       // A point counts the step that ends at its time.
-      const bar = bars[Math.ceil((Math.round(time * 1000) - first) / step) - 1];
+      const bar = bars[Math.ceil((Math.round(time * 1000) - bars[0].from) / step) - 1];
       if (!bar) continue;
       bar.total += Number(value);
       bar.parts.set(key, (bar.parts.get(key) ?? 0) + Number(value));
     }
   }
+}
+
+/**
+ * Counts the bars of the chart, from the newest on.
+ *
+ * @param {Grouping} grouping @param {Scope} scope @param {(bars: Bar[], gap: Span) => void} [drawPart]
+ */
+async function countBars(grouping, { span, width, progress }, drawPart) {
+  const bars = emptyBars(span, Math.max(20, Math.min(120, width / 9)));
+  const slices = new Slices(span, { isWhole: needsWholeRange(grouping.query), step: bars[0].to - bars[0].from });
+  const countSlice = async (/** @type {AbortSignal} */ signal) => {
+    await slices.next(signal, (slice, attempt) => countInto(bars, grouping, slice, attempt));
+    if (!slices.isDone) drawPart?.(bars, slices.rest);
+  };
+  await progress.repeat('counted', slices, () => !slices.isDone, countSlice);
+  return bars;
+}
+
+/** Counts lines in up to `most` bars. @param {string} query @param {Span} span @param {number} most @param {AbortSignal} signal */
+export async function countTrend(query, span, most, signal) {
+  const bars = emptyBars(span, most);
+  const slices = new Slices(span, { isWhole: needsWholeRange(query), step: bars[0].to - bars[0].from });
+  const grouping = { query, by: '', keyOf: () => '' };
+  while (!slices.isDone) await slices.next(signal, (slice, attempt) => countInto(bars, grouping, slice, attempt));
   return bars;
 }
 
@@ -82,18 +108,22 @@ function addUp(bars, parts) {
   return { bars, total: bars.reduce((sum, bar) => sum + bar.total, 0), parts: counted.filter((part) => part.lines) };
 }
 
-/** @param {string} query @param {Span} span @param {number} width @param {AbortSignal} signal @returns {Promise<Counts>} */
-export async function countLevels(query, span, width, signal) {
+/** @param {string} query @param {Scope} scope @param {(counts: Counts) => void} drawPart @returns {Promise<Counts>} */
+export async function countLevels(query, scope, drawPart) {
   const detected = new Map(LEVELS.map((level) => [level, new Set(/** @type {string[]} */ ([]))]));
-  const bars = await countBars(query, 'level, detected_level', span, width, signal, (labels) => {
+  /** @type {Grouping['keyOf']} */
+  const keyOf = (labels) => {
     detected.get(levelOf(labels))?.add(labels.detected_level ?? '');
     return levelOf(labels);
-  });
-  const parts = [...detected].map(([level, [...names]]) => {
-    const values = names.every((name) => /^\w+$/.test(name)) ? names : [];
-    return { key: level, name: level, colour: level, values };
-  });
-  return addUp(bars, parts);
+  };
+  const parts = () =>
+    [...detected].map(([level, [...names]]) => {
+      const values = names.every((name) => /^\w+$/.test(name)) ? names : [];
+      return { key: level, name: level, colour: level, values };
+    });
+  const grouping = { query, by: 'level, detected_level', keyOf };
+  const bars = await countBars(grouping, scope, (some, gap) => drawPart({ ...addUp(some, parts()), gap }));
+  return addUp(bars, parts());
 }
 
 /**
@@ -101,10 +131,16 @@ export async function countLevels(query, span, width, signal) {
  * values does not matter.
  *
  * @param {string} query @param {string} name @param {string[]} seen the values in the loaded lines, most frequent first
- * @param {Counts} all @param {Span} span @param {number} width @param {AbortSignal} signal @returns {Promise<Counts>}
+ * @param {Counts} all @param {Scope} scope @returns {Promise<Counts>}
  */
-export async function countValues(query, name, seen, all, span, width, signal) {
-  const top = await countLines(withStage(query, `| ${name}!=""`), span, signal, name, SPLIT_MAX).then(
+export async function countValues(query, name, seen, all, scope) {
+  const top = await countLines(
+    withStage(query, `| ${name}!=""`),
+    scope.span,
+    scope.progress.signal,
+    name,
+    SPLIT_MAX,
+  ).then(
     (groups) => groups.map(({ value }) => value),
     (error) => {
       if (hasTooManyValues(error)) return seen.slice(0, SPLIT_MAX);
@@ -112,7 +148,7 @@ export async function countValues(query, name, seen, all, span, width, signal) {
     },
   );
   const kept = withStage(query, `| ${top.map((value) => `${name}=${quote(value)}`).join(' or ')}`);
-  const counted = top.length ? await countBars(kept, name, span, width, signal, (labels) => labels[name]) : [];
+  const counted = top.length ? await countBars({ query: kept, by: name, keyOf: (labels) => labels[name] }, scope) : [];
   const bars = all.bars.map(({ from, to, total }, at) => {
     const rest = Math.max(0, total - (counted[at]?.total ?? 0));
     return { from, to, total: rest + (counted[at]?.total ?? 0), parts: new Map(counted[at]?.parts).set('', rest) };
@@ -127,10 +163,10 @@ export async function countValues(query, name, seen, all, span, width, signal) {
  *
  * @param {string} query @param {Span} span @param {AbortSignal} signal
  */
-export async function countLines(query, span, signal, by = '', most = 1) {
+export async function countLines(query, span, signal, by = '', most = 1, ranking = 'topk') {
   const counted = counting(query, by, `${Math.ceil(span.to - span.from)}ms`);
   // A log query excludes the end of its range, and a metric query the start.
-  const parameters = { query: `topk(${most}, ${counted})`, time: String(BigInt(nanos(span.to)) - 1n) };
+  const parameters = { query: `${ranking}(${most}, ${counted})`, time: String(BigInt(nanos(span.to)) - 1n) };
   /** @type {{ metric: Record<string, string>, value: [number, string] }[]} */
   const result = (await ask('loki/api/v1/query', parameters, signal)).data.result;
   return result

@@ -63,6 +63,7 @@ function row(field, actions) {
       { class: 'do' },
       canFilter && button('Filter for', `${name} ${value}`, () => actions.edit(filterFor(field))),
       canFilter && button('Filter out', `${name} ${value}`, () => actions.edit(filterOut(field))),
+      canFilter && button('Top values', `of ${name}`, () => actions.top(field)),
       canFilter && button('Count by', name, () => actions.split(name)),
       button(actions.columns().includes(columnOf(name)) ? 'Remove column' : 'Add column', name, () =>
         actions.toggleColumn(columnOf(name)),

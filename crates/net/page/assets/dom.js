@@ -89,6 +89,23 @@ export function table(titles, rows) {
   return el('table', null, el('thead', null, head), el('tbody', null, ...body));
 }
 
+/** Creates a text over a bar that fills `share` of its width. @param {number} share @param {string} text */
+export function overBar(share, text) {
+  const bar = el('span', { class: 'share' }, text);
+  bar.style.setProperty('--share', `${100 * share}%`);
+  return bar;
+}
+
+/** Creates a button that asks for a second click. @param {string} name @param {() => Promise<unknown>} remove */
+export function deleter(name, remove) {
+  const onclick = () => {
+    if (button.textContent === 'Delete') show(button, 'Really delete?');
+    else remove().catch((error) => button.replaceWith(el('span', { class: 'problem' }, error.message)));
+  };
+  const button = el('button', { title: `Delete ${name}`, onclick }, 'Delete');
+  return el('span', { class: 'do' }, button);
+}
+
 /** Announces a message to screen readers. @param {string} text */
 export function announce(text) {
   byId('announcer', HTMLElement).textContent = text;

@@ -94,7 +94,9 @@ export class Editor {
   /** @param {number} pause */
   suggest(pause) {
     clearTimeout(this.timer);
-    this.timer = setTimeout(() => this.look(), pause);
+    // A list of all fields after every space would be in the way.
+    const isBetweenWords = isPlain(this.value) && this.value[this.area.selectionStart - 1] === ' ';
+    this.timer = setTimeout(() => (isBetweenWords ? this.close() : this.look()), pause);
   }
 
   async look() {

@@ -30,6 +30,7 @@ export const parts = {
   end: part('end'),
   notice: part('notice'),
   warning: part('warning'),
+  slices: part('slices'),
   progress: part('progress'),
 };
 
@@ -41,6 +42,9 @@ export const buttons = {
   more: button('more'),
   cost: button('cost'),
   wrap: button('wrap'),
+  raw: button('raw'),
+  save: button('save'),
+  alert: button('alert'),
   wider: button('wider'),
   download: button('download'),
   link: button('link'),
@@ -81,8 +85,8 @@ export function reveal(kind, hasChart = false) {
     parts[part].hidden = name !== part;
   parts.found.hidden = name !== 'lines' && name !== 'patterns' && name !== 'metric';
   for (const element of [parts.chart, parts.legend, buttons.fields]) element.hidden = !hasChart;
-  for (const element of [parts.end, parts.heads, buttons.wrap]) element.hidden = name !== 'lines';
-  parts.views.hidden = name === 'metric';
+  for (const element of [parts.end, parts.heads, buttons.wrap, buttons.raw]) element.hidden = name !== 'lines';
+  for (const element of [parts.views, buttons.save, buttons.alert]) element.hidden = name === 'metric';
   parts.why.hidden = name !== 'metric';
   buttons.order.hidden = kind !== 'lines';
   refresh.hidden = kind === 'live';

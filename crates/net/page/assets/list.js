@@ -3,6 +3,7 @@
 
 import { announce, el, show } from './dom.js';
 import { isMatch, telling } from './lines.js';
+import { messageOf } from './message.js';
 import { painted, plain } from './paint.js';
 import { settings } from './settings.js';
 import { cells, heads, measured, oneLine } from './table.js';
@@ -236,18 +237,19 @@ export class List {
   }
 
   /**
-   * Renders a whole line. Its metadata follows it, since the line of a document may be no more than a title.
+   * Renders a line, which is as stored once it is open. Its metadata follows it, since the line of a document may be no more than a title.
    *
    * @param {Line} line @param {boolean} hasBreaks @param {boolean} isOpen
    */
   text(line, hasBreaks, isOpen) {
     const own = Object.entries(line.metadata).filter(([name]) => name !== 'detected_level' && !name.startsWith('__'));
-    const metadata = oneLine(own.map(([name, value]) => ` ${name}=${value}`).join(''));
+    const { message, rest } = isOpen || settings.raw ? { message: line.text, rest: '' } : messageOf(line);
+    const metadata = oneLine((rest && `  ${rest}`) + own.map(([name, value]) => ` ${name}=${value}`).join(''));
     const after = metadata && !isOpen && el('span', { class: 'quiet' }, ...painted(metadata, this.marked));
     return el(
       'span',
       { class: 'text' },
-      ...painted(hasBreaks ? line.text : oneLine(line.text), this.marked, isOpen),
+      ...painted(hasBreaks ? message : oneLine(message), this.marked, isOpen),
       after,
     );
   }

@@ -159,6 +159,24 @@ export function picker(query) {
   return found?.text.replaceAll('_', '') ?? '';
 }
 
+/** Returns whether a log query has other lines if it runs in slices. @param {string} query */
+export function needsWholeRange(query) {
+  const code = tokens(query).flatMap(({ kind, text }) => (kind === 'string' || kind === 'comment' ? [] : [text]));
+  const hasInner = code.indexOf('{') !== code.lastIndexOf('{');
+  return hasInner || picker(query) !== '' || /\| context\b|\b__(context|in|not_in)\w*__/.test(code.join(' '));
+}
+
+/** Returns whether every window of a metric query is the whole time range. @param {string} query */
+export function isTotal(query) {
+  const code = tokens(query).map(({ kind, text }) => (kind === 'string' || kind === 'comment' ? '' : text));
+  return (
+    code
+      .join('')
+      .match(/\[.*?\]/g)
+      ?.every((window) => window.includes('__range')) ?? false
+  );
+}
+
 /** Returns the labels after each `by` of a metric query. @param {string} query */
 export function groupedBy(query) {
   const code = tokens(query).map(({ kind, text }) => (kind === 'string' || kind === 'comment' ? '' : text));

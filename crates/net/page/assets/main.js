@@ -2,8 +2,9 @@
 //
 // `state` maps the state to the URL, and `query` sends a query. `search`, `table`, `contrast`, `patterns`, `live`,
 // `metric`, `usage`, `rules` and `start` show results. `frame` has the fixed elements. `editor`, `filters`, `sidebar` and
-// `details` edit the query with the help of `refine`, `words` and `logql`.
+// `details` edit the query with the help of `refine`, `words` and `logql`. `saved` and `alert` keep a search.
 
+import { alertOn } from './alert.js';
 import { ApiError, nanos } from './api.js';
 import { Chart } from './chart.js';
 import { contrast } from './contrast.js';
@@ -17,7 +18,7 @@ import { buttons, notify, parts, refresh, reveal, toggleFields } from './frame.j
 import { idOf } from './lines.js';
 import { List } from './list.js';
 import { Live } from './live.js';
-import { findsLines, groupedBy, isCount } from './logql.js';
+import { findsLines, groupedBy, isCount, isTotal, withStage, withStageOnce } from './logql.js';
 import { Metric } from './metric.js';
 import { more } from './more.js';
 import { warnOfRetention } from './notices.js';
@@ -29,7 +30,9 @@ import { POINTS_MAX, query, sent } from './query.js';
 import { learnLimit, rangePanel } from './range.js';
 import { reasons } from './reasons.js';
 import { recent, record } from './recent.js';
+import { filterFor, filterOut } from './refine.js';
 import { rules } from './rules.js';
+import { saveForm } from './saved.js';
 import { Search } from './search.js';
 import { choose, settings } from './settings.js';
 import { start } from './start.js';
@@ -37,6 +40,7 @@ import { columnsOf, REFRESH_SECONDS, read, write } from './state.js';
 import { columnChooser, suggested } from './table.js';
 import { askForTenant, isAboutTenant } from './tenants.js';
 import { describe, duration, resolve, stepFor } from './time.js';
+import { topValues } from './top.js';
 import { usage } from './usage.js';
 import { isPlain, toLogQL } from './words.js';
 
@@ -65,7 +69,8 @@ let refreshTimer = 0;
 /** The columns to which *Table* returns after *Logs*. @type {string[]} */
 let lastColumns = [];
 
-const searchKey = () => JSON.stringify([settings.tenant, state.query, state.from, state.to, state.order, state.view]);
+const searchKey = () =>
+  JSON.stringify([settings.tenant, state.query, state.stages, state.from, state.to, state.order, state.view]);
 const ask = (/** @type {string} */ text) => go({ query: text, view: state.view === 'rules' ? 'lines' : state.view });
 const times = () => resolve(state);
 const leaveEditor = () => {
@@ -83,6 +88,17 @@ const filters = new Filters(() => editor.value, ask, times);
 const actions = {
   edit: (change) => ask(change(state.query)),
   split: (name) => go({ split: name, baseline: state.baseline }),
+  addStages: (stages, view) =>
+    go(
+      isPlain(state.query)
+        ? { stages: `${state.stages} ${stages}`.trim(), view }
+        : { query: withStage(state.query, stages), view },
+    ),
+  top: (field) =>
+    topValues(field.name, sent(withStageOnce(logql, field.stage), span).text, field.name, span, (value, isWanted) =>
+      actions.edit((isWanted ? filterFor : filterOut)({ ...field, value })),
+    ),
+  setRange: (range) => go(range),
   columns: () => columnsOf(state),
   toggleColumn: (name) => {
     const names = columnsOf(state);
@@ -118,6 +134,7 @@ const metric = new Metric(parts.metric, (view) => remember({ view }), narrow);
 function go(change, wider = change.from ? null : (history.state?.wider ?? null)) {
   if (change.query !== undefined) lastColumns = [];
   state = { ...state, live: false, baseline: '', line: '', ...change };
+  if (!isPlain(state.query)) state.stages = '';
   const address = write(state);
   if (address !== location.pathname + location.search) history.pushState({ wider }, '', address);
   run();
@@ -205,15 +222,17 @@ async function present(text, signal, shown, found) {
     found();
     if (state.baseline) compare(signal);
   });
-  if (state.view === 'patterns') await patterns(parts.patterns, logql, span, go, signal);
+  if (state.view === 'patterns') await patterns(parts.patterns, logql, span, actions, signal);
 }
 
 /** Returns the LogQL of plain words, and shows it below them. @param {string} words @param {AbortSignal} signal */
 async function translate(words, signal) {
   parts.became.hidden ||= shownKey !== searchKey();
-  const { query: text, warnings } = await toLogQL(words, span, signal);
+  const { query: translated, warnings } = await toLogQL(words, span, signal);
+  const text = `${translated} ${state.stages}`.trim();
+  const remove = state.stages && el('button', { onclick: () => go({ stages: '' }) }, 'Remove patterns');
   const edit = el('button', { onclick: () => ask(text) }, 'Edit as LogQL');
-  show(parts.became, el('code', null, text), edit);
+  show(parts.became, el('code', null, text), remove, edit);
   parts.became.hidden = false;
   notify(...warnings);
   return text;
@@ -236,12 +255,14 @@ async function calculate(text, signal) {
   const step = stepFor(span, POINTS_MAX);
   // Align steps to the end of the range. A last point that covers less time would look like a drop.
   const from = span.to - Math.max(1, Math.floor((span.to - span.from) / step)) * step;
-  const parameters = { start: nanos(from + step), end: nanos(span.to), step: step / 1000, explain: true };
+  const steps = { start: nanos(from + step), end: nanos(span.to), step: step / 1000 };
+  const parameters = { ...(isTotal(text) ? { time: steps.end } : steps), explain: true };
   const { result, took, account: explanation } = await query(text, span, parameters, signal);
   account = explanation;
   reveal('metric');
   const view = state.view === 'bars' || state.view === 'table' ? state.view : 'lines';
-  metric.set(result, { from, to: span.to }, step, view, isCount(text));
+  if (isTotal(text)) metric.setTotals(result);
+  else metric.set(result, { from, to: span.to }, step, view, isCount(text));
   const isAbsent = (/** @type {string} */ name) => result.every((series) => !series.metric[name]);
   const isOdd = !result.length || groupedBy(text).some(isAbsent);
   show(parts.why, isOdd && reasons(text, span, performance.now() - begun, signal));
@@ -286,6 +307,7 @@ function drawTools() {
   const pressed = {
     live: state.live,
     wrap: settings.wrap === 'wrap',
+    raw: settings.raw === 'raw',
     order: state.order === 'oldest',
     logs: !isTable && state.view !== 'patterns',
     table: isTable,
@@ -310,7 +332,9 @@ rangePanel(
   (range) => go(range),
 );
 more(buttons.more, run);
-popup(buttons.recent, 'History', (close) => recent((entry) => go({ ...entry, view: 'lines' }), close));
+popup(buttons.recent, 'History', (close) => recent((entry) => go({ stages: '', ...entry, view: 'lines' }), close));
+popup(buttons.save, 'Save this search', () => [saveForm(sent(logql, span).text)]);
+buttons.alert.addEventListener('click', () => alertOn(sent(logql, span).text));
 popup(buttons.cost, 'Cost of the query', () => [
   el('pre', { class: 'account', tabindex: 0 }, account || 'No details are available.'),
 ]);
@@ -358,11 +382,12 @@ buttons.fields.addEventListener('click', () => {
 });
 buttons.live.addEventListener('click', () => go({ query: editor.value, view: 'lines', live: !state.live }));
 buttons.wider.addEventListener('click', () => go(history.state.wider));
-buttons.wrap.addEventListener('click', () => {
-  choose('wrap', settings.wrap ? '' : 'wrap');
-  drawTools();
-  list.relayout();
-});
+for (const name of /** @type {const} */ (['wrap', 'raw']))
+  buttons[name].addEventListener('click', () => {
+    choose(name, settings[name] ? '' : name);
+    drawTools();
+    list.relayout();
+  });
 buttons.link.addEventListener('click', () => copy(buttons.link, link()));
 addEventListener('popstate', () => {
   state = read(location.search);

@@ -1,6 +1,6 @@
 // Shows the result of a metric query as lines, stacked bars or a table.
 
-import { el, show } from './dom.js';
+import { el, overBar, show, table } from './dom.js';
 import { count, short } from './numbers.js';
 import { plot } from './plot.js';
 
@@ -70,6 +70,7 @@ export class Metric {
     this.span = { from: 0, to: 1 };
     this.step = 1;
     this.isCount = false;
+    this.isTotal = false;
     this.width = 0;
     new ResizeObserver(() => {
       if (!root.hidden && Math.abs(root.clientWidth - this.width) > 1) this.draw();
@@ -81,13 +82,28 @@ export class Metric {
    * @param {boolean} isCount whether a step without a value has no lines, which is drawn as 0
    */
   set(result, span, step, view, isCount) {
-    Object.assign(this, { series: seriesOf(result), span, step, view, isCount });
+    Object.assign(this, { series: seriesOf(result), span, step, view, isCount, isTotal: false });
     this.hidden.clear();
     this.draw();
   }
 
+  /** Shows one value for each series. @param {{ metric: Matrix['metric'], value: [number, string] }[]} result */
+  setTotals(result) {
+    this.series = seriesOf(result.map(({ metric, value }) => ({ metric, values: [value] })));
+    this.isTotal = true;
+    this.draw();
+  }
+
+  totals() {
+    const most = this.series[0].last;
+    const text = (/** @type {number} */ value) => (Math.abs(value) < 1 ? short(value) : count(value));
+    const rows = this.series.map(({ name, last }) => [el('code', null, name), overBar(last / most, text(last))]);
+    return el('div', { class: 'totals' }, table(['Series', 'Over the whole range'], rows));
+  }
+
   draw() {
     this.width = this.root.clientWidth;
+    if (this.isTotal && this.series.length) return show(this.root, this.totals());
     const views = VIEWS.map((view) =>
       el(
         'button',

@@ -2,7 +2,7 @@
 
 import { ask, within } from './api.js';
 import { countLines } from './counts.js';
-import { el, show, svg, table } from './dom.js';
+import { el, show, table } from './dom.js';
 import { mostFrequent } from './fields.js';
 import { levelOf } from './levels.js';
 import { quote, withStage } from './logql.js';
@@ -10,14 +10,14 @@ import { count, several } from './numbers.js';
 import { plain } from './paint.js';
 import { sent } from './query.js';
 import { stepFor } from './time.js';
+import { topValues } from './top.js';
+import { BARS, sparkline } from './trend.js';
 
 /** @typedef {import('./time.js').Span} Span */
 /** @typedef {{ pattern: string, level: string, samples: [number, number][] }} Pattern */
 
-/** Number of bars in a sparkline, and its size. */
-const BARS = 30;
-const WIDTH = 90;
-const HEIGHT = 16;
+/** The label that receives the text in a gap. */
+const GAP = 'gap_text';
 
 /** Number of patterns that are counted in the range before without a click. Each takes a query. */
 const COUNTED_MAX = 30;
@@ -30,26 +30,37 @@ const GROWN = 1.5;
 
 /**
  * @param {HTMLElement} root @param {string} written @param {Span} span
- * @param {(change: Partial<import('./state.js').State>) => void} go @param {AbortSignal} signal
+ * @param {import('./refine.js').Actions} actions @param {AbortSignal} signal
  */
-export async function patterns(root, written, span, go, signal) {
+export async function patterns(root, written, span, { addStages }, signal) {
   const query = sent(written, span).text;
   const { found, warnings } = await load(query, span, signal);
   if (!found.length) return show(root, el('p', { class: 'quiet' }, 'No patterns in this time range.'));
   const changes = found.map(() => el('span', { class: 'quiet' }));
   const services = found.map(() => el('span', { class: 'quiet' }));
   const rows = found.map((one, at) => {
-    const include = () => go({ query: withStage(written, `|> ${quote(one.pattern)}`), view: 'lines' });
-    const exclude = () => go({ query: withStage(written, `!> ${quote(one.pattern)}`) });
+    const filter = `|> ${quote(one.pattern)}`;
+    const include = () => addStages(filter, 'lines');
+    const exclude = () => addStages(`!> ${quote(one.pattern)}`, 'patterns');
+    const showGap = (/** @type {number} */ gap) => {
+      let index = 0;
+      const named = one.pattern.replaceAll('<_>', (text) => (index++ === gap ? `<${GAP}>` : text));
+      const stages = `${filter} | drop ${GAP} | pattern ${quote(named)}`;
+      topValues('the gap', withStage(query, stages), GAP, span, (value, isWanted) =>
+        addStages(`${stages} | ${GAP}${isWanted ? '=' : '!='}${quote(value)}`, 'lines'),
+      );
+    };
+    const points = one.samples.map(([seconds, lines]) => ({ from: 1000 * seconds, total: lines }));
+    const trend = sparkline(points, span, levelOf({ level: one.level }));
     const actions = el(
       'span',
       { class: 'do' },
       el('button', { onclick: include }, 'Include'),
       el('button', { onclick: exclude }, 'Exclude'),
     );
-    return [count(linesOf(one)), changes[at], sparkline(one, span), services[at], paintedPattern(one.pattern), actions];
+    return [count(linesOf(one)), changes[at], trend, services[at], paintedPattern(one.pattern, showGap), actions];
   });
-  const note = el('p', { class: 'quiet' }, `${several(found.length, 'pattern')}. `);
+  const note = el('p', { class: 'quiet' }, `${several(found.length, 'pattern')}. Click a gap for its top values. `);
   show(
     root,
     table(['Lines', 'Change', 'Over time', 'Service', 'Pattern', 'Filter'], rows),
@@ -102,15 +113,21 @@ async function nameServices(found, cells, query, span, signal) {
   }
 }
 
-/** Renders a pattern with faint gaps, and without colour codes. @param {string} pattern */
-export function paintedPattern(pattern) {
+/**
+ * Renders a pattern with marked gaps, and without colour codes.
+ *
+ * @param {string} pattern @param {(gap: number) => void} [showGap] makes buttons of the gaps
+ */
+export function paintedPattern(pattern, showGap) {
   // A gap may have taken the rest of a code.
   const [first, ...cut] = plain(pattern).split('\x1b');
-  const text = first + cut.map((piece) => piece.replace(/^\[?[\d;]*/, '')).join('');
-  const pieces = text
-    .replace(/(<_>)+/g, '<_>')
-    .split(/(<_>)/)
-    .map((piece) => (piece === '<_>' ? el('span', { class: 'gap' }, piece) : piece));
+  const texts = (first + cut.map((piece) => piece.replace(/^\[?[\d;]*/, '')).join('')).split('<_>');
+  const gap = (/** @type {number} */ index) =>
+    showGap
+      ? el('button', { class: 'gap', title: 'Top values of this gap', onclick: () => showGap(index) }, '<_>')
+      : el('span', { class: 'gap' }, '<_>');
+  // Of gaps with only colour codes between them, the last is shown.
+  const pieces = texts.flatMap((text, at) => [at > 0 && (text !== '' || at === texts.length - 1) && gap(at - 1), text]);
   return el('code', null, ...pieces);
 }
 
@@ -136,15 +153,4 @@ function change(before, lines) {
   const percent = Math.round(100 * (lines / before - 1));
   const text = before ? `${percent > 0 ? '+' : ''}${count(percent || 0)}%` : 'new';
   return el(lines >= GROWN * before ? 'mark' : 'span', { title: `${several(before, 'line')} before` }, text);
-}
-
-/** @param {Pattern} pattern @param {Span} span */
-function sparkline({ samples, level }, span) {
-  const most = Math.max(1, ...samples.map(([, lines]) => lines));
-  const bars = samples.map(([seconds, lines]) => {
-    const x = Math.round((WIDTH * (seconds * 1000 - span.from)) / (span.to - span.from));
-    const height = Math.max(1, (HEIGHT * lines) / most);
-    return svg('rect', { x, y: HEIGHT - height, width: WIDTH / BARS - 1, height });
-  });
-  return svg('svg', { class: levelOf({ level }), width: WIDTH, height: HEIGHT, 'aria-hidden': true }, ...bars);
 }

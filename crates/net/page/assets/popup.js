@@ -34,6 +34,31 @@ export function popup(button, label, build) {
   });
 }
 
+/**
+ * Opens a dialog over the page. `signal` aborts when it closes.
+ *
+ * @param {string} title @param {import('./dom.js').Child[]} content @param {HTMLElement} [tools] stand beside the title of a wide dialog
+ */
+export function modal(title, content, tools) {
+  const open = new AbortController();
+  const close = () => dialog.close();
+  const closed = () => {
+    open.abort();
+    dialog.remove();
+  };
+  const button = el('button', { class: 'close', 'aria-label': 'Close', onclick: close }, '×');
+  const header = el('header', null, el('h2', null, title), tools ?? el('span'), button);
+  const dialog = el(
+    'dialog',
+    { class: tools ? 'wide' : 'narrow', 'aria-label': title, onclose: closed },
+    header,
+    ...content,
+  );
+  document.body.append(dialog);
+  dialog.showModal();
+  return { close, signal: open.signal };
+}
+
 /** Positions a panel below an element, within the window. @param {HTMLElement} panel @param {Element} anchor */
 export function place(panel, anchor) {
   const at = anchor.getBoundingClientRect();

@@ -27,7 +27,7 @@ export function sent(query, span) {
 /**
  * @param {string} written
  * @param {Span} span
- * @param {import('./api.js').Parameters} parameters
+ * @param {import('./api.js').Parameters} parameters with `time`, those of an instant query
  * @param {AbortSignal} signal
  * @returns {Promise<Answer>}
  */
@@ -35,12 +35,13 @@ export async function query(written, span, parameters, signal) {
   const { text, back } = sent(written, span);
   const begun = performance.now();
   try {
-    const answer = await ask('loki/api/v1/query_range', { query: text, fields: 'all', ...parameters }, signal);
+    const path = parameters.time ? 'loki/api/v1/query' : 'loki/api/v1/query_range';
+    const answer = await ask(path, { query: text, fields: 'all', ...parameters }, signal);
     const took = seconds((performance.now() - begun) / 1000);
     /** @type {import('./lines.js').Stream[]} */
     const result = answer.data.result;
     const lines = result
-      .flatMap(({ values }) => values)
+      .flatMap(({ values }) => values ?? [])
       .filter((value) => !value[2]?.structuredMetadata?.__context__).length;
     const { cursor = '', stats } = answer.data;
     return { result, isFull: lines >= Number(parameters.limit), cursor, took, account: stats?.explanation ?? '' };

@@ -2,10 +2,12 @@
 
 import { ask, within } from './api.js';
 import { el, show } from './dom.js';
+import { now } from './now.js';
 import { sent } from './query.js';
+import { lengthOf } from './time.js';
 import { isPlain, withWords } from './words.js';
 
-/** @typedef {{ message: string, suggestion?: { query: string, search?: string } }} Reason */
+/** @typedef {{ message: string, timestamp?: string, suggestion?: { query: string, search?: string } }} Reason */
 
 /** Finding the reasons runs parts of the query again. After a slower query than this, it takes a click. */
 const CHEAP_MS = 3000;
@@ -31,9 +33,26 @@ export function reasons(query, span, tookMs, signal, actions) {
         suggestion?.search && isPlain(text) ? withWords(text, suggestion.search) : (suggestion?.query ?? text),
       );
     const button = suggestion && actions ? [' ', el('button', { onclick: run }, 'Run it')] : [];
+    const elsewhere = found.find((reason) => reason.timestamp)?.timestamp;
+    if (actions && elsewhere)
+      button.push(' ', el('button', { onclick: () => actions.setRange(dayUpTo(elsewhere)) }, 'Go there'));
+    else if (actions && !suggestion) button.push(' ', widener(span, actions));
     show(root, found.map(({ message }) => message).join(' '), ...button);
   };
   if (tookMs < CHEAP_MS) load();
   else show(root, el('button', { onclick: load }, 'Find out why'));
   return root;
+}
+
+/** Returns the 24 hours that end just after a line. @param {string} ns */
+export function dayUpTo(ns) {
+  const to = 1000 * (Number(ns.slice(0, -9)) + 1);
+  return { from: String(to - lengthOf('1d')), to: String(to) };
+}
+
+/** Returns a button for the next longer range. @param {import('./time.js').Span} span @param {import('./refine.js').Actions} actions */
+function widener(span, actions) {
+  const longer = ['24h', '7d', '30d', '365d'].find((text) => lengthOf(text) > 1.1 * (now() - span.from));
+  const onclick = () => actions.setRange({ from: `now-${longer}`, to: 'now' });
+  return longer ? el('button', { onclick }, `Search the last ${longer}`) : '';
 }

@@ -3,7 +3,7 @@
 import { el } from './dom.js';
 import { settings } from './settings.js';
 
-/** @typedef {Pick<import('./state.js').State, 'query' | 'columns' | 'split'>} Entry */
+/** @typedef {Pick<import('./state.js').State, 'query' | 'stages' | 'columns' | 'split'>} Entry */
 
 const KEPT_MAX = 30;
 
@@ -35,8 +35,8 @@ function store(list) {
 }
 
 /** Puts a search at the top of the history. @param {Entry} entry */
-export function record({ query, columns, split }) {
-  store([{ query, columns, split }, ...entries().filter((other) => other.query !== query)]);
+export function record({ query, stages, columns, split }) {
+  store([{ query, stages, columns, split }, ...entries().filter((other) => other.query !== query)]);
 }
 
 /** Returns the content of the panel. @param {(entry: Partial<Entry>) => void} run @param {() => void} close */

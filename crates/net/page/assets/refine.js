@@ -11,6 +11,9 @@ import { isPlain, term, withTerm } from './words.js';
  * @typedef {object} Actions
  * @property {(change: (text: string) => string) => void} edit changes the text in the editor, and runs it
  * @property {(name: string) => void} split splits the chart by a field, or by level if the name is empty
+ * @property {(stages: string, view: 'lines' | 'patterns') => void} addStages adds LogQL that plain search has no words for
+ * @property {(field: Omit<Field, 'value'>) => void} top shows the most frequent values of a field
+ * @property {(range: import('./time.js').Range) => void} setRange
  * @property {(name: string) => void} toggleColumn
  * @property {() => string[]} columns
  */

@@ -1,7 +1,7 @@
 // The tenant's rules with their alerts, the most urgent first.
 
-import { ApiError, ask } from './api.js';
-import { el, show, table } from './dom.js';
+import { ApiError, ask, change } from './api.js';
+import { deleter, el, show, table } from './dom.js';
 import { reveal } from './frame.js';
 import { quote } from './logql.js';
 import { count, several, short } from './numbers.js';
@@ -30,10 +30,13 @@ const ALERTS_MAX = 50;
 const STATES = ['firing', 'failing', 'pending', 'unknown', 'inactive', 'recording'];
 
 /** Reasons for the statuses that a retry does not change. @type {Record<number, string>} */
-const REFUSALS = {
+export const REFUSALS = {
   403: 'Listing rules needs the right read_rules.',
   404: 'No ruler answers at this address. Open the page through the gateway, and check ruler.enable_api.',
 };
+
+/** The namespace of the alerts that were made from searches. Each has a group of its own. */
+export const SEARCHES = 'searches';
 
 /** Returns a link to this view. */
 export function rulesLink() {
@@ -64,7 +67,9 @@ export async function rules(root, again, signal) {
     el(
       'p',
       null,
-      all.length ? `${several(all.length, 'rule')}: ${summary.join(', ')} ` : 'No rules yet. Add some with ',
+      all.length
+        ? `${several(all.length, 'rule')}: ${summary.join(', ')} `
+        : 'No rules yet. Choose Alert above the lines of a search, or use ',
       !all.length && el('code', null, 'skaldctl rules push FILE'),
       el('button', { onclick: again }, 'Refresh'),
     ),
@@ -88,10 +93,19 @@ function card(group, rule, state) {
     rule.duration && `for ${duration(rule.duration * 1000)}`,
     evaluated > 0 ? `evaluated ${toSecond(evaluated)}` : 'not evaluated yet',
   ];
-  return el(
+  const remove = () => change('DELETE', ['rules', SEARCHES, group.name]).then(() => article.remove());
+  /** @type {HTMLElement} */
+  const article = el(
     'article',
     { class: `rule ${state}` },
-    el('h3', null, el('span', { class: 'state' }, state), ' ', rule.name),
+    el(
+      'h3',
+      null,
+      el('span', { class: 'state' }, state),
+      ' ',
+      rule.name,
+      group.file === SEARCHES && group.rules.length === 1 && deleter(rule.name, remove),
+    ),
     el('a', { href: `?${new URLSearchParams({ query: rule.query.trim() })}` }, el('code', null, rule.query.trim())),
     el('p', { class: 'quiet' }, facts.filter(Boolean).join(' · ')),
     rule.lastError && el('p', { class: 'problem' }, rule.lastError),
@@ -103,6 +117,7 @@ function card(group, rule, state) {
       ),
     alerts.length > ALERTS_MAX && el('p', { class: 'quiet' }, `and ${count(alerts.length - ALERTS_MAX)} more`),
   );
+  return article;
 }
 
 /** @param {Alert} alert */

@@ -1,27 +1,29 @@
 // Shows the result of a log query: its lines, with counts by level or by a field. More lines load on scroll.
 
-import { within } from './api.js';
 import { counting, countLevels, countValues } from './counts.js';
 import { announce, el, show } from './dom.js';
 import { fieldValue, labelName, mostFrequent, stagesFor } from './fields.js';
 import { parts, reveal } from './frame.js';
-import { idOf, isMatch, linesOf, onlyNew } from './lines.js';
+import { idOf, isMatch, onlyNew } from './lines.js';
 import { picker, withStageOnce } from './logql.js';
 import { searched } from './marks.js';
-import { count, several, short } from './numbers.js';
-import { query, sent } from './query.js';
+import { count, seconds, several, short } from './numbers.js';
+import { Pager } from './pager.js';
+import { Progress } from './progress.js';
+import { sent } from './query.js';
 import { reasons } from './reasons.js';
 import { filterFor, levelCondition, toggled } from './refine.js';
 import { sidebar } from './sidebar.js';
 import { reach } from './usage.js';
 
 /** @typedef {import('./counts.js').Counts} Counts */
+/** @typedef {import('./lines.js').Line} Line */
 /** @typedef {import('./state.js').State} State */
 
-/** Limit of the first request: enough for several screens, and still fast. */
+/** Number of lines that are fetched at first: enough for several screens, and still fast. */
 const FIRST = 500;
 
-/** Limit of each further request, which is sent when the last lines become visible. */
+/** Number of further lines, which are fetched when the last lines become visible. */
 const NEXT = 1000;
 
 /** A query that takes less than this may be repeated to count the values of fields. */
@@ -43,8 +45,10 @@ export class Search {
     /** Total number of lines counted for the chart, or null while pending. @type {number | null} */
     this.total = null;
     this.took = '';
-    /** The position of further lines, empty if there are none, and whether a request for them is in flight. */
-    this.further = { cursor: '', isAsked: false };
+    this.pager = new Pager('', this.span, this.direction);
+    this.progress = new Progress(this.signal);
+    /** Whether lines are being fetched, or wait for the user after a failure. */
+    this.isLoading = true;
   }
 
   /**
@@ -57,26 +61,26 @@ export class Search {
     const begun = performance.now();
     const direction = state.order === 'oldest' ? 'forward' : 'backward';
     Object.assign(this, { typed: state.query, query: text, span, signal, direction, total: null });
-    // The old lines stay in view for a moment, and must not ask for more.
-    this.further = { cursor: '', isAsked: false };
+    this.pager = new Pager(text, span, direction);
+    this.progress = new Progress(signal);
     // Count concurrently, so that the lines do not wait for the chart.
-    const levels = countLevels(sent(text, span).text, span, document.body.clientWidth, signal);
+    const levels = countLevels(sent(text, span).text, this.scope(), (counts) => this.chart.set(counts));
     // If both requests fail, one message is enough.
     levels.catch(() => {});
-    const parameters = { ...within(span), limit: FIRST, direction, cursor: 'new', explain: true };
-    const { result, cursor, took, account } = await query(text, span, parameters, signal);
-    const lines = linesOf(result, ['top', 'bottom'].includes(picker(text)) ? 'ranked' : direction);
-    this.took = took;
-    // Reserve the chart's space while the counts are pending.
-    reveal(state.view === 'patterns' ? 'patterns' : 'lines', lines.length > 0);
-    show(parts.fields);
-    this.list.set(lines, searched(text));
-    this.further = { cursor, isAsked: false };
-    this.summarize();
+    let isShown = false;
+    await this.load(FIRST, (found) => {
+      this.took = seconds((performance.now() - begun) / 1000);
+      if (isShown && this.list.lines.length) return this.list.append(found);
+      // Reserve the chart's space while the counts are pending.
+      reveal(state.view === 'patterns' ? 'patterns' : 'lines', found.length > 0);
+      show(parts.fields);
+      this.list.set(found, searched(text));
+      isShown = true;
+      if (found.length || !this.pager.hasMore) shown();
+    });
     announce(parts.summary.textContent ?? '');
-    shown();
-    // Ask for more only from here on: the window was still scrolled as for the old lines, perhaps past the new ones.
-    this.list.plan();
+    const { lines } = this.list;
+    const account = this.pager.accounts.join('\nThe next slice of the time range:\n');
     const linked = state.line && lines.find((line) => idOf(line) === state.line);
     if (linked) this.list.toggle(linked);
     if (!lines.length) return this.explain(performance.now() - begun).then(() => account);
@@ -88,6 +92,28 @@ export class Search {
       });
     }
     return account;
+  }
+
+  scope() {
+    return { span: this.span, width: document.body.clientWidth, progress: this.progress };
+  }
+
+  /** Fetches up to `wanted` lines, and draws those of each slice. @param {number} wanted @param {(lines: Line[]) => void} draw */
+  async load(wanted, draw) {
+    const { pager } = this;
+    this.isLoading = true;
+    let missing = wanted;
+    const loadPage = async (/** @type {AbortSignal} */ signal) => {
+      const lines = await pager.next(missing, signal);
+      // The tenant's limit may fill a page early.
+      missing = pager.cursor ? 0 : missing - lines.length;
+      draw(lines);
+      this.summarize();
+    };
+    await this.progress.repeat('searched', pager.slices, () => missing > 0 && pager.hasMore, loadPage);
+    this.isLoading = false;
+    // Ask for more only from here on: the window was still scrolled as for the old lines, perhaps past the new ones.
+    this.list.plan();
   }
 
   /** Tells why there are no lines. @param {number} tookMs */
@@ -141,7 +167,7 @@ export class Search {
     const stages = stagesFor(list.lines, name) ?? ['| fields'];
     const parsed = sent(stages.reduce(withStageOnce, this.query), span).text;
     const seen = mostFrequent(list.lines.map((line) => fieldValue(line, name)).filter(Boolean));
-    const counts = await countValues(parsed, name, seen, all, span, document.body.clientWidth, signal);
+    const counts = await countValues(parsed, name, seen, all, this.scope());
     this.chart.set(counts);
     const buttons = counts.parts.map(({ name: title, colour, lines, values: [value] }) => {
       const onclick = () =>
@@ -157,21 +183,16 @@ export class Search {
 
   /** Loads further lines. Called when the last ones are visible. */
   async more() {
-    const { list, query: text, signal, span, direction } = this;
-    if (!this.further.cursor || this.further.isAsked || signal.aborted) return;
-    this.further.isAsked = true;
+    const { list, signal } = this;
+    if (!this.pager.hasMore || this.isLoading || signal.aborted) return;
     parts.end.textContent = `Looking for ${this.beyond()} lines …`;
     try {
-      const parameters = { ...within(span), limit: NEXT, direction, cursor: this.further.cursor };
-      const { result, cursor } = await query(text, span, parameters, signal);
-      this.further = { cursor, isAsked: false };
       // The context of two pages may overlap.
-      list.append(onlyNew(linesOf(result, direction), list.lines));
-      this.summarize();
+      await this.load(NEXT, (lines) => list.append(onlyNew(lines, list.lines)));
     } catch (error) {
       if (signal.aborted) return;
       const again = () => {
-        this.further.isAsked = false;
+        this.isLoading = false;
         this.more();
       };
       show(parts.end, `${/** @type {Error} */ (error).message} `, el('button', { onclick: again }, 'Try again'));
@@ -186,7 +207,7 @@ export class Search {
   summarize() {
     const shown = this.list.lines.filter(isMatch).length;
     const picked = picker(this.query);
-    const isAll = !this.further.cursor && !picked;
+    const isAll = !this.pager.hasMore && !picked;
     const total = isAll || this.total === null ? shown : Math.max(shown, this.total);
     const isPart = !isAll && (!parts.lines.hidden || this.total === null);
     const which = picked
@@ -195,8 +216,8 @@ export class Search {
         ? 'Oldest'
         : 'Newest';
     const part = isPart ? `${which} ${total > shown ? `${count(shown)} of ` : ''}` : '';
-    parts.summary.textContent = `${shown ? part + several(total, 'line') : 'No lines'} · ${this.took}`;
+    parts.summary.textContent = `${shown ? part + several(total, 'line') : `No lines${this.pager.hasMore ? ' so far' : ''}`} · ${this.took}`;
     const last = isAll ? `No ${this.beyond()} lines in this time range.` : '';
-    parts.end.textContent = shown ? last : 'No lines match.';
+    parts.end.textContent = shown || this.pager.hasMore ? last : 'No lines match.';
   }
 }

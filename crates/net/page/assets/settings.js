@@ -6,11 +6,12 @@
  * @property {'' | 'light' | 'dark'} theme
  * @property {'' | 'utc'} zone
  * @property {'' | 'wrap'} wrap
+ * @property {'' | 'raw'} raw lines as they are stored, in place of their messages
  * @property {'' | 'hidden'} fields the side list
  */
 
 /** @type {Settings} */
-export const settings = { tenant: '', theme: '', zone: '', wrap: '', fields: '' };
+export const settings = { tenant: '', theme: '', zone: '', wrap: '', raw: '', fields: '' };
 
 for (const name of Object.keys(settings)) {
   try {

@@ -4,7 +4,7 @@ import { detectedFields } from './api.js';
 import { countLines, hasTooManyValues } from './counts.js';
 import { el, show } from './dom.js';
 import { fewest, namesIn, stagesFor } from './fields.js';
-import { withStageOnce } from './logql.js';
+import { needsWholeRange, withStageOnce } from './logql.js';
 import { count, several, short } from './numbers.js';
 import { sent } from './query.js';
 import { filterFor, filterOut } from './refine.js';
@@ -14,9 +14,11 @@ import { columnOf } from './table.js';
 /** @typedef {Omit<import('./refine.js').Field, 'value'> & { values?: number }} Field */
 /** @typedef {{ query: string, span: import('./time.js').Span, signal: AbortSignal, actions: import('./refine.js').Actions }} Search */
 
-/** Number of values that a field shows at first, and on request. */
+/** Number of values that a field shows. */
 const VALUES_MAX = 5;
-const MORE_VALUES_MAX = 100;
+
+/** The fields of a slow search are detected within this time of its first line. */
+const NEAR_MS = 3600e3;
 
 /** Number of lines whose fields count as common. */
 const NEWEST = 50;
@@ -38,7 +40,10 @@ export async function sidebar(root, search, lines, isCheap) {
   const labels = [...new Set(streams.flatMap(Object.keys))]
     .sort()
     .map((name) => ({ name, origin: 'stream', stage: '' }));
-  const fields = await fieldsIn(search, lines);
+  // A search that has needed slices would time out as a whole.
+  const { from, to } = search.span;
+  const near = { from: Math.max(from, lines[0].ms - NEAR_MS), to: Math.min(to, lines[0].ms + NEAR_MS) };
+  const fields = await fieldsIn(isCheap || needsWholeRange(search.query) ? search : { ...search, span: near }, lines);
   // The fields of the first lines go first, because prose with a `=` yields many rare ones.
   const common = new Set(namesIn(lines.slice(0, NEWEST)));
   fields.sort((a, b) => Number(common.has(b.name)) - Number(common.has(a.name)) || a.name.localeCompare(b.name));
@@ -84,6 +89,7 @@ function entry(field, search, open) {
   const uses = el(
     'div',
     { class: 'do' },
+    el('button', { 'aria-label': `Top values of ${name}`, onclick: () => search.actions.top(field) }, 'Top values'),
     el('button', { 'aria-label': `Count by ${name}`, onclick: () => search.actions.split(name) }, 'Count by'),
     el(
       'button',
@@ -92,9 +98,8 @@ function entry(field, search, open) {
     ),
   );
   const details = el('details', { open }, summary, body, uses);
-  /** @param {number} most */
-  const fill = (most) =>
-    topValues(field, search, most, () => fill(MORE_VALUES_MAX)).then(
+  const fill = () =>
+    topValues(field, search).then(
       (rows) => show(body, ...rows),
       (error) =>
         show(
@@ -104,18 +109,18 @@ function entry(field, search, open) {
             : el('p', { class: 'problem' }, error.message),
         ),
     );
-  details.addEventListener('toggle', () => fill(VALUES_MAX), { once: true });
+  details.addEventListener('toggle', fill, { once: true });
   return details;
 }
 
-/** @param {Field} field @param {Search} search @param {number} most @param {() => void} showMore */
-async function topValues(field, { query, span, signal, actions }, most, showMore) {
+/** @param {Field} field @param {Search} search */
+async function topValues(field, { query, span, signal, actions }) {
   const { name, stage } = field;
-  // The lines without the field are a group too, and one more value tells whether these are all.
-  const groups = await countLines(sent(withStageOnce(query, stage), span).text, span, signal, name, most + 2);
+  // The lines without the field are a group too.
+  const groups = await countLines(sent(withStageOnce(query, stage), span).text, span, signal, name, VALUES_MAX + 1);
   const top = groups.filter(({ value }) => value);
   if (!top.length) return [el('small', null, 'No values')];
-  const rows = top.slice(0, most).map(({ value, lines }) => {
+  return top.slice(0, VALUES_MAX).map(({ value, lines }) => {
     const include = el(
       'button',
       { title: `Filter for ${name} ${value}`, onclick: () => actions.edit(filterFor({ ...field, value })) },
@@ -127,6 +132,4 @@ async function topValues(field, { query, span, signal, actions }, most, showMore
     const exclude = () => actions.edit(filterOut({ ...field, value }));
     return el('div', { class: 'top' }, include, el('button', { title, 'aria-label': title, onclick: exclude }, '−'));
   });
-  const more = most < MORE_VALUES_MAX ? el('button', { onclick: showMore }, 'More values') : `Top ${most} values`;
-  return [...rows, top.length > most && el('div', { class: 'top quiet' }, more)];
 }

@@ -8,14 +8,14 @@ import { quote } from './logql.js';
 import { command, lokiNotices } from './notices.js';
 import { now } from './now.js';
 import { bytes, several } from './numbers.js';
+import { dayUpTo } from './reasons.js';
 import { rulesLink } from './rules.js';
+import { savedSearches } from './saved.js';
+import { writeTime } from './time.js';
 import { usageLink } from './usage.js';
 
 /** Interval for polling an empty server. */
 const LOOK_MS = 2000;
-
-/** Lookback for older lines when the time range has none. */
-const PAST_MS = 30 * 86400e3;
 
 /** @typedef {import('./time.js').Span} Span */
 
@@ -34,7 +34,8 @@ export async function start(root, span, actions, signal) {
   reveal('start');
   const [labels, findings] = await Promise.all([labelNames(span, undefined, signal), lokiNotices(signal)]);
   const names = labels.filter((name) => !name.startsWith('__'));
-  if (!names.length) return nothing(root, findings, actions, signal);
+  const saved = savedSearches(span, actions.run, signal);
+  if (!names.length) return nothing(root, span, [saved, ...findings], actions, signal);
   const order = ['service_name', 'app', 'namespace', 'job', 'host', 'env', 'container', 'level'];
   const place = (/** @type {string} */ name) => (order.includes(name) ? order.indexOf(name) : order.length);
   names.sort((a, b) => place(a) - place(b) || a.localeCompare(b));
@@ -95,6 +96,7 @@ export async function start(root, span, actions, signal) {
   );
   show(
     root,
+    saved,
     el('h2', null, 'Browse by label'),
     el('div', { class: 'choice tabs', role: 'group', 'aria-label': 'By label' }, ...tabs),
     list,
@@ -105,33 +107,25 @@ export async function start(root, span, actions, signal) {
   );
 }
 
-/** @param {HTMLElement} root @param {HTMLElement[]} findings @param {Parameters<typeof start>[2]} actions @param {AbortSignal} signal */
-async function nothing(root, findings, actions, signal) {
-  const earlier = await labelNames({ from: now() - PAST_MS, to: now() }, undefined, signal);
-  if (earlier.length) {
-    const widen = el(
-      'button',
-      { class: 'main', onclick: () => actions.widen({ from: 'now-30d', to: 'now' }) },
-      'Show the last 30 days',
-    );
-    return show(
-      root,
-      el('h2', null, 'No lines in this time range'),
-      el('p', null, 'There are older ones.'),
-      widen,
-      ...findings,
-    );
+/** @param {HTMLElement} root @param {Span} span @param {HTMLElement[]} findings @param {Parameters<typeof start>[2]} actions @param {AbortSignal} signal */
+async function nothing(root, span, findings, actions, signal) {
+  const elsewhere = await lineOutside(span, signal);
+  if (elsewhere) {
+    const day = dayUpTo(elsewhere);
+    const text = el('p', null, `There are some in the day up to ${writeTime(Number(day.to))}.`);
+    const widen = el('button', { class: 'main', onclick: () => actions.widen(day) }, 'Go there');
+    return show(root, el('h2', null, 'No lines in this time range'), text, widen, ...findings);
   }
   const address = new URL('.', document.baseURI).href.replace(/\/$/, '');
   const line = `curl ${address}/loki/api/v1/push -H 'Content-Type: application/json' \\\n  -d '{"streams":[{"stream":{"app":"hello"},"values":[["'$(date +%s%N)'","level=info msg=\\"hello, skald\\""]]}]}'`;
-  const file = `skaldctl --addr ${address} push --labels app=hello FILE`;
+  const file = `skaldctl --addr ${address} push /var/log`;
   show(
     root,
     el('h2', null, 'No lines yet'),
     ...findings,
     el('p', null, 'Push a first one. It appears here by itself.'),
     command('One line', line),
-    command('A file', file),
+    command('A folder or a file', file),
     el(
       'p',
       { class: 'quiet' },
@@ -141,7 +135,19 @@ async function nothing(root, findings, actions, signal) {
   actions.shown();
   while (!signal.aborted) {
     await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-    const found = await labelNames({ from: now() - PAST_MS, to: now() }, undefined, signal).catch(() => []);
-    if (found.length && !signal.aborted) return actions.again();
+    const recent = { from: span.from, to: now() };
+    const [labels, other] = await Promise.all([
+      labelNames(recent, undefined, signal).catch(() => []),
+      lineOutside(recent, signal),
+    ]);
+    if ((labels.length || other) && !signal.aborted) return actions.again();
   }
+}
+
+/** Returns the time of a line outside an empty range. @param {Span} span @param {AbortSignal} signal @returns {Promise<string | undefined>} */
+async function lineOutside(span, signal) {
+  const parameters = { query: '{service_name=~".+"}', ...within(span) };
+  // The tenant's limits may refuse so wide a selector.
+  const { data } = await ask('loki/api/v1/search/reasons', parameters, signal).catch(() => ({ data: [] }));
+  return data[0]?.timestamp;
 }

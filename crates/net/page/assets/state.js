@@ -3,6 +3,7 @@
 /**
  * @typedef {object} State
  * @property {string} query
+ * @property {string} stages LogQL that follows a plain search
  * @property {string} from
  * @property {string} to
  * @property {import('./metric.js').View | 'patterns' | 'usage' | 'rules'} view
@@ -19,6 +20,7 @@
 /** @type {State} */
 const DEFAULTS = {
   query: '',
+  stages: '',
   from: 'now-1h',
   to: 'now',
   view: 'lines',
@@ -43,6 +45,7 @@ export function read(search) {
   const parameters = new URLSearchParams(search);
   return {
     query: parameters.get('query') ?? DEFAULTS.query,
+    stages: parameters.get('stages') ?? '',
     from: parameters.get('from') || DEFAULTS.from,
     to: parameters.get('to') || DEFAULTS.to,
     view: VIEWS.find((view) => view === parameters.get('view')) ?? DEFAULTS.view,

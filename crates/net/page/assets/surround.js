@@ -4,6 +4,7 @@ import { ask, nanos } from './api.js';
 import { el, show } from './dom.js';
 import { keyOf, linesOf, selectorOf } from './lines.js';
 import { painted } from './paint.js';
+import { modal } from './popup.js';
 import { clock } from './time.js';
 
 /** Number of lines loaded at a time. */
@@ -44,15 +45,7 @@ export function surround(line) {
     ...buttons,
     all,
   );
-  const close = el('button', { class: 'close', 'aria-label': 'Close', onclick: () => dialog.close() }, '×');
-  const dialog = el(
-    'dialog',
-    { class: 'wide', 'aria-label': 'Log context', onclose: () => dialog.remove() },
-    el('header', null, el('h2', null, 'Log context'), labels, close),
-    body,
-  );
-  document.body.append(dialog);
-  dialog.showModal();
+  modal('Log context', [body], labels);
   draw();
 }
 

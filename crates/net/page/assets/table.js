@@ -2,6 +2,7 @@
 
 import { el } from './dom.js';
 import { fieldsOf, fieldValue, namesIn } from './fields.js';
+import { MESSAGES, SHOWN } from './message.js';
 import { painted, plain } from './paint.js';
 import { chooser } from './popup.js';
 
@@ -15,10 +16,6 @@ const LINE = 'line';
 const SAMPLE = 200;
 const SUGGESTED_MAX = 6;
 const WIDTH_MAX = 60;
-
-/** Fields that the table has anyway, as time and level, and those that hold a message. */
-const SHOWN = /^_?(time|timestamp|ts|level|severity|detected_level)(_extracted)?$/;
-const MESSAGE = /^_?(msg|message)$/;
 
 /** @param {Line} line @param {string} name */
 function cellText(line, name) {
@@ -84,7 +81,7 @@ export function suggested(lines) {
   const varies = (/** @type {string} */ name) => new Set(sample.map((line) => fieldValue(line, name))).size > 1;
   const own = new Set(sample.flatMap(fieldsOf).flatMap(({ name, origin }) => (origin === 'stream' ? [] : [name])));
   const names = namesIn(sample).filter((name) => own.has(name) && !SHOWN.test(name));
-  const message = names.find((name) => MESSAGE.test(name));
+  const message = MESSAGES.find((name) => names.includes(name));
   const others = names.filter((name) => name !== message && (varies(name) || sample.length === 1));
   const hasMessage = message && sample.every((line) => fieldValue(line, message));
   const service = varies('service_name') ? ['service_name'] : [];

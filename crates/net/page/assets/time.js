@@ -158,6 +158,7 @@ export function precise(ns) {
 /** Formats a tick label, as short as `step` allows. @param {number} ms @param {number} step */
 export function tick(ms, step) {
   const text = zoned(ms).toISOString();
+  if (step > 30 * UNITS.d) return text.slice(0, 10);
   if (step >= UNITS.d) return text.slice(5, 10);
   if (step >= 60e3) return text.slice(11, 16) === '00:00' ? text.slice(5, 10) : text.slice(11, 16);
   return text.slice(11, 19);
@@ -165,7 +166,7 @@ export function tick(ms, step) {
 
 /** Returns the ticks for an axis with room for `most` of them. @param {Span} span @param {number} most */
 export function ticks({ from, to }, most) {
-  const step = STEPS.find((step) => (to - from) / step <= most) ?? STEPS[STEPS.length - 1];
+  const step = stepFor({ from, to }, most);
   // Align ticks to midnight in the chosen zone.
   const shift = zoned(from).getTime() - from;
   const marks = [];

@@ -1,7 +1,7 @@
 // Plain search. The server turns it into LogQL; the page only recognizes it and adds terms to it.
 
 import { ask, within } from './api.js';
-import { parts } from './logql.js';
+import { parts, tokens, unquote } from './logql.js';
 
 /** The start of a selector, or of an unfinished metric query. Their mistakes are for the server to explain. */
 const SELECTOR = /^[\s(]*\{(?!\s*(?:["\d]|'\w*'?\s*:|\w*\s*:(?!\s*")))|\(\s*\{\s*\w+\s*[=!]|vector\(/;
@@ -10,7 +10,7 @@ const RANGE = /^[\s(]*(\w+_over_time|(bytes_)?rate)\s*\(/;
 const FUNCTION = /^[\s(]*(sum|avg|min|max|count|topk|bottomk)\s*((by|without)\s*\(|\((?!\s*(\*|[A-Za-z_]\w*[).*])))/;
 
 /** Splits a plain search into its selector, if it has one, and its words. @param {string} text */
-function split(text) {
+export function split(text) {
   const end = (parts(text)?.close ?? -1) + 1;
   return { selector: text.slice(0, end).trim(), words: text.slice(end).trim() };
 }
@@ -32,10 +32,25 @@ export async function toLogQL(text, span, signal) {
   return { query: data.query, warnings: warnings ?? [] };
 }
 
+/** Reverses `toLogQL`, if the query has just that form. @param {string} query */
+export function toWords(query) {
+  const { selector, words: stages } = split(query);
+  const [bar, stage, text, more] = tokens(stages);
+  if (bar?.text !== '|' || stage?.text !== 'search' || text?.kind !== 'string' || more) return query;
+  const words = unquote(text.text);
+  const search = selector === '{service_name=~".+"}' ? words : `${selector} ${words}`;
+  return isPlain(search) && split(search).words === words ? search : query;
+}
+
 /** Returns the term for a field with exactly this value. @param {string} name @param {string} value */
 export function term(name, value) {
   if (!value) return `-${name}:*`;
-  return `${name}:=${/^[\w./@-]+$/.test(value) ? value : `"${value.replace(/["\\]/g, '\\$&')}"`}`;
+  return `${name}:=${spelled(value)}`;
+}
+
+/** Quotes a value, if a search needs that. @param {string} value */
+export function spelled(value) {
+  return /^[\w./@-]+$/.test(value) ? value : `"${value.replace(/["\\]/g, '\\$&')}"`;
 }
 
 /** Replaces the words of a plain search. @param {string} text @param {string} words */

@@ -48,6 +48,7 @@ impl Files {
         let file = |&(name, text): &(&'static str, &'static str)| {
             let plain = match name {
                 HOME => Bytes::from(home(text, root, &version)),
+                _ if name.ends_with(".js") || name.ends_with(".css") => Bytes::from(without_comments(text)),
                 _ => Bytes::from_static(text.as_bytes()),
             };
             (name, File { content_type: content_type(name), gzip: gzip(&plain), plain })
@@ -101,6 +102,22 @@ fn home(text: &str, root: &str, version: &str) -> String {
     let preloads: String =
         modules.map(|(name, _)| format!("<link rel=\"modulepreload\" href=\"assets/{version}/{name}\">\n")).collect();
     text.replace("{root}", root).replace("{version}", version).replace("<!-- modules -->\n", &preloads)
+}
+
+/// Empties the lines that are only a comment, which are a quarter of the transfer. Line numbers stay.
+pub(crate) fn without_comments(source: &str) -> String {
+    let mut code = String::new();
+    let mut is_in_block = false;
+    for line in source.lines() {
+        let text = line.trim();
+        is_in_block |= text.starts_with("/*") && text.split_once("*/").is_none_or(|(_, rest)| rest.is_empty());
+        if !is_in_block && !text.starts_with("//") {
+            code.push_str(line);
+        }
+        code.push('\n');
+        is_in_block &= !text.ends_with("*/");
+    }
+    code
 }
 
 fn content_type(name: &str) -> &'static str {

@@ -55,7 +55,7 @@ async fn the_page_links_to_immutable_files() {
         assert_eq!(file.headers()[header::CONTENT_ENCODING], "gzip", "{address}");
         let name = address.rsplit('/').next().unwrap();
         let (_, expect) = ALL.iter().find(|(known, _)| *known == name).unwrap();
-        assert_eq!(text(file).await, *expect, "{address}");
+        assert_eq!(text(file).await.trim_end(), crate::serve::without_comments(expect).trim_end(), "{address}");
     }
 }
 
@@ -86,4 +86,10 @@ fn nothing_makes_markup_of_text() {
         let is_own = *name == HOME || !text.contains("https://");
         assert!(is_own, "{name} names another place");
     }
+}
+
+#[test]
+fn only_whole_lines_of_comments_are_left_out() {
+    let source = "// a\n/**\n * b\n */\n* {}\n  /** c */ (d);\n  /** e */\n'//f'\n";
+    assert_eq!(crate::serve::without_comments(source), "\n\n\n\n* {}\n  /** c */ (d);\n\n'//f'\n");
 }

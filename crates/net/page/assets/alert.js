@@ -1,0 +1,133 @@
+// Turns a search into an alerting rule, and shows when that would have fired in the last day.
+
+import { ask, change } from './api.js';
+import { counting, countTrend } from './counts.js';
+import { el, show, svg } from './dom.js';
+import { now } from './now.js';
+import { count, several } from './numbers.js';
+import { modal } from './popup.js';
+import { SEARCHES } from './rules.js';
+import { namingForm, report } from './saved.js';
+import { duration, writeTime } from './time.js';
+
+/** @typedef {{ isSilence: boolean, threshold: number, minutes: number }} Condition */
+/** @typedef {{ time: number, lines: number }} Point */
+
+const MINUTE_MS = 60e3;
+const DAY_MINUTES = 1440;
+const WINDOWS_MINUTES = [1, 5, 15, 60, 360, DAY_MINUTES];
+const LISTED_MAX = 3;
+
+/** @param {string} query */
+export function alertOn(query) {
+  const kind = el(
+    'select',
+    { 'aria-label': 'Condition' },
+    el('option', null, 'more lines than'),
+    el('option', null, 'no lines'),
+  );
+  const threshold = el('input', { type: 'number', min: 0, value: 0, 'aria-label': 'Threshold' });
+  const lengths = WINDOWS_MINUTES.map((value) =>
+    el('option', { value, selected: value === 5 }, duration(value * MINUTE_MS)),
+  );
+  const length = el('select', { 'aria-label': 'Window' }, ...lengths);
+  const condition = () => ({
+    isSilence: kind.selectedIndex === 1,
+    threshold: Number(threshold.value),
+    minutes: Number(length.value),
+  });
+  const preview = el('div', { id: 'preview' });
+  /** The counts for each length of the window. @type {Map<number, Promise<Point[]>>} */
+  const histories = new Map();
+  const draw = async () => {
+    const { isSilence, minutes } = condition();
+    threshold.hidden = isSilence;
+    const history = histories.get(minutes) ?? lastDay(query, minutes, signal);
+    histories.set(minutes, history);
+    show(preview, el('p', { class: 'quiet' }, 'Looking at the last day …'));
+    const content = await history.then(
+      (points) => outcome(points, condition()),
+      (error) => [el('p', { class: 'problem' }, error.message)],
+    );
+    if (minutes === condition().minutes) show(preview, ...content);
+  };
+  const save = async (/** @type {string} */ name) =>
+    change('POST', ['rules', SEARCHES], await groupOf(name, query, condition()));
+  const target = { names, save, done: 'Saved. It is listed under Rules and alerts.' };
+  const sentence = el('p', { oninput: draw }, 'Alert if there are ', kind, ' ', threshold, ' within ', length);
+  const { signal } = modal('Alert on this search', [
+    el('code', null, query),
+    namingForm(target, sentence, preview),
+    tester(),
+  ]);
+  draw();
+}
+
+async function names() {
+  /** @type {import('./rules.js').Group[]} */
+  const groups = (await ask('prometheus/api/v1/rules', {})).data.groups;
+  return groups.filter(({ file }) => file === SEARCHES).map(({ name }) => name);
+}
+
+/** Annotations are templates, so neither the name nor the query goes into one. @param {string} name @param {string} query @param {Condition} condition */
+async function groupOf(name, query, { isSilence, threshold, minutes }) {
+  const window = duration(minutes * MINUTE_MS);
+  const lines = counting(query, '', window);
+  const written = isSilence ? `(${lines} or vector(0)) == 0` : `${lines} > ${threshold}`;
+  // This expands the spellings for Grafana, which rulers of 1.0.0 take for label filters.
+  const { data: expr } = await ask('loki/api/v1/format_query', { query: written });
+  const summary = isSilence
+    ? `No lines within ${window}`
+    : `Lines within ${window}: {{ $value }}, more than ${threshold}`;
+  return JSON.stringify({ name, rules: [{ alert: name, expr, annotations: { summary } }] });
+}
+
+/** Returns the count that the rule would have seen in each minute. @param {string} query @param {number} minutes @param {AbortSignal} signal */
+async function lastDay(query, minutes, signal) {
+  const to = Math.floor(now() / MINUTE_MS) * MINUTE_MS;
+  const from = to - (DAY_MINUTES + minutes) * MINUTE_MS;
+  const bars = await countTrend(query, { from, to }, DAY_MINUTES + minutes, signal);
+  let lines = 0;
+  const points = bars.map((bar, at) => {
+    lines += bar.total - (bars[at - minutes]?.total ?? 0);
+    return { time: bar.to, lines };
+  });
+  return points.slice(minutes);
+}
+
+/** @param {Point[]} points @param {Condition} condition */
+function outcome(points, { isSilence, threshold }) {
+  const fires = (/** @type {Point} */ { lines }) => (isSilence ? lines === 0 : lines > threshold);
+  const starts = points.filter((point, at) => fires(point) && !(at > 0 && fires(points[at - 1])));
+  const most = Math.max(...points.map(({ lines }) => lines));
+  const bars = points.map((point, x) => {
+    const height = isSilence && fires(point) ? 1 : point.lines / most;
+    return height > 0 && svg('rect', { class: fires(point) ? 'error' : 'info', x, y: 1 - height, width: 1, height });
+  });
+  const times = starts.slice(-LISTED_MAX).map(({ time }) => writeTime(time));
+  const text = starts.length
+    ? `It would have fired ${several(starts.length, 'time')} in the last day${starts.length > LISTED_MAX ? ', last' : ','} at ${times.join(', ')}.`
+    : 'It would not have fired in the last day.';
+  const drawing = svg(
+    'svg',
+    { viewBox: `0 0 ${points.length} 1`, preserveAspectRatio: 'none', 'aria-hidden': true },
+    ...bars,
+  );
+  return [drawing, el('p', null, `${text} The highest count was ${count(most)}.`)];
+}
+
+function tester() {
+  const status = el('span', { role: 'status' });
+  const sent = 'Sent as the alert SkaldTestMessage. If it does not arrive, the server’s log says why.';
+  const send = () =>
+    report(
+      status,
+      change('POST', ['alerts', 'test']).then(() => sent),
+    );
+  const hint = 'Alerts are only listed on this page, until the server has ruler.webhook_url or ruler.alertmanager_url.';
+  report(
+    status,
+    ask('loki/api/v1/alerts/test', {}).then((answer) => (answer.has_receivers ? '' : hint)),
+  );
+  return el('p', null, el('button', { onclick: send }, 'Send a test message'), ' ', status);
+}

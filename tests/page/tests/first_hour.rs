@@ -1,0 +1,119 @@
+//! From an empty server and a folder to a cause, a saved search and an alert; and a search over a long range.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use serde_json::json;
+use skald_page_tests::{Browser, Key, Skald};
+use tokio::{net::TcpListener, time::timeout};
+
+use crate::rules::next_message;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+const NAME: &str = "Payments/{{ fail";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn from_a_folder_to_a_delivered_alert() -> Result<()> {
+    let webhook = TcpListener::bind("127.0.0.1:0").await?;
+    let receiver = format!("-ruler.webhook_url=http://{}", webhook.local_addr()?);
+    let server = Skald::start(&[&receiver, "-ruler.evaluation_interval=1s"]).await?;
+    let browser = Browser::start(1440, 900).await?;
+    browser.open(&server.url()).await?;
+    browser.shows("#start", "push /var/log").await?;
+    browser.open(&server.push_example().await?).await?;
+    for start in ["order placed  order=", "200 POST /pay  client=", "charge of order", "Invalid user"] {
+        browser
+            .until(&format!("[...document.querySelectorAll('.text')].some((e) => e.textContent.startsWith('{start}'))"))
+            .await?;
+    }
+
+    browser.search("payment failed").await?;
+    browser.shows("#summary", "300 lines").await?;
+    browser.click(".line", "payment failed").await?;
+    browser.shows(".open .text", r#""msg":"payment failed""#).await?;
+    browser.click(".details [aria-label='Top values of version']", "").await?;
+    browser.shows("dialog", "2.4.1\t300\t\n100.0%").await?;
+    browser.click("dialog button", "Filter for").await?;
+    browser.shows("#became", "payment failed version:=2.4.1").await?;
+
+    browser.click("#save", "").await?;
+    save_as(&browser, NAME).await?;
+    browser.press(Key::Escape).await?;
+    browser.click("#home", "").await?;
+    browser.shows("#saved", "300").await?;
+    browser.click("#saved button", NAME).await?;
+    browser.has_query("payment failed version:=2.4.1").await?;
+
+    browser.click("#alert", "").await?;
+    browser.shows("#preview", "would have fired 1 time").await?;
+    save_as(&browser, NAME).await?;
+    ensure!(timeout(TIMEOUT, next_message(&webhook)).await??["commonLabels"] == json!({"alertname": NAME}));
+    browser.click("dialog button", "test message").await?;
+    ensure!(timeout(TIMEOUT, next_message(&webhook)).await??["commonLabels"]["alertname"] == "SkaldTestMessage");
+
+    totals(&browser, &server).await?;
+    browser.has_no_problems().await?;
+    a_long_search(&browser, &server).await
+}
+
+async fn save_as(browser: &Browser, name: &str) -> Result<()> {
+    browser.write(name).await?;
+    browser.press(Key::Enter).await?;
+    browser.shows(".naming", "Saved.").await
+}
+
+async fn totals(browser: &Browser, server: &Skald) -> Result<()> {
+    browser.open(&format!("{}/?query=invalid+user&view=patterns", server.url())).await?;
+    browser.click("#patterns .gap:nth-last-of-type(2)", "").await?;
+    browser.shows("dialog tbody tr:first-child", "203.0.113.7\t158").await?;
+    browser.click("dialog button", "Filter for").await?;
+    browser.shows("#summary", "158 lines").await?;
+    browser.has_query("invalid user").await?;
+
+    browser
+        .search("topk(1, sum by (version) (count_over_time({service_name=`checkout`} |= `failed` | json [$__range])))")
+        .await?;
+    browser.shows("#metric .totals", "300").await?;
+
+    browser.click("#home", "").await?;
+    browser.click("#query", "").await?;
+    browser.write("failed vers").await?;
+    browser.click("#completion li", "version:").await?;
+    browser.click("#completion li", "2.4.1").await?;
+    browser.has_query("failed version:2.4.1").await
+}
+
+/// Requests for more than two days time out, and those for the oldest days hang while `window.hangs`.
+const SLOW_SERVER: &str = "const real = fetch; window.hangs = true;
+    window.fetch = (url, options) => {
+      const [start, end] = ['start', 'end'].map((name) => url.searchParams.get(name) / 1e6);
+      if (!url.pathname.endsWith('query_range')) return real(url, options);
+      if (end - start > 2 * 864e5) return Promise.resolve(new Response('timeout', { status: 504 }));
+      if (!hangs || start > Date.now() - 5 * 864e5) return real(url, options);
+      return new Promise((_, reject) => options.signal.aborted ? reject() : options.signal.addEventListener('abort', reject));
+    };";
+
+async fn a_long_search(browser: &Browser, server: &Skald) -> Result<()> {
+    const HOUR_MS: i64 = 3_600_000;
+    let lines: Vec<_> = (0..160).map(|hours| (hours * HOUR_MS + 1000, "needle")).collect();
+    server.push(&[("app", "week")], &lines).await?;
+    server.push(&[("app", "spring")], &[(250 * 24 * HOUR_MS, "long ago")]).await?;
+    browser.open(&format!("{}/?from=now-7d", server.url())).await?;
+    browser.run(SLOW_SERVER).await?;
+    browser.search("{app=`week`}").await?;
+    browser.shows("#lines", "needle").await?;
+    browser.until("document.querySelector('#chart .uncounted') !== null").await?;
+    browser.shows("#slices", "Not searched yet").await?;
+    browser.run("document.querySelector('#slices button').click(); window.hangs = false;").await?;
+    browser.click("#slices button", "Continue").await?;
+    browser.shows("#summary", "160 lines").await?;
+    browser.shows("#levels", "unknown 160").await?;
+
+    browser.open(&format!("{}/?query={{app=`spring`}}", server.url())).await?;
+    browser.click("#end button", "Go there").await?;
+    browser.shows("#lines", "long ago").await?;
+    browser.open(&format!("{}/?query=ago&from=now-900d", server.url())).await?;
+    browser.until("((count) => count > 2 && count < 30)(document.querySelectorAll('#chart text').length)").await?;
+    browser.open(&format!("{}/status", server.url())).await?;
+    browser.shows("main", "are free for").await
+}
