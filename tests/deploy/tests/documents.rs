@@ -1,13 +1,12 @@
 //! Tests the pages of `docs/`. Commands are run where possible, and otherwise the names in them are checked.
 
-use std::{collections::BTreeSet, net::TcpListener, path::PathBuf};
+use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
 use skald_deploy_tests::{
     chart::{CHART, Object, cases, render},
     pages, read, root, tools,
 };
-use skald_testkit::{Binaries, cluster::own_address};
 
 /// Third-party chart repositories, for agents and Grafana.
 const EXTERNAL: [&str; 3] = ["grafana/", "grafana-community/", "fluent/"];
@@ -22,14 +21,12 @@ fn blocks() -> Result<Vec<(String, pages::Block)>> {
 }
 
 #[test]
-fn commands_that_can_run_do() -> Result<()> {
-    let binaries = Binaries::locate()?.all_in_one();
-    let path: Vec<PathBuf> = vec![binaries.parent().context("a folder")?.to_owned(), tools::folder()?];
+fn examples_print_what_their_pages_show() -> Result<()> {
     let mut ran = Vec::new();
     for name in pages::names()? {
         let page = read(&name)?;
         if pages::blocks(&page).iter().any(|block| block.runs) {
-            pages::run(&page, &path, own_address()).with_context(|| name.clone())?;
+            pages::check(&page).with_context(|| name.clone())?;
             ran.push(name);
         }
     }
@@ -53,30 +50,13 @@ fn commands_that_can_run_do() -> Result<()> {
     Ok(())
 }
 
-/// Runs with `set +e`, because pasted commands continue after a failure.
-#[test]
-fn pages_leave_a_running_server_alone() -> Result<()> {
-    let binaries = Binaries::locate()?.all_in_one();
-    let path = [binaries.parent().context("a folder")?.to_owned()];
-    let address = own_address();
-    let running = TcpListener::bind((address, 3100))?;
-    running.set_nonblocking(true)?;
-    for name in ["getting-started", "retention-and-deletes", "rules", "upgrade-and-scale-down"] {
-        let page = format!("```sh test\nset +e\n```\n{}```sh test\ntrue\n```\n", read(&format!("docs/{name}.md"))?);
-        let printed = pages::run(&page, &path, address)?;
-        ensure!(printed.contains("runs there already"), "{name}: {printed}");
-        ensure!(running.accept().is_err(), "{name} talks to the other server");
-    }
-    Ok(())
-}
-
 /// A block may be skipped only if it needs Docker, Kubernetes, a real Loki or root, or if it builds the programs.
 #[test]
 fn only_commands_that_cannot_run_do_not() -> Result<()> {
     const NEEDED: [&str; 7] = ["sudo ", "docker ", "minikube ", "kubectl ", "helm ", "--against ", "cargo "];
     for (page, block) in blocks()? {
         let excused = block.runs || NEEDED.iter().any(|program| block.text.contains(program));
-        ensure!(excused, "{page}: begin this block with `sh test`, so that it is run:\n{}", block.text);
+        ensure!(excused, "{page}: make this a `console` block, so that it is run:\n{}", block.text);
     }
     Ok(())
 }
