@@ -30,7 +30,7 @@ pub fn all() -> Result<BTreeSet<String>> {
 /// Returns the command `words` and those below it, alone and with each flag of their help that is not `inherited`.
 fn commands(program: &Path, words: &[&str], inherited: &[&str]) -> Result<Vec<String>> {
     let mut command = Command::new(program);
-    command.args(&words[1..]).arg("-h").env("COLUMNS", "1000");
+    command.args(&words[1..]).arg("--help-all").env("COLUMNS", "1000");
     let help = tools::output(command)?;
     let flags = Vec::from_iter(flags(&help));
 

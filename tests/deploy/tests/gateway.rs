@@ -346,6 +346,7 @@ async fn every_path_is_routed_to_its_role(gateway: &Gateway) -> Result<()> {
             "/loki/api/v1/" => "labels",
             "/api/prom/" => "label",
             "/assets/" => "status.css",
+            "/loki/api/v1/searches/" => "a-name",
             "/loki/api/v1/rules/" | "/api/prom/rules/" => "a-namespace",
             _ => "",
         };

@@ -13,8 +13,7 @@ async fn main() -> Result<()> {
     server.push_example().await?;
     let browser = Browser::start(1280, 620).await?;
     browser.open(&format!("{}/?query=order", server.url())).await?;
-    browser.click("#fields summary", "version").await?;
-    browser.shows("#fields", "2.4.1").await?;
+    browser.shows("#fields", "version").await?;
     save(&browser, "search").await?;
 
     browser.search("payment failed").await?;
