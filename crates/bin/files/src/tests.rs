@@ -68,6 +68,7 @@ fn each_record_becomes_one_entry() {
             "user,note\r\nann,\"1\n\"\"2\"\r\n,\r\nbo,,x",
             &[r#"{"user":"ann","note":"1\n\"2"}"#, r#"{"user":"bo","note":"","column_3":"x"}"#],
         ),
+        ("a.csv", "Report\n# by: a, b\n\na, b\n1, <&>\n", &["Report", "# by: a, b", r#"{"a":"1","b":"<&>"}"#]),
         ("a.CSV", "sep=;\na b;c\n1,5;2\n", &[r#"{"a b":"1,5","c":"2"}"#]),
         ("a.csv", "1,up\n2,down\n", &["1,up", "2,down"]),
         ("a", "a\tb\tc\n1\t2\t3\n", &[r#"{"a":"1","b":"2","c":"3"}"#]),

@@ -20,12 +20,16 @@ const PREAMBLES: [&[u8]; 2] = [b"sep=", b"#TYPE "];
 /// A file whose name does not say so is a table only with this many columns.
 const UNNAMED_COLUMNS_MIN: usize = 3;
 
+/// Reports have up to this many lines of title above their header.
+const TITLES_MAX: usize = 10;
+
 /// Returns the delimiter if `text` is CSV with a header.
 pub(super) fn csv_delimiter(text: &mut Lookahead<'_>, path: &Path) -> Option<u8> {
-    let header = text.replay().split(b'\n').map_while(Result::ok).find(|line| !is_preamble(line))?;
-    let delimiter = DELIMITERS.into_iter().max_by_key(|mark| header.iter().filter(|byte| *byte == mark).count())?;
-    let names = csv_reader(&*header, delimiter).into_byte_records().next()?.ok()?;
-    if path.extension().is_some_and(|extension| ["csv", "tsv"].iter().any(|own| extension.eq_ignore_ascii_case(own))) {
+    let is_named = path.extension().is_some_and(|end| ["csv", "tsv"].iter().any(|own| end.eq_ignore_ascii_case(own)));
+    let lines = text.replay().split(b'\n').map_while(Result::ok).filter(|line| !is_preamble(line));
+    let titles_max = if is_named { TITLES_MAX } else { 0 };
+    let (delimiter, names) = lines.take(titles_max + 1).find_map(|line| header(&line))?;
+    if is_named {
         let has_value = names.iter().any(|name| name.first().is_some_and(u8::is_ascii_digit));
         return (!has_value).then_some(delimiter);
     }
@@ -34,6 +38,17 @@ pub(super) fn csv_delimiter(text: &mut Lookahead<'_>, path: &Path) -> Option<u8>
     }
     let row = csv_reader(text.replay(), delimiter).into_byte_records().nth(1)?.ok()?;
     (row.len() == names.len() && !row.iter().all(is_identifier)).then_some(delimiter)
+}
+
+/// Returns the delimiter and the cells of `line`, unless it is a title.
+fn header(line: &[u8]) -> Option<(u8, ByteRecord)> {
+    let delimiter = DELIMITERS.into_iter().max_by_key(|mark| line.iter().filter(|byte| *byte == mark).count())?;
+    let names = csv_reader(line, delimiter).into_byte_records().next()?.ok()?;
+    (!is_title(&names)).then_some((delimiter, names))
+}
+
+fn is_title(row: &ByteRecord) -> bool {
+    row.as_slice().starts_with(b"# ") || row.iter().filter(|cell| !cell.is_empty()).count() < 2
 }
 
 fn is_preamble(line: &[u8]) -> bool {
@@ -61,8 +76,9 @@ pub(super) fn split_csv(text: impl Read, delimiter: u8, out: &mut Chunks<'_>) ->
         match &mut columns {
             _ if !has_row => return Ok(()),
             Some(_) if row.as_slice().trim_ascii().is_empty() => {}
-            Some(columns) => out.add(columns.record(&Vec::from_iter(&row)))?,
+            Some(columns) => out.add(columns.record(&Vec::from_iter(row.iter().map(<[u8]>::trim_ascii))))?,
             None if is_preamble(row.as_slice()) => {}
+            None if is_title(&row) => out.add(Vec::from_iter(&row).join(&delimiter))?,
             None => columns = Some(Columns::new(row.iter(), "")),
         }
     }
