@@ -15,7 +15,7 @@ pub struct Selection {
     pub tenants: BTreeSet<TenantId>,
     /// Half-open range of the rows.
     pub times: Stretch,
-    /// Whether to add the tenants' rule groups and saved searches that the cluster lacks.
+    /// If true, adds the tenants' rule groups and saved searches that the cluster lacks.
     pub rules: bool,
     /// Ids of the delete requests to cancel, so that their rows return.
     pub undo: Vec<String>,
