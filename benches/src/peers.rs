@@ -12,6 +12,7 @@ mod folder;
 mod meter;
 mod page;
 mod peer;
+mod picks;
 mod querying;
 mod report;
 mod suite;
@@ -151,7 +152,10 @@ pub(crate) async fn logs(logs: LogsOptions) -> Result<()> {
     for note in &folder.notes {
         eprintln!("note: {note}");
     }
-    let queries = named_queries.unwrap_or_else(|| derive::queries(&folder.logs));
+    let queries = match named_queries {
+        Some(file) => picks::resolve(&file, &folder.logs)?,
+        None => derive::queries(&folder.logs),
+    };
     if let Some(path) = &logs.save_queries {
         fs::write(path, &queries).with_context(|| format!("--save-queries {}", path.display()))?;
     }
@@ -164,7 +168,7 @@ pub(crate) async fn logs(logs: LogsOptions) -> Result<()> {
     let dropped = Dropped::count(&run.peers, &folder, &run.range()).await?;
     run.query(&logs.options, &dropped).await?;
     if let Some(skald) = run.peers.first().filter(|peer| peer.address.product == Product::Skald)
-        && logs.queries.is_none()
+        && logs.options.only.is_none()
     {
         let actions = derive::actions(&folder.logs);
         print!("\n{}", page::measure(skald, &actions, &run.range(), logs.options.repetition()).await?);

@@ -11,7 +11,7 @@
 //!
 //! The first line holds the name with an optional group, the [`Form`] and an optional [`Check`]. With variables, all
 //! combinations of their values run as one query. In generated data, `$id` is an identifier that occurs in one line, or
-//! the name of a pod.
+//! the name of a pod. In a folder of logs, variables can be [picked](super::picks) from the lines.
 
 use anyhow::{Context, Result, bail, ensure};
 
@@ -145,7 +145,9 @@ mod tests {
 
     #[test]
     fn all_logql_parses_and_fits_its_form() {
-        for file in [MIX, DASHBOARDS, RECENT, PODS] {
+        let real =
+            crate::peers::picks::replace(include_str!("../../peers/real.txt"), |_, _| Ok("x".to_owned())).unwrap();
+        for file in [MIX, DASHBOARDS, RECENT, PODS, &real] {
             parse(file).unwrap().iter().for_each(assert_fits_its_form);
         }
     }
