@@ -80,6 +80,11 @@ pub fn differs(lines: Lines, totals: Lines, compared: u64) -> bool {
     gap(lines, totals).abs() >= gap_min && log_ratio(lines, totals) > threshold
 }
 
+/// Returns whether the shares of `lines` differ by less than those of `other`.
+pub fn differs_less(lines: Lines, other: Lines, totals: Lines) -> bool {
+    gap(lines, totals).abs() < gap(other, totals).abs()
+}
+
 /// Returns the difference of the shares, times both totals.
 fn gap(lines: Lines, totals: Lines) -> i128 {
     let product = |a: u64, b: u64| i128::from(a) * i128::from(b);

@@ -1,6 +1,6 @@
 //! Contrasts: the values of labels and fields whose share differs most between selected lines and a baseline.
 //!
-//! One pass `count`s all values of both `sides` in bounded memory. A second one counts the few that may differ, if the
+//! One pass `count`s all values of both `sides` in bounded memory. A second one counts the few that may be listed, if the
 //! first has only bounds for them, so that all counts of a response are exact. [`skald_patterns::contrast`] judges them.
 
 mod count;
@@ -68,7 +68,7 @@ impl Engine {
                 found.exact.push(ValueLines { lines: again.bounds(&field, &value)[0], field, value });
             }
         }
-        self.work(move || Ok(report(&query, found, totals, &parameters))).await
+        self.work(move || Ok(report(&query, found, limit))).await
     }
 
     /// Checks the size of all ranges together. Returns the selected lines, and then the parts of their baseline.
@@ -136,23 +136,11 @@ fn filtered(mut log: LogExpr, filters: Vec<Stage>) -> Result<LogExpr, QueryError
 }
 
 /// Judges the exact counts.
-fn report(query: &LogExpr, mut found: Candidates, totals: Lines, parameters: &ContrastRequest) -> Contrast {
-    let parsers = |field: &str| found.fields.get(field).copied().unwrap_or(0);
-    // Of the labels that say the same, the shortest value stays.
-    found.exact.sort_by(|a, b| (a.value.len(), &a.field, &a.value).cmp(&(b.value.len(), &b.field, &b.value)));
-    let ranked = match parameters.baseline {
-        Baseline::None => contrast::frequent(found.exact, totals),
-        _ => contrast::differing(found.exact, totals, found.compared + found.fields.len() as u64),
-    };
-    let mut result = Contrast { totals, fields: found.fields.len(), ..Contrast::default() };
-    for value in ranked {
-        if result.values.len() == parameters.limit {
-            break;
-        }
-        if !result.values.iter().any(|(earlier, _)| contrast::repeats(&value, earlier, |field| parsers(field) == 0)) {
-            let filter = filter_of(query, &value, parsers(&value.field));
-            result.values.push((value, filter));
-        }
+fn report(query: &LogExpr, found: Candidates, limit: usize) -> Contrast {
+    let mut result = Contrast { totals: found.totals, fields: found.fields.len(), ..Contrast::default() };
+    for value in found.ranked(limit) {
+        let filter = filter_of(query, &value, found.parsers(&value.field));
+        result.values.push((value, filter));
     }
     result.skipped = found.skipped.into_iter().collect();
     if found.lacks_fields || !result.skipped.is_empty() {

@@ -1,8 +1,10 @@
 //! The number of lines with each value of each field, in bounded memory.
 //!
 //! Whenever the values outgrow their room, the rarer half is forgotten. A value that comes again may then have missed as
-//! many lines as the most frequent forgotten one had. So a frequent value that comes early is counted exactly, and the
-//! others have bounds, which tell whether they are worth a second pass.
+//! many lines as the most frequent forgotten one of its field had. So a frequent value that comes early is counted exactly,
+//! and the others have bounds, which tell whether they are worth a second pass.
+//!
+//! Identifiers take most of the room. Their fields forget first, so that all others stay exact and need no second pass.
 
 use std::collections::HashMap;
 
@@ -13,6 +15,9 @@ pub const BYTES_MAX: usize = 16 << 20;
 /// Memory of a value and of a field, apart from their texts.
 const VALUE_BYTES: usize = 80;
 const FIELD_BYTES: usize = 320;
+
+/// A field with more values is among the first to forget some.
+const FEW_VALUES_MAX: usize = 256;
 
 /// Longer values are all counted as [`LONG_VALUE`].
 const VALUE_BYTES_MAX: usize = 2048;
@@ -34,6 +39,10 @@ impl Count {
         self.lines + self.missed
     }
 
+    fn at_most(missed: u64) -> Self {
+        Self { lines: 0, missed }
+    }
+
     fn plus(self, other: Self) -> Self {
         Self { lines: self.lines + other.lines, missed: self.missed + other.missed }
     }
@@ -48,8 +57,41 @@ pub struct FieldCounts {
     pub parsers: u32,
     /// The lines of each value.
     pub values: HashMap<Box<str>, Count, RandomState>,
+    /// The most lines that a value can have if it is not listed.
+    pub unlisted_max: u64,
     /// The number of the last line that had it.
     last_line: u64,
+}
+
+impl FieldCounts {
+    /// Creates the counts of a field without listed values.
+    pub fn new(present: Count, parsers: u32, unlisted_max: u64) -> Self {
+        Self { present, parsers, unlisted_max, ..Self::default() }
+    }
+
+    /// Creates the counts of a field that is not listed, and may have had so many `lines`.
+    fn unlisted(lines: u64) -> Self {
+        Self::new(Count::at_most(lines), 0, lines)
+    }
+
+    fn merge(&mut self, mut other: Self) {
+        let [ours, theirs] = [self.unlisted_max, other.unlisted_max].map(Count::at_most);
+        for (value, count) in &mut self.values {
+            *count = count.plus(other.values.remove(value).unwrap_or(theirs));
+        }
+        self.values.extend(other.values.into_iter().map(|(value, count)| (value, count.plus(ours))));
+        self.present = self.present.plus(other.present);
+        self.parsers |= other.parsers;
+        self.unlisted_max += other.unlisted_max;
+    }
+
+    /// Forgets the values with at most so many `lines`.
+    fn forget(&mut self, lines: u64) {
+        for (_, count) in self.values.extract_if(|_, count| count.most() <= lines) {
+            self.unlisted_max = self.unlisted_max.max(count.most());
+        }
+        self.values.shrink_to(2 * self.values.len());
+    }
 }
 
 /// The counts of some lines.
@@ -57,7 +99,7 @@ pub struct FieldCounts {
 pub struct ValueCounts {
     /// All lines.
     pub lines: u64,
-    /// The most lines that a value or a field can have if it is not listed.
+    /// The most lines that a field can have if it is not listed.
     pub unlisted_max: u64,
     /// The number of values that were listed at some time.
     pub seen_values: u64,
@@ -85,13 +127,12 @@ impl ValueCounts {
 
     /// Returns the lines with a value. The empty one stands for the lines without the field.
     pub fn get(&self, name: &str, value: &str) -> Count {
-        let unlisted = Count { lines: 0, missed: self.unlisted_max };
-        let field = self.fields.get(name);
+        let unlisted = FieldCounts::unlisted(self.unlisted_max);
+        let FieldCounts { present, values, unlisted_max, .. } = self.fields.get(name).unwrap_or(&unlisted);
         if value.is_empty() {
-            let present = field.map_or(unlisted, |field| field.present);
             return Count { lines: self.lines.saturating_sub(present.most()), missed: present.missed };
         }
-        field.and_then(|field| field.values.get(value)).copied().unwrap_or(unlisted)
+        values.get(value).copied().unwrap_or(Count::at_most(*unlisted_max))
     }
 
     /// Counts `lines` with a field's value, which `parsers` find. If they are one line with this `number`, which is not 0,
@@ -113,14 +154,13 @@ impl ValueCounts {
         if values.peek().is_none() || lines == 0 {
             return;
         }
-        let fresh = Count { lines: 0, missed: self.unlisted_max };
         let field = match self.fields.get_mut(name) {
             Some(field) if number > 0 && field.last_line == number => return,
             Some(field) => field,
             None if self.is_closed => return,
             None => {
                 self.bytes += FIELD_BYTES + name.len();
-                self.fields.entry(name.into()).or_insert(FieldCounts { present: fresh, ..FieldCounts::default() })
+                self.fields.entry(name.into()).or_insert(FieldCounts::unlisted(self.unlisted_max))
             }
         };
         field.present.lines += lines;
@@ -133,7 +173,7 @@ impl ValueCounts {
                 Some(count) => count.lines += lines,
                 None if self.is_closed => {}
                 None => {
-                    field.values.insert(value.into(), Count { lines, ..fresh });
+                    field.values.insert(value.into(), Count { lines, missed: field.unlisted_max });
                     self.bytes += VALUE_BYTES + value.len();
                     self.seen_values += 1;
                 }
@@ -143,26 +183,17 @@ impl ValueCounts {
     }
 
     /// Lists a field as another collector has reported it.
-    pub fn insert(&mut self, name: &str, present: Count, parsers: u32, values: impl Iterator<Item = (String, Count)>) {
-        let values = values.map(|(value, count)| (value.into(), count)).collect();
-        self.fields.insert(name.into(), FieldCounts { present, parsers, values, last_line: 0 });
+    pub fn insert(&mut self, name: &str, field: FieldCounts) {
+        self.fields.insert(name.into(), field);
     }
 
     /// Adds the counts of other lines.
     pub fn merge(&mut self, mut other: Self) {
-        let [ours, theirs] = [&*self, &other].map(|counts| Count { lines: 0, missed: counts.unlisted_max });
         for name in other.fields.keys() {
-            self.fields.entry(name.clone()).or_insert_with(|| FieldCounts { present: ours, ..FieldCounts::default() });
+            self.fields.entry(name.clone()).or_insert_with(|| FieldCounts::unlisted(self.unlisted_max));
         }
         for (name, field) in &mut self.fields {
-            let mut added =
-                other.fields.remove(name).unwrap_or(FieldCounts { present: theirs, ..FieldCounts::default() });
-            field.present = field.present.plus(added.present);
-            field.parsers |= added.parsers;
-            for (value, count) in &mut field.values {
-                *count = count.plus(added.values.remove(value).unwrap_or(theirs));
-            }
-            field.values.extend(added.values.into_iter().map(|(value, count)| (value, count.plus(ours))));
+            field.merge(other.fields.remove(name).unwrap_or(FieldCounts::unlisted(other.unlisted_max)));
         }
         self.lines += other.lines;
         self.unlisted_max += other.unlisted_max;
@@ -179,19 +210,26 @@ impl ValueCounts {
         }
     }
 
+    /// Forgets half of the values of the fields with many, or half of everything if those are the smaller part.
     fn forget_half(&mut self) {
-        let of_field =
-            |field: &FieldCounts| field.values.values().chain([&field.present]).map(|it| it.most()).collect::<Vec<_>>();
-        let mut counts: Vec<u64> = self.fields.values().flat_map(of_field).collect();
+        let has_many = |field: &FieldCounts| field.values.len() > FEW_VALUES_MAX;
+        let (mut counts, mut others) = (Vec::new(), Vec::new());
+        for field in self.fields.values() {
+            let list = if has_many(field) { &mut counts } else { &mut others };
+            list.extend(field.values.values().map(|count| count.most()));
+            others.push(field.present.most());
+        }
+        let concerns_all = counts.len() < others.len();
+        if concerns_all {
+            counts.append(&mut others);
+        }
         skald_job::spend(counts.len());
         let middle = counts.len() / 2;
         let (_, &mut median, _) = counts.select_nth_unstable(middle);
-        self.unlisted_max = self.unlisted_max.max(median);
-        self.fields.retain(|_, field| {
-            field.values.retain(|_, count| count.most() > median);
-            field.values.shrink_to(2 * field.values.len());
-            field.present.most() > median || !field.values.is_empty()
-        });
+        self.fields.values_mut().filter(|field| concerns_all || has_many(field)).for_each(|field| field.forget(median));
+        for (_, field) in self.fields.extract_if(|_, field| concerns_all && field.present.most() <= median) {
+            self.unlisted_max = self.unlisted_max.max(field.present.most());
+        }
         self.measure();
     }
 
@@ -226,8 +264,11 @@ mod tests {
         #[test]
         fn every_count_lies_within_its_bounds(
             parts in prop::collection::vec(prop::collection::vec(("[a-c]{1,2}", "[a-d]{0,3}"), 0..300), 1..4),
-            bytes_max in 500..20_000usize,
+            identifiers in prop::collection::vec("[a-h]{3}", 0..600),
+            bytes_max in 500..50_000usize,
         ) {
+            let mut parts = parts;
+            parts[0].extend(identifiers.into_iter().map(|value| ("a".to_owned(), value)));
             let mut all = ValueCounts::default();
             for part in &parts {
                 let mut counts = ValueCounts { lines: part.len() as u64, ..ValueCounts::default() };
@@ -261,6 +302,21 @@ mod tests {
             counts.add("client", &if line % 100 == 0 { "a".to_owned() } else { line.to_string() }, 1, 0, 0);
         }
         assert_eq!(counts.get("client", "a"), Count { lines: 6000, missed: 0 });
-        assert!((1..10).contains(&counts.unlisted_max) && counts.bytes <= BYTES_MAX);
+        assert!((1..10).contains(&counts.get("client", "1").missed) && counts.bytes <= BYTES_MAX);
+    }
+
+    #[test]
+    fn identifiers_leave_the_rare_values_of_other_fields_exact() {
+        let mut all = ValueCounts::default();
+        for status in ["418", "502"] {
+            let mut part = ValueCounts::default();
+            part.add("status", status, 1, 0, 0);
+            (0..5000).for_each(|line| part.add("id", &format!("{status}-{line}"), 1, 0, 0));
+            part.shrink_to(100_000);
+            all.merge(part);
+        }
+        let counts = [("status", "418"), ("status", "200"), ("other", "1"), ("id", "418-7")];
+        let bounds = counts.map(|(name, value)| all.get(name, value)).map(|count| (count.lines, count.most()));
+        assert_eq!(bounds, [(1, 1), (0, 0), (0, 0), (0, 2)]);
     }
 }

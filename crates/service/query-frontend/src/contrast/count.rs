@@ -2,7 +2,7 @@
 
 use skald_logql::{LogExpr, syntax::ast::Stage};
 use skald_model::{Direction, Stretch};
-use skald_patterns::contrast::{Count, ValueCounter, ValueCounts};
+use skald_patterns::contrast::{Count, FieldCounts, ValueCounter, ValueCounts};
 use skald_wire::{UNKNOWN_TASK, pb, task::SurveyKind};
 
 use crate::{
@@ -72,14 +72,16 @@ impl Engine {
 }
 
 fn merged(outcomes: Vec<pb::SurveyOutcome>) -> ValueCounts {
-    let received = |pb::TextCount { text, lines, missed }| (text, Count { lines, missed });
+    let received = |pb::TextCount { text, lines, missed }| (text.into_boxed_str(), Count { lines, missed });
     let mut all = ValueCounts::default();
     for sent in outcomes.into_iter().flat_map(|outcome| outcome.values) {
         let mut counts = ValueCounts::default();
         (counts.lines, counts.unlisted_max, counts.seen_values) = (sent.lines, sent.unlisted_max, sent.seen_values);
-        for pb::FieldCounts { present, parsers, values } in sent.fields {
+        for pb::FieldCounts { present, parsers, values, unlisted_max } in sent.fields {
             let (name, present) = received(present.unwrap_or_default());
-            counts.insert(&name, present, parsers, values.into_iter().map(received));
+            let mut field = FieldCounts::new(present, parsers, unlisted_max);
+            field.values.extend(values.into_iter().map(received));
+            counts.insert(&name, field);
         }
         all.merge(counts);
     }

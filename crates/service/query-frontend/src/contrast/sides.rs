@@ -19,6 +19,9 @@ pub(super) struct Sides {
 /// The values that may be reported.
 #[derive(Default)]
 pub(super) struct Candidates {
+    pub(super) totals: Lines,
+    /// False if the most frequent values are listed.
+    has_baseline: bool,
     /// Those whose counts are exact.
     pub(super) exact: Vec<ValueLines>,
     /// The fields and values that need a second pass.
@@ -30,7 +33,34 @@ pub(super) struct Candidates {
     /// True if a field that could differ is not even known by its name.
     pub(super) lacks_fields: bool,
     /// The number of values that were looked at.
-    pub(super) compared: u64,
+    compared: u64,
+}
+
+impl Candidates {
+    /// Returns the first `limit` of the exact values that a response would list.
+    pub(super) fn ranked(&self, limit: usize) -> Vec<ValueLines> {
+        let mut values = self.exact.clone();
+        // Of the labels that say the same, the shortest value stays.
+        values.sort_by(|a, b| (a.value.len(), &a.field, &a.value).cmp(&(b.value.len(), &b.field, &b.value)));
+        let values = match self.has_baseline {
+            true => contrast::differing(values, self.totals, self.compared + self.fields.len() as u64),
+            false => contrast::frequent(values, self.totals),
+        };
+        let mut listed = Vec::new();
+        for value in values {
+            if listed.len() == limit {
+                break;
+            }
+            if !listed.iter().any(|earlier| contrast::repeats(&value, earlier, |field| self.parsers(field) == 0)) {
+                listed.push(value);
+            }
+        }
+        listed
+    }
+
+    pub(super) fn parsers(&self, field: &str) -> u32 {
+        self.fields.get(field).copied().unwrap_or(0)
+    }
 }
 
 impl Sides {
@@ -50,19 +80,19 @@ impl Sides {
         [self.lines(selected.most(), others.lines), self.lines(selected.lines, others.most())]
     }
 
-    /// Returns the values that may differ, or the `limit` most frequent ones. `tested` labels select the lines.
+    /// Returns the values that may be among the `limit` that are listed. `tested` labels select the lines.
     pub(super) fn candidates(&self, tested: &[String], limit: usize) -> Candidates {
         let (totals, all) = (self.totals(), || [&self.selected].into_iter().chain(&self.others));
-        let mut found =
-            Candidates { compared: all().map(|counts| counts.seen_values).max().unwrap_or(0), ..Default::default() };
+        let compared = all().map(|counts| counts.seen_values).max().unwrap_or(0);
+        let mut found = Candidates { totals, has_baseline: self.others.is_some(), compared, ..Default::default() };
         let mut values = BTreeSet::new();
         for (counts, total) in all().zip([totals.selected, totals.baseline]) {
-            let may_hide = self.others.is_some() && contrast::may_differ(counts.unlisted_max, total);
-            found.lacks_fields |= may_hide;
+            let may_hide = |lines: u64| self.others.is_some() && contrast::may_differ(lines, total);
+            found.lacks_fields |= may_hide(counts.unlisted_max);
             for (name, field) in counts.fields().filter(|(name, _)| contrast::is_telling(name, tested)) {
                 *found.fields.entry(name.to_owned()).or_default() |= field.parsers;
                 let listed: u64 = field.values.values().map(|count| count.lines).sum();
-                if may_hide && contrast::may_differ(field.present.most().saturating_sub(listed), total) {
+                if may_hide(field.unlisted_max) && may_hide(field.present.most().saturating_sub(listed)) {
                     found.skipped.insert(name.to_owned());
                 }
                 let is_frequent = |count: &Count| self.others.is_none() || contrast::may_differ(count.most(), total);
@@ -76,7 +106,7 @@ impl Sides {
             lines: self.bounds(field, value)[0],
         };
         let may_differ = |(field, value): &(&str, &str)| {
-            self.bounds(field, value).into_iter().any(|lines| contrast::differs(lines, totals, found.compared))
+            self.bounds(field, value).into_iter().any(|lines| contrast::differs(lines, totals, compared))
         };
         let values: Vec<ValueLines> = match self.others {
             Some(_) => values.into_iter().filter(may_differ).map(most).collect(),
@@ -98,6 +128,45 @@ impl Sides {
                 None => _ = found.skipped.insert(field),
             }
         }
+        self.drop_outranked(&mut found, limit);
         found
+    }
+
+    /// Spares the second pass the values that cannot enter a list of `limit` exact ones.
+    fn drop_outranked(&self, found: &mut Candidates, limit: usize) {
+        let listed = found.ranked(limit);
+        let Some(last) = listed.last().filter(|_| found.has_baseline && listed.len() == limit) else { return };
+        let is_outranked = |lines| contrast::differs_less(lines, last.lines, found.totals);
+        found.unsure.retain(|(field, value)| !self.bounds(field, value).into_iter().all(is_outranked));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_patterns::contrast::FieldCounts;
+
+    use super::*;
+
+    /// The counts of 1000 lines, each field with one value.
+    fn counts(fields: [(&str, u64, u64); 3]) -> ValueCounts {
+        let mut counts = ValueCounts::default();
+        counts.lines = 1000;
+        for (name, lines, missed) in fields {
+            let mut field = FieldCounts::new(Count { lines: 1000, missed: 0 }, 1, 0);
+            field.values.insert("v".into(), Count { lines, missed });
+            counts.insert(name, field);
+        }
+        counts
+    }
+
+    #[test]
+    fn only_values_that_may_enter_the_list_are_counted_again() {
+        let selected = counts([("exact", 600, 0), ("near", 595, 5), ("far", 400, 5)]);
+        let others = counts([("exact", 100, 0), ("near", 100, 0), ("far", 100, 0)]);
+        let sides = Sides { selected, others: Some(others), overlap: false };
+        for (limit, expect) in [(1, &["near"][..]), (2, &["far", "near"])] {
+            let unsure = sides.candidates(&[], limit).unsure;
+            assert_eq!(Vec::from_iter(unsure.iter().map(|(field, _)| field)), expect, "{limit}");
+        }
     }
 }

@@ -79,6 +79,7 @@ impl Survey for ValueSurvey {
             present: Some(sent(name, field.present)),
             parsers: field.parsers,
             values: field.values.iter().map(|(value, count)| sent(value, *count)).collect(),
+            unlisted_max: field.unlisted_max,
         });
         let (lines, unlisted_max, seen_values) = (counts.lines, counts.unlisted_max, counts.seen_values);
         let values = vec![pb::ValueCounts { lines, unlisted_max, seen_values, fields: fields.collect() }];
