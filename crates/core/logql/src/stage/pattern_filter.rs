@@ -3,6 +3,7 @@
 
 use memchr::memmem;
 
+use super::pattern::find;
 use crate::syntax::pattern::{PatternToken, tokens};
 
 /// A compiled `|>` filter.
@@ -85,7 +86,7 @@ fn after<'t>(finder: &memmem::Finder<'_>, text: &'t [u8], lead: Lead) -> Option<
         Lead::Anything => text,
         Lead::Gap => text.get(1..)?,
     };
-    Some(&text[finder.find(text)? + finder.needle().len()..])
+    Some(&text[find(finder, text)? + finder.needle().len()..])
 }
 
 #[cfg(test)]

@@ -179,7 +179,8 @@ impl<'a> OpenPage<'a> {
             return all.filter(|&code| self.code_rows[code] > 0).collect();
         }
         let mut is_present = vec![false; all.len()];
-        selection.rows().iter().for_each(|&row| is_present[self.code(row)] = true);
+        let codes = &self.codes[..];
+        selection.rows().iter().for_each(|&row| is_present[usize::from(codes[row as usize])] = true);
         all.filter(|&code| is_present[code]).collect()
     }
 

@@ -73,10 +73,11 @@ impl Selection {
     /// Keeps the rows for whose numbers `keep` returns true.
     pub(crate) fn retain_rows(&mut self, keep: impl Fn(usize) -> bool) {
         let mut kept = 0;
-        for index in 0..self.len() {
-            let row = self.rows[index];
-            self.rows[kept] = row;
-            self.timestamps[kept] = self.timestamps[index];
+        let (rows, timestamps) = (&mut self.rows[..], &mut self.timestamps[..]);
+        for index in 0..rows.len() {
+            let row = rows[index];
+            rows[kept] = row;
+            timestamps[kept] = timestamps[index];
             kept += usize::from(keep(row as usize));
         }
         self.rows.truncate(kept);
