@@ -69,8 +69,11 @@ impl Fields {
     /// Creates a collector of the first `limit` fields, or of `limit` values of the field `only`. Unless it
     /// `takes_all`, it leaves out the fields that only `| fields` finds.
     pub fn new(only: Option<String>, limit: usize, takes_all: bool) -> Self {
-        let shapes = Some(ShapeNames::new(only.as_deref().map(std::iter::once)));
-        Self { only, limit, takes_all, shapes, ..Self::default() }
+        let mut shapes = ShapeNames::new(only.as_deref().map(std::iter::once));
+        if !takes_all {
+            shapes.locator.ignore_wrapped_text();
+        }
+        Self { only, limit, takes_all, shapes: Some(shapes), ..Self::default() }
     }
 
     /// Adds a field that another collector found.
@@ -124,6 +127,11 @@ impl Fields {
 
     fn has_room(&self) -> bool {
         self.fields.len() < self.limit.min(FIELDS_MAX)
+    }
+
+    /// Returns whether a field has too many values to count them exactly.
+    pub fn has_many_values(&self, number: u32) -> bool {
+        self.fields[number as usize].distinct.large().is_some()
     }
 
     /// The greatest xxh3-64 of a value that can still change the number or the list of a field's values.

@@ -79,6 +79,7 @@ pub struct FieldLocator {
     wanted: Wanted,
     /// The place of the wanted fields in a line of which nothing is known.
     unknown: Hidden,
+    reads_wrapped_text: bool,
     numbers: HashMap<Box<[u8]>, usize, rapidhash::fast::RandomState>,
     shapes: Vec<JsonShape>,
     cached_bytes: usize,
@@ -92,7 +93,12 @@ impl FieldLocator {
         let unknown =
             if access::NAMES.iter().any(|name| wanted.has(name)) { Hidden::Anywhere } else { Hidden::AfterKey };
         let (numbers, shapes, cached_bytes, reservation) = Default::default();
-        Self { wanted, unknown, numbers, shapes, cached_bytes, reservation }
+        Self { wanted, unknown, reads_wrapped_text: true, numbers, shapes, cached_bytes, reservation }
+    }
+
+    /// Leaves out the fields of text within a wrapper, which neither `json` nor `logfmt` finds.
+    pub fn ignore_wrapped_text(&mut self) {
+        self.reads_wrapped_text = false;
     }
 
     /// Returns the wanted fields of `shape`. `None` stands for the lines that have no shape.
@@ -115,7 +121,9 @@ impl FieldLocator {
         let number = self.number_of(shape);
         let JsonShape { fields, wrapped_text } = &self.shapes[number];
         let fields = fields.as_deref()?;
-        let Some(marked) = wrapped_text else { return Some(Located { fields: fields.into(), hidden: None }) };
+        let Some(marked) = wrapped_text.as_ref().filter(|_| self.reads_wrapped_text) else {
+            return Some(Located { fields: fields.into(), hidden: None });
+        };
         let inner = InnerShape::new(marked, &SlotBytes::new(shape));
         Some(match inner.and_then(|inner| text::locate(&inner, &self.wanted, None)) {
             Some(inner) => Located { fields: [fields, &inner.fields].concat().into(), hidden: inner.hidden },

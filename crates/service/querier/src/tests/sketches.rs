@@ -169,3 +169,16 @@ async fn backslashes_are_read_as_parsers_read_them() {
         compare(&worlds, &task(ALL, name)).await;
     }
 }
+
+#[tokio::test]
+async fn a_search_stops_reading_only_the_fields_with_many_values() {
+    let world = World::new(&Vec::from_iter((0..ROWS).map(|i| (json(i), vec![Location::Folded])))).await;
+    let whole = task("{app=\"a\"} |= \"bytes\"", None);
+    let (expect, _) = survey(&world, &whole).await;
+    let (found, _) = survey(&world, &pb::SurveyTask { bytes_max: 32 << 20, ..whole }).await;
+    assert_eq!((expect.sampled, found.sampled, found.fields.len()), (false, true, expect.fields.len()));
+    for (found, (name, kind, count)) in shown(&found.fields).into_iter().zip(shown(&expect.fields)) {
+        let counts = if ["at", "id", "ip", "to"].contains(&name) { 1024..=count * 9 / 10 } else { count..=count };
+        assert!((found.0, found.1) == (name, kind) && counts.contains(&found.2), "{found:?}");
+    }
+}

@@ -146,6 +146,12 @@ async fn lines_of_any_format_have_the_fields_of_the_reader_wherever_rows_are() {
     assert!(of_status > 800 && of_status <= failures, "{of_status} of {failures}");
     assert_eq!(all[&("vhost".to_owned(), "shop:443".to_owned())], ROWS as u64 / 8);
 
+    let of_parsers = run_query(&in_memory, task(ALL, fields(None))).await.fields;
+    assert!(of_parsers.iter().any(|field| field.name == "log") && of_parsers.iter().all(|field| field.name != "took"));
+    for world in &others {
+        assert_eq!(run_query(world, task(ALL, fields(None))).await.fields, of_parsers);
+    }
+
     for search in ["", "status:>=500", "müller", "-user.name:결제 app:c", "client:10.0.0.1 OR took:<100ms"] {
         let query = if search.is_empty() { ALL.to_owned() } else { format!("{ALL} | search `{search}`") };
         let fields = task(&query, Question::Fields(pb::FieldsRequest { name: None, limit: 1000, all: true }));

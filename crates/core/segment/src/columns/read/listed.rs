@@ -69,7 +69,7 @@ impl PageFields<'_> {
         for (code, number) in head.shapes.iter().enumerate() {
             let Some((number, shape)) = number.zip(PageShape::new(&head, code, &facts)) else { continue };
             for labels in streams {
-                let named = sink.shape(labels, &shape, 1);
+                let named = sink.shape(labels, &shape, 0);
                 summary.is_complete &= !named.is_partial && named.strings.is_empty();
                 let mut destinations = vec![Destination::Nowhere; head.slot_columns[code].len()];
                 for (slot, field) in named.slots {

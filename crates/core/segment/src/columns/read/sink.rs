@@ -31,7 +31,8 @@ pub trait ValueSink {
     /// Accepts the labels of some `rows`, if it counts.
     fn stream(&mut self, _labels: &Labels, _rows: u64) {}
 
-    /// Returns the fields of `rows` of a shape, in streams with the label names of `labels`.
+    /// Returns the fields of `rows` of a shape, in streams with the label names of `labels`. There are no rows if
+    /// only the head of the page is read.
     fn shape(&mut self, labels: &Labels, shape: &dyn LineShape, rows: u64) -> ShapeFields;
 
     /// Returns the field of a metadata key.

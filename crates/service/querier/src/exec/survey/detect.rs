@@ -1,6 +1,6 @@
 //! Surveys of fields and of example lines. Duplicates affect neither.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use skald_logql::LogEntries;
 use skald_model::{Labels, LineShape, Rows, ShapeFields};
@@ -17,6 +17,8 @@ const FEATURES_MAX: usize = 1 << 15;
 const EXAMPLES_MAX: u32 = 20_000;
 /// The stride grows by one after each such fraction of the task's bytes, so work is logarithmic in the lines.
 const UNTHINNED: u64 = 64;
+/// A field with many values is read in one row for so many of the task's bytes.
+const BYTES_PER_ROW: u64 = 8192;
 
 /// A sampling stride that grows with the amount seen, in bytes or in rows.
 struct Thinning {
@@ -55,6 +57,9 @@ pub(super) struct FieldSurvey {
     /// For lines whose shapes hide keys. Any may have a new one, so they are restored as far as text is read.
     restored: Thinning,
     parsed: Thinning,
+    /// For each field, the rows in which its columns were read, and the number that is enough if it has many values.
+    rows_read: HashMap<u32, u64>,
+    rows_max: u64,
     /// `None` if values are listed, since any page may have a new one.
     known: Option<KnownFields>,
     has_skimmed: bool,
@@ -67,10 +72,22 @@ impl FieldSurvey {
         Self {
             restored: Thinning::new(bytes_max),
             parsed: Thinning::new(unthinned),
+            rows_read: HashMap::new(),
+            rows_max: bytes_max / BYTES_PER_ROW,
             known: name.is_none().then(KnownFields::default),
             fields: Fields::new(name, usize::try_from(limit).unwrap_or(usize::MAX), all),
             has_skimmed: false,
         }
+    }
+
+    /// Returns whether to read the values that a field or a container has in some `rows` of the current page.
+    fn reads(&mut self, field: u32, rows: u64) -> bool {
+        let rows_read = self.rows_read.entry(field).or_default();
+        // Any value of a container may have a new key.
+        let has_enough = !is_container(field) && *rows_read >= self.rows_max && self.fields.has_many_values(field);
+        *rows_read += rows;
+        self.has_skimmed |= has_enough;
+        !has_enough
     }
 }
 
@@ -79,8 +96,14 @@ impl ValueSink for FieldSurvey {
         self.fields.begin_page(metadata_keys);
     }
 
-    fn shape(&mut self, labels: &Labels, shape: &dyn LineShape, _: u64) -> ShapeFields {
-        self.fields.of_shape(labels, shape)
+    fn shape(&mut self, labels: &Labels, shape: &dyn LineShape, rows: u64) -> ShapeFields {
+        let mut found = self.fields.of_shape(labels, shape);
+        // Heads and sketches cost next to nothing, and a list of values needs them all.
+        if rows > 0 && self.known.is_some() {
+            found.slots.retain(|&(_, field)| self.reads(field, rows));
+            found.strings.retain(|&(field, _)| self.reads(field, rows));
+        }
+        found
     }
 
     fn metadata(&mut self, labels: &Labels, key: &str) -> Option<u32> {
