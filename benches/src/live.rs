@@ -103,7 +103,7 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     );
     println!("Cores: {cores}, of which the agents, the dashboard and the bucket took {own_cores:.2}.\n");
     println!("{}", report::table(&contenders, options.seconds as f64));
-    println!("{}", report::slowest_panels(&contenders));
+    println!("{}", report::longest_waits(&contenders));
     // An earlier release cannot be corrected, so only the answers decide.
     for contender in &contenders {
         for panic in contender.panics() {

@@ -45,7 +45,8 @@ pub(super) struct Observed {
     pub(super) push_delays: Vec<Duration>,
     /// Time from the start of the load to the last acknowledgement.
     pub(super) push_time: Duration,
-    pub(super) refresh_times: Vec<Duration>,
+    /// Times of the refreshes, by the second at which they were due.
+    pub(super) refresh_times: BTreeMap<i64, Duration>,
     /// Times of the responses during the load, by query.
     pub(super) panel_times: BTreeMap<String, Vec<Duration>>,
     /// The answers to compare between clusters.
@@ -128,7 +129,7 @@ impl Clients {
             }
             let times = self.refresh(end, is_compared).await?;
             let mut observed = self.observed.borrow_mut();
-            observed.refresh_times.extend(times.iter().map(|(_, time)| *time).max());
+            observed.refresh_times.extend(times.iter().map(|(_, time)| (end, *time)).max());
             for (query, time) in times {
                 observed.panel_times.entry(query).or_default().push(time);
             }

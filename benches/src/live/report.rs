@@ -82,13 +82,14 @@ fn bytes(contender: &Contender) -> Column {
 fn service(contender: &Contender) -> Column {
     let observed = contender.clients.observed.borrow();
     let gigabytes = observed.line_bytes as f64 / 1e9;
+    let refreshes: Vec<Duration> = observed.refresh_times.values().copied().collect();
     titled(&[
         ("GB of lines", gigabytes),
         ("GB a day, at the pace of the acknowledgements", gigabytes * DAY_SECONDS / observed.push_time.as_secs_f64()),
         ("share of unfolded rows read on the fast path", fast_share(contender)),
-        ("refresh of the dashboard, median, ms", percentile_ms(&observed.refresh_times, 50)),
-        ("… the first, with empty caches", percentile_ms(observed.refresh_times.get(..1).unwrap_or_default(), 100)),
-        ("… slowest of the others", percentile_ms(observed.refresh_times.get(1..).unwrap_or_default(), 100)),
+        ("refresh of the dashboard, median, ms", percentile_ms(&refreshes, 50)),
+        ("… the first, with empty caches", percentile_ms(refreshes.get(..1).unwrap_or_default(), 100)),
+        ("… slowest of the others", percentile_ms(refreshes.get(1..).unwrap_or_default(), 100)),
         ("delay of a push, 99th percentile, ms", percentile_ms(&observed.push_delays, 99)),
         ("failed pushes", observed.failed_pushes as f64),
         ("rules evaluated", contender.load.sum("loki_prometheus_rule_evaluations_total", &[])),
@@ -104,13 +105,19 @@ fn in_cluster(contender: &Contender, figure: f64) -> f64 {
     if matches!(contender.build.layout, Layout::SingleProcess | Layout::Replicated) { f64::NAN } else { figure }
 }
 
-/// Names the panels for which each cluster's dashboard waits longest.
-pub(super) fn slowest_panels(contenders: &[Contender]) -> String {
+/// Names the panels and the refreshes for which each cluster's dashboard waits longest. Times are in UTC, as in its logs.
+pub(super) fn longest_waits(contenders: &[Contender]) -> String {
     let mut text = String::new();
     for contender in contenders {
         let observed = contender.clients.observed.borrow();
         let medians = observed.panel_times.iter().map(|(query, times)| (query.as_str(), percentile_ms(times, 50)));
         text += &format!("Slowest panels of {}, median ms: {}\n", contender.build.name, highest(medians.collect()));
+        let time_of_day =
+            |second: &i64| format!("{:02}:{:02}:{:02}", second / 3600 % 24, second / 60 % 60, second % 60);
+        let starts: Vec<String> = observed.refresh_times.keys().map(time_of_day).collect();
+        let waits = observed.refresh_times.values().map(|time| time.as_secs_f64() * 1000.0);
+        let refreshes = starts.iter().map(String::as_str).zip(waits);
+        text += &format!("Slowest refreshes of {}, ms: {}\n", contender.build.name, highest(refreshes.collect()));
     }
     text
 }
