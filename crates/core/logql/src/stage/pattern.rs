@@ -107,7 +107,7 @@ impl Pattern {
 /// Finds a literal. It is usually at the next occurrence of its first byte, too near for a vectorised search to pay
 /// off.
 #[inline]
-pub(super) fn find(literal: &memmem::Finder<'_>, text: &[u8]) -> Option<usize> {
+fn find(literal: &memmem::Finder<'_>, text: &[u8]) -> Option<usize> {
     let needle = literal.needle();
     let first = *needle.first()?;
     let at = swar::find(text, 0, |word| equal(word, first));

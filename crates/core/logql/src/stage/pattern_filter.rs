@@ -3,7 +3,6 @@
 
 use memchr::memmem;
 
-use super::pattern::find;
 use crate::syntax::pattern::{PatternToken, tokens};
 
 /// A compiled `|>` filter.
@@ -86,7 +85,7 @@ fn after<'t>(finder: &memmem::Finder<'_>, text: &'t [u8], lead: Lead) -> Option<
         Lead::Anything => text,
         Lead::Gap => text.get(1..)?,
     };
-    Some(&text[find(finder, text)? + finder.needle().len()..])
+    Some(&text[finder.find(text)? + finder.needle().len()..])
 }
 
 #[cfg(test)]
