@@ -17,7 +17,7 @@ const FEATURES_MAX: usize = 1 << 15;
 const EXAMPLES_MAX: u32 = 20_000;
 /// The stride grows by one after each such fraction of the task's bytes, so work is logarithmic in the lines.
 const UNTHINNED: u64 = 64;
-/// A field with many values is read in one row for so many of the task's bytes.
+/// The task's bytes, divided by this, give the number of rows after which a field with many values is no longer read.
 const BYTES_PER_ROW: u64 = 8192;
 
 /// A sampling stride that grows with the amount seen, in bytes or in rows.
