@@ -3,10 +3,9 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use skald_model::{HyperLogLog, LineCondition, TimeSet, Timestamp, varint::Reader};
+use skald_model::{Distinct, HyperLogLog, LineCondition, TimeSet, Timestamp, varint::Reader};
 use skald_segment::{
-    Columns, Directory, FilterPlan, Located, SectionEntry, SectionIndex, SketchHashes, ValueSketch, describe,
-    plan_streams, verify,
+    Columns, Directory, FilterPlan, Located, SectionEntry, SectionIndex, ValueSketch, describe, plan_streams, verify,
 };
 
 /// Header and trailer of an object, see `docs/format/segment.md`.
@@ -21,9 +20,7 @@ const METADATA_FROM: u64 = 16;
 
 /// Decodes the input as a sketch, an entry, a directory, an object, and an object with repaired checksums.
 pub fn segment(data: &[u8]) {
-    if let Some(ValueSketch { hashes: SketchHashes::Estimated(large), .. }) =
-        ValueSketch::decode(&mut Reader::new(data))
-    {
+    if let Some(ValueSketch { hashes: Distinct::Estimated(large), .. }) = ValueSketch::decode(&mut Reader::new(data)) {
         let mut encoded = Vec::new();
         large.encode(&mut encoded);
         assert_eq!(HyperLogLog::decode(&encoded).map(|decoded| decoded.estimate()), Some(large.estimate()));

@@ -2,13 +2,13 @@
 //!
 //! Random bytes would hardly ever be a page. So the input has lines, of which the writer makes one, and edits to that.
 
-use std::ops::Range;
+use std::{collections::HashSet, ops::Range};
 
 use bytes::Bytes;
-use skald_model::{Labels, LineCondition, LineShape, SegmentFormat, ShapeFields, Timestamp};
+use skald_model::{Distinct, Labels, LineCondition, LineShape, SegmentFormat, ShapeFields, Timestamp, ValueSink};
 use skald_segment::{
     Codec, Column, ColumnPage, Columns, Directory, Inspect, LineSelection, Lines, Located, Matches, PageRead,
-    PageReader, Precision, SectionEntry, SectionIndex, ValueSink, ValueSketch, WriterOptions, plan_read,
+    PageReader, Precision, SectionEntry, SectionIndex, WriterOptions, plan_read,
 };
 
 use crate::{fields, segment::reseal};
@@ -92,26 +92,19 @@ fn read(page: &PageRead, object: &Bytes) {
     }
     fields::QUERIES.iter().for_each(|query| drop(fields::grouped(query, page, object)));
     drop(page.features());
-    page.listed_values(&mut AnyValues { counts: false });
+    page.listed_values(&mut AnyValues);
     let inspect = |columns: &mut ColumnPage<'_>| {
-        drop(columns.subsample(2, &mut |feature| feature % 2 == 0));
-        drop(columns.values(&mut AnyValues { counts: false }));
-        drop(columns.values(&mut AnyValues { counts: true }));
+        drop(columns.subsample(2, &mut HashSet::new()));
+        drop(columns.values(&mut AnyValues));
         drop(columns.rows());
     };
     drop(reader.ask_with(&mut Inspect { needs_times: true, inspect }, part));
 }
 
 /// A sink that takes every slot for a field.
-struct AnyValues {
-    counts: bool,
-}
+struct AnyValues;
 
 impl ValueSink for AnyValues {
-    fn counts(&self) -> bool {
-        self.counts
-    }
-
     fn shape(&mut self, _: &Labels, shape: &dyn LineShape, _: u64) -> ShapeFields {
         ShapeFields { slots: (0..shape.slots()).zip(0..).collect(), ..ShapeFields::default() }
     }
@@ -122,12 +115,8 @@ impl ValueSink for AnyValues {
 
     fn value(&mut self, _: u32, _: &[u8], _: u64) {}
 
-    fn sketch(&mut self, _: u32, _: &ValueSketch<'_>) -> bool {
+    fn sketch(&mut self, _: u32, _: &[&str], _: &Distinct) -> bool {
         true
-    }
-
-    fn hash_max(&self, _: u32) -> u64 {
-        u64::MAX
     }
 }
 

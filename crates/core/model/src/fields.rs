@@ -9,6 +9,7 @@
 //! each.
 
 mod search;
+mod sink;
 
 use std::{
     net::Ipv4Addr,
@@ -20,6 +21,7 @@ pub use search::{
     FieldConditions, FieldPlaces, Findings, Hidden, Lacking, SearchProfile, SearchTree, Searcher, Shown,
     TermConditions, TermProfile,
 };
+pub use sink::{FIRST_CONTAINER, ShapeFields, ValueSink};
 
 use crate::{ByteSet, LineColumn, LineCondition, Rows};
 
@@ -79,6 +81,9 @@ pub trait LineShape {
 
     /// Bounds on the values of a slot in this page, if they are plain decimal numbers.
     fn number_range(&self, slot: usize) -> Option<RangeInclusive<f64>>;
+
+    /// True if a slot has numbers, instants, addresses or identifiers in this page, and they are not listed.
+    fn is_typed(&self, slot: usize) -> bool;
 
     /// True when a slot may be empty in some rows of this page and filled in others.
     fn may_be_empty(&self, slot: usize) -> bool;
@@ -249,17 +254,6 @@ pub struct Excerpt {
     pub before: Vec<Vec<u8>>,
     /// The text after the last slot.
     pub after: Vec<u8>,
-}
-
-/// The fields of a shape for a survey, by numbers that the survey assigns.
-#[derive(Clone, Debug, Default)]
-pub struct ShapeFields {
-    /// The slots that are the whole value of a field, like the content of a JSON string.
-    pub slots: Vec<(usize, u32)>,
-    /// The fields that are made of slots and text, likewise.
-    pub strings: Vec<(u32, Excerpt)>,
-    /// True if only whole lines show all fields.
-    pub is_partial: bool,
 }
 
 /// A line filter, as far as storage can apply it without restoring lines.

@@ -41,11 +41,6 @@ impl<const REGISTERS: usize> SizedHyperLogLog<REGISTERS> {
         self.0.iter_mut().zip(other.0.iter()).for_each(|(own, other)| *own = (*own).max(*other));
     }
 
-    /// Returns an upper bound on the hashes that can still change the sketch.
-    pub fn hash_max(&self) -> u64 {
-        u64::MAX >> self.lowest()
-    }
-
     /// Returns the estimated number of distinct hashes.
     ///
     /// This is the estimator of Ertl 2017, "New cardinality estimation algorithms for HyperLogLog sketches", which needs
@@ -128,11 +123,6 @@ mod tests {
         let mut union: HyperLogLog = hashes(0..70_000).collect();
         union.merge(&hashes(30_000..100_000).collect());
         assert_eq!(union, hashes(0..100_000).collect());
-
-        let (before, hash_max) = (union.clone(), union.hash_max());
-        assert!(hash_max < u64::MAX / 8);
-        hashes(100_000..200_000).filter(|&hash| hash > hash_max).for_each(|hash| union.insert(hash));
-        assert_eq!(union, before);
     }
 
     #[test]

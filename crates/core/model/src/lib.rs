@@ -12,7 +12,8 @@
 //! - [`LineCondition`]: a necessary condition on lines, used to prune pages before they are read.
 //! - [`FieldReader`], [`LineShape`], [`ByteSet`]: the fields of lines that a query reads, where these are stored as
 //!   columns.
-//! - [`HyperLogLog`], [`escapes`]: the number of a field's values and their text, on which segments and queries agree.
+//! - [`ValueSink`], [`Distinct`], [`escapes`]: a field's values, their number and their text, on which segments and
+//!   queries agree.
 //! - [`Pick`]: a choice of lines for `top`, `context` and cursors.
 //! - [`StreamRange`]: a range of streams, used to shard large queries.
 //! - [`Writer`], [`CommitVector`]: positions in the ingesters' logs, which readers and the catalog exchange.
@@ -29,6 +30,7 @@ mod byte_set;
 pub mod calendar;
 mod commit;
 mod condition;
+mod distinct;
 pub mod escapes;
 mod fields;
 mod hyper_log_log;
@@ -58,11 +60,13 @@ pub use batch::{BatchEncoder, BatchError, BatchId, StreamBatch, StreamBatchBuild
 pub use byte_set::ByteSet;
 pub use commit::{CommitVector, LogPosition, Writer};
 pub use condition::LineCondition;
+pub use distinct::Distinct;
 pub use fields::{
-    Converter, ExampleLine, ExampleValue, Excerpt, FieldConditions, FieldPlaces, FieldReader, Findings, GroupedRows,
-    HashedSlot, HashedString, Hidden, KeyedSlot, KeyedValues, LabelTests, Lacking, LineFilters, LineKind, LineShape,
-    LineTest, Members, MetadataRole, MetadataUse, Outcome, QueryProfile, SampleCache, SearchProfile, SearchTree,
-    Searcher, ShapeFields, ShapeUse, Shown, TermConditions, TermProfile, TestedSlot, VisibleMembers,
+    Converter, ExampleLine, ExampleValue, Excerpt, FIRST_CONTAINER, FieldConditions, FieldPlaces, FieldReader,
+    Findings, GroupedRows, HashedSlot, HashedString, Hidden, KeyedSlot, KeyedValues, LabelTests, Lacking, LineFilters,
+    LineKind, LineShape, LineTest, Members, MetadataRole, MetadataUse, Outcome, QueryProfile, SampleCache,
+    SearchProfile, SearchTree, Searcher, ShapeFields, ShapeUse, Shown, TermConditions, TermProfile, TestedSlot,
+    ValueSink, VisibleMembers,
 };
 pub use hyper_log_log::{HyperLogLog, SizedHyperLogLog};
 pub use label_texts::LabelTexts;

@@ -116,12 +116,12 @@ mod tests {
         ];
         for (a, b, expect) in table {
             for (a, b) in [(a, b), (b, a)] {
-                let lines = [a, b].map(|text| Line { text: text.as_bytes(), group: "" });
+                let lines = [a, b].map(|text| Line::new(text.as_bytes(), ""));
                 let mut templates = shapes(&lines, &mut never_cancelled).unwrap();
                 if let [a, b] = &templates[..] {
-                    templates = vec![Template { tokens: aligned(a, b), group: "", lines: vec![0, 1] }];
+                    templates = vec![Template { tokens: aligned(a, b), group: "", lines: vec![0, 1], weight: 2 }];
                 }
-                assert_eq!(templates[0].pattern(), expect, "{a} | {b}");
+                assert_eq!(templates[0].pattern(&lines), expect, "{a} | {b}");
             }
         }
     }

@@ -1,10 +1,10 @@
 //! Selection of patterns: runs each template as a filter on all lines and keeps the most specific ones.
 
-use std::collections::HashMap;
+use std::{cmp::Reverse, collections::HashMap};
 
 use skald_logql::PatternFilter;
 
-use crate::{LINES_PER_CHECK, Line, PATTERNS_MAX, Pattern, PatternSet, template::Template};
+use crate::{LINES_PER_CHECK, Line, PATTERNS_MAX, Pattern, PatternSet, template::Template, weight_of};
 
 /// A pattern is broad if it matches more than this many lines of other templates for each line of its own.
 const BROAD: f64 = 0.5;
@@ -33,6 +33,8 @@ const NO_OWNER: usize = usize::MAX;
 
 struct Candidate {
     pattern: Pattern,
+    /// Of the lines that it matches.
+    weight: u64,
     words: usize,
     /// True if it matches many lines that have a more specific template.
     is_broad: bool,
@@ -45,13 +47,13 @@ pub(crate) fn choose<E>(
 ) -> Result<Vec<Pattern>, E> {
     let mut proposals: HashMap<String, Proposal> = HashMap::new();
     for template in templates {
-        let text = template.pattern();
+        let text = template.pattern(lines);
         let words = template.tokens.iter().filter(|token| token.is_fixed_word()).count();
         let proposal = proposals.entry(text.clone()).or_insert(Proposal { text, lines: Vec::new(), words });
         proposal.lines.extend(template.lines);
     }
     let mut proposals: Vec<Proposal> = proposals.into_values().collect();
-    proposals.sort_unstable_by(|a, b| (b.lines.len(), &a.text).cmp(&(a.lines.len(), &b.text)));
+    proposals.sort_by_cached_key(|proposal| (Reverse(weight_of(lines, &proposal.lines)), proposal.text.clone()));
     // The proposal that owns each line.
     let mut owners = vec![NO_OWNER; lines.len()];
     for (owner, proposal) in proposals.iter().enumerate() {
@@ -73,14 +75,15 @@ pub(crate) fn choose<E>(
         patterns.each_match(line.text, |pattern| matches[pattern].push(index));
     }
     let candidates = valid.into_iter().zip(matches);
-    let candidates: Vec<Candidate> =
-        candidates.filter_map(|((owner, proposal), lines)| Candidate::new(proposal, lines, owner, &owners)).collect();
+    let candidates: Vec<Candidate> = candidates
+        .filter_map(|((owner, proposal), matched)| Candidate::new(proposal, matched, lines, owner, &owners))
+        .collect();
     // Number of patterns that match each line.
     let mut found = vec![0u32; lines.len()];
     let (broad, mut kept): (Vec<_>, Vec<_>) = candidates.into_iter().partition(|candidate| candidate.is_broad);
     kept.iter().for_each(|candidate| candidate.count_in(&mut found));
     // Drop a pattern if others match all of its lines, starting with the one that matches the fewest.
-    kept.sort_by_key(|candidate| candidate.pattern.lines.len());
+    kept.sort_by_key(|candidate| candidate.weight);
     kept.retain(|candidate| {
         let lines = &candidate.pattern.lines;
         let is_needed = lines.iter().any(|line| found[*line as usize] < 2);
@@ -89,28 +92,30 @@ pub(crate) fn choose<E>(
         }
         is_needed
     });
+    let total: u64 = lines.iter().map(|line| line.weight).sum();
     for candidate in broad {
         check_cancelled()?;
-        let rest = found.iter().filter(|count| **count == 0).count();
+        let rest: u64 = lines.iter().zip(&found).filter(|(_, count)| **count == 0).map(|(line, _)| line.weight).sum();
         let adds = candidate.pattern.lines.iter().any(|line| found[*line as usize] == 0);
-        if adds && rest as f64 > lines.len() as f64 * REST_MAX {
+        if adds && rest as f64 > total as f64 * REST_MAX {
             candidate.count_in(&mut found);
             kept.retain(|other| !candidate.subsumes(other));
             kept.push(candidate);
         }
     }
-    kept.sort_by(|a, b| (b.pattern.lines.len(), &a.pattern.text).cmp(&(a.pattern.lines.len(), &b.pattern.text)));
+    kept.sort_by(|a, b| (b.weight, &a.pattern.text).cmp(&(a.weight, &b.pattern.text)));
     Ok(kept.into_iter().map(|candidate| candidate.pattern).collect())
 }
 
 impl Candidate {
-    /// Returns `None` if the proposal matches fewer `lines` than it was built from.
-    fn new(proposal: Proposal, lines: Vec<u32>, owner: usize, owners: &[usize]) -> Option<Self> {
+    /// Returns `None` if the proposal has `matched` fewer of the `lines` than it was built from.
+    fn new(proposal: Proposal, matched: Vec<u32>, lines: &[Line<'_>], owner: usize, owners: &[usize]) -> Option<Self> {
         let Proposal { text, lines: own, words } = proposal;
         let is_foreign = |line: &&u32| ![owner, NO_OWNER].contains(&owners[**line as usize]);
-        let foreign = lines.iter().filter(is_foreign).count();
-        let is_broad = foreign > 0 && (words == 0 || foreign as f64 > own.len() as f64 * BROAD);
-        (lines.len() >= own.len()).then_some(Self { pattern: Pattern { text, lines }, words, is_broad })
+        let foreign = weight_of(lines, matched.iter().filter(is_foreign));
+        let (own, weight) = (weight_of(lines, &own), weight_of(lines, &matched));
+        let is_broad = foreign > 0 && (words == 0 || foreign as f64 > own as f64 * BROAD);
+        (weight >= own).then_some(Self { pattern: Pattern { text, lines: matched }, weight, words, is_broad })
     }
 
     fn subsumes(&self, other: &Self) -> bool {

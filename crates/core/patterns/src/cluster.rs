@@ -38,8 +38,8 @@ pub(crate) fn cluster<'a, E>(
     check_cancelled: &mut impl FnMut() -> Result<(), E>,
 ) -> Result<Vec<Template<'a>>, E> {
     let hasher = rapidhash::fast::RandomState::default();
-    let lines: usize = templates.iter().map(|template| template.lines.len()).sum();
-    let is_rare = |cluster: &mut Cluster<'_>| (cluster.template.lines.len() as f64) < lines as f64 * RARE;
+    let weight: u64 = templates.iter().map(|template| template.weight).sum();
+    let is_rare = |cluster: &mut Cluster<'_>| (cluster.template.weight as f64) < weight as f64 * RARE;
     let mut rest: Vec<Cluster<'_>> = templates.into_iter().map(|template| Cluster::new(template, &hasher)).collect();
     let mut done = Vec::new();
     for (similar, many) in SIMILAR {
@@ -60,7 +60,7 @@ fn pass<'a, E>(
     hasher: &rapidhash::fast::RandomState,
     check_cancelled: &mut impl FnMut() -> Result<(), E>,
 ) -> Result<Vec<Cluster<'a>>, E> {
-    clusters.sort_by_key(|cluster| std::cmp::Reverse(cluster.template.lines.len()));
+    clusters.sort_by_key(|cluster| std::cmp::Reverse(cluster.template.weight));
     let mut out: Vec<Cluster<'a>> = Vec::new();
     for new in clusters {
         check_cancelled()?;
@@ -121,7 +121,8 @@ impl<'a> Cluster<'a> {
         } else {
             aligned(&self.template, &other.template)
         };
-        let mut both = Self::new(Template { tokens, group: self.template.group, lines: Vec::new() }, hasher);
+        let weight = self.template.weight + other.template.weight;
+        let mut both = Self::new(Template { tokens, group: self.template.group, lines: Vec::new(), weight }, hasher);
         let longer = self.words.len().max(other.words.len()).max(1);
         if (both.words.len() as f64) < self.needed(&other, similar) * longer as f64 {
             return Some(other);

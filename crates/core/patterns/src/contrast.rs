@@ -15,7 +15,7 @@ use skald_logql::label_names::{sanitize, stem};
 use skald_model::{DETECTED_LEVEL, is_label_name};
 
 pub use counter::ValueCounter;
-pub use counts::{BYTES_MAX, Count, FieldCounts, LONG_VALUE, ValueCounts, is_time};
+pub use counts::{BYTES_MAX, Count, FieldCounts, LONG_VALUE, ValueCounts};
 
 /// Bound on the share of contrasts that report a value although nothing differs, given independent lines.
 pub const FALSE_REPORTS: f64 = 0.001;

@@ -1,6 +1,7 @@
-//! A bounded set of representative lines: a random sample, plus lines with novel tokens.
+//! A bounded set of representative lines and skeletons: a sample by weight, plus those with novel tokens.
 
 mod messages;
+mod skeletons;
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -8,10 +9,13 @@ use std::{
 };
 
 use rapidhash::fast::{RandomState, RapidHasher};
+use skald_model::GroupedRows;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+pub use skeletons::Skeletons;
+
 use crate::{
-    Line, find,
+    LEVEL_LABELS, Line, find,
     tokens::{Kind, tokens},
 };
 
@@ -32,8 +36,18 @@ pub struct Example {
     pub text: Vec<u8>,
     /// Its level; empty: it has none.
     pub level: String,
-    /// A random number divided by the number of lines it represents. The lowest priorities form a sample of all lines.
+    /// See [`Line::count`].
+    pub count: u32,
+    /// See [`Line::weight`].
+    pub weight: u64,
+    /// A random number divided by the weight. The lowest priorities form a sample of all lines.
     pub priority: u64,
+}
+
+impl Example {
+    fn line(&self, weight_min: u64) -> Line<'_> {
+        Line { text: &self.text, group: &self.level, count: self.count, weight: self.weight.max(weight_min) }
+    }
 }
 
 /// A collector of examples.
@@ -55,10 +69,22 @@ impl Examples {
         Self { limit, ..Self::default() }
     }
 
-    /// Offers a line that represents `weight` lines. Duplicates are kept once.
-    pub fn offer(&mut self, line: Line<'_>, timestamp: i64, weight: f64) {
+    /// Offers a line of a sample in which each stands for `scale` lines. Duplicates are kept once.
+    pub fn offer(&mut self, line: Line<'_>, timestamp: i64, scale: f64) {
+        let weight = (f64::from(line.count) * scale).ceil() as u64;
         let random = xxh3_64_with_seed(line.text, timestamp as u64);
-        self.add(line, (random as f64 / weight) as u64);
+        self.add(Line { weight, ..line }, random / weight.max(1));
+    }
+
+    /// Likewise offers the groups that [`Skeletons`] has made.
+    pub fn offer_skeletons(&mut self, groups: &GroupedRows, scale: f64) {
+        let rows = &groups.examples;
+        for (labels, row) in rows.streams().flat_map(|(labels, range)| range.map(move |row| (labels, row))) {
+            let of_metadata = |name| str::from_utf8(rows.metadata.value(name, row)).ok().filter(|it| !it.is_empty());
+            let level = LEVEL_LABELS.into_iter().find_map(|name| of_metadata(name).or_else(|| labels.get(name)));
+            let line = Line { count: groups.sizes[row], ..Line::new(rows.lines.get(row), level.unwrap_or("")) };
+            self.offer(line, rows.timestamps[row], scale);
+        }
     }
 
     /// Offers an example of another collector.
@@ -69,6 +95,8 @@ impl Examples {
         let example = || Example {
             text: [start, rest].concat(),
             level: line.group.chars().take(LEVEL_CHARS_MAX).collect(),
+            count: line.count,
+            weight: line.weight,
             priority,
         };
         let novel_max = self.limit / 3;
@@ -90,17 +118,14 @@ impl Examples {
     /// # Errors
     /// The first error of `check_cancelled`.
     pub fn patterns<E>(self, check_cancelled: impl FnMut() -> Result<(), E>) -> Result<Vec<(String, String)>, E> {
+        // A light example also stands for those that the sample had no room for.
+        let weight_min = self.sample.last_key_value().map_or(1, |(&priority, _)| u64::MAX / priority.max(1));
         let examples = self.finish();
+        let by_level: Vec<Line<'_>> = examples.iter().map(|example| example.line(weight_min)).collect();
         let groups = messages::groups(&examples);
-        let lines: Vec<_> =
-            examples.iter().zip(&groups).map(|(example, group)| Line { text: &example.text, group }).collect();
-        let patterns = find(&lines, check_cancelled)?.into_iter().map(|pattern| {
-            let mut levels = BTreeMap::<&str, usize>::new();
-            pattern.lines.iter().for_each(|&line| *levels.entry(&examples[line as usize].level).or_default() += 1);
-            let level = levels.into_iter().max_by_key(|(_, lines)| *lines).map_or("", |(level, _)| level);
-            (pattern.text, level.to_owned())
-        });
-        Ok(patterns.collect())
+        let by_message: Vec<_> = by_level.iter().zip(&groups).map(|(line, group)| Line { group, ..*line }).collect();
+        let patterns = find(&by_message, check_cancelled)?.into_iter();
+        Ok(patterns.map(|pattern| (pattern.text.clone(), pattern.group(&by_level).to_owned())).collect())
     }
 
     /// Records the line's novel tokens. Returns the lowest previous token count among their positions, or `None` if it
@@ -148,7 +173,7 @@ mod tests {
 
     fn patterns(lines: impl Iterator<Item = String>) -> Vec<String> {
         let mut examples = Examples::new(60);
-        lines.zip(0..).for_each(|(text, time)| examples.offer(Line { text: text.as_bytes(), group: "" }, time, 1.0));
+        lines.zip(0..).for_each(|(text, time)| examples.offer(Line::new(text.as_bytes(), ""), time, 1.0));
         assert!(examples.sample.len() + examples.novel.len() <= 60);
         examples.patterns(never_cancelled).unwrap().into_iter().map(|(text, _)| text).collect()
     }
@@ -161,6 +186,20 @@ mod tests {
             _ => format!("job {i} has status 200"),
         };
         assert_eq!(patterns((0..20_000).map(line)), ["job <_> has status <_>", "disk <_> melted down <_>"]);
+    }
+
+    #[test]
+    fn a_skeleton_counts_as_its_lines() {
+        let mut examples = Examples::new(60);
+        // The text, the lines that were seen with it, and the scale of their sample.
+        let skeletons =
+            [("disk 3 is full", 1, 500.0), ("GET / HTTP/1.1 took 0000ms", 40, 100.0), ("pool 7 idle", 10, 1.0)];
+        for (text, count, scale) in skeletons {
+            examples.offer(Line { count, ..Line::new(text.as_bytes(), "info") }, 0, scale);
+        }
+        let patterns = examples.patterns(never_cancelled).unwrap();
+        let texts = Vec::from_iter(patterns.iter().map(|(text, _)| text));
+        assert_eq!(texts, ["GET / HTTP/1.1 took <_>", "disk <_> is full", "pool 7 idle"]);
     }
 
     #[test]

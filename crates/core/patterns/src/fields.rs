@@ -1,24 +1,27 @@
 //! Detection of fields with their types and cardinalities. Fields come from structured metadata, from the query's own
 //! parsers, and from [the reader](skald_logql::line_fields) of lines.
 //!
-//! - `lines`: the fields of whole lines, and those of the shapes of stored ones. `json_paths` finds their keys.
-//! - `kind`, `distinct`: the type and the number of values.
+//! - `detector`: finds them in lines and shapes. `thinning` chooses the lines, and `json_paths` finds the keys.
+//! - `kind`: their types.
 
-mod distinct;
+mod detector;
 mod json_paths;
 mod kind;
-mod lines;
 #[cfg(test)]
 mod tests;
+mod thinning;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
+use skald_logql::FieldParser;
+use skald_model::Distinct;
 use xxhash_rust::xxh3::xxh3_64;
 
-pub use distinct::Distinct;
+pub use detector::FieldDetector;
 pub use kind::Kind;
+pub use thinning::Thinning;
 
-use crate::naming::{ShapeNames, text};
+use crate::naming::{Numbered, text};
 
 /// Maximum number of fields in a response, regardless of the requested limit. Each takes up to 9 KiB.
 const FIELDS_MAX: usize = 10_000;
@@ -26,6 +29,8 @@ const FIELDS_MAX: usize = 10_000;
 const NAMES_BYTES_MAX: usize = 2 << 20;
 /// Bytes of the values that are listed.
 const LISTED_BYTES_MAX: usize = 16 << 20;
+/// Limit on failed searches for the path of a field.
+const PATHS_MISSED_MAX: usize = 1 << 13;
 
 /// One field.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -48,19 +53,11 @@ pub struct Fields {
     /// If set, only this field is collected, with its values.
     only: Option<String>,
     limit: usize,
-    numbers: HashMap<String, u32, rapidhash::fast::RandomState>,
-    fields: Vec<Field>,
+    fields: Numbered<Field>,
     names_bytes: usize,
     listed_bytes: usize,
     /// False if only the fields of `json` and `logfmt` are collected from lines.
     takes_all: bool,
-    /// It is taken out while it names the fields of a shape.
-    shapes: Option<ShapeNames>,
-    /// The keys that lead to each container.
-    container_paths: HashMap<u32, Vec<String>>,
-    /// The number of whole lines so far, and hashes of their keys.
-    lines: u64,
-    keys: HashSet<u64, rapidhash::fast::RandomState>,
     /// Lines of JSON that were searched in vain for the path of a field.
     paths_missed: usize,
 }
@@ -68,18 +65,15 @@ pub struct Fields {
 impl Fields {
     /// Creates a collector of the first `limit` fields, or of `limit` values of the field `only`. Unless it
     /// `takes_all`, it leaves out the fields that only `| fields` finds.
-    pub fn new(only: Option<String>, limit: usize, takes_all: bool) -> Self {
-        let mut shapes = ShapeNames::new(only.as_deref().map(std::iter::once));
-        if !takes_all {
-            shapes.locator.ignore_wrapped_text();
-        }
-        Self { only, limit, takes_all, shapes: Some(shapes), ..Self::default() }
+    pub fn new(only: Option<String>, limit: u64, takes_all: bool) -> Self {
+        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+        Self { only, limit, takes_all, ..Self::default() }
     }
 
     /// Adds a field that another collector found.
     pub fn merge(&mut self, name: &str, other: Field) {
         let Some(number) = self.number(name) else { return };
-        other.values.iter().for_each(|value| self.add(number, value.as_bytes()));
+        other.values.iter().for_each(|value| self.add(Some(number), value.as_bytes()));
         let field = &mut self.fields[number as usize];
         field.kind = field.kind.with(other.kind);
         field.parsers.extend(other.parsers);
@@ -89,23 +83,21 @@ impl Fields {
         field.distinct.merge(&other.distinct);
     }
 
-    /// Adds values that are known only by their hashes, and by `examples` of all their types. No examples means that
-    /// they are strings. Returns false without adding them if the values must be listed.
-    pub fn add_sketch(&mut self, number: u32, examples: &[&str], add_hashes: impl FnOnce(&mut Distinct)) -> bool {
+    /// See [`ValueSink::sketch`](skald_model::ValueSink::sketch).
+    fn add_sketch(&mut self, number: u32, examples: &[&str], hashes: &Distinct) -> bool {
         if self.lists_more(number) {
             return false;
         }
         let field = &mut self.fields[number as usize];
         let kind = examples.iter().map(|example| Kind::of(example)).reduce(Kind::with).unwrap_or(Kind::String);
         field.kind = field.kind.with(kind);
-        add_hashes(&mut field.distinct);
+        field.distinct.merge(hashes);
         true
     }
 
     /// The fields by name.
-    pub fn finish(mut self) -> BTreeMap<String, Field> {
-        let fields = self.numbers.into_iter().map(|(name, at)| (name, std::mem::take(&mut self.fields[at as usize])));
-        fields.filter(|(_, field)| field.distinct.count() > 0).collect()
+    pub fn finish(self) -> BTreeMap<String, Field> {
+        self.fields.into_iter().filter(|(_, field)| field.distinct.count() > 0).collect()
     }
 
     /// Returns the index of a field, adding it if it is new. `None` if it is filtered out or the limit is reached.
@@ -113,16 +105,27 @@ impl Fields {
         if self.only.as_ref().is_some_and(|only| only != name) {
             return None;
         }
-        if let Some(&number) = self.numbers.get(name) {
-            return Some(number);
+        if let Some(number) = self.fields.get_index_of(name) {
+            return Some(number as u32);
         }
-        let number = self.fields.len();
         (self.has_room() && self.names_bytes + name.len() <= NAMES_BYTES_MAX).then(|| {
             self.names_bytes += name.len();
-            self.fields.push(Field::default());
-            self.numbers.insert(name.to_owned(), number as u32);
-            number as u32
+            self.fields.insert_full(name.to_owned(), Field::default()).0 as u32
         })
+    }
+
+    /// Like [`Fields::number`], for a field in a line that `parser` finds too. `path` returns its keys in JSON.
+    fn found(&mut self, name: &str, parser: Option<FieldParser>, path: impl FnOnce() -> Vec<String>) -> Option<u32> {
+        let number = (self.takes_all || parser.is_some()).then(|| self.number(name))??;
+        let field = &mut self.fields[number as usize];
+        let is_new = field.parsers.insert(FieldParser::STAGES[FieldParser::stage_of(parser)]);
+        // A field that a stage made has no path in any line.
+        let lacks_path = parser == Some(FieldParser::Json) && field.json_path.is_empty();
+        if lacks_path && (is_new || self.paths_missed < PATHS_MISSED_MAX) {
+            field.json_path = path();
+            self.paths_missed += usize::from(field.json_path.is_empty());
+        }
+        Some(number)
     }
 
     fn has_room(&self) -> bool {
@@ -130,13 +133,8 @@ impl Fields {
     }
 
     /// Returns whether a field has too many values to count them exactly.
-    pub fn has_many_values(&self, number: u32) -> bool {
-        self.fields[number as usize].distinct.large().is_some()
-    }
-
-    /// The greatest xxh3-64 of a value that can still change the number or the list of a field's values.
-    pub fn hash_max(&self, number: u32) -> u64 {
-        if self.lists_more(number) { u64::MAX } else { self.fields[number as usize].distinct.hash_max() }
+    fn has_many_values(&self, number: u32) -> bool {
+        matches!(self.fields[number as usize].distinct, Distinct::Estimated(_))
     }
 
     fn lists_more(&self, number: u32) -> bool {
@@ -144,8 +142,9 @@ impl Fields {
         self.only.is_some() && listed < self.limit && self.listed_bytes < LISTED_BYTES_MAX
     }
 
-    /// Adds a value as a parser extracts it.
-    pub fn add(&mut self, number: u32, value: &[u8]) {
+    /// Adds a value as a parser extracts it, if its field has a number.
+    fn add(&mut self, number: Option<u32>, value: &[u8]) {
+        let Some(number) = number else { return };
         let value = &*text(value);
         let lists = self.lists_more(number);
         let field = &mut self.fields[number as usize];

@@ -8,9 +8,9 @@
 //! - `cluster`: merges similar templates.
 //! - `choose`: runs each template as a filter on all lines and keeps the most specific patterns.
 //!
-//! For unbounded input, [`Examples`] samples the lines from which patterns are built, and a [`PatternSet`] then counts
-//! all lines. [`fields`] collects the fields of lines, and [`contrast`] counts and judges their values. Both
-//! name them by `naming`.
+//! For unbounded input, [`Examples`] samples the [`Skeletons`] of stored lines, or lines that have none. Patterns are built
+//! from those, and a [`PatternSet`] then counts all lines. [`fields`] collects the fields of lines, and [`contrast`] counts
+//! and judges their values. Both name them by `naming`.
 //!
 //! Not here: the source of lines, their time buckets, response formats and the decision to cancel.
 
@@ -28,11 +28,12 @@ mod template;
 mod tests;
 mod tokens;
 
+use std::collections::BTreeMap;
+
 use skald_logql::LogEntry;
 
-pub use examples::{Example, Examples};
+pub use examples::{Example, Examples, Skeletons};
 pub use matching::PatternSet;
-pub use naming::is_container;
 
 /// Labels that hold a line's level: the one derived at ingestion, then the line's own.
 const LEVEL_LABELS: [&str; 2] = [skald_model::DETECTED_LEVEL, "level"];
@@ -50,14 +51,28 @@ pub struct Line<'a> {
     pub text: &'a [u8],
     /// Its group, such as its level.
     pub group: &'a str,
+    /// The number of lines that were seen with this text, which is more than 1 for a skeleton.
+    pub count: u32,
+    /// The number of lines that those stand for.
+    pub weight: u64,
 }
 
 impl<'a> Line<'a> {
+    /// A line that stands only for itself.
+    pub fn new(text: &'a [u8], group: &'a str) -> Self {
+        Self { text, group, count: 1, weight: 1 }
+    }
+
     /// The line of an entry, in the group of its level.
     pub fn of(entry: LogEntry<'a>) -> Self {
         let value = |name: &str| entry.labels().find(|(label, _)| *label == name).map(|(_, value)| value);
-        Self { text: entry.line(), group: LEVEL_LABELS.into_iter().find_map(value).unwrap_or("") }
+        Self::new(entry.line(), LEVEL_LABELS.into_iter().find_map(value).unwrap_or(""))
     }
+}
+
+/// Returns the total weight of the `lines` with these indexes.
+fn weight_of<'i>(lines: &[Line<'_>], indexes: impl IntoIterator<Item = &'i u32>) -> u64 {
+    indexes.into_iter().map(|&index| lines[index as usize].weight).sum()
 }
 
 /// A pattern and the lines that it matches.
@@ -67,6 +82,17 @@ pub struct Pattern {
     pub text: String,
     /// Indexes of the lines, ascending.
     pub lines: Vec<u32>,
+}
+
+impl Pattern {
+    /// Returns the group that has the most weight among its `lines`.
+    pub fn group<'a>(&self, lines: &[Line<'a>]) -> &'a str {
+        let mut weights = BTreeMap::<&str, u64>::new();
+        for line in self.lines.iter().map(|&index| lines[index as usize]) {
+            *weights.entry(line.group).or_default() += line.weight;
+        }
+        weights.into_iter().max_by_key(|(_, weight)| *weight).map_or("", |(group, _)| group)
+    }
 }
 
 /// Returns the patterns of `lines`, most frequent first. CPU-intensive: about a second for 50 000 dissimilar lines.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use memchr::memmem;
 use skald_logql::PatternFilter;
-use skald_model::{ByteSet, FieldReader, LineShape, MetadataUse, QueryProfile, ShapeUse, swar::splat};
+use skald_model::{ByteSet, FieldReader, LineShape, MetadataUse, QueryProfile, ShapeUse, masks};
 
 /// Number of patterns from which computing a line's grams is cheaper than trying each pattern.
 const GRAM_FILTER_PATTERNS_MIN: usize = 8;
@@ -41,28 +41,20 @@ fn bit_of(gram: [u8; 4]) -> u16 {
     (u32::from_le_bytes(gram).wrapping_mul(0x9e37_79b1) >> 22) as u16
 }
 
-/// Calls `visit` with the offset and the bytes of each gram. It tests eight bytes at a time for letters.
+/// Calls `visit` with the offset and the bytes of each gram.
 #[inline(always)]
 fn each_gram(text: &[u8], mut visit: impl FnMut(usize, [u8; 4])) {
     let mut follows_letter = 0;
-    for (number, block) in text.chunks(64).enumerate() {
-        let mut padded = [0; 64];
-        padded[..block.len()].copy_from_slice(block);
-        let mut letters = 0;
-        for (word, shift) in padded.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word)).zip((0..).step_by(8)) {
-            let lower = (word | splat(0x20)) & splat(0x7f);
-            let flags = (lower + splat(0x80 - b'a')) & !(lower + splat(0x7f - b'z')) & !word & splat(0x80);
-            // The product has the eight flags in its top byte.
-            letters |= flags.wrapping_mul(0x0002_0408_1020_4081) >> 56 << shift;
-        }
+    masks::for_each_block(text, 0, |offset, block| {
+        let letters = masks::mask(block, |byte| (byte | 0x20).wrapping_sub(b'a') < 26);
         let mut starts = letters & !(letters << 1 | follows_letter);
         follows_letter = letters >> 63;
         while starts != 0 {
-            let at = number * 64 + starts.trailing_zeros() as usize;
+            let at = offset + starts.trailing_zeros() as usize;
             text[at..].first_chunk().into_iter().for_each(|gram| visit(at, *gram));
             starts &= starts - 1;
         }
-    }
+    });
 }
 
 /// Returns the bits that every line with all `literals` has. The grams that an identifier could have are left out.

@@ -1,25 +1,22 @@
 //! The names under which queries show the fields of a line. A label or metadata takes a name first, and the field then
 //! gets [another](label_names::renamed).
 
-use std::{borrow::Cow, collections::HashMap};
+use std::borrow::Cow;
 
+use indexmap::{IndexMap, IndexSet};
 use skald_logql::{
     Field, FieldLocator, FieldParser, LocatedField, LogEntry,
     label_names::{self, renamed_if},
     line_fields,
 };
-use skald_model::{DEMOTED_VALUE, Labels, LineShape, Rows, ShapeFields, escapes};
+use skald_model::{DEMOTED_VALUE, FIRST_CONTAINER, Labels, LineShape, Rows, ShapeFields, escapes};
 
-/// The number of the first container. A survey numbers its fields from 0.
-const FIRST_CONTAINER: u32 = 1 << 31;
 /// Limit on the containers of one survey, and on the length of their names. Further ones need whole lines.
 const CONTAINERS_MAX: usize = 4096;
 const NAME_BYTES_MAX: usize = 256;
 
-/// Returns whether a number stands for a *container*: an object or an array that a shape has in one slot.
-pub fn is_container(number: u32) -> bool {
-    number >= FIRST_CONTAINER
-}
+/// Something about each field, by its name or by its number.
+pub(crate) type Numbered<T> = IndexMap<String, T, rapidhash::fast::RandomState>;
 
 /// Like [`String::from_utf8_lossy`], which is slower for valid text.
 pub(crate) fn text(bytes: &[u8]) -> Cow<'_, str> {
@@ -67,8 +64,7 @@ pub(crate) struct ShapeNames {
     pub(crate) locator: FieldLocator,
     metadata_keys: Vec<String>,
     /// The name of each container, and the parser that sees it.
-    containers: Vec<(String, Option<FieldParser>)>,
-    numbers: HashMap<(String, Option<FieldParser>), u32>,
+    containers: IndexSet<(String, Option<FieldParser>)>,
 }
 
 /// The fields of a shape whose names are the same in all rows.
@@ -84,8 +80,7 @@ impl ShapeNames {
     /// Names the fields that may be shown under the `wanted` names, or all.
     pub(crate) fn new<'n>(wanted: Option<impl Iterator<Item = &'n str>>) -> Self {
         let names = wanted.map(|names| names.flat_map(label_names::origins).map(str::to_owned).collect());
-        let (metadata_keys, containers, numbers) = Default::default();
-        Self { locator: FieldLocator::new(names), metadata_keys, containers, numbers }
+        Self { locator: FieldLocator::new(names), metadata_keys: Vec::new(), containers: IndexSet::new() }
     }
 
     pub(crate) fn begin_page(&mut self, metadata_keys: &[&str]) {
@@ -109,11 +104,8 @@ impl ShapeNames {
                 named.is_partial = true;
                 continue;
             }
-            let number = self.numbers.entry((container.name.clone(), container.parser)).or_insert_with_key(|key| {
-                self.containers.push(key.clone());
-                FIRST_CONTAINER + self.containers.len() as u32 - 1
-            });
-            named.containers.push((*number, container));
+            let (index, _) = self.containers.insert_full((container.name.clone(), container.parser));
+            named.containers.push((FIRST_CONTAINER + index as u32, container));
         }
         for field in located.fields.iter().filter(|field| !field.is_container) {
             let is_label = labels.get(&field.name).is_some();

@@ -9,10 +9,11 @@ use std::{
 use crate::{
     LINES_PER_CHECK, Line, dates,
     tokens::{Kind, Token, tokens},
+    weight_of,
 };
 
 /// Number of lines from which a value shared by all of them counts as text. With fewer, it may be chance.
-const CONSTANT_LINES_MIN: usize = 10;
+const CONSTANT_LINES_MIN: u64 = 10;
 
 /// Maximum number of templates; the most frequent are kept. This bounds time and memory for unrelated lines. Their
 /// patterns also match lines of the other templates.
@@ -25,6 +26,8 @@ pub(crate) struct Template<'a> {
     pub(crate) group: &'a str,
     /// Indexes of its lines.
     pub(crate) lines: Vec<u32>,
+    /// Their total weight.
+    pub(crate) weight: u64,
 }
 
 /// Groups lines with equal words and signs into templates, most frequent first.
@@ -45,7 +48,7 @@ pub(crate) fn shapes<'a, E>(
         }
         alike[at].push(index);
     }
-    alike.sort_by_key(|lines| Reverse(lines.len()));
+    alike.sort_by_cached_key(|alike| Reverse(weight_of(lines, alike)));
     alike.truncate(TEMPLATES_MAX);
     // Tokens take ten times as much memory as their line, so only those of the templates are kept.
     alike.into_iter().map(|alike| Template::new(lines, &alike, check_cancelled)).collect()
@@ -78,7 +81,7 @@ impl<'a> Template<'a> {
         alike: &[u32],
         check_cancelled: &mut impl FnMut() -> Result<(), E>,
     ) -> Result<Self, E> {
-        let Line { text, group } = lines[alike[0] as usize];
+        let Line { text, group, .. } = lines[alike[0] as usize];
         let (mut common, mut own) = (tokens(text), Vec::with_capacity(alike.len()));
         for alike in alike.chunks(LINES_PER_CHECK) {
             check_cancelled()?;
@@ -91,12 +94,13 @@ impl<'a> Template<'a> {
                 }
             }
         }
-        Ok(Self { tokens: common, group, lines: own })
+        Ok(Self { tokens: common, group, weight: weight_of(lines, &own), lines: own })
     }
 
-    /// Returns the pattern that matches the template's lines.
-    pub(crate) fn pattern(&self) -> String {
-        let knows_values = self.lines.len() >= CONSTANT_LINES_MIN;
+    /// Returns the pattern that matches the template's own among all `lines`.
+    pub(crate) fn pattern(&self, lines: &[Line<'_>]) -> String {
+        let count: u64 = self.lines.iter().map(|&index| u64::from(lines[index as usize].count)).sum();
+        let knows_values = count >= CONSTANT_LINES_MIN;
         let sign = |at: usize| self.tokens.get(at).map_or(b"".as_slice(), |token| token.text);
         let mut gaps = Vec::new();
         for (at, token) in self.tokens.iter().enumerate() {
@@ -145,9 +149,9 @@ mod tests {
             (&[""], &[""]),
         ];
         for (lines, expect) in table {
-            let lines: Vec<Line<'_>> = lines.iter().map(|text| Line { text: text.as_bytes(), group: "" }).collect();
+            let lines: Vec<Line<'_>> = lines.iter().map(|text| Line::new(text.as_bytes(), "")).collect();
             let patterns: Vec<String> =
-                shapes(&lines, &mut never_cancelled).unwrap().iter().map(Template::pattern).collect();
+                shapes(&lines, &mut never_cancelled).unwrap().iter().map(|template| template.pattern(&lines)).collect();
             assert_eq!(patterns, expect);
         }
     }
@@ -157,7 +161,7 @@ mod tests {
         let word = |i: usize| "abcdefghijklmnopqrstuvwxyz"[i % 26..=i % 26].repeat(i / 26 % 60 + 1);
         let mut texts: Vec<String> = (0..2 * TEMPLATES_MAX).map(|i| word(i) + &"+".repeat(i / 1560)).collect();
         texts.extend(["often".to_owned(), "often".to_owned()]);
-        let lines: Vec<Line<'_>> = texts.iter().map(|text| Line { text: text.as_bytes(), group: "" }).collect();
+        let lines: Vec<Line<'_>> = texts.iter().map(|text| Line::new(text.as_bytes(), "")).collect();
         let shapes = shapes(&lines, &mut never_cancelled).unwrap();
         assert_eq!((shapes.len(), &shapes[0].lines[..]), (TEMPLATES_MAX, &[10_000, 10_001][..]));
     }

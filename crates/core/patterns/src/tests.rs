@@ -69,7 +69,7 @@ fn found(pattern: &str, rows: &Rows) -> Vec<u32> {
 }
 
 fn find_in(lines: &[Vec<u8>]) -> Vec<Pattern> {
-    let lines: Vec<Line<'_>> = lines.iter().map(|text| Line { text, group: "" }).collect();
+    let lines: Vec<Line<'_>> = lines.iter().map(|text| Line::new(text, "")).collect();
     find(&lines, never_cancelled).unwrap()
 }
 
@@ -149,7 +149,7 @@ fn levels_are_told_apart_where_the_text_does() {
     let texts: Vec<(String, &str)> = (0..20)
         .flat_map(|i| [(format!("INFO run {i} is over"), "info"), (format!("WARN run {i} is over"), "warn")])
         .collect();
-    let lines: Vec<Line<'_>> = texts.iter().map(|(text, group)| Line { text: text.as_bytes(), group }).collect();
+    let lines: Vec<Line<'_>> = texts.iter().map(|(text, group)| Line::new(text.as_bytes(), group)).collect();
     let patterns: Vec<String> =
         find(&lines, never_cancelled).unwrap().into_iter().map(|pattern| pattern.text).collect();
     assert_eq!(patterns, ["INFO run <_> is over", "WARN run <_> is over"]);
@@ -160,7 +160,7 @@ fn levels_are_told_apart_where_the_text_does() {
 fn a_search_checks_for_cancellation_often() {
     let text = |i| if i < 5000 { format!("read took {i} ms") } else { format!("wrote {i} blocks to disk") };
     let texts: Vec<String> = (0..10_000).map(text).collect();
-    let lines: Vec<Line<'_>> = texts.iter().map(|text| Line { text: text.as_bytes(), group: "" }).collect();
+    let lines: Vec<Line<'_>> = texts.iter().map(|text| Line::new(text.as_bytes(), "")).collect();
     let cancel_at = |last: usize| {
         let mut checks = 0;
         let found = find(&lines, || {

@@ -50,11 +50,10 @@ pub(crate) use analysis::Analysis;
 pub use description::{DescriptionCache, PageDescription};
 pub(crate) use directory::{FieldsDirectory, PageFields, PlannedFields};
 pub(crate) use offsets::{HeadOffsets, SharedOffsets};
+pub use read::Selection;
 pub(crate) use read::{
-    Destination, HeadSummary, KeyedGroups, KeyedPartition, KnownLines, Loads, OpenPage, Outcomes, PageTerm, Partition,
-    Projection,
+    Destination, HeadSummary, KeyedGroups, KeyedPartition, Loads, OpenPage, Outcomes, PageTerm, Partition, Projection,
 };
-pub use read::{HidesFields, Selection, ValueSink};
 pub(crate) use shapes::SectionShapes;
 
 /// Maximum shapes per page. Lines of further shapes are kept whole.

@@ -61,7 +61,7 @@ mod writer;
 pub use adopt::is_worth_adopting;
 pub use chunk_encoding::range::{Prefix, ValueRange};
 pub use codec::Codec;
-pub use columns::{DescriptionCache, HidesFields, PageDescription, Selection, ValueSink};
+pub use columns::{DescriptionCache, PageDescription, Selection};
 pub use describe::{ColumnShare, Description, describe};
 pub use directory::{CommitInfo, Directory, Located, Receipt};
 pub use entry::{Level, SectionEntry, SectionKey};
@@ -79,10 +79,10 @@ pub use merge::{Merge, MergeStats, RowSource, merge};
 pub use page::{Chunk, Column, PageMeta};
 pub use plan::{Columns, LineSelection, MetadataSelection, ReadPlan, SketchPlan, plan_read, plan_streams};
 pub use read::{
-    ColumnPage, Found, Grouped, Groups, Inspect, KnownFields, Lack, Lines, Matches, Matching, PageFeatures, PageGroups,
-    PageRead, PageReader, Precision, Question, Reduction, Reply, RowTest,
+    ColumnPage, Found, Grouped, Groups, Inspect, Lack, Lines, Matches, Matching, PageFeatures, PageGroups, PageRead,
+    PageReader, Precision, Question, Reduction, Reply, RowTest,
 };
-pub use sketch::{SketchHashes, ValueSketch};
+pub use sketch::ValueSketch;
 pub use sort::{SortedRows, sort_rows};
 pub use streams::{Grouping, LabelTest, Stream, StreamBlock, StreamMeta, StreamSet, Streams};
 pub use summary::{Resolution, SectionSpan, Summary, SummaryBuilder, is_worth_summarising};

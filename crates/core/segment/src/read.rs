@@ -6,7 +6,7 @@
 //! - `reader`, `questions`: the state machine, and the operation behind each question.
 //! - `fetched`: the bytes of one run. `times`, `demoted`, `streams`: select the rows.
 //! - `columns`, `search`, `groups`: search and group the rows of a columnar page. `decode`, `text`, `assemble`: restore rows.
-//! - `summary`, `skim`, `beside_lines`: all that surveys and searches learn about a page from its head.
+//! - `summary`, `beside_lines`: all that surveys and searches learn about a page from its head.
 
 mod assemble;
 mod beside_lines;
@@ -19,7 +19,6 @@ mod parsed;
 mod questions;
 mod reader;
 mod search;
-mod skim;
 mod streams;
 mod summary;
 mod text;
@@ -45,7 +44,6 @@ pub use demoted::RowTest;
 use fetched::Fetched;
 pub use questions::{Found, Grouped, Groups, Inspect, Lines, Matches, PageGroups, Question};
 pub use reader::{Lack, PageReader, Reply};
-pub use skim::KnownFields;
 pub(crate) use streams::PageStreams;
 pub use streams::Reduction;
 pub use summary::PageFeatures;

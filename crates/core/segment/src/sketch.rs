@@ -15,8 +15,8 @@ use skald_model::varint::{self, Reader};
 
 use crate::error::Fault;
 pub(crate) use directory::SketchDirectory;
+pub use values::ValueSketch;
 pub(crate) use values::{SketchBuilder, parsed_value};
-pub use values::{SketchHashes, ValueSketch};
 pub(crate) use writer::SketchWriter;
 
 /// The source of a sketch's values.

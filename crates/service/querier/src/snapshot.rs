@@ -37,7 +37,7 @@ pub(crate) use read::{
     freshness::freshness,
     listing::FoundStreams,
     ordered::{Horizon, OrderedRequest},
-    sample::{Coverage, SampleConsumer},
+    sample::Survey,
     scan::ScanRequest,
 };
 pub(crate) use scope::Scope;

@@ -44,6 +44,7 @@ mod pruning;
 mod refusals;
 mod retries;
 mod searches;
+mod skeletons;
 mod sketches;
 mod snapshots;
 mod staged;

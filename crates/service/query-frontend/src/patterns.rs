@@ -9,8 +9,6 @@ mod count;
 mod sample;
 mod surveyed;
 
-use std::time::Instant;
-
 use skald_logql::LogExpr;
 
 use crate::{context::RequestContext, engine::Engine, error::QueryError, request::RangeRequest, tree};
@@ -58,9 +56,7 @@ impl Engine {
             return Ok(patterns);
         }
         request.release_since(before, 0)?;
-        let started = Instant::now();
-        let (sample, mut stats) = self.sample(request, range, expr).await?;
-        self.close(&mut stats, started);
+        let sample = self.sample(request, range, expr).await?;
         self.work_cancellable(move |time_slice| Ok(count::count(&sample, time_slice)?)).await
     }
 }

@@ -145,6 +145,10 @@ impl LineShape for InnerShape<'_> {
         self.outer.number_range(slot)
     }
 
+    fn is_typed(&self, slot: usize) -> bool {
+        self.outer.is_typed(slot)
+    }
+
     fn may_be_empty(&self, slot: usize) -> bool {
         self.outer.may_be_empty(slot)
     }

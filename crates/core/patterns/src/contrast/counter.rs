@@ -1,13 +1,13 @@
 //! Counts the labels, the metadata and the fields of lines, as `| fields` would show them.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 use serde_json::Value;
 use skald_logql::{FieldParser, LogEntries, LogExpr, line_fields};
-use skald_model::{DEMOTED_VALUE, Labels, LineShape, Rows, ShapeFields};
+use skald_model::{DEMOTED_VALUE, FIRST_CONTAINER, Labels, LineShape, Rows, ShapeFields, StreamRun, ValueSink};
 
-use super::ValueCounts;
-use crate::naming::{Record, ShapeNames, add_to, is_container, shown_metadata, text};
+use super::{ValueCounts, counts::is_time};
+use crate::naming::{Numbered, Record, ShapeNames, add_to, shown_metadata, text};
 
 /// A collector of [`ValueCounts`].
 #[derive(Debug)]
@@ -18,7 +18,8 @@ pub struct ValueCounter {
     has_own_labels: bool,
     array_labels: Vec<String>,
     shapes: ShapeNames,
-    numbered: Numbered,
+    /// The fields of the current page with their parsers. Shapes that share a column must agree in its number.
+    numbered: Numbered<u32>,
     /// The number of the last whole line.
     line: u64,
 }
@@ -57,6 +58,17 @@ impl ValueCounter {
         }
     }
 
+    /// Counts stored rows with their labels.
+    pub fn add_streams(&mut self, runs: &[StreamRun]) {
+        let mut start = 0;
+        for StreamRun { labels, end } in runs {
+            let own = labels.iter().filter(|(_, value)| *value != DEMOTED_VALUE);
+            own.for_each(|(name, value)| self.counts.add(name, value, (end - start).into(), 0, 0));
+            start = *end;
+        }
+        self.counts.lines += u64::from(start);
+    }
+
     /// Counts the fields in the lines of stored rows. Their labels and metadata are counted apart.
     pub fn add_lines(&mut self, rows: &Rows) {
         for record in Record::all_of(rows) {
@@ -71,24 +83,16 @@ impl ValueCounter {
             self.counts.add(&record.shown(field.name), &value, 1, bit_of(field.exact_parser()), self.line);
         });
     }
+}
 
-    /// Sets the metadata keys of the page whose shapes follow.
-    pub fn begin_page(&mut self, metadata_keys: &[&str]) {
+impl ValueSink for ValueCounter {
+    fn begin_page(&mut self, metadata_keys: &[&str]) {
         self.shapes.begin_page(metadata_keys);
-        self.numbered.fields.clear();
-        self.numbered.numbers.clear();
+        self.numbered.clear();
     }
 
-    /// Counts stored rows with their labels.
-    pub fn add_stream(&mut self, labels: &Labels, rows: u64) {
-        self.counts.lines += rows;
-        let own = labels.iter().filter(|(_, value)| *value != DEMOTED_VALUE);
-        own.for_each(|(name, value)| self.counts.add(name, value, rows, 0, 0));
-    }
-
-    /// Returns the fields of `rows` of a shape, and counts those whose value is the same in all. There are none if it
-    /// needs their lines.
-    pub fn of_shape(&mut self, labels: &Labels, shape: &dyn LineShape, rows: u64) -> ShapeFields {
+    /// Counts the fields whose value is the same in all rows. Returns no fields if it needs the lines.
+    fn shape(&mut self, labels: &Labels, shape: &dyn LineShape, rows: u64) -> ShapeFields {
         let Self { counts, shapes, numbered, .. } = self;
         shapes.with(labels, shape, |named| {
             // Only a line tells which value of a repeated key is its first.
@@ -101,7 +105,7 @@ impl ValueCounter {
             fields.slots.extend(named.containers.iter().map(|(number, field)| (field.value.slots[0], *number)));
             for (name, field) in &named.fields {
                 let parser = bit_of(field.parser);
-                if let Some(value) = add_to(&mut fields, numbered.number(name, parser), field) {
+                if let Some(value) = add_to(&mut fields, number(numbered, name, parser), field) {
                     counts.add(name, &text(&value), rows, parser, 0);
                 }
             }
@@ -109,44 +113,32 @@ impl ValueCounter {
         })
     }
 
-    /// Returns the field of a metadata key.
-    pub fn of_metadata(&mut self, labels: &Labels, key: &str) -> u32 {
-        self.numbered.number(&shown_metadata(labels, key), 0)
+    fn metadata(&mut self, labels: &Labels, key: &str) -> Option<u32> {
+        Some(number(&mut self.numbered, &shown_metadata(labels, key), 0))
     }
 
-    /// Counts `rows` with a value of a field of the current page.
-    pub fn add_value(&mut self, field: u32, value: &[u8], rows: u64) {
-        if is_container(field) {
+    fn ignores_instants(&self, example: &[u8]) -> bool {
+        is_time(&text(example))
+    }
+
+    fn value(&mut self, field: u32, value: &[u8], rows: u64) {
+        if field >= FIRST_CONTAINER {
             self.line += 1;
             let line = self.shapes.line_of(field, value);
             return self.shapes.fields_in(field, &line, |inner, parser| {
                 self.counts.add(inner.name, &text(inner.value), rows, bit_of(parser), self.line);
             });
         }
-        let (name, parser) = &self.numbered.fields[field as usize];
-        self.counts.add(name, &text(value), rows, *parser, 0);
+        let Some((name, &parsers)) = self.numbered.get_index(field as usize) else { return };
+        self.counts.add(name, &text(value), rows, parsers, 0);
     }
 }
 
-/// The fields of the current page. Shapes that share a column must agree in its number.
-#[derive(Debug, Default)]
-struct Numbered {
-    /// The name and the parser of each.
-    fields: Vec<(String, u32)>,
-    /// The last number of each name.
-    numbers: HashMap<String, u32, rapidhash::fast::RandomState>,
-}
-
-impl Numbered {
-    fn number(&mut self, name: &str, parser: u32) -> u32 {
-        if let Some(&number) = self.numbers.get(name).filter(|&&number| self.fields[number as usize].1 == parser) {
-            return number;
-        }
-        let number = self.fields.len() as u32;
-        self.fields.push((name.to_owned(), parser));
-        self.numbers.insert(name.to_owned(), number);
-        number
-    }
+/// Returns the number of a field that `parser` finds.
+fn number(numbered: &mut Numbered<u32>, name: &str, parser: u32) -> u32 {
+    let number = numbered.get_index_of(name).unwrap_or_else(|| numbered.insert_full(name.to_owned(), 0).0);
+    numbered[number] |= parser;
+    number as u32
 }
 
 fn bit_of(parser: Option<FieldParser>) -> u32 {

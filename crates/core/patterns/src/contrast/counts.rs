@@ -242,7 +242,7 @@ impl ValueCounts {
 }
 
 /// Returns whether `value` begins with a date and an hour, such as `2026-01-02T15`.
-pub fn is_time(value: &str) -> bool {
+pub(super) fn is_time(value: &str) -> bool {
     const FORM: &[u8] = b"0000-00-00T00";
     let fits = |(byte, form): (u8, &u8)| match form {
         b'0' => byte.is_ascii_digit(),

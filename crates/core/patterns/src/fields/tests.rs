@@ -25,13 +25,13 @@ fn answer(query: &str, rows: &[Row<'_>]) -> LogEntries {
     evaluator.finish()
 }
 
-fn collect(parts: &[LogEntries], only: Option<&str>, limit: usize) -> BTreeMap<String, Field> {
-    let mut fields = Fields::new(only.map(str::to_owned), limit, false);
-    parts.iter().for_each(|entries| fields.add_entries(entries, 1));
-    fields.finish()
+fn collect(parts: &[LogEntries], only: Option<&str>, limit: u64) -> BTreeMap<String, Field> {
+    let mut detector = FieldDetector::new(Fields::new(only.map(str::to_owned), limit, false), u64::MAX);
+    parts.iter().for_each(|entries| detector.add_entries(entries));
+    detector.fields.finish()
 }
 
-fn fields(parts: &[LogEntries], limit: usize) -> BTreeMap<String, Field> {
+fn fields(parts: &[LogEntries], limit: u64) -> BTreeMap<String, Field> {
     collect(parts, None, limit)
 }
 
@@ -104,9 +104,10 @@ fn a_stride_skips_no_line_with_new_keys() {
     };
     let lines: Vec<String> = (0..1000).map(line).collect();
     let rows: Vec<Row<'_>> = lines.iter().zip(0..).map(|(line, i)| (1000 - i, &**line, &[][..])).collect();
-    let mut fields = Fields::new(None, 10, false);
-    fields.add_entries(&answer("{app=\"x\"}", &rows), 100);
-    let fields = fields.finish();
+    let mut detector = FieldDetector::new(Fields::new(None, 10, false), 1000);
+    detector.add_entries(&answer("{app=\"x\"}", &rows));
+    assert!(detector.thinning.has_skipped);
+    let fields = detector.fields.finish();
     assert_eq!(fields.keys().collect::<Vec<_>>(), ["a", "b", "n", "rare"]);
     assert!((3..30).contains(&fields["n"].distinct.count()));
 }
@@ -140,10 +141,13 @@ fn fields_that_no_parser_of_loki_finds_are_listed_on_request() {
     let of_loki = "log:json rt:logfmt";
     let all = "client:fields log:json n:fields rt:logfmt size:fields status:fields user:fields";
     for (takes_all, expect) in [(false, of_loki), (true, all)] {
-        let mut fields = Fields::new(None, 10, takes_all);
-        fields.add_entries(&entries, 1);
-        let found =
-            fields.finish().into_iter().map(|(name, field)| format!("{name}:{}", String::from_iter(field.parsers)));
+        let mut detector = FieldDetector::new(Fields::new(None, 10, takes_all), u64::MAX);
+        detector.add_entries(&entries);
+        let found = detector
+            .fields
+            .finish()
+            .into_iter()
+            .map(|(name, field)| format!("{name}:{}", String::from_iter(field.parsers)));
         assert_eq!(found.collect::<Vec<_>>().join(" "), expect);
     }
 }

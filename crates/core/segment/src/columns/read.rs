@@ -8,7 +8,6 @@
 //! - `page_shape`: a shape as a query sees it.
 //! - `projection`: the slots that a query reads.
 //! - `listed`: the values that the head lists.
-//! - `known`: the shapes and values that a survey has read.
 //!
 //! An [`OpenPage`] loads columns on demand. Each of its operations takes a [`Selection`] of rows:
 //!
@@ -33,7 +32,6 @@ mod filter;
 mod group;
 mod hits;
 mod keyed;
-mod known;
 mod lengths;
 mod listed;
 mod literal;
@@ -59,13 +57,10 @@ mod typed_search;
 
 pub(crate) use dry_run::Loads;
 pub(crate) use keyed::{KeyedGroups, KeyedPartition};
-pub use known::HidesFields;
-pub(crate) use known::KnownLines;
 pub(crate) use listed::{Destination, HeadSummary};
 pub(crate) use open::OpenPage;
 pub(crate) use outcomes::Outcomes;
 pub(crate) use partition::Partition;
 pub(crate) use projection::Projection;
 pub use selection::Selection;
-pub use sink::ValueSink;
 pub(crate) use terms::PageTerm;

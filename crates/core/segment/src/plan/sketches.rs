@@ -3,9 +3,10 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use bytes::Bytes;
+use skald_model::ValueSink;
 
 use crate::{
-    columns::{Destination, HeadSummary, ValueSink},
+    columns::{Destination, HeadSummary},
     entry::SectionKey,
     error::SegmentError,
     index::SectionIndex,
@@ -88,7 +89,7 @@ fn summarise_batch(
     missing.retain(|_, destination| *destination != Destination::Nowhere);
     for (key, sketch) in sketches {
         if let Some(&Destination::Field(field)) = missing.get(key)
-            && sink.sketch(field, sketch)
+            && sink.sketch(field, &sketch.examples, &sketch.hashes)
         {
             missing.remove(key);
         }

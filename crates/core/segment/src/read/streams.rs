@@ -105,11 +105,6 @@ impl PageStreams {
         groups.into_values().collect()
     }
 
-    /// True if [`PageStreams::by_names`] has at most one group.
-    pub(crate) fn share_names(&self) -> bool {
-        self.streams().map(|stream| stream.names_key()).is_sorted_by(|a, b| a.0 == b.0 && a.1.iter().eq(&b.1))
-    }
-
     /// True if one of the streams has demoted its label `name`.
     pub(crate) fn has_demoted(&self, name: &str) -> bool {
         self.table.demoted().iter().any(|demoted| **demoted == *name)

@@ -1,16 +1,21 @@
 //! Reads the shapes, fields and values of a page instead of its lines.
 
-use skald_model::Labels;
+use std::collections::HashSet;
+
+use skald_model::{Labels, StreamRun, ValueSink};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{ColumnPage, PageRead, ranges_of};
 use crate::{
     chunk_encoding::MetadataValues,
-    columns::{Destination, HeadSummary, PageFields, ValueSink},
+    columns::{Destination, HeadSummary, PageFields},
     error::SegmentError,
     page::Column,
     sketch::SketchKey,
 };
+
+/// Maximum number of features that a [subsample](ColumnPage::subsample) remembers. Further ones count as seen.
+const FEATURES_MAX: usize = 1 << 15;
 
 /// Hashes of a page's contents as visible in the index. They may come from unselected or deleted rows, so they serve
 /// only to choose pages and never enter a result.
@@ -40,10 +45,7 @@ impl PageRead {
     /// Feeds `sink` the values that the page's head lists, if all its rows are selected. Needs no fetch.
     pub fn listed_values(&self, sink: &mut dyn ValueSink) {
         if self.selects_every_row() {
-            self.with_head(|fields, data_len| {
-                self.begin_page(sink);
-                fields.summarise(data_len, &self.streams_by_names(), sink)
-            });
+            self.summarise_head(sink);
         }
     }
 
@@ -63,7 +65,8 @@ impl PageRead {
     /// Feeds `sink` the values that the head lists. Returns the keys of the others, including all metadata.
     pub(crate) fn summarise_head(&self, sink: &mut dyn ValueSink) -> HeadSummary {
         self.begin_page(sink);
-        let streams = self.streams_by_names();
+        // A label renames a field of the same name, and a demoted label also hides its metadata.
+        let streams: Vec<Labels> = self.selection.by_names().into_iter().map(|(labels, _)| labels).collect();
         let mut summary =
             self.with_head(|fields, data_len| fields.summarise(data_len, &streams, sink)).unwrap_or_default();
         for planned in &self.chunks {
@@ -108,28 +111,32 @@ impl PageRead {
     pub(super) fn selects_all_times(&self) -> bool {
         self.times.contains((self.span.0, self.span.1.next()))
     }
-
-    /// Returns selected streams that stand for all others in the names of fields. A label renames a field of the same
-    /// name, and a demoted label also hides its metadata.
-    fn streams_by_names(&self) -> Vec<Labels> {
-        self.selection.by_names().into_iter().map(|(labels, _)| labels).collect()
-    }
 }
 
 impl ColumnPage<'_> {
     /// Subsamples the selection to about one row in `stride`. Always keeps unusual lines, and the first row with each
-    /// feature for which `is_new` is true.
+    /// feature that is not `seen` yet. Returns the number of rows that each remaining one stands for.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
-    pub fn subsample(&mut self, stride: u64, is_new: &mut dyn FnMut(u64) -> bool) -> Result<(), SegmentError> {
+    pub fn subsample(&mut self, stride: u64, seen: &mut HashSet<u64>) -> Result<f64, SegmentError> {
+        let selected = self.selection.len();
+        if stride <= 1 || selected == 0 {
+            return Ok(1.0);
+        }
         self.locate_rows()?;
+        let is_new = &mut |feature| seen.len() < FEATURES_MAX && seen.insert(feature);
         let novel = self.fields.novel(&self.selection, is_new).map_err(|fault| self.fail(fault))?;
         // Sample by hash, because programs write their lines in cycles.
-        let bound = u64::MAX / stride.max(1);
+        let bound = u64::MAX / stride;
         self.selection
             .retain(|index, timestamp| novel[index] || xxh3_64(&(timestamp ^ index as i64).to_le_bytes()) <= bound);
-        Ok(())
+        Ok(selected as f64 / self.selection.len().max(1) as f64)
+    }
+
+    /// Returns the streams of the selected rows.
+    pub fn streams(&self) -> Vec<StreamRun> {
+        self.read.runs(self.selection.rows())
     }
 
     /// Feeds the fields and metadata of the selected rows to `sink`. Only the rows whose lines it needs stay selected.
@@ -137,18 +144,6 @@ impl ColumnPage<'_> {
     /// # Errors
     /// As [`PageRead::decode`].
     pub fn values(&mut self, sink: &mut dyn ValueSink) -> Result<(), SegmentError> {
-        self.feed(sink, true)
-    }
-
-    /// Like [`ColumnPage::values`], for the metadata alone.
-    ///
-    /// # Errors
-    /// As [`PageRead::decode`].
-    pub fn metadata_values(&mut self, sink: &mut dyn ValueSink) -> Result<(), SegmentError> {
-        self.feed(sink, false)
-    }
-
-    fn feed(&mut self, sink: &mut dyn ValueSink, with_lines: bool) -> Result<(), SegmentError> {
         self.locate_rows()?;
         let rows = self.selection.rows().to_vec();
         // The sink already has the rest from the head and the sketches.
@@ -160,11 +155,6 @@ impl ColumnPage<'_> {
         let index_of = |bound: usize| rows.partition_point(|&row| (row as usize) < bound) as u32;
         let metadata = self.read.metadata(self.fetched, |_| true)?;
         let mut whole = vec![false; self.read.rows];
-        if sink.counts() {
-            for (labels, range) in self.read.stream_labels().zip(self.read.selection.rows()) {
-                sink.stream(&labels, (index_of(range.end) - index_of(range.start)).into());
-            }
-        }
         // The name of a field depends on the stream's label names, so streams that share them are read together.
         for (labels, ranges) in &self.read.selection.by_names() {
             let indexes: Vec<u32> =
@@ -173,9 +163,7 @@ impl ColumnPage<'_> {
                 continue;
             }
             let selection = self.selection.gather(&indexes);
-            if with_lines {
-                self.fields.values(&selection, labels, sink, &mut whole).map_err(|fault| self.fail(fault))?;
-            }
+            self.fields.values(&selection, labels, sink, &mut whole).map_err(|fault| self.fail(fault))?;
             for (planned, values) in &metadata {
                 let Some(key) = planned.key.as_deref() else { continue };
                 // The sink is asked at the first value, so that a key without values makes no field.

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use hashbrown::HashTable;
 use skald_model::{
-    HyperLogLog, escapes,
+    Distinct, HyperLogLog, escapes,
     varint::{self, Reader},
 };
 use xxhash_rust::xxh3::xxh3_64;
@@ -22,16 +22,7 @@ pub struct ValueSketch<'a> {
     /// One value of each form, such as `7ms` and `1.5s`. Empty if some value can only be text.
     pub examples: Vec<&'a str>,
     /// The xxh3-64 of the values.
-    pub hashes: SketchHashes,
-}
-
-/// The hashes of a set of values.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SketchHashes {
-    /// All hashes of a small set.
-    Exact(Vec<u64>),
-    /// The sketch of at least [`HyperLogLog::VALUES_MIN`] hashes.
-    Estimated(HyperLogLog),
+    pub hashes: Distinct,
 }
 
 impl<'a> ValueSketch<'a> {
@@ -40,10 +31,10 @@ impl<'a> ValueSketch<'a> {
         let count = reader.count().filter(|&count| count <= EXAMPLES_MAX)?;
         let examples = (0..count).map(|_| reader.str()).collect::<Option<_>>()?;
         let hashes = match reader.count().filter(|&count| count < HyperLogLog::VALUES_MIN)? {
-            0 => SketchHashes::Estimated(HyperLogLog::decode(reader.bytes()?)?),
+            0 => Distinct::Estimated(HyperLogLog::decode(reader.bytes()?)?),
             count => {
                 let hashes = reader.take(count * size_of::<u64>())?.as_chunks().0;
-                SketchHashes::Exact(hashes.iter().copied().map(u64::from_le_bytes).collect())
+                Distinct::Exact(hashes.iter().copied().map(u64::from_le_bytes).collect())
             }
         };
         Some(Self { examples, hashes })
@@ -212,8 +203,8 @@ mod tests {
             let mut hashes: Vec<u64> = values().map(|value| xxh3_64(value.as_bytes())).collect();
             hashes.sort_unstable();
             let expect = match count {
-                ..1024 => SketchHashes::Exact(hashes),
-                _ => SketchHashes::Estimated(hashes.into_iter().collect()),
+                ..1024 => Distinct::Exact(hashes),
+                _ => Distinct::Estimated(hashes.into_iter().collect()),
             };
             let bytes = encoded(values().chain(values()));
             assert_eq!(ValueSketch::decode(&mut Reader::new(&bytes)).unwrap().hashes, expect);

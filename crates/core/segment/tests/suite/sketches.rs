@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use skald_model::{HyperLogLog, Labels, LineShape, ShapeFields, Timestamp};
+use skald_model::{Distinct, HyperLogLog, Labels, LineShape, ShapeFields, Timestamp, ValueSink};
 use skald_segment::*;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -28,12 +28,12 @@ impl ValueSink for Sketches {
         self.0.entry(field).or_default().1.insert(xxh3_64(value));
     }
 
-    fn sketch(&mut self, field: u32, sketch: &ValueSketch<'_>) -> bool {
+    fn sketch(&mut self, field: u32, forms: &[&str], hashes: &Distinct) -> bool {
         let (examples, all) = self.0.entry(field).or_default();
-        examples.extend(sketch.examples.iter().map(|&example| example.to_owned()));
-        match &sketch.hashes {
-            SketchHashes::Exact(hashes) => hashes.iter().for_each(|&hash| all.insert(hash)),
-            SketchHashes::Estimated(large) => all.merge(large),
+        examples.extend(forms.iter().map(|&example| example.to_owned()));
+        match hashes {
+            Distinct::Exact(hashes) => hashes.iter().for_each(|&hash| all.insert(hash)),
+            Distinct::Estimated(large) => all.merge(large),
         }
         true
     }

@@ -61,7 +61,7 @@ async fn read(attempt: Arc<Attempt>, query: LogQuery) -> Result<LogConsumer, Fai
 }
 
 impl Consumer for LogConsumer {
-    fn consume(&mut self, batch: Batch<'_, '_>, time_slice: &TimeSlice) -> Result<(), Failure> {
+    fn consume(&mut self, batch: Batch<'_>, time_slice: &TimeSlice) -> Result<(), Failure> {
         let Batch::Rows(rows) = batch else { return Err(Batch::unrequested()) };
         in_chunks(&rows, time_slice, |rows| self.evaluator.push(rows))?;
         if let Some(bound) = self.evaluator.bound() {

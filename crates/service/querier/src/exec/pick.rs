@@ -35,7 +35,7 @@ async fn read(attempt: Arc<Attempt>, (scope, picker): (Scope, Picker)) -> Result
 }
 
 impl Consumer for Picker {
-    fn consume(&mut self, batch: Batch<'_, '_>, time_slice: &TimeSlice) -> Result<(), Failure> {
+    fn consume(&mut self, batch: Batch<'_>, time_slice: &TimeSlice) -> Result<(), Failure> {
         let Batch::Rows(rows) = batch else { return Err(Batch::unrequested()) };
         in_chunks(&rows, time_slice, |rows| self.push(rows))
     }

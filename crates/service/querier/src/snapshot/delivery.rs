@@ -10,7 +10,7 @@ use skald_copies::{Overlaps, RetryFilter};
 use skald_logql::RowCounts;
 use skald_model::{GroupedRows, Labels, Rows, RowsBuilder, Timestamp};
 use skald_planner::Counter;
-use skald_segment::{ColumnPage, Columns, Histogram, Matching, PageRead, RowSource, Streams, merge};
+use skald_segment::{Columns, Histogram, Matching, RowSource, Streams, merge};
 use skald_server::TimeSlice;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
@@ -34,22 +34,18 @@ use crate::{
 /// opened with [`AllRows::WITH_DUPLICATES`](super::AllRows::WITH_DUPLICATES).
 ///
 /// Every read may yield `Rows`. Each documents the cheaper forms that it also yields.
-pub(crate) enum Batch<'a, 'page> {
+pub(crate) enum Batch<'a> {
     /// Decoded rows.
     Rows(Rows),
     /// Rows with stubs in place of their lines, see [`Rows::stubs`].
     Stubs(Rows),
     /// The rows of a page, grouped for each of the selectors of a scan from position `first` on.
     Groups { first: usize, groups: Vec<GroupedRows> },
-    /// The selected rows of a page that stores lines as columns.
-    Columns(&'a mut ColumnPage<'page>),
     /// Rows that were counted in an index: one placeholder in `rows` for each group, and the group's size.
     Counts { rows: &'a Rows, counts: &'a [RowCounts] },
-    /// The head of a columnar page whose rows a sample leaves out.
-    Head(&'a PageRead),
 }
 
-impl Batch<'_, '_> {
+impl Batch<'_> {
     /// Returns the failure for a form that the consumer's kind of read must not yield.
     pub(crate) fn unrequested() -> Failure {
         Failure::internal("a snapshot yielded rows in a form that the query did not request")
@@ -62,7 +58,7 @@ pub(crate) trait Consumer: Send + 'static {
     const IS_METERED: bool = true;
 
     /// Consumes a batch, on a query worker.
-    fn consume(&mut self, batch: Batch<'_, '_>, time_slice: &TimeSlice) -> Result<(), Failure>;
+    fn consume(&mut self, batch: Batch<'_>, time_slice: &TimeSlice) -> Result<(), Failure>;
 }
 
 /// The last question that one kind of read asks its pages, and the way of the answer to its consumer `C`.
@@ -321,11 +317,6 @@ impl<C: Consumer> Outlet<'_, C> {
         }
         add(&cost.rows_counted, total);
         Ok(total)
-    }
-
-    /// Delivers the head of a page none of whose selected rows is hidden.
-    pub(super) fn head(&mut self, page: &PageRead) -> Result<(), Failure> {
-        self.consumer.consume(Batch::Head(page), self.time_slice)
     }
 }
 

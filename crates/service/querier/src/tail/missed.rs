@@ -89,7 +89,7 @@ impl Collector {
 }
 
 impl Consumer for Collector {
-    fn consume(&mut self, batch: Batch<'_, '_>, _: &TimeSlice) -> Result<(), Failure> {
+    fn consume(&mut self, batch: Batch<'_>, _: &TimeSlice) -> Result<(), Failure> {
         let Batch::Rows(rows) = batch else { return Err(Batch::unrequested()) };
         let mut selection = self.search.seen.lock().missing(&rows, |arrival| self.search.span.has_arrival(arrival));
         if selection.is_empty() {

@@ -13,7 +13,7 @@ const ALL: &str = "{app=~\".+\"}";
 const ROWS: u64 = 4000;
 
 /// Returns the line with a number, given a random one.
-type Generator = fn(u64, u64) -> String;
+pub(super) type Generator = fn(u64, u64) -> String;
 
 /// Returns a word without digits that differs between numbers.
 fn word(number: u64) -> String {
@@ -21,14 +21,14 @@ fn word(number: u64) -> String {
 }
 
 /// Has keys in the query of a URL, and in a quoted phrase.
-fn request(i: u64, n: u64) -> String {
+pub(super) fn request(i: u64, n: u64) -> String {
     let query = if i.is_multiple_of(97) { format!("?{}={}", word(i), n % 50) } else { String::new() };
     let agent = if i == 1234 { "bot kind=rare v1".to_owned() } else { format!("agent/{} (any)", n % 300) };
     format!(r#"10.0.{}.{} - - "GET /item{query} HTTP/1.1" 200 {} "{agent}""#, n % 256, n % 199, n % 9000)
 }
 
 /// Has keys in the rests of rare messages, and keys that vary in a frequent one.
-fn prose(i: u64, n: u64) -> String {
+pub(super) fn prose(i: u64, n: u64) -> String {
     match i % 3 {
         0 => format!("node-{} set {}={} at once", n % 7, word(n % 40), n % 500),
         _ if i.is_multiple_of(101) => format!("node-{} daemon says {} and {}={}ms", n % 7, word(n), word(i), n % 90),
@@ -37,18 +37,18 @@ fn prose(i: u64, n: u64) -> String {
 }
 
 /// Has a long message with escapes, which is cut into slots.
-fn message(i: u64, n: u64) -> String {
+pub(super) fn message(i: u64, n: u64) -> String {
     let text = format!(r#"request {} of \"user\" u{} was served from the cache in {} ms\n"#, n % 900, n % 3, i % 5);
     format!(r#"{{"log":"{text}","stream":"stdout","size":{}}}"#, n % 700)
 }
 
 /// Has JSON within a string.
-fn nested(i: u64, n: u64) -> String {
+pub(super) fn nested(i: u64, n: u64) -> String {
     format!(r#"{{"log":"{{\"level\":\"info\",\"took\":{},\"by\":\"u{}\"}}\n","size":{}}}"#, n % 90, i % 7, n % 700)
 }
 
 /// Has irregular objects and arrays.
-fn containers(i: u64, n: u64) -> String {
+pub(super) fn containers(i: u64, n: u64) -> String {
     let rare = if i.is_multiple_of(89) { word(i) } else { word(n % 23) };
     let list = vec!["1"; (n % 6) as usize].join(",");
     format!(r#"{{"id":{},"attr":{{"{}":{},"in":{{"{rare}":"x"}}}},"list":[{list}]}}"#, n % 800, word(n % 31), n % 40)
@@ -117,18 +117,17 @@ fn pod(i: u64) -> Row {
 }
 
 #[tokio::test]
-async fn shared_pages_are_read_only_for_new_fields() {
+async fn pods_that_share_their_pages_have_only_their_own_fields() {
     let world = world(SegmentFormat::V2, Location::Folded, (0..40_000).map(pod)).await;
     let whole = task("{team=\"true\"}", None);
-    let (expect, all_pages) = survey(&world, &whole).await;
+    let (expect, _) = survey(&world, &whole).await;
     assert!(!expect.sampled);
     assert!(["rare", "shared", "note"].iter().all(|name| names(&expect).contains(name)));
     assert!(!names(&expect).contains(&"foreign"));
 
-    let (found, pages) = survey(&world, &pb::SurveyTask { bytes_max: 1 << 20, ..whole }).await;
+    let (found, _) = survey(&world, &pb::SurveyTask { bytes_max: 1 << 20, ..whole }).await;
     let types = |outcome| Vec::from_iter(shown(outcome).into_iter().map(|(name, kind, _)| (name, kind)));
     assert_eq!(types(&found.fields), types(&expect.fields));
-    assert!(found.sampled && pages * 2 < all_pages, "{pages} of {all_pages}");
 
     // Values are listed from all pages.
     let values = task("{team=\"true\"}", Some("took"));

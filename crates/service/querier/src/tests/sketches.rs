@@ -1,7 +1,7 @@
 //! Fields from the heads and sketches of pages equal those from the lines, whatever the read budget.
 
-use skald_model::{HyperLogLog, SegmentFormat};
-use skald_patterns::fields::{Distinct, Kind};
+use skald_model::{Distinct, HyperLogLog, SegmentFormat};
+use skald_patterns::fields::Kind;
 use skald_wire::pb::{self, query_task::Task, survey_task::Question, task_outcome::Outcome};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -97,7 +97,8 @@ async fn compare(worlds: &Worlds, task: &pb::SurveyTask) -> Vec<pb::DetectedFiel
 
 pub(super) fn shown(fields: &[pb::DetectedField]) -> Vec<(&str, &'static str, u64)> {
     let count = |field: &pb::DetectedField| {
-        Distinct::from_parts(&field.least_hashes, HyperLogLog::decode(&field.hyper_log_log)).count()
+        HyperLogLog::decode(&field.hyper_log_log)
+            .map_or(field.least_hashes.len() as u64, |it| Distinct::Estimated(it).count())
     };
     fields.iter().map(|field| (&*field.name, Kind::from_code(field.kind).name(), count(field))).collect()
 }

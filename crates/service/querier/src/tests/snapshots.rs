@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use skald_limits::{Limits, Period, StreamRetention};
-use skald_logql::{MetricEvaluator, MetricParams};
+use skald_logql::{LogEntries, MetricEvaluator, MetricParams};
 use skald_model::Timestamp;
 use skald_retention::Retention;
-use skald_segment::{PageRead, ValueSink};
+use skald_segment::ColumnPage;
 use skald_server::TimeSlice;
-use skald_wire::task::LogTask;
+use skald_wire::{pb, task::LogTask};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
@@ -19,8 +19,8 @@ use super::{
 use crate::{
     error::Failure,
     snapshot::{
-        AllRows, Attempt, Batch, Consumer, FirstRows, Horizon, OrderedRequest, SampleConsumer, ScanRequest, Scope,
-        Snapshot, Storage,
+        AllRows, Attempt, Batch, Consumer, FirstRows, Horizon, OrderedRequest, ScanRequest, Scope, Snapshot, Storage,
+        Survey,
     },
 };
 
@@ -31,34 +31,33 @@ const ROWS: u64 = 240;
 struct Recorder(Vec<i64>);
 
 impl Consumer for Recorder {
-    fn consume(&mut self, batch: Batch<'_, '_>, _: &TimeSlice) -> Result<(), Failure> {
+    fn consume(&mut self, batch: Batch<'_>, _: &TimeSlice) -> Result<(), Failure> {
         match batch {
             Batch::Rows(rows) | Batch::Stubs(rows) => self.0.extend(rows.timestamps.iter()),
-            Batch::Columns(page) => self.0.extend(page.selection.timestamps()),
-            Batch::Groups { .. } | Batch::Counts { .. } | Batch::Head(_) => return Err(Batch::unrequested()),
+            Batch::Groups { .. } | Batch::Counts { .. } => return Err(Batch::unrequested()),
         }
         Ok(())
     }
 }
 
-impl SampleConsumer for Recorder {
+impl Survey for Recorder {
+    const COUNTS: bool = true;
     const COLUMN_BYTES: u64 = 1;
     const NEEDS_TIMES: bool = true;
 
-    fn set_weight(&mut self, weight: f64) {
+    fn entries(&mut self, entries: &LogEntries, weight: f64) {
         assert_eq!(weight, 1.0, "all pages fit the budget");
+        self.0.extend(entries.iter().map(|entry| entry.timestamp().0));
     }
 
-    fn sketch_sink(&mut self) -> Option<&mut dyn ValueSink> {
-        None
+    fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(), Failure> {
+        assert_eq!(weight, 1.0, "all pages fit the budget");
+        self.0.extend(page.selection.timestamps());
+        Ok(())
     }
 
-    fn skims(&self) -> bool {
-        false
-    }
-
-    fn knows(&mut self, _: &PageRead) -> bool {
-        false
+    fn finish(self) -> pb::SurveyOutcome {
+        unreachable!("the test takes the recorder itself")
     }
 }
 
@@ -97,7 +96,7 @@ async fn read(attempt: &Arc<Attempt>, method: Method) -> Result<Recorder, Failur
         }
         Method::Sample => {
             let snapshot = Snapshot::open(attempt, scope, AllRows::WHOLE).await?;
-            Ok(snapshot.sample(1 << 30, Recorder::default()).await?.0)
+            Ok(snapshot.sample(1 << 30, Recorder::default()).await?.survey)
         }
     }
 }

@@ -209,7 +209,10 @@ async fn patterns_count_the_lines_that_their_filter_finds() {
     for world in worlds().await {
         let mut examples = Examples::new(1000);
         for sent in run_query(&world, task(ALL, Question::Examples(300))).await.examples {
-            examples.add(Line { text: &sent.line, group: &sent.level }, sent.priority);
+            examples.add(
+                Line { text: &sent.line, group: &sent.level, count: sent.count, weight: sent.weight },
+                sent.priority,
+            );
         }
         let found = examples.patterns(|| Ok::<_, ()>(())).unwrap();
         let found: Vec<&str> = found.iter().map(|(text, _)| &**text).collect();
@@ -238,7 +241,9 @@ async fn heads_lead_to_rare_fields_and_values_where_few_pages_are_read() {
     assert!(run_query(&world, few(fields(None))).await.fields.iter().any(|field| field.name == "rare"));
     assert_eq!(run_query(&world, few(fields(Some("u")))).await.fields[0].values, ["ada", "bob", "secret"]);
     let examples = run_query(&world, few(Question::Examples(60))).await.examples;
-    assert!([SECRET, RARE].iter().all(|&i| examples.iter().any(|example| example.line == line(i).1)));
+    for skeleton in ["u=secret t=0000ms", "u=ada rare=true"] {
+        assert!(examples.iter().any(|example| example.line == skeleton), "{skeleton}");
+    }
     let scaled = run_query(&world, few(counts(&["u=<_>"]))).await;
     assert_eq!((scaled.sampled, scaled.counts[0].lines.iter().sum::<f64>().round()), (true, 2000.0));
 }

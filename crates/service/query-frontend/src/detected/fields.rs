@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use skald_logql::{FieldParser, LogExpr, syntax::ast::Stage};
-use skald_model::HyperLogLog;
-use skald_patterns::fields::{Distinct, Field, Fields, Kind};
+use skald_model::{Distinct, HyperLogLog};
+use skald_patterns::fields::{Field, FieldDetector, Fields, Kind};
 use skald_wire::task::SurveyKind;
 
 use crate::{context::RequestContext, engine::Engine, error::QueryError, request::FieldsRequest, survey};
@@ -16,7 +16,7 @@ const SAMPLED: &str = "not every line of the range was read: fields may have mor
 pub(crate) struct Detected {
     pub(crate) fields: BTreeMap<String, Field>,
     /// Requested maximum number of fields or values.
-    pub(crate) limit: usize,
+    pub(crate) limit: u64,
     pub(crate) warnings: Vec<String>,
 }
 
@@ -40,11 +40,12 @@ impl Engine {
         };
         let warning = outcomes.iter().any(|outcome| outcome.sampled).then_some(SAMPLED);
         self.work_cancellable(move |time_slice| {
-            let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-            let mut fields = Fields::new(name, limit, all);
-            newest.iter().for_each(|entries| fields.add_entries(entries, 1));
+            let mut detector = FieldDetector::new(Fields::new(name, limit, all), u64::MAX);
+            newest.iter().for_each(|entries| detector.add_entries(entries));
+            let mut fields = detector.fields;
             for found in outcomes.into_iter().flat_map(|outcome| outcome.fields) {
                 time_slice.check()?;
+                let estimated = HyperLogLog::decode(&found.hyper_log_log).map(Distinct::Estimated);
                 let field = Field {
                     kind: Kind::from_code(found.kind),
                     parsers: FieldParser::STAGES
@@ -52,13 +53,12 @@ impl Engine {
                         .filter(|parser| found.parsers.iter().any(|name| name == parser))
                         .collect(),
                     json_path: found.json_path,
-                    distinct: Distinct::from_parts(&found.least_hashes, HyperLogLog::decode(&found.hyper_log_log)),
+                    distinct: estimated.unwrap_or(Distinct::Exact(found.least_hashes)),
                     values: found.values.into_iter().collect(),
                 };
                 fields.merge(&found.name, field);
             }
-            let fields = fields.finish();
-            Ok(Detected { fields, limit, warnings: warning.into_iter().map(str::to_owned).collect() })
+            Ok(Detected { fields: fields.finish(), limit, warnings: warning.into_iter().map(str::to_owned).collect() })
         })
         .await
     }

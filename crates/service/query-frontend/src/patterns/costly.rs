@@ -23,7 +23,7 @@ impl Engine {
         expr: LogExpr,
     ) -> Result<(Vec<CostlyPattern>, Vec<String>), QueryError> {
         self.check_size(request, vec![tree::log_selection(&expr, range.start_ns, range.end_ns)]).await?;
-        let (sample, _) = self.sample(request, range, &expr).await?;
+        let sample = self.sample(request, range, &expr).await?;
         let limit = range.limit as usize;
         // A rule must not reach beyond the lines that were measured.
         let mut measured = expr;
@@ -47,7 +47,7 @@ impl Engine {
             }
             patterns.sort_by_key(|pattern| std::cmp::Reverse(pattern.bytes));
             patterns.truncate(limit);
-            let is_scaled = sample.parts.iter().any(|part| part.weight > 1.0);
+            let is_scaled = sample.parts.iter().any(|(_, weight)| *weight > 1.0);
             Ok((patterns, Vec::from_iter(is_scaled.then(|| SCALED.to_owned()))))
         })
         .await

@@ -10,18 +10,16 @@ use super::{PatternSeries, Patterns, SECOND_NS, sample::Sample};
 /// Finds and counts the patterns in a sample, see [`find`]. CPU-bound, and checks for cancellation.
 pub(super) fn count(sample: &Sample, time_slice: &TimeSlice) -> Result<Patterns, Cancelled> {
     let entries = sample.entries();
-    let lines: Vec<Line<'_>> = entries.iter().map(|(entry, _)| Line::of(*entry)).collect();
+    let lines: Vec<Line<'_>> =
+        entries.iter().map(|&(entry, weight)| Line { weight: weight as u64, ..Line::of(entry) }).collect();
     let series = find(&lines, || time_slice.check())?.into_iter().map(|pattern| {
-        let (mut times, mut levels) = (BTreeMap::<i64, f64>::new(), BTreeMap::<&str, f64>::new());
-        for line in pattern.lines {
-            let (entry, weight) = entries[line as usize];
+        let mut times = BTreeMap::<i64, f64>::new();
+        for (entry, weight) in pattern.lines.iter().map(|&line| entries[line as usize]) {
             let time_ns = entry.timestamp().0;
             *times.entry(time_ns.saturating_sub(time_ns.rem_euclid(sample.step_ns))).or_default() += weight;
-            *levels.entry(lines[line as usize].group).or_default() += weight;
         }
-        let level = levels.into_iter().max_by(|a, b| a.1.total_cmp(&b.1)).map_or("", |(level, _)| level);
         let samples = times.into_iter().map(|(time_ns, lines)| (time_ns / SECOND_NS, lines.round() as u64));
-        PatternSeries { pattern: pattern.text, level: level.to_owned(), samples: samples.collect() }
+        PatternSeries { level: pattern.group(&lines).to_owned(), pattern: pattern.text, samples: samples.collect() }
     });
     let (seen, all) = (entries.len(), entries.iter().map(|(_, weight)| weight).sum::<f64>().round() as u64);
     let warning = (all > seen as u64).then(|| {

@@ -75,15 +75,14 @@ fn find(
     let mut examples = Examples::new(EXAMPLES);
     for outcome in outcomes {
         time_slice.check()?;
-        outcome
-            .examples
-            .iter()
-            .for_each(|sent| examples.add(Line { text: &sent.line, group: &sent.level }, sent.priority));
+        for sent in &outcome.examples {
+            let line = Line { text: &sent.line, group: &sent.level, count: sent.count.max(1), weight: sent.weight };
+            examples.add(line, sent.priority);
+        }
     }
-    newest
-        .iter()
-        .flat_map(LogEntries::iter)
-        .for_each(|entry| examples.offer(Line::of(entry), entry.timestamp().0, 1.0));
+    for entry in newest.iter().flat_map(LogEntries::iter) {
+        examples.offer(Line::of(entry), entry.timestamp().0, 1.0);
+    }
     Ok(examples.patterns(|| time_slice.check())?)
 }
 

@@ -104,7 +104,8 @@ pub(crate) fn drilldown_limits_body(limits: &Limits) -> Vec<u8> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use skald_patterns::fields::{Distinct, Kind};
+    use skald_model::Distinct;
+    use skald_patterns::fields::Kind;
 
     use super::*;
 
@@ -117,8 +118,7 @@ mod tests {
         assert_eq!(text(detected_labels_body(&labels)), format!("{expect}\n"));
 
         let values = ["a<".to_owned(), "b".to_owned()].into();
-        let trace =
-            Field { kind: Kind::String, distinct: Distinct::from_parts(&[1, 2], None), values, ..Field::default() };
+        let trace = Field { kind: Kind::String, distinct: Distinct::Exact(vec![1, 2]), values, ..Field::default() };
         let mut fields =
             Detected { fields: [("trace".to_owned(), trace.clone())].into(), limit: 9, warnings: Vec::new() };
         assert_eq!(text(detected_values_body(&fields)), "{\"values\":[\"a\\u003c\",\"b\"],\"limit\":9}\n");

@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use serde_json::{Value, json};
-use skald_patterns::fields::Distinct;
+use skald_model::HyperLogLog;
 use skald_wire::pb::survey_task::Question;
 
 use super::{exploring::jobs, *};
@@ -30,6 +30,7 @@ fn world(sampled: bool, stored_bytes: u64) -> World {
                 line: format!("day {day} ends").into(),
                 level: "warn".into(),
                 priority: day as u64,
+                ..Default::default()
             }),
             Question::Counts(requested) => {
                 let counts = pb::PatternCounts { steps: vec![task.from_ns / requested.step_ns], lines: vec![2.0] };
@@ -68,13 +69,13 @@ async fn many_values_are_estimated_from_sketches() {
         let Task::Survey(task) = task else { return jobs(1_000_000, 50_000)(task) };
         // Neighbouring days share half of their values.
         let first = (MIDNIGHT - task.from_ns) / DAY * 10_000;
-        let (mut distinct, mut field) = (Distinct::default(), pb::DetectedField::default());
+        let (mut distinct, mut field) = (HyperLogLog::default(), pb::DetectedField::default());
         for n in first..first + 20_000 {
             distinct.insert(BuildHasherDefault::<DefaultHasher>::new().hash_one(n));
         }
 
         let mut encoded = Vec::new();
-        distinct.large().unwrap().encode(&mut encoded);
+        distinct.encode(&mut encoded);
         field.hyper_log_log = encoded.into();
         let fields = vec![pb::DetectedField { name: "user".into(), ..field }];
         Ok(Outcome::Survey(pb::SurveyOutcome { fields, ..Default::default() }))

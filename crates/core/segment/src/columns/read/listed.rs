@@ -1,11 +1,11 @@
 //! Summarises a page from its head alone: the values that it lists, and the fields of the other columns.
 
-use skald_model::Labels;
+use skald_model::{Labels, ValueSink};
 
 use super::{
     page_head::PageHead,
     page_shape::{ColumnFacts, PageShape},
-    sink::{ValueSink, emit_stored},
+    sink::emit_stored,
 };
 use crate::{
     columns::{WHOLE_LINE, directory::PageFields},

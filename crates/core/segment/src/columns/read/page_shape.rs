@@ -143,6 +143,11 @@ impl LineShape for PageShape<'_, '_> {
         self.head.columns[self.head.slot_columns[self.code][slot]].number_range()
     }
 
+    fn is_typed(&self, slot: usize) -> bool {
+        let column = self.head.slot_columns[self.code][slot];
+        self.head.listed(column).is_none() && self.head.columns[column].alphabet().is_none()
+    }
+
     fn is_part_of_string(&self, slot: usize) -> bool {
         matches!(self.shape.slots[slot].ending, Ending::Part | Ending::QuotedRest)
     }

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use skald_model::{Excerpt, Labels, ShapeUse};
+use skald_model::{Excerpt, Labels, ShapeUse, ValueSink};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
     partition::sizes,
     projection::Projection,
     selection::Selection,
-    sink::{ColumnValues, ValueSink, emit_stored},
+    sink::emit_stored,
 };
 use crate::{
     columns::{WHOLE_LINE, directory::PageFields, encoding::ColumnHead, ending::Ending, shapes::Shape},
@@ -26,7 +26,7 @@ use crate::{
 const UNUSUAL_ROWS_DIVISOR: usize = 16;
 
 impl PageHead<'_> {
-    pub(super) fn shape_feature(&self, code: usize) -> Option<u64> {
+    fn shape_feature(&self, code: usize) -> Option<u64> {
         Some(xxh3_64(self.fields.shapes.shapes.written(self.shapes[code]?)))
     }
 
@@ -173,22 +173,15 @@ impl OpenPage<'_> {
         }
         selection.rows().iter().zip(codes).for_each(|(&row, code)| whole[row as usize] = is_partial[usize::from(code)]);
 
-        // The head lists the values of all rows, so it can replace a column only if all rows are selected.
-        if selection.len() == self.rows && !sink.counts() {
-            let is_done: Vec<bool> =
-                fields.iter().enumerate().map(|(column, fields)| self.emit_from_head(column, fields, sink)).collect();
-            required.iter_mut().for_each(|of_code| of_code.columns.retain(|&column| !is_done[column]));
-        }
         for (column, cells) in self.cells(selection, required)? {
             let fields = &fields[column];
-            let values = ColumnValues::new(self, column, selection)?;
             let (_, first) = fields[0];
             if fields.iter().all(|&(_, field)| field == first) {
-                values.emit(&cells, first, sink)?;
+                self.emit(selection, (column, &cells), first, sink)?;
             } else {
                 // A column maps to several fields if its key occurs in different JSON objects.
                 for (field, cells) in self.cells_by_field(selection, &cells, fields)? {
-                    values.emit(&Cells::Some(cells), field, sink)?;
+                    self.emit(selection, (column, &Cells::Some(cells)), field, sink)?;
                 }
             }
         }
@@ -215,17 +208,6 @@ impl OpenPage<'_> {
         let values = self.examples(&rows, &Projection(excerpts.collect()))?;
         fields.into_iter().zip(values.iter()).for_each(|(field, value)| emit_stored(sink, field, value, 1));
         Ok(())
-    }
-
-    /// Feeds all values of a column to `sink` if the head lists them and they are of one field. Returns false if the
-    /// column must be read. `fields` has the field of each code that uses the column.
-    fn emit_from_head(&self, column: usize, fields: &[(usize, u32)], sink: &mut dyn ValueSink) -> bool {
-        let Some(&(_, field)) = fields.first() else { return false };
-        let rows: usize =
-            fields.iter().filter(|&&(_, other)| other == field).map(|&(code, _)| self.code_rows[code]).sum();
-        let Some(values) = self.head.listed(column).filter(|_| rows == self.column_rows[column]) else { return false };
-        values.for_each(|value| emit_stored(sink, field, value, 1));
-        true
     }
 
     /// Groups `cells` by the field that `fields` assigns to the code of their row.

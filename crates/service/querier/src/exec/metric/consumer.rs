@@ -23,14 +23,13 @@ pub(super) struct MetricConsumer {
 }
 
 impl Consumer for MetricConsumer {
-    fn consume(&mut self, batch: Batch<'_, '_>, time_slice: &TimeSlice) -> Result<(), Failure> {
+    fn consume(&mut self, batch: Batch<'_>, time_slice: &TimeSlice) -> Result<(), Failure> {
         match batch {
             Batch::Counts { rows, counts } => self.push_counts(rows, counts),
             Batch::Groups { first, groups } => self.push_groups(first, groups),
             // A query that needs lines gets stubs only if it needs just their lengths.
             Batch::Stubs(stubs) if self.request.need.needs_lines => self.push_rows(stubs.blank_lines(), time_slice),
             Batch::Stubs(rows) | Batch::Rows(rows) => self.push_rows(rows, time_slice),
-            Batch::Columns(_) | Batch::Head(_) => Err(Batch::unrequested()),
         }
     }
 }

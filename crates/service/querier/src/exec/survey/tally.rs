@@ -1,13 +1,12 @@
 //! The survey that counts lines by pattern and step.
 
 use skald_logql::{Budget, LogEntries};
-use skald_model::{LineCondition, Rows, Timestamp};
+use skald_model::{LineCondition, Timestamp};
 use skald_patterns::{PATTERNS_MAX, PatternSet};
 use skald_segment::ColumnPage;
 use skald_wire::pb;
 
-use super::Survey;
-use crate::error::Failure;
+use crate::{error::Failure, snapshot::Survey};
 
 /// Maximum number of steps per task, which is above the frontend's limit for a query.
 const STEPS_MAX: u64 = 1 << 14;
@@ -63,7 +62,7 @@ impl Survey for Tally {
         }
     }
 
-    fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(Rows, f64), Failure> {
+    fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(), Failure> {
         let rows = page.groups(&LineCondition::Always, &mut self.patterns)?;
         // Matching patterns of all groups, concatenated.
         let mut patterns = Vec::new();
@@ -78,7 +77,7 @@ impl Survey for Tally {
                 add(&mut self.counts[pattern], step, weight);
             }
         }
-        Ok((Rows::default(), weight))
+        Ok(())
     }
 
     fn finish(self) -> pb::SurveyOutcome {

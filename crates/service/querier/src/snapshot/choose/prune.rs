@@ -65,19 +65,6 @@ impl SectionPages {
             .map(|(state, page)| Page::new(&source, page, state))
             .collect()
     }
-
-    /// Returns some `pages` that were taken out of these, for a separate read.
-    pub(crate) fn with_pages(&self, pages: Vec<PageRead>) -> Self {
-        Self {
-            section: self.section.clone(),
-            pages,
-            condition: self.condition.clone(),
-            asks_rows: self.asks_rows,
-            planned_bytes: self.planned_bytes,
-            skipped: self.skipped,
-            is_exempt: Vec::new(),
-        }
-    }
 }
 
 /// Returns the pages of each slice that may contain a matching line. Counts the others as skipped.

@@ -88,13 +88,11 @@ impl Consumer for Tally {
     // Clients ask for the size of a selection to learn whether it exceeds the read limit.
     const IS_METERED: bool = false;
 
-    fn consume(&mut self, batch: Batch<'_, '_>, _: &TimeSlice) -> Result<(), Failure> {
+    fn consume(&mut self, batch: Batch<'_>, _: &TimeSlice) -> Result<(), Failure> {
         match batch {
             Batch::Rows(rows) => self.add_rows(&rows, Rows::raw_bytes),
             Batch::Stubs(stubs) => self.add_rows(&stubs, stubbed_bytes),
-            Batch::Columns(_) | Batch::Groups { .. } | Batch::Counts { .. } | Batch::Head(_) => {
-                return Err(Batch::unrequested());
-            }
+            Batch::Groups { .. } | Batch::Counts { .. } => return Err(Batch::unrequested()),
         }
         Ok(())
     }

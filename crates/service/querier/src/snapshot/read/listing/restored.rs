@@ -72,7 +72,7 @@ pub(super) async fn read(
 }
 
 impl Consumer for Lister {
-    fn consume(&mut self, batch: Batch<'_, '_>, _: &TimeSlice) -> Result<(), Failure> {
+    fn consume(&mut self, batch: Batch<'_>, _: &TimeSlice) -> Result<(), Failure> {
         let (Batch::Rows(rows), Some(section)) = (batch, &self.section) else { return Err(Batch::unrequested()) };
         let replica = section.replica();
         for (stored, range) in rows.streams() {

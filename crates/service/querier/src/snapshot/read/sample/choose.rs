@@ -10,13 +10,6 @@ const TRIES: u8 = 3;
 /// Maximum number of tracked features of one kind. Further ones count as common.
 const FEATURES_MAX: usize = 1 << 17;
 
-/// Returns `0..len` in a fixed pseudo-random order.
-pub(super) fn shuffled(len: usize) -> Vec<usize> {
-    let mut order: Vec<usize> = (0..len).collect();
-    order.sort_by_cached_key(|&number| xxh3_64(&(number as u64).to_le_bytes()));
-    order
-}
-
 /// Samples `pages`, given as (cost, selected rows). Returns for each page the number of rows that one of its rows
 /// represents, or 0 to skip it. The total cost exceeds `budget` by at most one page.
 pub(super) fn weights<E>(
@@ -27,7 +20,8 @@ pub(super) fn weights<E>(
     if pages.iter().map(|(cost, _)| cost).sum::<u64>() <= budget {
         return Ok(vec![1.0; pages.len()]);
     }
-    let mut order = shuffled(pages.len());
+    let mut order: Vec<usize> = (0..pages.len()).collect();
+    order.sort_by_cached_key(|&page| xxh3_64(&(page as u64).to_le_bytes()));
     let mut rare = Vec::new();
     let mut shapes = HashMap::new();
     let mut values = HashMap::new();
