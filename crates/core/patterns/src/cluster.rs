@@ -26,8 +26,6 @@ struct Cluster<'a> {
     template: Template<'a>,
     /// Hashes of its words in ascending order.
     words: Vec<u64>,
-    /// One bit for each of them.
-    word_bits: u128,
     /// Hash of its sequence of words, spaces and specific signs.
     form: u64,
 }
@@ -66,15 +64,7 @@ fn pass<'a, E>(
         check_cancelled()?;
         let mut best: Option<(f64, &mut Cluster<'a>)> = None;
         for cluster in out.iter_mut().take(COMPARED_MAX).filter(|c| c.template.group == new.template.group) {
-            let needed = cluster.needed(&new, similar);
-            // Each bit that the other lacks is a word that they do not share.
-            let shared_max =
-                |a: &Cluster<'_>, b: &Cluster<'_>| a.words.len() - (a.word_bits & !b.word_bits).count_ones() as usize;
-            let longer = cluster.words.len().max(new.words.len()).max(1);
-            if (shared_max(cluster, &new).min(shared_max(&new, cluster)) as f64 / longer as f64) < needed {
-                continue;
-            }
-            let more = common(&cluster.words, &new.words) - needed;
+            let more = common(&cluster.words, &new.words) - cluster.needed(&new, similar);
             if more >= 0.0 && best.as_ref().is_none_or(|(best, _)| more > *best) {
                 best = Some((more, cluster));
             }
@@ -101,8 +91,7 @@ impl<'a> Cluster<'a> {
                 Kind::Sign => form.write_u16(u16::from(token.text[0])),
             }
         }
-        let word_bits = words.iter().fold(0, |bits, word| bits | 1 << (word % 128));
-        Self { template, words, word_bits, form: form.finish() }
+        Self { template, words, form: form.finish() }
     }
 
     fn has_form_of(&self, other: &Self) -> bool {

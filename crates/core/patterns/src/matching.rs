@@ -92,8 +92,6 @@ fn grams_of(shape: &dyn LineShape, outline: &[u8]) -> Option<Grams> {
 #[derive(Debug)]
 struct Compiled {
     filter: PatternFilter,
-    /// The literal after the last gap.
-    end: Vec<u8>,
     /// All texts around gaps, the longest first.
     literals: Vec<memmem::Finder<'static>>,
     /// Its [`required_bits`], first those that the fewest other patterns have.
@@ -121,11 +119,10 @@ impl PatternSet {
     pub fn new(patterns: &[String]) -> Result<Self, String> {
         let compile = |pattern: &String| {
             let mut texts: Vec<&[u8]> = pattern.split("<_>").map(str::as_bytes).collect();
-            let end = texts.last().map_or_else(Vec::new, |text| text.to_vec());
             texts.retain(|text| !text.is_empty());
             texts.sort_by_key(|text| std::cmp::Reverse(text.len()));
             let literals = texts.iter().map(|text| memmem::Finder::new(text).into_owned()).collect();
-            Ok(Compiled { filter: PatternFilter::compile(pattern)?, end, literals, bits: required_bits(&texts) })
+            Ok(Compiled { filter: PatternFilter::compile(pattern)?, literals, bits: required_bits(&texts) })
         };
         let mut patterns: Vec<Compiled> = patterns.iter().map(compile).collect::<Result<_, String>>()?;
         let mut users = [0; size_of::<Grams>() * 8];
@@ -166,12 +163,6 @@ impl PatternSet {
 }
 
 impl Compiled {
-    /// False if the text after the last value of `outline` rules out the pattern.
-    fn fits_end(&self, outline: &[u8]) -> bool {
-        let is_text = |byte: &&u8| **byte != VALUE;
-        outline.iter().rev().take_while(is_text).zip(self.end.iter().rev()).all(|(a, b)| a == b)
-    }
-
     /// Returns the slots whose values may contain part of a literal, or `None` if no line of the shape has all
     /// literals.
     fn touched(&self, shape: &dyn LineShape, outline: &[u8], searches: &mut usize) -> Option<Vec<usize>> {
@@ -221,7 +212,7 @@ impl FieldReader for PatternSet {
         let mut compared: Vec<usize> = (0..shape.slots()).filter(|&slot| shape.may_be_empty(slot)).collect();
         let is_filled = compared.is_empty();
         let has_words = |pattern: &&Compiled| grams.as_ref().is_none_or(|grams| grams.contains(&pattern.bits));
-        for pattern in self.patterns.iter().filter(has_words).filter(|pattern| pattern.fits_end(&outline)) {
+        for pattern in self.patterns.iter().filter(has_words) {
             let finds_all = is_filled && pattern.filter.matches(&outline);
             if !finds_all {
                 compared.extend(pattern.touched(shape, &outline, &mut searches).unwrap_or_default());

@@ -54,7 +54,7 @@ pub(crate) fn tokens(line: &[u8]) -> Vec<Token<'_>> {
     while let Some(&first) = rest.first() {
         let token = match first {
             _ if out.len() == TOKENS_MAX => Token { text: rest, ..Token::GAP },
-            _ if CLASSES[usize::from(first)] & WORD != 0 => word(rest),
+            _ if is_in_word(first) => word(rest),
             _ if first.is_ascii_whitespace() => {
                 let len = rest.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
                 Token { text: &rest[..len], kind: Kind::Space, varies: false }
@@ -67,47 +67,29 @@ pub(crate) fn tokens(line: &[u8]) -> Vec<Token<'_>> {
     out
 }
 
-/// Classes of bytes. A digit is the lowest bit, so that digits can be added up.
-const DIGIT: u8 = 1;
-const WORD: u8 = 2;
-const BEYOND_ASCII: u8 = 4;
-
-const CLASSES: [u8; 256] = {
-    let mut classes = [0; 256];
-    let mut byte = 0;
-    while byte < classes.len() {
-        classes[byte] = match byte as u8 {
-            b'0'..=b'9' => WORD | DIGIT,
-            b'a'..=b'z' | b'A'..=b'Z' | b'_' | b'-' | b'.' => WORD,
-            0x80.. => WORD | BEYOND_ASCII,
-            _ => 0,
-        };
-        byte += 1;
-    }
-    classes
-};
+fn is_in_word(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'.' | 0x80..)
+}
 
 /// Returns the word at the start of `text`.
 fn word(text: &[u8]) -> Token<'_> {
     // Separates scripts without spaces from the names and numbers embedded in them.
     let is_wide = text[0] >= 0xe0;
-    let (mut len, mut digits, mut classes) = (0, 0, 0);
+    let (mut len, mut digits) = (0, 0);
     while let Some(&byte) = text.get(len) {
-        let class = CLASSES[usize::from(byte)];
         let is_within_character = byte & 0xc0 == 0x80;
         // Times and ports: 10:20:30, 10.0.0.1:80.
         let joins =
             || byte == b':' && text[len - 1].is_ascii_digit() && text.get(len + 1).is_some_and(u8::is_ascii_digit);
-        if !(class != 0 && (byte >= 0xe0) == is_wide || is_within_character || joins()) {
+        if !(is_in_word(byte) && (byte >= 0xe0) == is_wide || is_within_character || joins()) {
             break;
         }
         len += 1;
-        digits += usize::from(class & DIGIT);
-        classes |= class;
+        digits += usize::from(byte.is_ascii_digit());
     }
     let text = &text[..len];
     // A pattern is text, so it cannot hold bytes that are no UTF-8.
-    let is_invalid = classes & BEYOND_ASCII != 0 && str::from_utf8(text).is_err();
+    let is_invalid = !text.is_ascii() && str::from_utf8(text).is_err();
     let varies = digits > DIGITS_MAX || len > WORD_BYTES_MAX || is_invalid;
     Token { text, kind: if digits > 0 { Kind::Value } else { Kind::Word }, varies }
 }
