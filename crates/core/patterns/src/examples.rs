@@ -28,6 +28,8 @@ const WORDS_MAX: usize = 64;
 const VALUES_MAX: usize = 4;
 /// Maximum number of remembered tokens.
 const SEEN_MAX: usize = 1 << 18;
+/// Lower priorities count as this one, so that the sum of all weights cannot overflow.
+const PRIORITY_MIN: u64 = 1 << 24;
 
 /// A representative line.
 #[derive(Clone, Debug, PartialEq)]
@@ -119,7 +121,8 @@ impl Examples {
     /// The first error of `check_cancelled`.
     pub fn patterns<E>(self, check_cancelled: impl FnMut() -> Result<(), E>) -> Result<Vec<(String, String)>, E> {
         // A light example also stands for those that the sample had no room for.
-        let weight_min = self.sample.last_key_value().map_or(1, |(&priority, _)| u64::MAX / priority.max(1));
+        let priority_max = self.sample.last_key_value().map_or(u64::MAX, |(&priority, _)| priority);
+        let weight_min = u64::MAX / priority_max.max(PRIORITY_MIN);
         let examples = self.finish();
         let by_level: Vec<Line<'_>> = examples.iter().map(|example| example.line(weight_min)).collect();
         let groups = messages::groups(&examples);
@@ -200,6 +203,15 @@ mod tests {
         let patterns = examples.patterns(never_cancelled).unwrap();
         let texts = Vec::from_iter(patterns.iter().map(|(text, _)| text));
         assert_eq!(texts, ["GET / HTTP/1.1 took <_>", "disk <_> is full", "pool 7 idle"]);
+    }
+
+    #[test]
+    fn the_lowest_priorities_do_not_overflow_the_weights() {
+        let mut examples = Examples::new(60);
+        for (text, priority) in [("disk is full", 0), ("all well", 1)] {
+            examples.add(Line::new(text.as_bytes(), ""), priority);
+        }
+        assert_eq!(examples.patterns(never_cancelled).unwrap().len(), 2);
     }
 
     #[test]

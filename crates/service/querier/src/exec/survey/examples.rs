@@ -1,4 +1,4 @@
-//! The survey of the skeletons and lines from which patterns are derived. Duplicates do not affect it.
+//! The survey of the skeletons and lines from which patterns are derived. Duplicates at most add to their weights.
 
 use std::collections::HashSet;
 
