@@ -1,5 +1,5 @@
-//! Survey tasks, which summarise a selection's lines in bounded time: fields, example lines, or counts of patterns
-//! or of values.
+//! Survey tasks, which summarise a selection's lines in bounded time: fields, examples for patterns, or counts of
+//! patterns or of values.
 
 mod examples;
 mod fields;

@@ -1,4 +1,4 @@
-//! Patterns in two rounds of tasks: queriers return example lines, then count the patterns derived from them.
+//! Patterns in two rounds of tasks: queriers return skeletons and lines, then count the patterns derived from them.
 
 use std::collections::BTreeMap;
 

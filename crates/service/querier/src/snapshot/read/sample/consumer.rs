@@ -16,7 +16,7 @@ use crate::{
 
 /// A consumer of sampled lines, each of which represents `weight` lines.
 pub(crate) trait Survey: Send + 'static {
-    /// Whether the survey counts rows, so that they must be deduplicated.
+    /// True for counts, which need deduplicated rows.
     const COUNTS: bool;
     /// Number of bytes of columnar lines that cost as much as one byte of text.
     const COLUMN_BYTES: u64;
@@ -41,7 +41,7 @@ pub(crate) trait Survey: Send + 'static {
 /// A survey with the extent of its sample.
 pub(crate) struct Surveyed<S> {
     pub(crate) survey: S,
-    /// Whether rows were left out.
+    /// True for a partial sample.
     pub(super) sampled: bool,
     /// Bytes of the pages from which the sample was drawn.
     pub(super) stored_bytes: u64,
