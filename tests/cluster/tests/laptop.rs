@@ -79,7 +79,7 @@ async fn without_a_configuration_nothing_is_lost_by_a_restart() -> Result<()> {
         for place in [
             format!("push      {url}/loki/api/v1/push"),
             format!("query     {url}/loki/api/v1/query_range"),
-            format!("open      {url}/  to search your logs\n"),
+            format!("open      {url}/  to search your logs, or to load an example\n"),
             format!("data      {}\n", folder.path().join("data").display()),
             format!("listens   on {address}:3100. Nobody must log in, but only this machine reaches it\n"),
         ] {
@@ -93,6 +93,29 @@ async fn without_a_configuration_nothing_is_lost_by_a_restart() -> Result<()> {
             ensure!(status == 204, "life {life}, {app}: {status} {response}");
             pushed.extend(lines);
         }
+        skald.interrupt().await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_commands_of_the_banner_work_as_printed() -> Result<()> {
+    for flag in ["-auth_enabled=false", "-auth_enabled=true", "-server.http_path_prefix=/logs"] {
+        let folder = tempfile::tempdir().context("a folder")?;
+        let mut command = Command::new(Binaries::locate()?.all_in_one());
+        command.arg(format!("-server.http_listen_address={}", own_address()));
+        command.args([flag, "-ingester.wal.disk_full_threshold=1"]).env("PATH", folder.path()).current_dir(&folder);
+        let mut skald = Started::new(&mut command)?;
+        let banner = skald.printed("Ctrl-C").await?;
+        let (_, steps) = banner.split_once("in another terminal:").context("no commands")?;
+        let script: Vec<_> =
+            steps.lines().filter(|line| line.starts_with("  ")).chain(["skaldctl --version"]).collect();
+        let mut shell = Command::new("/bin/sh");
+        let done = shell.args(["-ec", &script.join("\n")]).env_clear().current_dir(&folder).output().await?;
+        ensure!(
+            done.status.success() && String::from_utf8_lossy(&done.stdout).contains("hello, skald"),
+            "{banner}{done:?}"
+        );
         skald.interrupt().await?;
     }
     Ok(())

@@ -86,9 +86,9 @@ impl Skald {
     /// If a program fails.
     pub async fn push_example(&self) -> Result<String> {
         let logs = self.folder.path().join("logs");
-        let generator = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/example-logs.py");
-        ensure!(Command::new(generator).arg(&logs).status().await?.success(), "{generator} fails");
-        let mut push = Command::new(Binaries::locate()?.all_in_one().with_file_name("skaldctl"));
+        let skaldctl = Binaries::locate()?.all_in_one().with_file_name("skaldctl");
+        ensure!(Command::new(&skaldctl).arg("example").arg(&logs).status().await?.success(), "no example");
+        let mut push = Command::new(skaldctl);
         let output = push.args(["push", "--addr", &self.url()]).arg(logs).output().await?;
         let notes = String::from_utf8(output.stderr)?;
         ensure!(output.status.success(), "{notes}");

@@ -56,6 +56,29 @@ async fn from_a_folder_to_a_delivered_alert() -> Result<()> {
     a_long_search(&browser, &server).await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn one_click_pushes_the_example_as_the_tenant_and_within_its_limits() -> Result<()> {
+    let mut server = Skald::start(&["-auth_enabled=true", "-limits_config.max_line_size=10"]).await?;
+    let browser = Browser::start(1440, 900).await?;
+    let open_as = async |tenant: &str, url: String| {
+        browser.value(&format!("localStorage.setItem('skald.tenant', '{tenant}')")).await?;
+        browser.open(&url).await?;
+        browser.shows("#start", &format!("--org-id={tenant} push /var/log")).await
+    };
+    browser.open(&server.url()).await?;
+    open_as("shop", server.url()).await?;
+    browser.click("#start button", "Load an example").await?;
+    browser.shows("#start .problem", "The example was refused").await?;
+
+    server.kill().await?;
+    server.set("-limits_config.max_line_size=1000");
+    server.restart().await?;
+    browser.click("#start button", "Load an example").await?;
+    browser.has_query("payment failed").await?;
+    browser.shows("#summary", "300 lines").await?;
+    open_as("other", server.url()).await
+}
+
 async fn save_as(browser: &Browser, name: &str) -> Result<()> {
     browser.write(name).await?;
     browser.press(Key::Enter).await?;
@@ -65,9 +88,9 @@ async fn save_as(browser: &Browser, name: &str) -> Result<()> {
 async fn totals(browser: &Browser, server: &Skald) -> Result<()> {
     browser.open(&format!("{}/?query=invalid+user&view=patterns", server.url())).await?;
     browser.click("#patterns .gap:nth-last-of-type(2)", "").await?;
-    browser.shows("dialog tbody tr:first-child", "203.0.113.7\t158").await?;
+    browser.shows("dialog tbody tr:first-child", "203.0.113.7\t127").await?;
     browser.click("dialog button", "Filter for").await?;
-    browser.shows("#summary", "158 lines").await?;
+    browser.shows("#summary", "127 lines").await?;
     browser.has_query("invalid user").await?;
 
     browser

@@ -5,13 +5,15 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use skald_config::Config;
 use skald_server::NO_AUTH_TENANT;
 
+use crate::installation::{SLOW_BUILD, Skaldctl};
+
 /// Prints the URLs for browsing, pushing and querying, the access rules and the default limits.
-pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_page: bool) {
+pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_page: bool, skaldctl: &Skaldctl) {
     let is_open = !http.ip().is_loopback();
     let ip = if http.ip().is_unspecified() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { http.ip() };
     let scheme = if config.server.http_tls_config.has_cert() { "https" } else { "http" };
     let url = format!("{scheme}://{}{}", SocketAddr::new(ip, http.port()), config.server.http_path_prefix);
-    let home = if has_page { "to search your logs" } else { "for the state of this process" };
+    let home = if has_page { "to search your logs, or to load an example" } else { "for the state of this process" };
     let listens = match http.ip() {
         ip if ip.is_unspecified() => format!("all addresses of this machine, port {}", http.port()),
         _ => http.to_string(),
@@ -46,20 +48,39 @@ pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_pag
 Skald is running, everything in one process.
 
   open      {url}/  {home}
-  try       skaldctl push --addr {url} /var/log
   push      {url}/loki/api/v1/push, or {url}/otlp as endpoint of an OpenTelemetry exporter
   query     {url}/loki/api/v1/query_range, or {url} as a Loki data source in Grafana
   data      {data}
   listens   on {listens}. {access}{keep}
-  gRPC      on {grpc}, for calls between processes, {callers}
+  gRPC      on {grpc}, for calls between processes, {callers}{build}
 
+{first_steps}
 Without a configuration file {tenants}the limits are
 generous: {rate} MB/s and {streams} streams instead of 4 MB/s and 5000.{age}
 Ctrl-C stops it; nothing is lost.
 ",
         age = if limits.reject_old_samples { "" } else { " Lines may have any age." },
+        build = SLOW_BUILD.map(|warning| format!("\n  build     {warning}")).unwrap_or_default(),
+        first_steps = first_steps(config, &url, skaldctl),
         data = data.display(),
         rate = limits.ingestion_rate_mb,
         streams = limits.max_global_streams_per_user,
     );
+}
+
+/// A push and a query. Each command works on its own, so none relies on a changed `PATH`.
+fn first_steps(config: &Config, url: &str, skaldctl: &Skaldctl) -> String {
+    // A user's login names the tenant.
+    let tenant = if config.auth_enabled && !config.auth.has_users() { " --org-id example" } else { "" };
+    let client = format!("{} --addr {url}{tenant}", skaldctl.command());
+    let mut text = "Push a line and find it, in another terminal:\n\n".to_owned();
+    if config.auth.has_users() {
+        text += &format!("  {client} login\n");
+    }
+    text += &format!("  echo 'hello, skald' | {client} push --labels app=hello\n");
+    text += &format!("  {client} query '{{app=\"hello\"}}'\n");
+    if let Some(setup) = skaldctl.setup() {
+        text += &format!("\nTo call skaldctl by its name, as the manual does:\n\n  {setup}\n");
+    }
+    text
 }

@@ -21,6 +21,7 @@ mod cache;
 mod failure;
 mod health;
 mod identity;
+mod installation;
 mod memory;
 mod notices;
 mod open_files;

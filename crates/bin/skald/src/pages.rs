@@ -1,6 +1,7 @@
 //! Web pages: the search page on query frontends, and status pages on every process. A status page shows the view of
 //! the process that serves it.
 
+mod example;
 mod figures;
 mod gossip;
 mod overview;
@@ -47,6 +48,7 @@ pub(crate) fn add(process: &mut Process) {
     process.route(page.assets());
     if process.runs(Role::QueryFrontend) {
         process.mount.home = Some(page.home());
+        process.route(example::router());
     }
     process.route(router(process.shared.gossip.clone(), process.shared.ring));
     process.route(members(process.shared.gossip.clone(), Arc::clone(&process.shared.ring_stores)));

@@ -7,7 +7,9 @@ use skald_config::{Loaded, Role};
 use skald_runtime::restarting;
 use skald_server::{Lifecycle, Metrics, Overrides, Server, ServerParts, ServiceState, logging};
 
-use crate::{Part, api, banner, failure, memory, notices, pages, process::Process, shared::Shared};
+use crate::{
+    Part, api, banner, failure, installation::Skaldctl, memory, notices, pages, process::Process, shared::Shared,
+};
 
 /// Starts `parts`, waits for a shutdown request, and stops them.
 pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
@@ -53,14 +55,15 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
         service.set(ServiceState::Running);
     }
     pages::add(&mut process);
-    notices::add(&mut process, &loaded).await;
+    let skaldctl = Skaldctl::find().await;
+    notices::add(&mut process, &loaded, &skaldctl).await;
     api::add(&mut process);
     let Process { shared, mount, when_serving, before_closing, .. } = process;
     let has_page = mount.home.is_some();
     server.mount(mount).await;
     when_serving.into_iter().for_each(|step| step());
     if loaded.file.is_none() {
-        banner::print(&config, server.http_addr(), server.grpc_addr(), has_page);
+        banner::print(&config, server.http_addr(), server.grpc_addr(), has_page, &skaldctl);
     }
     tracing::info!(roles = %parts.iter().map(|p| p.role.name()).collect::<Vec<_>>().join(","), "started");
 

@@ -122,6 +122,11 @@ pub(crate) enum Command {
     Format(FormatArgs),
     /// Push log files, folders, archives or stdin
     Push(PushArgs),
+    /// Write the example logs of Getting started as files; needs no server
+    Example {
+        /// A folder that does not exist yet
+        folder: PathBuf,
+    },
     /// Show what the ingestion rules of a configuration make of sample lines; needs no server
     TryRules(TryRulesArgs),
     /// Create, list or cancel delete requests
@@ -206,6 +211,7 @@ impl Cli {
                     | Command::Rules(RulesCommand::Check(_) | RulesCommand::Test(_))
                     | Command::Bucket(BucketCommand::Verify(_) | BucketCommand::Repair(_))
                     | Command::TryRules(_)
+                    | Command::Example { .. }
                     | Command::Catalog(_)
                     | Command::Segment(_)
                     | Command::Backup(_)

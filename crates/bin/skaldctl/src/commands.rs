@@ -7,6 +7,7 @@ mod compare;
 mod contrast;
 mod delete;
 mod detected_fields;
+mod example;
 mod export;
 mod format;
 mod help;
@@ -65,6 +66,7 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::Usage(args) => usage::run(&session, &args).await,
         Command::Format(args) => format::run(&session, &args).await,
         Command::Push(args) => push::run(&session, cli.global.server.org_id().as_deref(), &args).await,
+        Command::Example { folder } => example::run(&folder),
         Command::TryRules(args) => try_rules::run(&session, cli.global.server.org_id().as_deref(), &args),
         Command::Ring(args) => ring::run(&session, &args).await,
         Command::Retention(RetentionCommand::Preview(args)) => retention::preview(&session, &args).await,

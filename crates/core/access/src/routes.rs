@@ -114,6 +114,7 @@ pub const ROUTES: &[(&str, Requirement)] = &[
     ("/config", OPERATE),
     ("/metrics", Requirement::Right(Right::Metrics)),
     ("/log_level", OPERATE),
+    ("/loki/api/v1/example", Requirement::Login),
     ("/loki/api/v1/whoami", Requirement::Login),
     ("/loki/api/v1/format_query", Requirement::Login),
     ("/loki/api/v1/status/buildinfo", Requirement::Login),

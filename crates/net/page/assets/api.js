@@ -86,12 +86,19 @@ export async function send(path, parameters, signal) {
   return request(address, options);
 }
 
-/** Saves or deletes something. @param {'POST' | 'DELETE'} method @param {string[]} path below the API @param {string} [body] */
+/** Saves or deletes something. @param {'POST' | 'DELETE'} method @param {string[]} path below the API @param {string | Blob} [body] */
 export function change(method, path, body) {
   // A browser would resolve these, and the request would go to another route.
   if (path.some((part) => /^\.{0,2}$/.test(part))) return Promise.reject(new ApiError(400, 'Choose another name.'));
   const address = new URL(`loki/api/v1/${path.map(encodeURIComponent).join('/')}`, document.baseURI);
   return request(address, { method, body, headers: commonHeaders() });
+}
+
+/** Pushes the server's example logs as the current user and tenant. @param {AbortSignal} signal */
+export async function pushExample(signal) {
+  // The blob keeps the content type.
+  const body = await (await send('loki/api/v1/example', {}, signal)).blob();
+  await change('POST', ['push'], body);
 }
 
 /** @param {URL} address @param {RequestInit & { signal?: AbortSignal }} options */

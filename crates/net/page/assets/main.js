@@ -211,7 +211,7 @@ async function present(text, signal, shown, found) {
   parts.became.hidden ||= !isPlain(text) || state.view === 'rules';
   if (state.view === 'rules') return rules(parts.rules, () => run(), signal);
   if (state.view === 'usage') return usage(parts.usage, state, span, go, signal);
-  if (!text) return start(parts.start, span, { run: ask, widen: go, again: run, shown }, signal);
+  if (!text) return start(parts.start, span, { run: ask, go, again: run, shown }, signal);
   logql = isPlain(text) ? await translate(text, signal) : text;
   list.setColumns(columnsOf(state));
   if (!findsLines(logql)) return calculate(logql, signal).then(found);

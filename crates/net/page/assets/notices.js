@@ -3,16 +3,36 @@
 import { ask } from './api.js';
 import { copy, el } from './dom.js';
 import { parts } from './frame.js';
+import { settings } from './settings.js';
 
 /** @typedef {{ kind: string, text: string, remedy: string }} Notice */
 
 /** @type {Record<string, string>} */
 const TITLES = { loki: 'Import the history of Loki', 'loki-imported': "Loki's files are still there" };
 
-/** @param {AbortSignal} signal @returns {Promise<Notice[]>} */
-export async function notices(signal) {
+/** @param {AbortSignal} signal @returns {Promise<{ notices?: Notice[], skaldctl?: string }>} */
+function status(signal) {
   // A server of an older version has none.
-  return (await ask('loki/api/v1/status/notices', {}, signal).catch(() => ({}))).notices ?? [];
+  return ask('loki/api/v1/status/notices', {}, signal).catch(() => ({}));
+}
+
+/** @param {AbortSignal} signal */
+export async function notices(signal) {
+  return (await status(signal)).notices ?? [];
+}
+
+/** The URL of the server, without a slash at its end. */
+export const address = new URL('.', document.baseURI).href.replace(/\/$/, '');
+
+/** Returns `text` as one word of a shell. @param {string} text */
+export function shellWord(text) {
+  return /^[\w./:-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+/** Returns the command that starts `skaldctl` for this server and tenant. @param {AbortSignal} signal */
+export async function skaldctl(signal) {
+  const tenant = settings.tenant && ` --org-id=${shellWord(settings.tenant)}`;
+  return `${(await status(signal)).skaldctl ?? 'skaldctl'} --addr ${shellWord(address)}${tenant}`;
 }
 
 /** Returns a box for each notice about Loki's data. @param {AbortSignal} signal */

@@ -4,6 +4,7 @@ import { ApiError, ask, change } from './api.js';
 import { deleter, el, show, table } from './dom.js';
 import { reveal } from './frame.js';
 import { quote } from './logql.js';
+import { skaldctl } from './notices.js';
 import { count, several, short } from './numbers.js';
 import { isAboutTenant } from './tenants.js';
 import { duration, writeTime } from './time.js';
@@ -69,7 +70,7 @@ export async function rules(root, again, signal) {
       all.length
         ? `${several(all.length, 'rule')}: ${summary.join(', ')} `
         : 'No rules yet. Choose Alert above the lines of a search, or use ',
-      !all.length && el('code', null, 'skaldctl rules push FILE'),
+      !all.length && el('code', null, `${await skaldctl(signal)} rules push FILE`),
       el('button', { onclick: again }, 'Refresh'),
     ),
     ...all.map(({ group, rule, state }) => card(group, rule, state)),

@@ -1,16 +1,17 @@
-// The start page: services and labels that have lines, largest first. On an empty server it shows commands that push a
-// first line, and refreshes as soon as one arrives.
+// The start page: services and labels that have lines, largest first. On an empty server it offers the example and
+// commands that push a first line, and refreshes as soon as one arrives.
 
-import { ask, labelNames, within } from './api.js';
+import { ask, labelNames, pushExample, within } from './api.js';
 import { el, show } from './dom.js';
 import { reveal } from './frame.js';
 import { quote } from './logql.js';
-import { command, lokiNotices } from './notices.js';
+import { address, command, lokiNotices, shellWord, skaldctl } from './notices.js';
 import { now } from './now.js';
 import { bytes, several } from './numbers.js';
 import { dayUpTo } from './reasons.js';
 import { rulesLink } from './rules.js';
 import { savedSearches } from './saved.js';
+import { settings } from './settings.js';
 import { writeTime } from './time.js';
 import { usageLink } from './usage.js';
 
@@ -24,7 +25,7 @@ const LOOK_MS = 2000;
  * @param {Span} span
  * @param {object} actions
  * @param {(query: string) => void} actions.run
- * @param {(range: import('./time.js').Range) => void} actions.widen
+ * @param {(change: Partial<import('./state.js').State>) => void} actions.go
  * @param {() => void} actions.again
  * @param {() => void} actions.shown
  * @param {AbortSignal} signal
@@ -113,17 +114,35 @@ async function nothing(root, span, findings, actions, signal) {
   if (elsewhere) {
     const day = dayUpTo(elsewhere);
     const text = el('p', null, `There are some in the day up to ${writeTime(Number(day.to))}.`);
-    const widen = el('button', { class: 'main', onclick: () => actions.widen(day) }, 'Go there');
+    const widen = el('button', { class: 'main', onclick: () => actions.go(day) }, 'Go there');
     return show(root, el('h2', null, 'No lines in this time range'), text, widen, ...findings);
   }
-  const address = new URL('.', document.baseURI).href.replace(/\/$/, '');
-  const line = `curl ${address}/loki/api/v1/push -H 'Content-Type: application/json' \\\n  -d '{"streams":[{"stream":{"app":"hello"},"values":[["'$(date +%s%N)'","level=info msg=\\"hello, skald\\""]]}]}'`;
-  const file = `skaldctl --addr ${address} push /var/log`;
+  const tenant = settings.tenant && ` -H ${shellWord(`X-Scope-OrgID: ${settings.tenant}`)}`;
+  const line = `curl ${address}/loki/api/v1/push -H 'Content-Type: application/json'${tenant} \\\n  -d '{"streams":[{"stream":{"app":"hello"},"values":[["'$(date +%s%N)'","level=info msg=\\"hello, skald\\""]]}]}'`;
+  const file = `${await skaldctl(signal)} push /var/log`;
+  if (signal.aborted) return;
+  const problem = el('p', { class: 'problem', role: 'alert' });
+  const example = el('button', { class: 'main', onclick: loadExample }, 'Load an example incident');
+
+  async function loadExample() {
+    example.disabled = true;
+    try {
+      await pushExample(signal);
+      if (!signal.aborted) actions.go({ query: 'payment failed', from: 'now-1h', to: 'now' });
+    } catch (error) {
+      show(problem, `The example was refused: ${error instanceof Error ? error.message : error}`);
+      example.disabled = false;
+    }
+  }
+
   show(
     root,
     el('h2', null, 'No lines yet'),
     ...findings,
-    el('p', null, 'Push a first one. It appears here by itself.'),
+    el('p', null, 'The example has about 7000 generated lines of a shop whose payments fail. They stay stored.'),
+    example,
+    problem,
+    el('p', null, 'Or push your own. They appear here by themselves.'),
     command('One line', line),
     command('A folder or a file', file),
     el(
@@ -140,7 +159,8 @@ async function nothing(root, span, findings, actions, signal) {
       labelNames(recent, undefined, signal).catch(() => []),
       lineOutside(recent, signal),
     ]);
-    if ((labels.length || other) && !signal.aborted) return actions.again();
+    // The example's lines open their own search.
+    if ((labels.length || other) && !signal.aborted && !example.disabled) return actions.again();
   }
 }
 

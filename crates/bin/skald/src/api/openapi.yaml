@@ -1077,7 +1077,15 @@ paths:
     get:
       tags: [Process status]
       summary: List what the start has found
-      responses: {"200": {description: "`notices`, each with `kind`, `text` and `remedy`: Loki's data in the store, tenants that a configuration file has turned on, or a retention period below a day of the request's tenant.", content: {application/json: {}}}}
+      responses: {"200": {description: "`notices`, each with `kind`, `text` and `remedy`: Loki's data in the store, tenants that a configuration file has turned on, or a retention period below a day of the request's tenant. `skaldctl` is the command that starts the client.", content: {application/json: {}}}}
+      x-examples: [{params: {}, status: 200}]
+  /loki/api/v1/example:
+    x-needs: login
+    get:
+      tags: [Process status]
+      summary: Get the example logs
+      description: Query frontends generate the incident of Getting started, which ends now. Nothing is stored.
+      responses: {"200": {description: "A body for `POST /loki/api/v1/push`. Its streams have the label `env` with the value `example`.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
   /loki/api/v1/whoami:
     x-needs: login

@@ -16,6 +16,7 @@ use skald_config::{Backend, Loaded};
 use skald_runtime::{Backoff, blocking};
 
 use super::notice::Notice;
+use crate::installation::quoted;
 
 /// Loki's folder of index tables, and the file that it writes at its first start, before any table.
 const INDEX: &str = "index/";
@@ -46,8 +47,8 @@ struct Found {
 }
 
 impl LokiData {
-    /// `address` is the scheme, host and port of this process.
-    pub(super) fn new(loaded: &Loaded, store: Arc<dyn BlobStore>, address: &str) -> Self {
+    /// `address` is the scheme, host and port of this process, and `skaldctl` the command that starts the client.
+    pub(super) fn new(loaded: &Loaded, store: Arc<dyn BlobStore>, address: &str, skaldctl: &str) -> Self {
         let config = &loaded.config;
         let directories = match config.storage_config.backend {
             // Without a named directory, Loki and Skald have different defaults.
@@ -58,7 +59,7 @@ impl LokiData {
             }
             _ => Vec::new(),
         };
-        let (command, hides_paths) = (command(loaded, address), config.auth.has_users());
+        let (command, hides_paths) = (command(loaded, address, skaldctl), config.auth.has_users());
         Self { store, directories, command, hides_paths, was_found: AtomicBool::new(false) }
     }
 
@@ -134,7 +135,7 @@ fn is_lokis(directory: &Path) -> bool {
 }
 
 /// The command that imports in place. Relative paths are those of the server's working directory.
-fn command(loaded: &Loaded, address: &str) -> String {
+fn command(loaded: &Loaded, address: &str, skaldctl: &str) -> String {
     let (config, traits) = (&loaded.config, loaded.file_traits);
     let file = loaded.file.as_deref().map(quoted);
     let source = file.as_deref().filter(|_| traits.has_schema).unwrap_or("LOKI_CONFIG_FILE");
@@ -150,14 +151,7 @@ fn command(loaded: &Loaded, address: &str) -> String {
     };
     let expand = if traits.is_expanded { " --expand-env --config.expand-env" } else { "" };
     let prefix = &config.server.http_path_prefix;
-    format!("skaldctl import loki --config {source} {destination}{expand} --to now --addr {address}{prefix}")
-}
-
-/// `path` as one word of a shell.
-fn quoted(path: &Path) -> String {
-    let text = path.display().to_string();
-    let is_word = text.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
-    if is_word { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
+    format!("{skaldctl} import loki --config {source} {destination}{expand} --to now --addr {address}{prefix}")
 }
 
 #[cfg(test)]
@@ -186,7 +180,7 @@ mod tests {
             (&["-store.object-prefix=a/"], "", "LOKI_CONFIG_FILE --folder data/objects --object-prefix a/"),
         ] {
             let expect = format!("skaldctl import loki --config {expect} --to now --addr http://h:1");
-            assert_eq!(command(&load(flags, file)?, "http://h:1"), expect);
+            assert_eq!(command(&load(flags, file)?, "http://h:1", "skaldctl"), expect);
         }
         Ok(())
     }
@@ -194,7 +188,7 @@ mod tests {
     #[test]
     fn lokis_files_are_looked_for_below_the_object_prefix() -> Result<()> {
         let loaded = load(&["-common.path_prefix=/l", "-store.object-prefix=/a/"], "")?;
-        let data = LokiData::new(&loaded, Arc::new(MemoryStore::new()), "http://h:1");
+        let data = LokiData::new(&loaded, Arc::new(MemoryStore::new()), "http://h:1", "skaldctl");
         assert_eq!(data.directories, [Path::new("/l/objects/a"), Path::new("/l/chunks/a")]);
         Ok(())
     }
@@ -209,7 +203,7 @@ mod tests {
             let store = Arc::new(MemoryStore::new());
             fs::create_dir_all(index.join("index_20759"))?;
             store.put(&table, "".into()).await?;
-            let data = LokiData::new(&load(&[flag], "")?, store.clone(), "http://h:1");
+            let data = LokiData::new(&load(&[flag], "")?, store.clone(), "http://h:1", "skaldctl");
             let kind = async || data.notice().await.map(|notice| notice.kind);
             data.announce().await;
             assert_eq!(kind().await, Some("loki"), "{flag}");

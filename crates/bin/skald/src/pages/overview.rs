@@ -7,7 +7,7 @@ use skald_server::{Markup, Metrics};
 use skald_wire::pb::TenantStored;
 
 use super::figures::{size, stored, sums_by};
-use crate::shared::Shared;
+use crate::{installation::SLOW_BUILD, shared::Shared};
 
 pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>) -> Markup {
     let stored = stored(&shared).await;
@@ -21,6 +21,7 @@ pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>) -> Markup {
         rows.push(("Retention", retention(config)));
         rows.push(("Oldest line", stored.map_or_else(|reason| format!("Unknown: {reason}"), |all| oldest(&all))));
         rows.push(("Refused lines", refused(config, &metrics.encode())));
+        rows.extend(SLOW_BUILD.map(|warning| ("Build", warning.to_owned())));
         rows
     });
     let rows = rows.await.unwrap_or_default().into_iter();
