@@ -11,7 +11,7 @@
 //! - [`auto_forget`]: automatic removal of silent members.
 //! - [`LostLog`]: rows lost with a disk.
 //! - [`Callee`], [`Sender`], [`Rival`]: telling members from strangers.
-//! - [`Rings::restore`], [`Rings::is_cut_off`]: cold starts and isolation.
+//! - [`Rings::restore`], [`Rings::silence_ms`]: cold starts and isolation.
 //! - [`PROTOCOL`], [`Rings::check_protocols`], [`Rings::supports_archives`]: rolling upgrades.
 //!
 //! Invariants: nothing here reads a clock, draws a random number or does I/O. A record is never larger than
@@ -70,3 +70,5 @@ pub const COMPACTOR_RING: &str = "compactor";
 pub const SCHEDULER_RING: &str = "scheduler";
 /// Ring of the rulers. It assigns the rule groups.
 pub const RULER_RING: &str = "ruler";
+/// The health reports of all processes. It assigns no keys.
+pub const HEALTH_RING: &str = "health";

@@ -69,10 +69,11 @@ impl Shared {
             || self.ring_stores.status().iter().any(|store| store.problem.is_some())
     }
 
-    /// See [`skald_ring::Rings::is_cut_off`]. An outage of Consul or etcd hits all processes, which keep serving.
+    /// An outage of Consul or etcd hits all processes, which keep serving.
     pub(crate) fn is_cut_off(&self) -> bool {
         self.config.gossips()
-            && self.gossip.snapshot().is_cut_off(self.identity.incarnation, self.gossip.now_ms(), &self.ring)
+            && self.gossip.snapshot().silence_ms(self.identity.incarnation, self.gossip.now_ms(), &self.ring)
+                > self.ring.heartbeat_timeout.as_millis() as u64 / 2
     }
 
     /// Makes the process unready while it is cut off, so that load balancers send its traffic to others.

@@ -96,15 +96,16 @@ fn a_restored_member_is_unhealthy_and_stays_forgotten() {
 }
 
 #[test]
-fn a_process_is_cut_off_before_the_others_look_unhealthy() {
+fn silence_is_the_time_since_the_heartbeat_of_another_process() {
     for (replication_factor, own, silent_ms, expect) in
-        [(3, 1, 30_000, false), (3, 1, 30_001, true), (1, 1, 90_000, false), (1, 9, 30_001, true)]
+        [(3, 1, 30_000, 30_000), (1, 1, 90_000, 0), (1, 9, 30_000, 30_000)]
     {
         let mut rings = Rings::new();
         rings.update(INGESTER_RING, ingester("a", 1), NOW_MS).unwrap();
         rings.update(INGESTER_RING, ingester("b", 2), NOW_MS).unwrap();
         rings.update("distributor", ingester("own", own), NOW_MS + silent_ms).unwrap();
+        rings.update(crate::HEALTH_RING, ingester("querier", 7), NOW_MS + silent_ms).unwrap();
         let config = RingConfig { replication_factor, ..RingConfig::default() };
-        assert_eq!(rings.is_cut_off(run(own), NOW_MS + silent_ms, &config), expect, "{own} {silent_ms}");
+        assert_eq!(rings.silence_ms(run(own), NOW_MS + silent_ms, &config), expect, "{own} {silent_ms}");
     }
 }

@@ -38,6 +38,10 @@ pub trait IngesterApi: Send + Sync + 'static {
     }
     /// Streams new rows as they arrive.
     async fn tail(&self, request: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError>;
+    /// Returns the request, to test the connection. An ingester that does not know this answers [`RpcError::Invalid`].
+    async fn probe(&self, request: pb::Padding) -> Result<pb::Padding, RpcError> {
+        Ok(request)
+    }
 }
 
 /// gRPC client of an ingester.
@@ -96,6 +100,10 @@ impl IngesterApi for IngesterGrpc {
         let stream = self.0.clone().tail(request).await?.into_inner();
         Ok(stream.map(|part| part.map_err(RpcError::from)).boxed())
     }
+
+    async fn probe(&self, request: pb::Padding) -> Result<pb::Padding, RpcError> {
+        Ok(self.0.clone().probe(request).await?.into_inner())
+    }
 }
 
 /// Serves `api` over gRPC.
@@ -145,6 +153,10 @@ impl ingester_server::Ingester for Adapter {
 
     async fn tenants(&self, request: Request<pb::TenantsRequest>) -> Result<Response<pb::TenantList>, Status> {
         Ok(Response::new(self.0.tenants(request.into_inner()).await?))
+    }
+
+    async fn probe(&self, request: Request<pb::Padding>) -> Result<Response<pb::Padding>, Status> {
+        Ok(Response::new(self.0.probe(request.into_inner()).await?))
     }
 
     async fn tail(&self, request: Request<pb::TailRequest>) -> Result<Response<Self::TailStream>, Status> {
