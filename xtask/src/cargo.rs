@@ -10,6 +10,10 @@ use std::{
 /// program that no test runs.
 pub(crate) const TESTED: [&str; 3] = ["--workspace", "--exclude=skald-fuzz", "--features=skald/kafka"];
 
+/// The packages of the quick build. `skald-features` is not compiled: it only gives the dependencies the features that they
+/// have in tests, so that the tests reuse this build. One of them is `tokio/test-util`, which no release may have.
+pub(crate) const QUICK: [&str; 3] = ["--package=skald", "--package=skaldctl", "--package=skald-features"];
+
 /// Variable with the binaries' directory, so that the test kit need not run cargo.
 pub(crate) const BINARIES: &str = "SKALD_BIN_DIR";
 

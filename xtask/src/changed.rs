@@ -2,25 +2,19 @@
 //!
 //! Suites outside `crates` run only if they have changed themselves, since most start clusters, browsers or servers.
 
-use std::{
-    collections::BTreeSet,
-    path::{Path, PathBuf},
-    process::Command,
+use std::{collections::BTreeSet, path::Path, process::Command};
+
+use anyhow::Result;
+
+use crate::{
+    cargo::cargo,
+    members::{Package, tree},
+    nextest,
+    system::{lines, succeed},
 };
-
-use anyhow::{Context, Result, ensure};
-
-use crate::{cargo::cargo, nextest, system::succeed};
 
 /// Compiling its C library takes longer than all other tests of a change.
 const KAFKA: &str = "skald-kafka";
-
-/// A member of the workspace.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Package {
-    name: String,
-    folder: PathBuf,
-}
 
 /// Tests all that differs from the commit `since`, committed or not.
 pub(crate) fn run(root: &Path, since: &str) -> Result<()> {
@@ -43,8 +37,6 @@ pub(crate) fn run(root: &Path, since: &str) -> Result<()> {
     nextest::ensure(root)?;
     let mut command = cargo(&["nextest", "run", "--tests", "--no-tests=pass", "--status-level=fail"]);
     command.env("PATH", nextest::path(root));
-    // The default filter names a package that may not be built.
-    command.arg("--ignore-default-filter");
     succeed(command.args(tested.iter().map(|package| format!("--package={}", package.name))))
 }
 
@@ -58,25 +50,6 @@ fn owner<'a>(members: &'a BTreeSet<Package>, file: &Path) -> Option<&'a Package>
         .iter()
         .filter(|member| file.starts_with(&member.folder))
         .max_by_key(|member| member.folder.as_os_str().len())
-}
-
-/// Returns the members that `cargo tree` lists with these `arguments`.
-fn tree(arguments: &[&str]) -> Result<BTreeSet<Package>> {
-    let mut command = cargo(&["tree", "--quiet", "--workspace", "--prefix=none"]);
-    Ok(lines(command.args(arguments))?.iter().filter_map(|line| parse(line)).collect())
-}
-
-/// Reads a line such as `skald-model v1.0.0 (/src/crates/core/model) (*)`.
-fn parse(line: &str) -> Option<Package> {
-    let (name, rest) = line.split_once(' ')?;
-    let folder = rest.trim_end_matches(" (*)").split_once(" (")?.1.strip_suffix(')')?;
-    Some(Package { name: name.to_owned(), folder: folder.into() })
-}
-
-fn lines(command: &mut Command) -> Result<Vec<String>> {
-    let output = command.output().with_context(|| format!("starting {command:?}"))?;
-    ensure!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr).trim());
-    Ok(String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect())
 }
 
 #[cfg(test)]
@@ -93,7 +66,7 @@ mod tests {
             "",
         ]
         .into_iter()
-        .filter_map(parse)
+        .filter_map(crate::members::parse)
         .collect();
         let root = Path::new("/my src");
         let owner_of = |file: &str| owner(&members, &root.join(file));

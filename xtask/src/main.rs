@@ -1,6 +1,7 @@
-//! Developer commands: `cargo xtask test`, `cargo xtask dev-cluster` and their helpers.
+//! Developer commands: `cargo xtask run`, `test` and `dev-cluster`, and their helpers.
 //!
-//! - `test`: builds once and runs all checks and tests in order, as CI does.
+//! - `run`: builds the programs quickly, and starts a server.
+//! - `test`: runs all checks and tests in two stages, as CI does.
 //! - `changed`: runs only the tests that a change concerns.
 //! - `release_check`: the rollout from the last release and the long simulations, before a version gets its number.
 //! - `dev_cluster`: builds the binaries and runs a local cluster.
@@ -24,11 +25,13 @@ mod dev_cluster;
 mod doc_tests;
 mod emulators;
 mod guides;
+mod members;
 mod nextest;
 mod page_tools;
 mod phases;
 mod pictures;
 mod release_check;
+mod run;
 mod senders;
 mod servers;
 mod system;
@@ -37,7 +40,7 @@ mod test;
 mod tidy;
 mod tools;
 
-use std::process::ExitCode;
+use std::{ffi::OsString, process::ExitCode};
 
 use clap::{Parser, Subcommand};
 
@@ -50,7 +53,16 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Install the tests' dependencies, then run every check and test, as CI does.
+    /// Build skald and skaldctl, and start the server. The build is not fully optimised, and the tests reuse it.
+    Run {
+        /// Build with all optimisations, which takes twice as long.
+        #[arg(long)]
+        release: bool,
+        /// Flags of the server, such as -config.file=config/single.yaml.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        flags: Vec<OsString>,
+    },
+    /// Run the tests that need only Rust and a C compiler. Then install tools, and run all other tests and the lints.
     Test {
         /// More cases in every random test; takes an hour or more.
         #[arg(long)]
@@ -102,6 +114,7 @@ enum Command {
 fn main() -> ExitCode {
     let root = cargo::workspace();
     let outcome = match Arguments::parse().command {
+        Command::Run { release, flags } => run::run(release, &flags),
         Command::Test { long } => test::run(root, long),
         Command::TestChanged { since } => changed::run(root, &since),
         Command::TestServers => servers::run(root),

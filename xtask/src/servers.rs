@@ -30,7 +30,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     system::install(&system::missing_for_tests())?;
     install_kafka(root, &folder.join("kafka"))?;
     conda::ensure_all(root, &KUBERNETES, &folder)?;
-    test::build()?;
+    test::build_programs()?;
     let mut kafka = cargo(&["test", "--test=kafka"]);
     succeed(kafka.args(TESTED).args(["--", "--test-threads=2"]).env(BINARIES, binaries("debug")?))?;
     succeed(Command::new(root.join("tests/servers/helm.sh")).arg(folder).current_dir(root))

@@ -1,12 +1,18 @@
 //! Finds or installs programs from the distribution's packages, without leaving services running.
 
-use std::{env, ffi::OsString, path::Path, process::Command};
+use std::{
+    env,
+    ffi::OsString,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use anyhow::{Context, Result, ensure};
 
 /// The programs that tests run or that build librdkafka, each with its Debian package. The driver's package depends on
 /// the browser.
-pub(crate) const PROGRAMS: [(&str, &str); 20] = [
+pub(crate) const PROGRAMS: [(&str, &str); 21] = [
+    ("kill", "procps"),
     ("redis-server", "redis-server"),
     ("memcached", "memcached"),
     ("etcd", "etcd-server"),
@@ -62,7 +68,12 @@ pub(crate) fn path() -> OsString {
 
 /// Returns whether `program` is on the path.
 pub(crate) fn is_found(program: &str) -> bool {
-    env::split_paths(&path()).any(|folder| folder.join(program).is_file())
+    find(program).is_some()
+}
+
+/// Returns the file of `program`, if it is on the path.
+pub(crate) fn find(program: &str) -> Option<PathBuf> {
+    env::split_paths(&path()).map(|folder| folder.join(program)).find(|file| file.is_file())
 }
 
 /// Returns the packages of the `programs` that are not installed.
@@ -94,11 +105,7 @@ pub(crate) fn install(packages: &[&str]) -> Result<()> {
     }
     let names = packages.join(" ");
     let is_root = Command::new("id").arg("-u").output().is_ok_and(|id| id.stdout == b"0\n");
-    ensure!(
-        is_root && is_found("apt-get"),
-        "programs are missing; install them and run this again. On Debian:\n  \
-         sudo apt-get install --no-install-recommends {names}"
-    );
+    ensure!(is_root && is_found("apt-get"), "{}", how_to_install(packages));
     run("apt-get", &["-qq", "update"])?;
     // Without `--no-remove`, rsyslog would replace the machine's own syslog daemon.
     let install = [&["-qq", "install", "-y", "--no-install-recommends", "--no-remove"], packages].concat();
@@ -111,6 +118,15 @@ pub(crate) fn install(packages: &[&str]) -> Result<()> {
         }
     }
     installed
+}
+
+/// Tells a user to install `packages`.
+pub(crate) fn how_to_install(packages: &[&str]) -> String {
+    format!(
+        "Programs are missing. Install them, and run this again. On Debian:\n  \
+         sudo apt-get install --no-install-recommends {}",
+        packages.join(" ")
+    )
 }
 
 fn disable(service: &str) -> Result<()> {
@@ -142,6 +158,13 @@ pub(crate) fn succeed(command: &mut Command) -> Result<()> {
     let status = command.status().with_context(|| format!("`{}` cannot be started", line.display()))?;
     ensure!(status.success(), "`{}` failed", line.display());
     Ok(())
+}
+
+/// Returns the output of `command`, which must succeed.
+pub(crate) fn lines(command: &mut Command) -> Result<Vec<String>> {
+    let output = command.output().with_context(|| format!("starting {command:?}"))?;
+    ensure!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr).trim());
+    Ok(String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect())
 }
 
 #[cfg(test)]

@@ -1,23 +1,19 @@
-//! `cargo xtask test`: installs the tools, then runs every check and test.
+//! `cargo xtask test`: every check and test, in two stages.
+//!
+//! The `first_stage` needs only Rust and a C compiler, and gives an early verdict. The `second_stage` installs tools, and runs
+//! the `suites` that need them. The `lints` come last.
 
-use std::{
-    io::ErrorKind,
-    net::{Ipv4Addr, TcpListener},
-    path::Path,
-    process::Command,
-    thread,
-};
+mod first_stage;
+mod lints;
+mod second_stage;
+mod suites;
 
-use anyhow::{Result, anyhow, ensure};
+use std::path::Path;
 
-use crate::{
-    cargo::{BINARIES, TESTED, binaries, cargo},
-    doc_tests, emulators, nextest, page_tools,
-    phases::Phases,
-    senders,
-    system::{self, succeed},
-    tools,
-};
+use anyhow::{Result, ensure};
+
+use crate::{phases::Phases, system, tools};
+pub(crate) use second_stage::build_programs;
 
 /// Multiplies the cases of random tests; see `tests/effort`.
 pub(crate) const LONG: &str = "SKALD_TEST_LONG";
@@ -25,30 +21,38 @@ pub(crate) const LONG: &str = "SKALD_TEST_LONG";
 /// Multiplier for `--long`.
 const LONG_FACTOR: &str = "10";
 
-/// Runs all phases, and fails unless they pass.
+/// Runs all phases, and fails unless they all run and pass.
 pub(crate) fn run(root: &Path, long: bool) -> Result<()> {
-    let missing = system::missing_for_tests();
+    let mut missing = system::missing_for_tests();
     announce(&missing, &tools::target(root), long);
-    ensure_free_ports()?;
-    system::install(&missing)?;
+    let effort = long.then_some((LONG, LONG_FACTOR));
 
     let mut phases = Phases::default();
-    phases.run("formatting", || succeed(&mut cargo(&["fmt", "--all", "--check"])));
-    // After a failed build, later phases would only repeat the compiler's errors.
-    if phases.run("tools and build", || install_and_build(root)) {
-        phases.run("tests", || test(root, long));
-        phases.run("lint", lint);
-        phases.run("default build", check_default_build);
-        phases.run("documentation", || check_documentation(root));
-        phases.run("Python", || check_python(root));
+    let is_built = phases.run("stage 1: build", first_stage::build);
+    let passed = is_built && phases.run("stage 1: tests", || first_stage::test(root, effort));
+    println!("\n=== STAGE 1 {}", if passed { "PASSED" } else { "FAILED" });
+    if is_built {
+        if !missing.is_empty() {
+            phases.run("system packages", || system::install(&missing));
+            missing = system::missing_for_tests();
+        }
+        second_stage::run(&mut phases, root, &missing, effort);
+        lints::run(&mut phases, root, &missing);
+    } else {
+        // They would only repeat the compiler's errors.
+        phases.skip("all tests and lints", "the build has failed");
     }
-    ensure!(phases.finish(), "not all phases have passed");
+    let passed = phases.finish();
+    if is_built && !missing.is_empty() {
+        println!("\n{}", system::how_to_install(&missing));
+    }
+    ensure!(passed, "not all phases have run and passed");
     Ok(())
 }
 
 /// Prints the run's time, disk and installation requirements before anything is changed.
 fn announce(missing: &[&str], target: &Path, long: bool) {
-    let time = if long { "some hours" } else { "about an hour, 25 minutes once it is built" };
+    let time = if long { "some hours" } else { "20 minutes for each stage, after `cargo xtask run`" };
     let packages = match missing {
         [] => "nothing, so root is not needed".to_owned(),
         _ => format!("{} (needs root; their services are stopped and disabled)", missing.join(", ")),
@@ -56,95 +60,13 @@ fn announce(missing: &[&str], target: &Path, long: bool) {
     println!("Every check and test of Skald.");
     println!("  time      {time}, on two cores");
     println!("  disk      up to 10 GB below {}", target.display());
-    println!("  installs  there: helm, kubernetes-validate, gcp-storage-emulator, ruff, mypy (PyPI); tsc, biome,");
-    println!("            lezer-logql, azurite (npm); OpenTelemetry's SDKs and Elasticsearch's clients (both);");
+    println!("  stage 1   the tests that need only Rust and a C compiler. It installs nothing");
+    println!("  stage 2   clusters, Kafka, the browser, the chart and the lints. It installs");
+    println!("            below that folder: helm, kubernetes-validate, gcp-storage-emulator, ruff, mypy (PyPI); tsc,");
+    println!("            biome, lezer-logql, azurite (npm); OpenTelemetry's SDKs and Elasticsearch's clients (both);");
     println!("            nextest, MinIO (conda-forge)");
-    println!("            with apt-get: {packages}\n");
-}
-
-/// Checks that no server has bound Skald's default ports on all addresses. Some tests use those ports on their own
-/// loopback addresses and would reach that server.
-fn ensure_free_ports() -> Result<()> {
-    for port in [3100, 9095, 7946] {
-        let bound = TcpListener::bind((Ipv4Addr::new(127, 255, 0, 1), port));
-        ensure!(
-            !bound.is_err_and(|error| error.kind() == ErrorKind::AddrInUse),
-            "a Skald or another server has port {port} on all addresses; stop it, or start it with \
-             -server.http_listen_address=127.0.0.1"
-        );
+    println!("            with apt-get: {packages}");
+    if let Err(error) = second_stage::ensure_free_ports() {
+        println!("\nBefore stage 2 begins: {error}");
     }
-    Ok(())
-}
-
-/// Builds the programs and the tests. The tools are installed meanwhile, since that mostly waits for the network.
-fn install_and_build(root: &Path) -> Result<()> {
-    thread::scope(|scope| {
-        let installing = scope.spawn(|| install_tools(root));
-        build()?;
-        installing.join().map_err(|_| anyhow!("installing the tools has panicked"))?
-    })
-}
-
-/// Builds the programs and the tests.
-pub(crate) fn build() -> Result<()> {
-    let mut build = cargo(&["build", "--bins", "--tests", "--keep-going"]);
-    // librdkafka's makefile ignores cargo's profile. Plain `CFLAGS` would also reach the other C libraries.
-    build.env("GNUMAKEFLAGS", r"--eval=%.o:CFLAGS+=-O0\ -g0");
-    succeed(build.args(TESTED))
-}
-
-fn install_tools(root: &Path) -> Result<()> {
-    nextest::ensure(root)?;
-    tools::ensure_deploy_tools(root)?;
-    page_tools::ensure(root)?;
-    emulators::ensure(root)?;
-    senders::ensure(root)
-}
-
-/// Lints all Rust, including benchmarks, examples and fuzz targets.
-fn lint() -> Result<()> {
-    let mut clippy = cargo(&["clippy", "--workspace", "--all-targets", "--features=skald/kafka"]);
-    // The only default feature of a member is the one that compiles libFuzzer.
-    clippy.arg("--no-default-features");
-    succeed(clippy.args(["--keep-going", "--", "-D", "warnings"]))
-}
-
-/// Checks the programs as `cargo run` selects them: without `kafka`, and without the features that only tests enable.
-fn check_default_build() -> Result<()> {
-    succeed(&mut cargo(&["clippy", "--", "-D", "warnings"]))
-}
-
-/// The documentation builds without warnings, and its tests pass.
-fn check_documentation(root: &Path) -> Result<()> {
-    let mut doc = cargo(&["doc", "--no-deps", "--quiet", "--lib"]);
-    doc.env("RUSTDOCFLAGS", "-D warnings -A rustdoc::private_intra_doc_links");
-    succeed(doc.args(TESTED))?;
-    if doc_tests::exist_below(&root.join("crates"))? {
-        succeed(cargo(&["test", "--doc"]).args(TESTED))?;
-    }
-    Ok(())
-}
-
-/// Lints and type-checks all Python, in the environment that has the libraries that it imports.
-fn check_python(root: &Path) -> Result<()> {
-    let programs = senders::python(root).join("bin");
-    for (program, arguments) in [
-        ("ruff", &["check", "--no-cache"][..]),
-        ("ruff", &["format", "--no-cache", "--diff"]),
-        ("mypy", &["--strict", "--cache-dir=/dev/null", "--exclude=^target/", "."]),
-    ] {
-        succeed(Command::new(programs.join(program)).args(arguments).current_dir(root))?;
-    }
-    Ok(())
-}
-
-/// Runs the tests as `.config/nextest.toml` schedules them. Ignored tests run too, so that none can be switched off.
-fn test(root: &Path, long: bool) -> Result<()> {
-    let mut command = cargo(&["nextest", "run", "--tests", "--run-ignored=all"]);
-    command.env("PATH", nextest::path(root));
-    command.env(BINARIES, binaries("debug")?);
-    if long {
-        command.env(LONG, LONG_FACTOR).arg("--profile=long");
-    }
-    succeed(command.args(TESTED))
 }

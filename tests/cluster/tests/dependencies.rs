@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use skald_testkit::{Line, Load, Service, Topology, load::now};
+use skald_testkit::{Cluster, Line, Load, Service, Topology, load::now, until};
 
 use crate::{TIMEOUT, cluster, cluster_of};
 
-/// Duration of the object store outage, which spans many flush periods.
-const OUTAGE: Duration = Duration::from_secs(60);
+/// The object store's outage lasts until an ingester has failed this many flushes. With their backoff, that spans many flush periods.
+const FAILED_FLUSHES: u64 = 8;
 
 /// Disk size: small enough to fill quickly, but many times the data written during an outage.
 const VOLUME_BYTES: u64 = 64 << 20;
@@ -46,7 +46,7 @@ async fn object_store_down() -> Result<()> {
     load.wait_for(200, TIMEOUT).await?;
 
     cluster.s3().fail_all();
-    tokio::time::sleep(OUTAGE).await;
+    until("flushes have failed", async || Ok(most_failed_flushes(&cluster).await? >= FAILED_FLUSHES)).await?;
     load.wait_for(100, TIMEOUT).await.context("pushes must go on without the object store")?;
     cluster.s3().heal();
     cluster.s3().set_latency(LATENCY);
@@ -63,6 +63,16 @@ async fn object_store_down() -> Result<()> {
     };
     ensure!(tokio::time::timeout(TIMEOUT, flushed).await.is_ok(), "nothing was folded after the outage");
     oracle.check_lines(&client).await
+}
+
+async fn most_failed_flushes(cluster: &Cluster) -> Result<u64> {
+    let (http, mut most) = (cluster.http()?, 0);
+    for ingester in cluster.processes().iter().filter(|process| process.service() == Service::Ingester) {
+        let metrics = http.get(format!("{}/metrics", ingester.http_url())).send().await?.text().await?;
+        let count = metrics.lines().find_map(|line| line.strip_prefix("skald_ingester_flush_failures_total "));
+        most = most.max(count.context("the metric")?.parse()?);
+    }
+    Ok(most)
 }
 
 /// Pushes fail while all ingester disks are full and the object store is down, so that flushes cannot free space. No

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::cargo::{TESTED, cargo};
+use crate::cargo::{QUICK, TESTED, cargo};
 
 /// Packages that documented release builds select beside the default members.
 const COMPANIONS: [&str; 3] = ["skald-bench", "skald-roles", "skald-testkit"];
@@ -48,6 +48,20 @@ fn the_crate_of_features_has_all_that_the_workspace_enables() {
     let shared = tree(&["-p", "skald-features"]);
     let rebuilt: Vec<_> = shared.difference(&all).collect();
     assert!(rebuilt.is_empty(), "a member adds features to these; add them to tests/features: {rebuilt:#?}");
+}
+
+#[test]
+fn the_tests_reuse_the_quick_build() {
+    let (quick, tested) = (tree(&[&["--edges=no-dev"], &QUICK[..]].concat()), tree(&["--workspace"]));
+    let rebuilt: Vec<_> = quick.difference(&tested).collect();
+    assert!(rebuilt.is_empty(), "a test adds features to these; add them to tests/features: {rebuilt:#?}");
+}
+
+#[test]
+fn a_release_has_no_clock_for_tests() {
+    let release = tree(&["--edges=no-dev", "--features=skald/kafka"]);
+    let tokio = release.iter().find(|package| package.starts_with("tokio ")).unwrap();
+    assert!(!tokio.contains("test-util"), "{tokio}");
 }
 
 #[test]

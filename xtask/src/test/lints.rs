@@ -1,0 +1,64 @@
+//! The checks that run no test: formatting, lints and documentation.
+
+use std::{path::Path, process::Command};
+
+use anyhow::Result;
+
+use super::suites::{LIBRDKAFKA, PYPI, lacking};
+use crate::{
+    cargo::{TESTED, cargo},
+    doc_tests,
+    phases::Phases,
+    senders,
+    system::succeed,
+};
+
+/// Runs each check unless it needs one of the `missing` Debian packages.
+pub(super) fn run(phases: &mut Phases, root: &Path, missing: &[&str]) {
+    let mut check = |name, needs, work: &dyn Fn() -> Result<()>| match lacking(&[needs], missing) {
+        Some(reason) => phases.skip(name, reason),
+        None => _ = phases.run(name, work),
+    };
+    check("formatting", &[], &|| succeed(&mut cargo(&["fmt", "--all", "--check"])));
+    check("lint", LIBRDKAFKA, &lint);
+    check("default build", &[], &check_default_build);
+    check("documentation", LIBRDKAFKA, &|| check_documentation(root));
+    check("Python", PYPI, &|| check_python(root));
+}
+
+/// Lints all Rust, including benchmarks, examples and fuzz targets.
+fn lint() -> Result<()> {
+    let mut clippy = cargo(&["clippy", "--workspace", "--all-targets", "--features=skald/kafka"]);
+    // The only default feature of a member is the one that compiles libFuzzer.
+    clippy.arg("--no-default-features");
+    succeed(clippy.args(["--keep-going", "--", "-D", "warnings"]))
+}
+
+/// Checks the programs as a release selects them: without `kafka`, and without the features that only tests enable.
+fn check_default_build() -> Result<()> {
+    succeed(&mut cargo(&["clippy", "--", "-D", "warnings"]))
+}
+
+/// The documentation builds without warnings, and its tests pass.
+fn check_documentation(root: &Path) -> Result<()> {
+    let mut doc = cargo(&["doc", "--no-deps", "--quiet", "--lib"]);
+    doc.env("RUSTDOCFLAGS", "-D warnings -A rustdoc::private_intra_doc_links");
+    succeed(doc.args(TESTED))?;
+    if doc_tests::exist_below(&root.join("crates"))? {
+        succeed(cargo(&["test", "--doc"]).args(TESTED))?;
+    }
+    Ok(())
+}
+
+/// Lints and type-checks all Python, in the environment that has the libraries that it imports.
+fn check_python(root: &Path) -> Result<()> {
+    let programs = senders::python(root).join("bin");
+    for (program, arguments) in [
+        ("ruff", &["check", "--no-cache"][..]),
+        ("ruff", &["format", "--no-cache", "--diff"]),
+        ("mypy", &["--strict", "--cache-dir=/dev/null", "--exclude=^target/", "."]),
+    ] {
+        succeed(Command::new(programs.join(program)).args(arguments).current_dir(root))?;
+    }
+    Ok(())
+}
