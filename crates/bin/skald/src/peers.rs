@@ -3,7 +3,9 @@
 use std::sync::{Arc, OnceLock};
 
 use prometheus_client::metrics::{counter::Counter, family::Family};
-use skald_ring::Instance;
+use skald_gossip::Gossip;
+use skald_outliers::{Gateways, Outliers};
+use skald_ring::{INDEX_GATEWAY_RING, Instance, RingConfig};
 use skald_server::{Addressee, GrpcPool, MetricRegistry, Metrics, propagate_request};
 use skald_wire::api::{
     ClientFactory, CompactorApi, CompactorGrpc, GatewayApi, GatewayGrpc, IngesterApi, IngesterGrpc, PeerChannel,
@@ -59,6 +61,14 @@ impl Peers {
             Some(own) if this.is_own(member) => Arc::clone(own),
             _ => Arc::new(GatewayGrpc::with_outgoing(this.channel(member), propagate_request)),
         })
+    }
+
+    /// Creates the detector of failed index gateways.
+    pub(crate) fn gateway_outliers(self: &Arc<Self>, gossip: Gossip, ring: RingConfig, metrics: &Metrics) -> Outliers {
+        let help = "Index gateways that are avoided until they pass probes";
+        let ejected = metrics.register(|registry| registry.metric("skald_ejected_index_gateways", help));
+        let ring = Box::new(move || gossip.view(INDEX_GATEWAY_RING, &ring));
+        Outliers::new(Gateways { ring, clients: self.gateways() }, ejected)
     }
 
     /// Clients of other compactors.

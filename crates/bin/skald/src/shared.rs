@@ -16,6 +16,7 @@ use skald_cache::Cache;
 use skald_config::{Config, LimitsHandle};
 use skald_gossip::{Gossip, GossipConfig, Lifecycler, LifecyclerConfig, Roster, register_metrics};
 use skald_memory::Memory;
+use skald_outliers::Outliers;
 use skald_ring::{
     AutoForget, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_AFTER_TIMEOUTS, Health, HealthCheck, INDEX_GATEWAY_RING,
     INGESTER_RING, RULER_RING, RingConfig, RingView, SCHEDULER_RING, State,
@@ -63,6 +64,8 @@ pub(crate) struct Shared {
     pub(crate) ring_stores: Arc<RingStores>,
     pub(crate) ring: RingConfig,
     pub(crate) peers: Arc<Peers>,
+    /// The index gateways that have failed this process.
+    pub(crate) gateway_outliers: Outliers,
     pub(crate) rulers: Rulers,
     /// Connects to the HTTP ports of other processes.
     pub(crate) dialer: Dialer,
@@ -130,6 +133,7 @@ impl Shared {
             clock,
             monotonic: MonotonicClock::system(),
             identity,
+            gateway_outliers: peers.gateway_outliers(gossip.clone(), ring, metrics),
             gossip,
             ring_stores,
             ring,

@@ -2,10 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skald_ring::{Health, INDEX_GATEWAY_RING};
+use skald_outliers::WatchedUsage;
+use skald_ring::{Health, INDEX_GATEWAY_RING, Instance};
 use skald_runtime::{Clock, blocking, restarting};
 use skald_usage::Meter;
-use skald_wire::{api::UsageGateways, pb};
+use skald_wire::{
+    api::{UsageApi, UsageGateways},
+    pb,
+};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -29,14 +33,26 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time for which gateways that are down may delay a shutdown.
 const LAST_SEND_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The live gateways in the order of their ids, the sick ones last.
+/// The clients of the [`live_gateways`].
 pub(crate) fn gateways(shared: Arc<Shared>) -> UsageGateways {
-    Arc::new(move || {
-        let ring = shared.view(INDEX_GATEWAY_RING);
-        let mut live: Vec<_> = ring.members().iter().filter(|member| member.takes_writes()).collect();
-        live.sort_by_key(|member| member.instance.health == Health::Sick);
-        live.into_iter().map(|member| shared.peers.usage(&member.instance)).collect()
-    })
+    Arc::new(move || live_gateways(&shared).iter().map(|gateway| client(&shared, gateway)).collect())
+}
+
+/// The live gateways in the order of their ids, the sick and the failed ones last. One that is merely slow keeps its
+/// place, because it has the counts that are not saved yet.
+pub(crate) fn live_gateways(shared: &Shared) -> Vec<Arc<Instance>> {
+    let ring = shared.view(INDEX_GATEWAY_RING);
+    let live = ring.members().iter().filter(|member| member.takes_writes());
+    let mut live: Vec<_> = live.map(|member| Arc::clone(&member.instance)).collect();
+    live.sort_by_cached_key(|gateway| {
+        (shared.gateway_outliers.has_failed(&gateway.id), gateway.health == Health::Sick)
+    });
+    live
+}
+
+pub(crate) fn client(shared: &Shared, gateway: &Instance) -> Arc<dyn UsageApi> {
+    let outliers = shared.gateway_outliers.clone();
+    Arc::new(WatchedUsage { outliers, id: gateway.id.clone(), client: shared.peers.usage(gateway) })
 }
 
 /// Sends the counts of `meter` until the process has drained the services that are added later.

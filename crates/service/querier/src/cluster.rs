@@ -5,7 +5,10 @@ use std::{sync::Arc, time::Duration};
 use futures::future::join_all;
 use skald_config::LimitsHandle;
 use skald_model::{CommitVector, TenantId};
-use skald_ring::{Health, INDEX_GATEWAY_RING, INGESTER_RING, Member, ReadSet, RingConfig, RingView, Rings, tenant_key};
+use skald_outliers::Outliers;
+use skald_ring::{
+    Health, INDEX_GATEWAY_RING, INGESTER_RING, Instance, Member, ReadSet, RingConfig, RingView, Rings, tenant_key,
+};
 use skald_runtime::Clock;
 use skald_wire::api::{ClientFactory, GatewayApi, IngesterApi};
 use tokio::sync::watch;
@@ -34,6 +37,8 @@ pub struct Cluster {
     pub ingesters: ClientFactory<dyn IngesterApi>,
     /// Factory for index gateway clients.
     pub gateways: ClientFactory<dyn GatewayApi>,
+    /// The index gateways that have failed this process.
+    pub gateway_outliers: Outliers,
     /// The tenants' limits.
     pub limits: LimitsHandle,
     /// The wall clock.
@@ -115,15 +120,16 @@ impl Cluster {
 
     /// Returns the index gateways in the order in which to try them. Any gateway can serve any request, so the current
     /// time picks the first healthy one, if possible in this zone. Sick gateways come next, because they can serve
-    /// what they have in memory, and leaving and unhealthy ones last.
-    pub(crate) fn gateways(&self) -> Vec<Arc<dyn GatewayApi>> {
+    /// what they have in memory, then ejected ones, and leaving and unhealthy ones last.
+    pub(crate) fn gateways(&self) -> Vec<Arc<Instance>> {
         let rings = self.rings.borrow().clone();
         let now_ns = self.clock.now_ns();
         let view = RingView::new(&rings, INDEX_GATEWAY_RING, self.now_ms(), &self.ring);
-        let mut healthy = view.owners(now_ns as u32, view.members().len());
+        let mut healthy = view.owners(now_ns as u32, view.members().len()).into_vec();
         healthy.sort_by_key(|instance| (instance.health == Health::Sick, instance.zone != self.zone));
+        let ejected = self.gateway_outliers.remove_ejected(&mut healthy, |instance| &instance.id);
         let others = view.members().iter().filter(|m| !m.takes_writes()).map(|m| &m.instance);
-        healthy.iter().chain(others).map(|instance| (self.gateways)(instance)).collect()
+        healthy.into_iter().chain(ejected).chain(others.cloned()).collect()
     }
 }
 

@@ -55,9 +55,9 @@ mod pick;
 mod reasons;
 mod request;
 mod response;
-mod round_robin;
 mod routes;
 mod running;
+mod schedulers;
 mod scope;
 mod sending;
 mod service;
@@ -80,5 +80,5 @@ mod usage;
 mod volume;
 
 pub use cache::RESULT_REWRITE_AGE_MAX;
+pub use schedulers::Schedulers;
 pub use service::{QueryFrontend, QueryFrontendParts};
-pub use tasks::Schedulers;

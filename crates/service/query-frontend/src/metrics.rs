@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use prometheus_client::{
-    metrics::{counter::Counter, histogram::Histogram},
+    metrics::{counter::Counter, gauge::Gauge, histogram::Histogram},
     registry::Registry,
 };
 use skald_model::TenantId;
@@ -16,6 +16,7 @@ type PerUser = ExpiringFamily<[(&'static str, String); 1], Counter>;
 #[derive(Debug)]
 pub(crate) struct Metrics {
     pub(crate) retries: Counter,
+    pub(crate) ejected_schedulers: Gauge,
     pub(crate) partitions: Counter,
     pub(crate) shards: Counter,
     pub(crate) cache_hits: Counter,
@@ -34,6 +35,10 @@ impl Metrics {
         let tenants = Subjects::default();
         Self {
             retries: registry.metric("loki_query_frontend_retries", "Tasks tried again after a failure"),
+            ejected_schedulers: registry.metric(
+                "skald_query_frontend_ejected_schedulers",
+                "Schedulers that are avoided until they pass probes",
+            ),
             partitions: registry
                 .metric("loki_query_frontend_partitions", "Parts that queries were cut into along time"),
             shards: registry.metric("loki_query_frontend_shards", shards),

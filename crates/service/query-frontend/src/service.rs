@@ -7,6 +7,7 @@ use prometheus_client::registry::Registry;
 use skald_cache::Cache;
 use skald_config::LimitsHandle;
 use skald_memory::Memory;
+use skald_outliers::Outliers;
 use skald_runtime::Clock;
 use skald_server::{Rulers, Workers};
 use skald_usage::Meter;
@@ -17,15 +18,16 @@ use crate::{
     metrics::Metrics,
     routes::{self, RouteState},
     running,
+    schedulers::Schedulers,
     tail::{self, TailProxy},
-    tasks::{Schedulers, Tasks},
+    tasks::Tasks,
 };
 
 /// Settings and dependencies of a query frontend.
 pub struct QueryFrontendParts<'a> {
     /// Schedulers to send tasks to.
     pub schedulers: Schedulers,
-    /// Schedulers for retries only. They lead to the queriers of other processes, if `schedulers` do not.
+    /// Schedulers for retries, and for all tasks while `schedulers` fail. They lead to the queriers of other processes.
     pub spare_schedulers: Schedulers,
     /// Index gateways to ask for usage.
     pub gateways: UsageGateways,
@@ -55,7 +57,7 @@ pub struct QueryFrontendParts<'a> {
     pub registry: &'a mut Registry,
 }
 
-/// A running query frontend. It has no background work, since each query is one future. Shutdown consists of draining
+/// A running query frontend. Each query is one future, so shutdown consists of draining
 /// the server's requests and ending the live tails.
 pub struct QueryFrontend {
     shared: Arc<RouteState>,
@@ -100,6 +102,11 @@ impl QueryFrontend {
     /// Returns the meter of read bytes.
     pub fn meter(&self) -> Arc<Meter> {
         Arc::clone(&self.shared.engine.tasks.meter)
+    }
+
+    /// Returns the schedulers that have failed this frontend, including the spare ones.
+    pub fn scheduler_outliers(&self) -> Outliers {
+        self.shared.engine.tasks.balancer.outliers.clone()
     }
 
     /// Returns the routes of the read API, without live tail.

@@ -15,7 +15,6 @@ use skald_server::Workers;
 use skald_usage::Meter;
 use skald_wire::{
     RpcError,
-    api::SchedulerApi,
     pb::{self, task_outcome::Outcome},
     task::Task,
 };
@@ -26,7 +25,7 @@ use crate::{
     error::{QueryError, unexpected_outcome},
     metrics::Metrics,
     output::TaskOutput,
-    round_robin::RoundRobin,
+    schedulers::{Balancer, Named, Schedulers},
     scope::{Rewritten, TenantScope},
     stats::Stats,
     task_kind::TaskKind,
@@ -52,18 +51,12 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Retries end this long before the deadline. Otherwise a timeout would take the place of the error that names the cause.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(300);
 
-/// Returns the live schedulers with their addresses. It is called for every task, so it must be cheap.
-pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Send + Sync>;
-
 /// Output and cost of a task.
 type Done<T> = (<T as TaskKind>::Output, pb::TaskStats);
 
-/// Sends tasks to the schedulers in round-robin order.
+/// Sends tasks to the schedulers.
 pub(crate) struct Tasks {
-    schedulers: Schedulers,
-    round_robin: RoundRobin,
-    spare_schedulers: Schedulers,
-    spare_round_robin: RoundRobin,
+    pub(crate) balancer: Balancer,
     retries_max: u32,
     /// See [`pb::TaskOutcome::slots`], of the latest outcome.
     slots: AtomicU32,
@@ -83,10 +76,7 @@ impl Tasks {
         meter: Arc<Meter>,
     ) -> Self {
         Self {
-            schedulers,
-            round_robin: RoundRobin::default(),
-            spare_schedulers,
-            spare_round_robin: RoundRobin::default(),
+            balancer: Balancer::new(schedulers, spare_schedulers, metrics.ejected_schedulers.clone()),
             retries_max,
             slots: AtomicU32::new(0),
             workers,
@@ -186,20 +176,18 @@ impl Tasks {
         loop {
             // The spares may be dead, so they get only every other attempt.
             let wants_spare = querier_error.is_some() && attempt % 2 == 1;
-            let spare = wants_spare.then(|| self.spare_round_robin.pick((self.spare_schedulers)(), Instant::now()));
-            let (round_robin, (address, scheduler)) = match spare.flatten() {
-                Some(spare) => (&self.spare_round_robin, spare),
-                None => (&self.round_robin, self.scheduler(request.deadline).await?),
+            let scheduler = match wants_spare.then(|| self.balancer.pick_spare()).flatten() {
+                Some(spare) => spare,
+                None => self.scheduler(request.deadline).await?,
             };
-            let message = to_message(request, tenant, task.clone().into_task(), avoided.clone())?;
+            let message = || to_message(request, tenant, task.clone().into_task(), avoided.clone());
+            // Boxed, because the futures of queries contain this one many times over.
+            let call = Box::pin(self.balancer.execute(&scheduler, message()?, move || message().ok()));
             let response = tokio::select! {
                 biased;
-                response = scheduler.execute(message) => response,
+                response = call => response,
                 error = out_of_time(request, querier_error.as_ref()) => return Err(error),
             };
-            if let Err(RpcError::Unavailable(_)) = &response {
-                round_robin.note_failure(address, Instant::now());
-            }
             if let Ok(outcome) = &response {
                 self.slots.store(outcome.slots, Ordering::Relaxed);
             }
@@ -227,16 +215,15 @@ impl Tasks {
     }
 
     /// Returns the next scheduler, waiting for one if necessary.
-    async fn scheduler(&self, deadline: Instant) -> Result<(String, Arc<dyn SchedulerApi>), QueryError> {
+    async fn scheduler(&self, deadline: Instant) -> Result<Named, QueryError> {
         // Wait at most half of the remaining time, so that this error arrives before the request times out.
         let remaining = deadline.saturating_duration_since(Instant::now()) / 2;
         let give_up_at = Instant::now() + remaining.min(SCHEDULER_TIMEOUT);
         loop {
-            let now = Instant::now();
-            if let Some(next) = self.round_robin.pick((self.schedulers)(), now) {
+            if let Some(next) = self.balancer.pick() {
                 return Ok(next);
             }
-            if now >= give_up_at {
+            if Instant::now() >= give_up_at {
                 return Err(QueryError::new(503, NO_SCHEDULER));
             }
             tokio::time::sleep(SCHEDULER_POLL_INTERVAL).await;

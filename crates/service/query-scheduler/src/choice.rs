@@ -45,7 +45,12 @@ pub(crate) struct Candidate<'a> {
 /// Among the good ones, each [`affinity`] has its own order of preference, so that the caches of queriers hold different
 /// sections. The order depends only on their names: all schedulers agree on it, and a querier that joins or leaves moves
 /// only its own part. A querier is passed over if it has less than half of the free slots of the freest.
-pub(crate) fn choose(mut candidates: Vec<Candidate<'_>>, avoided: &[String], affinity: u64) -> Option<u64> {
+pub(crate) fn choose<'a>(
+    mut candidates: Vec<Candidate<'a>>,
+    avoided: &[String],
+    remove_ejected: impl FnOnce(&mut Vec<Candidate<'a>>),
+    affinity: u64,
+) -> Option<u64> {
     if candidates.iter().any(|candidate| candidate.is_well) {
         candidates.retain(|candidate| candidate.is_well);
     }
@@ -55,6 +60,8 @@ pub(crate) fn choose(mut candidates: Vec<Candidate<'_>>, avoided: &[String], aff
             candidates.retain(|candidate| candidate.name != name);
         }
     }
+    // This comes after them, so that a task which fails at all others gets its chance at an ejected querier.
+    remove_ejected(&mut candidates);
     let free_slots_max = candidates.iter().map(|candidate| candidate.free_slots).max()?;
     candidates.retain(|candidate| candidate.free_slots >= free_slots_max.div_ceil(2).max(1));
     let preference = |candidate: &Candidate<'_>| xxh3_64_with_seed(candidate.name.as_bytes(), affinity);
@@ -96,7 +103,7 @@ mod tests {
             let candidates =
                 candidates.map(|((number, name), free_slots)| Candidate { number, name, free_slots, is_well: true });
             let affinity = affinity(&request("t", (window * 2, window * 2 + 2), ""));
-            choose(candidates.collect(), &[], affinity).unwrap()
+            choose(candidates.collect(), &[], |_| (), affinity).unwrap()
         };
         let mut windows = [0; 4];
         for window in 0..400 {
@@ -134,7 +141,7 @@ mod tests {
                 is_well,
             });
             let failed: Vec<String> = avoided.chars().map(String::from).collect();
-            let chosen = choose(candidates.collect(), &failed, 0).map(|number| names[number as usize]);
+            let chosen = choose(candidates.collect(), &failed, |_| (), 0).map(|number| names[number as usize]);
             assert_eq!(chosen, expect, "{queriers:?} {avoided}");
         }
     }

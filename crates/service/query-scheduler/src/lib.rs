@@ -8,10 +8,12 @@
 //! - `queue`: the fair queue (pure).
 //! - `room`: the tasks that one querier takes. `query`: what the tasks of a query share (both pure).
 //! - `choice`: the queriers that may run a task (pure).
-//! - `state`: queued and running tasks, and connected queriers (pure, except that it sends to channels).
+//! - `state`: queued and running tasks, and connected queriers. It never waits.
+//! - `queriers`: the background work that finds failed queriers.
 //! - `service`: the implementation of [`skald_wire::api::SchedulerApi`].
 mod choice;
 mod metrics;
+mod queriers;
 mod query;
 mod queue;
 mod room;

@@ -13,7 +13,7 @@ use skald_server::ExpiringFamily;
 
 type PerUser<M> = Family<[(&'static str, String); 1], M>;
 
-/// The scheduler's metrics, all starting with `loki_query_scheduler_`.
+/// The scheduler's metrics.
 #[derive(Debug)]
 pub(crate) struct Metrics {
     pub(crate) queue_length: PerUser<Gauge>,
@@ -21,6 +21,7 @@ pub(crate) struct Metrics {
     pub(crate) inflight: Gauge,
     pub(crate) queue_seconds: Histogram,
     pub(crate) queriers: Gauge,
+    pub(crate) ejected: Gauge,
     pub(crate) requeued: Counter,
     pub(crate) displaced: Counter,
 }
@@ -34,9 +35,15 @@ impl Metrics {
             // 1 ms to about a minute.
             queue_seconds: Histogram::new(exponential_buckets(0.001, 4.0, 9)),
             queriers: Gauge::default(),
+            ejected: Gauge::default(),
             displaced: Counter::default(),
             requeued: Counter::default(),
         };
+        registry.register(
+            "skald_query_scheduler_ejected_queriers",
+            "Queriers that are avoided until they pass probes",
+            metrics.ejected.clone(),
+        );
         let registry = registry.sub_registry_with_prefix("loki_query_scheduler");
         registry.register("queue_length", "Tasks waiting", metrics.queue_length.clone());
         registry.register(

@@ -1,11 +1,12 @@
 //! The implementation of [`SchedulerApi`] on top of the state.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures::StreamExt;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
+use skald_outliers::Outliers;
 use skald_wire::{
     RpcError,
     api::{RpcStream, SchedulerApi},
@@ -20,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     metrics::Metrics,
+    queriers::{Queriers, watch_tasks},
     state::{MESSAGES_MAX, State},
 };
 
@@ -40,14 +42,14 @@ pub struct QueryScheduler {
 }
 
 impl QueryScheduler {
-    /// Starts a scheduler. It has no background work of its own.
+    /// Starts a scheduler.
     pub fn start(parts: QuerySchedulerParts<'_>) -> Arc<Self> {
-        let state = State::new(parts.max_outstanding_requests_per_tenant, Metrics::new(parts.registry));
-        Arc::new(Self {
-            state: Arc::new(Mutex::new(state)),
-            task_ended: Arc::new(Notify::new()),
-            stopped: CancellationToken::new(),
-        })
+        let metrics = Metrics::new(parts.registry);
+        let state = Arc::new_cyclic(|state| {
+            let outliers = Outliers::new(Queriers(state.clone()), metrics.ejected.clone());
+            Mutex::new(State::new(parts.max_outstanding_requests_per_tenant, outliers, metrics))
+        });
+        Arc::new(Self { state, task_ended: Arc::new(Notify::new()), stopped: CancellationToken::new() })
     }
 
     /// Rejects new tasks, waits up to `timeout` for the accepted ones, then ends all streams.
@@ -107,13 +109,16 @@ impl SchedulerApi for QueryScheduler {
         mut messages: RpcStream<pb::WorkerMessage>,
     ) -> Result<RpcStream<pb::SchedulerMessage>, RpcError> {
         let (sender, receiver) = mpsc::channel(MESSAGES_MAX);
-        let worker = self.state.lock().connect(sender.clone())?;
+        let task_started = Arc::new(Notify::new());
+        let worker = self.state.lock().connect(sender.clone(), task_started.clone())?;
         let (state, task_ended, stopped) = (self.state.clone(), self.task_ended.clone(), self.stopped.clone());
         // Runs until either of the querier's streams ends or the scheduler stops, then removes the querier.
         tokio::spawn(async move {
+            let mut watching = pin!(watch_tasks(&state, worker, &task_started));
             loop {
                 let message = tokio::select! {
                     message = messages.next() => message,
+                    () = &mut watching => None,
                     () = sender.closed() => None,
                     () = stopped.cancelled() => None,
                 };
@@ -172,17 +177,17 @@ mod tests {
         async fn connect_as(scheduler: &dyn SchedulerApi, name: &str, slots: u32) -> Self {
             let (messages, receiver) = mpsc::channel(16);
             let incoming = scheduler.work(ReceiverStream::new(receiver).boxed()).await.unwrap();
-            let querier = Self { messages, incoming };
+            let mut querier = Self { messages, incoming };
             querier.announce(name, slots, true).await;
             querier
         }
 
-        async fn announce(&self, name: &str, slots: u32, is_well: bool) {
+        async fn announce(&mut self, name: &str, slots: u32, is_well: bool) {
             let ready = pb::WorkerReady { querier: name.into(), slots, places: 0, is_well: Some(is_well) };
             self.send(worker_message::Message::Ready(ready)).await;
         }
 
-        async fn send(&self, message: worker_message::Message) {
+        async fn send(&mut self, message: worker_message::Message) {
             self.messages.send(Ok(pb::WorkerMessage { message: Some(message) })).await.unwrap();
         }
 
@@ -198,7 +203,7 @@ mod tests {
             }
         }
 
-        async fn finish(&self, id: u64) {
+        async fn finish(&mut self, id: u64) {
             let outcome = Some(pb::TaskOutcome::default());
             self.send(worker_message::Message::Done(pb::TaskDone { id, outcome })).await;
         }
@@ -328,6 +333,48 @@ mod tests {
         assert_eq!(sick.task().await.1, "b");
         well.finish(id).await;
         assert_eq!(caller.await.unwrap().querier, "well");
+    }
+
+    /// Runs a querier that always reports good health. While `is_broken`, it fails each task after `delay`.
+    async fn serve(scheduler: Arc<QueryScheduler>, name: &str, is_broken: Arc<Mutex<bool>>, delay: Duration) {
+        let mut querier = Querier::connect_as(&*scheduler, name, 4).await;
+        loop {
+            let scheduler_message::Message::Start(start) = querier.receive().await else { continue };
+            let mut outcome = pb::TaskOutcome::default();
+            if *is_broken.lock() {
+                tokio::time::sleep(delay).await;
+                let error = pb::TaskError { status: 500, ..Default::default() };
+                outcome.outcome = Some(pb::task_outcome::Outcome::Error(error));
+            }
+            querier.send(worker_message::Message::Done(pb::TaskDone { id: start.id, outcome: Some(outcome) })).await;
+        }
+    }
+
+    /// Sends a task every two seconds, and counts those that go to the querier "bad".
+    async fn tasks_at_bad(scheduler: &Arc<QueryScheduler>) -> usize {
+        let mut callers = tokio::task::JoinSet::new();
+        for tenant in 0..60 {
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            let (scheduler, task) =
+                (scheduler.clone(), pb::ExecuteRequest { tenant: tenant.to_string(), ..request("a") });
+            callers.spawn(async move { scheduler.execute(task).await.unwrap().querier });
+        }
+        callers.join_all().await.into_iter().filter(|querier| querier == "bad").count()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_failing_querier_gets_only_probes_until_it_works() {
+        for delay in [0, 2, 10].map(Duration::from_secs) {
+            let (scheduler, is_broken) = (scheduler(), Arc::new(Mutex::new(true)));
+            tokio::spawn(serve(scheduler.clone(), "good", Arc::default(), delay));
+            let connection = tokio::spawn(serve(scheduler.clone(), "bad", is_broken.clone(), delay));
+            assert_eq!(tasks_at_bad(&scheduler).await, 1, "{delay:?}");
+            connection.abort();
+            tokio::spawn(serve(scheduler.clone(), "bad", is_broken.clone(), delay));
+            assert_eq!(tasks_at_bad(&scheduler).await, 0, "a new connection proves nothing");
+            *is_broken.lock() = false;
+            assert!(tasks_at_bad(&scheduler).await > 15, "{delay:?}");
+        }
     }
 
     #[tokio::test]

@@ -5,6 +5,7 @@
 //! knows when the work has stopped.
 
 mod dispatch;
+mod probes;
 #[cfg(test)]
 mod tests;
 
@@ -14,9 +15,10 @@ use std::{
     time::Duration,
 };
 
+use skald_outliers::{Outliers, probe};
 use skald_wire::{RpcError, pb};
 use tokio::{
-    sync::{mpsc, oneshot},
+    sync::{Notify, mpsc, oneshot},
     time::Instant,
 };
 
@@ -30,8 +32,9 @@ use crate::{
 /// Number of lost queriers after which a task fails. A task that crashes queriers must not crash them all.
 pub(crate) const ATTEMPTS_MAX: u32 = 3;
 
-/// Capacity of the channel to a querier: one start and one cancellation for each place and each guest, of both kinds.
-pub(crate) const MESSAGES_MAX: usize = 8 * SLOTS_MAX as usize;
+/// Capacity of the channel to a querier: one start and one cancellation for each place and each guest, of both kinds,
+/// and a probe.
+pub(crate) const MESSAGES_MAX: usize = 8 * SLOTS_MAX as usize + 1;
 
 pub(crate) type Response = Result<pb::TaskOutcome, RpcError>;
 
@@ -51,6 +54,7 @@ struct Task {
 /// A task at a querier.
 struct Running {
     worker: u64,
+    since: Instant,
     task: Task,
     _counted: RunningGuard,
 }
@@ -61,6 +65,9 @@ struct Worker {
     messages: mpsc::Sender<pb::SchedulerMessage>,
     /// Those of its tasks that are missing from `State::running` were cancelled or have moved.
     room: Room,
+    task_started: Arc<Notify>,
+    /// The number of its latest probe, and the receiver of the outcome.
+    probe: Option<(u64, oneshot::Sender<pb::TaskOutcome>)>,
 }
 
 impl Worker {
@@ -78,6 +85,8 @@ pub(crate) struct State {
     retries: BTreeMap<u64, Task>,
     running: HashMap<u64, Running>,
     workers: BTreeMap<u64, Worker>,
+    /// By name, so that a querier stays ejected when it connects again.
+    outliers: Outliers,
     /// Tasks and queriers share one sequence of numbers.
     last_number: u64,
     closing: bool,
@@ -85,13 +94,14 @@ pub(crate) struct State {
 }
 
 impl State {
-    pub(crate) fn new(tasks_per_tenant_max: usize, metrics: Metrics) -> Self {
+    pub(crate) fn new(tasks_per_tenant_max: usize, outliers: Outliers, metrics: Metrics) -> Self {
         Self {
             queue: TaskQueue::new(tasks_per_tenant_max),
             queries: Queries::default(),
             retries: BTreeMap::new(),
             running: HashMap::new(),
             workers: BTreeMap::new(),
+            outliers,
             last_number: 0,
             closing: false,
             metrics,
@@ -134,12 +144,17 @@ impl State {
     }
 
     /// Registers a querier. It receives no tasks until it announces its slots.
-    pub(crate) fn connect(&mut self, messages: mpsc::Sender<pb::SchedulerMessage>) -> Result<u64, RpcError> {
+    pub(crate) fn connect(
+        &mut self,
+        messages: mpsc::Sender<pb::SchedulerMessage>,
+        task_started: Arc<Notify>,
+    ) -> Result<u64, RpcError> {
         if self.closing {
             return Err(RpcError::Unavailable("the query scheduler is stopping".into()));
         }
         self.last_number += 1;
-        let worker = Worker { name: String::new(), is_well: true, messages, room: Room::default() };
+        let worker =
+            Worker { name: String::new(), is_well: true, messages, room: Room::default(), task_started, probe: None };
         self.workers.insert(self.last_number, worker);
         self.metrics.queriers.set(self.workers.len() as i64);
         Ok(self.last_number)
@@ -167,10 +182,19 @@ impl State {
     /// Records that a querier has finished a task or stopped a cancelled one.
     pub(crate) fn done(&mut self, worker: u64, done: pb::TaskDone, now: Instant) {
         let Some(entry) = self.workers.get_mut(&worker) else { return };
+        if let Some((_, prober)) = entry.probe.take_if(|(number, _)| *number == done.id) {
+            // The probe may have timed out.
+            let _ = prober.send(done.outcome.unwrap_or_default());
+            return;
+        }
         if let Some((path, time)) = entry.room.leave(done.id, now) {
             self.queue.charge(&path, time);
         }
         let querier = entry.name.clone();
+        let has_failed = done.outcome.as_ref().is_some_and(|outcome| probe::check(outcome).is_err());
+        if has_failed || self.is_slow(worker, done.id, now) {
+            self.outliers.suspect(&querier);
+        }
         let slots = self.slots();
         if let Some(task) = self.take_running(worker, done.id) {
             let outcome = done.outcome.map(|outcome| pb::TaskOutcome { querier, slots, ..outcome });
@@ -186,6 +210,9 @@ impl State {
     pub(crate) fn disconnect(&mut self, worker: u64, now: Instant) {
         let Some(removed) = self.workers.remove(&worker) else { return };
         self.metrics.queriers.set(self.workers.len() as i64);
+        if removed.room.slots() > 0 && !self.closing {
+            self.outliers.eject(&removed.name, "its connection broke");
+        }
         for number in removed.room.tasks() {
             let Some(mut task) = self.take_running(worker, number) else { continue };
             task.lost += 1;

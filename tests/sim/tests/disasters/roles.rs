@@ -18,6 +18,7 @@ use skald_ingester::{DiskSpace, Ingester, IngesterParts, Settings};
 use skald_limits::{LimitsTable, Period};
 use skald_memory::Memory;
 use skald_model::SegmentFormat;
+use skald_outliers::{Gateways, Outliers};
 use skald_querier::{Querier, QuerierParts, Schedulers};
 use skald_query_frontend::{QueryFrontend, QueryFrontendParts};
 use skald_query_scheduler::{QueryScheduler, QuerySchedulerParts};
@@ -233,6 +234,7 @@ impl Start {
                 lookback: Duration::from_secs(3600),
                 ingesters: environment.network.ingester_clients(),
                 gateways: environment.network.gateway_clients(),
+                gateway_outliers: self.gateway_outliers(),
                 limits: self.limits.clone(),
                 clock: environment.clock.clone(),
             },
@@ -301,6 +303,12 @@ impl Start {
             let members = view.members().iter().map(|member| &member.instance);
             members.map(|member| (format!("{:?}", member.incarnation), clients(member))).collect()
         })
+    }
+
+    fn gateway_outliers(&self) -> Outliers {
+        let Environment { gossip, ring, network, .. } = self.environment.clone();
+        let ring = Box::new(move || gossip.view(INDEX_GATEWAY_RING, &ring));
+        Outliers::new(Gateways { ring, clients: network.gateway_clients() }, Default::default())
     }
 
     fn all_gateways(&self) -> skald_ingester::Gateways {

@@ -25,6 +25,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         laggards: Laggards::default(),
         ingesters: shared.peers.ingesters(),
         gateways: shared.peers.gateways(),
+        gateway_outliers: shared.gateway_outliers.clone(),
         limits: shared.limits.clone(),
         clock: shared.clock.clone(),
     };

@@ -2,11 +2,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use skald_ring::INDEX_GATEWAY_RING;
 use skald_wire::pb::TenantStored;
 use tokio::time::timeout;
 
-use crate::shared::Shared;
+use crate::{shared::Shared, usage};
 
 /// Timeout per gateway, and the number of gateways to try.
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -14,13 +13,10 @@ const GATEWAYS_MAX: usize = 2;
 
 /// Returns the content of the bucket, or the reason why it is unknown.
 pub(super) async fn stored(shared: &Shared) -> Result<Vec<TenantStored>, String> {
-    let ring = shared.view(INDEX_GATEWAY_RING);
-    let gateways: Vec<_> = ring.members().iter().filter(|member| member.takes_writes()).take(GATEWAYS_MAX).collect();
     let mut reason = "no index gateway is in the ring.".to_owned();
-    for gateway in gateways {
-        let addr = &gateway.instance.addr;
-        reason = match timeout(GATEWAY_TIMEOUT, shared.peers.usage(&gateway.instance).stored(Default::default())).await
-        {
+    for gateway in usage::live_gateways(shared).iter().take(GATEWAYS_MAX) {
+        let addr = &gateway.addr;
+        reason = match timeout(GATEWAY_TIMEOUT, usage::client(shared, gateway).stored(Default::default())).await {
             Ok(Ok(all)) => return Ok(all),
             Ok(Err(error)) => format!("the index gateway {addr} has failed. {error}"),
             Err(_) => format!("the index gateway {addr} does not answer in time."),

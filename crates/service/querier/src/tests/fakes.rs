@@ -23,12 +23,13 @@ use skald_memory::Memory;
 use skald_model::{
     CommitVector, DEMOTED_VALUE, Labels, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp, Writer, imported,
 };
-use skald_ring::{Health, INDEX_GATEWAY_RING, INGESTER_RING, Instance, RingConfig, Rings, State};
+use skald_outliers::{Gateways, Outliers};
+use skald_ring::{Health, INDEX_GATEWAY_RING, INGESTER_RING, Instance, RingConfig, RingView, Rings, State};
 use skald_runtime::Clock;
 use skald_segment::{Arrivals, Codec, Level, ObjectWriter, SectionKey, TextFilters, WriterOptions, sort_rows};
 use skald_server::Workers;
 use skald_wire::{
-    api::{GatewayApi, IngesterApi},
+    api::{ClientFactory, GatewayApi, IngesterApi},
     labels_from_bytes,
     pb::{self, query_task::Task, task_outcome::Outcome},
 };
@@ -282,6 +283,10 @@ impl World {
         self.gateway.faults.lock().hangs_once = true;
     }
 
+    pub(super) fn cut_off_gateway(&self, id: &'static str) {
+        self.gateway.faults.lock().unreachable = id;
+    }
+
     pub(super) fn gateway_cannot_catch_up(&self) {
         self.gateway.faults.lock().stuck = true;
     }
@@ -371,7 +376,10 @@ fn executor(
         let instance = Instance { state: State::Active, ..Instance::new(INDEX_GATEWAY_RING, id, addr) };
         rings.update(INDEX_GATEWAY_RING, instance, 1_000).unwrap();
     }
-    let gateway: Arc<dyn GatewayApi> = gateway.clone();
+    let gateway = gateway.clone();
+    let gateways: ClientFactory<dyn GatewayApi> = Arc::new(move |member| gateway.client(&member.id));
+    let gateway_ring = RingView::new(&rings, INDEX_GATEWAY_RING, 2_000, &RingConfig::default());
+    let peers = Gateways { ring: Box::new(move || gateway_ring.clone()), clients: gateways.clone() };
     gossip.send_replace(Arc::new(rings));
     let cluster = Cluster {
         rings: gossip.subscribe(),
@@ -381,7 +389,8 @@ fn executor(
         laggards: Default::default(),
         lookback: Duration::from_secs(3_600),
         ingesters: Arc::new(move |member: &Instance| by_addr[&member.addr].clone()),
-        gateways: Arc::new(move |_: &Instance| gateway.clone()),
+        gateways,
+        gateway_outliers: Outliers::new(peers, Default::default()),
         limits: LimitsHandle::default(),
         clock: Clock::fixed(2_000_000_000),
     };

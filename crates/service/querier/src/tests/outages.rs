@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use skald_outliers::probe;
 use skald_wire::pb::query_task::Task;
 use tokio::time::Instant;
 
@@ -30,6 +31,36 @@ async fn hanging_gateway_adds_little_delay() {
     let start = Instant::now();
     assert_eq!(lines(&world, log_task(true, 5_000)).await.len(), 1_400);
     assert!(start.elapsed() < Duration::from_millis(1_100), "{:?}", start.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unreachable_gateway_delays_only_the_first_task() {
+    let mut delayed = 0;
+    // The clock stands still, so the same one of them always comes first.
+    for id in ["gateway-0", "gateway-1"] {
+        let world = World::new(&rows(|_| vec![Location::Folded])).await;
+        world.cut_off_gateway(id);
+        for _ in 0..10 {
+            let start = Instant::now();
+            assert_eq!(lines(&world, log_task(true, 10)).await.len(), 10);
+            delayed += usize::from(start.elapsed() >= Duration::from_secs(1));
+            tokio::time::sleep(Duration::from_secs(20)).await;
+        }
+    }
+    assert_eq!(delayed, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_probe_has_a_large_outcome_and_needs_a_quorum() {
+    let world = World::new(&rows(|_| vec![Location::Folded])).await;
+    let task = probe::task().task.unwrap().task.unwrap();
+    let outcome = world.outcome(task.clone()).await;
+    assert_eq!(probe::check(&outcome), Ok(()));
+    let stats = outcome.stats.unwrap();
+    assert!(stats.pipelines[0].selector.len() > 9_000 && stats.bucket_requests == 0);
+    world.hang(1);
+    world.hang(2);
+    assert!(probe::check(&world.outcome(task).await).is_err());
 }
 
 #[tokio::test]

@@ -18,7 +18,7 @@ const RETRIES_WAITING_MAX: usize = 256;
 
 impl State {
     /// Dispatches the waiting retries, then queued tasks, while queriers have room for them.
-    pub(super) fn dispatch(&mut self, now: Instant) {
+    pub(crate) fn dispatch(&mut self, now: Instant) {
         for (number, task) in std::mem::take(&mut self.retries) {
             self.place(number, task, now);
         }
@@ -96,7 +96,10 @@ impl State {
             free_slots: free(worker),
             is_well: worker.is_well,
         });
-        choose(candidates.collect(), avoided, affinity)
+        let remove_ejected = |candidates: &mut Vec<Candidate<'_>>| {
+            self.outliers.remove_ejected(candidates, |candidate| candidate.name);
+        };
+        choose(candidates.collect(), avoided, remove_ejected, affinity)
     }
 
     fn start(&mut self, id: u64, admission: Admission, number: u64, mut task: Task, now: Instant) {
@@ -111,8 +114,9 @@ impl State {
         let worker = self.workers.get_mut(&id).expect("the worker was selected from this map");
         if worker.messages.try_send(message).is_ok() {
             worker.room.enter(number, task.path.clone(), admission, now);
+            worker.task_started.notify_one();
             self.metrics.queue_seconds.observe(waited.as_secs_f64());
-            self.running.insert(number, Running { worker: id, _counted: task.query.start_task(), task });
+            self.running.insert(number, Running { worker: id, since: now, _counted: task.query.start_task(), task });
         } else {
             // The querier is stuck or has just disconnected. Stop using it and requeue the task.
             worker.room.resize(0, 0);

@@ -5,6 +5,24 @@ use prometheus_client::registry::Registry;
 
 use super::*;
 
+/// A detector with nobody to probe.
+struct Nobody;
+
+#[async_trait::async_trait]
+impl skald_outliers::Peers for Nobody {
+    fn role(&self) -> &'static str {
+        "querier"
+    }
+
+    fn names(&self) -> std::collections::BTreeSet<String> {
+        Default::default()
+    }
+
+    async fn probe(&self, _: &str) -> Result<(), RpcError> {
+        Ok(())
+    }
+}
+
 /// A scheduler with one querier of two slots. A task has the name of its query, whose first letter is the tenant.
 struct Rig {
     state: State,
@@ -16,9 +34,10 @@ struct Rig {
 
 impl Rig {
     fn new(places: u32) -> Self {
-        let mut state = State::new(1000, Metrics::new(&mut Registry::default()));
+        let mut state =
+            State::new(1000, Outliers::new(Nobody, Default::default()), Metrics::new(&mut Registry::default()));
         let (sender, messages) = mpsc::channel(MESSAGES_MAX);
-        let (worker, now) = (state.connect(sender).unwrap(), Instant::now());
+        let (worker, now) = (state.connect(sender, Arc::default()).unwrap(), Instant::now());
         state.ready(worker, pb::WorkerReady { slots: 2, places, ..Default::default() }, now);
         Self { state, worker, messages, running: BTreeMap::new(), now }
     }
@@ -102,8 +121,8 @@ fn a_querier_without_places_gets_one_task_for_each_slot() {
     assert_eq!(rig.add("a1 a2 b1 b-rule"), "a1 a2");
 }
 
-#[test]
-fn tenants_take_turns_by_time() {
+#[tokio::test]
+async fn tenants_take_turns_by_time() {
     let mut rig = Rig::new(0);
     rig.add("c1 a1");
     rig.add(&"a1 b1 ".repeat(100));

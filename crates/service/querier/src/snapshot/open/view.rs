@@ -5,9 +5,12 @@ use std::{sync::Arc, time::Duration};
 use futures::{StreamExt, stream::FuturesUnordered};
 use skald_logql::{Matcher, only_values};
 use skald_model::{CommitVector, DEMOTED_VALUE};
-use skald_wire::{RpcError, api::GatewayApi, pb};
+use skald_outliers::SLOW_CALL;
+use skald_ring::Instance;
+use skald_wire::{RpcError, pb};
 
 use crate::{
+    cluster::Cluster,
     cost::Timer,
     error::Failure,
     snapshot::{attempt::Attempt, scope::Scope},
@@ -15,6 +18,8 @@ use crate::{
 
 /// Time to wait for an index gateway before also sending the request to the next one.
 const HEDGE_DELAY: Duration = Duration::from_secs(1);
+// The answer of the next gateway drops the first call, which must have raised a suspicion by then.
+const _: () = assert!(SLOW_CALL.as_millis() < HEDGE_DELAY.as_millis());
 
 /// Fetches a view that covers `need` and meets the tenant's floor. It has the tenant's delete requests, and the sections
 /// that may contain rows in `scope`.
@@ -46,9 +51,10 @@ pub(crate) async fn fetch(attempt: &Attempt, scope: &Scope, need: &CommitVector)
         floor: attempt.storage.cluster.floor(&attempt.tenant),
     };
     let mut errors = Vec::new();
-    let mut others = attempt.storage.cluster.gateways().into_iter();
+    let cluster = &attempt.storage.cluster;
+    let mut others = cluster.gateways().into_iter();
     let mut pending: FuturesUnordered<_> =
-        others.next().map(|gateway| call(gateway, request.clone())).into_iter().collect();
+        others.next().map(|gateway| call(cluster, gateway, request.clone())).into_iter().collect();
     while !pending.is_empty() {
         tokio::select! {
             Some(response) = pending.next() => {
@@ -71,7 +77,7 @@ pub(crate) async fn fetch(attempt: &Attempt, scope: &Scope, need: &CommitVector)
                 tracing::debug!("index gateway takes long, asking the next as well");
             }
         }
-        pending.extend(others.next().map(|gateway| call(gateway, request.clone())));
+        pending.extend(others.next().map(|gateway| call(cluster, gateway, request.clone())));
     }
     Err(Failure::from(combined(errors)))
 }
@@ -97,8 +103,12 @@ fn combined(errors: Vec<RpcError>) -> RpcError {
     }
 }
 
-async fn call(gateway: Arc<dyn GatewayApi>, request: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError> {
-    gateway.view(request).await
+async fn call(
+    cluster: &Cluster,
+    gateway: Arc<Instance>,
+    request: pb::ViewRequest,
+) -> Result<pb::ViewResponse, RpcError> {
+    cluster.gateway_outliers.watch(&gateway.id, (cluster.gateways)(&gateway).view(request)).await
 }
 
 /// Returns the values that a stored stream can have if some of its rows satisfy `matcher`, provided that they are few.

@@ -1,6 +1,6 @@
 //! A fake index gateway that serves a fixed list of sections.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -19,6 +19,8 @@ pub(super) struct GatewayFaults {
     pub(super) stuck: bool,
     /// Never responds to the next request.
     pub(super) hangs_once: bool,
+    /// The ring member that never responds, or empty.
+    pub(super) unreachable: &'static str,
     /// Omits the sections of large windows if it may.
     pub(super) abridges: bool,
     /// The error for rows without a copy, or empty.
@@ -44,6 +46,17 @@ pub(super) struct FakeGateway {
 }
 
 impl FakeGateway {
+    /// Returns a client for one call to the ring member `id`.
+    pub(super) fn client(self: &Arc<Self>, id: &str) -> Arc<Self> {
+        if self.faults.lock().unreachable != id {
+            return self.clone();
+        }
+        Arc::new(Self {
+            faults: Mutex::new(GatewayFaults { hangs_once: true, ..Default::default() }),
+            ..Self::default()
+        })
+    }
+
     /// Returns all folded sections as one day.
     pub(super) fn day(&self) -> pb::FilteredDay {
         let folded = self.sections.iter().filter(|found| !found.section.unfolded);

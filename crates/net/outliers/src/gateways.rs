@@ -1,0 +1,72 @@
+//! Index gateways as peers. All roles of a process that call them share one detector.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use async_trait::async_trait;
+use skald_ring::RingView;
+use skald_wire::{
+    RpcError,
+    api::{ClientFactory, GatewayApi, UsageApi},
+    pb,
+};
+
+use crate::{
+    detector::{Outliers, Peers},
+    probe,
+};
+
+/// The live index gateways, named by their instance IDs.
+pub struct Gateways {
+    /// Returns their ring.
+    pub ring: Box<dyn Fn() -> RingView + Send + Sync>,
+    /// Factory for their clients.
+    pub clients: ClientFactory<dyn GatewayApi>,
+}
+
+#[async_trait]
+impl Peers for Gateways {
+    fn role(&self) -> &'static str {
+        "index gateway"
+    }
+
+    fn names(&self) -> BTreeSet<String> {
+        let ring = (self.ring)();
+        ring.members().iter().filter(|member| member.takes_writes()).map(|member| member.instance.id.clone()).collect()
+    }
+
+    async fn probe(&self, name: &str) -> Result<(), RpcError> {
+        let ring = (self.ring)();
+        let member = ring.members().iter().find(|member| member.instance.id == name);
+        let member = member.ok_or_else(|| RpcError::Unavailable("it has left the ring".into()))?;
+        (self.clients)(&member.instance).view(probe::view()).await.map(drop)
+    }
+}
+
+/// A client for usage whose calls are [watched](Outliers::watch).
+pub struct WatchedUsage {
+    /// The detector of [`Gateways`].
+    pub outliers: Outliers,
+    /// The gateway's instance ID.
+    pub id: String,
+    /// The client that makes the calls.
+    pub client: Arc<dyn UsageApi>,
+}
+
+#[async_trait]
+impl UsageApi for WatchedUsage {
+    async fn stored(&self, request: pb::StoredRequest) -> Result<Vec<pb::TenantStored>, RpcError> {
+        self.outliers.watch(&self.id, self.client.stored(request)).await
+    }
+
+    async fn record(&self, batch: pb::UsageBatch) -> Result<(), RpcError> {
+        self.outliers.watch(&self.id, self.client.record(batch)).await
+    }
+
+    async fn list(&self, days: pb::UsageDays) -> Result<Vec<pb::UsageObject>, RpcError> {
+        self.outliers.watch(&self.id, self.client.list(days)).await
+    }
+
+    async fn read(&self, object: pb::UsageObject) -> Result<pb::UsageTable, RpcError> {
+        self.outliers.watch(&self.id, self.client.read(object)).await
+    }
+}

@@ -1,0 +1,208 @@
+//! Calls to schedulers, in round-robin order among those that are not ejected.
+
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use prometheus_client::metrics::gauge::Gauge;
+use skald_outliers::{Outliers, Peers, probe};
+use skald_wire::{RpcError, api::SchedulerApi, pb};
+
+/// Interval at which a running task looks whether its scheduler has failed.
+const FAILURE_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Returns the live schedulers with their addresses. It is called for every task, so it must be cheap.
+pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Send + Sync>;
+
+/// A scheduler with its name.
+pub(crate) type Named = (String, Arc<dyn SchedulerApi>);
+
+/// Spreads tasks over the schedulers.
+pub(crate) struct Balancer {
+    discovery: Discovery,
+    pub(crate) outliers: Outliers,
+    next: AtomicUsize,
+    next_spare: AtomicUsize,
+}
+
+impl Balancer {
+    pub(crate) fn new(regular: Schedulers, spare: Schedulers, ejected: Gauge) -> Self {
+        let discovery = Discovery { regular, spare };
+        let outliers = Outliers::new(discovery.clone(), ejected);
+        Self { discovery, outliers, next: AtomicUsize::new(0), next_spare: AtomicUsize::new(0) }
+    }
+
+    /// Returns the next scheduler, which is a spare if all regular ones have failed.
+    pub(crate) fn pick(&self) -> Option<Named> {
+        let regular = self.next_of((self.discovery.regular)(), &self.next)?;
+        if self.works(&regular) {
+            return Some(regular);
+        }
+        Some(self.pick_spare().filter(|spare| self.works(spare)).unwrap_or(regular))
+    }
+
+    pub(crate) fn pick_spare(&self) -> Option<Named> {
+        self.next_of((self.discovery.spare)(), &self.next_spare)
+    }
+
+    fn next_of(&self, mut schedulers: Vec<Named>, next: &AtomicUsize) -> Option<Named> {
+        self.outliers.remove_ejected(&mut schedulers, |(name, _)| name);
+        let index = next.fetch_add(1, Ordering::Relaxed).checked_rem(schedulers.len())?;
+        Some(schedulers.swap_remove(index))
+    }
+
+    fn works(&self, (name, _): &Named) -> bool {
+        !self.outliers.has_failed(name)
+    }
+
+    /// Sends a task to `scheduler`. If that fails its probes meanwhile, another one gets the task too, as built `again`.
+    /// A scheduler that no querier reaches would keep it until its deadline.
+    pub(crate) async fn execute(
+        &self,
+        scheduler: &Named,
+        request: pb::ExecuteRequest,
+        again: impl FnOnce() -> Option<pb::ExecuteRequest>,
+    ) -> Result<pb::TaskOutcome, RpcError> {
+        let hedge = async {
+            let other = self.replacement_for(scheduler).await;
+            self.call(&other, again()?).await.ok().filter(|outcome| probe::check(outcome).is_ok())
+        };
+        tokio::select! {
+            biased;
+            response = self.call(scheduler, request) => response,
+            Some(outcome) = hedge => Ok(outcome),
+        }
+    }
+
+    async fn replacement_for(&self, scheduler: &Named) -> Named {
+        loop {
+            tokio::time::sleep(FAILURE_POLL_INTERVAL).await;
+            if !self.works(scheduler)
+                && let Some(other) = self.pick().filter(|other| self.works(other))
+            {
+                return other;
+            }
+        }
+    }
+
+    async fn call(&self, (name, client): &Named, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError> {
+        let response = self.outliers.watch(name, client.execute(request)).await;
+        match &response {
+            Err(RpcError::Unavailable(cause)) => self.outliers.eject(name, cause),
+            // It may have no querier that works.
+            Ok(outcome) if probe::check(outcome).is_err() => self.outliers.suspect(name),
+            _ => {}
+        }
+        response
+    }
+}
+
+#[derive(Clone)]
+struct Discovery {
+    regular: Schedulers,
+    spare: Schedulers,
+}
+
+impl Discovery {
+    fn all(&self) -> impl Iterator<Item = Named> {
+        (self.regular)().into_iter().chain((self.spare)())
+    }
+}
+
+#[async_trait]
+impl Peers for Discovery {
+    fn role(&self) -> &'static str {
+        "query scheduler"
+    }
+
+    fn names(&self) -> BTreeSet<String> {
+        self.all().map(|(name, _)| name).collect()
+    }
+
+    async fn probe(&self, name: &str) -> Result<(), RpcError> {
+        let found = self.all().find(|(other, _)| other == name);
+        let (_, client) = found.ok_or_else(|| RpcError::Unavailable("it has left the ring".into()))?;
+        probe::check(&client.execute(probe::task()).await?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use parking_lot::Mutex;
+    use skald_wire::{api::RpcStream, pb::task_outcome::Outcome};
+    use tokio::time::{sleep, timeout};
+
+    use super::*;
+
+    #[derive(Clone, Copy, Debug, PartialEq)]
+    enum Fault {
+        Unreachable,
+        NoQuerier,
+        BadQuerier,
+    }
+
+    #[derive(Default)]
+    struct Fake {
+        fault: Mutex<Option<Fault>>,
+        users_tasks: AtomicUsize,
+    }
+
+    #[async_trait]
+    impl SchedulerApi for Fake {
+        async fn execute(&self, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError> {
+            self.users_tasks.fetch_add(usize::from(request.tenant != probe::NAME), Ordering::Relaxed);
+            let fault = *self.fault.lock();
+            let outcome = match fault {
+                None => Outcome::Log(Default::default()),
+                Some(Fault::Unreachable) => return Err(RpcError::Unavailable("down".into())),
+                Some(Fault::NoQuerier) => std::future::pending().await,
+                Some(Fault::BadQuerier) => Outcome::Error(pb::TaskError { status: 500, ..Default::default() }),
+            };
+            Ok(pb::TaskOutcome { outcome: Some(outcome), ..Default::default() })
+        }
+
+        async fn work(&self, _: RpcStream<pb::WorkerMessage>) -> Result<RpcStream<pb::SchedulerMessage>, RpcError> {
+            Err(RpcError::Cancelled)
+        }
+    }
+
+    /// Sends a task each second, and returns how many of them fail.
+    async fn failures(balancer: &Balancer, tasks: usize) -> usize {
+        let mut failures = 0;
+        for _ in 0..tasks {
+            let scheduler = balancer.pick().unwrap();
+            let call = balancer.execute(&scheduler, Default::default(), || Some(Default::default()));
+            let response = timeout(Duration::from_secs(7), call).await.unwrap();
+            failures += usize::from(response.and_then(|outcome| probe::check(&outcome)).is_err());
+            sleep(Duration::from_secs(1)).await;
+        }
+        failures
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_failed_scheduler_gets_only_probes_until_it_works() {
+        for fault in [Fault::Unreachable, Fault::NoQuerier, Fault::BadQuerier] {
+            for regulars in [1, 2] {
+                let bad = Arc::new(Fake { fault: Mutex::new(Some(fault)), ..Fake::default() });
+                let mut regular: Vec<Named> =
+                    vec![("bad".into(), bad.clone()), ("good".into(), Arc::new(Fake::default()))];
+                let spare = regular.split_off(regulars);
+                let balancer =
+                    Balancer::new(Arc::new(move || regular.clone()), Arc::new(move || spare.clone()), Gauge::default());
+                assert_eq!(failures(&balancer, 200).await, usize::from(fault != Fault::NoQuerier), "{fault:?}");
+                assert_eq!(bad.users_tasks.swap(0, Ordering::Relaxed), 1, "{fault:?}");
+
+                *bad.fault.lock() = None;
+                sleep(Duration::from_secs(10)).await;
+                assert_eq!(failures(&balancer, 10).await, 0);
+                assert_eq!(bad.users_tasks.load(Ordering::Relaxed), 10 / regulars, "{fault:?}");
+            }
+        }
+    }
+}
