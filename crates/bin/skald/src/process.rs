@@ -10,6 +10,7 @@ use anyhow::Result;
 use skald_blob::BlobStore;
 use skald_config::Role;
 use skald_model::Timestamp;
+use skald_monitor::Dependency;
 use skald_server::{Lifecycle, Metrics, Mount};
 
 use crate::{shared::Shared, store_check::Operations};
@@ -64,6 +65,21 @@ impl Process {
         // A process with peers may share the bucket with other writers.
         let needs = Operations::of(&self.roles, !self.shared.config.is_standalone());
         self.shared.store(needs, &self.lifecycle).await
+    }
+
+    /// The dependencies of this process's querier.
+    pub(crate) fn needs_of_tasks(&self) -> Vec<Dependency> {
+        let mut needs = vec![Dependency::Gossip, Dependency::Ingesters, Dependency::BucketReads];
+        needs.extend((!self.runs(Role::IndexGateway)).then_some(Dependency::IndexGateways));
+        needs
+    }
+
+    /// The dependencies of this process's query frontend.
+    pub(crate) fn needs_of_queries(&self) -> Vec<Dependency> {
+        match self.runs(Role::QueryScheduler) && self.runs(Role::Querier) {
+            true => self.needs_of_tasks(),
+            false => vec![Dependency::Gossip, Dependency::Schedulers],
+        }
     }
 
     /// Adds public routes.

@@ -18,7 +18,7 @@ pub(crate) fn await_one(shared: &Arc<Shared>, lifecycle: &Lifecycle) {
         true => Err("no query scheduler in the ring yet".to_owned()),
         false => Ok(()),
     });
-    shared.require_contact(lifecycle);
+    shared.await_contact(lifecycle);
 }
 
 /// The schedulers for a frontend's tasks. Cheap to call.
@@ -39,9 +39,9 @@ pub(crate) fn spares(shared: &Shared) -> Named {
     well.iter().map(|member| (name(member), shared.peers.scheduler(member))).collect()
 }
 
-/// The schedulers from which a querier takes tasks. While it is cut off, it leaves shared ones to the other queriers.
+/// The schedulers from which a querier takes tasks.
 pub(crate) fn for_querier(shared: &Shared) -> Named {
-    own(shared).unwrap_or_else(|| if shared.is_cut_off() { Vec::new() } else { healthy(shared) })
+    own(shared).unwrap_or_else(|| healthy(shared))
 }
 
 fn own(shared: &Shared) -> Option<Named> {

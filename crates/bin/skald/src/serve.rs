@@ -62,6 +62,7 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
     let has_page = mount.home.is_some();
     server.mount(mount).await;
     when_serving.into_iter().for_each(|step| step());
+    shared.report_health(&lifecycle);
     if loaded.file.is_none() {
         banner::print(&config, server.http_addr(), server.grpc_addr(), has_page, &skaldctl);
     }

@@ -1,6 +1,7 @@
 //! Resources shared by the roles of a process. Each is created once, here.
 
 mod contact;
+mod health;
 mod old_members;
 mod ring_stores;
 
@@ -16,10 +17,11 @@ use skald_cache::Cache;
 use skald_config::{Config, LimitsHandle};
 use skald_gossip::{Gossip, GossipConfig, Lifecycler, LifecyclerConfig, Roster, register_metrics};
 use skald_memory::Memory;
+use skald_monitor::Monitor;
 use skald_outliers::Outliers;
 use skald_ring::{
-    AutoForget, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_AFTER_TIMEOUTS, Health, HealthCheck, INDEX_GATEWAY_RING,
-    INGESTER_RING, RULER_RING, RingConfig, RingView, SCHEDULER_RING, State,
+    AutoForget, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_AFTER_TIMEOUTS, INDEX_GATEWAY_RING, INGESTER_RING, RULER_RING,
+    RingConfig, RingView, SCHEDULER_RING, State,
 };
 use skald_ring_store::{RingStores, SyncConfig};
 use skald_runtime::{Clock, MonotonicClock, blocking};
@@ -33,7 +35,7 @@ use crate::{
     pace_metrics,
     peers::Peers,
     secrets,
-    store_check::{self, FatalError, Operations, StoreHealth},
+    store_check::{self, FatalError, Operations},
 };
 
 /// Names of all rings.
@@ -75,8 +77,8 @@ pub(crate) struct Shared {
     pub(crate) workers: Workers,
     /// The error that stops the process, if any.
     pub(crate) fatal_error: FatalError,
-    /// Whether the bucket works for this process, once it is open.
-    pub(crate) store_health: Arc<StoreHealth>,
+    /// The health of this process.
+    pub(crate) monitor: Monitor,
     /// Set once the bucket is open, unless the process has no peers.
     pub(crate) roster: OnceLock<Roster>,
     metrics: Metrics,
@@ -113,6 +115,8 @@ impl Shared {
             zone_awareness: settings.zone_awareness_enabled,
         };
         metrics.register(|registry| register_metrics(registry, &gossip, &RINGS.map(|name| (name, ring))));
+        let monitor = Monitor::new(ring.heartbeat_timeout);
+        metrics.register(|registry| registry.register_collector(Box::new(monitor.clone())));
         let watched = gossip.clone();
         lifecycle.add_ready_check(move || {
             // Without ingesters a process can neither write nor read.
@@ -142,7 +146,7 @@ impl Shared {
             dialer: server.dialer(),
             syslog_tls: server.tls().syslog(),
             fatal_error: FatalError::default(),
-            store_health: Arc::default(),
+            monitor,
             roster: OnceLock::new(),
             metrics: metrics.clone(),
             store: OnceCell::new(),
@@ -152,7 +156,7 @@ impl Shared {
     }
 
     /// Keeps the process unready until it first sees a quorum of live ingesters. With fewer, pushes are rejected and
-    /// results could miss rows. Later failures of ingesters affect requests, but do not make the process unready.
+    /// results could miss rows. The monitor judges later failures of ingesters.
     pub(crate) fn await_quorum(self: &Arc<Self>, lifecycle: &Lifecycle) {
         let shared = Arc::clone(self);
         lifecycle.add_start_check(move || {
@@ -162,7 +166,7 @@ impl Shared {
             }
             Ok(())
         });
-        self.require_contact(lifecycle);
+        self.await_contact(lifecycle);
     }
 
     /// The bucket. The first call opens and checks it; see `store_check`.
@@ -179,10 +183,9 @@ impl Shared {
                 .await
                 .context("opening the object store")??;
             let store = Arc::new(bucket_metrics::metered(store, &self.metrics));
-            let store =
-                store_check::check(store, pacer, needs, Arc::clone(&self.store_health), lifecycle, &self.fatal_error)
-                    .await
-                    .context("storage_config")?;
+            let store = store_check::check(store, pacer, needs, self.monitor.clone(), lifecycle, &self.fatal_error)
+                .await
+                .context("storage_config")?;
             self.start_roster(store.clone(), lifecycle).await;
             self.await_own_bucket(lifecycle).await?;
             Ok::<Arc<dyn BlobStore>, anyhow::Error>(store)
@@ -239,12 +242,6 @@ impl Shared {
             }),
             ..LifecyclerConfig::new(ring, &self.identity.id, &self.identity.grpc)
         }
-    }
-
-    /// The health of a role that is well while `is_well` holds.
-    pub(crate) fn health(&self, is_well: impl Fn(&StoreHealth) -> bool + Send + Sync + 'static) -> HealthCheck {
-        let store = Arc::clone(&self.store_health);
-        Arc::new(move || Health::well_if(is_well(&store)))
     }
 
     /// Joins a ring of stateless services, and leaves it at shutdown.

@@ -1,17 +1,18 @@
 //! Check that the bucket meets the needs of this process. It runs at startup in every process that opens a bucket, and
-//! again whenever requests fail or hang. `/ready` and the log report problems, and [`StoreHealth`] tells the roles.
+//! again whenever requests fail or hang. The [`Monitor`] gets the results.
 //!
 //! - An unsuitable store (no conditional creates, no suffix reads) aborts the start. So does an unfinished restore.
 //! - The catalog relies on a create failing if its key exists. A store without this guarantee is rejected if there
 //!   may be other writers, and causes a warning otherwise.
 //! - An unreachable store, a missing bucket or missing permissions must not stop an ingester from accepting pushes
-//!   into its WAL. The process runs, is unready, and probes until the store responds.
+//!   into its WAL. The process runs, and probes until the store responds. It is unready until the first probe passes,
+//!   and without peers also during later outages.
 //! - A store that throttles or queues is well as long as it serves other requests. Peers would find it no better.
 
-mod health;
 mod watched;
 
 use std::{
+    pin::pin,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -26,24 +27,20 @@ use skald_catalog::{
     keys::{RESTORE_KEY, roots_prefix},
 };
 use skald_config::Role;
+use skald_monitor::{Dependency, Monitor};
 use skald_pace::Class;
-use skald_runtime::{Backoff, restarting};
+use skald_runtime::restarting;
 use skald_server::Lifecycle;
-use tokio::{
-    sync::Notify,
-    time::{Instant, sleep, timeout},
-};
+use tokio::time::{Instant, timeout};
 
-pub(crate) use self::health::StoreHealth;
-use self::{health::Access, watched::WatchedStore};
+use self::watched::WatchedStore;
 
 /// Timeout of the probe at startup.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
-/// Backoff between probes of an unavailable store.
-const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
-const RETRY_DELAY_MAX: Duration = Duration::from_secs(10);
-/// A ready process stays ready during an outage shorter than this.
-pub(crate) const OUTAGE_GRACE: Duration = Duration::from_secs(10);
+/// A probe that takes longer counts as failed. It needs two requests.
+const PROBE_TIME_MAX: Duration = Duration::from_secs(5);
+/// A process without peers stays ready during an outage shorter than this.
+const OUTAGE_GRACE: Duration = Duration::from_secs(10);
 
 /// The reason why the process must stop. Set at most once.
 pub(crate) type FatalError = Arc<OnceLock<String>>;
@@ -79,6 +76,13 @@ enum Fault {
     Unavailable(String),
 }
 
+impl Fault {
+    fn into_text(self) -> String {
+        let (Self::Unsuitable(text) | Self::Unavailable(text)) = self;
+        text
+    }
+}
+
 impl From<BlobError> for Fault {
     /// Omits the key, which differs for every probe, so that the text changes only when the cause does.
     fn from(error: BlobError) -> Self {
@@ -111,10 +115,10 @@ struct Outage {
     at_startup: bool,
 }
 
-/// The store's contribution to `/ready`.
-fn readiness(state: &State) -> Result<(), String> {
+/// The store's contribution to `/ready`, whatever the health of any peers.
+fn readiness(state: &State, has_peers: bool) -> Result<(), String> {
     match &*state.lock() {
-        Some(outage) if outage.at_startup || outage.since.elapsed() >= OUTAGE_GRACE => {
+        Some(outage) if outage.at_startup || (!has_peers && outage.since.elapsed() >= OUTAGE_GRACE) => {
             Err(format!("Object store not ready: {}", outage.text))
         }
         _ => Ok(()),
@@ -129,24 +133,28 @@ pub(crate) async fn check(
     store: Arc<dyn BlobStore>,
     pacer: Pacer,
     needs: Operations,
-    health: Arc<StoreHealth>,
+    monitor: Monitor,
     lifecycle: &Lifecycle,
     fatal_error: &FatalError,
 ) -> Result<Arc<dyn BlobStore>> {
     let state = State::default();
-    let trouble = Arc::new(Notify::new());
-    let watched = WatchedStore { inner: Arc::clone(&store), trouble: Arc::clone(&trouble) };
-    let mut watch = Watch { store, pacer, needs, health, verified: false, state: Arc::clone(&state) };
+    for (is_needed, dependency) in [(needs.reads, Dependency::BucketReads), (needs.writes, Dependency::BucketWrites)] {
+        if is_needed {
+            monitor.require_proof(dependency);
+        }
+    }
+    let watched = WatchedStore { inner: Arc::clone(&store), monitor: monitor.clone() };
+    let mut watch = Watch { store, pacer, needs, monitor, verified: false, state: Arc::clone(&state) };
     let timed_out = || Fault::Unavailable(format!("it does not answer within {} s", STARTUP_TIMEOUT.as_secs()));
     match timeout(STARTUP_TIMEOUT, watch.probe()).await.unwrap_or_else(|_| Err(timed_out())) {
         Ok(()) => watch.verified = true,
         Err(Fault::Unsuitable(text)) => bail!(text),
         Err(Fault::Unavailable(text)) => watch.record_outage(text),
     }
-    lifecycle.add_ready_check(move || readiness(&state));
+    lifecycle.add_ready_check(move || readiness(&state, needs.other_writers));
     let (lifecycle, fatal_error) = (lifecycle.clone(), Arc::clone(fatal_error));
     tokio::spawn(async move {
-        let watching = restarting("store check", watch, move |watch| Box::pin(watch.run(trouble.clone())));
+        let watching = restarting("store check", watch, |watch| Box::pin(watch.run()));
         if let Some(text) = lifecycle.shutdown_token().run_until_cancelled(watching).await {
             let _ = fatal_error.set(format!("storage_config: {text}"));
             lifecycle.request_stop();
@@ -160,31 +168,29 @@ struct Watch {
     store: Arc<dyn BlobStore>,
     pacer: Pacer,
     needs: Operations,
-    health: Arc<StoreHealth>,
+    monitor: Monitor,
     /// True once the store has passed the full probe.
     verified: bool,
     state: State,
 }
 
 impl Watch {
-    /// Probes after `trouble`, and throughout an outage. Returns only if the store is unsuitable, with the reason.
-    async fn run(&mut self, trouble: Arc<Notify>) -> String {
-        let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
+    /// Probes after doubts, and throughout an outage. Returns only if the store is unsuitable, with the reason.
+    async fn run(&mut self) -> String {
         loop {
-            if self.is_in_trouble() {
-                backoff.sleep().await;
-            } else {
-                trouble.notified().await;
-                backoff.reset();
+            if self.state.lock().is_some() {
+                // The monitor does not count every outage, such as that of a full store.
+                self.monitor.doubt(Dependency::BucketReads);
+            }
+            tokio::select! {
+                () = self.monitor.probe_due(Dependency::BucketReads) => {}
+                () = self.monitor.probe_due(Dependency::BucketWrites) => {}
             }
             match self.probe().await {
                 Ok(()) => {
                     self.verified = true;
                     if self.state.lock().take().is_some() {
                         tracing::info!("the object store answers");
-                    } else if !self.is_in_trouble() {
-                        // Only some requests fail. Probing continuously would add to the store's load.
-                        sleep(RETRY_DELAY_MAX).await;
                     }
                 }
                 Err(Fault::Unsuitable(text)) => return text,
@@ -193,36 +199,69 @@ impl Watch {
         }
     }
 
-    /// Whether the last probe has failed or was slow.
-    fn is_in_trouble(&self) -> bool {
-        let has_outage = self.state.lock().is_some();
-        has_outage || !self.health.reads.works() || !self.health.writes.works()
-    }
-
     async fn probe_reads(&self) -> Result<(), Fault> {
-        let prefix = roots_prefix(SHARD_ZERO);
-        let probe = async { if self.needs.reads { probe_read(&*self.store, &prefix).await } else { Ok(()) } };
-        self.judge(&self.health.reads, probe).await
+        if !self.needs.reads {
+            return Ok(());
+        }
+        self.judge_unless_overloaded(Dependency::BucketReads, probe_read(&*self.store, &roots_prefix(SHARD_ZERO))).await
     }
 
     async fn probe_writes(&self) -> Result<(), Fault> {
-        let (store, writes) = (&*self.store, &self.health.writes);
-        if self.needs.writes && !self.verified {
-            let result = writes.judge(probe_create_only(store), unreachable_error, || false).await;
+        if !self.needs.writes {
+            return Ok(());
+        }
+        if !self.verified {
+            let result = self.judge(Dependency::BucketWrites, probe_create_only(&*self.store), unreachable_error).await;
             return evaluate(result, self.needs.other_writers);
         }
-        let probe = async { if self.needs.writes { probe_write(store).await } else { Ok(()) } };
-        self.judge(writes, probe).await
+        self.judge_unless_overloaded(Dependency::BucketWrites, probe_write(&*self.store)).await
     }
 
-    async fn judge(&self, access: &Access, probe: impl Future<Output = Result<(), BlobError>>) -> Result<(), Fault> {
+    async fn judge_unless_overloaded(
+        &self,
+        dependency: Dependency,
+        probe: impl Future<Output = Result<(), BlobError>>,
+    ) -> Result<(), Fault> {
         let probe = async {
             match probe.await {
                 Err(BlobError::Throttled { .. }) if self.pacer.is_served() => Ok(()),
+                // Some stores limit requests with plain server errors.
+                Err(BlobError::Unavailable { .. } | BlobError::Ambiguous { .. })
+                    if self.verified && self.pacer.is_held_back() =>
+                {
+                    Ok(())
+                }
                 result => result,
             }
         };
-        Ok(access.judge(probe, |result| result.as_ref().err(), || self.pacer.is_held_back()).await?)
+        Ok(self.judge(dependency, probe, |result| result.as_ref().err()).await?)
+    }
+
+    /// Runs `probe` to its end, and records whether it passes in time. A full store passes: it is equally full for all
+    /// processes, and they must go on to free it. The probe gets more time while the process is held back.
+    async fn judge<T>(
+        &self,
+        dependency: Dependency,
+        probe: impl Future<Output = T>,
+        error_of: fn(&T) -> Option<&BlobError>,
+    ) -> T {
+        let (mut probe, mut is_late) = (pin!(probe), false);
+        let result = loop {
+            if let Ok(result) = timeout(PROBE_TIME_MAX, &mut probe).await {
+                break result;
+            }
+            if !self.pacer.is_held_back() {
+                is_late = true;
+                self.monitor
+                    .record(dependency, Err(format!("it does not answer within {} s", PROBE_TIME_MAX.as_secs())));
+            }
+        };
+        match error_of(&result).filter(|error| !matches!(error, BlobError::Full { .. })) {
+            Some(error) => self.monitor.record(dependency, Err(Fault::from(error.clone()).into_text())),
+            None if is_late => {}
+            None => self.monitor.record(dependency, Ok(())),
+        }
+        result
     }
 
     async fn probe(&self) -> Result<(), Fault> {
@@ -287,6 +326,7 @@ fn evaluate(result: ProbeResult, other_writers: bool) -> Result<(), Fault> {
 #[cfg(test)]
 mod tests {
     use skald_blob::{BlobStore, FaultStore, MemoryStore};
+    use tokio::time::sleep;
 
     use super::*;
 
@@ -320,9 +360,9 @@ mod tests {
     }
 
     /// The store and lifecycle of a process with all roles.
-    fn process() -> (Arc<FaultStore>, Arc<StoreHealth>, Lifecycle, FatalError) {
+    fn process() -> (Arc<FaultStore>, Monitor, Lifecycle, FatalError) {
         let store = Arc::new(FaultStore::new(Arc::new(MemoryStore::new()), 1));
-        (store, Arc::default(), Lifecycle::new(), FatalError::default())
+        (store, Monitor::new(Duration::from_secs(60)), Lifecycle::new(), FatalError::default())
     }
 
     async fn until(lifecycle: &Lifecycle, ready: bool) -> Duration {
@@ -334,18 +374,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn unavailable_store_keeps_the_process_running_and_unready() {
+    async fn unavailable_store_keeps_a_single_process_running_and_unready() {
         let (store, health, lifecycle, fatal_error) = process();
         store.reject_next(u64::MAX);
         let watched =
-            check(store.clone(), Pacer::default(), Operations::of(&Role::ALL, true), health, &lifecycle, &fatal_error)
+            check(store.clone(), Pacer::default(), Operations::of(&Role::ALL, false), health, &lifecycle, &fatal_error)
                 .await
                 .unwrap();
         assert!(lifecycle.ready().unwrap_err().contains("Object store not ready: "), "{:?}", lifecycle.ready());
         sleep(Duration::from_secs(60)).await;
         assert!(lifecycle.ready().is_err() && !lifecycle.is_stopping() && fatal_error.get().is_none());
         store.reject_next(0);
-        assert!(until(&lifecycle, true).await <= RETRY_DELAY_MAX + SLACK);
+        assert!(until(&lifecycle, true).await <= SLACK * 3);
 
         // A short outage appears only in the log.
         store.reject_next(2);
@@ -376,16 +416,15 @@ mod tests {
             let needs = Operations::of(&Role::ALL, true);
             let watched =
                 check(store.clone(), Pacer::default(), needs, health.clone(), &lifecycle, &fatal_error).await.unwrap();
-            let found = || [health.reads.works(), health.writes.works()];
+            let found = || [Dependency::BucketReads, Dependency::BucketWrites].map(|it| !health.is_failing(it));
             assert_eq!(found(), [true; 2], "{name}");
             fault(&store);
             // A request that hangs is cancelled, and so never fails.
             let _ = timeout(watched::SLOW + SLACK, watched.put("k", "v".into())).await;
-            sleep(health::PROBE_TIME_MAX).await;
+            sleep(PROBE_TIME_MAX * 4).await;
             assert_eq!(found(), [works; 2], "{name}");
-            assert!(health.reads.worked_within(OUTAGE_GRACE), "{name}");
             sleep(Duration::from_secs(300)).await;
-            assert_eq!((found(), health.reads.worked_within(OUTAGE_GRACE)), ([works; 2], works), "{name}");
+            assert_eq!((found(), lifecycle.ready()), ([works; 2], Ok(())), "{name}: no peer is better off");
 
             // A process that has given up its work makes no requests of its own.
             store.reject_next(0);
@@ -398,7 +437,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn throttling_is_sickness_only_while_no_request_is_served() {
         let (store, health, lifecycle, fatal_error) = process();
-        let (pacer, needs) = (Pacer::default(), Operations::of(&Role::ALL, true));
+        let (pacer, needs) = (Pacer::default(), Operations::of(&Role::ALL, false));
         let watched =
             check(store.clone(), pacer.clone(), needs, health.clone(), &lifecycle, &fatal_error).await.unwrap();
         let probed = roots_prefix(SHARD_ZERO);
@@ -411,7 +450,7 @@ mod tests {
                 watched.list(&probed, None, 1).await.unwrap_err();
                 sleep(SLACK).await;
             }
-            assert_eq!([health.reads.works(), lifecycle.ready().is_ok()], [is_served; 2]);
+            assert_eq!([!health.is_failing(Dependency::BucketReads), lifecycle.ready().is_ok()], [is_served; 2]);
         }
     }
 

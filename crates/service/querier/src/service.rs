@@ -102,6 +102,11 @@ impl Querier {
         tail::router(self.tails.clone())
     }
 
+    /// Ends the running tails, so that their clients reconnect to another querier.
+    pub fn end_tails(&self) {
+        self.tails.sent_away.notify_waiters();
+    }
+
     /// Stops accepting tasks, ends live tails, and waits for the running tasks.
     pub async fn shutdown(&self) {
         self.stop.cancel();

@@ -44,6 +44,7 @@ use skald_access::User;
 use skald_model::TenantId;
 use skald_runtime::Clock;
 use skald_server::{ApiError, Bounded, RequestScope, TailHandshake, wants_categorized_labels};
+use tokio::sync::Notify;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{cpu::Compute, error::Failure, executor::Executor};
@@ -58,6 +59,8 @@ pub(crate) struct TailHub {
     pub(crate) max_duration: Duration,
     pub(crate) clock: Clock,
     pub(crate) shutdown: CancellationToken,
+    /// Ends the running tails, so that their clients reconnect.
+    pub(crate) sent_away: Notify,
     active: Mutex<HashMap<TenantId, u32>>,
     tails: TaskTracker,
 }
@@ -72,7 +75,15 @@ impl TailHub {
         clock: Clock,
         shutdown: CancellationToken,
     ) -> Self {
-        Self { executor, max_duration, clock, shutdown, active: Mutex::default(), tails: TaskTracker::new() }
+        Self {
+            executor,
+            max_duration,
+            clock,
+            shutdown,
+            sent_away: Notify::new(),
+            active: Mutex::default(),
+            tails: TaskTracker::new(),
+        }
     }
 
     /// Waits for all tails to end after the shutdown token is cancelled.
@@ -168,9 +179,8 @@ async fn tail(
     };
     // Connect before the replay, or lines arriving in between would be missed.
     let feed = Feed::open(&hub.executor, hub.clock.clone(), tenant.clone(), params.query.clone()).await;
-    if !feed.is_connected() {
+    if let Err(text) = feed.check_quorum() {
         // Reject before the upgrade, because clients retry that.
-        let text = "no ingester can be reached for the live tail, try again in a moment";
         return ApiError::query(StatusCode::SERVICE_UNAVAILABLE, text).into_response();
     }
     let scope = RequestScope::current();

@@ -225,7 +225,8 @@ async fn deadline(executor: &Executor, timeout: Duration) -> pb::TaskOutcome {
     let margin = SICK_MARGIN.min(timeout / 2);
     tokio::time::sleep(timeout - margin).await;
     if (executor.health)() == Health::Sick {
-        return failed(503, &format!("the query timed out while querier {} cannot read the object store", executor.id));
+        let cause = "cannot read the object store, or cannot reach ingesters or index gateways; its /status says which";
+        return failed(503, &format!("the query timed out while querier {} {cause}", executor.id));
     }
     if executor.cluster.has_only_sick_gateways() {
         return failed(503, "the query timed out while no index gateway can read the object store");

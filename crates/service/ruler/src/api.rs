@@ -3,7 +3,7 @@
 //! - `store`: the rules API, which lists, reads, writes and deletes groups.
 //! - `prometheus`, `filter`, `form`: the state of rules and alerts, as Grafana reads it.
 //! - `peers`: collects that state from the other rulers.
-//! - `checkpoint`: this ruler's checkpoint, for the other rulers.
+//! - `checkpoint`: this ruler's checkpoint, for the other rulers. `relay`: their alerts, for a receiver.
 //! - `searches`: saved searches. `test_message`: an alert that tries the receivers.
 //! - `bound`: restricts users with a selector to their own groups.
 
@@ -14,19 +14,26 @@ mod filter;
 mod form;
 mod peers;
 mod prometheus;
+mod relay;
 mod searches;
 mod store;
 mod test_message;
 
 use std::sync::Arc;
 
-use axum::{Router, routing::get};
+use axum::{
+    Router,
+    routing::{get, post},
+};
 
 use crate::shared::Shared;
 
-/// Routes that hand-overs rely on.
+/// Routes that the other rulers rely on.
 pub(crate) fn peer_router(shared: &Arc<Shared>) -> Router {
-    Router::new().route(crate::checkpoint::PATH, get(checkpoint::serve)).with_state(Arc::clone(shared))
+    Router::new()
+        .route(crate::checkpoint::PATH, get(checkpoint::serve))
+        .route(crate::notify::RELAY_PATH, post(relay::serve))
+        .with_state(Arc::clone(shared))
 }
 
 /// Routes of the API.

@@ -41,6 +41,26 @@ pub(crate) enum ClientError {
     Rejected(Rejection),
 }
 
+impl ClientError {
+    /// Whether the cause may lie in this process or in its way to the server, such as a proxy or a list of allowed
+    /// addresses. A server that asks for a pause has been reached.
+    pub(crate) fn may_be_local(&self) -> bool {
+        let Self::Rejected(rejection) = self else { return true };
+        rejection.retry_after.is_none() && matches!(rejection.status.as_u16(), 403 | 407 | 408 | 502..=504)
+    }
+
+    /// Removes the URL, whose path may be a key.
+    pub(crate) fn without_url(self) -> Self {
+        if let Self::Http(error) = self { Self::Http(error.without_url()) } else { self }
+    }
+}
+
+/// Makes a probe without a body larger than a packet, within what proxies allow for a header.
+pub(crate) fn padded(request: RequestBuilder) -> RequestBuilder {
+    const PADDING_BYTES: usize = 4000;
+    request.header("x-skald-padding", "x".repeat(PADDING_BYTES))
+}
+
 /// The names of the settings in a [`TlsConfig`], for errors.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct TlsNames {

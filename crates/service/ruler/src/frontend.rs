@@ -3,7 +3,6 @@
 
 mod answer;
 mod connections;
-mod reach;
 
 use std::{pin::pin, time::Duration};
 
@@ -11,6 +10,7 @@ use futures::{StreamExt, stream::FuturesUnordered};
 use reqwest::{Client, StatusCode};
 use skald_logql::Budget;
 use skald_model::TenantId;
+use skald_monitor::{Dependency, Monitor};
 use skald_rules::{ALERT_LINES_MAX, LogLine, Sample};
 use skald_runtime::Backoff;
 use skald_server::{Dialer, QUERY_TAGS};
@@ -19,10 +19,9 @@ use tokio::{
     time::{Instant, sleep_until, timeout},
 };
 
-use crate::response::error_chain;
+use crate::{client::padded, response::error_chain};
 use answer::Answer;
 use connections::Connections;
-use reach::Reachability;
 
 /// Maximum number of concurrent queries that are not yet [`SLOW`]. Rulers share the frontends with interactive users.
 const QUERIES_MAX: usize = 32;
@@ -95,32 +94,33 @@ impl Query<'_> {
 pub(crate) struct Frontend {
     connections: Connections,
     permits: Semaphore,
-    reach: Reachability,
+    monitor: Monitor,
     url: String,
     token: http::HeaderValue,
 }
 
 impl Frontend {
     /// Creates a client for the frontends at `url`, such as `http://query-frontend:3100`.
-    pub(crate) fn new(dialer: Dialer, url: &str, token: http::HeaderValue) -> reqwest::Result<Self> {
-        let url = format!("{}/loki/api/v1", url.trim_end_matches('/'));
-        Ok(Self {
-            connections: Connections::new(dialer)?,
-            permits: Semaphore::new(QUERIES_MAX),
-            reach: Reachability::default(),
-            url,
-            token,
-        })
+    pub(crate) fn new(dialer: Dialer, url: &str, token: http::HeaderValue, monitor: Monitor) -> reqwest::Result<Self> {
+        let url = url.trim_end_matches('/').to_owned();
+        Ok(Self { connections: Connections::new(dialer)?, permits: Semaphore::new(QUERIES_MAX), monitor, url, token })
     }
 
-    /// Probes the frontends after queries have failed. Runs until it is dropped.
-    pub(crate) async fn watch(&self) {
-        self.reach.run(&self.connections.fresh, &format!("{}/status/buildinfo", self.url)).await;
+    /// Probes the frontends after doubts. Runs until it is dropped.
+    pub(crate) async fn watch(&self, is_in_process: bool) {
+        // `/ready` shows a frontend that answers but fails its queries. That of this process also depends on other roles.
+        let url = format!("{}{}", self.url, if is_in_process { "/loki/api/v1/status/buildinfo" } else { "/ready" });
+        loop {
+            self.monitor.probe_due(Dependency::Frontends).await;
+            self.monitor.record(Dependency::Frontends, self.probe(&url).await);
+        }
     }
 
-    /// Time for which no frontend has answered a probe. `None` while they can be reached.
-    pub(crate) fn lost_for(&self) -> Option<Duration> {
-        self.reach.lost_for()
+    /// Any status will do, except those of a frontend that is not ready, and of a proxy that has none.
+    async fn probe(&self, url: &str) -> Result<(), String> {
+        let request = padded(self.connections.fresh.get(url)).timeout(self.monitor.timing().probe_timeout);
+        let status = request.send().await.map_err(|error| error_chain(&error))?.status();
+        if matches!(status.as_u16(), 502..=504) { Err(format!("a probe gets {status}")) } else { Ok(()) }
     }
 
     /// Runs a metric query.
@@ -141,6 +141,7 @@ impl Frontend {
             return outcome;
         }
         drop(permit);
+        self.monitor.doubt(Dependency::Frontends);
         attempts.await
     }
 
@@ -176,7 +177,7 @@ impl Frontend {
                     next = Instant::now() + backoff.next_delay();
                 }
                 else => {
-                    self.reach.doubt();
+                    self.monitor.doubt(Dependency::Frontends);
                     return Err(QueryError::Unavailable(last_error));
                 }
             }
@@ -194,7 +195,7 @@ impl Frontend {
         let unavailable = |error: reqwest::Error| QueryError::Unavailable(error_chain(&error));
         let route = if query.start.is_some() { "query_range" } else { "query" };
         let request = client
-            .post(format!("{}/{route}", self.url))
+            .post(format!("{}/loki/api/v1/{route}", self.url))
             .headers(self.connections.dialer.cluster_headers())
             .header(skald_server::ORG_ID, query.tenant.as_str())
             .header(skald_server::RULER_TOKEN, &self.token)

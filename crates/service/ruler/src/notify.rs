@@ -5,6 +5,8 @@
 //! that still fire are sent again in the next round.
 //!
 //! A `webhook` gets each change once: as Alertmanager would post it, or as a `digest` in the format of a `chat` service.
+//!
+//! A queue that cannot reach its receiver uses another ruler as a `relay`. `reach` has that ruler's side, and the probes.
 
 mod chat;
 #[cfg(test)]
@@ -12,6 +14,8 @@ mod chat_tests;
 mod digest;
 mod discovery;
 mod queue;
+mod reach;
+mod relay;
 mod target;
 mod webhook;
 
@@ -22,7 +26,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use skald_config::LimitsHandle;
 use skald_limits::AlertmanagerConfig;
 use skald_model::TenantId;
@@ -36,6 +40,7 @@ use crate::{
 use chat::Chat;
 use discovery::Discovery;
 use queue::{AlertQueue, AlertQueueParts, Receiver};
+pub(crate) use relay::{PATH as RELAY_PATH, Refusal, Relay, Relayed};
 use target::Target;
 
 /// An alert is dropped after waiting for this many resend intervals. Alertmanager would take a much older one for
@@ -49,7 +54,7 @@ const QUEUE_MAX: usize = 10_000;
 const TENANT_LABEL: &str = "__tenant_id__";
 
 /// An alert in the format of Alertmanager's API v2.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct WireAlert {
     labels: BTreeMap<String, String>,
@@ -58,7 +63,7 @@ pub(crate) struct WireAlert {
     ends_at: String,
     #[serde(rename = "generatorURL")]
     generator_url: String,
-    #[serde(skip)]
+    #[serde(skip, default = "Instant::now")]
     created: Instant,
     #[serde(skip)]
     is_resolved: bool,
@@ -110,6 +115,7 @@ pub(crate) struct Notifier {
     /// The times of recent test messages.
     tests: Mutex<HashMap<TenantId, Instant>>,
     senders: Senders,
+    relay: Option<Arc<Relay>>,
 }
 
 /// The receivers of one tenant.
@@ -132,7 +138,13 @@ impl Notifier {
             tenants: Mutex::default(),
             tests: Mutex::default(),
             senders: Senders::default(),
+            relay: None,
         }
+    }
+
+    /// Adds the way through other rulers.
+    pub(crate) fn with_relay(self, relay: Relay) -> Self {
+        Self { relay: Some(Arc::new(relay)), ..self }
     }
 
     /// Relabels alerts and queues them for every Alertmanager of `tenant`.
@@ -148,7 +160,7 @@ impl Notifier {
             *state = Tenant {
                 config: Some(config.clone()),
                 targets: self.targets(tenant, config),
-                webhook: self.webhook(tenant, config),
+                webhook: self.webhook_parts(tenant, config).map(|parts| AlertQueue::start(parts, &self.senders)),
             };
         }
         for target in &state.targets {
@@ -180,21 +192,26 @@ impl Notifier {
             drop(counter.get_or_create(&user(tenant)));
         }
         drop(self.metrics.alertmanagers.get_or_create(&user(tenant)));
+        let parts = self.alertmanager_parts(tenant, config).into_iter();
+        parts.map(|parts| Target::start(parts, &self.senders, &self.discovery)).collect()
+    }
+
+    fn alertmanager_parts(&self, tenant: &TenantId, config: &AlertmanagerConfig) -> Vec<AlertQueueParts> {
         let urls: BTreeSet<&str> = config.alertmanager_url.split(',').map(str::trim).collect();
         let parts = urls.into_iter().filter(|url| !url.is_empty()).map(|url| AlertQueueParts {
             auth: config.alertmanager_client.as_ref().map(ClientAuth::of_alertmanager).unwrap_or_default(),
             ..self.queue_parts(tenant, url)
         });
-        parts.map(|parts| Target::start(parts, &self.senders, &self.discovery)).collect()
+        parts.collect()
     }
 
-    fn webhook(&self, tenant: &TenantId, config: &AlertmanagerConfig) -> Option<AlertQueue> {
+    fn webhook_parts(&self, tenant: &TenantId, config: &AlertmanagerConfig) -> Option<AlertQueueParts> {
         let parts = AlertQueueParts {
             auth: ClientAuth::of_headers(&config.webhook_headers),
             receiver: Chat::of(config.webhook_format).map_or(Receiver::Webhook, Receiver::Chat),
             ..self.queue_parts(tenant, config.webhook_url.reveal())
         };
-        (!parts.url.is_empty()).then(|| AlertQueue::start(parts, &self.senders))
+        (!parts.url.is_empty()).then_some(parts)
     }
 
     fn queue_parts(&self, tenant: &TenantId, url: &str) -> AlertQueueParts {
@@ -208,6 +225,7 @@ impl Notifier {
             labels: user(tenant),
             metrics: self.metrics.clone(),
             drain: self.senders.drain(),
+            relay: self.relay.clone(),
         }
     }
 

@@ -18,7 +18,7 @@ pub(crate) struct Rejection {
     pub(crate) status: StatusCode,
     /// Delay requested by the `Retry-After` header, if any.
     pub(crate) retry_after: Option<Duration>,
-    text: String,
+    pub(crate) text: String,
 }
 
 impl fmt::Display for Rejection {

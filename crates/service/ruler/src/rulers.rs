@@ -3,7 +3,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use http::{HeaderMap, HeaderValue};
-use reqwest::{Client, Response};
+use reqwest::{Client, RequestBuilder, Response};
 use skald_access::TokenHash;
 use skald_model::TenantId;
 use skald_ring::{Instance, RingView, State};
@@ -29,12 +29,38 @@ impl Rulers {
     /// # Errors
     /// If the request fails, or another process answers at the ruler's address.
     pub(crate) async fn get(&self, ruler: &Instance, path: &str, tenant: Option<&TenantId>) -> io::Result<Response> {
-        let url = format!("{}://{}{}{path}", self.dialer.scheme(), ruler.http_addr, self.path_prefix);
-        let mut request = self.client.get(url).headers(self.dialer.member_headers(ruler));
+        let mut request = self.client.get(self.url(ruler, path)).timeout(TIMEOUT);
         if let Some(tenant) = tenant {
             request = request.header(ORG_ID, tenant.as_str());
         }
-        let response = request.header(RULER_TOKEN, &self.token).timeout(TIMEOUT).send().await;
+        self.send(ruler, request).await
+    }
+
+    /// Like [`Rulers::get`], with a body of JSON.
+    pub(crate) async fn post(
+        &self,
+        ruler: &Instance,
+        path: &str,
+        body: Vec<u8>,
+        timeout: Duration,
+    ) -> io::Result<Response> {
+        let request = self.client.post(self.url(ruler, path)).header(http::header::CONTENT_TYPE, "application/json");
+        self.send(ruler, request.body(body).timeout(timeout)).await
+    }
+
+    /// The other rulers that are running.
+    pub(crate) fn others(&self) -> Vec<Arc<Instance>> {
+        let view = (self.ring)();
+        let others = view.members().iter().filter(|member| member.takes_writes() && member.instance.id != self.id);
+        others.map(|member| Arc::clone(&member.instance)).collect()
+    }
+
+    fn url(&self, ruler: &Instance, path: &str) -> String {
+        format!("{}://{}{}{path}", self.dialer.scheme(), ruler.http_addr, self.path_prefix)
+    }
+
+    async fn send(&self, ruler: &Instance, request: RequestBuilder) -> io::Result<Response> {
+        let response = request.headers(self.dialer.member_headers(ruler)).header(RULER_TOKEN, &self.token).send().await;
         let response = response.and_then(Response::error_for_status).map_err(io::Error::other)?;
         if !Dialer::is_answer_of(ruler, response.headers()) {
             return Err(io::Error::other("another process answers at its address"));

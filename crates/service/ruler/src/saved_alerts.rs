@@ -33,6 +33,7 @@ impl AlertStore {
         let object = key_of(ROOT, key);
         let body = match within(REQUEST, &object, self.store.get(&object)).await {
             Err(BlobError::NotFound { .. }) => return Ok(Some(SavedAlerts::default())),
+            Err(BlobError::NotServed { .. }) => return Ok(None),
             body => body?,
         };
         let saved = serde_json::from_slice(&body);

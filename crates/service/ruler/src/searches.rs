@@ -63,6 +63,10 @@ impl SearchStore {
     async fn read(&self, key: String) -> Result<Option<SavedSearch>, BlobError> {
         let body = match self.0.get(&key).await {
             Err(BlobError::NotFound { .. }) => return Ok(None),
+            Err(error @ BlobError::NotServed { .. }) => {
+                tracing::warn!(%error, "a saved search cannot be read");
+                return Ok(None);
+            }
             body => body?,
         };
         Ok(serde_json::from_slice(&body).inspect_err(|_| tracing::warn!(key, "a saved search cannot be read")).ok())

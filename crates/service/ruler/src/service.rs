@@ -8,6 +8,7 @@ use skald_blob::BlobStore;
 use skald_config::{LimitsHandle, RulerConfig};
 use skald_limits::Period;
 use skald_memory::Memory;
+use skald_monitor::Monitor;
 use skald_ring::RingView;
 use skald_rules::Timing;
 use skald_runtime::{Clock, restarting};
@@ -22,7 +23,7 @@ use crate::{
     links::Links,
     manager::Manager,
     metrics::Metrics,
-    notify::Notifier,
+    notify::{Notifier, Relay},
     quota::Quota,
     remote::{RemoteWriter, Targets},
     render::Renderer,
@@ -64,6 +65,8 @@ pub struct RulerParts<'r> {
     pub limits: LimitsHandle,
     /// Returns the current ring of rulers. Its replication factor is 1.
     pub ring: Arc<dyn Fn() -> RingView + Send + Sync>,
+    /// The health of the process. The ruler probes its frontends, receivers and relays for it.
+    pub monitor: Monitor,
     /// The memory budget of the process.
     pub memory: Memory,
     /// The wall clock.
@@ -134,6 +137,7 @@ impl Ruler {
         let table = Table::new(parts.clock.clone(), timing.removal_grace());
         let checkpoints =
             Checkpoints::open(table, Arc::clone(&parts.store), parts.wal_dir, rulers.clone(), metrics.clone()).await;
+        let relay = Relay::new(rulers.clone(), parts.monitor.clone());
         let shared = Arc::new(Shared {
             rulers,
             renewal: parts.renewal,
@@ -148,10 +152,11 @@ impl Ruler {
             checkpoints,
             searches: SearchStore(Arc::clone(&parts.store)),
             saved_alerts: AlertStore::new(parts.store),
-            frontend: Frontend::new(parts.dialer, &parts.frontend_url, parts.token)?,
+            frontend: Frontend::new(parts.dialer, &parts.frontend_url, parts.token, parts.monitor)?,
             in_effect: Mutex::default(),
             links: Links::new(&config, &parts.frontend_url, parts.has_tenants),
-            notifier: Notifier::new(config.alertmanager.clone(), parts.limits.clone(), parts.renewal, metrics.clone()),
+            notifier: Notifier::new(config.alertmanager.clone(), parts.limits.clone(), parts.renewal, metrics.clone())
+                .with_relay(relay),
             limits: parts.limits,
             remote,
             metrics,
@@ -176,15 +181,6 @@ impl Ruler {
         api::peer_router(&self.shared)
     }
 
-    /// Whether the frontends have been unreachable for so long that a peer should take over the groups. That is as long
-    /// as a silent ruler keeps them, so a restart of the frontends moves nothing.
-    pub fn lacks_frontends(&self) -> bool {
-        self.shared
-            .frontend
-            .lost_for()
-            .is_some_and(|lost_for| Period(lost_for).as_nanos() >= self.shared.timing.failover)
-    }
-
     /// Saves a checkpoint, with a timeout. Call it before leaving the ring, so that the next owners find it.
     pub async fn prepare_hand_over(&self) {
         self.shared.checkpoints.flush().await;
@@ -205,5 +201,6 @@ impl Ruler {
 async fn run(shared: Arc<Shared>, stop: CancellationToken) {
     let manager = Manager::new(Arc::clone(&shared)).run();
     let checkpoints = shared.checkpoints.run(shared.renewal / CHECKPOINTS_PER_RENEWAL);
-    stop.run_until_cancelled(futures::future::join3(manager, checkpoints, shared.frontend.watch())).await;
+    let frontends = shared.frontend.watch(shared.config.evaluation.query_frontend.address.is_empty());
+    stop.run_until_cancelled(futures::future::join4(manager, checkpoints, frontends, shared.notifier.watch())).await;
 }

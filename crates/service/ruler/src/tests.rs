@@ -4,6 +4,7 @@
 mod costs;
 mod failures;
 mod files;
+mod relay;
 mod searches;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -22,6 +23,7 @@ use skald_blob::{BlobStore, MemoryStore};
 use skald_config::{LimitsHandle, RulerConfig};
 use skald_gossip::Gossip;
 use skald_limits::{Limits, LimitsTable, Relabeling, RemoteWriteTarget, Secret};
+use skald_monitor::{Dependency, Monitor};
 use skald_ring::{Instance, RULER_RING, RingConfig, State as InstanceState};
 use skald_runtime::Clock;
 use tower::ServiceExt;
@@ -119,6 +121,8 @@ async fn ruler(
 struct Member {
     gossip: Gossip,
     instance: Instance,
+    monitor: Monitor,
+    renewal: Duration,
 }
 
 impl Member {
@@ -128,7 +132,12 @@ impl Member {
         instance.registered_ms = 1;
         instance.heartbeat_ms = Clock::system().now_ms() as u64;
         instance.stamp = instance.heartbeat_ms;
-        Self { gossip: gossip.clone(), instance }
+        Self {
+            gossip: gossip.clone(),
+            instance,
+            monitor: Monitor::new(Duration::from_secs(3)),
+            renewal: Duration::from_secs(1),
+        }
     }
 
     async fn start(
@@ -140,18 +149,19 @@ impl Member {
         limits: Limits,
     ) -> Ruler {
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let Self { gossip, mut instance } = self;
+        let Self { gossip, mut instance, monitor, renewal } = self;
         let token = skald_server::RulerToken::random();
         instance.login = Some(token.hash);
         gossip.update(RULER_RING, instance.clone()).unwrap();
         let parts = RulerParts {
             id: instance.id,
             config,
+            monitor,
             has_tenants: true,
             frontend_url: url.to_owned(),
             token: token.header,
             dialer: skald_server::Dialer::default(),
-            renewal: Duration::from_secs(1),
+            renewal,
             failover: Duration::from_secs(10),
             wal_dir: folder.path().to_owned(),
             path_prefix: String::new(),

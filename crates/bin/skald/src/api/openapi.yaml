@@ -805,6 +805,16 @@ paths:
       responses:
         "200": {description: "A checkpoint.", content: {application/octet-stream: {}}}
         "403": {description: "The caller is not a ruler of this cluster."}
+  /ruler/relay:
+    x-needs: ruler
+    post:
+      tags: [Rules and alerts]
+      summary: Post alerts to a configured receiver, for a ruler that cannot reach it
+      x-roles: [ruler]
+      responses:
+        "200": {description: "`null`, or the receiver's refusal.", content: {application/json: {}}}
+        "403": {description: "The caller is not a ruler of this cluster."}
+        "404": {description: "This ruler has no such receiver."}
   /ruler/groups:
     x-needs: ruler
     get:

@@ -7,6 +7,7 @@ use skald_catalog::FoldPolicy;
 use skald_compactor::{Compactor, CompactorConfig, CompactorParts, DiskSpace, MeasureDisk, random_ids};
 use skald_config::{Backend, Config, Role};
 use skald_gossip::LifecyclerConfig;
+use skald_monitor::{Dependency, Work};
 use skald_ring::{COMPACTOR_RING, INGESTER_RING};
 use skald_wire::api::compactor_server;
 use tokio_util::sync::CancellationToken;
@@ -24,7 +25,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let shared = Arc::clone(&process.shared);
     // The bucket is checked first, so that a compactor that cannot use it never gets a share.
     let store = process.store().await?;
-    let health = shared.health(|store| store.reads.works() && store.writes.works());
+    let health = shared.add_work(Work::Compaction, &[Dependency::BucketReads, Dependency::BucketWrites]);
     shared.join_as(LifecyclerConfig { health, ..shared.member(COMPACTOR_RING) }, &process.lifecycle).await?;
     let settings = &shared.config.compactor;
     let interval = settings.compaction_interval.0;

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use anyhow::Result;
 use skald_distributor::{Distributor, DistributorParts, Place};
 use skald_model::Timestamp;
+use skald_monitor::{Dependency, Work};
 use skald_ring::{DISTRIBUTOR_RING, INGESTER_RING, Rings};
 
 use crate::{process::Process, usage};
@@ -28,6 +29,7 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
     }
     let shared = Arc::clone(&process.shared);
     shared.await_quorum(&process.lifecycle);
+    shared.add_work(Work::Pushes, &[Dependency::Gossip, Dependency::Ingesters]);
     shared.join(DISTRIBUTOR_RING, &process.lifecycle).await?;
     let (rings, members) = (Arc::clone(&shared), Arc::clone(&shared));
     let own = Arc::clone(&shared);
@@ -43,7 +45,7 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
             ingester_ring: Arc::new(move || Arc::new(rings.view(INGESTER_RING))),
             healthy_distributors: Arc::new(move || members.view(DISTRIBUTOR_RING).healthy_count()),
             place,
-            ingesters: shared.peers.ingesters(),
+            ingesters: shared.watched_ingesters(),
             send_frames: shared.config.distributor.send_frames,
             remote_timeout: INGESTER_TIMEOUT,
             body_bytes_max: shared.config.distributor.max_recv_msg_size.as_usize(),

@@ -6,7 +6,8 @@ use anyhow::Result;
 use prometheus_client::registry::Registry;
 use skald_gossip::LifecyclerConfig;
 use skald_index_gateway::{GatewayConfig, GatewayParts, IndexGateway, UsageService};
-use skald_ring::INDEX_GATEWAY_RING;
+use skald_monitor::{Dependency, Work};
+use skald_ring::{Health, INDEX_GATEWAY_RING};
 use skald_runtime::restarting;
 use skald_wire::api::{GatewayApi, gateway_server, usage_server};
 use tokio_util::sync::CancellationToken;
@@ -56,7 +57,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         }
     });
     let serving = Arc::clone(&gateway);
-    let health = shared.health(move |store| store.reads.works() && serving.ready().is_ok());
+    let when_open = shared.add_work(Work::Views, &[Dependency::BucketReads]);
+    let health = Arc::new(move || if serving.ready().is_ok() { when_open() } else { Health::Sick });
     shared.join_as(LifecyclerConfig { health, ..shared.member(INDEX_GATEWAY_RING) }, &process.lifecycle).await?;
     process.lifecycle.add_drain_step("index gateway", move || async move { gateway.shutdown().await });
     Ok(())

@@ -19,6 +19,7 @@ use skald_config::{Backend, StorageConfig};
 use skald_disk::RealDisk;
 use skald_gossip::LifecyclerConfig;
 use skald_ingester::{BucketKind, Ingester, IngesterParts, Origin, Settings, disk_size_of, disk_usage_of};
+use skald_monitor::{Dependency, Work};
 use skald_ring::{INDEX_GATEWAY_RING, INGESTER_RING};
 use skald_server::{ApiError, Lifecycle, Tenant};
 use skald_wire::{
@@ -39,6 +40,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     std::fs::create_dir_all(&config.wal.dir)
         .with_context(|| format!("ingester.wal.dir {}", config.wal.dir.display()))?;
     let store = process.store().await?;
+    shared.add_work(Work::Flushes, &[Dependency::BucketWrites]);
     shared.refuse_old_members().await?;
     let lifecycler = membership(&shared);
     instance_name::check_free(&shared, &lifecycler).await?;

@@ -3,7 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
+use skald_config::Role;
 use skald_model::SegmentFormat;
+use skald_monitor::{Dependency, Work};
 use skald_querier::{Cluster, FetchThresholds, Laggards, Querier, QuerierParts, StoreCost, TenantLists};
 use tokio_util::sync::CancellationToken;
 
@@ -23,7 +25,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         zone: config.ingester.lifecycler.availability_zone.clone(),
         tenant_lists: TenantLists::default(),
         laggards: Laggards::default(),
-        ingesters: shared.peers.ingesters(),
+        ingesters: shared.watched_ingesters(),
         gateways: shared.peers.gateways(),
         gateway_outliers: shared.gateway_outliers.clone(),
         limits: shared.limits.clone(),
@@ -32,10 +34,14 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let (store, cache) = (process.store().await?, shared.cache(&process.lifecycle, &process.metrics).await?);
     let store_cost =
         if skald_storage::is_remote(&config.storage_config)? { StoreCost::BUCKET } else { StoreCost::DIRECTORY };
+    let needs = process.needs_of_tasks();
+    if !process.runs(Role::IndexGateway) {
+        shared.follow_outliers(Dependency::IndexGateways, shared.gateway_outliers.clone(), &process.lifecycle);
+    }
     let querier = process.metrics.register(|registry| {
         Querier::start(QuerierParts {
             id: shared.identity.id.clone(),
-            health: shared.health(|store| store.reads.works()),
+            health: shared.add_work(Work::Tasks, &needs),
             cluster,
             store,
             cache,
@@ -53,6 +59,13 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             shutdown: CancellationToken::new(),
             registry,
         })
+    });
+    let tailing = Arc::clone(&querier);
+    // On a link that drops large packets, a tail connects again and again, and so never misses its quorum for long.
+    shared.each_tick(&process.lifecycle, move |monitor| {
+        if monitor.has_yielded(Work::Tasks, Dependency::Ingesters) {
+            tailing.end_tails();
+        }
     });
     process.route(querier.router());
     process.lifecycle.add_drain_step("querier", move || async move { querier.shutdown().await });

@@ -6,6 +6,7 @@ use anyhow::Result;
 use skald_cache::Cache;
 use skald_config::Role;
 use skald_mcp::McpParts;
+use skald_monitor::{Dependency, Work};
 use skald_query_frontend::{QueryFrontend, QueryFrontendParts};
 use skald_server::Workers;
 
@@ -44,6 +45,11 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             registry,
         })
     });
+    let needs = process.needs_of_queries();
+    shared.add_work(Work::Queries, &needs);
+    if needs.contains(&Dependency::Schedulers) {
+        shared.follow_outliers(Dependency::Schedulers, frontend.scheduler_outliers(), &process.lifecycle);
+    }
     usage::report(process, frontend.meter());
     process.route(frontend.router().layer(skald_server::gzip()));
     process.route(skald_mcp::router(McpParts {

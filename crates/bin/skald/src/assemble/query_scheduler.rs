@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
 use skald_config::Role;
+use skald_monitor::Work;
 use skald_query_scheduler::{QueryScheduler, QuerySchedulerParts};
 use skald_ring::SCHEDULER_RING;
 use skald_wire::api::{SchedulerApi, scheduler_server};
@@ -28,7 +29,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let mut member = shared.member(SCHEDULER_RING);
     if process.runs(Role::Querier) {
         // The querier of this process serves only this scheduler, which is therefore as well as the querier.
-        member.health = shared.health(|store| store.reads.works());
+        member.health = shared.add_work(Work::Tasks, &process.needs_of_tasks());
     }
     shared.join_as(member, &process.lifecycle).await?;
     process

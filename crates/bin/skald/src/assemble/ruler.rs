@@ -5,11 +5,12 @@ use std::{sync::Arc, time::Duration};
 use anyhow::Result;
 use prometheus_client::registry::Registry;
 use skald_gossip::LifecyclerConfig;
+use skald_monitor::{Dependency, Work};
 use skald_ring::{RULER_RING, RingConfig};
 use skald_ruler::{Ruler, RulerParts};
 use skald_server::RulerToken;
 
-use crate::{process::Process, shared::Shared, store_check::OUTAGE_GRACE};
+use crate::{process::Process, shared::Shared};
 
 /// Maximum interval between reloads of rules, and between resends of alerts.
 const RENEWAL_MAX: Duration = Duration::from_secs(60);
@@ -34,6 +35,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         store: process.store().await?,
         limits: shared.limits.clone(),
         ring: Arc::new(move || gossip.view(RULER_RING, &ring)),
+        monitor: shared.monitor.clone(),
         memory: shared.memory.clone(),
         clock: shared.clock.clone(),
         registry: &mut registry,
@@ -46,9 +48,11 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     process.route(ruler.peer_router());
     let ruler = Arc::new(ruler);
     let leaving = Arc::clone(&ruler);
-    let evaluating = Arc::clone(&ruler);
-    // Known rules are evaluated without the bucket, so a short outage is not worth a hand-over.
-    let health = shared.health(move |store| store.reads.worked_within(OUTAGE_GRACE) && !evaluating.lacks_frontends());
+    let mut needs = vec![Dependency::Gossip, Dependency::BucketReads, Dependency::Frontends, Dependency::Relay];
+    if shared.config.ruler.evaluation.query_frontend.address.is_empty() {
+        needs.extend(process.needs_of_queries());
+    }
+    let health = shared.add_work(Work::Rules, &needs);
     process.lifecycle.add_drain_step("ruler", move || async move { ruler.shutdown().await });
     // The ruler leaves the ring before it stops, so that others take over its groups meanwhile.
     let member = LifecyclerConfig { login: Some(token.hash), health, ..shared.member(RULER_RING) };

@@ -1,4 +1,4 @@
-//! The top of `/status`: disk, retention, the oldest line and refused pushes.
+//! The top of `/status`: health, disk, retention, the oldest line and refused pushes.
 
 use std::{path::Path, sync::Arc};
 
@@ -13,7 +13,7 @@ pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>) -> Markup {
     let stored = stored(&shared).await;
     let rows = skald_runtime::blocking(move || {
         let config = &shared.config;
-        let mut rows = vec![("Disk", disk(&config.common.path_prefix))];
+        let mut rows = vec![("Health", health(&shared)), ("Disk", disk(&config.common.path_prefix))];
         let directory = &config.storage_config.filesystem.directory;
         if config.storage_config.backend == Backend::Filesystem && !directory.starts_with(&config.common.path_prefix) {
             rows.push(("Disk of the store", disk(directory)));
@@ -26,6 +26,12 @@ pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>) -> Markup {
     });
     let rows = rows.await.unwrap_or_default().into_iter();
     Markup::table(&[], rows.map(|(name, text)| Markup::row(None, [Markup::text(name), Markup::text(text)])))
+}
+
+fn health(shared: &Shared) -> String {
+    let dependencies = shared.monitor.dependencies().into_iter().rev();
+    let failures: Vec<_> = dependencies.filter_map(|(it, cause)| Some(format!("{} ({})", it.name(), cause?))).collect();
+    if failures.is_empty() { "No dependency fails.".to_owned() } else { format!("Failing: {}.", failures.join("; ")) }
 }
 
 fn disk(path: &Path) -> String {

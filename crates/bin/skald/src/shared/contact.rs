@@ -64,24 +64,26 @@ impl Shared {
 
     /// True if news of the ring may not be arriving.
     fn is_isolated(&self) -> bool {
-        let silence_ms = self.gossip.snapshot().silence_ms(self.identity.incarnation, self.gossip.now_ms(), &self.ring);
-        Duration::from_millis(silence_ms) > self.heartbeat_period() * QUIET_HEARTBEATS
+        self.silence() > self.heartbeat_period() * QUIET_HEARTBEATS
             || self.ring_stores.status().iter().any(|store| store.problem.is_some())
     }
 
-    /// An outage of Consul or etcd hits all processes, which keep serving.
-    pub(crate) fn is_cut_off(&self) -> bool {
-        self.config.gossips()
-            && self.gossip.snapshot().silence_ms(self.identity.incarnation, self.gossip.now_ms(), &self.ring)
-                > self.ring.heartbeat_timeout.as_millis() as u64 / 2
+    fn silence(&self) -> Duration {
+        Duration::from_millis(self.gossip.snapshot().silence_ms(
+            self.identity.incarnation,
+            self.gossip.now_ms(),
+            &self.ring,
+        ))
     }
 
-    /// Makes the process unready while it is cut off, so that load balancers send its traffic to others.
-    pub(crate) fn require_contact(self: &Arc<Self>, lifecycle: &Lifecycle) {
+    /// Keeps the process unready until it first hears another. The monitor judges later silence.
+    pub(crate) fn await_contact(self: &Arc<Self>, lifecycle: &Lifecycle) {
         let shared = Arc::clone(self);
-        lifecycle.add_ready_check(move || match shared.is_cut_off() {
-            true => Err("cut off from gossip: no heartbeat of another process arrives".to_owned()),
-            false => Ok(()),
+        lifecycle.add_start_check(move || {
+            match shared.config.gossips() && shared.silence() > shared.monitor.timing().isolation {
+                true => Err("cut off from gossip: no heartbeat of another process arrives".to_owned()),
+                false => Ok(()),
+            }
         });
     }
 }

@@ -5,7 +5,8 @@ use std::{ops::Range, path::Path, pin::pin, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use axum::body::Bytes;
 use skald_blob::{BlobError, BlobMeta, BlobStore};
-use tokio::{sync::Notify, time::timeout};
+use skald_monitor::{Dependency, Monitor};
+use tokio::time::timeout;
 
 /// A request that takes longer may hang. It would fail only much later, or be cancelled before.
 pub(super) const SLOW: Duration = Duration::from_secs(3);
@@ -16,8 +17,8 @@ const REFUSED_CERTIFICATE: &str = "the server's certificate is refused";
 /// Passes all requests on to `inner`.
 pub(super) struct WatchedStore {
     pub(super) inner: Arc<dyn BlobStore>,
-    /// Notified of each failed or slow request.
-    pub(super) trouble: Arc<Notify>,
+    /// Gets a doubt for each failed or slow request. One probe tests both reads and writes.
+    pub(super) monitor: Monitor,
 }
 
 impl WatchedStore {
@@ -26,12 +27,15 @@ impl WatchedStore {
         let result = match timeout(SLOW, &mut request).await {
             Ok(result) => result,
             Err(_) => {
-                self.trouble.notify_one();
+                self.monitor.doubt(Dependency::BucketReads);
                 request.await
             }
         };
-        if !matches!(result, Ok(_) | Err(BlobError::NotFound { .. } | BlobError::AlreadyExists { .. })) {
-            self.trouble.notify_one();
+        if !matches!(
+            result,
+            Ok(_) | Err(BlobError::NotFound { .. } | BlobError::AlreadyExists { .. } | BlobError::NotServed { .. })
+        ) {
+            self.monitor.doubt(Dependency::BucketReads);
         }
         result.map_err(as_outage)
     }

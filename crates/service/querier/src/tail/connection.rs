@@ -32,7 +32,12 @@ pub(super) async fn serve(
     let mut writer = Box::pin(write(&mut client.sink, outgoing));
     // The session can be dropped at any point, since each message has the cursor that is valid after it.
     let end = tokio::select! {
-        Err(failure) = session.run() => TailEnd::with_reason(&failure.to_string()),
+        result = session.run() => match result {
+            // Another querier may have a quorum. If none has, the client's next attempt gets the reason.
+            Ok(()) => TailEnd::Reconnect,
+            Err(failure) => TailEnd::with_reason(&failure.to_string()),
+        },
+        () = hub.sent_away.notified() => TailEnd::Reconnect,
         () = &mut writer => TailEnd::ClientClosed,
         end = &mut client.ended => end,
         // The client may reconnect to a less loaded querier.

@@ -81,8 +81,13 @@ impl Coverage {
         }
     }
 
+    /// The ids of the connected ingesters.
+    pub(super) fn connections(&self) -> impl Iterator<Item = &str> {
+        self.links.iter().filter(|(_, link)| matches!(link.state, State::Up { .. })).map(|(id, _)| id.as_str())
+    }
+
     pub(super) fn is_connected(&self) -> bool {
-        self.links.values().any(|link| matches!(link.state, State::Up { .. }))
+        self.connections().next().is_some()
     }
 
     /// Counts all connected ingesters from now on. The caller reads the earlier rows from storage.

@@ -97,8 +97,15 @@ impl Feed {
         self.coverage.complete_ns()
     }
 
-    pub(super) fn is_connected(&self) -> bool {
-        self.coverage.is_connected()
+    /// Checks that the connected ingesters get every acknowledged row.
+    pub(super) fn check_quorum(&self) -> Result<(), String> {
+        if !self.coverage.is_connected() {
+            return Err("no ingester can be reached for the live tail, try again in a moment".to_owned());
+        }
+        let mut quorum = self.set.quorum();
+        self.set.members.iter().for_each(|member| quorum.failed(&member.instance.id, "not connected"));
+        self.coverage.connections().for_each(|id| quorum.answered(id));
+        quorum.check().map_err(|error| error.to_string())
     }
 
     /// Follows changes of the ring, and opens lost connections again.

@@ -2,7 +2,7 @@
 
 mod catch_up;
 
-use std::{collections::VecDeque, convert::Infallible, time::Duration};
+use std::{collections::VecDeque, time::Duration};
 
 use skald_model::{Rows, TenantId, Timestamp};
 use tokio::{
@@ -31,8 +31,8 @@ const REFRESH_PERIOD: Duration = Duration::from_secs(1);
 /// arrive moments apart.
 const RELEASE_PERIOD: Duration = Duration::from_millis(200);
 
-/// Number of refreshes for which a tail waits while no ingester is connected. It outlasts their absence in a rollout.
-const DISCONNECTED_REFRESHES_MAX: u32 = 60;
+/// A tail waits for its quorum for half the heartbeat timeout, but at least for as long as a quick restart takes.
+const QUORUM_WAIT_MIN: Duration = Duration::from_secs(12);
 
 /// State of one tail.
 pub(super) struct Session<'a> {
@@ -40,8 +40,8 @@ pub(super) struct Session<'a> {
     tenant: TenantId,
     params: TailParams,
     feed: Feed,
-    /// Number of consecutive refreshes without any connected ingester.
-    disconnected_refreshes: u32,
+    /// Number of consecutive refreshes without a quorum. Time would also count the waits for a slow client.
+    refreshes_without_quorum: u32,
     lookback: Lookback,
     hidden: Hidden,
     buffered: VecDeque<Buffered>,
@@ -77,7 +77,7 @@ impl<'a> Session<'a> {
             tenant,
             params,
             feed,
-            disconnected_refreshes: 0,
+            refreshes_without_quorum: 0,
             lookback: Lookback::new(begin),
             hidden: Hidden::new(),
             buffered: VecDeque::new(),
@@ -86,21 +86,23 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Runs until it fails or is dropped. While it waits for the client, it reads nothing from the ingesters.
-    pub(super) async fn run(mut self) -> Result<Infallible, Failure> {
+    /// Runs until it fails or has lost its quorum. While it waits for the client, it reads nothing from the ingesters.
+    pub(super) async fn run(mut self) -> Result<(), Failure> {
         self.begin().await?;
         let mut releases = interval(RELEASE_PERIOD);
         releases.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut refreshes = interval(REFRESH_PERIOD);
         refreshes.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
+        let quorum_wait = (self.hub.executor.cluster.ring.heartbeat_timeout / 2).max(QUORUM_WAIT_MIN);
+        while REFRESH_PERIOD * self.refreshes_without_quorum < quorum_wait {
             // All branches are cancel safe.
             tokio::select! {
                 Some(update) = self.feed.next() => self.receive(update).await?,
                 _ = releases.tick() => self.tick().await?,
-                _ = refreshes.tick() => self.refresh()?,
+                _ = refreshes.tick() => self.refresh(),
             }
         }
+        self.release(self.buffered.len()).await
     }
 
     async fn begin(&mut self) -> Result<(), Failure> {
@@ -166,13 +168,10 @@ impl<'a> Session<'a> {
         self.output.show(parts, self.outstanding()).await
     }
 
-    fn refresh(&mut self) -> Result<(), Failure> {
-        self.disconnected_refreshes = if self.feed.is_connected() { 0 } else { self.disconnected_refreshes + 1 };
-        if self.disconnected_refreshes > DISCONNECTED_REFRESHES_MAX {
-            return Err(Failure::internal("all ingesters closed the connection"));
-        }
+    fn refresh(&mut self) {
+        self.refreshes_without_quorum =
+            if self.feed.check_quorum().is_ok() { 0 } else { self.refreshes_without_quorum + 1 };
         self.feed.refresh();
-        Ok(())
     }
 
     fn outstanding(&self) -> Outstanding {

@@ -87,3 +87,27 @@ async fn a_large_message_of_the_client_or_a_lack_of_memory_ends_a_tail() {
     let (_, reason) = end(&mut socket).await;
     assert!(reason.starts_with("no memory for more tails") && reason.contains("common.memory_limit"), "{reason}");
 }
+
+#[tokio::test]
+async fn a_tail_without_a_quorum_ends_so_that_its_client_reconnects() {
+    let world = World::new(&[]).await;
+    world.kill(0);
+    let address = serve_until(&world, LONG * 24, CancellationToken::new()).await;
+    let mut socket = connect(&address, "query={app=%22a%22}&cursor=new").await.unwrap();
+    // The first cursor follows the stored lines.
+    while !socket.next().await.unwrap().unwrap().is_text() {}
+    let open = || world.executor.metrics.tail_active.get();
+    tokio::time::pause();
+    tokio::time::sleep(Duration::from_secs(90)).await;
+    world.kill(1);
+    tokio::time::sleep(Duration::from_secs(25)).await;
+    assert_eq!(open(), 1, "it outlasts one failed replica, and the restart of another");
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert_eq!(open(), 0);
+    tokio::time::resume();
+    let mut rest = Vec::new();
+    // Read as bytes, because the client's pongs would fail first.
+    let _ = tokio::io::AsyncReadExt::read_to_end(socket.get_mut(), &mut rest).await;
+    assert!(!rest.windows(2).any(|code| code == 1011u16.to_be_bytes()), "a close frame is final");
+    assert_eq!(connect(&address, "query={app=%22a%22}").await.unwrap_err(), 503);
+}

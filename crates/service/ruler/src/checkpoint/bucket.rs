@@ -64,6 +64,11 @@ impl Bucket {
         }
         let body = match within(REQUEST, key, self.store.get(key)).await {
             Err(BlobError::NotFound { .. }) => return Ok(false),
+            Err(error @ BlobError::NotServed { .. }) => {
+                // The next checkpoint replaces it, as it does a damaged one.
+                self.merged.lock().insert(key.to_owned());
+                return Err(io::Error::other(error));
+            }
             body => body.map_err(io::Error::other)?,
         };
         let merged = merge_into(&self.table, body).await;

@@ -5,14 +5,21 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 use parking_lot::Mutex;
 use reqwest::{Client, RequestBuilder};
 use skald_model::TenantId;
+use skald_monitor::Dependency;
+use skald_ring::Instance;
 use skald_runtime::{Backoff, restarting};
 use skald_server::ORG_ID;
-use tokio::{sync::Notify, time::sleep};
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep},
+};
 use tokio_util::sync::CancellationToken;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     WireAlert,
     chat::Chat,
+    relay::{Relay, Relayed},
     webhook::{self, Delivered},
 };
 use crate::{
@@ -28,13 +35,16 @@ const BATCH: usize = 256;
 const ATTEMPTS: u32 = 5;
 
 /// Timeout for an Alertmanager's response.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Delay before the first retry. It doubles for each further one.
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
 
 /// Longest delay, unless a webhook's `Retry-After` asks for more. Firing alerts are resent every minute anyway.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
+
+/// Time after which a queue that uses another ruler tries the direct way again.
+const DETOUR_TIME: Duration = Duration::from_secs(60);
 
 /// Kind of server at the end of a queue.
 #[derive(Clone, Copy)]
@@ -46,7 +56,7 @@ pub(super) enum Receiver {
 }
 
 impl Receiver {
-    fn is_webhook(self) -> bool {
+    pub(super) fn is_webhook(self) -> bool {
         !matches!(self, Self::Alertmanager)
     }
 
@@ -84,6 +94,7 @@ pub(super) struct AlertQueueParts {
     pub(super) metrics: Metrics,
     /// Once cancelled, the task exits when the queue is empty.
     pub(super) drain: CancellationToken,
+    pub(super) relay: Option<Arc<Relay>>,
 }
 
 impl AlertQueueParts {
@@ -91,6 +102,40 @@ impl AlertQueueParts {
     fn name(&self) -> &str {
         if self.receiver.is_webhook() { "webhook_url" } else { &self.url }
     }
+
+    /// Identifies the receiver among rulers.
+    pub(super) fn key(&self) -> u64 {
+        xxh3_64(self.url.as_bytes())
+    }
+
+    /// Asks for a probe of the cluster's receivers. Only that decides on health, so a tenant's own receiver cannot.
+    pub(super) fn doubt(&self) {
+        if let Some(relay) = &self.relay {
+            relay.monitor.doubt(Dependency::Receivers);
+        }
+    }
+
+    /// Makes one attempt to post `batch` to the receiver.
+    pub(super) async fn post(&self, connection: &mut Connection, batch: &[Arc<WireAlert>]) -> Result<(), ClientError> {
+        connection.send(|client| self.request(client, batch)).await.map_err(ClientError::without_url)
+    }
+
+    fn request(&self, client: &Client, batch: &[Arc<WireAlert>]) -> RequestBuilder {
+        let Self { url, tenant, receiver, .. } = self;
+        let request = client.post(url).header(ORG_ID, tenant.as_str());
+        match receiver {
+            Receiver::Alertmanager => request.json(batch),
+            Receiver::Webhook => request.json(&webhook::message(tenant, batch)),
+            Receiver::Chat(chat) => chat.message(request, tenant, batch),
+        }
+    }
+}
+
+/// The way to the receiver.
+struct Route {
+    direct: Connection,
+    /// The ruler that relays the alerts, and since when.
+    detour: Option<(Arc<Instance>, Instant)>,
 }
 
 /// Handle of the queue. Dropping it stops the task.
@@ -172,7 +217,7 @@ impl Drop for InFlight<'_> {
 impl Shared {
     async fn run(&self) {
         let AlertQueueParts { labels, metrics, drain, auth, receiver, .. } = &self.parts;
-        let mut connection = Connection::new(auth.clone(), RESPONSE_TIMEOUT);
+        let mut route = Route { direct: Connection::new(auth.clone(), RESPONSE_TIMEOUT), detour: None };
         let mut delivered = receiver.is_webhook().then(Delivered::default);
         loop {
             let mut batch: Vec<Arc<WireAlert>> = {
@@ -200,7 +245,7 @@ impl Shared {
             }
             let count = batch.len() as u64;
             let mut in_flight = InFlight { parts: &self.parts, alerts: count, sent: 0 };
-            let outcome = self.deliver(&mut connection, &mut batch).await;
+            let outcome = self.deliver(&mut route, &mut batch).await;
             match &outcome {
                 Ok(()) => {
                     in_flight.sent = batch.len() as u64;
@@ -231,21 +276,19 @@ impl Shared {
     }
 
     /// Sends a batch, with retries. Removes the alerts that become too old to be sent.
-    async fn deliver(&self, connection: &mut Connection, batch: &mut Vec<Arc<WireAlert>>) -> Result<(), ClientError> {
+    async fn deliver(&self, route: &mut Route, batch: &mut Vec<Arc<WireAlert>>) -> Result<(), ClientError> {
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         let mut attempt = 1;
+        route.detour.take_if(|(_, since)| since.elapsed() >= DETOUR_TIME);
         loop {
             batch.retain(|alert| alert.created.elapsed() <= self.parts.age_max);
             if batch.is_empty() {
                 return Ok(());
             }
-            let error = match connection.send(|client| self.request(client, batch)).await {
-                Ok(()) => return Ok(()),
-                Err(ClientError::Http(error)) => ClientError::Http(error.without_url()),
-                Err(error) => error,
-            };
+            let Err(error) = self.attempt(route, batch).await else { return Ok(()) };
             self.parts.metrics.errors.get_or_create(&self.parts.labels).inc();
-            if !is_retryable(&error) || attempt == ATTEMPTS {
+            let is_rerouted = error.may_be_local() && self.reroute(route).await;
+            if !(is_retryable(&error) || is_rerouted) || attempt == ATTEMPTS {
                 return Err(error);
             }
             sleep(backoff.next_delay().max(self.parts.receiver.pause_after(Some(&error)))).await;
@@ -253,14 +296,24 @@ impl Shared {
         }
     }
 
-    fn request(&self, client: &Client, batch: &[Arc<WireAlert>]) -> RequestBuilder {
-        let AlertQueueParts { url, tenant, receiver, .. } = &self.parts;
-        let request = client.post(url).header(ORG_ID, tenant.as_str());
-        match receiver {
-            Receiver::Alertmanager => request.json(batch),
-            Receiver::Webhook => request.json(&webhook::message(tenant, batch)),
-            Receiver::Chat(chat) => chat.message(request, tenant, batch),
+    async fn attempt(&self, route: &mut Route, batch: &[Arc<WireAlert>]) -> Result<(), ClientError> {
+        let Some(((ruler, _), relay)) = route.detour.as_ref().zip(self.parts.relay.as_ref()) else {
+            return self.parts.post(&mut route.direct, batch).await;
+        };
+        let alerts = batch.iter().map(|alert| (Arc::clone(alert), alert.is_resolved)).collect();
+        let request = Relayed { tenant: Some(self.parts.tenant.to_string()), receiver: self.parts.key(), alerts };
+        relay.send(ruler, &request, RESPONSE_TIMEOUT).await
+    }
+
+    /// Alternates between the direct way and other rulers. Returns whether the route has changed.
+    async fn reroute(&self, route: &mut Route) -> bool {
+        if route.detour.take().is_some() {
+            return true;
         }
+        self.parts.doubt();
+        let Some(relay) = &self.parts.relay else { return false };
+        route.detour = relay.find(&self.parts.tenant, self.parts.key()).await.map(|ruler| (ruler, Instant::now()));
+        route.detour.is_some()
     }
 }
 
@@ -308,6 +361,7 @@ mod tests {
                 labels: labels.clone(),
                 metrics: metrics.clone(),
                 drain: senders.drain(),
+                relay: None,
             };
             let queue = AlertQueue::start(parts, &senders);
             // The task is already waiting when the alerts arrive, and shutdown follows immediately.
@@ -337,6 +391,7 @@ mod tests {
             labels: user(&TenantId::new("t").unwrap()),
             metrics: Metrics::new(&mut Registry::default()),
             drain: senders.drain(),
+            relay: None,
         };
         let queue = AlertQueue::start(parts.clone(), &senders);
         let notice =
@@ -369,6 +424,7 @@ mod tests {
                 labels: labels.clone(),
                 metrics: metrics.clone(),
                 drain: senders.drain(),
+                relay: None,
             };
             let queue = AlertQueue::start(parts, &senders);
             queue.push(&[Arc::clone(&alert)]);

@@ -58,6 +58,7 @@ impl Target {
         let queues = self.shared.queues.lock();
         if queues.is_empty() {
             self.shared.waiting.push(alerts);
+            self.shared.parts.doubt();
         }
         for queue in queues.values() {
             queue.push(alerts);

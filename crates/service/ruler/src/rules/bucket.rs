@@ -53,7 +53,7 @@ pub(crate) struct BucketRules {
 struct CachedGroup {
     key: GroupKey,
     meta: BlobMeta,
-    /// 0 if there was no memory for the group, so that it is read again.
+    /// 0 if there was no memory for the group or the store did not serve it, so that it is read again.
     read_ms: i64,
     /// The last valid version.
     group: Option<Arc<RuleGroup>>,
@@ -111,15 +111,21 @@ impl BucketRules {
         let _reading = self.reading.acquire_many(meta.size.min(READING_BYTES_MAX.into()) as u32).await;
         let read_ms = self.clock.now_ms();
         let body = match self.store.get(&meta.key).await {
-            Ok(body) => body,
+            Ok(body) => Ok(body),
+            Err(error @ BlobError::NotServed { .. }) => Err(error),
             Err(BlobError::NotFound { .. }) => return Ok(None),
             Err(error) => return Err(error.into()),
         };
-        let known = full_key(&meta.key, &body).or_else(|| before.as_ref().map(|cached| cached.key.clone()));
+        let known = body.as_ref().ok().and_then(|body| full_key(&meta.key, body));
+        let known = known.or_else(|| before.as_ref().map(|cached| cached.key.clone()));
         let Some(key) = known.or_else(|| group_of(&meta.key)) else { return Ok(None) };
-        let (parsed, read_ms) = match self.parse(&key, &meta.key, body).await {
+        let parsed = match body {
+            Ok(body) => self.parse(&key, &meta.key, body).await,
+            Err(error) => Err(error.into()),
+        };
+        let (parsed, read_ms) = match parsed {
             Ok(parsed) => (parsed, read_ms),
-            Err(no_memory) => (Err(no_memory.to_string()), 0),
+            Err(transient) => (Err(transient.to_string()), 0),
         };
         // Running groups and checkpoints share the earlier copy.
         let earlier = before.as_ref().and_then(|cached| cached.group.clone());

@@ -217,11 +217,27 @@ async fn a_ruler_notices_that_it_has_no_frontend_and_that_one_is_back() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     site.url = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(axum::serve(listener, Router::new().fallback(proxy)).into_future());
-    let ruler = site.ruler_with(GROUP).await;
-    wait_for("failed probe", || ruler.shared.frontend.lost_for()).await;
-    assert!(!ruler.lacks_frontends(), "a short outage moves nothing");
+    site.store.put("rules/t/n/g", GROUP.into()).await.unwrap();
+    let member = Member::new(&Gossip::in_process(Clock::fixed(Clock::system().now_ns())), "r");
+    let monitor = member.monitor.clone();
+    let _ruler = member.start(&site.url, site.config.clone(), &site.disk, site.store.clone(), Limits::default()).await;
+    wait_for("failure", || monitor.is_failing(Dependency::Frontends).then_some(())).await;
     *has_frontend.lock() = true;
-    wait_for("recovery", || ruler.shared.frontend.lost_for().is_none().then_some(())).await;
+    wait_for("recovery", || (!monitor.is_failing(Dependency::Frontends)).then_some(())).await;
+}
+
+#[tokio::test]
+async fn objects_that_the_store_does_not_serve_stop_no_other_group() {
+    let site = Site::new().await;
+    for key in ["rules/t/n/other", "rules-state/t/n/g", "rules-checkpoint/v1/0"] {
+        site.store.put(key, GROUP.replace("Broken", "Back").into()).await.unwrap();
+        site.store
+            .set_read_error(key, Some(skald_blob::BlobError::NotServed { key: key.into(), reason: "503".into() }));
+    }
+    let ruler = site.ruler_with(GROUP).await;
+    site.next_alert().await;
+    site.store.set_read_error("rules/t/n/other", None);
+    wait_until_shown(&ruler, "Back").await;
 }
 
 #[tokio::test]

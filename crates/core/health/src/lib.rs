@@ -1,0 +1,25 @@
+//! The health of a process: which of its dependencies fail, and which work it leaves to its peers.
+//!
+//! - [`Dependency`], [`Work`]: what a process needs, and what for.
+//! - `check`: the results of the probes of one dependency, with hysteresis.
+//! - [`Report`]: what a process tells its peers.
+//! - [`ProcessHealth`]: the state machine. It gives work up only to a peer that is better off, or when it is cut off.
+//! - [`Replicas`]: whether enough ingesters are heard, and whether enough answer.
+//! - [`Timing`]: all delays, as parts of the heartbeat timeout.
+//!
+//! Times are arguments, counted from any fixed moment. `skald-monitor` adds the clock, the probes and gossip.
+
+mod check;
+mod dependency;
+mod process;
+mod replicas;
+mod report;
+#[cfg(test)]
+mod tests;
+mod timing;
+
+pub use dependency::{Dependency, Work};
+pub use process::ProcessHealth;
+pub use replicas::Replicas;
+pub use report::Report;
+pub use timing::Timing;

@@ -1,0 +1,174 @@
+//! The state machine of a process.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use skald_ring::Health;
+
+use crate::{
+    check::{Check, State},
+    dependency::{Dependencies, Dependency, Work},
+    report::Report,
+    timing::Timing,
+};
+
+/// Only the evaluation of rules needs these, and no request.
+const NOT_FOR_REQUESTS: [Dependency; 3] = [Dependency::Receivers, Dependency::Relay, Dependency::Frontends];
+
+/// The health of one process. The caller records the results of probes, and calls [`ProcessHealth::compare`] every tick.
+#[derive(Debug)]
+pub struct ProcessHealth {
+    timing: Timing,
+    checks: BTreeMap<Dependency, Check>,
+    works: BTreeMap<Work, Standing>,
+    /// The requests from a load balancer, which go to all roles or to none.
+    requests: Standing,
+}
+
+/// How a process compares with the peers that could do some of its work.
+#[derive(Debug, Default)]
+struct Standing {
+    needs: Dependencies,
+    has_peer: bool,
+    has_worse_peer: bool,
+    better_peer_since: Option<Duration>,
+    has_yielded: bool,
+}
+
+impl Standing {
+    fn compare<'a>(&mut self, own: Report, peers: impl Iterator<Item = &'a Report>, timing: &Timing, now: Duration) {
+        let failing = own.failing & self.needs;
+        let mut has_better_peer = false;
+        (self.has_peer, self.has_worse_peer) = (false, false);
+        for peer in peers {
+            self.has_peer = true;
+            // Processes notice the start and the end of a common outage at different times. So the last probes must
+            // agree before work moves, but a single probe does not move it back.
+            has_better_peer |= match self.has_yielded {
+                true => (peer.failing & self.needs) < failing,
+                false => ((peer.failing | peer.doubted) & self.needs) < (failing & own.doubted),
+            };
+            self.has_worse_peer |= (peer.failing & self.needs) > failing;
+        }
+        self.better_peer_since = has_better_peer.then(|| self.better_peer_since.unwrap_or(now));
+        self.has_yielded = self.better_peer_since.is_some_and(|since| now.saturating_sub(since) >= timing.period);
+    }
+}
+
+impl ProcessHealth {
+    /// A process without work.
+    pub fn new(timing: Timing) -> Self {
+        Self { timing, checks: BTreeMap::new(), works: BTreeMap::new(), requests: Standing::default() }
+    }
+
+    /// Adds a kind of work with the dependencies that it needs.
+    pub fn add_work(&mut self, work: Work, needs: &[Dependency]) {
+        self.works.entry(work).or_default().needs = Dependencies::of(needs.iter().copied());
+        let for_requests = needs.iter().copied().filter(|need| !NOT_FOR_REQUESTS.contains(need));
+        self.requests.needs = self.requests.needs | Dependencies::of(for_requests);
+        for &need in needs {
+            self.checks.entry(need).or_default();
+        }
+    }
+
+    /// Counts `dependency` as failing until a probe passes.
+    pub fn require_proof(&mut self, dependency: Dependency) {
+        self.checks.insert(dependency, Check::unproven());
+    }
+
+    /// Records the result of a probe.
+    pub fn record(&mut self, dependency: Dependency, result: Result<(), String>, now: Duration) {
+        // Silence has lasted already when it is noticed.
+        let failure = if dependency == Dependency::Gossip { Duration::ZERO } else { self.timing.failure };
+        self.checks.entry(dependency).or_default().record(result, &Timing { failure, ..self.timing }, now);
+    }
+
+    /// The pause before the next probe of `dependency`. `None` while it works, and only a doubt calls for one.
+    pub fn next_probe(&self, dependency: Dependency) -> Option<Duration> {
+        let check = self.checks.get(&dependency)?;
+        match check.state {
+            State::Working => None,
+            State::Suspect if check.has_last_failed => Some(self.timing.tick),
+            // Half a period, so that it notices the end of a common outage before a peer has been better off for one.
+            _ => Some(self.timing.period / 2),
+        }
+    }
+
+    /// Decides on the work of this process, given the current reports of all others.
+    pub fn compare(&mut self, peers: &[Report], now: Duration) {
+        let own = self.report(true);
+        for (work, standing) in &mut self.works {
+            standing.compare(own, peers.iter().filter(|peer| peer.works & work.bit() != 0), &self.timing, now);
+        }
+        let behind_same_balancer = peers.iter().filter(|peer| peer.works == own.works && peer.is_ready);
+        self.requests.compare(own, behind_same_balancer, &self.timing, now);
+    }
+
+    /// The report for the peers. `is_ready` is the result of all checks of `/ready`.
+    pub fn report(&self, is_ready: bool) -> Report {
+        Report {
+            works: self.works.keys().fold(0, |bits, work| bits | work.bit()),
+            is_ready,
+            failing: self.those(Check::is_failing),
+            doubted: self.those(|check| check.has_last_failed),
+        }
+    }
+
+    /// The health to announce for `work`. Rings and schedulers move work only from sick members to well ones.
+    pub fn health(&self, work: Work) -> Health {
+        let Some(standing) = self.works.get(&work) else { return Health::Unknown };
+        let failing = self.those(Check::is_failing) & standing.needs;
+        if failing.is_empty() {
+            // The bucket's client has retried before a probe fails, and only rules cost anything to move.
+            let bucket = Dependencies::of([Dependency::BucketReads, Dependency::BucketWrites]);
+            let suspect = self.those(|check| check.state == State::Suspect) & bucket & standing.needs;
+            return Health::well_if(suspect.is_empty() || work == Work::Rules);
+        }
+        let unproven = self.those(|check| check.state == State::Unproven) & standing.needs;
+        if standing.has_yielded || failing.contains(Dependency::Gossip) || !unproven.is_empty() {
+            Health::Sick
+        } else if standing.has_worse_peer && standing.better_peer_since.is_none() {
+            Health::Well
+        } else if work == Work::Rules && standing.has_peer {
+            // Groups would visit the ruler that notices a common outage last, and each move repeats messages to webhooks.
+            Health::Unknown
+        } else {
+            Health::Sick
+        }
+    }
+
+    /// Whether `dependency` fails, and a peer that is better off has taken `work`.
+    pub fn has_yielded(&self, work: Work, dependency: Dependency) -> bool {
+        self.failure(dependency).is_some() && self.works.get(&work).is_some_and(|standing| standing.has_yielded)
+    }
+
+    /// Checks that the process should get requests.
+    ///
+    /// # Errors
+    /// A line for each dependency that fails, the worst first.
+    pub fn ready(&self) -> Result<(), String> {
+        let failing = self.those(Check::is_failing) & self.requests.needs;
+        // A process that is cut off cannot see who is better off.
+        let gives_up = self.requests.has_yielded || failing.contains(Dependency::Gossip);
+        if failing.is_empty() || !gives_up {
+            return Ok(());
+        }
+        let checks = self.checks.iter().rev().filter(|(dependency, _)| failing.contains(**dependency));
+        let mut lines: Vec<_> = checks.map(|(it, check)| format!("{}: {}", it.headline(), check.cause)).collect();
+        lines.dedup();
+        Err(lines.join("\n"))
+    }
+
+    /// The dependencies that this process uses.
+    pub fn dependencies(&self) -> impl Iterator<Item = Dependency> {
+        self.checks.keys().copied()
+    }
+
+    /// The cause, if `dependency` is failing.
+    pub fn failure(&self, dependency: Dependency) -> Option<&str> {
+        self.checks.get(&dependency).filter(|check| check.is_failing()).map(|check| check.cause.as_str())
+    }
+
+    fn those(&self, is_included: impl Fn(&Check) -> bool) -> Dependencies {
+        Dependencies::of(self.checks.iter().filter(|(_, check)| is_included(check)).map(|(dependency, _)| *dependency))
+    }
+}

@@ -1,0 +1,63 @@
+//! What a process tells its peers, as a record in [`HEALTH_RING`].
+//!
+//! The report takes the place of the record's token, because older versions drop unknown fields when they pass a record on.
+
+use skald_ring::{HEALTH_RING, Incarnation, Instance, PROTOCOL, Rings, State};
+
+use crate::{
+    dependency::{Dependencies, Dependency},
+    timing::Timing,
+};
+
+const WORKS_MASK: u32 = 0x7f;
+const READY_BIT: u32 = 0x80;
+const DEPENDENCIES_MASK: u32 = 0xfff;
+const FAILING_SHIFT: u32 = 8;
+const DOUBTED_SHIFT: u32 = 20;
+
+/// The health of one process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Report {
+    /// A bit for each kind of its work.
+    pub(crate) works: u8,
+    pub(crate) is_ready: bool,
+    pub(crate) failing: Dependencies,
+    /// Those whose last probe has failed.
+    pub(crate) doubted: Dependencies,
+}
+
+impl Report {
+    /// Whether its last probe of `dependency` has failed. Its peers then probe too, so that none looks better off only
+    /// because it is idle.
+    pub const fn doubts(&self, dependency: Dependency) -> bool {
+        self.doubted.contains(dependency)
+    }
+
+    /// The record of the process `own`. Its id is the incarnation, because processes of different roles may share a name.
+    pub fn to_record(self, own: Incarnation) -> Instance {
+        let token = u32::from(self.works)
+            | if self.is_ready { READY_BIT } else { 0 }
+            | u32::from(self.failing.0) << FAILING_SHIFT
+            | u32::from(self.doubted.0) << DOUBTED_SHIFT;
+        let record = Instance::new(HEALTH_RING, &own.to_string(), "");
+        Instance { token, incarnation: Some(own), state: State::Active, protocol: PROTOCOL, ..record }
+    }
+
+    /// The current reports of the processes other than `own`.
+    pub fn of_peers(rings: &Rings, own: Incarnation, now_ms: u64, timing: &Timing) -> Vec<Self> {
+        let age_ms_max = timing.isolation.as_millis() as u64;
+        let current = rings.records(HEALTH_RING).filter(|record| now_ms.saturating_sub(record.seen_ms) <= age_ms_max);
+        let running = current.map(|record| &record.instance).filter(|peer| peer.state == State::Active);
+        running.filter(|peer| peer.incarnation != Some(own)).map(|peer| Self::from_token(peer.token)).collect()
+    }
+
+    fn from_token(token: u32) -> Self {
+        let dependencies = |shift: u32| Dependencies(((token >> shift) & DEPENDENCIES_MASK) as u16);
+        Self {
+            works: (token & WORKS_MASK) as u8,
+            is_ready: token & READY_BIT != 0,
+            failing: dependencies(FAILING_SHIFT),
+            doubted: dependencies(DOUBTED_SHIFT),
+        }
+    }
+}

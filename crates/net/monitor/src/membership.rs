@@ -1,0 +1,162 @@
+//! The loops of a process that has peers.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures::future::join_all;
+use skald_gossip::Gossip;
+use skald_health::{Dependency, Replicas, Report};
+use skald_ring::{
+    AutoForget, FORGET_AFTER_TIMEOUTS, HEALTH_RING, Incarnation, Instance, RingConfig, State, auto_forget,
+};
+use skald_wire::{
+    RpcError,
+    api::{ClientFactory, IngesterApi},
+    pb,
+};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::monitor::{Monitor, PROBE_BYTES};
+
+/// Number of ingesters that a cause names.
+const NAMED_MAX: usize = 8;
+
+static PADDING: [u8; PROBE_BYTES] = [0; PROBE_BYTES];
+
+/// A process as a member of a cluster.
+#[derive(Clone)]
+pub struct Membership {
+    /// Its health.
+    pub monitor: Monitor,
+    /// Its copy of the rings.
+    pub gossip: Gossip,
+    /// The settings of the ingesters' ring.
+    pub ring: RingConfig,
+    /// This run of the process.
+    pub incarnation: Incarnation,
+    /// Clients for probes, which raise no doubts.
+    pub ingesters: ClientFactory<dyn IngesterApi>,
+    /// Whether all checks of `/ready` pass.
+    pub is_ready: Arc<dyn Fn() -> bool + Send + Sync>,
+}
+
+impl Membership {
+    /// Runs until it is dropped. Call it once all work has been added to the monitor.
+    pub async fn run(self) {
+        tokio::join!(self.exchange_reports(), self.watch_ingesters(), self.watch_gossip());
+    }
+
+    /// Withdraws the report of a process that stops.
+    pub fn leave(&self) {
+        self.publish(Instance { state: State::Left, ..self.monitor.report(false).to_record(self.incarnation) });
+    }
+
+    async fn exchange_reports(&self) {
+        let timing = self.monitor.timing();
+        let mut published: Option<(Report, Instant)> = None;
+        loop {
+            let peers = Report::of_peers(&self.gossip.snapshot(), self.incarnation, self.gossip.now_ms(), timing);
+            self.monitor.compare(&peers);
+            let report = self.monitor.report((self.is_ready)());
+            if published.is_none_or(|(last, at)| last != report || at.elapsed() >= timing.period) {
+                published = Some((report, Instant::now()));
+                self.publish(report.to_record(self.incarnation));
+                self.forget_crashed();
+            }
+            sleep(timing.tick).await;
+        }
+    }
+
+    fn publish(&self, record: Instance) {
+        if let Err(error) = self.gossip.update(HEALTH_RING, record) {
+            tracing::error!(%error, "the health report was not written");
+        }
+    }
+
+    fn forget_crashed(&self) {
+        let RingConfig { heartbeat_timeout, replication_factor, .. } = self.ring;
+        let rule =
+            AutoForget { silent_for: heartbeat_timeout * FORGET_AFTER_TIMEOUTS, heartbeat_timeout, replication_factor };
+        for id in auto_forget(&self.gossip.snapshot(), HEALTH_RING, self.gossip.now_ms(), &rule) {
+            self.gossip.forget(HEALTH_RING, &id);
+        }
+    }
+
+    async fn watch_ingesters(&self) {
+        let timing = self.monitor.timing();
+        while self.monitor.uses(Dependency::Ingesters) {
+            let is_doubted = timeout(timing.idle_period, self.monitor.probe_due(Dependency::Ingesters)).await.is_ok();
+            let replicas = self.replicas();
+            // Routine probes are empty, because bytes between zones cost money.
+            let errors = self.probe(&replicas, if is_doubted { &PADDING } else { &[] }).await;
+            let result =
+                match replicas.fail_without(&errors.keys().copied().collect(), &replicas.silent(timing.silence)) {
+                    true => Err(list(errors.iter().map(|(id, error)| format!("{id} ({error})")))),
+                    false => Ok(()),
+                };
+            self.monitor.record(Dependency::Ingesters, result);
+        }
+    }
+
+    async fn watch_gossip(&self) {
+        let timing = self.monitor.timing();
+        // Until then, a check at startup keeps the process unready.
+        let mut has_had_contact = false;
+        while self.monitor.uses(Dependency::Gossip) {
+            let silence_ms = self.gossip.snapshot().silence_ms(self.incarnation, self.gossip.now_ms(), &self.ring);
+            if Duration::from_millis(silence_ms) <= timing.isolation {
+                has_had_contact = true;
+                self.monitor.record(Dependency::Gossip, self.check_heartbeats().await);
+            } else if has_had_contact {
+                self.monitor.record(Dependency::Gossip, Err("no heartbeat of another process arrives".to_owned()));
+            }
+            sleep(timing.tick).await;
+        }
+    }
+
+    async fn check_heartbeats(&self) -> Result<(), String> {
+        let (replicas, timing) = (self.replicas(), self.monitor.timing());
+        let silent = replicas.silent(timing.silence);
+        if !replicas.lack_quorum_without(&silent) {
+            return Ok(());
+        }
+        // Gossip that is merely slow, as it is without UDP, must not make all processes unready.
+        let unreachable: BTreeSet<&str> = self.probe(&replicas, &PADDING).await.into_keys().collect();
+        let missing = &(&silent & &unreachable) | &replicas.silent(timing.silence_max);
+        match replicas.lack_quorum_without(&missing) {
+            true => {
+                Err(format!("no heartbeat of the ingesters {} arrives", list(missing.into_iter().map(str::to_owned))))
+            }
+            false => Ok(()),
+        }
+    }
+
+    fn replicas(&self) -> Replicas {
+        Replicas::new(&self.gossip.snapshot(), self.gossip.now_ms(), self.ring)
+    }
+
+    /// Probes all ingesters, and returns the errors by id.
+    async fn probe<'a>(&self, replicas: &'a Replicas, padding: &'static [u8]) -> BTreeMap<&'a str, String> {
+        let probes: Vec<_> = replicas.instances().map(|instance| self.probe_one(instance, padding)).collect();
+        let results = join_all(probes).await;
+        replicas.instances().zip(results).filter_map(|(it, result)| Some((it.id.as_str(), result.err()?))).collect()
+    }
+
+    async fn probe_one(&self, instance: &Instance, padding: &'static [u8]) -> Result<(), String> {
+        let limit = self.monitor.timing().probe_timeout;
+        match timeout(limit, (self.ingesters)(instance).probe(pb::Padding { bytes: padding.into() })).await {
+            // An older or an overloaded ingester has answered too.
+            Ok(Ok(_) | Err(RpcError::Invalid(_) | RpcError::Exhausted(_))) => Ok(()),
+            Ok(Err(error)) => Err(error.to_string()),
+            Err(_) => Err(format!("no answer within {limit:?}")),
+        }
+    }
+}
+
+fn list(items: impl ExactSizeIterator<Item = String>) -> String {
+    let more = (items.len() > NAMED_MAX).then(|| format!("and {} more", items.len() - NAMED_MAX));
+    items.take(NAMED_MAX).chain(more).collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,146 @@
+//! The shared handle of the state machine.
+
+use std::{fmt, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use prometheus_client::{
+    collector::Collector,
+    encoding::{DescriptorEncoder, EncodeMetric},
+    metrics::{family::Family, gauge::Gauge},
+};
+use skald_health::{Dependency, ProcessHealth, Report, Timing, Work};
+use skald_ring::HealthCheck;
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep},
+};
+
+/// Size of a probe. It exceeds a jumbo frame, because a link that drops large packets lets a small probe pass.
+pub const PROBE_BYTES: usize = 16 << 10;
+
+/// The health of this process. Clones share it.
+#[derive(Clone, Debug)]
+pub struct Monitor(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    timing: Timing,
+    started: Instant,
+    state: Mutex<ProcessHealth>,
+    doubts: [Notify; Dependency::ALL.len()],
+}
+
+impl Monitor {
+    /// The monitor of a process without work.
+    pub fn new(heartbeat_timeout: Duration) -> Self {
+        let timing = Timing::new(heartbeat_timeout);
+        let state = Mutex::new(ProcessHealth::new(timing));
+        Self(Arc::new(Shared { timing, started: Instant::now(), state, doubts: Default::default() }))
+    }
+
+    /// The delays.
+    pub fn timing(&self) -> &Timing {
+        &self.0.timing
+    }
+
+    /// Adds a kind of work with its dependencies, and returns [`Monitor::health`] of it.
+    pub fn add_work(&self, work: Work, needs: &[Dependency]) -> HealthCheck {
+        self.0.state.lock().add_work(work, needs);
+        self.health(work)
+    }
+
+    /// See [`ProcessHealth::health`].
+    pub fn health(&self, work: Work) -> HealthCheck {
+        let shared = Arc::clone(&self.0);
+        Arc::new(move || shared.state.lock().health(work))
+    }
+
+    /// See [`ProcessHealth::has_yielded`].
+    pub fn has_yielded(&self, work: Work, dependency: Dependency) -> bool {
+        self.0.state.lock().has_yielded(work, dependency)
+    }
+
+    /// Checks that the process should get requests.
+    ///
+    /// # Errors
+    /// The text for `/ready`.
+    pub fn ready(&self) -> Result<(), String> {
+        self.0.state.lock().ready()
+    }
+
+    /// The dependencies of this process, each with the cause if it is failing.
+    pub fn dependencies(&self) -> Vec<(Dependency, Option<String>)> {
+        let state = self.0.state.lock();
+        state.dependencies().map(|dependency| (dependency, state.failure(dependency).map(str::to_owned))).collect()
+    }
+
+    /// Whether `dependency` keeps failing.
+    pub fn is_failing(&self, dependency: Dependency) -> bool {
+        self.0.state.lock().failure(dependency).is_some()
+    }
+
+    /// Counts `dependency` as failing until a probe passes.
+    pub fn require_proof(&self, dependency: Dependency) {
+        self.0.state.lock().require_proof(dependency);
+    }
+
+    /// Asks for a probe, because a call has failed or hangs.
+    pub fn doubt(&self, dependency: Dependency) {
+        self.0.doubts[dependency as usize].notify_one();
+    }
+
+    /// Waits until the next probe of `dependency` is due. Call it from one task, after each probe.
+    pub async fn probe_due(&self, dependency: Dependency) {
+        let pause = self.0.state.lock().next_probe(dependency);
+        // Even if some calls fail all the time, probes add little to the load.
+        sleep(pause.unwrap_or(self.0.timing.period)).await;
+        if pause.is_none() {
+            self.0.doubts[dependency as usize].notified().await;
+        }
+    }
+
+    /// Records the result of a probe.
+    pub fn record(&self, dependency: Dependency, result: Result<(), String>) {
+        let mut state = self.0.state.lock();
+        let was_failing = state.failure(dependency).is_some();
+        state.record(dependency, result, self.0.started.elapsed());
+        match state.failure(dependency) {
+            Some(cause) if !was_failing => {
+                tracing::warn!(dependency = dependency.name(), cause, "a dependency keeps failing")
+            }
+            // The first proof, at startup, is no news.
+            None if was_failing && self.0.started.elapsed() > self.0.timing.failure => {
+                tracing::info!(dependency = dependency.name(), "a dependency works again");
+            }
+            _ => {}
+        }
+    }
+
+    pub(crate) fn uses(&self, dependency: Dependency) -> bool {
+        self.0.state.lock().dependencies().any(|used| used == dependency)
+    }
+
+    pub(crate) fn compare(&self, peers: &[Report]) {
+        self.0.state.lock().compare(peers, self.0.started.elapsed());
+        for dependency in Dependency::ALL {
+            if peers.iter().any(|peer| peer.doubts(dependency)) {
+                self.doubt(dependency);
+            }
+        }
+    }
+
+    pub(crate) fn report(&self, is_ready: bool) -> Report {
+        self.0.state.lock().report(is_ready)
+    }
+}
+
+impl Collector for Monitor {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let up = Family::<[(&str, &str); 1], Gauge>::default();
+        for (dependency, failure) in self.dependencies() {
+            up.get_or_create(&[("dependency", dependency.name())]).set(i64::from(failure.is_none()));
+        }
+        let help = "0 while the calls of this process to a dependency keep failing, otherwise 1";
+        up.encode(encoder.encode_descriptor("skald_dependency_up", help, None, up.metric_type())?)
+    }
+}

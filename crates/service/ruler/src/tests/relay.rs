@@ -1,0 +1,133 @@
+//! Alerts of a ruler that cannot reach their receivers.
+
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use axum::http::Uri;
+use skald_limits::AlertmanagerConfig;
+use skald_model::{Labels, TenantId};
+use skald_rules::Notification;
+use tokio::net::TcpListener;
+
+use super::*;
+use crate::notify::WireAlert;
+
+/// Receivers behind a proxy that fails for the rulers with the credential `blocked`.
+#[derive(Default)]
+struct Receivers {
+    is_healed: AtomicBool,
+    /// The alerts that have arrived, with their paths.
+    alerts: Mutex<Vec<(String, Value)>>,
+}
+
+impl Receivers {
+    async fn start() -> (Arc<Self>, String) {
+        let handler = async |State(state): State<Arc<Self>>, uri: Uri, headers: HeaderMap, body: Bytes| {
+            if headers.get("authorization").is_some_and(|it| it == "Bearer blocked") && !state.is_healed.load(Relaxed) {
+                return StatusCode::BAD_GATEWAY;
+            }
+            let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+            let alerts = match uri.path() {
+                // Any request counts as a page.
+                "/hook" => vec![body],
+                _ => body.as_array().cloned().unwrap_or_default(),
+            };
+            state.alerts.lock().extend(alerts.into_iter().map(|alert| (uri.path().to_owned(), alert)));
+            StatusCode::OK
+        };
+        let (state, listener) = (Arc::<Self>::default(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(axum::serve(listener, Router::new().fallback(handler).with_state(state.clone())).into_future());
+        (state, url)
+    }
+
+    async fn wait(&self, path: &str, count: usize) -> Vec<Value> {
+        let at_path = || Vec::from_iter(self.alerts.lock().iter().filter(|it| it.0 == path).map(|it| it.1.clone()));
+        wait_for(path, || Some(at_path()).filter(|alerts| alerts.len() >= count)).await
+    }
+}
+
+fn receivers(url: &str, credential: &str) -> AlertmanagerConfig {
+    AlertmanagerConfig {
+        alertmanager_url: url.to_owned(),
+        alertmanager_client: serde_json::from_value(json!({"credentials": credential})).unwrap(),
+        webhook_url: Secret::new(format!("{url}/hook")),
+        webhook_headers: BTreeMap::from([("authorization".to_owned(), Secret::new(format!("Bearer {credential}")))]),
+        ..AlertmanagerConfig::default()
+    }
+}
+
+struct Running {
+    ruler: Ruler,
+    monitor: Monitor,
+    _disk: tempfile::TempDir,
+}
+
+impl Running {
+    async fn start(gossip: &Gossip, id: &str, alertmanager: AlertmanagerConfig, limits: Limits) -> Self {
+        let (listener, disk) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), tempfile::tempdir().unwrap());
+        let mut member = Member::new(gossip, id);
+        member.instance.http_addr = listener.local_addr().unwrap().to_string();
+        let (monitor, url) = (member.monitor.clone(), format!("http://{}", member.instance.http_addr));
+        let config = RulerConfig { alertmanager, ..RulerConfig::default() };
+        // Alerts expire after two renewals.
+        member.renewal = TIMEOUT;
+        let ruler = member.start(&url, config, &disk, Arc::new(MemoryStore::new()), limits).await;
+        tokio::spawn(axum::serve(listener, ruler.peer_router()).into_future());
+        Self { ruler, monitor, _disk: disk }
+    }
+
+    fn send(&self, ends_at: i64) {
+        let labels = Labels::from_pairs([("alertname", "A")]);
+        let notice = Notification { labels, annotations: BTreeMap::new(), starts_at: 1, ends_at };
+        let alert = WireAlert::new(notice, &BTreeMap::new(), String::new());
+        self.ruler.shared.notifier.send(&TenantId::new("t").unwrap(), vec![alert]);
+    }
+
+    /// Waits for these failures of the receivers and the relay.
+    async fn until_failing(&self, expect: [bool; 2]) {
+        let found = || [Dependency::Receivers, Dependency::Relay].map(|it| self.monitor.is_failing(it));
+        wait_for("health", || (found() == expect).then_some(())).await;
+    }
+}
+
+fn ring() -> Gossip {
+    Gossip::in_process(Clock::fixed(Clock::system().now_ns()))
+}
+
+#[tokio::test]
+async fn alerts_go_through_the_one_ruler_that_reaches_the_receivers() {
+    for are_tenants_own in [false, true] {
+        let ((arrived, url), gossip, mut rulers) = (Receivers::start().await, ring(), Vec::new());
+        for (id, credential) in [("a", "blocked"), ("b", "blocked"), ("c", "free")] {
+            let own = are_tenants_own.then(|| receivers(&url, credential));
+            let common = receivers(&url, if are_tenants_own { "free" } else { credential });
+            rulers.push(
+                Running::start(&gossip, id, common, Limits { ruler_alertmanager_config: own, ..Limits::default() })
+                    .await,
+            );
+        }
+        rulers[0].send(i64::MAX);
+        arrived.wait("/hook", 1).await;
+        rulers[0].send(i64::MAX);
+        rulers[0].send(2);
+        assert_eq!(arrived.wait("/api/v2/alerts", 3).await[2]["endsAt"], crate::notify::rfc3339(2));
+        rulers[0].until_failing([!are_tenants_own, false]).await;
+
+        arrived.is_healed.store(true, Relaxed);
+        rulers[0].until_failing([false, false]).await;
+        let messages = arrived.wait("/hook", 2).await;
+        assert_eq!(Vec::from_iter(messages.iter().map(|message| &message["status"])), ["firing", "resolved"]);
+    }
+}
+
+#[tokio::test]
+async fn a_ruler_relays_only_for_rulers_and_only_to_its_own_receivers() {
+    let ((arrived, url), gossip) = (Receivers::start().await, ring());
+    let blocked = Running::start(&gossip, "a", receivers(&url, "blocked"), Limits::default()).await;
+    let other = Running::start(&gossip, "b", receivers(&format!("{url}/other"), "free"), Limits::default()).await;
+    blocked.send(i64::MAX);
+    blocked.until_failing([true, true]).await;
+    assert!(arrived.alerts.lock().is_empty());
+    let anonymous = Request::post("/ruler/relay").body(Body::empty()).unwrap();
+    assert_eq!(other.ruler.peer_router().oneshot(anonymous).await.unwrap().status(), 403);
+}
