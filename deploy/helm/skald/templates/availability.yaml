@@ -16,7 +16,7 @@ metadata:
     {{- include "skald.labels" (dict "root" $root "component" $c.role) | nindent 4 }}
 spec:
   maxUnavailable: {{ $c.maxUnavailable }}
-  # A pod that is not ready must not block a node drain. But ingesters are also unready during an outage of the
+  # A pod that is not ready must not block a node drain. But ingesters may also be unready for lack of the
   # bucket, when they still accept pushes.
   unhealthyPodEvictionPolicy: {{ ternary "IfHealthyBudget" "AlwaysAllow" (not (empty $c.holdsCopies)) }}
   selector:
