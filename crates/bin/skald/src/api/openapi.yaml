@@ -45,6 +45,7 @@ components:
     direction: {name: direction, in: query, schema: {type: string, enum: [backward, forward], default: backward}, description: "Newest or oldest lines first."}
     explain: {name: explain, in: query, schema: {type: string, enum: ["true"]}, description: "Adds the query's execution details and cost, as text in `data.stats.explanation`."}
     noOptimizations: {name: X-Skald-No-Optimizations, in: header, schema: {type: boolean, default: false}, description: "A header. `true` runs the query without optimisations, to check its result. The response repeats the header."}
+    partialSuccess: {name: X-Skald-Partial-Success, in: header, schema: {type: boolean, default: false}, description: "A header. With `true`, lines that are rejected for their age or size are only counted and logged, and the push gets 204."}
     fields: {name: fields, in: query, schema: {type: string, enum: [all]}, description: "Adds the fields that only `| fields` finds, such as those of access logs."}
     lineFields: {name: fields, in: query, schema: {type: string, enum: [all]}, description: "Adds to the categorized labels of each line its `fields`, each as a name, a value and the stage that finds it."}
     regexp: {name: regexp, in: query, schema: {type: string}, description: "An additional line filter."}
@@ -111,12 +112,13 @@ paths:
         Accepts JSON, or snappy-compressed protobuf as sent by Promtail and Alloy. `Content-Encoding` may be `gzip`,
         `deflate`, `zstd` or `snappy`. Invalid lines are rejected individually, and the rest are stored.
       x-roles: [distributor]
+      parameters: [{$ref: "#/components/parameters/partialSuccess"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Push"}}, application/x-protobuf: {}}}
       responses:
         "204": {description: "All lines are on the disks of a quorum of their ingesters."}
         "260": {description: "Blocked by `limits_config.block_ingestion_until`. Nothing is stored, and agents drop the lines."}
         "400": {description: "Some or all lines are rejected permanently. The message says how many and why."}
-        "413": {description: "The push exceeds `distributor.max_recv_msg_size`, or could never fit `limits_config.ingestion_burst_size_mb`."}
+        "413": {description: "The push exceeds `distributor.max_recv_msg_size` or the memory budget."}
         "422": {description: "The body contains no streams."}
         "429": {description: "Rate limited. Retry after `Retry-After`."}
         "500": {description: "Too few ingesters responded. Retry."}
@@ -168,6 +170,7 @@ paths:
         - {name: extra_fields, in: query, schema: {type: string}, description: "Fields that are added to each document, such as `env=prod`."}
         - {name: decolorize_fields, in: query, schema: {type: string}, description: "Fields that lose their ANSI colours. `_msg` names the line."}
         - {name: preserve_json_keys, in: query, schema: {type: string}, description: "Objects that are not flattened."}
+        - {$ref: "#/components/parameters/partialSuccess"}
       requestBody: {required: true, content: {application/x-ndjson: {}}}
       responses:
         "204": {description: "All lines are stored."}
