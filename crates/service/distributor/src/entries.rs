@@ -109,7 +109,9 @@ impl<'l> EntryRules<'l> {
             None => detector.of_line(line),
         };
         match stated {
-            Some(Stated::Word(level)) => Cow::Owned(level.to_owned()),
+            Some(Stated::Word(level)) => {
+                detector.of_journal_text(pairs(), line).map_or_else(|| Cow::Owned(level.to_owned()), Cow::Borrowed)
+            }
             Some(Stated::Number) => {
                 let all = self.labels.iter().chain(pairs());
                 Cow::Borrowed(detector.of_numbered_pairs(all).unwrap_or_else(of_others))

@@ -3,8 +3,11 @@
 //! The sources, in order, are: a label or metadata pair with a level name, OpenTelemetry's severity number, a known header,
 //! a JSON field, a logfmt field, and the first level word in the text. This runs for every pushed line, so the last three scan
 //! the line once and stop at the first match. A number in place of a word takes a second look at the record: see `numbered`.
+//! The text of a journal entry can overrule its priority: see `journal`.
 
+mod delimited;
 mod headers;
+mod journal;
 mod json;
 mod keyword;
 mod logfmt;
@@ -12,9 +15,12 @@ mod numbered;
 #[cfg(test)]
 mod tests;
 
-use skald_http_formats::push::Origin;
+use skald_http_formats::{journal::MESSAGE, push::Origin};
 use skald_limits::Limits;
-use skald_model::masks::find_map_byte;
+use skald_model::{
+    json::{Dialect, unescape},
+    masks::find_map_byte,
+};
 
 use self::numbered::{Field, Numbered, is_number, is_word_key};
 
@@ -23,6 +29,9 @@ const UNKNOWN: &str = "unknown";
 
 /// Length of the longest spelling of a level.
 const SPELLING_BYTES_MAX: usize = "informational".len();
+
+/// Length of the start of a line in which a header may have its level, also behind the header of syslog.
+const HEADER_BYTES_MAX: usize = 128;
 
 /// Built-in level fields of .NET's JSON console and the systemd journal. Unlike the tenant's, they are case-sensitive.
 const FIELDS: [&str; 2] = ["LogLevel", "PRIORITY"];
@@ -39,6 +48,8 @@ pub(crate) struct LevelDetector<'n> {
     /// The last byte of each name, in upper and lower case.
     endings: [bool; 256],
     origin: Origin,
+    /// Whether the line is the message of another record. This bounds the recursion.
+    is_nested: bool,
 }
 
 /// The value of a level field.
@@ -59,7 +70,7 @@ impl<'n> LevelDetector<'n> {
             endings[usize::from(last.to_ascii_lowercase())] = true;
             endings[usize::from(last.to_ascii_uppercase())] = true;
         }
-        Self { names, lengths, endings, origin }
+        Self { names, lengths, endings, origin, is_nested: false }
     }
 
     /// Creates the detector for a tenant, or returns `None` if level detection is off.
@@ -90,6 +101,32 @@ impl<'n> LevelDetector<'n> {
         record.level()
     }
 
+    /// Returns the level in `line`, if the `severity` among its metadata is only a default priority of the journal.
+    pub(crate) fn of_journal_text<'p>(
+        &self,
+        pairs: impl Iterator<Item = (&'p str, &'p str)> + Clone,
+        line: &[u8],
+    ) -> Option<&'static str> {
+        let mut priority = journal::Priority::default();
+        pairs.clone().for_each(|(name, value)| priority.add(name.as_bytes(), value.as_bytes()));
+        let is_open = priority.is_default() && self.of_pairs(pairs.filter(|(name, _)| *name != "severity")).is_none();
+        is_open.then(|| self.of_message(line))?
+    }
+
+    fn of_message(&self, message: &[u8]) -> Option<&'static str> {
+        Some(Self { is_nested: true, ..*self }.of_line(message)).filter(|level| *level != UNKNOWN)
+    }
+
+    /// The level in the message of a journal entry in JSON.
+    fn of_json_message(&self, line: &[u8]) -> Option<&'static str> {
+        let read = |field: Field<'_>| {
+            let mut message = Vec::new();
+            unescape(field.value, Dialect::STANDARD, &mut message).ok()?;
+            self.of_message(&message)
+        };
+        json::find(line, JSON_DEPTH_MAX, |key| key == MESSAGE.as_bytes(), read)
+    }
+
     /// Detects the level from the content of a line. Returns `unknown` if there is none.
     pub(crate) fn of_line(&self, line: &[u8]) -> &'static str {
         if let Some(level) = headers::find(line) {
@@ -100,7 +137,7 @@ impl<'n> LevelDetector<'n> {
             Some(b'<') => self.of_logfmt(line).or_else(|| of_priority(line)),
             _ => self.of_logfmt(line),
         };
-        field.or_else(|| keyword::find(line)).unwrap_or(UNKNOWN)
+        field.or_else(|| headers::cisco(line)).or_else(|| keyword::find(line)).unwrap_or(UNKNOWN)
     }
 
     fn of_json(&self, line: &[u8]) -> Option<&'static str> {
@@ -120,6 +157,12 @@ impl<'n> LevelDetector<'n> {
         }
         let mut record = Numbered::of_json(line);
         json::find(line, JSON_DEPTH_MAX, |_| true, |field| self.note(field, &mut record));
+        if record.has_default_priority()
+            && !self.is_nested
+            && let Some(level) = self.of_json_message(line)
+        {
+            return Some(level);
+        }
         record.level().or_else(|| compact_serilog(line))
     }
 
@@ -130,6 +173,13 @@ impl<'n> LevelDetector<'n> {
         }
         let mut record = Numbered::of_logfmt();
         logfmt::find(line, &[true; 256], |_| true, |field| self.note(field, &mut record));
+        let is_message = |key: &[u8]| key == MESSAGE.as_bytes();
+        if record.has_default_priority()
+            && !self.is_nested
+            && let Some(level) = logfmt::find(line, &[true; 256], is_message, |field| self.of_message(field.value))
+        {
+            return Some(level);
+        }
         // A word before the first pair is the logger's own.
         let first_key_end = memchr::memchr(b'=', line)?;
         let prefix = &line[..memchr::memrchr(b' ', &line[..first_key_end]).unwrap_or(0)];
@@ -221,13 +271,13 @@ fn normalise(text: &[u8]) -> Option<&'static str> {
     lower.copy_from_slice(text);
     lower.make_ascii_lowercase();
     Some(match &*lower {
-        b"trace" | b"trc" | b"trce" | b"verbose" | b"vrb" => "trace",
-        b"debug" | b"dbg" | b"dbug" => "debug",
-        b"info" | b"inf" | b"information" | b"informational" | b"notice" => "info",
+        b"trace" | b"trc" | b"trce" | b"verbose" | b"vrb" | b"finer" | b"finest" => "trace",
+        b"debug" | b"dbg" | b"dbug" | b"debu" | b"fine" => "debug",
+        b"info" | b"inf" | b"information" | b"informational" | b"notice" | b"note" => "info",
         b"warn" | b"wrn" | b"warning" => "warn",
-        b"error" | b"err" | b"fail" => "error",
+        b"error" | b"err" | b"erro" | b"eror" | b"fail" | b"severe" => "error",
         b"critical" | b"crit" | b"alert" | b"emerg" | b"emergency" | b"panic" => "critical",
-        b"fatal" | b"ftl" => "fatal",
+        b"fatal" | b"ftl" | b"fata" => "fatal",
         b"unknown" => UNKNOWN,
         _ => return None,
     })

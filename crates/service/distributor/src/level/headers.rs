@@ -1,13 +1,14 @@
 //! Formats whose header has the level in a form of their own. It comes before any word of the message.
 
-use super::normalise;
+use super::{HEADER_BYTES_MAX, keyword, normalise, numbered::of_syslog};
 
 pub(super) fn find(line: &[u8]) -> Option<&'static str> {
     let line = unwrapped(line);
     match line.first()? {
-        b'I' | b'W' | b'E' | b'F' => klog(line),
+        b'V' | b'D' | b'I' | b'W' | b'E' | b'F' => klog(line).or_else(|| brief_logcat(line)),
         b'{' => mongodb(line),
-        b'[' => celery(line),
+        b'[' => celery(line).or_else(|| redis(line)).or_else(|| jupyter(line)).or_else(|| letter_after_time(line)),
+        b'0'..=b'9' => redis(line).or_else(|| letter_after_time(line)),
         _ => None,
     }
 }
@@ -42,8 +43,78 @@ fn celery(line: &[u8]) -> Option<&'static str> {
     normalise(&rest[..memchr::memchr(b'/', rest)?])
 }
 
+/// `7:M 01 Mar 2026 12:00:00.123 # text`, or before version 3 `[7] 01 Mar 12:00:00 # text`
+fn redis(line: &[u8]) -> Option<&'static str> {
+    let after_pid = skip(line.strip_prefix(b"[").unwrap_or(line), |byte| byte.is_ascii_digit());
+    let ([b':', b'M' | b'S' | b'C' | b'X', date @ ..] | [b']', date @ ..]) = after_pid else { return None };
+    let time = after_shape(date, b" ## ")?.get("Mar".len()..)?;
+    let rest = after_shape(after_shape(time, b" ####").unwrap_or(time), b" ##:##:##")?;
+    match after_shape(rest, b".###").unwrap_or(rest) {
+        [b' ', b'.' | b'-', b' ', ..] => Some("debug"),
+        [b' ', b'*', b' ', ..] => Some("info"),
+        // Redis has no higher level, so only the text tells its errors from its warnings.
+        [b' ', b'#', b' ', text @ ..] => {
+            keyword::find(text).filter(|level| ["error", "critical", "fatal"].contains(level)).or(Some("warn"))
+        }
+        _ => None,
+    }
+}
+
+/// `[E 2026-03-01 12:00:00.123 ServerApp] text`
+fn jupyter(line: &[u8]) -> Option<&'static str> {
+    let [b'[', letter, b' ', time @ ..] = line else { return None };
+    let shapes: [&[u8]; 3] = [b"####-##-## ##:", b"###### ##:", b"##:##:##"];
+    of_letter(*letter).filter(|_| shapes.iter().any(|shape| after_shape(time, shape).is_some()))
+}
+
+/// `E/Tag( 812): text`
+fn brief_logcat(line: &[u8]) -> Option<&'static str> {
+    let [letter, b'/', tag @ ..] = line else { return None };
+    let pid = skip(tag, |byte| !matches!(byte, b' ' | b'(')).trim_ascii_start().strip_prefix(b"(")?;
+    skip(pid.trim_ascii_start(), |byte| byte.is_ascii_digit()).starts_with(b"):").then(|| of_letter(*letter))?
+}
+
+/// A single letter behind a numeric time. What follows must show that it does not begin a sentence.
+fn letter_after_time(line: &[u8]) -> Option<&'static str> {
+    let rest = skip(line, |byte| byte <= b':' || matches!(byte, b'T' | b'Z' | b'[' | b']'));
+    let time = &line[..line.len() - rest.len()];
+    let (letter, after) = rest.split_first()?;
+    let is_level = match (time.last()?, after) {
+        // Gitea: `[E]`. Telegraf: `E!`. Rook: `E |`.
+        (b'[', [b']', ..]) | (b' ', [b'!', b' ', ..] | [b' ', b'|', ..]) => true,
+        (b' ', [b'/', ..]) => brief_logcat(rest).is_some(),
+        // logcat: `E Tag:`. MongoDB before 4.4: `E STORAGE [thread]`.
+        (b' ', [b' ', name @ ..]) => {
+            let after_name = skip(name.trim_ascii_start(), |byte| !matches!(byte, b' ' | b':'));
+            matches!(after_name.trim_ascii_start(), [b':' | b'[', ..])
+        }
+        _ => false,
+    };
+    (is_level && time.contains(&b':')).then(|| of_letter(*letter))?
+}
+
+/// `%LINK-3-UPDOWN: text`, with syslog's severity. Unlike the other headers, it can follow any text.
+pub(super) fn cisco(line: &[u8]) -> Option<&'static str> {
+    let (before, code) = line.split_at(memchr::memchr(b'%', &line[..line.len().min(HEADER_BYTES_MAX)])?);
+    let rest = skip(&code[1..], |byte| matches!(byte, b'A'..=b'Z' | b'0'..=b'9' | b'_' | b'-'));
+    let mut parts = code[..code.len() - rest.len()].rsplitn(3, |byte| *byte == b'-');
+    match (rest, parts.next()?, parts.next()?, parts.next()?) {
+        ([b':', ..] | [b' ', b':', ..], [_, ..], [digit @ b'0'..=b'7'], [b'%', b'A'..=b'Z', ..]) => {
+            // A word before the code is the level of a program that quotes it.
+            keyword::find(before).or_else(|| of_syslog(digit - b'0'))
+        }
+        _ => None,
+    }
+}
+
+/// Returns `text` without the bytes at its start that pass `test`, of which a header has a limited number.
+fn skip(text: &[u8], test: impl Fn(u8) -> bool) -> &[u8] {
+    &text[text.iter().take(HEADER_BYTES_MAX).take_while(|byte| test(**byte)).count()..]
+}
+
 fn of_letter(letter: u8) -> Option<&'static str> {
     match letter {
+        b'V' => Some("trace"),
         b'D' => Some("debug"),
         b'I' => Some("info"),
         b'W' => Some("warn"),

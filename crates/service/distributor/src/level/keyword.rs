@@ -5,7 +5,7 @@
 //!
 //! A word may follow a terminal colour code: `ESC[31m`, or the same with the escape character encoded by an agent.
 
-use super::normalise;
+use super::{delimited, normalise};
 
 /// Number of offsets checked in one step.
 const LANES: usize = 32;
@@ -14,9 +14,9 @@ const LANES: usize = 32;
 const WORDS: [&[u8]; 9] = [b"trace", b"debug", b"info", b"warn", b"warning", b"error", b"err", b"critical", b"fatal"];
 
 /// Words that are a level only in capitals, in brackets, in colour or before a colon, as loggers write them. These are
-/// the abbreviations of .NET, Serilog and zerolog, and syslog's names, which are also ordinary words. All other
-/// spellings are recognised only as field values.
-const MARKED_WORDS: [&[u8]; 16] = [
+/// the abbreviations of .NET, Serilog, zerolog and logrus, and the names of syslog and Java, which are also ordinary
+/// words.
+const MARKED_WORDS: [&[u8]; 21] = [
     b"trce",
     b"dbug",
     b"fail",
@@ -33,7 +33,20 @@ const MARKED_WORDS: [&[u8]; 16] = [
     b"emerg",
     b"emergency",
     b"informational",
+    b"severe",
+    b"debu",
+    b"erro",
+    b"eror",
+    b"fata",
 ];
+
+/// Words that are a level only in this spelling: Java's, PostgreSQL's, and in brackets those of MySQL and Serilog.
+fn is_exact_word(before: u8, word: &[u8], after: u8) -> bool {
+    matches!(
+        (before, word, after),
+        (_, b"FINE" | b"FINER" | b"FINEST" | b"PANIC", _) | (b'[', b"Note" | b"Information", b']')
+    )
+}
 
 /// Length of the start of a line, where loggers write the level. [`MARKED_WORDS`] and colours are recognised only
 /// there.
@@ -42,8 +55,8 @@ const START_BYTES: usize = 2 * LANES;
 /// [`pair_hash`] of the first two letters of each of [`WORDS`].
 const PLAIN: [u8; 7] = prefixes(&[&WORDS]);
 
-/// [`pair_hash`] of the first two letters of each of [`WORDS`] and [`MARKED_WORDS`].
-const ALL: [u8; 14] = prefixes(&[&WORDS, &MARKED_WORDS]);
+/// [`pair_hash`] of the first two letters of each of [`WORDS`], [`MARKED_WORDS`] and those of [`is_exact_word`].
+const ALL: [u8; 17] = prefixes(&[&WORDS, &MARKED_WORDS, &[b"fine", b"note", b"panic"]]);
 
 /// The `N` distinct prefix hashes of `words`.
 const fn prefixes<const N: usize>(words: &[&[&[u8]]]) -> [u8; N] {
@@ -181,7 +194,7 @@ fn word_at<const NEAR_START: bool>(line: &[u8], at: usize) -> Option<&'static st
         None => (b' ', false),
         Some(&byte) if opens(byte) => (byte, false),
         _ if NEAR_START && ends_with_colour(&line[..at]) => (b' ', true),
-        _ => return None,
+        _ => return delimited::level_at(line, at),
     };
     let rest = &line[at..];
     let len = rest.iter().take(WORD_BYTES_MAX + 1).take_while(|b| b.is_ascii_alphabetic()).count();
@@ -189,14 +202,14 @@ fn word_at<const NEAR_START: bool>(line: &[u8], at: usize) -> Option<&'static st
     let after = after.first().copied().unwrap_or(b' ');
     // An encoded escape character starts with a backslash or `#`.
     let alone = closes(after) || (coloured && matches!(after, b'\\' | b'#'));
-    if len < 3 || !alone {
-        return None;
+    if !alone {
+        return delimited::level_at(line, at);
     }
     let is = |candidate: &&[u8]| word.eq_ignore_ascii_case(candidate);
     let is_marked_word = || {
         let marked =
             coloured || after == b':' || (before, after) == (b'[', b']') || word.iter().all(u8::is_ascii_uppercase);
-        marked && MARKED_WORDS.iter().any(is)
+        (marked && MARKED_WORDS.iter().any(is)) || is_exact_word(before, word, after)
     };
     if WORDS.iter().any(is) || (NEAR_START && is_marked_word()) { normalise(word) } else { None }
 }

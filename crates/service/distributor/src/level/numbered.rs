@@ -3,7 +3,7 @@
 //! Programs count in both directions, and a `level` may be that of a battery. So a word for the level comes first, and a
 //! number counts only if the other fields show its scale.
 
-use super::{UNKNOWN, of_word};
+use super::{UNKNOWN, journal::Priority, of_word};
 
 /// Fields of pino and bunyan. None of them is proof on its own.
 const PINO_FIELDS: [&str; 5] = ["msg", "time", "pid", "hostname", "v"];
@@ -48,6 +48,7 @@ pub(super) struct Numbered {
     has_syslog_field: bool,
     has_gelf_version: bool,
     has_host: bool,
+    priority: Priority,
 }
 
 impl Numbered {
@@ -68,6 +69,7 @@ impl Numbered {
 
     /// Adds a field. `holds_level` is true for the keys in which levels are looked for.
     pub(super) fn add(&mut self, Field { key, value, depth }: Field<'_>, holds_level: bool) {
+        self.priority.add(key, value);
         if holds_level && is_number(value) {
             let number = str::from_utf8(value).ok().and_then(|digits| digits.parse().ok());
             keep_outermost(&mut self.number, depth, number);
@@ -88,6 +90,11 @@ impl Numbered {
         let scaled = self.number.and_then(|(depth, number)| Some((depth, self.on_its_scale(number)?)));
         // A word in a nested object, such as the severity of a database's error, may describe something else.
         [self.word, scaled].into_iter().flatten().min_by_key(|(depth, _)| *depth).map(|(_, level)| level)
+    }
+
+    /// Returns true if the level rests on nothing but a default priority of the journal.
+    pub(super) fn has_default_priority(&self) -> bool {
+        self.word.is_none() && self.priority.is_default()
     }
 
     fn on_its_scale(&self, number: u8) -> Option<&'static str> {

@@ -153,3 +153,88 @@ fn a_number_counts_only_on_a_scale_that_the_line_shows() {
         assert_eq!(detector.of_line(line.as_bytes()), level, "{line}");
     }
 }
+
+/// Checks lines that follow their levels.
+fn check(table: &str) {
+    let names = names();
+    let detector = LevelDetector::new(&names, Origin::Lines);
+    for row in table.trim().lines() {
+        let (level, line) = row.trim().split_once(' ').unwrap();
+        assert_eq!(detector.of_line(line.trim_start().as_bytes()), level, "{line}");
+    }
+}
+
+#[test]
+fn headers_of_servers() {
+    check(
+        "
+        error    [Sun Mar 01 12:00:00.123456 2026] [proxy_fcgi:error] [pid 7:tid 8] no info
+        error    Mar  1 12:00:00 web-1 httpd[812]: [Sun Mar 01 12:00:00.123456 2026] [:error] [pid 7] x
+        info     [Sun Mar 01 12:00:00.123456 2026] [mpm_prefork:notice] [pid 7] error log reopened
+        critical [Sun Mar 01 12:00:00.123456 2026] [ssl:emerg] [pid 7] x
+        trace    [Sun Mar 01 12:00:00.123456 2026] [ssl:trace3] [pid 7] x
+        error    [2026-03-01 12:00:00] production.ERROR: no info
+        critical [2026-03-01T12:00:00.123456+00:00] app.EMERGENCY: x [] []
+        error    01-Mar-2026 12:00:00.123 SEVERE [main] org.example.Pool.start x
+        error    SEVERE: x
+        debug    01-Mar-2026 12:00:00.123 FINE [main] no error
+        warn     7:M 01 Mar 2026 12:00:00.123 # Connection with replica lost, see INFO
+        error    7:M 01 Mar 2026 12:00:00.123 # Background saving error
+        info     7:C 01 Mar 12:00:00.123 * DB saved on disk
+        debug    [7] 01 Mar 12:00:00 - 0 clients connected
+        error    Mar  1 12:00:00 sw1 81: *Mar  1 12:00:00.123: %LINK-3-UPDOWN: Interface down
+        warn     %ASA-4-106023: Deny tcp
+        info     12:00:00 INFO received %LINK-3-UPDOWN: x
+        warn     2026-03-01 12:00:00.123:WARN:oejs.Server:main: x
+        error    MainThread::ERROR::2026-03-01 12:00:00,300::x
+        error    [12:00:00] [Server thread/ERROR]: x
+        error    12:00:00,123 |-ERROR in appender
+        error    01.03.2026 12:00:00.123 *ERROR* [main] x
+        error    2026-03-01T12:00:00Z,ERROR,shop,x
+        warn     <warn>  [1772366400.1234] dhcp4: x
+        error    Mar  1 12:00:00 router daemon.err dnsmasq[7]: x
+        critical [2026-03-01 12:00:00 +0100] critical/Checker: x
+        critical 2026-03-01 12:00:00.123 UTC [7] PANIC:  x
+        info     2026-03-01T12:00:00.123456Z 8 [Note] Aborted connection (Got an error reading)
+        error    panic: runtime error: index out of range
+        error    ERRO[0003] x
+        error    03-01 12:00:00.123  1702  8671 E Zygote  : x
+        warn     03-01 12:00:00.123 W/Zygote  ( 1702): x
+        fatal    F/libc( 1702): x
+        error    2026-03-01T12:00:00.123+0100 E STORAGE  [conn1] x
+        error    2026-03-01T12:00:00Z E! [agent] x
+        error    2026/03/01 12:00:00 [E] x
+        warn     [W 2026-03-01 12:00:00.123 ServerApp] x
+        ",
+    );
+}
+
+#[test]
+fn texts_that_resemble_headers() {
+    check(
+        "
+        unknown  GET /ERROR/1 /a,error,b /%E2-3-A X-TRACE-ID ERROR_CODE
+        unknown  set to logging.DEBUG by console.error at example.info today
+        unknown  <result><error>0</error> <info>x</info></result>
+        unknown  a severe storm, no panic, all fine: Note: x
+        unknown  [2026-03-01 12:00:00] [class std::error] x
+        unknown  2026-03-01 12:00:00 I am here: x
+        unknown  2026-03-01 12:00:00 I/O wait (5): x
+        unknown  12 E Street: x
+        ",
+    );
+}
+
+#[test]
+fn a_message_overrules_a_default_priority() {
+    check(
+        r#"
+        error    {"PRIORITY":"6","_TRANSPORT":"stdout","MESSAGE":"{\"level\":\"error\"}"}
+        error    PRIORITY="6" _TRANSPORT="stdout" MESSAGE="ERROR x"
+        info     {"MESSAGE":"INFO x","PRIORITY":"3","CONTAINER_ID":"1f"}
+        info     {"PRIORITY":"6","_TRANSPORT":"stdout","_CMDLINE":"shop --log debug","MESSAGE":"x"}
+        info     {"PRIORITY":"6","_TRANSPORT":"syslog","MESSAGE":"no error"}
+        warn     {"PRIORITY":"6","_TRANSPORT":"stdout","MESSAGE":"no error","level":"warn"}
+        "#,
+    );
+}
