@@ -86,7 +86,7 @@ impl Workload {
         match self {
             Self::Streams | Self::ListedStreams => "max_global_streams_per_user 5000",
             Self::Tenants | Self::Overrides => "none",
-            Self::Entries | Self::RefusedEntries => "ingestion_burst_size_mb 6",
+            Self::Entries | Self::RefusedEntries => "distributor.max_recv_msg_size 100MB",
             Self::LineKilobytes => "max_line_size 256KB",
             Self::MetadataNames => "max_structured_metadata_entries_count 128, of one entry",
             Self::RefusedLabels => "max_label_names_per_series 15",

@@ -20,6 +20,8 @@ const HOUR: i64 = 3_600_000_000_000;
 enum Action {
     /// Pushes one line, given the stream's labels, an offset from now, the line's length and its metadata.
     Push(&'static [(&'static str, &'static str)], i64, usize, &'static [(&'static str, &'static str)]),
+    /// Pushes a line of 200 kB twice.
+    Flood,
     /// Pushes two streams, then sends a request with this path and these parameters.
     Query(&'static str, &'static [(&'static str, &'static str)]),
     /// Writes two groups of two rules.
@@ -40,15 +42,15 @@ const CASES: [Case; 21] = [
         "per_stream_rate_limit",
         "{per_stream_rate_limit: _, per_stream_rate_limit_burst: 1KB, shard_streams: {enabled: false}}",
         "1KB",
-        Action::Push(APP, 0, 5000, &[]),
-        &["burst: 1KB", "5000B"],
+        Action::Flood,
+        &["limit: 1KB/sec", "200000B"],
     ),
     (
         "per_stream_rate_limit_burst",
         "{per_stream_rate_limit: 2KB, per_stream_rate_limit_burst: _, shard_streams: {enabled: false}}",
         "1KB",
-        Action::Push(APP, 0, 5000, &[]),
-        &["burst: 1KB", "5000B"],
+        Action::Flood,
+        &["burst: 1KB", "200000B"],
     ),
     ("max_line_size", "{max_line_size: _}", "1KB", Action::Push(APP, 0, 5000, &[]), &["'1024' bytes", "'5000' bytes"]),
     (
@@ -247,6 +249,11 @@ async fn run(client: &Client, action: &Action) -> Result<Option<String>> {
             let entry = json!([(time + ago).to_string(), "x".repeat(*bytes), metadata]);
             let body = json!({ "streams": [{ "stream": labels, "values": [entry] }] });
             rejection(client.push_body(body.to_string().into_bytes(), "application/json").await?)
+        }
+        Action::Flood => {
+            let lines = [Line { timestamp: time, text: "x".repeat(200_000) }];
+            ensure!(rejection(client.push_once(APP, &lines).await?)?.is_none(), "an unused burst takes any push");
+            rejection(client.push_once(APP, &lines).await?)
         }
         Action::Query(path, parameters) => {
             for app in ["a", "b"] {

@@ -88,14 +88,14 @@ pub struct Limits {
     /// Default `4`. A tenant may push this many MiB of lines per second. Pushes over the limit get 429, and agents
     /// retry them. It cannot be `0`: use `block_ingestion_until` to block a tenant.
     pub ingestion_rate_mb: f64,
-    /// Default `32`. A tenant may push this many MiB at once. A larger push gets 413, so set it above your agents'
-    /// largest batch. It cannot be `0`.
+    /// Default `32`. A tenant may push this many MiB at once. A [larger push](ingestion.md#large-batches) needs the
+    /// whole burst to be unused, and delays the tenant's next pushes. It cannot be `0`.
     pub ingestion_burst_size_mb: f64,
     /// Default `3MB`. One stream, or each shard of a split stream, may receive this much per second. Pushes over the
     /// limit get 429. `0` means no limit.
     pub per_stream_rate_limit: ByteSize,
-    /// Default `15MB`. One stream, or each shard of a split stream, may receive this much at once. `0` disables both
-    /// this limit and `per_stream_rate_limit`.
+    /// Default `15MB`. One stream, or each shard of a split stream, may receive this much at once. A larger push needs
+    /// the whole burst to be unused. `0` disables both this limit and `per_stream_rate_limit`.
     pub per_stream_rate_limit_burst: ByteSize,
     /// Default `256KB`. Lines longer than this are rejected, unless `max_line_size_truncate` is true. Those of OTLP
     /// records and JSON documents are [truncated](ingestion.md#large-records). `0` means no limit.

@@ -6,15 +6,15 @@ use skald_model::Timestamp;
 
 /// Allows `rate` units per second on average and up to `burst` units at once.
 ///
-/// The bucket starts full. A request larger than `burst` never succeeds, which distinguishes a client with oversized
-/// batches from one that sends too many.
+/// The bucket starts full. A request larger than `burst` needs a full bucket and leaves a debt, so a client that cannot
+/// split its batches still gets `rate` on average.
 #[derive(Clone, Debug)]
 pub struct RateLimiter {
     /// Units per second.
     rate: f64,
     /// Size of the bucket in units.
     burst: f64,
-    /// Units in the bucket at `at`. Negative while units are reserved in advance.
+    /// Units in the bucket at `at`. Negative after a reservation or a request above the burst.
     tokens: f64,
     /// When `tokens` was computed.
     at: Timestamp,
@@ -29,11 +29,9 @@ impl RateLimiter {
 
     /// Takes `n` units if they are there; takes nothing otherwise.
     pub fn allow(&mut self, now: Timestamp, n: u64) -> bool {
-        self.refill(now);
-        let n = n as f64;
-        let allowed = n <= self.tokens;
+        let allowed = self.missing(now, n) <= 0.0;
         if allowed {
-            self.tokens -= n;
+            self.tokens -= n as f64;
         }
         allowed
     }
@@ -41,11 +39,10 @@ impl RateLimiter {
     /// Takes `n` units in advance, and returns the time until they have accumulated. Takes nothing and returns `None`
     /// if that is longer than `wait_max`. Later reservations wait for earlier ones.
     pub fn reserve(&mut self, now: Timestamp, n: u64, wait_max: Duration) -> Option<Duration> {
-        self.refill(now);
-        let missing = n as f64 - self.tokens;
+        let missing = self.missing(now, n);
         let wait = if missing > 0.0 { Duration::try_from_secs_f64(missing / self.rate).ok()? } else { Duration::ZERO };
         (wait <= wait_max).then(|| {
-            self.tokens = -missing;
+            self.tokens -= n as f64;
             wait
         })
     }
@@ -72,6 +69,17 @@ impl RateLimiter {
         self.burst
     }
 
+    /// The units that must still accumulate before `n` may be taken.
+    fn missing(&mut self, now: Timestamp, n: u64) -> f64 {
+        self.refill(now);
+        match n {
+            0 => 0.0,
+            // A bucket without a size would always be full.
+            _ if self.burst == 0.0 => f64::INFINITY,
+            _ => (n as f64).min(self.burst) - self.tokens,
+        }
+    }
+
     /// Adds tokens for the elapsed time. A backward clock step neither adds nor removes any.
     fn refill(&mut self, now: Timestamp) {
         let elapsed_ns = now.as_nanos().saturating_sub(self.at.as_nanos());
@@ -96,7 +104,6 @@ mod tests {
         let mut limiter = RateLimiter::new(100.0, 200.0, at(0));
         // (time in ms, units asked, allowed)
         let cases = [
-            (0, 201, false),
             (0, 200, true),
             (0, 1, false),
             (500, 51, false),
@@ -105,6 +112,12 @@ mod tests {
             (1_400, 100, true),
             (100_000, 200, true),
             (100_000, 1, false),
+            // Above the burst.
+            (101_900, 500, false),
+            (102_000, 500, true),
+            (102_000, 0, true),
+            (105_000, 1, false),
+            (106_000, 100, true),
         ];
         for (ms, n, allowed) in cases {
             assert_eq!(limiter.allow(at(ms), n), allowed, "{ms} ms, {n} units");
@@ -126,6 +139,9 @@ mod tests {
         }
         limiter.refund(200);
         assert_eq!(reserve(&mut limiter, 500, 100), Some(1000));
+        for (ms, n, wait) in [(2500, 900, Some(1000)), (8500, 100, None), (9500, 100, Some(2000))] {
+            assert_eq!(reserve(&mut limiter, ms, n), wait, "{ms} ms, {n} units");
+        }
         assert_eq!(reserve(&mut RateLimiter::new(0.0, 0.0, Timestamp(0)), 0, 1), None);
     }
 

@@ -14,7 +14,9 @@ use skald_model::{
 
 use crate::{
     entries::{EntryRules, Metadata, make_room},
-    excerpt, labels,
+    excerpt,
+    footprint::admitted_bytes_max,
+    labels,
     level::LevelDetector,
     numbering::Numbering,
     rates::{StreamRates, StreamVerdict},
@@ -51,6 +53,9 @@ const ENTRY_BYTES: usize = 14;
 
 /// Estimated encoded size of a stream without its entries and the texts of its pushed labels.
 const STREAM_BYTES: usize = 128;
+
+/// Bytes of a stream after which its batches end, so that a large push can be delivered in parts.
+const BATCH_BYTES_MAX: u64 = 4 << 20;
 
 /// The tenant of a push, its state, and the time.
 #[derive(Clone, Copy)]
@@ -128,22 +133,20 @@ impl Admission<'_> {
         let stored = self.demote(labels, newest);
         let demoted = stored.as_ref().map_or_else(Vec::new, |stored| demoted_pairs(labels, stored));
         let labels = stored.as_ref().unwrap_or(labels);
-        let verdict = match rates.admit(tenant, labels, line_bytes, newest, limits, now) {
-            StreamVerdict::Shards(shards) => Ok((shards as usize, false)),
-            StreamVerdict::Backlog(shards) => Ok((shards as usize, true)),
-            StreamVerdict::Limited => Err(Reason::PerStreamRateLimit),
-            StreamVerdict::OverBurst => Err(Reason::StreamBurst),
-        };
-        let (shards, is_backlog) = match verdict {
-            Ok(accepted) => accepted,
-            Err(reason) => {
-                let text = || stream_limit_text(reason, labels, line_bytes, limits);
+        let (shards, is_backlog) = match rates.admit(tenant, labels, line_bytes, newest, limits, now) {
+            StreamVerdict::Shards(shards) => (shards as usize, false),
+            StreamVerdict::Backlog(shards) => (shards as usize, true),
+            StreamVerdict::Limited => {
+                let reason = Reason::PerStreamRateLimit;
+                let text = || stream_limit_text(labels, line_bytes, limits);
                 return self.out.rejections.add_entries(position, reason, 0..stream.entries.len(), line_bytes, text);
             }
         };
         buffers.parts.resize_with(shards.max(buffers.parts.len()), StreamBatchBuilder::default);
         let mut moved = timestamps.of_stream(position).peekable();
         let bytes_before = self.out.bytes;
+        let bytes_max = admitted_bytes_max(limits);
+        let mut batch_end = bytes_before + BATCH_BYTES_MAX;
         for (index, entry) in stream.entries.iter().enumerate() {
             let timestamp = moved.next_if(|&(entry, _)| entry == index).map_or(entry.timestamp, |(_, at)| at);
             let checked = match rules.admit(stream, entry, &mut buffers.metadata) {
@@ -167,9 +170,9 @@ impl Admission<'_> {
             let level = checked.level.as_deref().map(|level| (DETECTED_LEVEL, level));
             let metadata = buffers.metadata.iter().map(|(n, v)| (&**n, *v)).chain(level).chain(demoted.iter().copied());
             let metadata_bytes = metadata.clone().map(|(n, v)| (n.len() + v.len()) as u64).sum::<u64>();
-            // A push above the tenant's burst is rejected as a whole, so the remaining entries are only counted.
+            // A push above the limit is rejected as a whole, so the remaining entries are only counted.
             // Encoding them could turn a small body into a lot of memory, because entries share metadata.
-            if self.out.bytes as f64 <= limits.ingestion_burst_bytes() {
+            if self.out.bytes <= bytes_max {
                 let shard = sharding::shard_at(timestamp, shards);
                 let rows = &mut buffers.parts[shard];
                 rows.push(timestamp, checked.line, metadata.map(|(n, v)| (n, v.as_bytes())));
@@ -180,10 +183,12 @@ impl Admission<'_> {
             self.out.lines += 1;
             self.out.metadata_bytes += metadata_bytes;
             self.out.bytes += checked.line.len() as u64 + metadata_bytes;
+            if self.out.bytes >= batch_end {
+                self.add_all(labels, &mut buffers.parts);
+                batch_end = self.out.bytes + BATCH_BYTES_MAX;
+            }
         }
-        for (shard, rows) in buffers.parts.iter_mut().enumerate().filter(|(_, rows)| !rows.is_empty()) {
-            self.add(labels, shard, rows);
-        }
+        self.add_all(labels, &mut buffers.parts);
         self.out.stream_bytes.push((labels.clone(), self.out.bytes - bytes_before));
         if is_backlog {
             self.out.backlog_bytes += self.out.bytes - bytes_before;
@@ -195,6 +200,12 @@ impl Admission<'_> {
     fn demote(&self, labels: &Labels, newest: Timestamp) -> Option<Labels> {
         let mut cardinality = self.context.cardinality.map(Mutex::lock);
         Demotion::new(self.context.limits).apply(labels, cardinality.as_deref_mut().map(|counts| (counts, newest)))
+    }
+
+    fn add_all(&mut self, labels: &Labels, shards: &mut [StreamBatchBuilder]) {
+        for (shard, rows) in shards.iter_mut().enumerate().filter(|(_, rows)| !rows.is_empty()) {
+            self.add(labels, shard, rows);
+        }
     }
 
     /// Encodes the rows of one shard of a stream.
@@ -211,17 +222,16 @@ fn demoted_pairs<'l>(labels: &'l Labels, stored: &Labels) -> Vec<(&'l str, &'l s
 }
 
 /// Error text for a stream that exceeds its rate limit.
-fn stream_limit_text(reason: Reason, labels: &Labels, line_bytes: u64, limits: &Limits) -> String {
+fn stream_limit_text(labels: &Labels, line_bytes: u64, limits: &Limits) -> String {
     let stream = excerpt::labels(labels);
     let (limit, burst) = (limits.per_stream_rate_limit, limits.per_stream_rate_limit_burst);
-    match reason {
-        Reason::StreamBurst => format!(
-            "Per stream rate limit exceeded (burst: {burst}, see limits_config.per_stream_rate_limit_burst) while attempting to ingest for stream '{stream}' totaling {line_bytes}B: so much at once is never taken, send smaller batches"
-        ),
-        _ => format!(
-            "Per stream rate limit exceeded (limit: {limit}/sec, see limits_config.per_stream_rate_limit) while attempting to ingest for stream '{stream}' totaling {line_bytes}B, consider splitting a stream via additional labels or contact your Skald administrator to see if the limit can be increased"
-        ),
-    }
+    let above_burst = match line_bytes > burst.0 {
+        true => format!(" (burst: {burst}, see limits_config.per_stream_rate_limit_burst)"),
+        false => String::new(),
+    };
+    format!(
+        "Per stream rate limit exceeded (limit: {limit}/sec, see limits_config.per_stream_rate_limit) while attempting to ingest for stream '{stream}' totaling {line_bytes}B{above_burst}, consider splitting a stream via additional labels or contact your Skald administrator to see if the limit can be increased"
+    )
 }
 
 impl Admitted {

@@ -4,6 +4,7 @@ use skald_http_formats::push::{Payload, PayloadLimits, PushApi};
 
 use crate::{
     error::{PushError, RejectedLines},
+    partial_success,
     prepare::{Prepared, Preparer},
     push::Push,
     rejection::{Reason, Rejections},
@@ -16,6 +17,7 @@ pub(crate) struct Decoder {
     pub(crate) content_encoding: String,
     /// Maximum size of the body, before and after decompression.
     pub(crate) body_bytes_max: usize,
+    pub(crate) allows_partial_success: bool,
 }
 
 impl Decoder {
@@ -30,7 +32,8 @@ impl Decoder {
         let payload = Payload::open(self.api, &self.content_type, &self.content_encoding, body, bounds, &push.memory)?;
         let body = payload.parse(&push.limits, push.now, &push.memory)?;
         let (prepared, rejections) = preparer.prepare(push, &body)?;
-        let outcome = outcome(&prepared, &rejections);
+        let is_success = self.allows_partial_success && partial_success::covers(&rejections);
+        let outcome = if is_success { Ok(()) } else { outcome(&prepared, &rejections) };
         Ok((prepared, outcome))
     }
 }

@@ -11,8 +11,8 @@ use crate::{
     catch_up::CatchUp,
     error::{PushError, RejectedLines},
     excerpt::shorten,
-    prepare::Prepared,
-    replicate::{ReplicateError, Replicator},
+    prepare::{AtStreamLimit, Prepared},
+    replicate::{RejectedStreams, ReplicateError, Replicator},
     report::Reporter,
     sender::Sender,
 };
@@ -45,7 +45,7 @@ impl Delivery {
         &self,
         sender: &Arc<Sender>,
         limits: &Limits,
-        prepared: Prepared,
+        mut prepared: Prepared,
     ) -> Result<(), PushError> {
         let permit = match prepared.ticket {
             Some(ticket) => Some(self.catch_up.wait(ticket).await.ok_or_else(overloaded)?),
@@ -56,7 +56,19 @@ impl Delivery {
         if let Some(permit) = permit {
             permit.finish(matches!(stored, Err(ReplicateError::Quorum(_) | ReplicateError::Busy)));
         }
-        stored.map_err(|error| self.replicate_error(sender, error))?;
+        if let Some(RejectedStreams { first, hashes, lines, bytes }) = stored? {
+            let text = shorten(first.message);
+            self.reporter.discard(sender, &first.reason, lines, bytes, &text);
+            match (prepared.at_stream_limit, first.status) {
+                (AtStreamLimit::Discard, _) => {
+                    prepared.stream_bytes.retain(|(labels, _)| !hashes.contains(&labels.hash64()))
+                }
+                (AtStreamLimit::Fail, 429) => return Err(PushError::Limited(text)),
+                (AtStreamLimit::Fail, _) => {
+                    return Err(PushError::Rejected(RejectedLines { partial: false, lines, text }));
+                }
+            }
+        }
         // Counted only now, because a push that fails comes again.
         self.meter.received(&sender.tenant, prepared.stream_bytes);
         Ok(())
@@ -76,21 +88,14 @@ impl Delivery {
         }
         Arc::new(view.shuffle_shard(tenant.as_str(), size))
     }
+}
 
-    fn replicate_error(&self, sender: &Arc<Sender>, error: ReplicateError) -> PushError {
+impl From<ReplicateError> for PushError {
+    fn from(error: ReplicateError) -> Self {
         match error {
-            ReplicateError::Rejected { status, reason, text, lines, bytes } => {
-                let text = shorten(text);
-                self.reporter.discard(sender, &reason, lines, bytes, &text);
-                match status {
-                    429 => PushError::Limited(text),
-                    // The outcome of the other streams is still unknown.
-                    _ => PushError::Rejected(RejectedLines { partial: false, lines, text }),
-                }
-            }
-            ReplicateError::Ring(error) => PushError::Unavailable(error.to_string()),
-            ReplicateError::Quorum(text) => PushError::Unavailable(text),
-            ReplicateError::Busy => PushError::Busy("too many bytes on their way to ingesters, try again".into()),
+            ReplicateError::Ring(error) => Self::Unavailable(error.to_string()),
+            ReplicateError::Quorum(text) => Self::Unavailable(text),
+            ReplicateError::Busy => Self::Busy("too many bytes on their way to ingesters, try again".into()),
         }
     }
 }

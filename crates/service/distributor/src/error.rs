@@ -13,8 +13,8 @@ pub(crate) enum PushError {
     Body(PushBodyError),
     /// 400, if the client is still connected: the body was not received completely.
     Aborted(String),
-    /// 413: the push exceeds the tenant's burst, or rules enlarge it too much, so a retry cannot succeed.
-    OverBurst(String),
+    /// 413: shared metadata or rules enlarge the push too much, so a retry cannot succeed.
+    TooLarge(String),
     /// 400: some lines were rejected permanently, and the others are stored.
     Rejected(RejectedLines),
     /// 429: a rate or stream limit is exceeded. The rejected lines can be retried, and the others may be stored.

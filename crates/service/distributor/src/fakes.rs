@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
+use skald_model::{Labels, StreamBatch};
 use skald_replica::Frame;
 use skald_ring::{INGESTER_RING, Instance, RingConfig, RingView, Rings, State};
 use skald_wire::{
@@ -20,6 +21,8 @@ pub(crate) enum Behaviour {
     /// Stores one push after the other, at this many bytes per second.
     Slow(f64),
     Reject,
+    /// Rejects the streams that have this label value, and stores the others.
+    RejectOnly(&'static str),
     Fail,
     Silent,
 }
@@ -31,6 +34,28 @@ struct Fake {
     behaviour: Behaviour,
     stored: Stored,
     disk: tokio::sync::Mutex<()>,
+}
+
+impl Fake {
+    fn store_except(&self, mut request: pb::PushBatches, is_rejected: impl Fn(&Labels) -> bool) -> pb::PushOutcome {
+        let mut refused = Vec::new();
+        for (batch, bytes) in (0..).zip(std::mem::take(&mut request.batches)) {
+            if is_rejected(StreamBatch::decode(bytes.clone()).unwrap().labels()) {
+                refused.push(pb::RejectedStream {
+                    batch,
+                    reason: "stream_limit".into(),
+                    message: "too many".into(),
+                    status: 429,
+                });
+            } else {
+                request.batches.push(bytes);
+            }
+        }
+        if !request.batches.is_empty() {
+            self.stored.lock().push(request);
+        }
+        pb::PushOutcome { refused }
+    }
 }
 
 #[async_trait]
@@ -48,14 +73,9 @@ impl IngesterApi for Fake {
                 self.stored.lock().push(request);
                 Ok(pb::PushOutcome::default())
             }
-            Behaviour::Reject => {
-                let reject = |batch| pb::RejectedStream {
-                    batch,
-                    reason: "stream_limit".into(),
-                    message: "too many".into(),
-                    status: 429,
-                };
-                Ok(pb::PushOutcome { refused: (0..request.batches.len() as u32).map(reject).collect() })
+            Behaviour::Reject => Ok(self.store_except(request, |_| true)),
+            Behaviour::RejectOnly(value) => {
+                Ok(self.store_except(request, |labels| labels.iter().any(|pair| pair.1 == value)))
             }
             Behaviour::Fail => Err(RpcError::Unavailable("gone".into())),
             Behaviour::Silent => std::future::pending().await,

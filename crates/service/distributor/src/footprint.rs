@@ -18,8 +18,13 @@ const PAIR_BYTES: usize = 16;
 /// Labels exist in a builder, as a set and in the batch.
 const LABEL_COPIES: usize = 3;
 
-/// Limit on the shared metadata of all entries, unless the burst is larger. Checking this much takes about a second.
-const SHARED_BYTES_MAX: usize = 256 << 20;
+/// The highest limit on bodies. Checking twice this much shared metadata takes about a second.
+const ADMITTED_BYTES_MAX: u64 = 128 << 20;
+
+/// Limit on the lines and metadata of one push. Shared metadata can make them far larger than its body.
+pub(crate) fn admitted_bytes_max(limits: &Limits) -> u64 {
+    ADMITTED_BYTES_MAX.max(limits.ingestion_burst_bytes() as u64)
+}
 
 /// Estimates the peak memory of admitting and encoding `streams`.
 ///
@@ -39,11 +44,14 @@ pub(crate) fn of_admission(streams: &[PushStream<'_>], limits: &Limits) -> Resul
         all_rows += rows;
         largest_rows = rows.max(largest_rows);
     }
-    // Encoding stops at the burst, which does not count the overhead of pairs.
-    let encoded_max = (limits.ingestion_burst_bytes() as usize).saturating_mul(2);
-    let shared_max = SHARED_BYTES_MAX.max(encoded_max);
-    if all_shared > shared_max {
-        return Err(PushBodyError::TooLarge { qualifier: "decoded ", size: all_shared as u64, max: shared_max as u64 });
+    // Encoding stops at that limit, which does not count the overhead of pairs.
+    let encoded_max = (admitted_bytes_max(limits) as usize).saturating_mul(2);
+    if all_shared > encoded_max {
+        return Err(PushBodyError::TooLarge {
+            qualifier: "decoded ",
+            size: all_shared as u64,
+            max: encoded_max as u64,
+        });
     }
     // The rows of each stream are collected before they are encoded.
     Ok(overhead + all_rows.min(encoded_max) + largest_rows.min(encoded_max))
@@ -80,9 +88,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shared_metadata_counts_for_each_entry_up_to_the_burst() {
-        let limits = Limits { ingestion_burst_size_mb: 6.0, ..Limits::default() };
-        for (entries, mebibytes) in [(16, Some(2)), (2000, Some(24)), (5000, None)] {
+    fn shared_metadata_counts_for_each_entry_up_to_a_limit() {
+        let limits = Limits::default();
+        for (entries, mebibytes) in [(16, Some(2)), (2000, Some(250)), (5000, None)] {
             let entries = (0..entries).map(|at| PushEntry {
                 timestamp: Timestamp(at),
                 line: Vec::new().into(),

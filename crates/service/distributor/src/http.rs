@@ -17,6 +17,7 @@ use crate::{
     decode::Decoder,
     error::{BLOCKED, PushError, RejectedLines},
     excerpt::shorten,
+    partial_success,
     receive::{Receiver, text},
     sender::Sender,
 };
@@ -126,7 +127,15 @@ pub(crate) async fn push(
         PushApi::OtlpGrpc => text(headers, HeaderName::from_static("grpc-encoding")),
         _ => text(headers, header::CONTENT_ENCODING),
     };
-    let decoder = Decoder { api, content_type, content_encoding, body_bytes_max: receiver.body_bytes_max };
+    // OTLP has a response of its own for a partial success.
+    let allows_partial_success = matches!(api, PushApi::V1 | PushApi::Legacy) && partial_success::is_requested(headers);
+    let decoder = Decoder {
+        api,
+        content_type,
+        content_encoding,
+        body_bytes_max: receiver.body_bytes_max,
+        allows_partial_success,
+    };
     receiver.receive(sender, headers, body, move |preparer, push| decoder.decode(preparer, push)).await?
 }
 
@@ -141,7 +150,7 @@ impl From<PushError> for ApiError {
             }
             PushError::Body(error) => Self::push(StatusCode::BAD_REQUEST, shorten(error.to_string())),
             PushError::Aborted(text) => Self::push(StatusCode::BAD_REQUEST, shorten(text)),
-            PushError::OverBurst(text) => Self::body_too_large(text),
+            PushError::TooLarge(text) => Self::body_too_large(text),
             PushError::Rejected(rejection) => Self::push(StatusCode::BAD_REQUEST, rejection.text),
             PushError::Limited(text) => Self::rate_limited(text, RETRY_AFTER),
             PushError::Blocked(rejection) => {
@@ -171,7 +180,7 @@ mod tests {
             (PushError::Body(too_large), 413, 400),
             (PushError::Body(PushBodyError::NothingFound(text())), 422, 400),
             (PushError::Aborted(text()), 400, 400),
-            (PushError::OverBurst(text()), 413, 400),
+            (PushError::TooLarge(text()), 413, 400),
             (PushError::Rejected(rejection()), 400, 400),
             (PushError::Blocked(rejection()), 260, 400),
             (PushError::Limited(text()), 429, 429),

@@ -10,7 +10,7 @@ use skald_runtime::Backoff;
 use crate::{
     error::PushError,
     pipeline::Pipeline,
-    prepare::{Prepared, Preparer},
+    prepare::{AtStreamLimit, Prepared, Preparer},
     push::Push,
     rejection::{Reason, Rejections},
     sender::Sender,
@@ -25,11 +25,13 @@ pub(crate) enum Progress<'a> {
     Retry(&'a str),
     /// This many records are stored, or rejected for good.
     Done(usize),
-    /// One record alone exceeds a burst limit, and is dropped.
+    /// One record alone exceeds a limit on size or memory, and is dropped.
     TooLarge,
 }
 
-/// Stores the records of `range` in order, with any number of retries, and in several parts if they exceed a burst limit.
+/// Stores the records of `range` in order, with any number of retries, and in several parts if they are too large.
+///
+/// Lines beyond the stream limit are discarded: waiting need not free a stream, and would hold up all later records.
 pub(crate) async fn ingest_all(
     pipeline: &Arc<Pipeline>,
     sender: &Arc<Sender>,
@@ -40,7 +42,7 @@ pub(crate) async fn ingest_all(
     let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX).with_jitter(rand::random());
     let mut parts = vec![range];
     while let Some(part) = parts.pop() {
-        match ingest(pipeline, Arc::clone(sender), records_of(part.clone())).await {
+        match ingest(pipeline, Arc::clone(sender), records_of(part.clone()), AtStreamLimit::Discard).await {
             Ok(()) => {
                 report(Progress::Done(part.len()));
                 backoff.reset();
@@ -64,15 +66,18 @@ pub(crate) async fn ingest(
     pipeline: &Arc<Pipeline>,
     sender: Arc<Sender>,
     records: Arc<dyn Records>,
+    at_stream_limit: AtStreamLimit,
 ) -> Result<(), IngestError> {
     let memory = pipeline.memory.share_for(Part::Pushes, Owner::named(&sender.tenant));
-    match pipeline.run(sender, Bytes::new(), memory, move |preparer, push| decode(preparer, push, &*records)).await {
-        Ok(rejections) if rejections.has(Reason::StreamBurst) => Err(IngestError::TooLarge(rejections.text())),
+    let storing = pipeline.run(sender, Bytes::new(), memory, move |preparer, push| {
+        let (prepared, rejections) = decode(preparer, push, &*records)?;
+        Ok((Prepared { at_stream_limit, ..prepared }, rejections))
+    });
+    match storing.await {
         Ok(rejections) if rejections.has(Reason::PerStreamRateLimit) => Err(IngestError::Retryable(rejections.text())),
         Ok(_) | Err(PushError::Blocked(_)) => Ok(()),
-        Err(PushError::OverBurst(text)) => Err(IngestError::TooLarge(text)),
+        Err(PushError::TooLarge(text)) => Err(IngestError::TooLarge(text)),
         Err(PushError::Body(error)) => Err(IngestError::TooLarge(error.to_string())),
-        // An ingester's rejection leaves the outcome of the other streams unknown.
         Err(PushError::Rejected(rejected)) => Err(IngestError::Retryable(rejected.text)),
         Err(
             PushError::Limited(text) | PushError::Busy(text) | PushError::Unavailable(text) | PushError::Aborted(text),

@@ -16,6 +16,7 @@ use skald_server::ApiError;
 use crate::{
     documents::{Documents, Format, Refused, Upload},
     error::PushError,
+    partial_success,
     rejection::Reason,
     sender::Sender,
 };
@@ -31,8 +32,16 @@ async fn push(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
+    let respond = if partial_success::is_requested(&headers) { respond_leniently } else { respond };
     let upload = Upload { format: Format::Lines, index: String::new(), query, headers };
     documents.store(sender, upload, body, respond).await?
+}
+
+fn respond_leniently(bulk: &Bulk<'_>, refused: &Refused) -> Result<Response, ApiError> {
+    match refused {
+        Refused::Entries(rejections) if partial_success::covers(rejections) => Ok(stored(bulk)),
+        _ => respond(bulk, refused),
+    }
 }
 
 fn respond(bulk: &Bulk<'_>, refused: &Refused) -> Result<Response, ApiError> {

@@ -45,6 +45,7 @@ mod level;
 mod metrics;
 mod numbering;
 mod otlp_grpc;
+mod partial_success;
 mod pipeline;
 mod prepare;
 mod push;

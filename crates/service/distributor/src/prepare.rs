@@ -35,6 +35,17 @@ pub(crate) struct Prepared {
     pub(crate) stream_bytes: Vec<(Labels, u64)>,
     /// The push's place in the queue, if it is backlog.
     pub(crate) ticket: Option<Ticket>,
+    pub(crate) at_stream_limit: AtStreamLimit,
+}
+
+/// The outcome of a push with new streams that the ingesters reject. Its other streams are stored in either case.
+#[derive(Clone, Copy, Default)]
+pub(crate) enum AtStreamLimit {
+    /// The push fails, and may be retried.
+    #[default]
+    Fail,
+    /// The push succeeds without their lines.
+    Discard,
 }
 
 /// Turns parsed pushes into encoded rows.
@@ -118,7 +129,7 @@ impl Preparer {
         }
         let stream_bytes = std::mem::take(&mut admitted.stream_bytes);
         let (number, batches) = admitted.encode(&self.numbering, push.now);
-        Ok((Prepared { number, batches, stream_bytes, ticket }, rejections))
+        Ok((Prepared { number, batches, stream_bytes, ticket, ..Prepared::default() }, rejections))
     }
 
     /// Returns the tenant's counts of label values, or `None` if it does not demote labels with many values.

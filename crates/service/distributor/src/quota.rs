@@ -1,4 +1,4 @@
-//! The limits that accept or reject a push as a whole: a blocked tenant, the tenant's rate, and its catch-up rate.
+//! The limits that accept or reject a push as a whole: a blocked tenant, its size, the tenant's rate, and its catch-up rate.
 
 use std::sync::Arc;
 
@@ -9,6 +9,7 @@ use crate::{
     admission::Admitted,
     catch_up::{CatchUp, Ticket},
     error::{BLOCKED, PushError, RejectedLines},
+    footprint::admitted_bytes_max,
     push::Push,
     rates::TenantRates,
     rejection::Reason,
@@ -43,11 +44,9 @@ impl Quota {
     /// Charges fresh lines to the tenant's rate limit, and backlog to its catch-up rate. Returns a ticket for backlog.
     pub(crate) fn charge(&self, push: &Push, admitted: &Admitted) -> Result<Option<Ticket>, PushError> {
         self.check_blocked(push, admitted)?;
+        self.check_size(push, admitted)?;
         let rate = self.rate(&push.limits);
         let burst = push.limits.ingestion_burst_bytes();
-        if admitted.bytes as f64 > burst {
-            return Err(self.over_burst(push, admitted, burst));
-        }
         // Backlog comes first: dropping its ticket undoes the charge, but tokens for fresh lines cannot be returned.
         let ticket = self.queue_backlog(push, admitted, rate * push.limits.catch_up.rate_factor, burst)?;
         let fresh_bytes = admitted.bytes - admitted.backlog().map_or(0, |backlog| backlog.bytes);
@@ -97,26 +96,26 @@ impl Quota {
         }
     }
 
-    fn over_burst(&self, push: &Push, admitted: &Admitted, burst: f64) -> PushError {
-        let limit = format!("burst: {} bytes, see limits_config.ingestion_burst_size_mb", burst as u64);
-        let advice = ": so much at once is never taken, send smaller batches";
-        PushError::OverBurst(self.discard(push, admitted, &limit, advice))
+    fn check_size(&self, push: &Push, admitted: &Admitted) -> Result<(), PushError> {
+        let (Admitted { lines, bytes, .. }, max) = (admitted, admitted_bytes_max(&push.limits));
+        if *bytes <= max {
+            return Ok(());
+        }
+        let text =
+            format!("the push has {bytes} bytes of lines and metadata, and the limit is {max}: send smaller batches");
+        self.reporter.discard(&push.sender, Reason::PushTooLarge.label(), *lines, *bytes, &text);
+        Err(PushError::TooLarge(text))
     }
 
+    /// Reports a push that exceeds `rate`, and returns the error for the client.
     fn over_rate(&self, push: &Push, admitted: &Admitted, rate: f64, settings: &str) -> PushError {
-        let limit = format!("limit: {} bytes/sec, see {settings}", rate as u64);
-        let advice = ", reduce log volume or contact your Skald administrator to see if the limit can be increased";
-        PushError::Limited(self.discard(push, admitted, &limit, advice))
-    }
-
-    /// Reports a push that exceeds `limit`, and returns the text for the client.
-    fn discard(&self, push: &Push, admitted: &Admitted, limit: &str, advice: &str) -> String {
+        let rate = rate as u64;
         let tenant = &push.sender.tenant;
         let Admitted { lines, bytes, .. } = *admitted;
         let text = format!(
-            "ingestion rate limit exceeded for user {tenant} ({limit}) while attempting to ingest '{lines}' lines totaling '{bytes}' bytes{advice}"
+            "ingestion rate limit exceeded for user {tenant} (limit: {rate} bytes/sec, see {settings}) while attempting to ingest '{lines}' lines totaling '{bytes}' bytes, reduce log volume or contact your Skald administrator to see if the limit can be increased"
         );
         self.reporter.discard(&push.sender, Reason::RateLimited.label(), lines, bytes, &text);
-        text
+        PushError::Limited(text)
     }
 }

@@ -56,8 +56,6 @@ impl TenantRates {
 pub(crate) enum StreamVerdict {
     /// Rejected by the rate limit. Retryable.
     Limited,
-    /// Rejected because it exceeds the burst, so a retry cannot succeed.
-    OverBurst,
     /// Accepted, and spread over this many shards (1 means unsharded).
     Shards(u32),
     /// Accepted as backlog, to which the stream's limit does not apply, and spread over this many shards.
@@ -170,7 +168,6 @@ impl StreamRates {
         let share = bytes.div_ceil(u64::from(shards_for(stream.average + bytes as f64, limits)));
         match rate_max == 0.0 || burst == 0.0 || stream.limiter.allow(now, share) {
             true => StreamVerdict::Shards(shards),
-            false if share as f64 > burst => StreamVerdict::OverBurst,
             false => StreamVerdict::Limited,
         }
     }
@@ -282,17 +279,20 @@ mod tests {
         let rates = StreamRates::default();
         let tenant = TenantId::new("a").expect("valid");
         let labels = Labels::from_pairs([("app", "x")]);
-        use StreamVerdict::{Backlog, Limited, OverBurst, Shards};
+        use StreamVerdict::{Backlog, Limited, Shards};
         // (second, bytes, age of the newest line in seconds, verdict)
         for (second, bytes, age, expect) in [
             (0, 100, 0, Shards(1)),
             (0, 1, 60, Limited),
-            (1, 101, 0, OverBurst),
+            (1, 101, 0, Limited),
             (1, 101, 61, Backlog(1)),
             // The end of a backlog is younger than `catch_up.min_age`.
             (2, 101, 3, Backlog(1)),
             (2, 20, 1, Shards(1)),
-            (301, 101, 3, OverBurst),
+            // Above the burst.
+            (301, 150, 3, Shards(1)),
+            (306, 1, 0, Limited),
+            (307, 10, 0, Shards(1)),
         ] {
             let (newest, now) = (Timestamp::from_secs(second - age), Timestamp::from_secs(second));
             assert_eq!(rates.admit(&tenant, &labels, bytes, newest, &limits, now), expect, "{second} {bytes} {age}");

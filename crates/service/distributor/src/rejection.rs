@@ -23,12 +23,10 @@ pub(crate) enum Reason {
     MetadataTooMany,
     RateLimited,
     PerStreamRateLimit,
-    /// Exceeds the stream's burst, so a retry cannot succeed.
-    StreamBurst,
     Blocked,
     Unreadable,
-    /// The replacements of ingestion rules make the push too large.
-    RuleGrowth,
+    /// Shared metadata or the replacements of ingestion rules make the push too large.
+    PushTooLarge,
 }
 
 impl Reason {
@@ -48,10 +46,10 @@ impl Reason {
             Self::MetadataTooLarge => "structured_metadata_too_large",
             Self::MetadataTooMany => "structured_metadata_too_many",
             Self::RateLimited => "rate_limited",
-            Self::PerStreamRateLimit | Self::StreamBurst => "per_stream_rate_limit",
+            Self::PerStreamRateLimit => "per_stream_rate_limit",
             Self::Blocked => "blocked_ingestion",
             Self::Unreadable => UnreadableEntries::REASON,
-            Self::RuleGrowth => "request_body_too_large",
+            Self::PushTooLarge => "request_body_too_large",
         }
     }
 

@@ -1,8 +1,10 @@
 //! Replication: sends a push to the replicas of its streams and waits for each stream's quorum.
 //!
 //! Each ingester gets one request with all the batches that it replicates, and all replicas get the same bytes. The
-//! push ends as soon as every stream has reached its quorum, or one has lost it. The remaining requests continue in the
-//! background, limited by `stragglers` and by their timeout.
+//! push ends as soon as every stream has reached its quorum or is rejected, or one has lost it to failures. The
+//! remaining requests continue in the background, limited by `stragglers` and by their timeout.
+//!
+//! A large push is sent in parts, one after the other.
 //!
 //! Nothing is rolled back if the client disconnects. The push may be stored without an acknowledgement, and the rows of
 //! its retry are then duplicates.
@@ -14,7 +16,7 @@ mod plan;
 mod request;
 mod stragglers;
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{collections::HashSet, pin::pin, sync::Arc, time::Duration};
 
 use skald_model::{BatchId, TenantId};
 use skald_replica::ReplicaId;
@@ -39,13 +41,25 @@ const BACKGROUND_BYTES_MAX: usize = 512 << 20;
 /// Time that a push waits for its share of [`BACKGROUND_BYTES_MAX`].
 const RESERVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Reason why a push was not fully stored.
+/// Size at which a part of a push ends. The timeout of a request, the largest message and an ingester's memory would
+/// each fail a much larger part at every retry.
+const PART_BYTES: usize = 16 << 20;
+
+/// The streams that ingesters have rejected, with the status, reason and text of the first.
+#[derive(Debug)]
+pub(crate) struct RejectedStreams {
+    pub(crate) first: pb::RejectedStream,
+    /// The hashes of their labels.
+    pub(crate) hashes: HashSet<u64>,
+    pub(crate) lines: u64,
+    pub(crate) bytes: u64,
+}
+
+/// Reason why the outcome of a push is unknown.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum ReplicateError {
     /// The ring has too few replicas.
     Ring(RingError),
-    /// Ingesters rejected streams. Has the status and text for the client, and the size of those streams.
-    Rejected { status: u16, reason: String, text: String, lines: u64, bytes: u64 },
     /// A stream lost its quorum.
     Quorum(String),
     /// Too many bytes are already in flight.
@@ -90,17 +104,37 @@ impl Replicator {
         }
     }
 
-    /// Stores `batches` on their replicas in `view`.
+    /// Stores `batches` on their replicas in `view`. Returns the rejected streams, once all others are stored.
     ///
     /// # Errors
-    /// If a stream does not reach its quorum. Other streams of the push may have been stored.
+    /// If a stream loses its quorum to failures. Other streams of the push may have been stored.
     pub(crate) async fn replicate(
+        &self,
+        view: &RingView,
+        tenant: &TenantId,
+        mut number: u64,
+        mut batches: Vec<PlacedBatch>,
+    ) -> Result<Option<RejectedStreams>, ReplicateError> {
+        let mut rejected = None;
+        while !batches.is_empty() {
+            let rest = batches.split_off(part_len(&batches));
+            for stream in self.replicate_part(view, tenant, number, batches).await? {
+                // A push owns one number for each row, so each part has an id of its own.
+                number += stream.lines;
+                stream.add_if_rejected(&mut rejected);
+            }
+            batches = rest;
+        }
+        Ok(rejected)
+    }
+
+    async fn replicate_part(
         &self,
         view: &RingView,
         tenant: &TenantId,
         number: u64,
         batches: Vec<PlacedBatch>,
-    ) -> Result<(), ReplicateError> {
+    ) -> Result<Vec<Stream>, ReplicateError> {
         let plan = Plan::new(view, &batches, &self.failures.failing()).map_err(ReplicateError::Ring)?;
         let mut streams: Vec<Stream> =
             batches.iter().zip(&plan.trackers).map(|(b, &tracker)| Stream::new(b, tracker)).collect();
@@ -126,7 +160,7 @@ impl Replicator {
                 receiver.recv().await.ok_or_else(|| ReplicateError::Quorum("ingester calls ended early".into()))?;
             pending -= count_response(&plan, response, &mut streams)?;
         }
-        Ok(())
+        Ok(streams)
     }
 
     async fn reserve(&self, request: &Request) -> Result<OwnedSemaphorePermit, ReplicateError> {
@@ -186,27 +220,50 @@ impl Replicator {
     }
 }
 
+/// The number of `batches` in their first part.
+fn part_len(batches: &[PlacedBatch]) -> usize {
+    let mut bytes = 0;
+    let last = batches.iter().position(|placed| {
+        bytes += placed.batch.bytes().len();
+        bytes >= PART_BYTES
+    });
+    last.map_or(batches.len(), |last| last + 1)
+}
+
 /// Quorum state and size of one stream, and the error to report if it fails.
 struct Stream {
     tracker: QuorumTracker,
     lines: u64,
     bytes: u64,
-    rejection: Option<(u16, String, String)>,
-    failed: Option<String>,
+    hash: u64,
+    rejection: Option<pb::RejectedStream>,
 }
 
 impl Stream {
     fn new(PlacedBatch { batch, .. }: &PlacedBatch, tracker: QuorumTracker) -> Self {
-        Self { tracker, lines: batch.len() as u64, bytes: batch.raw_bytes() as u64, rejection: None, failed: None }
+        Self {
+            tracker,
+            lines: batch.len() as u64,
+            bytes: batch.raw_bytes() as u64,
+            hash: batch.labels().hash64(),
+            rejection: None,
+        }
+    }
+
+    fn add_if_rejected(self, rejected: &mut Option<RejectedStreams>) {
+        let (Progress::Lost, Some(first)) = (self.tracker.progress(), self.rejection) else { return };
+        let all = rejected.get_or_insert_with(|| RejectedStreams { first, hashes: HashSet::new(), lines: 0, bytes: 0 });
+        all.hashes.insert(self.hash);
+        all.lines += self.lines;
+        all.bytes += self.bytes;
     }
 }
 
-/// Counts one ingester's response. Returns the number of streams that it brought to their quorum.
+/// Counts one ingester's response. Returns the number of streams whose outcome it has decided.
 fn count_response(plan: &Plan, response: Response, streams: &mut [Stream]) -> Result<usize, ReplicateError> {
     let assignment = &plan.assignments[response.assignment];
     let outcome = response.outcome;
-    let mut reached = 0;
-    let mut lost = Vec::new();
+    let mut decided = 0;
     let rejections = match &outcome {
         Ok(outcome) => &outcome.refused[..],
         Err(_) => &[],
@@ -214,38 +271,25 @@ fn count_response(plan: &Plan, response: Response, streams: &mut [Stream]) -> Re
     let mut rejections = rejections.iter().peekable();
     for (position, index) in plan.batches_of(assignment).enumerate() {
         let stream = &mut streams[index];
-        let decided = stream.tracker.progress() != Progress::Pending;
+        let was_pending = stream.tracker.progress() == Progress::Pending;
         let rejection = rejections.next_if(|rejection| rejection.batch as usize == position);
         let progress = match (&outcome, rejection) {
             (Ok(_), None) => stream.tracker.success(),
             (Ok(_), Some(rejection)) => {
-                stream.rejection = Some((rejection.status as u16, rejection.reason.clone(), rejection.message.clone()));
+                stream.rejection = Some(rejection.clone());
                 stream.tracker.failure()
             }
-            (Err(error), _) => {
-                stream.failed = Some(format!("ingester {}: {error}", assignment.instance.addr));
-                stream.tracker.failure()
-            }
+            (Err(error), _) => match stream.tracker.failure() {
+                // A rejection is more informative than a failed request, and a retry would hit it again.
+                Progress::Lost if stream.rejection.is_none() => {
+                    return Err(ReplicateError::Quorum(format!("ingester {}: {error}", assignment.instance.addr)));
+                }
+                progress => progress,
+            },
         };
-        match progress {
-            Progress::Reached if !decided => reached += 1,
-            Progress::Lost => lost.push(index),
-            _ => {}
-        }
+        decided += usize::from(was_pending && progress != Progress::Pending);
     }
-    if lost.is_empty() { Ok(reached) } else { Err(quorum_error(&lost, streams)) }
-}
-
-/// Builds the error for streams that lost their quorum. The first of them determines the reason.
-fn quorum_error(lost: &[usize], streams: &[Stream]) -> ReplicateError {
-    let first = &streams[lost[0]];
-    // A rejection is more informative than a failed request, and a retry would hit it again.
-    let Some((status, reason, text)) = first.rejection.clone() else {
-        return ReplicateError::Quorum(first.failed.clone().unwrap_or_default());
-    };
-    let rejected = || lost.iter().map(|&index| &streams[index]).filter(|stream| stream.rejection.is_some());
-    let (lines, bytes) = (rejected().map(|s| s.lines).sum(), rejected().map(|s| s.bytes).sum());
-    ReplicateError::Rejected { status, reason, text, lines, bytes }
+    Ok(decided)
 }
 
 #[cfg(test)]

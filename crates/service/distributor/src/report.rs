@@ -95,7 +95,7 @@ impl Reporter {
             PushError::Busy(text) => self.log_rejection(sender, "busy", 0, bytes, text),
             PushError::Unavailable(text) => self.log_rejection(sender, "unavailable", 0, bytes, text),
             // These were counted where their lines were rejected.
-            PushError::Rejected(_) | PushError::Limited(_) | PushError::OverBurst(_) | PushError::Blocked(_) => {}
+            PushError::Rejected(_) | PushError::Limited(_) | PushError::TooLarge(_) | PushError::Blocked(_) => {}
         }
     }
 

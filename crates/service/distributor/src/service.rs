@@ -23,7 +23,7 @@ use crate::{
     metrics::Metrics,
     otlp_grpc,
     pipeline::Pipeline,
-    prepare::Preparer,
+    prepare::{AtStreamLimit, Preparer},
     quota::Quota,
     receive::{INFLIGHT_PUSHES_MAX, Receiver},
     replicate::Replicator,
@@ -136,7 +136,7 @@ impl Distributor {
     /// Stores `records` with the same checks, limits and quorum as any push. On success each line has either reached
     /// its quorum or was rejected permanently, which is counted and logged.
     pub async fn ingest(&self, sender: Arc<Sender>, records: Arc<dyn Records>) -> Result<(), IngestError> {
-        ingest(&self.pipeline, sender, records).await
+        ingest(&self.pipeline, sender, records, AtStreamLimit::Fail).await
     }
 
     /// Waits for the ingester requests in flight. Call it after the server has stopped accepting pushes.

@@ -59,7 +59,7 @@ impl TenantRules {
         let entries = streams.iter().flat_map(|stream| &stream.entries);
         let lines = entries.clone().count() as u64;
         let bytes = entries.map(|entry| entry.line.len() as u64).sum();
-        self.reporter.discard(&push.sender, Reason::RuleGrowth.label(), lines, bytes, &text);
-        PushError::OverBurst(text)
+        self.reporter.discard(&push.sender, Reason::PushTooLarge.label(), lines, bytes, &text);
+        PushError::TooLarge(text)
     }
 }

@@ -5,7 +5,9 @@ mod demotion;
 mod documents;
 mod elasticsearch;
 mod journal;
+mod large_batches;
 mod otlp_grpc;
+mod partial_success;
 mod retries;
 mod rules;
 mod truncation;
@@ -127,14 +129,8 @@ async fn responses_and_stored_lines() {
         (World::default(), body(&[("a", &"x".repeat(1000))]), 413, "message size too large than max (1", 0),
         (World::default(), body(&[("a", "1"), ("", "2")]), 400, "at least one label pair is required", 1),
         (World::default(), body(&[("", "2")]), 400, "at least one label pair is required", 0),
-        (with(burst), body(&[("a", "123456")]), 413, "(burst: 5 bytes, see limits_config.ingestion_burst_size_mb)", 0),
-        (
-            with(streams.clone()),
-            body(&[("a", "123456"), ("b", "2")]),
-            400,
-            "(burst: 5B, see limits_config.per_stream",
-            1,
-        ),
+        (with(burst), body(&[("a", "123456")]), 204, "", 1),
+        (with(streams.clone()), body(&[("a", "123456"), ("b", "2")]), 204, "", 2),
         (with(streams.clone()), body(&[("a", "1234"), ("a", "12")]), 429, "(limit: 1B/sec, see limits_config.per_", 1),
         (with(streams), body(&[("a", "1234"), ("a", "12"), ("", "3")]), 429, "at least one label pair is required", 1),
         (with(blocked), two(), 260, "ingestion blocked for user 't'", 0),

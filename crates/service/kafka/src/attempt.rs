@@ -105,7 +105,7 @@ fn map(mapping: &Mapping, records: Vec<Record>, now: Timestamp, body_bytes_max: 
     mapped
 }
 
-/// Stores one tenant's records in order. Splits them until each part fits the tenant's burst sizes.
+/// Stores one tenant's records in order. Splits them until each part is within the limits on size and memory.
 async fn push(shared: &Shared, tenant: &TenantId, batch: Batch, deadline: Instant) -> Result<(), Failure> {
     let mut parts = vec![batch];
     while let Some(part) = parts.pop() {

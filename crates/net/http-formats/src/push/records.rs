@@ -29,7 +29,7 @@ pub enum IngestError {
     /// A limit is exceeded, too few ingesters respond, or there is no capacity. Retry after a pause.
     #[error("{0}")]
     Retryable(String),
-    /// The batch exceeds a burst size. Submit it in smaller parts.
+    /// The batch exceeds a limit on size or memory. Submit it in smaller parts.
     #[error("{0}")]
     TooLarge(String),
 }

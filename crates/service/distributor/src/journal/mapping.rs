@@ -7,7 +7,7 @@ use skald_http_formats::{
     journal::{JournalEntry, MESSAGE},
     push::{Allowance, Pair, PushBody, PushEntry, PushStream, Records},
 };
-use skald_limits::Limits;
+use skald_limits::{Limits, mask_urls};
 use skald_model::Timestamp;
 use skald_syslog::Severity;
 
@@ -15,6 +15,9 @@ use crate::room::Room;
 
 const HOSTNAME: &str = "_HOSTNAME";
 const IDENTIFIER: &str = "SYSLOG_IDENTIFIER";
+
+/// The uploader logs its URL, with the credentials, whenever an upload fails.
+const UPLOADER: &[u8] = b"systemd-journal-upload";
 
 /// Consecutive entries that are stored together.
 pub(super) struct Batch {
@@ -62,12 +65,18 @@ fn add_entry<'a>(stream: &mut PushStream<'a>, entry: &'a JournalEntry, limits: &
         ("seqnum", cursor.find_map(|part| part.strip_prefix(b"i="))),
         ("truncated", entry.is_cut().then_some(&b"true"[..])),
     ]));
+    let is_uploader = entry.get(IDENTIFIER) == Some(UPLOADER);
+    let text = |value: &'a [u8]| match String::from_utf8_lossy(value) {
+        text if is_uploader => Cow::Owned(mask_urls(&text).into_owned()),
+        text => text,
+    };
     let mut room = Room::left(limits, &stream.metadata[start..]);
     let others =
         entry.fields().filter(|(name, _)| !name.starts_with("__") && ![MESSAGE, HOSTNAME, IDENTIFIER].contains(name));
-    stream.metadata.extend(others.filter_map(|(name, value)| room.take((name.into(), String::from_utf8_lossy(value)))));
+    stream.metadata.extend(others.filter_map(|(name, value)| room.take((name.into(), text(value)))));
 
-    let line = Cow::Borrowed(entry.get(MESSAGE).unwrap_or_default());
+    let message = entry.get(MESSAGE).unwrap_or_default();
+    let line = if is_uploader { Cow::Owned(text(message).into_owned().into_bytes()) } else { Cow::Borrowed(message) };
     let metadata = start as u32..stream.metadata.len() as u32;
     stream.entries.push(PushEntry { timestamp: entry.timestamp, line, metadata, shared: 0..0 });
 }

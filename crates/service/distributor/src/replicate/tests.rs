@@ -14,8 +14,8 @@ fn batch(app: &str) -> PlacedBatch {
     PlacedBatch { token: batch.labels().ring_token("t"), batch }
 }
 
-/// Pushes two streams to three ingesters. Returns the outcome and the batches stored by all replicas.
-fn run(behaviours: [Behaviour; 3], frames: bool) -> (Result<(), ReplicateError>, Vec<Bytes>) {
+/// Pushes two streams to three ingesters. Returns the number of rejected lines, and the batches stored by all replicas.
+fn run(behaviours: [Behaviour; 3], frames: bool) -> (Result<u64, ReplicateError>, Vec<Bytes>) {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().expect("a runtime");
     runtime.block_on(async {
@@ -26,24 +26,21 @@ fn run(behaviours: [Behaviour; 3], frames: bool) -> (Result<(), ReplicateError>,
         let outcome = replicator.replicate(&ring(3), &tenant, 1, vec![batch("a"), batch("b")]).await;
         replicator.drain(Duration::from_secs(5)).await;
         let stored = stored.lock().drain(..).flat_map(|request| request.batches).collect();
-        (outcome, stored)
+        (outcome.map(|rejected| rejected.map_or(0, |rejected| rejected.lines)), stored)
     })
 }
 
 #[test]
 fn a_quorum_of_each_stream_decides() {
-    use Behaviour::{Fail, Reject, Silent, Store};
-    let rejected = || {
-        let (reason, text) = ("stream_limit".into(), "too many".into());
-        Err(ReplicateError::Rejected { status: 429, reason, text, lines: 2, bytes: 8 })
-    };
+    use Behaviour::{Fail, Reject, RejectOnly, Silent, Store};
     let cases = [
-        ([Store, Store, Store], Ok(()), 6),
-        ([Store, Store, Fail], Ok(()), 4),
-        ([Store, Silent, Store], Ok(()), 4),
-        ([Reject, Store, Store], Ok(()), 4),
-        ([Reject, Reject, Store], rejected(), 2),
-        ([Reject, Fail, Store], rejected(), 2),
+        ([Store, Store, Store], Ok(0), 6),
+        ([Store, Store, Fail], Ok(0), 4),
+        ([Store, Silent, Store], Ok(0), 4),
+        ([Reject, Store, Store], Ok(0), 4),
+        ([Reject, Reject, Store], Ok(2), 2),
+        ([Reject, Fail, Store], Ok(2), 2),
+        ([RejectOnly("a"), Reject, Store], Ok(1), 3),
     ];
     for (behaviours, expect, copies) in cases {
         for frames in [false, true] {
@@ -51,7 +48,9 @@ fn a_quorum_of_each_stream_decides() {
             assert_eq!((&outcome, stored.len()), (&expect, copies), "{behaviours:?} {frames}");
         }
     }
-    for behaviours in [[Fail, Fail, Store], [Silent, Fail, Store], [Silent, Silent, Store]] {
+    for behaviours in
+        [[Fail, Fail, Store], [Silent, Fail, Store], [Silent, Silent, Store], [RejectOnly("a"), Fail, Silent]]
+    {
         assert!(matches!(run(behaviours, true).0, Err(ReplicateError::Quorum(_))), "{behaviours:?}");
     }
 }
@@ -69,7 +68,7 @@ async fn a_hung_ingester_does_not_use_up_the_bytes_in_flight() {
     let start = tokio::time::Instant::now();
     for number in 0..pushes {
         let batches = vec![PlacedBatch { token: 1, batch: batch.clone() }];
-        assert_eq!(replicator.replicate(&ring(3), &tenant, number as u64, batches).await, Ok(()));
+        assert!(matches!(replicator.replicate(&ring(3), &tenant, number as u64, batches).await, Ok(None)));
     }
     assert_eq!((start.elapsed(), stored.lock().len()), (Duration::ZERO, 2 * pushes));
 }

@@ -33,7 +33,7 @@ impl Dropped {
             Self::QueueFull => "UDP messages arrive faster than they are stored: check the tenant's limits, or use TCP",
             Self::SocketBuffer => "the kernel dropped UDP messages: raise the sysctl net.core.rmem_max, or use TCP",
             Self::TooLarge => {
-                "a message exceeds limits_config.ingestion_burst_size_mb or limits_config.per_stream_rate_limit_burst"
+                "a message is too large for common.memory_limit, or limits_config.ingestion_rules enlarge it too much"
             }
             Self::Shutdown => "messages could not be stored before the shutdown timeout",
         }

@@ -131,11 +131,9 @@ async fn pushes_that_cannot_wait_get_the_usual_errors() {
     let mut slow = world("catch_up: {rate_factor: 0.01}");
     slow.limits.ingestion_burst_size_mb = 0.5 / 1024.0;
     let (distributor, _) = slow.distributor();
-    let too_large = stream_body("a=1", HOUR_AGO, &[&"x".repeat(PUSH_BYTES + 1)]);
     let stream = |at: i64, line| json!({ "stream": { "a": line }, "values": [[at.to_string(), line]] });
     let mixed = json!({ "streams": [stream(HOUR_AGO, "old"), stream(NOW, "fresh")] });
     for (body, status, part) in [
-        (too_large, 413, "ingestion_burst_size_mb"),
         (batch("a", HOUR_AGO), 204, ""),
         (
             batch("a", HOUR_AGO),

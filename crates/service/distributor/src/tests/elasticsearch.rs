@@ -36,7 +36,7 @@ async fn results_and_stored_lines() {
         (World::default(), two(), 200, &[201, 201][..], r#""errors":false"#, 2),
         (World::default(), mixed, 200, &[201, 400, 400, 201, 400], "timestamp too old", 2),
         (with(blocked), two(), 200, &[400, 400], "ingestion blocked", 0),
-        (with(burst), two(), 413, &[], "limits_config.ingestion_burst_size_mb", 0),
+        (with(burst), two(), 200, &[201, 201], r#""errors":false"#, 2),
         (World::default(), two() + "{\n", 400, &[], "malformed action in line 5", 0),
         (World::default(), two().repeat(50), 413, &[], "distributor.max_recv_msg_size", 0),
         (behaving(Behaviour::Reject), two(), 429, &[], "too many", 0),

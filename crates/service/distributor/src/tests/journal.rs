@@ -1,8 +1,9 @@
 //! Uploads of the journal through the router.
 
+use prometheus_client::registry::Registry;
 use skald_runtime::Clock;
 
-use super::{NOW, World, limits, push_to, stored_rows};
+use super::{NOW, World, assert_metrics, limits, push_to, stored_rows};
 use crate::fakes::Behaviour;
 
 const PATH: &str = "/insert/journald/upload";
@@ -37,4 +38,51 @@ async fn a_backlog_beyond_the_limits_is_slowed_down() {
 async fn an_upload_that_is_not_durable_fails() {
     let (distributor, _) = World { ingesters: Behaviour::Fail, ..World::default() }.distributor();
     assert_eq!(push_to(&distributor, PATH, entry(1, NOW)).await.0, 503);
+}
+
+#[tokio::test]
+async fn a_program_beyond_the_stream_limit_holds_up_no_other() {
+    let mut registry = Registry::default();
+    let (distributor, stored) =
+        World { ingesters: Behaviour::RejectOnly("new"), ..World::default() }.distributor_in(&mut registry);
+    let body = [entry(1, NOW), entry(2, NOW).replace("sshd", "new"), entry(3, NOW)].concat();
+    assert_eq!(push_to(&distributor, PATH, body).await.0, 202);
+    assert_eq!(stored_rows(&distributor, &stored).await.len(), 2);
+    assert_metrics(&registry, &[r#"loki_discarded_samples_total{reason="stream_limit",tenant="t"} 1"#]);
+}
+
+/// Uploads an entry with `fields`, which commas separate. Returns its row.
+async fn row_of(fields: &str) -> String {
+    let (distributor, stored) = World::default().distributor();
+    let body = format!("__REALTIME_TIMESTAMP={}\n{}\n\n", NOW / 1000, fields.replace(',', "\n"));
+    assert_eq!(push_to(&distributor, PATH, body).await.0, 202);
+    stored_rows(&distributor, &stored).await.concat()
+}
+
+#[tokio::test]
+async fn the_text_has_the_level_unless_the_program_chose_the_priority() {
+    for (fields, severity, level) in [
+        ("PRIORITY=6,_TRANSPORT=stdout,MESSAGE=ERROR x", "info", "error"),
+        ("PRIORITY=6,_TRANSPORT=stdout,MESSAGE=x", "info", "info"),
+        ("PRIORITY=3,_TRANSPORT=stdout,MESSAGE=no info", "error", "error"),
+        ("PRIORITY=6,_TRANSPORT=syslog,MESSAGE=no error", "info", "info"),
+        ("PRIORITY=3,_TRANSPORT=journal,CONTAINER_ID=1f,MESSAGE=level=debug", "error", "debug"),
+        ("PRIORITY=6,CONTAINER_ID=1f,LEVEL=warn,MESSAGE=no error", "info", "warn"),
+    ] {
+        let row = row_of(fields).await;
+        assert!(
+            row.contains(&format!("severity={severity}")) && row.contains(&format!("detected_level={level}")),
+            "{row}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn only_the_urls_of_the_uploader_are_masked() {
+    const URL: &str = "https://agent:s3cret@skald:3100/insert/journald";
+    for (program, secrets) in [("systemd-journal-upload", 0), ("shop", 2)] {
+        let row =
+            row_of(&format!("SYSLOG_IDENTIFIER={program},_CMDLINE=x -u {URL},MESSAGE=Upload to {URL} failed")).await;
+        assert_eq!((row.matches("s3cret").count(), row.matches("@skald:3100").count()), (secrets, 2), "{row}");
+    }
 }

@@ -42,25 +42,23 @@ async fn equal_messages_are_kept_and_retries_are_not() {
 }
 
 #[tokio::test]
-async fn a_batch_above_the_burst_is_split_and_keeps_its_order() {
-    let mut world = World::new(limited(5000.0, 1000.0));
-    let lines: Vec<_> = (0..30).map(|n| format!("<13>Mar  1 12:00:00 web app: {n}")).collect();
-    let (before, after) = lines.split_at(10);
-    send(
-        world.open(SyslogListener::default()),
-        [before, &[format!("<13>{}", "x".repeat(2000))], after].concat().join("\n"),
-    )
-    .await;
+async fn a_batch_above_the_burst_is_stored_in_its_order() {
+    let mut world = World::new(limited(50_000.0, 1000.0));
+    let mut lines: Vec<_> = (0..30).map(|n| format!("<13>Mar  1 12:00:00 web app: {n}")).collect();
+    lines.insert(10, format!("<13>Mar  1 12:00:00 web app: {}", "x".repeat(2000)));
+    send(world.open(SyslogListener::default()), lines.join("\n")).await;
     world.until(|world| world.metric("received") == 31 && world.metric("queued") == 0).await;
     assert_eq!(world.lines(), lines);
-    assert_eq!((world.metric("too_large"), world.metric("dropped")), (1, 1));
+    assert_eq!(world.metric("dropped"), 0);
 }
 
 #[tokio::test]
 async fn a_limited_tenant_delays_no_other() {
     let mut world = World::new(limited(1.0, 1000.0));
     let [busy, quiet] = ["busy", "quiet"].map(|tenant| SyslogListener { tenant: tenant.into(), ..Default::default() });
-    send(world.open(busy), "<13>text\n".repeat(100)).await;
+    let mut stream = send(world.open(busy), "<13>first\n").await;
+    world.until(|world| !world.lines().is_empty()).await;
+    stream.write_all("<13>text\n".repeat(100).as_bytes()).await.unwrap();
     world.until(|world| world.metric("retries") > 0).await;
     send(world.open(quiet), "<13>other").await;
     world.until(|world| world.lines().contains(&"<13>other".to_owned())).await;
