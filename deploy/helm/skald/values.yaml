@@ -151,7 +151,7 @@ defaults:
 components:
   # -- Accepts pushes and sends each line to its ingesters.
   distributor:
-    paths: [/loki/api/v1/push, /api/prom/push, /otlp/v1/logs, /insert/jsonline, /insert/journald/upload, /elasticsearch, /elasticsearch/]
+    paths: [/loki/api/v1/push, /api/prom/push, /otlp/v1/logs, /insert/jsonline, /insert/journald/upload, /elasticsearch, /elasticsearch/, /ready]
     pages: [/distributor/ring]
     resources: {requests: {cpu: 500m, memory: 256Mi}, limits: {memory: 1Gi}}
   # -- Keeps recent lines in a write-ahead log until they are flushed to the bucket.
@@ -204,7 +204,7 @@ single:
   replicas: 1
   volume: {size: 20Gi}
   terminationGracePeriodSeconds: 300
-  paths: [/loki/api/v1/, /api/prom/, /assets/, /mcp, /.well-known/oauth-protected-resource, /.well-known/oauth-protected-resource/mcp, /otlp/v1/logs, /insert/jsonline, /insert/journald/upload, /elasticsearch, /elasticsearch/, /prometheus/api/v1/rules, /prometheus/api/v1/alerts]
+  paths: [/loki/api/v1/, /api/prom/, /assets/, /mcp, /.well-known/oauth-protected-resource, /.well-known/oauth-protected-resource/mcp, /otlp/v1/logs, /insert/jsonline, /insert/journald/upload, /elasticsearch, /elasticsearch/, /prometheus/api/v1/rules, /prometheus/api/v1/alerts, /ready]
   pages: [/, /status, /ring]
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
 

@@ -168,3 +168,25 @@ fn grafana_reads_the_tenant_that_the_collector_writes() -> Result<()> {
     );
     validate(&[("collector", all)], None)
 }
+
+#[test]
+fn the_collector_labels_workloads() -> Result<()> {
+    let config: Value = yaml_serde::from_str(&skald_deploy_tests::read("deploy/helm/skald/files/collector.yaml")?)?;
+    let operators = config["receivers"]["file_log"]["operators"].as_array().into_iter().flatten();
+    let pattern: String = operators.filter_map(|operator| operator["regex"].as_str()).collect();
+    let pattern = regex::Regex::new(&pattern)?;
+    for (pod, expect) in [
+        ("cart-api-7d9f8b6c54-x2k9p", Some("cart-api")),
+        ("a-long-name-7d9fx2k9p", Some("a-long-name")),
+        ("kube-proxy-x2k9p", Some("kube-proxy")),
+        ("backup-29540160-x2k9p", Some("backup")),
+        ("postgres-15-0", Some("postgres-15")),
+        ("build-step-1234567890", None),
+        ("debug-shell", None),
+    ] {
+        // The operator logs an error for each line that does not match.
+        let found = pattern.captures(pod).map(|groups| groups.name("workload").map(|name| name.as_str()));
+        ensure!(found == Some(expect), "{pod}: {found:?}");
+    }
+    Ok(())
+}

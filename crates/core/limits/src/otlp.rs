@@ -6,7 +6,7 @@ use crate::WholeRegex;
 
 /// Resource attributes that name a stream unless [`ResourceAttributes::ignore_defaults`] is set.
 /// They are few and change rarely, so that the number of streams stays small.
-const INDEX_LABELS: [&str; 18] = [
+const INDEX_LABELS: [&str; 19] = [
     "service.name",
     "service.namespace",
     "service.instance.id",
@@ -25,6 +25,8 @@ const INDEX_LABELS: [&str; 18] = [
     "k8s.daemonset.name",
     "k8s.cronjob.name",
     "k8s.job.name",
+    // From the chart's collector, which knows a workload's name but not its kind.
+    "k8s.workload",
 ];
 
 /// Rules for the attributes of pushes to `/otlp/v1/logs`. The first rule that names an attribute

@@ -202,9 +202,7 @@ fn both_gateways_route_alike() -> Result<()> {
         nginx.split("location ").skip(1).filter_map(route).collect()
     };
     let of_chart = routes(find(&all, "ConfigMap", "skald-gateway")?.text("/data/nginx.conf"));
-    let mut of_compose = routes(&read("deploy/docker/cluster/nginx.conf")?);
-    // Kubernetes asks the pods themselves.
-    of_compose.remove("= /ready");
+    let of_compose = routes(&read("deploy/docker/cluster/nginx.conf")?);
     ensure!(of_chart.len() > 20 && of_compose == of_chart, "{of_compose:#?}\n{of_chart:#?}");
     Ok(())
 }
