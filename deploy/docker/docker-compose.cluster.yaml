@@ -112,7 +112,7 @@ services:
     extends: {file: docker-compose.yaml, service: generator}
 
   alloy:
-    image: docker.io/grafana/alloy:v1.18.0
+    image: docker.io/grafana/alloy:v1.22.0
     command: [run, --disable-reporting, --storage.path=/var/lib/alloy/data, /etc/alloy/config.alloy]
     volumes:
       - ./config.alloy:/etc/alloy/config.alloy:ro

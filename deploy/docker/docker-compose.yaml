@@ -63,7 +63,7 @@ services:
       - logs:/logs
 
   promtail:
-    image: docker.io/grafana/promtail:3.5.0
+    image: docker.io/grafana/promtail:3.6.11
     command: [-config.file=/etc/promtail/config.yaml]
     volumes:
       - ./promtail.yaml:/etc/promtail/config.yaml:ro
@@ -71,21 +71,21 @@ services:
     depends_on: [skald, generator]
 
   fluent-bit:
-    image: docker.io/fluent/fluent-bit:4.0.3
+    image: docker.io/fluent/fluent-bit:5.1.1
     command: [--config=/fluent-bit/etc/skald.yaml]
     volumes:
       - ./fluent-bit.yaml:/fluent-bit/etc/skald.yaml:ro
     depends_on: [skald]
 
   prometheus:
-    image: docker.io/prom/prometheus:v3.5.0
+    image: docker.io/prom/prometheus:v3.17.0
     command: [--config.file=/etc/prometheus/prometheus.yaml, --storage.tsdb.retention.time=1d]
     volumes:
       - ./prometheus.yaml:/etc/prometheus/prometheus.yaml:ro
       - ../helm/skald/files/rules.yaml:/etc/prometheus/rules.yaml:ro
 
   grafana:
-    image: docker.io/grafana/grafana:13.2.0
+    image: docker.io/grafana/grafana:13.4.0
     environment:
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Admin
