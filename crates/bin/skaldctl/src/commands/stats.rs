@@ -34,12 +34,25 @@ pub(crate) async fn run(session: &Session, args: &StatsArgs) -> anyhow::Result<(
 }
 
 async fn count(session: &Session, log: &LogExpr, range: Range) -> anyhow::Result<String> {
-    let query = format!("sum(count_over_time({log} | drop __error__ [{}ns]))", range.end - range.start);
-    // A window includes its end and not its start.
-    let params = vec![("query", query), ("time", nanos_param(range.end - 1))];
+    if range.end <= range.start {
+        return Ok("0".to_owned());
+    }
+    let (query, time) = count_query(log, range);
+    let params = vec![("query", query), ("time", nanos_param(time))];
     let response: Envelope<QueryData> = session.client.get("loki/api/v1/query", params).await?;
     let QueryResult::Vector(samples) = response.data.result else { anyhow::bail!("the server has sent no count") };
     Ok(samples.first().map_or("0", |sample| &sample.value.1).to_owned())
+}
+
+/// Returns the query that counts the lines in `range`, and the time at which to evaluate it.
+///
+/// LogQL's ranges are whole milliseconds. The rounding moves a bound that is not, such as the current time.
+fn count_query(log: &LogExpr, Range { start, end }: Range) -> (String, i64) {
+    const MILLISECOND: i64 = 1_000_000;
+    let millis = (end.saturating_sub(start) - 1) / MILLISECOND + 1;
+    let end = if start % MILLISECOND == 0 { start.saturating_add(millis.saturating_mul(MILLISECOND)) } else { end };
+    // A window includes its end and not its start.
+    (format!("sum(count_over_time({log} | drop __error__ [{millis}ms]))"), end - 1)
 }
 
 fn text(stats: &IndexStats) -> String {
@@ -66,6 +79,19 @@ fn two_digits(bytes: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_count_is_valid_logql_and_covers_the_range() {
+        let log = skald_logql::parse_log_selector(r#"{a="b"} | search "failed""#).unwrap();
+        for (start, end, window, time) in [
+            (7, 2_000_007, "[2ms]", 2_000_006),
+            (1_000_000, 2_000_007, "[2ms]", 2_999_999),
+            (7, 3_000_000, "[3ms]", 2_999_999),
+        ] {
+            let (query, at) = count_query(&log, Range { start, end });
+            assert!(skald_logql::parse(&query).is_ok() && query.contains(window) && at == time, "{query} {at}");
+        }
+    }
 
     #[test]
     fn sizes_for_logcli() {
