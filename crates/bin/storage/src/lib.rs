@@ -5,7 +5,7 @@
 use std::{num::NonZeroU32, sync::Arc};
 
 use anyhow::{Context, Result};
-use skald_blob::{BlobStore, PaceEvent, Pacer, PrefixedStore, StoreConfig};
+use skald_blob::{BlobStore, DiagnosingStore, PaceEvent, Pacer, PrefixedStore, StoreConfig};
 use skald_config::{Backend, StorageConfig};
 
 mod azure;
@@ -35,10 +35,12 @@ pub fn open_paced(storage: &StorageConfig, pacer: Pacer) -> Result<Arc<dyn BlobS
     let prefix = prefix::of(storage)?;
     let config = tls::add(store_config(storage)?, storage)?;
     let bucket = skald_blob::open_paced(&config, pacer).context("object store")?;
-    match prefix {
-        Some(prefix) => Ok(Arc::new(PrefixedStore::new(bucket, prefix)?)),
-        None => Ok(bucket),
-    }
+    let bucket: Arc<dyn BlobStore> = match prefix {
+        Some(prefix) => Arc::new(PrefixedStore::new(bucket, prefix)?),
+        None => bucket,
+    };
+    // Every cluster has some objects in this folder, from its first start on.
+    Ok(Arc::new(DiagnosingStore::new(bucket, "cluster/")))
 }
 
 /// Returns whether the bucket of `storage` is reached over the network, and not as a directory or in memory.

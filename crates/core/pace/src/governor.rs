@@ -1,10 +1,12 @@
 //! The governor: it decides which request to the bucket starts next, and when.
 //!
 //! - `rate`: the requests that start each second. It follows the store's refusals.
+//! - `failures`: the failed requests that count as refusals.
 //! - `concurrency`: the requests that are under way. It follows the time of the answers.
 //! - `hedges`: the requests that are worth sending twice.
 
 mod concurrency;
+mod failures;
 mod hedges;
 mod rate;
 #[cfg(test)]
@@ -14,6 +16,8 @@ use std::{collections::BTreeMap, num::NonZeroU32, time::Duration};
 
 use crate::{Caller, Class, FairQueue, Order};
 use concurrency::Concurrency;
+pub use failures::Target;
+use failures::{Failure, Failures};
 use hedges::Hedges;
 pub use hedges::Interval;
 use rate::Rate;
@@ -39,6 +43,8 @@ pub enum Outcome {
     Written,
     /// The store has asked for fewer requests.
     Throttled,
+    /// The store has failed the request with another error that may pass. A write may have succeeded.
+    Failed,
     /// The request was given up for lack of progress.
     Stalled,
     /// The request has failed otherwise, or was cancelled.
@@ -70,6 +76,8 @@ pub struct Governor<T> {
     by_caller: BTreeMap<[u64; 3], usize>,
     last_ticket: u64,
     answered_at: Option<Duration>,
+    is_failing: bool,
+    failures: Failures,
     rate: Rate,
     concurrency: Concurrency,
     hedges: Hedges,
@@ -115,6 +123,8 @@ impl<T> Governor<T> {
             by_caller: BTreeMap::new(),
             last_ticket: 0,
             answered_at: None,
+            is_failing: false,
+            failures: Failures::default(),
             rate: Rate::new(rate_max),
             concurrency: Concurrency::new(),
             hedges: Hedges::new(),
@@ -160,7 +170,7 @@ impl<T> Governor<T> {
     }
 
     /// Ends a waiting or running request.
-    pub fn finish(&mut self, Ticket(number): Ticket, outcome: Outcome, now: Duration) {
+    pub fn finish(&mut self, Ticket(number): Ticket, target: Target, outcome: Outcome, now: Duration) {
         let Some((caller, started_at)) = self.running.remove(&number) else {
             self.waiting.remove(number);
             return;
@@ -172,14 +182,15 @@ impl<T> Governor<T> {
         }
         // A probe races for one key on purpose, and some stores throttle that.
         if caller.class != Class::Probe {
-            self.learn(outcome, started_at, now);
+            self.learn(target, outcome, started_at, now);
         }
     }
 
-    fn learn(&mut self, outcome: Outcome, started_at: Duration, now: Duration) {
+    fn learn(&mut self, target: Target, outcome: Outcome, started_at: Duration, now: Duration) {
         let read = |bytes| Read { started_at, took: now.saturating_sub(started_at), bytes };
         if matches!(outcome, Outcome::Read(_) | Outcome::Written) {
             self.answered_at = Some(now);
+            self.is_failing = false;
             self.rate.accepted(started_at, now);
             self.hedges.earn();
         }
@@ -187,16 +198,37 @@ impl<T> Governor<T> {
             Outcome::Read(bytes) => {
                 self.concurrency.observe(read(bytes), now);
                 self.hedges.observe(read(bytes));
+                let failures = self.failures.served(target, now);
+                self.slow_down(failures, now);
             }
             Outcome::Stalled => self.concurrency.observe(read(0), now),
-            Outcome::Throttled => {
-                self.rate.refused(started_at, now);
-                if self.rate.is_lowered(now) {
-                    self.concurrency.forget_growth();
-                }
+            Outcome::Throttled | Outcome::Failed => {
+                let is_throttled = outcome == Outcome::Throttled;
+                self.is_failing = !is_throttled;
+                let failure = Failure { target, is_throttled, started_at, ended_at: now };
+                let failures = self.failures.failed(failure, self.rate.is_lowered(now));
+                self.slow_down(failures, now);
             }
             Outcome::Written | Outcome::Abandoned => {}
         }
+    }
+
+    fn slow_down(&mut self, failures: Vec<Failure>, now: Duration) {
+        for Failure { is_throttled, started_at, .. } in failures {
+            if is_throttled {
+                self.rate.refused(started_at, now);
+            } else {
+                self.rate.failed(started_at, self.running.len(), now);
+            }
+            if self.rate.is_lowered(now) {
+                self.concurrency.forget_growth();
+            }
+        }
+    }
+
+    /// Returns whether the rate is lowered, and the store's last answer was [`Outcome::Failed`].
+    pub fn is_failing(&self, now: Duration) -> bool {
+        self.is_failing && self.rate.is_lowered(now)
     }
 
     /// Returns the time for which a read is watched before each [`Governor::is_straggler`], by its `bytes` if they are known.

@@ -11,4 +11,4 @@ mod governor;
 
 pub use caller::{Caller, Class};
 pub use fair_queue::{FairQueue, Order};
-pub use governor::{Governor, Interval, Outcome, Pace, Ticket};
+pub use governor::{Governor, Interval, Outcome, Pace, Target, Ticket};

@@ -59,16 +59,19 @@ impl CompactError {
         let key = match self {
             Self::Segment { object, .. } => object,
             Self::Catalog(CatalogError::Segment { key, .. })
-            | Self::Blob(BlobError::NotFound { key } | BlobError::InvalidRange { key, .. }) => key,
+            | Self::Blob(BlobError::NotFound { key } | BlobError::InvalidRange { key, .. })
+            | Self::Blob(BlobError::NotServed { key, .. })
+            | Self::Catalog(CatalogError::Blob(BlobError::NotServed { key, .. })) => key,
             _ => return None,
         };
         keys::holds_rows(key).then_some(key)
     }
 
-    /// Whether the bucket has failed, and may recover.
+    /// Whether the bucket as a whole has failed, and may recover.
     pub(crate) fn is_transient(&self) -> bool {
         match self {
-            Self::Catalog(error) => error.is_transient(),
+            Self::Catalog(error) => error.is_transient() && !error.is_not_served(),
+            Self::Blob(BlobError::NotServed { .. }) => false,
             Self::Blob(error) => error.is_transient(),
             _ => false,
         }

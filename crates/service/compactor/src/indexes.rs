@@ -56,7 +56,9 @@ async fn map_index<T>(
 ) -> Result<Option<T>, CompactError> {
     match read_index(reader, object, section).await {
         Ok(index) => map(at, &index).map(Some),
-        Err(CompactError::Blob(BlobError::NotFound { .. } | BlobError::InvalidRange { .. })) => Ok(None),
+        Err(CompactError::Blob(
+            BlobError::NotFound { .. } | BlobError::InvalidRange { .. } | BlobError::NotServed { .. },
+        )) => Ok(None),
         Err(CompactError::Segment { source, .. }) if damage_cause(&source).is_some() => Ok(None),
         Err(error) => Err(error),
     }

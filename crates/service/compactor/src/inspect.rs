@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use skald_blob::{BlobError, BlobStore};
+use skald_blob::{BlobError, BlobStore, NOT_SERVED};
 use skald_catalog::{Entry, Extent, MISSING, damage_cause};
 use skald_model::Timestamp;
 use skald_runtime::blocking;
@@ -32,6 +32,12 @@ pub(crate) enum Unreadable {
 }
 
 impl Damage {
+    fn total(entries: &[Entry], cause: &str) -> Self {
+        let mut damage = Self::default();
+        entries.iter().for_each(|entry| damage.add_whole(&entry.section, cause.to_owned()));
+        damage
+    }
+
     /// The unreadable part of the section `entry`, if it has one.
     pub(crate) fn of(&self, entry: &Entry) -> Option<&Unreadable> {
         self.sections.get(&entry.section.data.start)
@@ -79,11 +85,8 @@ pub(crate) async fn inspect(
 async fn inspect_once(store: &dyn BlobStore, object: &str, entries: &[Entry]) -> Result<Option<Damage>, CompactError> {
     let body = match store.get(object).await {
         Ok(body) => body,
-        Err(BlobError::NotFound { .. }) => {
-            let mut damage = Damage::default();
-            entries.iter().for_each(|entry| damage.add_whole(&entry.section, MISSING.to_owned()));
-            return Ok(Some(damage));
-        }
+        Err(BlobError::NotFound { .. }) => return Ok(Some(Damage::total(entries, MISSING))),
+        Err(BlobError::NotServed { .. }) => return Ok(Some(Damage::total(entries, NOT_SERVED))),
         Err(error) => return Err(error.into()),
     };
     let entries = entries.to_vec();

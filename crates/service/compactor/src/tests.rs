@@ -9,6 +9,7 @@ mod floors;
 mod formats;
 mod full_bucket;
 mod imported;
+mod not_served;
 mod periods;
 mod progress;
 mod recovery;

@@ -112,7 +112,7 @@ impl ShardReader {
                 Ok(entries) => return Ok((view, entries)),
                 // An object that a newer root no longer needs may have been deleted.
                 Err(
-                    CatalogError::Blob(BlobError::NotFound { key })
+                    CatalogError::Blob(BlobError::NotFound { key } | BlobError::NotServed { key, .. })
                     | CatalogError::Missing { key }
                     | CatalogError::LostPage { key, .. }
                     | CatalogError::Segment { key, .. },

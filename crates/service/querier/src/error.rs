@@ -1,6 +1,6 @@
 //! Failures of a task, classified by how the executor reacts to them.
 
-use skald_blob::BlobError;
+use skald_blob::{BlobError, NOT_SERVED};
 use skald_model::ErrorCode;
 
 use skald_logql::{ParseError, QueryError, StatusClass};
@@ -136,6 +136,7 @@ impl From<BlobError> for Failure {
         match error {
             BlobError::NotFound { key } => Self::unreadable(key, "it does not exist"),
             BlobError::InvalidRange { key, .. } => Self::unreadable(key, "it is cut short"),
+            BlobError::NotServed { key, .. } => Self::unreadable(key, NOT_SERVED),
             other => Self::internal(other.to_string()),
         }
     }

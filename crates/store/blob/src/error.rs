@@ -1,5 +1,8 @@
 //! Errors of a bucket, classified by how the caller should react.
 
+/// [`BlobError::NotServed`] in words for tenants, who must not see the store's own message.
+pub const NOT_SERVED: &str = "the store does not serve it, though it serves others";
+
 /// The outcome of a failed operation.
 #[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
 pub enum BlobError {
@@ -46,6 +49,14 @@ pub enum BlobError {
         /// The requested key.
         key: String,
         /// The cause.
+        reason: String,
+    },
+    /// Reads of this key keep failing while others are served. The object may come back, and need not even exist.
+    #[error("object {key} cannot be read: {NOT_SERVED}: {reason}")]
+    NotServed {
+        /// The requested key.
+        key: String,
+        /// The store's message.
         reason: String,
     },
     /// Authentication or authorization failed. The operator must fix it; retrying is useless.
@@ -101,7 +112,7 @@ pub enum BlobError {
 impl BlobError {
     /// Whether the call is safe to retry unchanged and may then succeed.
     pub fn is_transient(&self) -> bool {
-        matches!(self, BlobError::Throttled { .. } | BlobError::Full { .. } | BlobError::Unavailable { .. })
+        matches!(self, Self::Throttled { .. } | Self::Full { .. } | Self::Unavailable { .. } | Self::NotServed { .. })
     }
 
     pub(crate) fn key_mut(&mut self) -> &mut String {
@@ -112,6 +123,7 @@ impl BlobError {
             | Self::Throttled { key, .. }
             | Self::Full { key, .. }
             | Self::Unavailable { key, .. }
+            | Self::NotServed { key, .. }
             | Self::Denied { key, .. }
             | Self::Archived { key }
             | Self::InvalidKey { key, .. }

@@ -51,6 +51,7 @@ struct State {
     late: Vec<(String, Bytes)>,
     hook: Option<Hook>,
     errors: BTreeMap<String, BlobError>,
+    read_errors: BTreeMap<String, BlobError>,
 }
 
 enum CreateFault {
@@ -73,6 +74,7 @@ impl FaultStore {
             late: Vec::new(),
             hook: None,
             errors: BTreeMap::new(),
+            read_errors: BTreeMap::new(),
         };
         FaultStore { inner, state: Mutex::new(state) }
     }
@@ -95,6 +97,16 @@ impl FaultStore {
     /// Makes every call for `key` fail with `error`.
     pub fn set_error(&self, key: &str, error: BlobError) {
         self.state.lock().errors.insert(key.to_owned(), error);
+    }
+
+    /// Makes reads of the bytes of `key` fail with `error`, as after damage that the store has noticed. `None` ends
+    /// that, and so does overwriting the object.
+    pub fn set_read_error(&self, key: &str, error: Option<BlobError>) {
+        let errors = &mut self.state.lock().read_errors;
+        match error {
+            Some(error) => errors.insert(key.to_owned(), error),
+            None => errors.remove(key),
+        };
     }
 
     /// Sets a hook to await before every operation.
@@ -131,7 +143,9 @@ impl FaultStore {
         if matches!(operation, Operation::Create | Operation::Put) && self.state.lock().is_full {
             return Err(BlobError::Full { key: key.to_owned(), reason: "simulated".to_owned() });
         }
-        self.state.lock().errors.get(key).cloned().map_or(Ok(()), Err)
+        let state = self.state.lock();
+        let is_read = matches!(operation, Operation::Get | Operation::GetRange | Operation::GetSuffix);
+        state.errors.get(key).or(state.read_errors.get(key).filter(|_| is_read)).cloned().map_or(Ok(()), Err)
     }
 
     fn create_fault(&self) -> CreateFault {
@@ -187,6 +201,7 @@ impl BlobStore for FaultStore {
 
     async fn put(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
         self.before(Operation::Put, key).await?;
+        self.set_read_error(key, None);
         self.inner.put(key, body).await
     }
 

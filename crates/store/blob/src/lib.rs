@@ -6,12 +6,14 @@
 //!
 //! - Backends: [`S3Store`], [`GcsStore`], [`AzureStore`], [`FilesystemStore`], [`MemoryStore`]; see [`open`].
 //! - Wrappers: [`PrefixedStore`] keeps to a part of a bucket, [`MeteredStore`] counts requests, and [`FaultStore`] injects faults.
+//!   [`DiagnosingStore`] tells an unreadable object from an outage.
 //! - `remote`, `upload`, `transport`, `resolver`, `renewal`: reads, writes, HTTP clients, name lookups and credentials,
 //!   shared by the cloud backends. Their requests all wait for a [`Pacer`].
 //! - `probe`: checks that a bucket supports the required operations.
 //! - `key`, `ranges`: portable keys, and coalescing of ranged reads.
 mod azure;
 mod config;
+mod diagnosis;
 mod error;
 mod fault;
 mod filesystem;
@@ -34,7 +36,8 @@ mod upload;
 
 pub use azure::{AzureConfig, AzureLogin, AzureStore};
 pub use config::{StoreConfig, open, open_paced};
-pub use error::BlobError;
+pub use diagnosis::DiagnosingStore;
+pub use error::{BlobError, NOT_SERVED};
 pub use fault::{FaultPlan, FaultStore};
 pub use filesystem::FilesystemStore;
 pub use gcs::{GcsConfig, GcsLogin, GcsStore};

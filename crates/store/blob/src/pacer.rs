@@ -15,15 +15,17 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use skald_pace::{Caller, Class, Governor, Outcome, Pace, Ticket};
+use skald_pace::{Caller, Class, Governor, Outcome, Pace, Target, Ticket};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 
 pub use progress::Progress;
 pub use read::Attempt;
+pub(crate) use read::Retries;
 
 use crate::BlobError;
+use crate::transport::is_unconnected;
 
 /// A store that serves no request for this long is not limiting them: it is down.
 const SERVING_WITHIN: Duration = Duration::from_secs(3);
@@ -72,6 +74,8 @@ struct State {
     governor: Governor<oneshot::Sender<()>>,
     /// The earliest time for which a timer is set.
     timer_at: Duration,
+    /// The reason of the last [`Outcome::Failed`].
+    last_failure: String,
 }
 
 impl fmt::Debug for Pacer {
@@ -89,7 +93,11 @@ impl Default for Pacer {
 impl Pacer {
     /// Creates a pacer that starts at most `rate_max` requests a second.
     pub fn new(rate_max: Option<NonZeroU32>, observer: impl Fn(PaceEvent) + Send + Sync + 'static) -> Self {
-        let state = Mutex::new(State { governor: Governor::new(rate_max), timer_at: Duration::ZERO });
+        let state = Mutex::new(State {
+            governor: Governor::new(rate_max),
+            timer_at: Duration::ZERO,
+            last_failure: String::new(),
+        });
         Self(Arc::new(Shared { state, origin: Instant::now(), received: Arc::default(), observer: Box::new(observer) }))
     }
 
@@ -109,9 +117,16 @@ impl Pacer {
         self.is_served() && self.pace().is_lowered
     }
 
+    /// The last error of a store that fails all requests, if it does.
+    fn outage(&self) -> Option<String> {
+        let is_served = self.is_served();
+        let state = self.0.state.lock();
+        (!is_served && state.governor.is_failing(self.now())).then(|| state.last_failure.clone())
+    }
+
     /// Waits for the turn of one request that writes.
-    pub(crate) async fn admit_write(&self) -> Place {
-        self.admit(caller_or(Class::Commit)).await
+    pub(crate) async fn admit_write(&self, key: &str) -> Place {
+        self.admit(caller_or(Class::Commit), Target::new(key, false)).await
     }
 
     /// Takes a hedge for a write from the budget, if there is one.
@@ -127,11 +142,11 @@ impl Pacer {
         has_one
     }
 
-    async fn admit(&self, caller: Caller) -> Place {
+    async fn admit(&self, caller: Caller, target: Target) -> Place {
         let queued_at = Instant::now();
         let (start, started) = oneshot::channel();
         let ticket = self.change(|governor, _| governor.enqueue(caller, start));
-        let place = Place { pacer: self.clone(), ticket, outcome: Outcome::Abandoned };
+        let place = Place { pacer: self.clone(), ticket, target, outcome: Outcome::Abandoned };
         started.await.expect("the sender stays queued while its place exists");
         (self.0.observer)(PaceEvent::Started(caller.class, queued_at.elapsed()));
         place
@@ -170,6 +185,7 @@ impl Pacer {
 pub(crate) struct Place {
     pacer: Pacer,
     ticket: Ticket,
+    target: Target,
     outcome: Outcome,
 }
 
@@ -182,6 +198,12 @@ impl Place {
                 (self.pacer.0.observer)(PaceEvent::Throttled);
                 Outcome::Throttled
             }
+            Err(BlobError::Unavailable { reason, .. } | BlobError::Ambiguous { reason, .. })
+                if !is_unconnected(reason) =>
+            {
+                self.pacer.0.state.lock().last_failure.clone_from(reason);
+                Outcome::Failed
+            }
             Err(_) => Outcome::Abandoned,
         };
     }
@@ -193,6 +215,6 @@ impl Place {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        self.pacer.change(|governor, now| governor.finish(self.ticket, self.outcome, now));
+        self.pacer.change(|governor, now| governor.finish(self.ticket, self.target, self.outcome, now));
     }
 }

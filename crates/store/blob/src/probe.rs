@@ -98,7 +98,7 @@ pub async fn probe_read(store: &dyn BlobStore, prefix: &str) -> Result<(), BlobE
     let found = store.list(prefix, None, 1).await?;
     let Some(object) = found.first().filter(|o| o.size > 0 && check_key(&o.key).is_ok()) else { return Ok(()) };
     match store.get_suffix(&object.key, 1).await {
-        Ok(_) | Err(BlobError::NotFound { .. }) => Ok(()),
+        Ok(_) | Err(BlobError::NotFound { .. } | BlobError::NotServed { .. }) => Ok(()),
         Err(e) => Err(e),
     }
 }

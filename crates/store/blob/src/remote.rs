@@ -137,7 +137,8 @@ impl Remote {
         let mut result = Ok(());
         // Try all keys, even after a failure.
         for batch in paths.chunks(LIST_PAGE_KEYS_MAX) {
-            let deleted = upload::send(&self.pacer, Mode::Replace, Duration::ZERO, |_| self.delete_batch(batch));
+            let key = batch[0].as_ref();
+            let deleted = upload::send(&self.pacer, key, Mode::Replace, Duration::ZERO, |_| self.delete_batch(batch));
             result = result.and(deleted.await);
         }
         result
@@ -234,6 +235,9 @@ pub(crate) fn map_error(key: &str, error: &object_store::Error) -> BlobError {
         E::Generic { .. } => match status_of(error) {
             // The client recognises these statuses for reads and writes, but not for listings.
             Some(401 | 403) => BlobError::Denied { key, reason },
+            Some(408) => BlobError::Unavailable { key, reason },
+            // MinIO lacks intact parts of the object, whatever the load.
+            Some(503) if reason.contains("SlowDownRead") => BlobError::Unavailable { key, reason },
             Some(429) => BlobError::Throttled { key, reason },
             Some(503) if THROTTLED_CODES.iter().any(|code| reason.contains(code)) => {
                 BlobError::Throttled { key, reason }

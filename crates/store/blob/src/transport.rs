@@ -82,6 +82,11 @@ pub(crate) fn connection_error(key: String, reason: String) -> BlobError {
     }
 }
 
+/// Whether the `reason` of an error says that no connection was made, so that the store had no work with the request.
+pub(crate) fn is_unconnected(reason: &str) -> bool {
+    reason.contains("client error (Connect)")
+}
+
 /// Follows only redirects that keep the method. Others turn a PUT into a GET, whose success proves nothing about the
 /// write.
 fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {

@@ -82,12 +82,13 @@ where
             }
         }
     };
-    send(pacer, mode, body.buffering_time(), attempt).await
+    send(pacer, key, mode, body.buffering_time(), attempt).await
 }
 
 /// Makes a write, of which `attempt` sends one request. That may show no progress for `buffering` although it works.
 pub(crate) async fn send<F>(
     pacer: &Pacer,
+    key: &str,
     mode: Mode,
     buffering: Duration,
     attempt: impl Fn(Progress) -> F,
@@ -95,7 +96,7 @@ pub(crate) async fn send<F>(
 where
     F: Future<Output = Result<(), BlobError>>,
 {
-    retry(mode, || hedged(pacer, HEDGE_AFTER + buffering, &attempt)).await
+    retry(mode, || hedged(pacer, key, HEDGE_AFTER + buffering, &attempt)).await
 }
 
 /// Deletes an object, ignoring a missing one. `request` builds each request.
@@ -164,11 +165,11 @@ fn jittered_backoff(min: Duration, max: Duration) -> Backoff {
 
 /// Sends a request, and hedges it after `delay` without progress. The first continues, since the store may only be
 /// slow.
-async fn hedged<F>(pacer: &Pacer, delay: Duration, attempt: impl Fn(Progress) -> F) -> Result<(), BlobError>
+async fn hedged<F>(pacer: &Pacer, key: &str, delay: Duration, attempt: impl Fn(Progress) -> F) -> Result<(), BlobError>
 where
     F: Future<Output = Result<(), BlobError>>,
 {
-    let place = pacer.admit_write().await;
+    let place = pacer.admit_write(key).await;
     let progress = Progress::new();
     let mut first = pin!(in_place(place, attempt(progress.clone())));
     let hedge = async {
@@ -177,7 +178,7 @@ where
             tokio::time::sleep(delay).await;
             progress.stalled(delay).await;
         }
-        pacer.admit_write().await
+        pacer.admit_write(key).await
     };
     let place = tokio::select! {
         biased;

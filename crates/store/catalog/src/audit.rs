@@ -151,7 +151,7 @@ impl Catalog {
                 Ok(Some(root)) => root,
                 // Garbage-collected since the listing.
                 Ok(None) => continue,
-                Err(error) if error.is_unreadable() => {
+                Err(error) if error.is_unreadable() || error.is_not_served() => {
                     unreadable.push(age.generation);
                     continue;
                 }
@@ -161,7 +161,7 @@ impl Catalog {
             for page in root.pages.iter().filter(|page| seen.insert(page.hash)).collect::<Vec<_>>() {
                 match self.shared_page(page, Some(newest)).await {
                     Ok(table) => objects.extend(table.entries().iter().map(|entry| entry.object.clone())),
-                    Err(error) if error.is_unreadable() => {}
+                    Err(error) if error.is_unreadable() || error.is_not_served() => {}
                     Err(error) => return Err(error),
                 }
             }

@@ -126,12 +126,37 @@ impl Catalog {
         }
     }
 
+    /// Reads a whole object, for a caller that copes with damage: one that the store does not serve is empty. Returns
+    /// `None` if it does not exist.
+    ///
+    /// # Errors
+    /// If the bucket fails.
+    pub async fn bytes_or_empty(&self, key: &str) -> Result<Option<Bytes>, CatalogError> {
+        match self.bytes_of(key).await {
+            Err(error) if error.is_not_served() => Ok(Some(Bytes::new())),
+            read => read,
+        }
+    }
+
     pub(crate) async fn has_object(&self, key: &str) -> Result<bool, CatalogError> {
+        Ok(self.metadata(key).await?.is_some())
+    }
+
+    /// Size and age of an object. Returns `None` if it does not exist.
+    pub(crate) async fn metadata(&self, key: &str) -> Result<Option<BlobMeta>, CatalogError> {
         match self.store.head(key).await {
-            Ok(_) => Ok(true),
-            Err(BlobError::NotFound { .. }) => Ok(false),
+            Ok(meta) => Ok(Some(meta)),
+            Err(BlobError::NotFound { .. }) => Ok(None),
+            // A listing may leave out a broken object, so it cannot prove its absence.
+            Err(error @ BlobError::NotServed { .. }) => Ok(Some(self.listed(key).await?.ok_or(error)?)),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Finds `key` in the listing of its folder.
+    pub(crate) async fn listed(&self, key: &str) -> Result<Option<BlobMeta>, CatalogError> {
+        let folder = key.rfind('/').map_or("", |slash| &key[..=slash]);
+        Ok(self.list_all(folder).await?.into_iter().find(|meta| meta.key == key))
     }
 
     /// Loads the content of `root`. Pages that `cached` holds are shared, and the others are read.
@@ -258,12 +283,13 @@ impl Catalog {
     /// If neither can be read.
     pub async fn page_bytes(&self, page: &PageRef) -> Result<Bytes, CatalogError> {
         let key = keys::page_key(self.shard, page.hash);
-        let error = match self.bytes_of(&key).await? {
-            Some(bytes) => match page.verify(&bytes) {
+        let error = match self.store.get(&key).await {
+            Ok(bytes) => match page.verify(&bytes) {
                 Ok(()) => return Ok(bytes),
                 Err(source) => CatalogError::Format { key, source },
             },
-            None => BlobError::NotFound { key }.into(),
+            Err(error @ (BlobError::NotFound { .. } | BlobError::NotServed { .. })) => error.into(),
+            Err(error) => return Err(error.into()),
         };
         let copy = self.bytes_of(&keys::page_copy_key(self.shard, page.hash)).await?;
         copy.filter(|bytes| page.matches(bytes)).ok_or(error)
@@ -288,10 +314,18 @@ impl Catalog {
         })
     }
 
+    /// Whether `key` is listed with the size of its position's SEAL. Every flushed object is larger.
+    async fn has_size_of_seal(&self, key: &str) -> Result<bool, CatalogError> {
+        let Some((writer, seq)) = keys::parse_log_key(key) else { return Ok(false) };
+        let size = seal::encode_seal(&LogPosition { writer, seq }).len() as u64;
+        Ok(self.listed(key).await?.is_some_and(|meta| meta.size == size))
+    }
+
     /// Reads the footer of a flushed object, pack or SEAL.
     pub(crate) async fn end_of(&self, key: &str) -> Result<Option<LogObject>, CatalogError> {
         let (suffix, size) = match self.store.get_suffix(key, SUFFIX_BYTES).await {
             Ok(found) => found,
+            Err(BlobError::NotServed { .. }) if self.has_size_of_seal(key).await? => return Ok(Some(LogObject::Seal)),
             Err(BlobError::NotFound { .. }) => return Ok(None),
             Err(error) => return Err(error.into()),
         };

@@ -168,6 +168,8 @@ impl RootCursor {
                 match read {
                     Ok(None) => return Ok(Some((newest, requested_at))),
                     Ok(Some(next)) if next.parent == current.commit => newest = Some(next),
+                    // A later root includes this one.
+                    Err(error) if error.is_not_served() && expected > current.generation + 1 => return Ok(None),
                     Err(error) if !error.is_unreadable() => return Err(error),
                     _ => return Ok(None),
                 }

@@ -109,6 +109,11 @@ impl CatalogError {
         }
     }
 
+    /// Whether the bucket works, but does not serve the object. It may be intact, so nothing may be rebuilt without it.
+    pub fn is_not_served(&self) -> bool {
+        matches!(self, Self::Blob(BlobError::NotServed { .. }))
+    }
+
     /// Whether a retry may succeed.
     pub fn is_transient(&self) -> bool {
         match self {

@@ -26,7 +26,7 @@ impl Catalog {
     ) -> Result<Option<Vec<SegmentFormat>>, CatalogError> {
         match self.store().get_ranges(object, ranges).await {
             Ok(starts) => Ok(starts.iter().map(|start| format_of(start).ok()).collect()),
-            Err(BlobError::NotFound { .. } | BlobError::InvalidRange { .. }) => Ok(None),
+            Err(BlobError::NotFound { .. } | BlobError::InvalidRange { .. } | BlobError::NotServed { .. }) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }

@@ -33,6 +33,7 @@ impl Catalog {
         let inputs = match self.inputs_of_commit(root, entries).await {
             Ok(inputs) => inputs,
             Err(CatalogError::Blob(BlobError::NotFound { .. }) | CatalogError::Format { .. }) => None,
+            Err(error) if error.is_not_served() => None,
             Err(error) => return Err(error),
         };
         Ok(inputs.and_then(|inputs| select_copies(entries, &inputs)))

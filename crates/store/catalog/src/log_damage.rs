@@ -1,5 +1,6 @@
 //! Reads logs in which objects may be missing or damaged.
 
+use skald_blob::NOT_SERVED;
 use skald_model::{CommitVector, LogPosition, Timestamp};
 use skald_segment::{Directory, Fault, SegmentError};
 
@@ -64,8 +65,19 @@ impl Catalog {
                 None if self.has_two_versions(&key).await? => Ok(LogRead::Damaged("its last byte is wrong".to_owned())),
                 None => Err(CatalogError::Segment { key, source }),
             },
+            Err(error) if error.is_not_served() => self.without_footer(key).await?.ok_or(error),
             Err(error) => Err(error),
         }
+    }
+
+    /// Finds out what is at a log position that the store does not serve. Returns `None` for other keys.
+    ///
+    /// Readers also ask for the position behind the end of a log. A fold past that would skip the writer's next flush.
+    async fn without_footer(&self, key: &str) -> Result<Option<LogRead>, CatalogError> {
+        let Some((writer, seq)) = keys::parse_log_key(key) else { return Ok(None) };
+        let is_committed = self.watermark_record(&writer).await?.is_some_and(|record| record.seq >= seq);
+        let exists = is_committed || self.listed(key).await?.is_some();
+        Ok(Some(if exists { LogRead::Damaged(NOT_SERVED.to_owned()) } else { LogRead::Absent }))
     }
 
     /// Whether the header and the last byte of an object name different versions. No checksum covers either.

@@ -14,7 +14,6 @@ mod inventory;
 
 use std::time::Duration;
 
-use skald_blob::{BlobError, BlobMeta};
 use skald_model::{LogPosition, SegmentFormat, Writer};
 use skald_runtime::MonotonicClock;
 use skald_segment::Directory;
@@ -179,7 +178,7 @@ impl LogWriter {
             if let Some(correction) = self.changes(volume).await? {
                 return Ok(CommitOutcome::Refused(correction));
             }
-            if !is_own || self.metadata(&key).await?.is_none() {
+            if !is_own || self.catalog.metadata(&key).await?.is_none() {
                 return Err(CatalogError::Unsettled { key });
             }
         }
@@ -249,7 +248,10 @@ impl LogWriter {
 
     async fn still_agrees(&self, volume: &Volume) -> Result<bool, CatalogError> {
         let Some(anchor) = self.anchor(volume) else { return Ok(false) };
-        Ok(self.metadata(anchor).await?.is_some())
+        match self.catalog.has_object(anchor).await {
+            Err(error) if error.is_not_served() => Ok(false),
+            found => found,
+        }
     }
 
     /// The first step of a check: makes sure that the volume may use the bucket, and returns the bucket's cluster id.
@@ -261,7 +263,7 @@ impl LogWriter {
         let stored = self.catalog.read_cluster().await?;
         let bucket = stored.map(|(id, _)| id);
         // A registration identifies the bucket as well, so a lost or damaged id locks nobody out.
-        let is_registered = self.metadata(&keys::writer_key(&volume.writer)).await?.is_some();
+        let is_registered = self.catalog.metadata(&keys::writer_key(&volume.writer)).await?.is_some();
         if let Some(own) = own
             && bucket != Some(own)
             && !is_registered
@@ -298,14 +300,6 @@ impl LogWriter {
             || has_earlier_root
             || predates_writer
             || inventory.shortened().any(StoredLog::has_earlier_watermark)
-    }
-
-    async fn metadata(&self, key: &str) -> Result<Option<BlobMeta>, CatalogError> {
-        match self.catalog.store().head(key).await {
-            Ok(meta) => Ok(Some(meta)),
-            Err(BlobError::NotFound { .. }) => Ok(None),
-            Err(error) => Err(error.into()),
-        }
     }
 }
 

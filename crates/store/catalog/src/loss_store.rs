@@ -68,7 +68,7 @@ impl Catalog {
     async fn stored_loss(&self, key: String) -> Result<Option<LossRecord>, CatalogError> {
         match self.store().get(&key).await {
             Ok(bytes) => Ok(LossRecord::decode(&bytes).ok()),
-            Err(BlobError::NotFound { .. }) => Ok(None),
+            Err(BlobError::NotFound { .. } | BlobError::NotServed { .. }) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }

@@ -133,7 +133,7 @@ impl Catalog {
             // An intact root is never replaced.
             Ok(Some(_)) if if_absent == FlawKind::Missing => return Ok(None),
             Ok(_) => if_absent,
-            Err(error) if error.is_unreadable() => FlawKind::Damaged,
+            Err(error) if error.is_unreadable() || error.is_not_served() => FlawKind::Damaged,
             Err(error) => return Err(error),
         };
         Ok(Some(Flaw { key, kind, bytes: Some(root.encode()) }))
@@ -142,7 +142,7 @@ impl Catalog {
     async fn page_flaws(&self, page: PageRef, content: &Content) -> Result<Vec<Flaw>, CatalogError> {
         let key = keys::page_key(self.shard(), page.hash);
         let copy_key = keys::page_copy_key(self.shard(), page.hash);
-        let (stored, copy) = try_join(self.bytes_of(&key), self.bytes_of(&copy_key)).await?;
+        let (stored, copy) = try_join(self.bytes_or_empty(&key), self.bytes_or_empty(&copy_key)).await?;
         let intact = stored.iter().chain(&copy).find(|bytes| page.matches(bytes)).cloned();
         let Some(bytes) = intact.or_else(|| content.page_by_hash(page.hash)?.encode_as(&page)) else {
             return Ok(Vec::new());
@@ -158,7 +158,7 @@ impl Catalog {
     }
 
     async fn registration_flaw(&self, key: String) -> Result<Option<Flaw>, CatalogError> {
-        let stored = self.bytes_of(&key).await?;
+        let stored = self.bytes_or_empty(&key).await?;
         if stored.as_ref().is_some_and(|bytes| envelope::is_intact(bytes)) {
             return Ok(None);
         }
@@ -166,7 +166,7 @@ impl Catalog {
     }
 
     async fn compare(&self, key: String, bytes: Bytes, if_absent: FlawKind) -> Result<Option<Flaw>, CatalogError> {
-        let stored = self.bytes_of(&key).await?;
+        let stored = self.bytes_or_empty(&key).await?;
         Ok(flaw(key, stored, &bytes, if_absent))
     }
 }

@@ -49,7 +49,7 @@ impl Catalog {
     /// Finds the newest generation, which the caller knows to be at least `seen`.
     pub(crate) async fn find_newest(&self, seen: u64) -> Result<Newest, CatalogError> {
         // The copy is read first, so that a concurrent commit cannot put it ahead of the listing.
-        let copy_bytes = self.bytes_of(&keys::root_copy_key(self.shard())).await?;
+        let copy_bytes = self.bytes_or_empty(&keys::root_copy_key(self.shard())).await?;
         let copy = copy_bytes.as_ref().and_then(|bytes| Root::decode(bytes).ok());
         let known = seen.max(copy.as_ref().map_or(0, |copy| copy.generation));
         for _ in 0..ROOT_READS_MAX {
@@ -114,7 +114,7 @@ impl Catalog {
     /// If neither can be read.
     pub async fn root(&self, generation: u64) -> Result<Option<Root>, CatalogError> {
         match self.root_at(keys::root_key(self.shard(), generation)).await {
-            Err(error) if error.is_unreadable() => {
+            Err(error) if error.is_unreadable() || error.is_not_served() => {
                 self.root_copy().await?.filter(|copy| copy.generation == generation).map(Some).ok_or(error)
             }
             read => read,
@@ -124,7 +124,7 @@ impl Catalog {
     /// Reads the copy of the newest root. Returns `None` if it is missing or damaged.
     pub(crate) async fn root_copy(&self) -> Result<Option<Root>, CatalogError> {
         match self.root_at(keys::root_copy_key(self.shard())).await {
-            Err(error) if error.is_unreadable() => Ok(None),
+            Err(error) if error.is_unreadable() || error.is_not_served() => Ok(None),
             read => read,
         }
     }
@@ -138,7 +138,7 @@ impl Catalog {
     pub(crate) async fn generation_hint(&self) -> Result<u64, CatalogError> {
         match self.store().get_range(&keys::root_copy_key(self.shard()), FIRST_FIELDS).await {
             Ok(fields) => Ok(generation_in(&fields).unwrap_or(0)),
-            Err(BlobError::NotFound { .. } | BlobError::InvalidRange { .. }) => Ok(0),
+            Err(BlobError::NotFound { .. } | BlobError::InvalidRange { .. } | BlobError::NotServed { .. }) => Ok(0),
             Err(error) => Err(error.into()),
         }
     }

@@ -131,7 +131,7 @@ impl Catalog {
     async fn registration(&self, writer: &Writer) -> Result<Registration, CatalogError> {
         let outlines = match self.store().get(&keys::writer_key(writer)).await {
             Ok(bytes) => decode(&bytes).unwrap_or_default(),
-            Err(BlobError::NotFound { .. }) => Vec::new(),
+            Err(BlobError::NotFound { .. } | BlobError::NotServed { .. }) => Vec::new(),
             Err(error) => return Err(error.into()),
         };
         Ok(Registration { writer: writer.clone(), outlines })

@@ -79,7 +79,7 @@ impl Catalog {
     /// # Errors
     /// If the bucket fails.
     pub async fn period_record(&self) -> Result<PeriodRecord, CatalogError> {
-        let stored = self.bytes_of(keys::PERIODS_KEY).await?;
+        let stored = self.bytes_or_empty(keys::PERIODS_KEY).await?;
         Ok(stored.and_then(|bytes| PeriodRecord::decode(&bytes).ok()).unwrap_or_default())
     }
 

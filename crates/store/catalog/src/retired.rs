@@ -8,7 +8,6 @@ use std::{collections::BTreeSet, time::Duration};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_blob::BlobError;
 use skald_model::{CommitVector, LogPosition, Timestamp, Writer, varint};
 
 use crate::{
@@ -104,11 +103,7 @@ impl Catalog {
     /// # Errors
     /// If the bucket fails.
     pub async fn written_at(&self, key: &str) -> Result<Option<Timestamp>, CatalogError> {
-        match self.store().head(key).await {
-            Ok(meta) => Ok(Some(Timestamp::from_millis(meta.modified_ms))),
-            Err(BlobError::NotFound { .. }) => Ok(None),
-            Err(error) => Err(error.into()),
-        }
+        Ok(self.metadata(key).await?.map(|meta| Timestamp::from_millis(meta.modified_ms)))
     }
 
     /// Archives the SEALs of the logs that `root` has retired, and deletes the objects of these logs. Leaves out the
@@ -122,7 +117,7 @@ impl Catalog {
             return Ok(0);
         }
         let archive = encode_seal_archive(&retired);
-        if self.bytes_of(keys::SEALS_KEY).await?.as_ref() != Some(&archive) {
+        if self.bytes_or_empty(keys::SEALS_KEY).await?.as_ref() != Some(&archive) {
             self.store().put(keys::SEALS_KEY, archive).await?;
         }
         let registered = self.writers().await?.into_iter();

@@ -82,7 +82,7 @@ impl Catalog {
     /// # Errors
     /// If the bucket fails.
     pub async fn time_record(&self) -> Result<Option<TimeRecord>, CatalogError> {
-        let stored = self.bytes_of(keys::TIME_KEY).await?;
+        let stored = self.bytes_or_empty(keys::TIME_KEY).await?;
         Ok(stored.and_then(|bytes| TimeRecord::decode(&bytes).ok()))
     }
 

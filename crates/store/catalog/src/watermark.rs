@@ -113,7 +113,7 @@ impl Catalog {
 
     /// Returns `None` if the record is missing or unreadable.
     pub(crate) async fn watermark_record(&self, writer: &Writer) -> Result<Option<WatermarkRecord>, CatalogError> {
-        let stored = self.bytes_of(&keys::watermark_key(writer)).await?;
+        let stored = self.bytes_or_empty(&keys::watermark_key(writer)).await?;
         Ok(stored.and_then(|bytes| WatermarkRecord::decode(&bytes).ok()))
     }
 }

@@ -11,6 +11,8 @@ struct Store {
     /// Requests a second that it accepts, with as many saved up.
     rate: f64,
     refusal_ms: u64,
+    /// Whether its refusals are plain errors.
+    fails: bool,
     /// It refuses one in this many requests at any rate.
     refuses_one_in: u64,
     /// Requests a second that it serves, in order of arrival.
@@ -88,9 +90,10 @@ impl World {
         };
         for request in self.open.extract_if(.., has_ended).collect::<Vec<_>>() {
             let Request { process, caller, .. } = request;
-            self.processes[process].finish(request.ticket, request.outcome, now);
+            let target = Target::new(&request.ticket.0.to_string(), false);
+            self.processes[process].finish(request.ticket, target, request.outcome, now);
             match request.outcome {
-                Outcome::Throttled => _ = self.processes[process].enqueue(caller, caller),
+                Outcome::Throttled | Outcome::Failed => _ = self.processes[process].enqueue(caller, caller),
                 _ => self.served.push((process, caller, now - request.started_at)),
             }
             self.send(process);
@@ -105,7 +108,8 @@ impl World {
             let bytes = 20_000 + random % 60_000;
             let is_refused = store.rate > 0.0 && self.tokens < 1.0 || random.is_multiple_of(store.refuses_one_in);
             let (outcome, first_byte_at) = if is_refused {
-                (Outcome::Throttled, now + Duration::from_millis(store.refusal_ms))
+                let outcome = if store.fails { Outcome::Failed } else { Outcome::Throttled };
+                (outcome, now + Duration::from_millis(store.refusal_ms))
             } else {
                 self.tokens = (self.tokens - 1.0).max(0.0);
                 let service = Duration::try_from_secs_f64(1.0 / store.capacity).unwrap_or_default();
@@ -171,6 +175,7 @@ fn the_pace_returns_when_the_trouble_ends() {
     for (store, seconds_max) in [
         (Store { rate: 20.0, ..healthy() }, 15.0),
         (Store { refuses_one_in: 1, ..healthy() }, 5.0),
+        (Store { refuses_one_in: 1, fails: true, ..healthy() }, 5.0),
         (Store { capacity: 25.0, ..healthy() }, 3.0),
     ] {
         let mut world = World::new(store, 1);
@@ -227,7 +232,61 @@ fn cancelled_requests_leave_nothing_behind() {
     let mut governor = Governor::new(None);
     let tickets: Vec<_> = (0..200).map(|_| governor.enqueue(Caller::default(), ())).collect();
     assert_eq!(std::iter::from_fn(|| governor.start_next(TICK)).count(), 128);
-    tickets.into_iter().for_each(|ticket| governor.finish(ticket, Outcome::Abandoned, TICK));
+    tickets.into_iter().for_each(|ticket| governor.finish(ticket, Target::default(), Outcome::Abandoned, TICK));
     assert_eq!(governor.pace(TICK), Governor::<()>::new(None).pace(TICK));
     assert!(governor.by_caller.is_empty());
+}
+
+#[test]
+fn a_limit_that_shows_as_plain_errors_is_followed() {
+    for rate in [4.0, 20.0, 100.0, 750.0] {
+        for refusal_ms in [0, 30] {
+            let mut world = World::new(Store { rate, refusal_ms, fails: true, ..healthy() }, 1);
+            let needed = 30.0 * rate;
+            let seconds = world.query(needed as usize);
+            let case = format!("{:?}: {} requests in {seconds} s", world.store, world.sent);
+            assert!(seconds < 36.0 && world.sent as f64 <= 1.5 * needed + 300.0, "{case}");
+        }
+    }
+}
+
+#[test]
+fn errors_in_a_tenth_of_the_requests_leave_the_pace_alone() {
+    let mut world = World::new(Store { refuses_one_in: 10, fails: true, ..healthy() }, 1);
+    assert!(world.query(5000) < 1.0 && !world.processes[0].pace(world.now).is_lowered);
+}
+
+#[test]
+fn a_short_outage_does_not_set_a_limit() {
+    let mut world = World::new(healthy(), 1);
+    world.query(5);
+    world.store = Store { refuses_one_in: 1, fails: true, ..healthy() };
+    world.ask(Class::Query, 2000);
+    (0..100).for_each(|_| world.tick());
+    assert!(world.processes[0].is_failing(world.now));
+    world.store = healthy();
+    assert!(world.serve(2000) < 4.0);
+}
+
+#[test]
+fn broken_objects_do_not_lower_the_rate() {
+    // failing keys | whether they are retries | the key that is served afterwards | whether the rate is lowered
+    for (failing, is_retry, served, expect) in [
+        ("a", false, "z", false),
+        ("a b", false, "z", false),
+        ("a b c", false, "z", true),
+        ("a", false, "a", true),
+        ("a", true, "a", false),
+    ] {
+        for outcome in [Outcome::Throttled, Outcome::Failed] {
+            let mut governor = Governor::new(None);
+            let failures = failing.split(' ').cycle().take(30).map(|key| (Target::new(key, is_retry), outcome));
+            for (target, outcome) in failures.chain([(Target::new(served, false), Outcome::Read(1))]) {
+                let ticket = governor.enqueue(Caller::default(), ());
+                governor.start_next(TICK);
+                governor.finish(ticket, target, outcome, TICK);
+            }
+            assert_eq!(governor.pace(TICK).is_lowered, expect, "{failing} {is_retry} {served} {outcome:?}");
+        }
+    }
 }

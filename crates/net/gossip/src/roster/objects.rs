@@ -63,7 +63,7 @@ impl BucketObjects {
         if let Some(entry) = self.loaded.lock().iter().find(|entry| entry.key == key) {
             return Ok(entry.clone());
         }
-        let bytes = self.catalog.store().get(&key).await?;
+        let bytes = self.catalog.bytes_or_empty(&key).await?.ok_or_else(|| BlobError::NotFound { key: key.clone() })?;
         let record = Instance::decode_stored(&bytes).unwrap_or_else(|| {
             tracing::warn!(key, "a stored ring record is unreadable; its ingester goes by the name of its log");
             let unknown = Instance::new(INGESTER_RING, writer.as_str(), "");
@@ -107,6 +107,10 @@ impl Objects for BucketObjects {
     async fn is_sealed(&self, writer: &Writer) -> Result<bool, CatalogError> {
         let log = self.catalog.list_all(&format!("{}{writer}/", keys::LOGS_PREFIX)).await?;
         let Some(last) = log.last().filter(|last| last.size <= SEAL_BYTES_MAX) else { return Ok(false) };
-        Ok(is_seal(&self.catalog.store().get(&last.key).await?))
+        match self.catalog.store().get(&last.key).await {
+            // A log that counts as open only makes readers more careful.
+            Err(BlobError::NotServed { .. }) => Ok(false),
+            bytes => Ok(is_seal(&bytes?)),
+        }
     }
 }

@@ -6,9 +6,12 @@ mod flushed;
 mod folded;
 mod recent;
 
-use std::collections::{BTreeSet, HashMap};
+use std::{
+    collections::{BTreeSet, HashMap},
+    time::Duration,
+};
 
-use skald_blob::{BlobError, BlobMeta};
+use skald_blob::{BlobError, BlobMeta, NOT_SERVED};
 use skald_catalog::{Change, Entry, LossRecord, LossState, LossSubject, keys};
 use skald_model::{LogPosition, Timestamp};
 
@@ -16,14 +19,17 @@ pub(crate) use self::recent::find_incomplete;
 use super::context::Context;
 use crate::{error::CompactError, rewrite::Group, round::Lane, summary::FoldSummary};
 
+/// An object that the store did not serve comes back without a new size or age, so it is read again after this time.
+const NOT_SERVED_RETRY: Duration = Duration::from_secs(20);
+
 /// Heals one object at a time.
 pub(crate) struct HealJob {
     /// Number of replicas that an acknowledged row can lose.
     spare_replicas: usize,
     /// The objects that this round has dealt with.
     examined: BTreeSet<String>,
-    /// Size and age of the objects with a recorded loss, when they were last read. They are read again if these change.
-    versions: HashMap<String, Option<BlobMeta>>,
+    /// Size and age of the objects with a recorded loss, and the time of their last read. A change causes another.
+    versions: HashMap<String, (Option<BlobMeta>, Duration)>,
 }
 
 impl HealJob {
@@ -60,11 +66,14 @@ impl HealJob {
     async fn examine(&mut self, context: &mut Context, object: String) -> Result<Option<FoldSummary>, CompactError> {
         let version = match context.state.catalog().store().head(&object).await {
             Ok(meta) => Some(meta),
-            Err(BlobError::NotFound { .. }) => None,
+            Err(BlobError::NotFound { .. } | BlobError::NotServed { .. }) => None,
             Err(error) => return Err(error.into()),
         };
-        let is_recorded = recorded(context, &object).is_some_and(|loss| loss.state.lacks_rows());
-        if is_recorded && !context.state.has_damaged_unfolded_object() && self.versions.get(&object) == Some(&version) {
+        let loss = recorded(context, &object).filter(|loss| loss.state.lacks_rows());
+        let is_unchanged = loss.zip(self.versions.get(&object)).is_some_and(|(loss, (known, read_at))| {
+            *known == version && (loss.cause != NOT_SERVED || context.clock.now() < *read_at + NOT_SERVED_RETRY)
+        });
+        if is_unchanged && !context.state.has_damaged_unfolded_object() {
             return Ok(None);
         }
         let summary = match keys::parse_log_key(&object) {
@@ -73,7 +82,7 @@ impl HealJob {
         };
         if summary.is_none_or(|summary| summary.is_committed()) {
             context.state.acquit(&object);
-            self.versions.insert(object, version);
+            self.versions.insert(object, (version, context.clock.now()));
         } else {
             self.examined.remove(&object);
         }

@@ -1,5 +1,6 @@
 //! Views of a bucket with missing and damaged objects.
 
+use skald_blob::{BlobError, DiagnosingStore, FaultStore};
 use skald_catalog::{Extent, LossRecord, LossState, LossSubject};
 
 use super::*;
@@ -116,4 +117,19 @@ async fn an_outage_is_no_loss() {
     let request = replicated("t", &[("a", 1)], &[]);
     assert!(matches!(gateway.view(request.clone()).await, Err(RpcError::Unavailable(_))));
     assert_eq!(keys(&gateway.view(request).await.unwrap()), [log("a", 1)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_starts_without_an_object_that_is_not_served_and_notices_its_return() {
+    let cluster = Cluster::new();
+    cluster.flush("a", 1, &["t"]).await;
+    cluster.flush("a", 2, &["u"]).await;
+    let store = Arc::new(FaultStore::new(cluster.store.clone(), 0));
+    store.set_read_error(&log("a", 1), Some(BlobError::Unavailable { key: log("a", 1), reason: "500".to_owned() }));
+    let gateway = cluster.starting(Arc::new(DiagnosingStore::new(store.clone(), "cluster/")));
+    tokio::time::timeout(std::time::Duration::from_secs(3), gateway.opened()).await.unwrap();
+    assert_eq!(objects(&gateway, "u", &[]).await.unwrap(), [log("a", 2)]);
+    assert_eq!(gateway.view(replicated("t", &[], &[])).await.unwrap().lost_replicas, ["a"]);
+    store.set_read_error(&log("a", 1), None);
+    assert_eq!(objects(&gateway, "t", &[]).await.unwrap(), [log("a", 1)]);
 }

@@ -52,3 +52,21 @@ async fn lost_rows_fail_the_query_and_bypass_the_results_cache() {
         .await;
     assert!(matches!(outcome, Outcome::Freshness(pb::FreshnessOutcome { rows_in_memory: true, .. })), "{outcome:?}");
 }
+
+in_both_formats!(an_object_that_is_not_served_is_avoided_or_named);
+async fn an_object_that_is_not_served_is_avoided_or_named() {
+    let refuse = async |world: &World| {
+        let key = world.bucket.list("", None, 1).await.unwrap().remove(0).key;
+        let error = skald_blob::BlobError::NotServed { key: key.clone(), reason: "500".to_owned() };
+        world.bucket.set_read_error(&key, Some(error));
+        key
+    };
+    let world = World::new(&rows(|_| vec![Location::Flushed(0), Location::Flushed(1)])).await;
+    refuse(&world).await;
+    assert_eq!(lines(&world, log_task(false, 5_000)).await.len(), 1_400);
+
+    let world = World::new(&rows(|_| vec![Location::Folded])).await;
+    let key = refuse(&world).await;
+    let (_, message) = error(&world, Task::Log(log_task(false, 5_000))).await;
+    assert!(message.contains(&key), "{message}");
+}

@@ -76,7 +76,8 @@ impl Copier<'_> {
                 });
                 read.await
             }
-            Kind::Folded | Kind::Flushed | Kind::Side => self.cluster.get(&item.key).await,
+            Kind::Folded | Kind::Flushed => self.cluster.get_rows(&item.key).await,
+            Kind::Side => self.cluster.get(&item.key).await,
         }
     }
 

@@ -72,7 +72,7 @@ fn is_needed_flush(key: &str, root: &Root, writers: &[Writer]) -> bool {
 async fn check(repository: &Repository, source: &Source, cluster: &Bucket, key: &str) -> Result<Health> {
     // Only the copies of intact objects have their names.
     let copy = source.manifest.objects.get(key).filter(|copy| copy.name == key);
-    let current = cluster.get(key).await?;
+    let current = cluster.get_rows(key).await?;
     let exists = current.is_some();
     if let Some(body) = current
         && (copy == Some(&identify(key, &body).await?) || find_damage(key, body).await?.is_none())

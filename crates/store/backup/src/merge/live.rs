@@ -87,6 +87,7 @@ impl Live {
             for seq in root.consumed.get(writer) + 1.. {
                 let read = self.bucket.call(async || match catalog.log_object(writer, seq).await {
                     Err(CatalogError::Segment { .. } | CatalogError::Format { .. }) => Ok(None),
+                    Err(error) if error.is_not_served() => Ok(None),
                     outcome => outcome,
                 });
                 let Some(LogObject::Flushed(directory)) = read.await? else { break };

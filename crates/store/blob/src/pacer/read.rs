@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, select};
-use skald_pace::{Caller, Class, Interval, Outcome};
+use skald_pace::{Caller, Class, Interval, Outcome, Target};
 use skald_runtime::Backoff;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -23,8 +24,30 @@ const THROTTLED_MAX: Duration = Duration::from_secs(300);
 
 /// Retries after other failures. A caller is waiting, so they are few and quick.
 const RETRIES_MAX: u32 = 3;
+/// A store that serves other requests meanwhile may be limiting them without saying so.
+const RETRIES_WHILE_SERVING_MAX: u32 = 10;
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
+
+tokio::task_local! {
+    static RETRIES: Retries;
+}
+
+/// A wrapper's wish for the retries of a read.
+#[derive(Clone)]
+pub(crate) enum Retries {
+    /// The usual ones. Each adds to this count.
+    Counted(watch::Sender<u32>),
+    /// None. A failure is expected, and says nothing about the store's load.
+    Off,
+}
+
+impl Retries {
+    /// Runs `read` with these retries.
+    pub(crate) fn apply<F: Future>(self, read: F) -> impl Future<Output = F::Output> {
+        RETRIES.scope(self, read)
+    }
+}
 
 /// The original request or its hedge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +66,8 @@ struct Read<T> {
     key: String,
     bytes: Option<u64>,
     request: Request<T>,
+    retries: Option<Retries>,
+    is_retry: bool,
 }
 
 impl Pacer {
@@ -59,7 +84,8 @@ impl Pacer {
         F: Future<Output = Result<T, BlobError>> + Send + 'static,
     {
         let request: Request<T> = Box::new(move |attempt, progress| request(attempt, progress).boxed());
-        let read = Read { pacer: self.clone(), caller: caller_or(Class::Catalog), key: key.to_owned(), bytes, request };
+        let (caller, retries) = (caller_or(Class::Catalog), RETRIES.try_with(Retries::clone).ok());
+        let read = Read { pacer: self.clone(), caller, key: key.to_owned(), bytes, request, retries, is_retry: false };
         // A task of its own frees the place even while the caller is not polled.
         let joined = AbortOnDropHandle::new(tokio::spawn(read.run())).await;
         joined.map_err(|error| BlobError::Other { key: key.to_owned(), reason: error.to_string() })?
@@ -67,17 +93,23 @@ impl Pacer {
 }
 
 impl<T> Read<T> {
-    async fn run(self) -> Result<T, BlobError> {
+    async fn run(mut self) -> Result<T, BlobError> {
         let began_at = Instant::now();
         let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
         let mut retries = 0;
         loop {
-            let result = self.hedged().await;
+            let (place, progress) = tokio::select! {
+                biased;
+                begun = self.begin() => begun,
+                error = self.outage(began_at) => return Err(error),
+            };
+            let result = self.hedged(place, progress).await;
             match &result {
+                _ if self.expects_failure() => return result,
                 Err(BlobError::Throttled { .. }) if self.outwaits_throttling(began_at.elapsed()) => {
                     backoff.sleep().await
                 }
-                Err(BlobError::Unavailable { .. }) if retries < RETRIES_MAX => {
+                Err(BlobError::Unavailable { .. }) if retries < self.retries_max() => {
                     retries += 1;
                     backoff.sleep().await;
                     // After so long the store is down, unless the time went by in a queue.
@@ -87,7 +119,31 @@ impl<T> Read<T> {
                 }
                 _ => return result,
             }
+            self.is_retry = true;
+            if let Some(Retries::Counted(count)) = &self.retries {
+                count.send_modify(|count| *count += 1);
+            }
         }
+    }
+
+    /// Returns once the store fails all requests. At the rate that it then gets, a long queue would take minutes to fail.
+    async fn outage(&self, began_at: Instant) -> BlobError {
+        sleep(SERVING_WITHIN.saturating_sub(began_at.elapsed())).await;
+        loop {
+            if let Some(last) = self.pacer.outage() {
+                return BlobError::Unavailable { key: self.key.clone(), reason: format!("all requests fail: {last}") };
+            }
+            sleep(RETRY_DELAY_MAX).await;
+        }
+    }
+
+    fn expects_failure(&self) -> bool {
+        matches!(self.retries, Some(Retries::Off))
+    }
+
+    fn retries_max(&self) -> u32 {
+        let may_get_through = self.caller.class != Class::Probe && self.pacer.is_served();
+        if may_get_through { RETRIES_WHILE_SERVING_MAX } else { RETRIES_MAX }
     }
 
     fn has_deadline(&self) -> bool {
@@ -100,8 +156,7 @@ impl<T> Read<T> {
     }
 
     /// Sends a request, and a second one beside it if it straggles. The earlier answer wins.
-    async fn hedged(&self) -> Result<T, BlobError> {
-        let (place, progress) = self.begin().await;
+    async fn hedged(&self, place: Place, progress: Progress) -> Result<T, BlobError> {
         let mut first = pin!(self.send(Attempt::First, place, progress.clone()));
         let hedge = async {
             self.straggling(&progress).await;
@@ -120,7 +175,7 @@ impl<T> Read<T> {
     }
 
     async fn begin(&self) -> (Place, Progress) {
-        let place = self.pacer.admit(self.caller).await;
+        let place = self.pacer.admit(self.caller, Target::new(&self.key, self.is_retry)).await;
         (place, Progress::adding_to(self.pacer.0.received.clone()))
     }
 
@@ -146,7 +201,9 @@ impl<T> Read<T> {
         let reason = tokio::select! {
             biased;
             result = (self.request)(attempt, progress.clone()) => {
-                place.finish(&result, Outcome::Read(progress.bytes()));
+                if result.is_ok() || !self.expects_failure() {
+                    place.finish(&result, Outcome::Read(progress.bytes()));
+                }
                 return result;
             }
             () = progress.stalled(STALL_TIMEOUT) => format!("the read timed out, nothing arrived for {STALL_TIMEOUT:?}"),

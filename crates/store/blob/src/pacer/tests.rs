@@ -70,7 +70,7 @@ async fn reads_are_hedged_retried_and_given_up() {
         (None, Query, &[Hangs], ("nothing arrived", 2, 17_050)),
         (None, Query, &[Drips(50_000)], ("ok", 1, 50_000)),
         (None, Background, &[Drips(50_000)], ("slower than", 1, 16_050)),
-        (None, Background, &[Refused], ("throttling", 8, 3650)),
+        (None, Background, &[Refused], ("throttling", 8, 3550)),
         (Some(20), Query, &[Responds(300)], ("ok", 1, 300)),
         (Some(20), Query, &[Responds(1500), Responds(10)], ("ok", 2, 410)),
         (Some(20), Query, &[Drips(14_000), Responds(10)], ("ok", 2, 410)),

@@ -44,7 +44,7 @@ async fn outcome_reflects_both_attempts() {
             }
         };
         let start = Instant::now();
-        let got = hedged(&Pacer::default(), HEDGE_AFTER, attempt).await;
+        let got = hedged(&Pacer::default(), "k", HEDGE_AFTER, attempt).await;
         assert_eq!((got, start.elapsed().as_secs()), (outcome(expect), seconds), "{first:?}, {second:?}");
     }
 }

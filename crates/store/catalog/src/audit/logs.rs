@@ -59,8 +59,10 @@ impl Catalog {
         let Some(first) = first.filter(|_| !root.ended.contains(writer)) else { return Ok(None) };
         let key = keys::log_key(writer, first);
         // The listing of a directory can miss an object that is created meanwhile.
-        if self.has_object(&key).await? {
-            return Ok(None);
+        match self.has_object(&key).await {
+            Ok(true) => return Ok(None),
+            Err(error) if !error.is_not_served() => return Err(error),
+            _ => {}
         }
         let reason = format!("is not there, though {evidence}: a gap of {} in the log", last - first + 1);
         let subject = match first == last {

@@ -1,6 +1,7 @@
 //! Checks a single object against the entries that reference it.
 
 use bytes::Bytes;
+use skald_blob::{BlobError, NOT_SERVED};
 use skald_segment::{Directory, Located, SectionEntry, SectionIndex, verify};
 
 use crate::{client::Catalog, error::CatalogError, seal, view::LogObject};
@@ -25,6 +26,14 @@ pub struct ObjectCheck {
     pub faults: Vec<String>,
 }
 
+impl ObjectCheck {
+    /// The result for an object that the store does not serve, for this `reason`.
+    pub fn not_served(reason: &str) -> Self {
+        let reason = reason.split_whitespace().collect::<Vec<_>>().join(" ");
+        Self { rows: 0, faults: vec![format!("{NOT_SERVED}; it may come back: {reason}")] }
+    }
+}
+
 impl Catalog {
     /// Reads the footer of `live` and compares its directory with the root's entries. The row count comes from the
     /// directory. Returns `None` if the object does not exist.
@@ -41,6 +50,9 @@ impl Catalog {
             }
             Err(CatalogError::Segment { source, .. }) => source.to_string(),
             Err(CatalogError::Format { source, .. }) => source.to_string(),
+            Err(CatalogError::Blob(BlobError::NotServed { reason, .. })) => {
+                return Ok(Some(ObjectCheck::not_served(&reason)));
+            }
             Err(error) => return Err(error),
         };
         Ok(Some(ObjectCheck { rows: 0, faults: vec![fault] }))

@@ -86,6 +86,7 @@ impl StoredLog {
                     }
                     // A damaged object occupies its position all the same.
                     Ok(_) | Err(CatalogError::Format { .. } | CatalogError::Segment { .. }) => {}
+                    Err(error) if error.is_not_served() => {}
                     Err(error) => return Err(error),
                 }
             }

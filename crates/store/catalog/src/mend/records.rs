@@ -40,7 +40,7 @@ impl Catalog {
     }
 
     async fn record_flaw(&self, key: String, copy: Option<Bytes>) -> Result<Option<Flaw>, CatalogError> {
-        let kind = match self.bytes_of(&key).await? {
+        let kind = match self.bytes_or_empty(&key).await? {
             Some(stored) if !envelope::is_intact(&stored) => FlawKind::Damaged,
             // Without a copy, nothing shows that it ever existed.
             None if copy.is_some() => FlawKind::Missing,

@@ -2,7 +2,9 @@
 
 use std::collections::HashSet;
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
+use skald_blob::BlobError;
 use skald_model::{LogPosition, Timestamp};
 use skald_runtime::blocking;
 use skald_segment::SectionEntry;
@@ -21,6 +23,9 @@ use crate::{
 
 /// The reasons of an audit may name tenants, which a record must not.
 const CAUSE: &str = "it is missing or damaged";
+
+/// The unit in which MinIO verifies an object, and so refuses it.
+const BLOCK_BYTES: u64 = 1 << 20;
 
 impl Repair {
     /// Plans the steps for the losses of `audit`, in the order in which they must be applied.
@@ -125,7 +130,30 @@ impl Repair {
     }
 
     pub(super) async fn remains(&self, key: &str) -> Result<Remains, CatalogError> {
-        Ok(Remains { key: key.to_owned(), body: self.catalog.bytes_of(key).await?.unwrap_or_default() })
+        let body = match self.catalog.bytes_of(key).await {
+            // A compactor folds no part of such a flushed object, so the plan must not promise any.
+            Err(error) if error.is_not_served() && keys::parse_log_key(key).is_some() => Bytes::new(),
+            Err(error) if error.is_not_served() => return self.served_blocks(key).await,
+            read => read?.unwrap_or_default(),
+        };
+        Ok(Remains { key: key.to_owned(), body, holes: Vec::new() })
+    }
+
+    /// Reads the blocks of an object that the store still serves.
+    async fn served_blocks(&self, key: &str) -> Result<Remains, CatalogError> {
+        let size = self.catalog.listed(key).await?.map_or(0, |meta| meta.size);
+        let (mut body, mut holes) = (Vec::new(), Vec::new());
+        for start in (0..size).step_by(BLOCK_BYTES as usize) {
+            let end = size.min(start + BLOCK_BYTES);
+            match self.catalog.store().get_range(key, start..end).await {
+                Err(BlobError::NotServed { .. }) => {
+                    body.resize(end as usize, 0);
+                    holes.push(start..end);
+                }
+                block => body.extend_from_slice(&block?),
+            }
+        }
+        Ok(Remains { key: key.to_owned(), body: body.into(), holes })
     }
 
     fn record(&self, key: &str, state: LossState, extents: Vec<Extent>) -> LossRecord {

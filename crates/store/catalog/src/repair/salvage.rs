@@ -12,6 +12,8 @@ use crate::{entry::Entry, error::CatalogError, loss::Extent};
 pub(super) struct Remains {
     pub(super) key: String,
     pub(super) body: Bytes,
+    /// The parts of `body` that the store does not serve.
+    pub(super) holes: Vec<Range<u64>>,
 }
 
 /// A new object with all readable rows.
@@ -77,7 +79,9 @@ impl Remains {
     }
 
     fn slice(&self, range: &Range<u64>) -> Option<Bytes> {
-        (range.end <= self.body.len() as u64).then(|| self.body.slice(range.start as usize..range.end as usize))
+        let has_hole = self.holes.iter().any(|hole| hole.start < range.end && range.start < hole.end);
+        (range.end <= self.body.len() as u64 && !has_hole)
+            .then(|| self.body.slice(range.start as usize..range.end as usize))
     }
 
     /// Turns damage into `None`. A part that a newer release can read is an error, and is never given up.

@@ -78,6 +78,7 @@ async fn check(catalog: &Catalog, live: &LiveObject, quick: bool) -> anyhow::Res
     }
     let body = match catalog.store().get(&live.key).await {
         Err(BlobError::NotFound { .. }) => return Ok(None),
+        Err(BlobError::NotServed { reason, .. }) => return Ok(Some(ObjectCheck::not_served(&reason))),
         body => body?,
     };
     let live = live.clone();

@@ -1,15 +1,15 @@
 //! The check of window filters in `bucket verify`. Damage in them costs no row, and only makes searches slower.
 
-use skald_blob::BlobError;
 use skald_catalog::{Catalog, keys};
 use skald_segment::UnitList;
 
-/// Reads all window filters, and returns a line for each damaged object.
+/// Reads all window filters, and returns a line for each damaged object. Missing ones get none: compactors replace units
+/// all the time, and notice a missing part themselves.
 pub(super) async fn remarks(catalog: &Catalog) -> anyhow::Result<String> {
     let mut text = String::new();
     for meta in catalog.list_all(keys::FILTERS_PREFIX).await? {
         let Some(folder) = meta.key.strip_suffix(UnitList::NAME) else { continue };
-        let Some(bytes) = read(catalog, &meta.key).await? else { continue };
+        let Some(bytes) = catalog.bytes_or_empty(&meta.key).await? else { continue };
         let list = UnitList::decode(&bytes).unwrap_or_else(|error| {
             text.push_str(&remark(&meta.key, &error));
             UnitList::default()
@@ -17,7 +17,7 @@ pub(super) async fn remarks(catalog: &Catalog) -> anyhow::Result<String> {
         for unit in list.units {
             for (part, name) in (0..).zip(unit.part_names()) {
                 let key = format!("{folder}{name}");
-                let Some(bytes) = read(catalog, &key).await? else { continue };
+                let Some(bytes) = catalog.bytes_or_empty(&key).await? else { continue };
                 let unit = unit.clone();
                 if let Err(error) = skald_runtime::blocking(move || unit.verify_part(part, &bytes)).await? {
                     text.push_str(&remark(&key, &error));
@@ -26,14 +26,6 @@ pub(super) async fn remarks(catalog: &Catalog) -> anyhow::Result<String> {
         }
     }
     Ok(text)
-}
-
-/// Returns `None` if the object is missing. Compactors replace units all the time, and notice a missing part themselves.
-async fn read(catalog: &Catalog, key: &str) -> Result<Option<bytes::Bytes>, BlobError> {
-    match catalog.store().get(key).await {
-        Err(BlobError::NotFound { .. }) => Ok(None),
-        bytes => bytes.map(Some),
-    }
 }
 
 fn remark(key: &str, error: &skald_segment::SegmentError) -> String {

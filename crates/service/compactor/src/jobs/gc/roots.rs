@@ -172,7 +172,7 @@ async fn read_content(
         other => other.map(|_| None),
     };
     match read {
-        Err(error) if error.is_unreadable() => {
+        Err(error) if error.is_unreadable() || error.is_not_served() => {
             tracing::warn!(%error, "garbage collection cannot read a root, and keeps what its readers may need");
             Ok(None)
         }

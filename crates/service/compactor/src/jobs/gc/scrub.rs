@@ -86,7 +86,7 @@ async fn check(
 async fn is_intact(context: &Context, object: &str, sections: Vec<SectionEntry>) -> Result<bool, CompactError> {
     let _memory = context.rewriter.reserve_memory().await;
     let body = match background::transfer(context.state.catalog().store().get(object)).await {
-        Err(BlobError::NotFound { .. }) => return Ok(false),
+        Err(BlobError::NotFound { .. } | BlobError::NotServed { .. }) => return Ok(false),
         body => body?,
     };
     background::compute(move || matches_checksums(&sections, &body)).await

@@ -89,6 +89,8 @@ fn is_second_copy(streams: u64, sections: &[&Entry]) -> bool {
 async fn resume(store: &dyn BlobStore, object: &str, sections: &[&Entry]) -> Result<SummaryBuilder, CompactError> {
     let bytes = match background::transfer(store.get(object)).await {
         Err(BlobError::NotFound { .. }) => return Ok(SummaryBuilder::default()),
+        // It is replaced like a damaged one.
+        Err(BlobError::NotServed { .. }) => Default::default(),
         bytes => bytes?,
     };
     let live: BTreeSet<SectionSpan> = sections.iter().copied().map(span).collect();

@@ -82,7 +82,7 @@ impl<'a> Day<'a> {
                 *room = left;
                 let object = format!("{}{}", self.folder, unit.part_name(part));
                 let bytes = match self.catalog.store().get(&object).await {
-                    Err(BlobError::NotFound { .. }) => Default::default(),
+                    Err(BlobError::NotFound { .. } | BlobError::NotServed { .. }) => Default::default(),
                     bytes => bytes?,
                 };
                 let checked = unit.clone();
@@ -158,7 +158,7 @@ fn may_wait(parts: &[&BlobMeta], gone: usize, sections: usize, now_ms: i64) -> b
 async fn read_list(catalog: &Catalog, folder: &str) -> Result<UnitList, CompactError> {
     let object = format!("{folder}{}", UnitList::NAME);
     let bytes = match catalog.store().get(&object).await {
-        Err(BlobError::NotFound { .. }) => return Ok(UnitList::default()),
+        Err(BlobError::NotFound { .. } | BlobError::NotServed { .. }) => return Ok(UnitList::default()),
         bytes => bytes?,
     };
     let list = compute(move || UnitList::decode(&bytes)).await?;
