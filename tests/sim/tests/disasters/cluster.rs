@@ -10,6 +10,7 @@ use skald_model::{TenantId, Timestamp};
 use tokio::task::JoinHandle;
 
 use crate::{
+    alerting::Alerting,
     client::{Answer, Client, Query},
     coverage::{CUTOFF, REWRITE},
     environment::{Environment, INGESTERS, Role},
@@ -29,6 +30,12 @@ const QUERY_TICKS: usize = 50;
 const REWRITE_TICKS: usize = 200;
 const DELETE_TICKS: usize = 600;
 
+/// With zones, only one tick in this many has load. Rules and the check of progress add their own.
+const ZONED_LOAD_TICKS: usize = 4;
+
+/// Interval between rounds of gossip among zones.
+const GOSSIP_INTERVAL: Duration = Duration::from_millis(200);
+
 /// Timeout of every wait, in virtual time.
 const WAIT_MAX: Duration = Duration::from_secs(90);
 
@@ -43,6 +50,7 @@ pub(crate) struct Cluster {
     pub(crate) environment: Environment,
     pub(crate) volumes: Vec<Volume>,
     pub(crate) client: Client,
+    pub(crate) alerting: Alerting,
     processes: BTreeMap<Role, Process>,
     /// The processes that have finished starting.
     started: BTreeMap<Role, Started>,
@@ -57,6 +65,7 @@ impl Cluster {
             volumes: (0..INGESTERS).map(|_| Volume(SimDisk::new(environment.random()))).collect(),
             client: Client::new(environment.fork()),
             environment,
+            alerting: Alerting::default(),
             processes: BTreeMap::new(),
             started: BTreeMap::new(),
             seen_root: None,
@@ -75,8 +84,12 @@ impl Cluster {
         let mut roles = Vec::from_iter((0..self.volumes.len()).map(Role::Ingester));
         roles.extend(peers.clone().map(Role::IndexGateway));
         roles.extend(peers.clone().map(Role::Compactor));
-        roles.extend([Role::Distributor, Role::Frontend]);
+        let zones = 0..self.environment.scenario.zones;
+        roles.extend(zones.clone().flat_map(|zone| [Role::Distributor(zone), Role::Frontend(zone)]));
         roles.extend(peers.map(Role::Querier));
+        if self.environment.scenario.has_zones() {
+            roles.extend(zones.map(Role::Ruler));
+        }
         roles
     }
 
@@ -98,17 +111,19 @@ impl Cluster {
 
     fn spawn(&mut self, role: Role) -> Result<JoinHandle<Result<Started>>> {
         tracing::info!("starts {role:?}");
-        let start = Start::new(self.environment.fork(), role);
+        let start = Start::new(self.environment.fork_for(role), role);
         let starting = match role {
             Role::IndexGateway(_) => start.index_gateway().boxed(),
             Role::Ingester(number) => start.ingester(self.volumes[number].0.clone()).boxed(),
             Role::Compactor(_) => start.compactor().boxed(),
-            Role::Distributor => start.distributor().boxed(),
-            Role::Frontend => start.frontend().boxed(),
+            Role::Distributor(_) => start.distributor().boxed(),
+            Role::Frontend(_) => start.frontend(self.alerting.clone()).boxed(),
+            Role::Ruler(_) => start.ruler(self.alerting.clone()).boxed(),
             Role::Querier(_) => start.querier().boxed(),
         };
-        let has_workers = matches!(role, Role::Querier(_) | Role::Frontend);
-        let process = Process::new(if has_workers { Blocking::OnThreads } else { Blocking::Inline })?;
+        let is_ruler = matches!(role, Role::Ruler(_));
+        let has_workers = is_ruler || matches!(role, Role::Querier(_) | Role::Frontend(_));
+        let process = Process::new(if has_workers { Blocking::OnThreads } else { Blocking::Inline }, is_ruler)?;
         let starting = process.handle().spawn(starting);
         self.processes.insert(role, process);
         Ok(starting)
@@ -131,8 +146,8 @@ impl Cluster {
                 self.volumes[number] = self.volumes[number].copy().expect("a simulated disk can be read");
             }
             Role::Compactor(_) => self.client.reference.doubt_new_cutoffs(self.environment.clock.now_ns()),
-            Role::IndexGateway(_) | Role::Querier(_) | Role::Frontend => self.client.allow_failures(true),
-            Role::Distributor => {}
+            Role::IndexGateway(_) | Role::Querier(_) | Role::Frontend(_) => self.client.allow_failures(true),
+            Role::Distributor(_) | Role::Ruler(_) => {}
         }
     }
 
@@ -146,7 +161,11 @@ impl Cluster {
         self.kill(role);
         self.volumes[number] = Volume(SimDisk::new(self.environment.random()));
         self.restart(role)?;
-        self.run_until(&format!("the readiness of {role:?}"), |cluster| cluster.started[&role].is_ready())
+        self.run_until(&format!("the readiness of {role:?}"), |cluster| cluster.is_ready(role))
+    }
+
+    pub(crate) fn is_ready(&self, role: Role) -> bool {
+        self.started.get(&role).is_some_and(Started::is_ready)
     }
 
     /// Starts `count` empty ingesters at once.
@@ -215,7 +234,11 @@ impl Cluster {
     }
 
     fn server_for(&self, question: &Question) -> Option<Server> {
-        self.server(if question.kind == Kind::Tail { self.any_peer(Role::Querier) } else { Role::Frontend })
+        self.server(if question.kind == Kind::Tail {
+            self.any_peer(Role::Querier)
+        } else {
+            self.any_zone(Role::Frontend)
+        })
     }
 
     pub(crate) fn server(&self, role: Role) -> Option<Server> {
@@ -226,13 +249,22 @@ impl Cluster {
         role(self.environment.below(self.environment.scenario.peers))
     }
 
+    /// The load ignores readiness, because no process may give a wrong answer.
+    fn any_zone(&self, role: fn(usize) -> Role) -> Role {
+        let scenario = &self.environment.scenario;
+        role(if scenario.has_zones() { self.environment.below(scenario.zones) } else { 0 })
+    }
+
     fn send_load(&mut self) {
         let environment = &self.environment;
+        if environment.scenario.has_zones() && !environment.one_in(ZONED_LOAD_TICKS) {
+            return;
+        }
         if environment.one_in(PUSH_TICKS)
-            && let Some(distributor) = self.server(Role::Distributor)
+            && let Some(distributor) = self.server(self.any_zone(Role::Distributor))
         {
             let missed = Role::Ingester(environment.below(self.volumes.len()));
-            let is_lossy = self.has_replicas() && !environment.one_in(4);
+            let is_lossy = self.has_replicas() && !environment.scenario.has_zones() && !environment.one_in(4);
             environment.network.lose_pushes_to(is_lossy.then(|| missed.address()));
             self.client.push(&distributor);
         }
@@ -261,6 +293,9 @@ impl Cluster {
     fn step(&mut self) -> Result<()> {
         self.environment.advance(TICK);
         let time = self.environment.elapsed();
+        if time.as_millis().is_multiple_of(GOSSIP_INTERVAL.as_millis()) {
+            self.environment.spread_gossip();
+        }
         for (role, process) in &mut self.processes {
             let _span = tracing::info_span!("process", ?time, ?role).entered();
             if self.environment.has(Fault::Hung(*role)) { process.hang() } else { process.step() }

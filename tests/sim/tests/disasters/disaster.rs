@@ -34,6 +34,8 @@ pub(crate) enum Disaster {
     Wal(Damage),
     /// An object is damaged.
     Object(Object, Damage),
+    /// The bucket lists an object, and fails every read of it.
+    Unreadable(Object),
     /// Two ingesters die, and calls to their addresses reach the third.
     AddressReused,
     /// Power fails, and at first only one ingester comes back.
@@ -78,6 +80,7 @@ impl Disaster {
             let objects = [Object::Flushed, Object::Folded, Object::Page, Object::Root];
             all.extend(objects.map(|object| Self::Object(object, damage)));
         }
+        all.extend([Object::Flushed, Object::Folded].map(Self::Unreadable));
         all
     }
 
@@ -91,6 +94,10 @@ impl Disaster {
             Self::BucketRolledBack => roll_back_bucket(cluster)?,
             Self::Wal(damage) => damage_wal(cluster, damage)?,
             Self::Object(object, damage) => damage_object(cluster, object, damage)?,
+            Self::Unreadable(object) => {
+                let key = newest(cluster, object)?;
+                cluster.environment.make_unreadable(&key);
+            }
             Self::AddressReused => reuse_addresses(cluster)?,
             Self::PartialColdStart => start_partly(cluster)?,
             Self::OwnerAway => outlast_standbys(cluster)?,
@@ -98,8 +105,10 @@ impl Disaster {
         }
         cluster.start_stopped()?;
         Ok(match self {
-            Self::Object(Object::Folded, _) => Outlook::NeedsRepair,
-            Self::Object(Object::Flushed, _) | Self::Wal(_) if !cluster.has_replicas() => Outlook::NeedsRepair,
+            Self::Object(Object::Folded, _) | Self::Unreadable(Object::Folded) => Outlook::NeedsRepair,
+            Self::Object(Object::Flushed, _) | Self::Unreadable(_) | Self::Wal(_) if !cluster.has_replicas() => {
+                Outlook::NeedsRepair
+            }
             _ => Outlook::Heals,
         })
     }
@@ -164,6 +173,13 @@ fn restart_while_another_is_down(cluster: &mut Cluster) -> Result<()> {
 }
 
 fn damage_object(cluster: &mut Cluster, object: Object, damage: Damage) -> Result<()> {
+    let key = newest(cluster, object)?;
+    let place = cluster.environment.below(usize::MAX);
+    cluster.environment.bucket.damage(&key, damage, place)
+}
+
+/// Waits for an object of this kind, and returns the key of the newest. An older one may be garbage.
+fn newest(cluster: &mut Cluster, object: Object) -> Result<String> {
     let prefix = match object {
         Object::Flushed => "log/".to_owned(),
         Object::Folded => "seg/".to_owned(),
@@ -174,10 +190,7 @@ fn damage_object(cluster: &mut Cluster, object: Object, damage: Damage) -> Resul
         cluster.client.push_many_days_next();
     }
     cluster.run_until(&prefix, |cluster| cluster.environment.bucket.newest(&prefix).is_some())?;
-    // An older object may be garbage.
-    let key = cluster.environment.bucket.newest(&prefix).context("an object")?;
-    let place = cluster.environment.below(usize::MAX);
-    cluster.environment.bucket.damage(&key, damage, place)
+    cluster.environment.bucket.newest(&prefix).context("an object")
 }
 
 fn reuse_addresses(cluster: &mut Cluster) -> Result<()> {

@@ -12,7 +12,7 @@ use std::{
 
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
-use skald_blob::{FaultStore, MemoryStore};
+use skald_blob::{BlobError, FaultStore, MemoryStore};
 use skald_cache::{MemoryCache, MemoryConfig};
 use skald_gossip::Gossip;
 use skald_ring::RingConfig;
@@ -32,6 +32,8 @@ pub(crate) const INGESTERS: usize = 3;
 
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(500);
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(4);
+/// With zones it must exceed the timeouts of calls and probes, which are not scaled down.
+const ZONED_HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(20);
 pub(crate) const MEMTABLE_AGE: Duration = Duration::from_secs(2);
 pub(crate) const GRACE: Duration = Duration::from_secs(6);
 
@@ -60,13 +62,27 @@ pub(crate) enum Role {
     IndexGateway(usize),
     Ingester(usize),
     Compactor(usize),
-    Distributor,
+    Distributor(usize),
     /// With a scheduler.
-    Frontend,
+    Frontend(usize),
     Querier(usize),
+    Ruler(usize),
 }
 
 impl Role {
+    /// Its number among those of its role. In a scenario with zones, that is its zone.
+    pub(crate) fn number(self) -> usize {
+        match self {
+            Self::IndexGateway(number)
+            | Self::Ingester(number)
+            | Self::Compactor(number)
+            | Self::Distributor(number)
+            | Self::Frontend(number)
+            | Self::Querier(number)
+            | Self::Ruler(number) => number,
+        }
+    }
+
     pub(crate) fn id(self) -> String {
         format!("{self:?}").to_lowercase().replace('(', "-").replace(')', "")
     }
@@ -92,7 +108,10 @@ pub(crate) struct Environment {
     /// The clock of the bucket and the compactors, which may be wrong.
     pub(crate) store_clock: Clock,
     pub(crate) ring: RingConfig,
+    /// The rings of the zone to whose process this copy belongs.
     pub(crate) gossip: Gossip,
+    /// Those of all zones but the first.
+    other_gossip: Vec<Gossip>,
     pub(crate) network: Arc<Network>,
     pub(crate) bucket: Bucket,
     /// The results cache, which outlasts a frontend as Redis does.
@@ -107,13 +126,15 @@ impl Environment {
         let (true_clock, shared_faults) = (clock.clone(), Arc::clone(&faults));
         let error_ns = move || if shared_faults.lock().contains_key(&Fault::ClockAhead) { 365 * DAY } else { 0 };
         let store_clock = Clock::new(move || true_clock.now_ns() + error_ns());
+        let heartbeat_timeout = if scenario.has_zones() { ZONED_HEARTBEAT_TIMEOUT } else { HEARTBEAT_TIMEOUT };
         let replication_factor = scenario.replication_factor;
         Self {
             elapsed_ns,
             rng: Arc::new(Mutex::new(SmallRng::seed_from_u64(seed))),
             stores: Arc::default(),
-            ring: RingConfig { replication_factor, heartbeat_timeout: HEARTBEAT_TIMEOUT, zone_awareness: false },
+            ring: RingConfig { replication_factor, heartbeat_timeout, zone_awareness: false },
             gossip: Gossip::in_process(clock.clone()),
+            other_gossip: (1..scenario.zones).map(|_| Gossip::in_process(clock.clone())).collect(),
             network: Arc::new(Network::new(Arc::clone(&faults), coverage.clone())),
             bucket: Bucket(Arc::new(MemoryStore::with_clock(store_clock.clone()))),
             results: Arc::new(MemoryCache::new(MemoryConfig::default())),
@@ -128,6 +149,24 @@ impl Environment {
     /// A copy with random numbers of its own, so that what one process draws does not change another's.
     pub(crate) fn fork(&self) -> Self {
         Self { rng: Arc::new(Mutex::new(SmallRng::seed_from_u64(self.random()))), ..self.clone() }
+    }
+
+    /// A [fork](Self::fork) for the process `role`.
+    pub(crate) fn fork_for(&self, role: Role) -> Self {
+        Self { gossip: self.gossip_of(role.number() % self.scenario.zones).clone(), ..self.fork() }
+    }
+
+    fn gossip_of(&self, zone: usize) -> &Gossip {
+        zone.checked_sub(1).map_or(&self.gossip, |index| &self.other_gossip[index])
+    }
+
+    /// Passes the rings of each zone to those that hear it.
+    pub(crate) fn spread_gossip(&self) {
+        for from in 0..self.scenario.zones {
+            for to in (0..self.scenario.zones).filter(|&to| to != from && !self.has(Fault::NoGossip(from, to))) {
+                self.gossip_of(to).merge(&self.gossip_of(from).snapshot());
+            }
+        }
     }
 
     pub(crate) fn random(&self) -> u64 {
@@ -182,6 +221,20 @@ impl Environment {
         let store = Arc::clone(self.stores.lock().entry(role).or_insert_with(|| self.connect(role)));
         self.apply_to_stores();
         store
+    }
+
+    /// Fails all reads of `key` as an outage would. Only queriers are told the difference: finding it out takes time, and
+    /// their clocks stand still while a worker waits for a page.
+    pub(crate) fn make_unreadable(&self, key: &str) {
+        tracing::info!("makes {key} unreadable");
+        for (role, store) in &*self.stores.lock() {
+            let reason = "500 Internal Server Error".to_owned();
+            let error = match role {
+                Role::Querier(_) => BlobError::NotServed { key: key.to_owned(), reason },
+                _ => BlobError::Unavailable { key: key.to_owned(), reason },
+            };
+            store.set_read_error(key, Some(error));
+        }
     }
 
     fn connect(&self, role: Role) -> Arc<FaultStore> {

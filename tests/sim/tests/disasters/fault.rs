@@ -33,6 +33,12 @@ pub(crate) enum Fault {
     Throttling,
     FullBucket,
     Outage,
+    /// A firewall drops the connections that the first process opens to the second.
+    NoCalls(Role, Role),
+    /// Gossip does not get from the first zone to the second.
+    NoGossip(usize, usize),
+    /// The ruler does not reach Alertmanager.
+    NoAlertmanager(Role),
 }
 
 /// Work on the cluster while faults last.
@@ -117,15 +123,17 @@ impl Trouble {
 }
 
 impl Fault {
-    /// The process that it befalls, or `None` for the bucket.
+    /// The process that it befalls, or `None` if there is no single one.
     fn victim(self) -> Option<Role> {
         match self {
             Self::CutOff(role)
             | Self::SlowBucket(role)
             | Self::Hung(role)
             | Self::Slow(role)
+            | Self::NoCalls(role, _)
+            | Self::NoAlertmanager(role)
             | Self::FullDisk(role) => Some(role),
-            Self::ClockAhead | Self::Throttling | Self::FullBucket | Self::Outage => None,
+            Self::ClockAhead | Self::Throttling | Self::FullBucket | Self::Outage | Self::NoGossip(..) => None,
         }
     }
 }
@@ -149,9 +157,13 @@ impl Work {
             Self::ReplaceVolumes(stop) => (0..INGESTERS).try_for_each(|number| cluster.replace_volume(number, stop)),
             Self::ScaleUp => cluster.add_ingesters(3),
             Self::Restarts => {
-                for role in
-                    [Role::Distributor, Role::IndexGateway(1), Role::Querier(1), Role::Compactor(1), Role::Frontend]
-                {
+                for role in [
+                    Role::Distributor(0),
+                    Role::IndexGateway(1),
+                    Role::Querier(1),
+                    Role::Compactor(1),
+                    Role::Frontend(0),
+                ] {
                     cluster.run_for(SHORT_RUN)?;
                     cluster.restart(role)?;
                 }

@@ -11,12 +11,17 @@ use crate::{
     environment::{COLLECTED_AFTER, Role},
     fault::Trouble,
     line::{LATE_TENANT, TENANTS},
+    partition::Partition,
+    progress::{self, Balancer},
     question::{Kind, Question},
     scenario::Scenario,
 };
 
 /// Long enough for flushes and the first folds.
 const WARM_UP: Duration = Duration::from_secs(5);
+
+/// Long enough for the zones to hear of each other, and for the rulers to divide their groups.
+const RINGS_AGREE_AFTER: Duration = Duration::from_secs(2);
 
 /// Runs the history of `seed` with one disaster.
 pub(crate) fn with_disaster(seed: u64, replication_factor: usize, disaster: Disaster) -> Result<Counts> {
@@ -36,6 +41,31 @@ pub(crate) fn with_faults(seed: u64) -> Result<Counts> {
     let trouble = Trouble::choose(seed, &cluster.environment);
     let history = trouble.strike(&mut cluster).and_then(|()| recover(cluster, Outlook::Heals));
     history.with_context(|| format!("{trouble:?} in {scenario:?}"))
+}
+
+/// Runs the history of `seed` in three zones, with a partition that leaves a connected quorum.
+pub(crate) fn with_partition(seed: u64) -> Result<Counts> {
+    let scenario = Scenario::with_zones(seed);
+    let mut cluster = Cluster::start(seed, scenario)?;
+    let partition = Partition::choose(seed, &cluster.environment);
+    let mut history = || {
+        cluster.run_for(RINGS_AGREE_AFTER)?;
+        progress::check_start(&mut cluster).context("before the partition")?;
+        partition.begin(&mut cluster)?;
+        progress::settle(&mut cluster)?;
+        progress::check(&mut cluster, Balancer::Ready, progress::ROUNDS)?;
+        partition.end(&cluster);
+        cluster.run_until("the readiness of all", |cluster| {
+            cluster.roles().into_iter().all(|role| cluster.is_ready(role))
+        })?;
+        progress::check(&mut cluster, Balancer::Ready, 1).context("after the partition")?;
+        TENANTS
+            .into_iter()
+            .chain([LATE_TENANT])
+            .try_for_each(|tenant| cluster.all_lines(tenant)?.map(drop).map_err(anyhow::Error::msg))
+    };
+    history().with_context(|| format!("{partition:?} in {scenario:?}"))?;
+    Ok(cluster.environment.coverage.finish())
 }
 
 fn warm_up(seed: u64, scenario: Scenario) -> Result<Cluster> {
@@ -73,7 +103,7 @@ fn flushed_since(cluster: &Cluster, before: &[String]) -> Option<String> {
 }
 
 fn restart_readers(cluster: &mut Cluster) -> Result<()> {
-    let is_reader = |role: &Role| !matches!(role, Role::Ingester(_) | Role::Distributor);
+    let is_reader = |role: &Role| !matches!(role, Role::Ingester(_) | Role::Distributor(_));
     cluster.roles().into_iter().filter(is_reader).try_for_each(|role| cluster.restart(role))
 }
 

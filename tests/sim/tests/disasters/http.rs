@@ -78,6 +78,11 @@ impl Server {
         let request = request.header("X-Scope-OrgID", tenant).header("Content-Type", "application/json");
         let request = self.header.into_iter().fold(request, |request, (name, value)| request.header(name, value));
         let request = request.body(Body::from(json)).expect("a valid request");
+        self.send(request).await
+    }
+
+    /// Sends any request. It must be awaited in [`Server::process`].
+    pub(crate) async fn send(&self, request: Request<Body>) -> (StatusCode, String) {
         let id = REQUESTS.fetch_add(1, Relaxed).to_string();
         let response = skald_server::with_request(id.into(), "", self.routes.clone().oneshot(request));
         let response = response.await.expect("routes do not fail");

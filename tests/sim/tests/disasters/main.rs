@@ -7,8 +7,10 @@
 //!
 //! - `scenario`: retention rules, deletes, demoted labels, retries, memory sections, summaries, the results cache and
 //!   the thresholds for fetching.
-//! - `disaster`: volumes and buckets that are put back, damaged files and objects, and reused addresses.
+//! - `disaster`: volumes and buckets that are put back, damaged files, damaged and unreadable objects, and reused addresses.
 //! - `fault`: sick processes, wrong clocks and full disks. `history`: the steps around either. `seeded`: the tests.
+//! - `partition`: three zones whose links fail. `progress`: what must still succeed, and how soon.
+//!   `alerting`: the rulers' connections, and their Alertmanager.
 //! - `throttling`: a bucket with a rate limit, and a greedy tenant.
 //! - `refreshes`: pushes, flushes and removals during the lookups of the results cache.
 //! - `client`: pushes, deletes and queries. `question` checks each answer against the `reference`, a list of `line`s.
@@ -17,6 +19,7 @@
 //!
 //! A failure prints its seed, and `SKALD_SIM_SEED=<seed>` reruns that history alone with the services' logs.
 
+mod alerting;
 mod client;
 mod cluster;
 mod coverage;
@@ -27,7 +30,9 @@ mod history;
 mod http;
 mod line;
 mod network;
+mod partition;
 mod process;
+mod progress;
 mod question;
 mod reference;
 mod refreshes;

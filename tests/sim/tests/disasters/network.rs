@@ -6,6 +6,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
+    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -26,6 +27,13 @@ use crate::{
     fault::Fault,
     process::{TICK, keep},
 };
+
+/// Time after which a call over a cut link fails, as in the program: a new one, and one that was under way.
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// Interval at which a call under way looks whether its link is cut.
+const LINK_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The part of its response to `bounds` that an ingester reads after the others. In a real process, other threads run
 /// in between. A simulated one has none, so the network joins two responses.
@@ -63,24 +71,24 @@ impl Network {
         }
     }
 
-    pub(crate) fn ingester_clients(self: &Arc<Self>) -> ClientFactory<dyn IngesterApi> {
+    pub(crate) fn ingester_clients(self: &Arc<Self>, caller: Role) -> ClientFactory<dyn IngesterApi> {
         let network = Arc::clone(self);
-        Arc::new(move |member| Arc::new(network.connect(&network.ingesters, member)))
+        Arc::new(move |member| Arc::new(network.connect(caller, &network.ingesters, member)))
     }
 
-    pub(crate) fn gateway_clients(self: &Arc<Self>) -> ClientFactory<dyn GatewayApi> {
+    pub(crate) fn gateway_clients(self: &Arc<Self>, caller: Role) -> ClientFactory<dyn GatewayApi> {
         let network = Arc::clone(self);
-        Arc::new(move |member| Arc::new(network.connect(&network.gateways, member)))
+        Arc::new(move |member| Arc::new(network.connect(caller, &network.gateways, member)))
     }
 
-    pub(crate) fn compactor_clients(self: &Arc<Self>) -> ClientFactory<dyn CompactorApi> {
+    pub(crate) fn compactor_clients(self: &Arc<Self>, caller: Role) -> ClientFactory<dyn CompactorApi> {
         let network = Arc::clone(self);
-        Arc::new(move |member| Arc::new(network.connect(&network.compactors, member)))
+        Arc::new(move |member| Arc::new(network.connect(caller, &network.compactors, member)))
     }
 
-    pub(crate) fn scheduler_clients(self: &Arc<Self>) -> ClientFactory<dyn SchedulerApi> {
+    pub(crate) fn scheduler_clients(self: &Arc<Self>, caller: Role) -> ClientFactory<dyn SchedulerApi> {
         let network = Arc::clone(self);
-        Arc::new(move |member| Arc::new(network.connect(&network.schedulers, member)))
+        Arc::new(move |member| Arc::new(network.connect(caller, &network.schedulers, member)))
     }
 
     /// Makes the ingester at `to` answer at `from` too.
@@ -111,10 +119,11 @@ impl Network {
         self.schedulers.0.lock().clear();
     }
 
-    fn connect<T: ?Sized>(&self, listeners: &Listeners<T>, member: &Instance) -> Connection<T> {
+    fn connect<T: ?Sized>(&self, caller: Role, listeners: &Listeners<T>, member: &Instance) -> Connection<T> {
         let meant = member.callee(None);
         let listener = listeners.0.lock().get(&member.addr).cloned();
         Connection {
+            caller,
             listener: listener.filter(|listener| meant.matches(&listener.callee) || self.ignores_callees.load(Relaxed)),
             loses_pushes: self.lossy_address.lock().as_ref() == Some(&member.addr),
             read_late: *self.read_late.lock(),
@@ -154,6 +163,7 @@ struct Listener<T: ?Sized> {
 }
 
 struct Connection<T: ?Sized> {
+    caller: Role,
     listener: Option<Arc<Listener<T>>>,
     loses_pushes: bool,
     read_late: Option<ReadLate>,
@@ -161,7 +171,7 @@ struct Connection<T: ?Sized> {
     coverage: Coverage,
 }
 
-impl<T: ?Sized> Connection<T> {
+impl<T: ?Sized + 'static> Connection<T> {
     fn listener(&self) -> Result<&Listener<T>, RpcError> {
         let alive = self.listener.as_deref().filter(|listener| !listener.died.is_cancelled());
         alive.ok_or_else(|| unavailable("call refused"))
@@ -171,12 +181,25 @@ impl<T: ?Sized> Connection<T> {
         self.faults.lock().contains_key(&fault)
     }
 
+    /// Returns once the link to `callee` is cut.
+    fn until_cut(&self, callee: Role) -> impl Future<Output = ()> + use<T> {
+        let (faults, cut) = (Arc::clone(&self.faults), Fault::NoCalls(self.caller, callee));
+        async move {
+            while !faults.lock().contains_key(&cut) {
+                tokio::time::sleep(LINK_POLL_INTERVAL).await;
+            }
+        }
+    }
+
     async fn call<R, F>(&self, call: impl FnOnce(Arc<T>) -> F) -> Result<R, RpcError>
     where
         R: Send + 'static,
         F: Future<Output = Result<R, RpcError>> + Send + 'static,
     {
         let listener = self.listener()?;
+        if self.has(Fault::NoCalls(self.caller, listener.role)) {
+            return Err(time_out(listener.role, CONNECT_TIMEOUT).await);
+        }
         let (is_slow, work) = (self.has(Fault::Slow(listener.role)), call(Arc::clone(&listener.service)));
         let running = listener.process.spawn(async move {
             if is_slow {
@@ -184,13 +207,35 @@ impl<T: ?Sized> Connection<T> {
             }
             work.await
         });
-        running.await.map_err(|_| unavailable("connection reset"))?
+        tokio::select! {
+            biased;
+            response = running => response.map_err(|_| unavailable("connection reset"))?,
+            () = self.until_cut(listener.role) => Err(time_out(listener.role, KEEPALIVE_TIMEOUT).await),
+        }
     }
 
-    /// Ends `messages` when the callee dies.
+    /// Ends `messages` when the callee dies, or with an error some time after the link is cut.
     fn while_alive<M: Send + 'static>(&self, messages: RpcStream<M>) -> Result<RpcStream<M>, RpcError> {
-        Ok(messages.take_until(self.listener()?.died.clone().cancelled_owned()).boxed())
+        let Listener { role, died, .. } = self.listener()?;
+        let callee = *role;
+        let messages = messages.take_until(Box::pin(self.until_cut(callee)));
+        let messages = stream::unfold(messages, move |mut messages| async move {
+            let message = match messages.next().await {
+                Some(message) => message,
+                None => {
+                    messages.take_result()?;
+                    Err(time_out(callee, KEEPALIVE_TIMEOUT).await)
+                }
+            };
+            Some((message, messages))
+        });
+        Ok(messages.take_until(died.clone().cancelled_owned()).boxed())
     }
+}
+
+async fn time_out(callee: Role, after: Duration) -> RpcError {
+    tokio::time::sleep(after).await;
+    RpcError::Unavailable(format!("the connection to {} timed out", callee.id()))
 }
 
 fn unavailable(reason: &str) -> RpcError {
@@ -213,6 +258,10 @@ impl IngesterApi for Connection<dyn IngesterApi> {
         self.call(|ingester| async move { ingester.push_frames(request).await }).await
     }
 
+    async fn probe(&self, request: pb::Padding) -> Result<pb::Padding, RpcError> {
+        self.call(|ingester| async move { ingester.probe(request).await }).await
+    }
+
     async fn confirm(&self, request: pb::ConfirmRequest) -> Result<pb::ConfirmResponse, RpcError> {
         self.call(|ingester| async move { ingester.confirm(request).await }).await
     }
@@ -226,7 +275,7 @@ impl IngesterApi for Connection<dyn IngesterApi> {
     /// Runs in the caller's process, for the same reason.
     async fn read_section(&self, request: pb::SectionRanges) -> Result<pb::SectionBytes, RpcError> {
         let listener = self.listener()?;
-        if self.has(Fault::Hung(listener.role)) {
+        if self.has(Fault::Hung(listener.role)) || self.has(Fault::NoCalls(self.caller, listener.role)) {
             return Err(unavailable("call timed out"));
         }
         self.coverage.note(MEMORY_SECTION_READ);

@@ -44,8 +44,12 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    pub(crate) fn new(blocking: Blocking) -> Result<Self> {
-        let runtime = Builder::new_current_thread().enable_time().start_paused(true).build()?;
+    pub(crate) fn new(blocking: Blocking, has_sockets: bool) -> Result<Self> {
+        let mut builder = Builder::new_current_thread();
+        if has_sockets {
+            builder.enable_io();
+        }
+        let runtime = builder.enable_time().start_paused(true).build()?;
         Ok(Self { runtime, blocking, missed: Duration::ZERO })
     }
 

@@ -81,6 +81,10 @@ impl Reference {
         &self.lines[number].line
     }
 
+    pub(crate) fn is_acknowledged(&self, number: usize) -> bool {
+        self.lines[number].request.acknowledged_at.is_some()
+    }
+
     pub(crate) fn add_line(&mut self, line: Line, now: i64) {
         self.lines.push(Pushed { line, request: Request::sent(now), last_sent_at: now });
     }

@@ -43,7 +43,7 @@ fn history(seed: u64) -> Result<Counts> {
 
 /// Pushes lines with sums, and lines that are too old for them. The mistaken rule leaves a part of each section.
 fn push_old_lines(cluster: &mut Cluster) -> Result<()> {
-    let distributor = cluster.server(Role::Distributor).context("a distributor")?;
+    let distributor = cluster.server(Role::Distributor(0)).context("a distributor")?;
     let environment = cluster.environment.clone();
     for (pod, words) in [("p0", 1), (MISTAKEN_RULE.1, 100)] {
         let stream = Stream { tenant: TENANT, app: "a0".to_owned(), pod: pod.to_owned() };

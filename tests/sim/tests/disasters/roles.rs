@@ -1,11 +1,14 @@
 //! Assembles the services of each role, as the program `skald` does.
 
+mod health;
+mod ruler;
+
 use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::Result;
 use axum::Router;
 use prometheus_client::registry::Registry;
-use skald_blob::BlobStore;
+use skald_blob::{BlobStore, DiagnosingStore};
 use skald_cache::{Cache, MemoryCache, MemoryConfig};
 use skald_catalog::FoldPolicy;
 use skald_compactor::{Compactor, CompactorConfig, CompactorParts};
@@ -18,26 +21,25 @@ use skald_ingester::{DiskSpace, Ingester, IngesterParts, Settings};
 use skald_limits::{LimitsTable, Period};
 use skald_memory::Memory;
 use skald_model::SegmentFormat;
+use skald_monitor::{Dependency, Monitor, Work};
 use skald_outliers::{Gateways, Outliers};
 use skald_querier::{Querier, QuerierParts, Schedulers};
 use skald_query_frontend::{QueryFrontend, QueryFrontendParts};
 use skald_query_scheduler::{QueryScheduler, QuerySchedulerParts};
-use skald_ring::{COMPACTOR_RING, Health, HealthCheck, INDEX_GATEWAY_RING, INGESTER_RING, Incarnation, SCHEDULER_RING};
+use skald_ring::{COMPACTOR_RING, INDEX_GATEWAY_RING, INGESTER_RING, Incarnation, SCHEDULER_RING};
 use skald_server::{Dialer, Workers};
 use skald_wire::api::SchedulerApi;
 use tokio::{runtime::Handle, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    alerting::Alerting,
     environment::{Environment, FLUSHED_AFTER, GRACE, HEARTBEAT, MEMTABLE_AGE, Role},
     fault::Fault,
     http::Server,
     process::keep,
     storage::WAL_DIR,
 };
-
-/// Time after which a process knows that it is sick.
-const NOTICED_AFTER: Duration = Duration::from_secs(3);
 
 /// Retries of a task, as in the program.
 const RETRIES_MAX: u32 = 5;
@@ -49,16 +51,18 @@ const WORKERS: usize = 64;
 pub(crate) struct Started {
     pub(crate) server: Server,
     ingester: Option<Arc<Ingester>>,
+    monitor: Option<Monitor>,
 }
 
 impl Started {
     fn serving(routes: Router) -> Self {
-        Self { server: Server { process: Handle::current(), routes, header: None }, ingester: None }
+        Self { server: Server { process: Handle::current(), routes, header: None }, ingester: None, monitor: None }
     }
 
     pub(crate) fn is_ready(&self) -> bool {
         let _process = self.server.process.enter();
         self.ingester.as_ref().is_none_or(|ingester| ingester.readiness().is_ok())
+            && self.monitor.as_ref().is_none_or(|monitor| monitor.ready().is_ok())
     }
 
     /// Does what SIGTERM does.
@@ -91,15 +95,16 @@ impl Start {
     }
 
     pub(crate) async fn distributor(self) -> Result<Started> {
-        let Environment { gossip, ring, network, clock, .. } = self.environment;
+        let Environment { gossip, ring, clock, .. } = self.environment.clone();
+        let monitor = self.monitor(Work::Pushes, &[Dependency::Gossip, Dependency::Ingesters]);
         let distributor = Distributor::new(DistributorParts {
             workers: Workers::new(WORKERS),
             id: self.role.id(),
-            limits: self.limits,
+            limits: self.limits.clone(),
             ingester_ring: Arc::new(move || Arc::new(gossip.view(INGESTER_RING, &ring))),
             place: Arc::new(Default::default),
             healthy_distributors: Arc::new(|| 1),
-            ingesters: network.ingester_clients(),
+            ingesters: self.watched_ingesters(monitor.as_ref()),
             send_frames: true,
             remote_timeout: Duration::from_secs(1),
             body_bytes_max: 1 << 20,
@@ -109,7 +114,7 @@ impl Start {
             clock,
             registry: &mut Registry::default(),
         });
-        Ok(Started::serving(distributor.router()))
+        Ok(Started { monitor, ..Started::serving(distributor.router()) })
     }
 
     pub(crate) async fn ingester(self, disk: SimDisk) -> Result<Started> {
@@ -138,7 +143,7 @@ impl Start {
             lifecycler: LifecyclerConfig { roster: Some(self.roster().await?), ..self.member(INGESTER_RING) },
             ring: environment.ring,
             gateways: self.all_gateways(),
-            ingesters: environment.network.ingester_clients(),
+            ingesters: environment.network.ingester_clients(self.role),
             workers: Workers::new(WORKERS),
             clock: environment.clock.clone(),
             monotonic: environment.monotonic(),
@@ -185,11 +190,12 @@ impl Start {
                 retention_interval: GRACE / 2,
                 delete_cancel_period: GRACE / 2,
                 delete_settle: FLUSHED_AFTER,
-                interval: Duration::from_secs(1),
+                interval: Duration::from_secs(environment.scenario.zones as u64),
                 writers_probe: GRACE,
                 grace: GRACE,
                 gc_interval: GRACE / 2,
-                seal_after: GRACE * 2,
+                // No partition lasts as long as the hour of the program.
+                seal_after: if environment.scenario.has_zones() { GRACE * 100 } else { GRACE * 2 },
                 ..CompactorConfig::default()
             },
             instance_id: self.role.id(),
@@ -202,8 +208,8 @@ impl Start {
             limits: Arc::new(move || limits.current()),
             announce: Arc::new(move |name, generation| announcing.raise_generation(name, generation)),
             mark_sealed: Arc::new(move |id, stamp| marking.mark_sealed(INGESTER_RING, id, stamp)),
-            gateways: environment.network.gateway_clients(),
-            compactors: environment.network.compactor_clients(),
+            gateways: environment.network.gateway_clients(self.role),
+            compactors: environment.network.compactor_clients(self.role),
             measure_disk: None,
             workers: Workers::new(WORKERS),
             memory: Memory::unlimited(),
@@ -221,10 +227,14 @@ impl Start {
         self.roster().await?;
         let environment = &self.environment;
         let mut registry = Registry::default();
+        let monitor =
+            self.monitor(Work::Tasks, &[Dependency::Gossip, Dependency::Ingesters, Dependency::IndexGateways]);
+        let gateway_outliers = self.gateway_outliers();
+        health::follow(monitor.clone(), Dependency::IndexGateways, gateway_outliers.clone());
         let querier = Querier::start(QuerierParts {
             has_window_filters: true,
             id: self.role.id(),
-            health: self.health(),
+            health: monitor.as_ref().map_or_else(|| self.health(), |monitor| monitor.health(Work::Tasks)),
             cluster: skald_querier::Cluster {
                 rings: environment.gossip.subscribe(),
                 ring: environment.ring,
@@ -232,9 +242,9 @@ impl Start {
                 tenant_lists: Default::default(),
                 laggards: Default::default(),
                 lookback: Duration::from_secs(3600),
-                ingesters: environment.network.ingester_clients(),
-                gateways: environment.network.gateway_clients(),
-                gateway_outliers: self.gateway_outliers(),
+                ingesters: self.watched_ingesters(monitor.as_ref()),
+                gateways: environment.network.gateway_clients(self.role),
+                gateway_outliers,
                 limits: self.limits.clone(),
                 clock: environment.clock.clone(),
             },
@@ -251,10 +261,10 @@ impl Start {
         });
         environment.coverage.watch(registry);
         keep(Arc::clone(&querier));
-        Ok(Started::serving(querier.router()))
+        Ok(Started { monitor, ..Started::serving(querier.router()) })
     }
 
-    pub(crate) async fn frontend(self) -> Result<Started> {
+    pub(crate) async fn frontend(self, alerting: Alerting) -> Result<Started> {
         let environment = &self.environment;
         let mut registry = Registry::default();
         let parts = QuerySchedulerParts { max_outstanding_requests_per_tenant: 1000, registry: &mut registry };
@@ -266,7 +276,10 @@ impl Start {
             gateways: Arc::new(Vec::new),
             spare_schedulers: Arc::new(Vec::new),
             rulers: skald_server::Rulers::new(|_| true),
-            schedulers: Arc::new(move || vec![("scheduler".to_owned(), Arc::clone(&scheduler))]),
+            schedulers: match environment.scenario.has_zones() {
+                true => self.schedulers(),
+                false => Arc::new(move || vec![("scheduler".to_owned(), Arc::clone(&scheduler))]),
+            },
             limits: self.limits.clone(),
             cache: environment.scenario.caches_results.then_some(results),
             workers: Workers::new(WORKERS),
@@ -280,27 +293,30 @@ impl Start {
             registry: &mut registry,
         });
         environment.coverage.watch(registry);
-        Ok(Started::serving(frontend.router()))
+        let monitor = self.monitor(Work::Queries, &[Dependency::Gossip, Dependency::Schedulers]);
+        health::follow(monitor.clone(), Dependency::Schedulers, frontend.scheduler_outliers());
+        let started = Started { monitor, ..Started::serving(frontend.router()) };
+        if let Some(monitor) = &started.monitor {
+            alerting.add_frontend(self.role, started.server.clone(), monitor.clone());
+        }
+        Ok(started)
     }
 
     fn store(&self) -> Arc<dyn BlobStore> {
-        self.environment.store(self.role)
-    }
-
-    /// Stands in for the program's probe of the bucket, which takes some time to notice a fault.
-    fn health(&self) -> HealthCheck {
-        let (environment, role) = (self.environment.clone(), self.role);
-        let faults = [Fault::Outage, Fault::CutOff(role), Fault::SlowBucket(role)];
-        let is_noticed = move |fault| environment.age_of(fault).is_some_and(|age| age >= NOTICED_AFTER);
-        Arc::new(move || Health::well_if(!faults.into_iter().any(&is_noticed)))
+        let store = self.environment.store(self.role);
+        match self.role {
+            // See `Environment::make_unreadable`.
+            Role::Querier(_) => store,
+            _ => Arc::new(DiagnosingStore::new(store, "cluster/")),
+        }
     }
 
     fn schedulers(&self) -> Schedulers {
         let Environment { gossip, ring, network, .. } = self.environment.clone();
-        let clients = network.scheduler_clients();
+        let clients = network.scheduler_clients(self.role);
         Arc::new(move || {
             let view = gossip.view(SCHEDULER_RING, &ring);
-            let members = view.members().iter().map(|member| &member.instance);
+            let members = view.members().iter().filter(|member| member.healthy).map(|member| &member.instance);
             members.map(|member| (format!("{:?}", member.incarnation), clients(member))).collect()
         })
     }
@@ -308,12 +324,12 @@ impl Start {
     fn gateway_outliers(&self) -> Outliers {
         let Environment { gossip, ring, network, .. } = self.environment.clone();
         let ring = Box::new(move || gossip.view(INDEX_GATEWAY_RING, &ring));
-        Outliers::new(Gateways { ring, clients: network.gateway_clients() }, Default::default())
+        Outliers::new(Gateways { ring, clients: network.gateway_clients(self.role) }, Default::default())
     }
 
     fn all_gateways(&self) -> skald_ingester::Gateways {
         let Environment { gossip, ring, network, .. } = self.environment.clone();
-        let clients = network.gateway_clients();
+        let clients = network.gateway_clients(self.role);
         Arc::new(move || {
             let view = gossip.view(INDEX_GATEWAY_RING, &ring);
             view.members().iter().map(|member| clients(&member.instance)).collect()
@@ -329,7 +345,7 @@ impl Start {
     fn member(&self, ring: &str) -> LifecyclerConfig {
         LifecyclerConfig {
             incarnation: Some(self.incarnation),
-            heartbeat_period: HEARTBEAT,
+            heartbeat_period: HEARTBEAT.max(self.environment.ring.heartbeat_timeout / 12),
             join_wait: Duration::ZERO,
             // As in the chart.
             unregister_on_shutdown: ring != INGESTER_RING,
@@ -338,7 +354,10 @@ impl Start {
     }
 
     async fn join(&self, ring: &str) -> Result<()> {
-        let member = LifecyclerConfig { health: self.health(), ..self.member(ring) };
+        self.join_as(LifecyclerConfig { health: self.health(), ..self.member(ring) }).await
+    }
+
+    async fn join_as(&self, member: LifecyclerConfig) -> Result<()> {
         let lifecycler = Lifecycler::start(self.environment.gossip.clone(), member).await?;
         lifecycler.activate();
         keep(lifecycler);

@@ -55,6 +55,8 @@ pub(crate) struct Scenario {
     pub(crate) replication_factor: usize,
     /// Processes of each of the roles gateway, compactor and querier.
     pub(crate) peers: usize,
+    /// With more than one, each has a process of every role, and all run the health model.
+    pub(crate) zones: usize,
     /// How many of [`RULES`] apply.
     rules: usize,
     /// Whether [`MISTAKEN_RULE`] applies to the processes that start.
@@ -100,11 +102,21 @@ impl Scenario {
         }
     }
 
+    /// Three zones. Nothing is deleted, because a floor may not reach a zone that is cut off.
+    pub(crate) fn with_zones(seed: u64) -> Self {
+        Self { zones: 3, peers: 3, has_deletes: false, has_bursts: false, ..Self::for_disaster(seed, 3) }
+    }
+
+    pub(crate) fn has_zones(&self) -> bool {
+        self.zones > 1
+    }
+
     pub(crate) fn for_faults(seed: u64) -> Self {
         let mut rng = SmallRng::seed_from_u64(!seed);
         Self {
             replication_factor: if rng.random_ratio(1, 5) { 1 } else { 3 },
             peers: 2,
+            zones: 1,
             has_mistaken_rule: false,
             rules: rng.random_range(0..=RULES.len()),
             has_size_limit: rng.random_ratio(1, 5),

@@ -8,7 +8,7 @@ use crate::{
     coverage::{CUTOFF, Counts, MEMORY_SECTION_READ, METRICS, REWRITE, SUMMARY_READ, WINDOW_FILTER_READ},
     disaster::Disaster,
     environment::Environment,
-    history,
+    history, partition,
     question::Kind,
     scenario::Scenario,
 };
@@ -35,6 +35,11 @@ fn faults_cost_no_line_and_show_no_hidden_one() {
     let expected = mechanisms.chain(kinds.iter().map(String::as_str));
     let unreached = Vec::from_iter(expected.filter(|event| counts.get(*event).is_none_or(|count| *count == 0)));
     assert!(unreached.is_empty(), "no history reaches {unreached:?}");
+}
+
+#[test]
+fn a_connected_quorum_makes_progress() {
+    run_all(skald_effort::seeds(partition::SHAPES.len() as u64), history::with_partition);
 }
 
 fn run_each_disaster(replication_factor: usize) {

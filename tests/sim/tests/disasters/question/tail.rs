@@ -9,7 +9,7 @@ use hyper::server::conn::http1;
 use hyper_util::{rt::TokioIo, service::TowerToHyperService};
 use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
-use tokio_tungstenite::tungstenite::{Message, client::IntoClientRequest};
+use tokio_tungstenite::tungstenite::{Error, Message, client::IntoClientRequest};
 
 use super::{Refusal, ask::lines};
 use crate::http::{Parameters, Server};
@@ -29,7 +29,13 @@ pub(super) async fn follow(server: &Server, tenant: &str, query: &str, start: i6
         Parameters::default().with("query", query).with("start", start).with("limit", 5000).with("cursor", "new");
     let mut request = format!("ws://querier/loki/api/v1/tail?{parameters}").into_client_request()?;
     request.headers_mut().insert("X-Scope-OrgID", tenant.parse()?);
-    let (mut socket, _) = tokio_tungstenite::client_async(request, near).await?;
+    let (mut socket, _) = match tokio_tungstenite::client_async(request, near).await {
+        Err(Error::Http(response)) => {
+            let text = String::from_utf8_lossy(response.body().as_deref().unwrap_or_default()).into_owned();
+            return Err(Refusal { status: response.status(), text }.into());
+        }
+        connected => connected?,
+    };
 
     let mut all = Vec::new();
     let mut end = None;
