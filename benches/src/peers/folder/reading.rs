@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::Result;
-use skald_files::{Entries, Entry, EntryOptions, Event, Reader, Sources};
+use skald_files::{Entries, Entry, EntryOptions, Event, Reader, Reason, Sources};
 
 use super::names::Names;
 
@@ -12,7 +12,7 @@ const LINE_BYTES_MAX: usize = 250_000;
 
 /// Calls `each` with every line below `root`. Returns remarks on the files that were left out.
 pub(super) fn each_line(root: &Path, mut each: impl FnMut(&Names, &str)) -> Result<Vec<String>> {
-    let sources = Sources::find(&[root.to_owned()])?;
+    let sources = Sources::find(&[root.to_owned()], &[])?;
     let root = root.canonicalize()?;
     let options = EntryOptions::default();
     let mut notes = Vec::new();
@@ -34,7 +34,9 @@ pub(super) fn each_line(root: &Path, mut each: impl FnMut(&Names, &str)) -> Resu
                 pass_on(names, entries.take_complete());
             }
             (Event::End, Some((names, entries))) => pass_on(names, entries.take_all()),
-            (Event::Skipped(note) | Event::Failed(note), _) => notes.push(note),
+            (Event::LeftOut(file), _) if !matches!(file.reason, Reason::Empty | Reason::Hidden) => {
+                notes.push(file.to_string())
+            }
             _ => {}
         }
         Ok(())

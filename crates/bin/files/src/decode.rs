@@ -16,7 +16,15 @@ pub(crate) struct Decoded<R> {
 }
 
 impl<R: Read> Decoded<R> {
-    pub(crate) fn new(input: R, encoding: &'static Encoding) -> Self {
+    /// Returns a reader of `input` as UTF-8. If it is in that encoding, its invalid bytes stay.
+    pub(crate) fn boxed<'a>(input: R, encoding: &'static Encoding) -> Box<dyn Read + 'a>
+    where
+        R: 'a,
+    {
+        if encoding == encoding_rs::UTF_8 { Box::new(input) } else { Box::new(Self::new(input, encoding)) }
+    }
+
+    fn new(input: R, encoding: &'static Encoding) -> Self {
         Self { input, decoder: Some(encoding.new_decoder_without_bom_handling()), text: Cursor::default() }
     }
 

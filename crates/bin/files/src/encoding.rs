@@ -3,18 +3,20 @@
 use std::io::{self, BufReader, Cursor, Read};
 
 use bzip2::read::MultiBzDecoder;
-use encoding_rs::{UTF_16BE, UTF_16LE};
+use encoding_rs::{UTF_8, UTF_16BE, UTF_16LE};
 use flate2::read::MultiGzDecoder;
 use lzma_rust2::XzReader;
 
-use crate::{decode::Decoded, lines::READ_BYTES};
+use crate::lines::READ_BYTES;
 
-/// An encoding that the user has named.
+/// An encoding of text.
 pub type CodePage = &'static encoding_rs::Encoding;
 
 /// The mark in the first header of a tar archive, and its offset.
 const TAR_MARKS: [&[u8]; 2] = [b"ustar\x0000", b"ustar  \0"];
 const TAR_MARK_AT: usize = 257;
+
+pub(crate) const ZIP_MARK: [u8; 4] = *b"PK\x03\x04";
 
 /// Magic bytes of a format. [`ANY`] matches any byte.
 type Magic = &'static [u16];
@@ -34,13 +36,14 @@ enum Compression {
 const COMPRESSIONS: [(Magic, Compression); 9] = [
     (&[0x1f, 0x8b, 0x08], Compression::Gzip),
     (&[0x28, 0xb5, 0x2f, 0xfd], Compression::Zstd),
+    // pzstd begins with a skippable frame.
+    (&[0x50, 0x2a, 0x4d, 0x18], Compression::Zstd),
     // "BZh", the level, and the magic of a block or, in an empty file, of the end of the stream.
     (&[0x42, 0x5a, 0x68, ANY, 0x31, 0x41, 0x59, 0x26, 0x53, 0x59], Compression::Bzip2),
     (&[0x42, 0x5a, 0x68, ANY, 0x17, 0x72, 0x45, 0x38, 0x50, 0x90], Compression::Bzip2),
     (&[0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00], Compression::Xz),
     (&[0x04, 0x22, 0x4d, 0x18], Compression::Unsupported("lz4", "lz4 -dc")),
     (&[0x1f, 0x9d], Compression::Unsupported("compress", "gzip -dc")),
-    (&[0x50, 0x4b, 0x03, 0x04], Compression::Unsupported("zip", "unzip -p")),
     (&[0x37, 0x7a, 0xbc, 0xaf, 0x27, 0x1c], Compression::Unsupported("7z", "7z x -so")),
 ];
 
@@ -68,10 +71,25 @@ const MARKS: [(Magic, Encoding); 5] = [
     (&[0xfe, 0xff], Encoding::Utf16(Order::Big)),
 ];
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Archive {
+    Tar,
+    Zip,
+}
+
+/// An input without its compression and its byte order mark.
+pub(crate) struct Text<'a> {
+    /// The names of both. Plain text has none.
+    pub(crate) formats: Vec<&'static str>,
+    /// The encoding, if the first bytes show it.
+    pub(crate) encoding: Option<CodePage>,
+    pub(crate) bytes: Box<dyn Read + 'a>,
+}
+
 /// An input without its compression.
 pub(crate) struct Decompressed<'a> {
     compression: Option<&'static str>,
-    pub(crate) is_tar: bool,
+    pub(crate) archive: Option<Archive>,
     pub(crate) bytes: Box<dyn Read + 'a>,
 }
 
@@ -95,34 +113,28 @@ impl<'a> Decompressed<'a> {
         let header_bytes = TAR_MARK_AT + TAR_MARKS[0].len();
         let start = prefix(&mut bytes, |prefix| prefix.len() < header_bytes && !prefix.ends_with(b"\n"))?;
         let is_tar = start.get(TAR_MARK_AT..).is_some_and(|mark| TAR_MARKS.contains(&mark));
-        Ok(Self { compression, is_tar, bytes: Box::new(Cursor::new(start).chain(bytes)) })
+        let archive = if start.starts_with(&ZIP_MARK) { Some(Archive::Zip) } else { is_tar.then_some(Archive::Tar) };
+        Ok(Self { compression, archive, bytes: Box::new(Cursor::new(start).chain(bytes)) })
     }
 
-    /// Returns the names of the compression and the encoding (none for plain text), and a reader of the text as UTF-8
-    /// without a byte order mark. `code_page` applies unless the input shows its own encoding.
-    ///
     /// # Errors
     /// If the input cannot be read or its encoding is unsupported.
-    pub(crate) fn text(mut self, code_page: Option<CodePage>) -> io::Result<(Vec<&'static str>, Box<dyn Read + 'a>)> {
+    pub(crate) fn text(mut self) -> io::Result<Text<'a>> {
         let prefix = prefix(&mut self.bytes, is_encoding_undecided)?;
         let (encoding, mark) = encoding(&prefix).unzip();
         let mut rest = Cursor::new(prefix);
         rest.set_position(mark.unwrap_or(0) as u64);
         let text = rest.chain(self.bytes);
-        let (name, code_page) = match encoding {
-            None => (None, code_page),
-            Some(Encoding::Utf8) => (Some("UTF-8 with a byte order mark"), None),
+        let (name, encoding) = match encoding {
+            None => (None, None),
+            Some(Encoding::Utf8) => (Some("UTF-8 with a byte order mark"), Some(UTF_8)),
             Some(Encoding::Utf16(Order::Little)) => (Some("UTF-16, little endian"), Some(UTF_16LE)),
             Some(Encoding::Utf16(Order::Big)) => (Some("UTF-16, big endian"), Some(UTF_16BE)),
             Some(Encoding::Utf32) => {
                 return Err(unsupported("it is UTF-32; send what iconv -f utf-32 -t utf-8 makes of it"));
             }
         };
-        let names = self.compression.into_iter().chain(name).collect();
-        Ok(match code_page {
-            Some(code_page) => (names, Box::new(Decoded::new(text, code_page))),
-            None => (names, Box::new(text)),
-        })
+        Ok(Text { formats: self.compression.into_iter().chain(name).collect(), encoding, bytes: Box::new(text) })
     }
 }
 
@@ -184,8 +196,9 @@ mod tests {
         \x00\x01\x1a\x02\xdc\x2e\xa5\x7e\x1f\xb6\xf3\x7d\x01\x00\x00\x00\x00\x04\x59\x5a";
 
     fn read(input: &[u8]) -> Result<(String, String), String> {
-        let (formats, mut text) =
-            Decompressed::open(input).and_then(|bytes| bytes.text(None)).map_err(|error| error.to_string())?;
+        let Text { formats, encoding, bytes } =
+            Decompressed::open(input).and_then(|bytes| bytes.text()).map_err(|error| error.to_string())?;
+        let mut text = crate::decode::Decoded::boxed(bytes, encoding.unwrap_or(UTF_8));
         let mut got = String::new();
         text.read_to_string(&mut got).map_err(|error| error.to_string())?;
         Ok((formats.join(", "), got))
@@ -228,6 +241,7 @@ mod tests {
             ([gzip(b"a\n"), gzip(b"b\n")].concat(), "gzip", "a\nb\n"),
             (zstd(b"a\nb"), "zstd", "a\nb"),
             ([zstd(b"a\n"), zstd(b"b\n")].concat(), "zstd", "a\nb\n"),
+            ([b"\x50\x2a\x4d\x18\x04\0\0\0size".to_vec(), zstd(b"a")].concat(), "zstd", "a"),
             (bzip2(b"a\nb"), "bzip2", "a\nb"),
             ([bzip2(b"a\n"), bzip2(b"b\n")].concat(), "bzip2", "a\nb\n"),
             (XZ.repeat(2), "xz", "a\na\n"),
@@ -241,9 +255,8 @@ mod tests {
 
     #[test]
     fn other_formats_are_named() {
-        let table: [(&[u8], &str); 3] = [
+        let table: [(&[u8], &str); 2] = [
             (b"\x04\x22\x4d\x18", "it is compressed with lz4; send what lz4 -dc makes of it"),
-            (b"PK\x03\x04...", "it is compressed with zip; send what unzip -p makes of it"),
             (b"\xff\xfe\0\0a\0\0\0", "it is UTF-32; send what iconv -f utf-32 -t utf-8 makes of it"),
         ];
         for (input, expect) in table {
@@ -263,7 +276,7 @@ mod tests {
             }
         }
         for line in ["\n", "a\n", "BZ\n", "(\n"] {
-            let (_, mut text) = Decompressed::open(Paused(line.as_bytes())).unwrap().text(None).unwrap();
+            let mut text = Decompressed::open(Paused(line.as_bytes())).unwrap().text().unwrap().bytes;
             let mut got = vec![0; line.len()];
             text.read_exact(&mut got).unwrap();
             assert_eq!(got, line.as_bytes());

@@ -3,13 +3,15 @@
 use std::{borrow::Cow, collections::BTreeMap};
 
 use anyhow::ensure;
-use jiff::tz::TimeZone;
 use regex::Regex;
-use skald_model::{Labels, Timestamp};
+use skald_model::Labels;
 
 use crate::{
+    assumption::Assumption,
+    charset::Charset,
+    events::LogFile,
     lines::without_ending,
-    reader::LogFile,
+    options::EntryOptions,
     records::Format,
     times::Times,
     traces::{JOINED_BYTES_MAX, continues_trace, is_trace_line},
@@ -37,31 +39,13 @@ pub struct Entry {
     pub read_bytes: u64,
 }
 
-/// The user's choices about times and joining.
-#[derive(Debug, Default)]
-pub struct EntryOptions {
-    /// Reads times also in verbatim text.
-    pub parse_time: bool,
-    /// A strptime format, in place of the usual ones.
-    pub time_format: Option<String>,
-    /// The field with the time, in place of the usual ones.
-    pub time_field: Option<String>,
-    /// The zone of times without one, if it is not UTC.
-    pub zone: Option<TimeZone>,
-    /// Joins stack traces also in verbatim text.
-    pub multiline: bool,
-    /// Joins the lines that do not match, in place of stack traces.
-    pub firstline: Option<Regex>,
-    /// True if the input went through a code page, which leaves U+FFFD for invalid bytes.
-    pub is_converted: bool,
-}
-
 /// The lines that are joined to the line before them.
 enum Joining {
     Nothing,
     /// Stack traces, and lines without a time.
     Traces,
-    /// Stack traces, and lines without a time as long as most others have one.
+    /// Stack traces, and lines without a time if the sample shows that records begin with one. Otherwise, as in a pipe,
+    /// those are joined as long as most lines have a time.
     Likely,
     AllBut(Regex),
 }
@@ -79,7 +63,10 @@ pub struct Entries {
     times: Option<Times>,
     fallback: Fallback,
     joining: Joining,
+    /// True if invalid bytes have become U+FFFD already.
     is_converted: bool,
+    charset: Option<Charset>,
+    is_side_by_side: bool,
     /// The entries that are not handed out yet, with the times of their first lines.
     held: Vec<Entry>,
     /// The latest stated time.
@@ -88,6 +75,8 @@ pub struct Entries {
     repeats: BTreeMap<i64, i64>,
     last_timestamp: i64,
     lines: u64,
+    /// The number of entries that state a time.
+    dated: u64,
     /// The lines with a time, less those without one. Stack traces do not count.
     dated_lead: i64,
     /// The number of the first line with bytes that could not be decoded.
@@ -99,11 +88,9 @@ pub struct Entries {
 impl Entries {
     /// Prepares for the records of `file`. `now` is used only for pipes and verbatim text.
     pub fn of_file(file: &LogFile, options: &EntryOptions, now: i64) -> Self {
-        let (format, field) = (options.time_format.as_deref(), options.time_field.as_deref());
         let modified = file.modified.filter(|_| !file.is_verbatim);
-        let has_times = !file.is_verbatim || options.parse_time || format.is_some() || field.is_some();
-        let zone = options.zone.clone().unwrap_or(TimeZone::UTC);
-        let times = has_times.then(|| Times::new(format, field, zone, modified.unwrap_or(Timestamp(now))));
+        let has_times = !file.is_verbatim || options.asks_for_times();
+        let times = has_times.then(|| file.times.as_deref().cloned().unwrap_or_else(|| Times::new(options, now)));
         let joining = match (&options.firstline, file.is_verbatim) {
             (_, false) if file.format != Format::Lines => Joining::Nothing,
             (Some(regex), _) => Joining::AllBut(regex.clone()),
@@ -117,8 +104,58 @@ impl Entries {
             None => Fallback::Clock,
         };
         // The cells of a table were decoded when they became JSON.
-        let is_converted = options.is_converted || matches!(file.format, Format::Csv { .. } | Format::Extended);
-        Self { fallback, ..Self::new(times, joining, is_converted) }
+        let is_converted = matches!(file.format, Format::Csv { .. } | Format::Extended);
+        Self { fallback, is_side_by_side: file.is_side_by_side, ..Self::new(times, joining, is_converted) }
+    }
+
+    /// Goes on with another verbatim file, whose entries must stay distinct from those so far.
+    pub fn continue_with(&mut self, file: &LogFile, options: &EntryOptions, now: i64) {
+        Self { times: self.times, is_converted: self.is_converted, charset: self.charset, .. } =
+            Self::of_file(file, options, now);
+    }
+
+    /// Notes the encoding from which the following lines were converted.
+    pub fn set_charset(&mut self, charset: Charset) {
+        self.is_converted |= charset.encoding() != encoding_rs::UTF_8;
+        self.charset = Some(charset);
+    }
+
+    /// Returns the name of the encoding.
+    pub fn encoding(&self) -> &'static str {
+        self.charset.map_or(encoding_rs::UTF_8, Charset::encoding).name()
+    }
+
+    /// Describes the format of the timestamps, if there are any.
+    pub fn time_format(&self) -> Option<String> {
+        self.times.as_ref().filter(|_| self.is_dated())?.format()
+    }
+
+    /// Returns what was assumed for the lines so far.
+    pub fn assumptions(&self) -> Vec<Assumption> {
+        let mut all = self.times.as_ref().map_or_else(Vec::new, |times| times.assumptions().to_vec());
+        if let Some(Charset::Detected(encoding)) = self.charset {
+            all.push(Assumption::Encoding(encoding.name()));
+        }
+        if matches!(self.fallback, Fallback::Modified(_)) && self.undated > self.dated {
+            all.push(if self.is_dated() { Assumption::FewTimes } else { Assumption::NoTimes });
+        }
+        all.extend(self.is_side_by_side.then_some(Assumption::SideBySide));
+        all
+    }
+
+    /// Drops the last entry if the line that begins with `start`, and is still being written, may belong to it.
+    pub fn drop_unfinished(&mut self, start: &[u8]) {
+        const COMPARED_CHARACTERS: usize = 4;
+        let start = String::from_utf8_lossy(start);
+        // Half a timestamp cannot be parsed, but it begins as the one before.
+        let begins_alike = self.held.last().is_some_and(|open| {
+            let mut pairs = open.text.chars().zip(start.chars()).take(COMPARED_CHARACTERS);
+            !open.text.starts_with('#') && pairs.all(|(a, b)| a == b || a.is_ascii_digit() && b.is_ascii_digit())
+        });
+        let is_dated = begins_alike || self.times.as_mut().is_some_and(|times| times.find(&start).is_some());
+        if self.continues(&start, is_dated) {
+            self.held.pop();
+        }
     }
 
     fn new(times: Option<Times>, joining: Joining, is_converted: bool) -> Self {
@@ -127,6 +164,9 @@ impl Entries {
             fallback: Fallback::Error,
             joining,
             is_converted,
+            charset: None,
+            is_side_by_side: false,
+            dated: 0,
             held: Vec::new(),
             stated: None,
             repeats: BTreeMap::new(),
@@ -148,9 +188,10 @@ impl Entries {
         if matches!(text, Cow::Owned(_)) || (self.is_converted && text.contains(char::REPLACEMENT_CHARACTER)) {
             self.first_garbled.get_or_insert(self.lines);
         }
-        let stated = self.times.as_ref().and_then(|times| times.find(&text));
+        let stated = self.times.as_mut().and_then(|times| times.find(&text));
+        let has_time = stated.is_some();
         let stated = stated.filter(|time| self.is_verbatim() || *time >= STATED_MIN);
-        let continues = self.continues(&text, stated.is_some());
+        let continues = self.continues(&text, has_time);
         if let Some(open) =
             self.held.last_mut().filter(|open| continues && open.text.len() + text.len() < JOINED_BYTES_MAX)
         {
@@ -162,7 +203,9 @@ impl Entries {
         if let Some(first) = stated.filter(|_| self.awaits_time()) {
             self.held.iter_mut().for_each(|entry| entry.timestamp = first);
         }
-        self.undated += u64::from(self.times.is_some() && stated.is_none());
+        let is_kept = self.is_verbatim() || !text.trim().is_empty();
+        self.undated += u64::from(self.times.is_some() && stated.is_none() && is_kept);
+        self.dated += u64::from(stated.is_some());
         self.stated = stated.or(self.stated);
         let timestamp = self.stated.unwrap_or(if let Fallback::Modified(time) = self.fallback { time } else { now });
         self.held.push(Entry { timestamp, text: text.into_owned(), read_bytes: line.len() as u64 });
@@ -177,7 +220,7 @@ impl Entries {
             Joining::Likely => {
                 let start = self.held.last().map_or("", |open| &open.text);
                 // Text after a line of JSON would keep parsers from reading it.
-                if start.starts_with("{\"") {
+                if start.starts_with("{\"") && start.trim_end().ends_with('}') {
                     return false;
                 }
                 // Some loggers pad the level before the time.
@@ -186,7 +229,11 @@ impl Entries {
                     return true;
                 }
                 self.dated_lead += if is_dated { 1 } else { -1 };
-                !is_dated && self.dated_lead >= 0 && !line.starts_with("{\"")
+                let is_within_record = match self.times.as_ref().is_some_and(|times| times.starts_records) {
+                    true => self.is_dated() && !begins_next_header(start, line),
+                    false => self.dated_lead >= 0,
+                };
+                !is_dated && is_within_record && !line.starts_with("{\"")
             }
         }
     }
@@ -242,7 +289,9 @@ impl Entries {
     }
 
     fn awaits_time(&self) -> bool {
-        self.times.is_some() && self.stated.is_none() && (self.is_verbatim() || self.undated <= UNDATED_MAX as u64)
+        self.times.is_some()
+            && self.stated.is_none()
+            && (self.is_verbatim() || self.undated.max(self.held.len() as u64) <= UNDATED_MAX as u64)
     }
 
     /// Shifts a repeated timestamp by nanoseconds, because equal lines with equal timestamps would be deduplicated.
@@ -265,6 +314,13 @@ impl Entries {
     }
 }
 
+/// Where records begin with a header of comments, the next header begins a record even if it leaves out the time.
+fn begins_next_header(record: &str, line: &str) -> bool {
+    record.starts_with("# ")
+        && line.starts_with("# ")
+        && record.rsplit('\n').next().is_some_and(|last| !last.starts_with('#'))
+}
+
 /// The shift of the first entry of a file. Its predecessor may end with equal lines of the same time, whose shifts begin
 /// at 0. Files without times may also have been modified together.
 fn first_shift(first: &Entry) -> i64 {
@@ -283,7 +339,8 @@ mod tests {
 
     /// The entries of `input` as `timestamp text`, joined by `|`. The clock stands at 5.
     fn entries(has_times: bool, joining: Joining, input: &str) -> String {
-        let times = has_times.then(|| Times::new(Some("@%s"), None, TimeZone::UTC, Timestamp(0)));
+        let options = EntryOptions { time_format: Some("@%s".to_owned()), ..EntryOptions::default() };
+        let times = has_times.then(|| Times::new(&options, 0));
         let mut entries = Entries::new(times, joining, false);
         let mut all = Vec::new();
         for line in input.split_inclusive('\n') {

@@ -10,7 +10,11 @@ use std::{
 
 use anyhow::{Context, Result};
 
-use crate::names;
+use crate::{
+    events::Reason,
+    exclude::{Exclude, is_excluded},
+    names,
+};
 
 /// The argument that stands for stdin.
 pub(crate) const STDIN: &str = "-";
@@ -21,15 +25,14 @@ pub(crate) enum Source {
     Named(PathBuf),
     /// A regular file below a folder.
     Found(PathBuf),
-    /// Something below a folder that is no log file, with the reason.
-    Other(PathBuf, &'static str),
-    Unreadable(PathBuf, io::Error),
+    LeftOut(PathBuf, Reason),
 }
 
 /// The files to read, in order.
 #[derive(Debug)]
 pub struct Sources {
     pub(crate) all: Vec<Source>,
+    pub(crate) excluded: Vec<Exclude>,
     /// Their size, unless one is a pipe.
     pub bytes: Option<u64>,
     /// Devices and inodes, so that a file with several paths counts once, and links form no loop.
@@ -37,12 +40,13 @@ pub struct Sources {
 }
 
 impl Sources {
-    /// Lists `arguments`, with the files of each folder in its place. Hidden names below a folder are left out.
+    /// Lists `arguments`, with the files of each folder in its place. Hidden names below a folder are left out, and
+    /// all that is `excluded`.
     ///
     /// # Errors
     /// If an argument cannot be opened, so that a typo does not leave a partial push.
-    pub fn find(arguments: &[PathBuf]) -> Result<Self> {
-        let mut sources = Self { all: Vec::new(), bytes: Some(0), seen: HashSet::new() };
+    pub fn find(arguments: &[PathBuf], excluded: &[Exclude]) -> Result<Self> {
+        let mut sources = Self { all: Vec::new(), excluded: excluded.to_vec(), bytes: Some(0), seen: HashSet::new() };
         for path in arguments {
             sources.add_argument(path).with_context(|| format!("cannot read {}", path.display()))?;
         }
@@ -50,6 +54,10 @@ impl Sources {
     }
 
     fn add_argument(&mut self, path: &Path) -> io::Result<()> {
+        if path != STDIN && !path.is_dir() && is_excluded(&self.excluded, path, 1) {
+            self.all.push(Source::LeftOut(path.to_owned(), Reason::Excluded));
+            return Ok(());
+        }
         match (path != STDIN).then(|| fs::metadata(path)).transpose()? {
             Some(metadata) if metadata.is_dir() => return self.add_found(path, &metadata),
             Some(metadata) if metadata.is_file() => {
@@ -69,22 +77,29 @@ impl Sources {
         if metadata.is_dir() {
             children(path)?.into_iter().for_each(|child| self.add_child(child));
         } else if !metadata.is_file() {
-            self.all.push(Source::Other(path.to_owned(), "it is a pipe, a socket or a device"));
+            self.all.push(Source::LeftOut(path.to_owned(), Reason::NoLog("it is a pipe, a socket or a device")));
         } else if metadata.len() > 0 {
             self.count(metadata);
             self.all.push(Source::Found(path.to_owned()));
+        } else {
+            self.all.push(Source::LeftOut(path.to_owned(), Reason::Empty));
         }
         Ok(())
     }
 
     fn add_child(&mut self, path: PathBuf) {
-        match fs::metadata(&path).and_then(|metadata| self.add_found(&path, &metadata)) {
-            Ok(()) => {}
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                self.all.push(Source::Other(path, "it leads nowhere"))
+        let reason = if is_excluded(&self.excluded, &path, 1) {
+            Reason::Excluded
+        } else if names::is_hidden(&path) {
+            Reason::Hidden
+        } else {
+            match fs::metadata(&path).and_then(|metadata| self.add_found(&path, &metadata)) {
+                Ok(()) => return,
+                Err(error) if error.kind() == io::ErrorKind::NotFound => Reason::NoLog("it leads nowhere"),
+                Err(error) => Reason::Unreadable(error.to_string()),
             }
-            Err(error) => self.all.push(Source::Unreadable(path, error)),
-        }
+        };
+        self.all.push(Source::LeftOut(path, reason));
     }
 
     fn count(&mut self, file: &Metadata) {
@@ -95,7 +110,6 @@ impl Sources {
 /// Lists a folder, with rotated files before their successors.
 fn children(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut paths = fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
-    paths.retain(|path| !names::is_hidden(path));
     paths.sort_by_cached_key(|path| names::unrotated(path));
     Ok(paths)
 }

@@ -1,17 +1,58 @@
 //! Whole files, from their bytes to their entries.
 
+mod bytes;
+mod identity;
+mod times;
+
 use std::{
+    collections::BTreeSet,
     fs,
     io::{Cursor, Write},
-    path::Path,
+    path::{Path, PathBuf},
+    time::{Duration, UNIX_EPOCH},
 };
 
-use crate::{Entries, Entry, EntryOptions, Event, Reader, Sources};
+use crate::{Assumption, Entries, Entry, EntryOptions, Event, LogFile, Reader, Sources};
+
+/// Files that were last changed at noon on 2026-06-15.
+struct Folder(tempfile::TempDir);
+
+impl Folder {
+    fn of(files: &[(&str, impl AsRef<[u8]>)]) -> Self {
+        let folder = Self(tempfile::tempdir().unwrap());
+        files.iter().for_each(|(name, bytes)| folder.write(name, bytes));
+        folder
+    }
+
+    fn write(&self, name: &str, bytes: impl AsRef<[u8]>) {
+        let path = self.0.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(&path, bytes).unwrap();
+        fs::File::open(path).unwrap().set_modified(UNIX_EPOCH + Duration::from_secs(1_781_524_800)).unwrap();
+    }
+
+    /// Reads one file, or all if `name` is empty.
+    fn read(&self, name: &str) -> Read {
+        self.read_with(Reader::default(), name, &[])
+    }
+
+    fn read_with(&self, reader: Reader, name: &str, excluded: &[&str]) -> Read {
+        let excluded = Vec::from_iter(excluded.iter().map(|pattern| pattern.parse().unwrap()));
+        let mut read = Read { options: reader.options.clone(), ..Read::default() };
+        let sources = Sources::find(&[self.0.path().join(name)], &excluded).unwrap();
+        reader.read(sources, &mut |event| read.add(event, 0)).unwrap();
+        read
+    }
+}
 
 /// The results of a reader.
 #[derive(Default)]
 struct Read {
-    current: Option<(String, Entries)>,
+    options: EntryOptions,
+    current: Option<(LogFile, Entries)>,
+    /// What a server keeps: the distinct entries of each stream.
+    stored: BTreeSet<(PathBuf, i64, String)>,
+    assumptions: Vec<Assumption>,
     entries: Vec<(String, Entry)>,
     notes: Vec<String>,
 }
@@ -28,7 +69,7 @@ impl Read {
     fn of_folder(folder: &Path, now: i64) -> Self {
         let mut read = Self::default();
         Reader::default()
-            .read(Sources::find(&[folder.to_owned()]).unwrap(), &mut |event| read.add(event, now))
+            .read(Sources::find(&[folder.to_owned()], &[]).unwrap(), &mut |event| read.add(event, now))
             .unwrap();
         read
     }
@@ -36,13 +77,18 @@ impl Read {
     fn add(&mut self, event: Event, now: i64) -> anyhow::Result<()> {
         match (event, &mut self.current) {
             (Event::Begin(file), _) => {
-                self.current = Some((file.service(), Entries::of_file(&file, &EntryOptions::default(), now)));
+                self.current = Some((file.clone(), Entries::of_file(&file, &self.options, now)));
             }
             (Event::Records(chunk), Some((_, entries))) => chunk.iter().try_for_each(|line| entries.add(line, now))?,
-            (Event::End, Some((service, entries))) => {
-                self.entries.extend(entries.take_all().into_iter().map(|entry| (service.clone(), entry)));
+            (Event::Unfinished(start), Some((_, entries))) => entries.drop_unfinished(&start),
+            (Event::End, Some((file, entries))) => {
+                for entry in entries.take_all() {
+                    self.stored.insert((file.unrotated_path(), entry.timestamp, entry.text.clone()));
+                    self.entries.push((file.service(), entry));
+                }
+                self.assumptions.extend(entries.assumptions());
             }
-            (Event::Skipped(note) | Event::Failed(note), _) => self.notes.push(note),
+            (Event::LeftOut(file), _) => self.notes.push(file.to_string()),
             _ => {}
         }
         Ok(())
@@ -87,7 +133,7 @@ fn each_record_becomes_one_entry() {
         ),
         ("a", "\nfailed\n\tat a\n\nnext\n", &["failed\n\tat a", "next"]),
         ("a", " INFO a\n WARN b\n", &[" INFO a", " WARN b"]),
-        ("a", "2024-01-01 10:00:00 a\nb\nc\nd\n", &["2024-01-01 10:00:00 a\nb", "c", "d"]),
+        ("a", "2024-01-01 10:00:00 a\nb\nc\nd\n", &["2024-01-01 10:00:00 a\nb\nc\nd"]),
     ];
     for (name, text, expected) in cases {
         let read = Read::of(name, text.as_bytes(), false);
@@ -108,7 +154,7 @@ fn damage_is_named_after_the_records_before_it() {
     for (text, count, note) in [
         ("[\n{\"a\":1},\n{\"a\":", 1, "its JSON ends within record 2"),
         ("{\n\"a\":1}\n{a}", 1, "record 2 is no JSON"),
-        ("\x07\0\0\0root\n", 0, "it is binary"),
+        ("\x07\0\0\0root\n", 0, "a is left out: it is binary"),
         ("__REALTIME_TIMESTAMP=1\n\nM=a", 1, "1 of its entries are incomplete or have no time"),
     ] {
         let read = Read::of("a", text.as_bytes(), false);
@@ -132,6 +178,13 @@ fn times_come_from_the_file_alone() {
     }
 }
 
+fn zip_of(name: &str, bytes: &[u8]) -> Vec<u8> {
+    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    zip.start_file(name, zip::write::SimpleFileOptions::default()).unwrap();
+    zip.write_all(bytes).unwrap();
+    zip.finish().unwrap().into_inner()
+}
+
 fn tar_of(members: &[(&str, &[u8])]) -> Vec<u8> {
     let mut archive = tar::Builder::new(Vec::new());
     for (path, bytes) in members {
@@ -145,14 +198,11 @@ fn tar_of(members: &[(&str, &[u8])]) -> Vec<u8> {
 #[test]
 fn a_folder_with_archives_gives_the_same_distinct_entries_each_time() {
     const LINE: &str = "2024-01-01 10:00:01 again";
-    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
-    zip.start_file("db\\error.log", zip::write::SimpleFileOptions::default()).unwrap();
-    zip.write_all(b"zipped").unwrap();
     let inner = tar_of(&[("deep.log", b"nested")]);
     let folder = tempfile::tempdir().unwrap();
     for (name, bytes) in [
         ("a.tar.zst", tar_of(&[("./web/access.log", b"packed"), ("wtmp", b"\0\0"), ("._x", b"x"), ("b.tar", &inner)])),
-        ("b.zip", zip.finish().unwrap().into_inner()),
+        ("b.zip", zip_of("db\\error.log", b"zipped")),
         ("shop.log", LINE.into()),
         ("shop.log.1", format!("2024-01-01 10:00:00 up\n{LINE}").into()),
     ] {
@@ -166,7 +216,7 @@ fn a_folder_with_archives_gives_the_same_distinct_entries_each_time() {
     assert!(read.entries.iter().map(|(service, _)| service).eq(["web", "deep", "db", "shop", "shop", "shop"]));
     assert!(read.entries[4].1.timestamp < read.entries[5].1.timestamp);
     assert!(
-        read.notes.len() == 2 && read.notes[0].ends_with("a.tar.zst/wtmp is left out: it is binary"),
+        read.notes.len() == 3 && read.notes[0].ends_with("a.tar.zst/wtmp is left out: it is binary"),
         "{:?}",
         read.notes
     );
@@ -180,7 +230,7 @@ fn a_stopped_file_ends_with_the_complete_lines_that_were_read() {
     fs::write(&file, LINE.repeat(100_000)).unwrap();
     let reader = Reader::default();
     let mut lines = Vec::new();
-    let outcome = reader.read(Sources::find(&[file.path().to_owned()]).unwrap(), &mut |event| {
+    let outcome = reader.read(Sources::find(&[file.path().to_owned()], &[]).unwrap(), &mut |event| {
         if let Event::Records(chunk) = event {
             reader.stop.request();
             lines.extend(chunk);
@@ -188,7 +238,7 @@ fn a_stopped_file_ends_with_the_complete_lines_that_were_read() {
         Ok(())
     });
     assert!(outcome.is_err() && lines.iter().all(|line| line == LINE));
-    assert_eq!(lines.len(), crate::lines::READ_BYTES / LINE.len());
+    assert!((1..100_000).contains(&lines.len()), "{}", lines.len());
 }
 
 #[test]
@@ -196,7 +246,7 @@ fn sizes_are_known_for_files_only() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("a");
     fs::write(&file, "12345").unwrap();
-    assert_eq!(Sources::find(&[file.clone(), folder.path().to_owned()]).unwrap().bytes, Some(10));
-    assert_eq!(Sources::find(&[file, "-".into()]).unwrap().bytes, None);
-    assert!(Sources::find(&[folder.path().join("missing")]).is_err());
+    assert_eq!(Sources::find(&[file.clone(), folder.path().to_owned()], &[]).unwrap().bytes, Some(10));
+    assert_eq!(Sources::find(&[file, "-".into()], &[]).unwrap().bytes, None);
+    assert!(Sources::find(&[folder.path().join("missing")], &[]).is_err());
 }

@@ -1,108 +1,285 @@
-//! Finds the time that a line states.
+//! The time of each record. A sample of the file decides its format and its position.
+//!
+//! `written` parses timestamps. `position` finds them in text, and `fields` in JSON. `calendar` makes instants of them.
 
-use jiff::{fmt::strtime::BrokenDownTime, tz::TimeZone};
-use skald_http_formats::push::json_fields;
-use skald_model::Timestamp;
-use skald_timestamps::{FIELDS, Time, exact, formats, in_fields, in_line, of_value, word_starts};
+mod calendar;
+mod fields;
+mod position;
+mod written;
 
-/// A time in the user's format that begins later in a line is probably part of its message.
-const START_BYTES_MAX: usize = 80;
+use std::borrow::Cow;
 
-/// Reads times in one way.
+use jiff::{civil::Date, tz::TimeZone};
+use skald_timestamps::FIELDS;
+
+use crate::{assumption::Assumption, options::EntryOptions, traces::is_trace_line};
+use calendar::{Calendar, Cursor, DAY_NS};
+use fields::Fields;
+use position::{Found, Position, without_colours};
+use written::{Form, Written};
+
+/// With more lines than this for each timestamp, not counting stack traces, the lines are records of their own.
+const LINES_PER_RECORD_MAX: usize = 200;
+
+/// The same for one or two timestamps, which may be those of a banner and a footer.
+const LINES_PER_FIRST_RECORD_MAX: usize = 30;
+
+/// A timestamp after an unusual number of words counts if it follows the previous one within this time.
+const NEXT_NS_MAX: i64 = DAY_NS / 24;
+
+/// The rule for timestamps that look like a record's, but are not in the file's format or position. Several programs
+/// may write to one file, but a message may also list dates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Others {
+    /// The sample goes on from such times.
+    All,
+    /// The sample returns from such times, so only those within a day of the previous record count.
+    Near,
+    /// Those count that are not a day before the previous record, nor in the future.
+    InOrder,
+}
+
+/// Reads the times of one file, in order.
+#[derive(Clone, Debug)]
 pub(crate) struct Times {
     /// The user's format, which replaces the usual ones.
     format: Option<String>,
-    fields: Vec<String>,
+    fields: Fields,
     has_own_field: bool,
-    /// The zone of times without one.
-    zone: TimeZone,
-    now: Timestamp,
+    position: Option<Position>,
+    /// Without a sample, the first timestamp that begins a line sets the position.
+    has_sample: bool,
+    others: Others,
+    calendar: Calendar,
+    cursor: Cursor,
+    /// The form of the first timestamp, and whether it is in JSON.
+    first: Option<(Form, bool)>,
+    assumptions: Vec<Assumption>,
+    /// True if every record begins with a timestamp, so that the lines without one continue it.
+    pub(crate) starts_records: bool,
+    /// A timestamp of the sample, if its day and its month cannot be told apart.
+    pub(crate) ambiguous: Option<String>,
 }
 
 impl Times {
-    pub(crate) fn new(format: Option<&str>, field: Option<&str>, zone: TimeZone, now: Timestamp) -> Self {
+    /// Prepares for input of which there is no sample. `modified` is the time of its last change.
+    pub(crate) fn new(options: &EntryOptions, modified: i64) -> Self {
         Self {
-            format: format.map(str::to_owned),
-            fields: field.map_or_else(|| FIELDS.map(str::to_owned).into(), |field| vec![field.to_owned()]),
-            has_own_field: field.is_some(),
-            zone,
-            now,
+            format: options.time_format.clone(),
+            fields: options.time_field.as_deref().map_or_else(Fields::usual, |field| Fields::of([field])),
+            has_own_field: options.time_field.is_some(),
+            position: None,
+            has_sample: false,
+            others: Others::InOrder,
+            calendar: Calendar::new(options.zone.clone().unwrap_or(TimeZone::UTC), modified, options.year),
+            cursor: Cursor::default(),
+            first: None,
+            assumptions: Vec::new(),
+            starts_records: false,
+            ambiguous: None,
         }
     }
 
-    /// Returns the time of `line` in nanoseconds since the epoch.
-    pub(crate) fn find(&self, line: &str) -> Option<i64> {
-        let json = line.starts_with('{').then(|| json_fields(line.as_bytes(), &self.fields).ok()).flatten();
-        let time = match json {
-            Some(values) => self.of_fields(|field| values[field].as_deref()),
-            None if self.has_own_field => self.of_logfmt(line),
-            None => self.of_text(line).or_else(|| self.of_logfmt(line)),
+    /// Decides from the first records of a file. If their dates are incomplete, `later` is asked for some of those that
+    /// follow. `named` is the date in the file's name.
+    pub(crate) fn fit(mut self, first: &[String], later: impl FnOnce() -> Vec<String>, named: Option<Date>) -> Self {
+        self.has_sample = true;
+        let first: Vec<_> = first.iter().map(|record| without_colours(record)).collect();
+        let (json, text): (Vec<&str>, Vec<&str>) =
+            first.iter().map(|record| &**record).partition(|record| self.fields.values(record).is_some());
+        if !self.has_own_field {
+            self.fields = Fields::choose(&json, self.format.as_deref());
+        }
+        let lines = self.outside_traces(&text);
+        self.position = Position::choose(&lines);
+        let dated = lines.iter().flatten().filter(|found| self.is_in_position(found)).count();
+        let leading = lines.iter().flatten().find(|found| self.is_in_position(found));
+        self.starts_records = leading.is_some_and(|leading| {
+            // A single sentence with a time is a banner.
+            let is_banner = dated == 1 && !leading.is_clear() && !leading.is_labelled();
+            !is_banner
+                && lines.len()
+                    <= if dated <= 2 { dated * LINES_PER_FIRST_RECORD_MAX } else { dated * LINES_PER_RECORD_MAX }
+        });
+
+        let is_json = json.len() > dated;
+        if is_json && !self.has_own_field && !FIELDS.contains(&self.fields.first()) {
+            self.assume(Assumption::Position(format!("field {}", self.fields.first())));
+        } else if let Some(leading) =
+            leading.filter(|_| self.position.as_ref().is_some_and(|position| position.is_assumed))
+        {
+            self.assume(Assumption::Position(leading.written.text.to_owned()));
+        }
+        self.fit_calendar(if is_json { &json } else { &text }, is_json, later, named);
+        self.others = self.judge_others(&lines);
+        self
+    }
+
+    /// Returns the timestamp of each line that may begin a record.
+    fn outside_traces<'a>(&self, lines: &[&'a str]) -> Vec<Option<Found<'a>>> {
+        // Some loggers indent all of their lines, or pad the level before the time.
+        let is_indented = lines.iter().find(|line| !line.is_empty()).is_some_and(|first| first.starts_with(' '));
+        let judged = lines.iter().filter_map(|line| match is_trace_line(line) {
+            false => Some(self.in_text(line, true)),
+            true if line.starts_with(' ') && is_indented => Some(self.in_text(line, true)),
+            true if line.starts_with(' ') && !line.starts_with("  ") => self.in_text(line, false).map(Some),
+            true => None,
+        });
+        // A number that would lie in the future is an id.
+        let is_id = |Found { written, .. }: &Found<'_>| {
+            let time = || self.calendar.resolve(written, &mut Cursor::default());
+            written.is_weak && written.form == Form::Unix && time().is_none_or(|time| self.calendar.is_future(time))
         };
-        time.map(Timestamp::as_nanos)
+        judged.map(|found| found.filter(|found| !is_id(found))).collect()
     }
 
-    fn of_fields<'v>(&self, value_of: impl Fn(usize) -> Option<&'v str>) -> Option<Timestamp> {
-        match self.has_own_field {
-            true => self.of_value(value_of(0)?),
-            false => in_fields(value_of, |_, value| self.of_value(value)).map(|(_, time)| time),
+    fn fit_calendar(
+        &mut self,
+        first: &[&str],
+        is_json: bool,
+        later: impl FnOnce() -> Vec<String>,
+        named: Option<Date>,
+    ) {
+        let form = first.iter().find_map(|record| Some(self.parse(&self.holder(record, is_json)?, is_json)?.form));
+        self.first = form.map(|form| (form, is_json));
+        let later =
+            if form.is_some_and(|form| !form.has_year() || !form.orders().is_empty()) { later() } else { Vec::new() };
+        let records = first.iter().copied().chain(later.iter().map(String::as_str));
+        let holders: Vec<_> = records.filter_map(|record| self.holder(record, is_json)).collect();
+        let sample: Vec<_> = holders.iter().filter_map(|holder| self.parse(holder, is_json)).collect();
+        if !self.calendar.fit(&sample, named, &mut self.assumptions) {
+            self.ambiguous =
+                sample.iter().find(|written| !written.form.orders().is_empty()).map(|written| written.text.to_owned());
+        }
+        self.cursor = self.calendar.start;
+    }
+
+    /// Returns the part of `record` that has its time: the value of a field, or the line.
+    fn holder<'a>(&self, record: &'a str, is_json: bool) -> Option<Cow<'a, str>> {
+        match is_json {
+            true => self.fields.values(record)?.find(|value| self.parse(value, true).is_some()),
+            false => Some(without_colours(record)),
         }
     }
 
-    /// Each value reaches to the end of the line, because an unquoted time may have spaces.
-    fn of_logfmt(&self, line: &str) -> Option<Timestamp> {
-        // The other usual names, such as `date`, may be part of a message.
-        let searched = if self.has_own_field { 1 } else { skald_timestamps::CERTAIN_FIELDS };
-        self.of_fields(|field| {
-            let name = self.fields[..searched].get(field)?.as_str();
-            let value = word_starts(line).find_map(|start| line[start..].strip_prefix(name)?.strip_prefix('='))?;
-            Some(value.trim_start_matches('"'))
+    fn parse<'a>(&self, holder: &'a str, is_json: bool) -> Option<Written<'a>> {
+        if !is_json {
+            let found = self.in_text(holder, !self.position.as_ref()?.begins_line());
+            return found.filter(|found| self.is_in_position(found)).map(|found| found.written);
+        }
+        let may_lack_date = self.has_sample && self.first.is_none_or(|(form, _)| form == Form::NoDate);
+        fields::parse(holder, self.format.as_deref()).filter(|written| written.form != Form::NoDate || may_lack_date)
+    }
+
+    fn judge_others(&self, lines: &[Option<Found<'_>>]) -> Others {
+        let (mut cursor, mut is_away) = (self.cursor, false);
+        let (mut departures, mut returns) = (0, 0);
+        for found in lines.iter().flatten() {
+            let mut next = cursor;
+            let Some(time) = self.calendar.resolve(&found.written, &mut next) else { continue };
+            let is_near = cursor.last.is_none_or(|last| last.abs_diff(time) <= DAY_NS.unsigned_abs());
+            if self.is_in_position(found) {
+                returns += usize::from(is_away && is_near);
+                (cursor, is_away) = (next, false);
+            } else if found.is_clear() && !is_near && !is_away {
+                (departures, is_away) = (departures + 1, true);
+            }
+        }
+        match departures {
+            0 => Others::InOrder,
+            _ if returns * 2 >= departures => Others::Near,
+            _ => Others::All,
+        }
+    }
+
+    /// Returns the time of the next record in nanoseconds since the epoch.
+    pub(crate) fn find(&mut self, record: &str) -> Option<i64> {
+        if let Some(mut values) = self.fields.values(record) {
+            return values.find_map(|value| self.accept(&self.parse(&value, true)?, true));
+        }
+        let line = without_colours(record);
+        let found = self.in_text(&line, self.position.as_ref().is_some_and(|position| !position.begins_line()))?;
+        if !self.has_sample && self.position.is_none() && !found.written.is_weak {
+            self.position = (found.is_clear() && found.begins_line()).then(|| Position::of(&found));
+        } else if !self.begins_record(&found) {
+            if (found.is_in_head() || self.is_in_position(&found)) && !is_trace_line(&line) {
+                self.assume(Assumption::IgnoredTimes);
+            }
+            return None;
+        }
+        let time = self.accept(&found.written, false);
+        if time.is_none() && self.has_sample {
+            self.assume(Assumption::IgnoredTimes);
+        }
+        time
+    }
+
+    fn in_text<'a>(&self, line: &'a str, looks_far: bool) -> Option<Found<'a>> {
+        match self.has_own_field {
+            true => fields::in_logfmt(line, self.fields.first(), self.format.as_deref()).map(Found::named),
+            false => position::find(line, self.format.as_deref(), self.position.as_ref(), looks_far),
+        }
+    }
+
+    fn is_in_position(&self, found: &Found<'_>) -> bool {
+        self.has_own_field || self.position.as_ref().is_some_and(|position| position.matches(found))
+    }
+
+    /// The less a timestamp is like those of the sample, the better its time has to fit.
+    fn begins_record(&self, found: &Found<'_>) -> bool {
+        if self.has_own_field || self.position.as_ref().is_some_and(|position| position.is_usual(found)) {
+            return true;
+        }
+        let Some(time) = self.calendar.resolve(&found.written, &mut { self.cursor }) else { return false };
+        if !found.is_clear() && !self.is_in_position(found) {
+            let is_like = self.position.as_ref().is_some_and(|position| position.is_like(found));
+            return is_like
+                && self.cursor.last.is_some_and(|last| (0..NEXT_NS_MAX).contains(&time.saturating_sub(last)));
+        }
+        let Some(last) = self.cursor.last else { return found.begins_line() || self.first.is_some() };
+        // An assumed year says nothing about the distance.
+        let has_years = found.written.form.has_year() && self.first.is_some_and(|(form, _)| form.has_year());
+        match self.others {
+            Others::All => true,
+            _ if last.abs_diff(time) <= DAY_NS.unsigned_abs() => true,
+            _ if found.is_in_head() && !(self.has_sample && has_years) => true,
+            Others::Near => false,
+            Others::InOrder => time > last && !self.calendar.is_future(time),
+        }
+    }
+
+    fn accept(&mut self, written: &Written<'_>, is_json: bool) -> Option<i64> {
+        let time = self.calendar.resolve(written, &mut self.cursor)?;
+        if self.first.is_none() && !written.form.has_year() {
+            self.assumptions.extend(self.calendar.assumed_year(time).map(Assumption::Year));
+        }
+        self.first.get_or_insert((written.form, is_json));
+        if !written.time.has_zone() {
+            self.assume(Assumption::Zone);
+        }
+        Some(time)
+    }
+
+    pub(crate) fn assume(&mut self, assumption: Assumption) {
+        if !self.assumptions.contains(&assumption) {
+            self.assumptions.push(assumption);
+        }
+    }
+
+    pub(crate) fn assumptions(&self) -> &[Assumption] {
+        &self.assumptions
+    }
+
+    /// Describes the format of the timestamps, if there are any.
+    pub(crate) fn format(&self) -> Option<String> {
+        let (form, is_json) = self.first?;
+        let format = self.format.as_deref().unwrap_or(form.name(self.cursor.order));
+        Some(if is_json && self.has_sample {
+            format!("{format} in {}", self.fields.first())
+        } else {
+            format.to_owned()
         })
     }
-
-    fn of_text(&self, line: &str) -> Option<Timestamp> {
-        match &self.format {
-            Some(format) => {
-                let mut starts = word_starts(line).take_while(|&start| start <= START_BYTES_MAX);
-                starts.find_map(|start| self.in_format(format, &line[start..]))
-            }
-            None => in_line(line).find_map(|time| time.resolve_past(&self.zone, self.now)),
-        }
-    }
-
-    fn of_value(&self, value: &str) -> Option<Timestamp> {
-        let written = match &self.format {
-            Some(format) => self.in_format(format, value),
-            None => of_value(value, Some(&self.zone), self.now)
-                .or_else(|| formats::with_zone(value.as_bytes())?.0.resolve_past(&self.zone, self.now)),
-        };
-        written.or_else(|| exact(value.split([' ', '"']).next()?))
-    }
-
-    /// Reads the time at the start of `text`. A fraction and a zone may follow what `format` describes.
-    fn in_format(&self, format: &str, text: &str) -> Option<Timestamp> {
-        let (parsed, len) = BrokenDownTime::parse_prefix(format, text).ok()?;
-        let rest = text.as_bytes().get(len..)?;
-        let (nanos, rest) = formats::fraction(rest).unwrap_or((0, rest));
-        let instant = match parsed.to_timestamp() {
-            Ok(instant) => Timestamp(i64::try_from(instant.as_nanosecond()).ok()?),
-            Err(_) => {
-                let (offset, rest) = skald_timestamps::scan::optional(rest, skald_timestamps::zone::offset);
-                let (time, _) = formats::suffixes(Time { offset, ..local_time(&parsed)? }, rest, false);
-                time.resolve_past(&self.zone, self.now)?
-            }
-        };
-        Some(instant.saturating_add(nanos.into()))
-    }
-}
-
-/// Converts a parsed time without an offset. It may lack the year and the clock.
-fn local_time(parsed: &BrokenDownTime) -> Option<Time<'static>> {
-    let (month, day) = match parsed.to_date() {
-        Ok(date) => (date.month(), date.day()),
-        Err(_) => (parsed.month()?, parsed.day()?),
-    };
-    let year = parsed.to_date().ok().map(|date| date.year()).or(parsed.year());
-    Some(Time { year, month, day, clock: parsed.to_time().ok()?, ..Time::default() })
 }
 
 #[cfg(test)]
@@ -137,8 +314,13 @@ mod tests {
             (None, None, "01/02/23 23:13:20 up", None),
             (None, None, "\tat main", None),
         ] {
-            let times =
-                Times::new(format, field, TimeZone::fixed(jiff::tz::offset(1)), Timestamp::from_secs(1_704_412_800));
+            let options = EntryOptions {
+                time_format: format.map(str::to_owned),
+                time_field: field.map(str::to_owned),
+                zone: Some(TimeZone::fixed(jiff::tz::offset(1))),
+                ..EntryOptions::default()
+            };
+            let mut times = Times::new(&options, 1_704_412_800_000_000_000);
             assert_eq!(times.find(line).map(|nanos| nanos / 1_000_000 - 1_700_000_000_000), expect, "{line}");
         }
     }

@@ -22,7 +22,7 @@ impl<'a> Lookahead<'a> {
     }
 
     /// Reads from the start. It ends at an error, or once it [is full](Self::is_full).
-    pub(super) fn replay(&mut self) -> impl BufRead {
+    pub(crate) fn replay(&mut self) -> impl BufRead {
         BufReader::new(Replay { text: self, at: 0 })
     }
 

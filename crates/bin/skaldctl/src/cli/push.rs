@@ -5,18 +5,27 @@ use std::path::PathBuf;
 use clap::Args;
 use encoding_rs::Encoding;
 use regex::Regex;
-use skald_files::CodePage;
+use skald_files::{CodePage, Exclude};
 use skald_model::Labels;
 
 use crate::values;
 
 #[derive(Debug, Args)]
+#[command(
+    after_help = "Times without a zone are read in the local one, or in that of --timezone, such as Europe/Oslo."
+)]
 pub(crate) struct PushArgs {
     /// Send files and stdin line by line as one stream, such as app=shop,env=prod. Folders and archives get these
     /// labels beside their own
     #[arg(long, short, value_name = "LABELS", value_parser = values::parse_labels)]
     pub(crate) labels: Option<Labels>,
-    /// Encoding of files without a byte order mark, such as windows-1252, cp1251, gbk or shift_jis [default: UTF-8]
+    /// Send nothing, and print how each file would be read
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Leave out the files and folders that match this pattern, such as '*.py' or proc, also in archives; repeatable
+    #[arg(long, value_name = "PATTERN")]
+    pub(crate) exclude: Vec<Exclude>,
+    /// Encoding of files that are not UTF-8, such as windows-1252, cp949, gbk or shift_jis [default: detected]
     #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
     pub(crate) encoding: Option<CodePage>,
     /// With --labels: take times from the lines instead of the clock
@@ -28,6 +37,9 @@ pub(crate) struct PushArgs {
     /// Take times from this field of JSON or logfmt lines
     #[arg(long, value_name = "NAME")]
     pub(crate) time_field: Option<String>,
+    /// Year of the first line, in files whose times have none [default: by the file's name or last change]
+    #[arg(long, value_parser = clap::value_parser!(i16).range(1971..2200))]
+    pub(crate) year: Option<i16>,
     /// With --labels: join stack traces and indented lines to the line before them
     #[arg(long)]
     pub(crate) multiline: bool,

@@ -4,26 +4,37 @@
 //! in order. A retry has the same timestamps, so the server deduplicates it.
 
 mod batch;
+mod preview;
 mod pusher;
 mod signals;
 mod streams;
+mod summary;
 
 use std::{
-    io::{self, IsTerminal},
+    io::{self, IsTerminal, Write},
     path::Path,
     time::Duration,
 };
 
 use anyhow::{Result, anyhow, ensure};
-use skald_files::{Chunk, Entries, Entry, EntryOptions, Event, LogFile, Reader, Sources, Stop};
+use skald_files::{Chunk, Entries, Entry, EntryOptions, Event, LeftOut, LogFile, Reader, Reason, Sources, Stop};
 use tokio::{
     sync::mpsc,
     time::{Instant, timeout_at},
 };
 
-use crate::{cli::PushArgs, error::Usage, session, session::Session, table::counted};
+use crate::{
+    cli::PushArgs,
+    error::{Usage, mark_closed_output},
+    session,
+    session::Session,
+    table::counted,
+    terminal,
+};
+use preview::{Preview, zone_name};
 use pusher::Pusher;
 use streams::Streams;
+use summary::{Remark, Summary};
 
 /// Maximum time that a line of a slow source waits for its batch to fill.
 const LINGER: Duration = Duration::from_secs(1);
@@ -44,9 +55,14 @@ pub(crate) async fn run(session: &Session, tenant: Option<&str>, args: &PushArgs
 }
 
 async fn send(session: &Session, tenant: Option<&str>, args: &PushArgs, stop: Stop) -> Result<()> {
-    let sources = Sources::find(&args.files)?;
+    let sources = Sources::find(&args.files, &args.exclude)?;
     let mut push = Push::new(session, args, sources.bytes);
-    let reader = Reader { stop, code_page: args.encoding, keeps_named_text: args.labels.is_some() };
+    let reader = Reader {
+        stop,
+        code_page: args.encoding,
+        keeps_named_text: args.labels.is_some(),
+        options: push.options.clone(),
+    };
     let mut events = read_in_background(reader, sources);
     let failure = loop {
         let next = match push.pusher.flush_at {
@@ -93,8 +109,14 @@ struct Push<'a> {
     /// Verbatim files share their entries, since they are one stream.
     current: Option<(LogFile, Entries)>,
     last_read: Instant,
-    skipped_files: u64,
-    failed_files: u64,
+    /// Those about the current file, beside its assumptions.
+    remarks: Vec<Remark>,
+    summary: Summary,
+    /// The table of a dry run, which gets the entries in place of the server.
+    preview: Option<Preview>,
+    has_entries: bool,
+    /// True if a file is left out that may be the one that the user meant.
+    lacks_wanted: bool,
 }
 
 impl<'a> Push<'a> {
@@ -106,7 +128,7 @@ impl<'a> Push<'a> {
             zone: Some(session.zone.clone()),
             multiline: args.multiline,
             firstline: args.firstline.clone(),
-            is_converted: args.encoding.is_some(),
+            year: args.year,
         };
         let (pusher, streams) = (Pusher::new(session, bytes), Streams::new(args.labels.as_ref()));
         Self {
@@ -117,8 +139,11 @@ impl<'a> Push<'a> {
             streams,
             current: None,
             last_read: Instant::now(),
-            skipped_files: 0,
-            failed_files: 0,
+            remarks: Vec::new(),
+            summary: Summary::default(),
+            preview: args.dry_run.then(Preview::default),
+            has_entries: false,
+            lacks_wanted: false,
         }
     }
 
@@ -126,19 +151,27 @@ impl<'a> Push<'a> {
         match event {
             Event::Begin(file) => self.begin_file(file).await?,
             Event::Records(chunk) => self.add(&chunk).await?,
-            Event::End if self.is_verbatim() => {}
+            Event::End if self.is_verbatim() && !self.args.dry_run => {}
             Event::End => self.end_file().await?,
             Event::Progress(bytes) => self.pusher.read_bytes = bytes,
-            Event::Skipped(text) => {
-                self.skipped_files += 1;
-                self.pusher.warn(&text);
+            Event::Charset(charset) => self.current.iter_mut().for_each(|(_, entries)| entries.set_charset(charset)),
+            Event::Unfinished(start) => {
+                self.current.iter_mut().for_each(|(_, entries)| entries.drop_unfinished(&start));
+                self.remarks.push(Remark::unfinished());
             }
-            Event::Failed(text) => {
-                self.failed_files += 1;
-                self.pusher.warn(&text);
-            }
+            Event::LeftOut(file) => self.leave_out(&file),
         }
         Ok(())
+    }
+
+    fn leave_out(&mut self, file: &LeftOut) {
+        let is_named = || self.args.files.iter().any(|path| *path == Path::new(&file.name) || *path == Path::new("-"));
+        self.lacks_wanted |=
+            file.reason == Reason::HiddenMember || matches!(file.reason, Reason::NoLog(_)) && is_named();
+        self.summary.leave_out(file);
+        if let Some(preview) = &mut self.preview {
+            preview.leave_out(file);
+        }
     }
 
     fn is_verbatim(&self) -> bool {
@@ -149,11 +182,20 @@ impl<'a> Push<'a> {
         if file.is_verbatim && !file.formats.is_empty() {
             self.pusher.note(&format!("{} is read as {}", file.name, file.formats.join(", ")));
         }
-        if file.is_verbatim && self.is_verbatim() {
+        if let Some((previous, mut entries)) =
+            self.current.take_if(|(previous, _)| previous.is_verbatim && file.is_verbatim)
+        {
+            self.report(&previous, &entries);
+            entries.continue_with(&file, &self.options, session::now());
+            self.current = Some((file, entries));
             return Ok(());
         }
         self.end_file().await?;
-        self.pusher.begin_stream(&self.streams.begin(&file), file.is_verbatim);
+        let labels = self.streams.begin(&file);
+        self.pusher.begin_stream(&labels, file.is_verbatim);
+        if let Some(preview) = &mut self.preview {
+            preview.service = streams::service(&labels).map(str::to_owned);
+        }
         let entries = Entries::of_file(&file, &self.options, session::now());
         self.current = Some((file, entries));
         Ok(())
@@ -163,17 +205,14 @@ impl<'a> Push<'a> {
         let Some((file, entries)) = &mut self.current else { return Ok(()) };
         let was_intact = entries.first_garbled.is_none();
         chunk.iter().try_for_each(|line| entries.add(line, session::now()))?;
-        let place = if file.is_verbatim { String::new() } else { format!("{}: ", file.name) };
-        if let Some(line) = entries.first_garbled.filter(|_| was_intact) {
-            let name = self.args.encoding.map_or("UTF-8", |code_page| code_page.name());
-            self.pusher.warn(&format!(
-                "{place}line {line} is not {name}, and its invalid bytes are sent as U+FFFD, like any later ones; name \
-                 the encoding with --encoding, such as windows-1252 or gbk"
-            ));
-        }
-        if chunk.last().is_some_and(|line| !line.contains(&b'\n') && line.trim_ascii().contains(&b'\r')) {
-            self.pusher
-                .warn(&format!(r"{place}lines that end with CR alone are sent as one; convert them with tr '\r' '\n'"));
+        let garbled =
+            entries.first_garbled.filter(|_| was_intact).map(|line| Remark::garbled(line, entries.encoding()));
+        let has_lone_returns =
+            chunk.last().is_some_and(|line| !line.contains(&b'\n') && line.trim_ascii().contains(&b'\r'));
+        self.remarks.extend(garbled.into_iter().chain(has_lone_returns.then(Remark::lone_returns)));
+        // A pipe may never end.
+        if file.modified.is_none() && file.is_named {
+            self.remarks.drain(..).for_each(|remark| self.pusher.warn(&remark.full()));
         }
         let complete = entries.take_complete();
         self.send(complete).await?;
@@ -183,6 +222,12 @@ impl<'a> Push<'a> {
     }
 
     async fn send(&mut self, entries: Vec<Entry>) -> Result<()> {
+        self.has_entries |= !entries.is_empty();
+        if let Some(preview) = &mut self.preview {
+            preview.count(&entries);
+            self.pusher.show_read_bytes();
+            return Ok(());
+        }
         self.streams.cover(&entries);
         self.pusher.add(entries).await
     }
@@ -210,22 +255,40 @@ impl<'a> Push<'a> {
         if entries.undated > 0 && file.is_verbatim {
             self.pusher
                 .warn(&format!("{} stated no time, and got that of a neighbour", counted(entries.undated, "line")));
-        } else if entries.undated > 0 && !entries.is_dated() && file.modified.is_some() {
-            self.pusher
-                .note(&format!("{}: no time is recognised, so its lines get that of its last change", file.name));
         }
+        self.report(&file, &entries);
         Ok(())
     }
 
-    fn finish(self, tenant: Option<&str>) -> Result<()> {
-        let sent_lines = self.pusher.sent_lines();
-        let outcome = self.pusher.finish(self.streams.files());
-        if let Some(link) = self.streams.link(self.session.client.page_url(), tenant) {
-            self.session.notes.print(&format!("see them at {link}"));
+    /// Adds a file that is read to the summary, or to the table.
+    fn report(&mut self, file: &LogFile, entries: &Entries) {
+        let (mut remarks, zone) = (std::mem::take(&mut self.remarks), &self.session.zone);
+        if let Some(preview) = &mut self.preview {
+            return preview.end_file(&file.name, entries, &remarks, zone);
         }
-        outcome?;
-        ensure!(self.failed_files == 0, "{} could not be read", counted(self.failed_files, "file"));
-        ensure!(sent_lines > 0 || self.skipped_files == 0, "none of the files is a log");
+        remarks.extend(entries.assumptions().iter().map(|assumption| Remark::assumed(assumption, zone_name(zone))));
+        remarks.iter().for_each(|remark| self.summary.add(&file.name, remark));
+    }
+
+    fn finish(self, tenant: Option<&str>) -> Result<()> {
+        if let Some(preview) = self.preview {
+            // This clears the progress bar.
+            drop(self.pusher);
+            let table = preview.render(self.session.palette.heading());
+            terminal::stdout().write_all(table.as_bytes()).map_err(mark_closed_output)?;
+        } else {
+            for (is_warning, line) in self.summary.lines() {
+                if is_warning { self.pusher.warn(&line) } else { self.pusher.note(&line) }
+            }
+            let outcome = self.pusher.finish(self.streams.files());
+            if let Some(link) = self.streams.link(self.session.client.page_url(), tenant) {
+                self.session.notes.print(&format!("see them at {link}"));
+            }
+            outcome?;
+        }
+        let failed = self.summary.failed_files();
+        ensure!(failed == 0, "{} could not be read", counted(failed, "file"));
+        ensure!(self.has_entries || !self.lacks_wanted, "none of the files is a log");
         Ok(())
     }
 }

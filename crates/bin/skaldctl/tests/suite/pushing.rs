@@ -173,13 +173,14 @@ async fn error_responses() {
 #[tokio::test]
 async fn code_pages_times_and_stack_traces() {
     // Option, input, exit status, pushed lines, part of stderr.
-    let cases: [(&str, &[u8], i32, &[&str], &str); 9] = [
+    let cases: [(&str, &[u8], i32, &[&str], &str); 10] = [
         ("--encoding=1252", b"K\xf6ln\r\n", 0, &["Köln"], "sent 1"),
         ("--encoding=cp936", b"\xd6\xa7\xb8\xb6", 0, &["支付"], "sent 1"),
         ("--encoding=1252", "\u{feff}Köln".as_bytes(), 0, &["Köln"], "byte order mark"),
         ("--encoding=gbk", b"a\xff", 0, &["a\u{fffd}"], "line 1 is not GBK"),
         ("--encoding=cp850", b"", 2, &[], "iconv -f cp850"),
-        ("--quiet", b"a\nK\xf6ln", 0, &["a", "K\u{fffd}ln"], "line 2 is not UTF-8"),
+        ("--quiet", b"a\nb \xff", 0, &["a", "b \u{fffd}"], "line 2 is not UTF-8"),
+        ("-", b"a\nK\xf6ln", 0, &["a", "Köln"], "encoding detected: stdin (windows-1252)"),
         ("--quiet", b"a\rb\r", 0, &["a\rb\r"], "CR alone"),
         (
             "--multiline",
@@ -231,4 +232,32 @@ async fn a_folder_has_a_stream_for_each_log_and_is_sent_alike_again() {
     }
     assert_eq!(rows[..3], rows[3..]);
     assert!(rows[1].0 == rows[2].0 && rows[1].0.ends_with(r#"service_name="shop"}"#), "{rows:?}");
+}
+
+#[tokio::test]
+async fn a_dry_run_shows_the_decisions_and_a_push_sums_them_up() {
+    let folder = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
+    write("a.log", "2024-01-01 10:00:00 a\nb\n2024-01-01 10:00:07 c\n");
+    write("unclear.log", "01/02/2024 10:00:00 a\n");
+    for number in 0..100 {
+        for (kind, text) in [("binary", "\x01\x02"), ("empty", ""), ("text", "no time\n")] {
+            write(&format!("{kind}{number}.txt"), text);
+        }
+    }
+    let (server, path) = (Server::start([(204, ""); 99]).await, folder.path().to_str().unwrap());
+
+    let run = server.run(&["push", "--dry-run", "-z", "Asia/Seoul", path], b"").await;
+    assert_eq!((run.code, server.received().len(), run.stdout.lines().count()), (Some(1), 0, 303), "{}", run.stderr);
+    let row = Vec::from_iter(run.stdout.lines().nth(1).unwrap().split_whitespace().skip(1)).join(" ");
+    assert_eq!(row, "a UTF-8 year-month-day Asia/Seoul 2024-01-01 10:00:00 2024-01-01 10:00:07 2 -");
+
+    for (excluded, code, part) in [("none", 1, "choose --time-format '%m/%d/%Y"), ("unc*", 0, "100 empty, 1 excluded")]
+    {
+        let run = server.run(&["push", "--exclude", excluded, path], b"").await;
+        assert!(run.code == Some(code) && run.stderr.lines().count() <= 8, "{run:?}");
+        for part in [part, "sent 103 lines", "and 98 more files", "it is binary (and 99 more files", "--timezone"] {
+            assert!(run.stderr.contains(part), "{part}: {}", run.stderr);
+        }
+    }
 }

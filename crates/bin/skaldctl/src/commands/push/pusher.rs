@@ -182,6 +182,11 @@ impl<'a> Pusher<'a> {
         self.progress.suspend(|| self.session.notes.print(text));
     }
 
+    /// Shows the progress of a run that sends nothing.
+    pub(super) fn show_read_bytes(&self) {
+        self.progress.set_position(self.read_bytes);
+    }
+
     pub(super) fn sent_lines(&self) -> u64 {
         self.sent.lines
     }

@@ -15,6 +15,11 @@ const SERVICE_LABELS: [&str; 5] = ["service", "app", "application", "app_name", 
 
 const SECOND_NS: i64 = 1_000_000_000;
 
+/// Returns the name of the service that a server finds in `labels`.
+pub(super) fn service(labels: &Labels) -> Option<&str> {
+    [SERVICE_NAME_LABEL].iter().chain(&SERVICE_LABELS).find_map(|name| labels.get(name))
+}
+
 pub(super) struct Streams {
     given: Labels,
     hostname: String,

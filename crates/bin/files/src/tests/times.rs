@@ -1,0 +1,114 @@
+//! The times and the records of files.
+
+use super::{Folder, Read};
+use crate::{Assumption, EntryOptions, Reader};
+
+fn read(name: &str, text: &str, options: EntryOptions) -> Read {
+    Folder::of(&[(name, text)]).read_with(Reader { options, ..Reader::default() }, "", &[])
+}
+
+fn times(read: &Read, format: &str) -> String {
+    let show = |nanos: i64| jiff::Timestamp::from_nanosecond(nanos.into()).unwrap().strftime(format).to_string();
+    Vec::from_iter(read.entries.iter().map(|(_, entry)| show(entry.timestamp))).join(" ")
+}
+
+#[test]
+fn one_instant_in_many_formats() {
+    for line in [
+        "2026-03-20 03:04:05 pm up",
+        "2026-03-20 오후 3:04:05 up",
+        "2026. 3. 20. 오후 3:04:05 up",
+        "2026年3月20日 15時04分05秒 up",
+        "3월 20, 2026 3:04:05 오후 org.shop.Pool start",
+        "Mar 20, 2026 @ 15:04:05.000 up",
+        "March 20th 2026, 15:04:05 up",
+        "3/20/2026 3:04:05 PM up",
+        "[20/03/2026 16:04:05 +0100] up",
+        "26/03/20 15:04:05 INFO up",
+        "20-Mar-26 15:04:05 up",
+        "03-20 15:04:05.811  1702 D up",
+        "260320 150405 148 INFO up",
+        "20260320T150405Z up",
+        "7:M 20 Mar 15:04:05.457 * up",
+        "mars 20 15:04:05 web up",
+        "15:04:05 20.03.2026 up",
+        "web-1  | I0320 15:04:05.000000 1 main.go:7] up",
+        "\x1b[32mMar 20 \x1b[33m15:04:05\x1b[0m up",
+        "1774019045123 up",
+        "@4000000069bd61ef00000000 up",
+        "date=2026-03-20 time=15:04:05 up",
+        "due=2020-01-01T00:00:00Z ts=1774019045 up",
+        "a.log.2020-01-01_00:00:00 2026-03-20 15:04:05 up",
+        &format!("{} bucket [20/Mar/2026:15:04:05 +0000] up", "7f".repeat(50)),
+        r#"{"id":1500000000,"expires":"2020-01-01T00:00:00Z","event":{"seen_at":1774019045}}"#,
+        r#"{"날짜":"2026-03-20","시각":"15:04:05"}"#,
+        r#"{"instant":{"epochSecond":1774019045,"nanoOfSecond":5}}"#,
+    ] {
+        assert_eq!(times(&read("a", line, EntryOptions::default()), "%F %T"), "2026-03-20 15:04:05", "{line}");
+    }
+}
+
+#[test]
+fn the_sample_decides_and_the_rest_follows() {
+    let date = |text: &str| Assumption::Date(text.parse().unwrap());
+    // `~` is a time of day and a message. The files were changed on 2026-06-15.
+    for (name, text, expected, assumed) in [
+        ("a", "01/02/2026~13/02/2026~", "26-02-01 26-02-13", None),
+        ("a", "01/02/2026~01/03/2026~", "26-01-02 26-01-03", Some(Assumption::Order("month/day/year"))),
+        ("a", "Dec 31~Jan  1~Dec 31~Jan  1~", "25-12-31 26-01-01 25-12-31 26-01-01", Some(Assumption::Year(2025))),
+        ("a", "May  1~Sep  1~Jan  1~May  1~", "25-05-01 25-09-01 26-01-01 26-05-01", Some(Assumption::Year(2025))),
+        ("a", "Feb 28~Feb 29~", "24-02-28 24-02-29", Some(Assumption::Year(2024))),
+        ("a-20220102", "Dec 31~Jan  1~", "21-12-31 22-01-01", Some(Assumption::Year(2021))),
+        ("a", "23:59:00 a\n00:01:00 b\n", "26-06-14 26-06-15", Some(date("2026-06-14"))),
+        ("a-2024-05-06.log", "23:59:00 a\n00:01:00 b\n", "24-05-06 24-05-07", Some(date("2024-05-06"))),
+        ("a", "up\nvalid since 2020-01-01~down\n", "26-06-15 26-06-15 26-06-15", Some(Assumption::NoTimes)),
+        ("a", "2026-01-01~WHERE a > '2026-01-01~2026-01-02~", "26-01-01 26-01-02", None),
+        ("a", "[2026-01-01~2020-01-01~[2026-01-01~", "26-01-01 26-01-01", Some(Assumption::IgnoredTimes)),
+        ("a", "2026-01-01~02-Jan-2026~::1 - - [03/Jan/2026~", "26-01-01 26-01-02 26-01-03", None),
+        (
+            "a",
+            "INFO 2026-01-01~| 7 | 8 | 2020-01-01~INFO 2026-01-02~",
+            "26-01-01 26-01-02",
+            Some(Assumption::IgnoredTimes),
+        ),
+        ("a", "1774019045 a\n1774019045 b\n1774019045 due (2020-01-01~", "26-03-20 26-03-20 26-03-20", None),
+        ("a", "up\nthe start date is 2020-01-01~down\n", "26-06-15 26-06-15 26-06-15", Some(Assumption::NoTimes)),
+        ("a", "# Time: 2026-01-01~# User: a\nSELECT 1;\n# User: b\nSELECT 2;\n", "26-01-01 26-01-01", None),
+        ("a", "Build started at 2026-01-01~a\nb\nc\n", "26-01-01 26-01-01 26-01-01", Some(Assumption::FewTimes)),
+        ("a", "{\"ts\":1774019045}\n{\"ts\":1774019045,\"time\":1500000000}\n", "26-03-20 26-03-20", None),
+    ] {
+        let mut read = read(name, &text.replace('~', " 10:00:00 up\n"), EntryOptions::default());
+        read.assumptions.retain(|assumption| *assumption != Assumption::Zone);
+        assert_eq!((&*times(&read, "%y-%m-%d"), read.assumptions), (expected, Vec::from_iter(assumed)), "{text}");
+    }
+}
+
+#[test]
+fn options_settle_a_file_and_leave_the_others_alone() {
+    let folder = Folder::of(&[
+        ("a", "01/02/2026 3:00:00 PM a"),
+        ("b", "2026-03-04 10:00:00 b"),
+        ("c", "Dec 31 10:00:00 c\nJan  1 10:00:00 d"),
+    ]);
+    let held = folder.read("");
+    assert_eq!(held.entries.len(), 3);
+    assert!(held.notes[0].ends_with("--time-format '%m/%d/%Y %H:%M:%S' or '%d/%m/%Y %H:%M:%S'"), "{:?}", held.notes);
+    let options =
+        EntryOptions { time_format: Some("%d/%m/%Y %H:%M:%S".into()), year: Some(2019), ..EntryOptions::default() };
+    let read = folder.read_with(Reader { options, ..Reader::default() }, "", &[]);
+    assert_eq!(times(&read, "%FT%H"), "2026-02-01T15 2026-03-04T10 2019-12-31T10 2020-01-01T10");
+}
+
+#[test]
+fn the_hour_that_comes_twice_keeps_its_order() {
+    let options = EntryOptions { zone: jiff::tz::TimeZone::get("Europe/Berlin").ok(), ..EntryOptions::default() };
+    for (clocks, expected) in [
+        ("01:50 02:11 02:10 02:50 02:10 02:50 03:10", "23:50 00:11 00:10 00:50 01:10 01:50 02:10"),
+        ("03:10 02:50 02:10 02:50 02:10 01:50", "02:10 01:50 01:10 00:50 00:10 23:50"),
+    ] {
+        for line in ["2025-10-26 ~:00 up\n", "{\"time\":\"2025-10-26 ~:00\"}\n"] {
+            let text: String = clocks.split(' ').map(|clock| line.replace('~', clock)).collect();
+            assert_eq!(times(&read("a", &text, options.clone()), "%H:%M"), expected, "{line}");
+        }
+    }
+}
