@@ -91,7 +91,7 @@ async fn reads_and_overwrites_on_gcs_are_repeated() {
     }
     bucket.faults.lock().push_back(Fault::Hang);
     assert_eq!(store.get_suffix("k", 2).await.unwrap(), (Bytes::from_static(b"dy"), 4));
-    bucket.faults.lock().extend([Fault::Reject(503); 9]);
+    bucket.faults.lock().extend([Fault::Reject(503); 11]);
     let error = store.head("k").await.unwrap_err();
     assert!(error.is_transient(), "{error}");
     bucket.faults.lock().clear();

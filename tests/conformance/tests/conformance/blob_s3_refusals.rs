@@ -241,3 +241,27 @@ async fn only_large_long_lived_objects_get_the_storage_class() {
         assert_eq!(request.headers["content-md5"], "SiHeelj7jsuaGx8IowaCaQ==");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reads_are_repeated_after_every_status_that_may_pass() {
+    for any in [(408, "RequestTimeout"), (500, "InternalError"), (503, "SlowDownRead")] {
+        let (config, seen) = serve(Service { any: Some(any), ..GOOD });
+        let error = S3Store::new(&config).unwrap().get("k").await.unwrap_err();
+        assert!(matches!(error, BlobError::Unavailable { .. }), "{error}");
+        assert_eq!(seen.lock().unwrap().len(), 4, "{any:?}");
+    }
+}
+
+/// This depends on the words of the HTTP library.
+#[tokio::test(flavor = "multi_thread")]
+async fn refused_connections_do_not_lower_the_rate() {
+    let closed = tokio::net::TcpSocket::new_v4().unwrap();
+    closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let config = S3Config { endpoint: Some(format!("http://{}", closed.local_addr().unwrap())), ..serve(GOOD).0 };
+    let pacer = skald_blob::Pacer::default();
+    let store = skald_blob::open_paced(&skald_blob::StoreConfig::S3(config.into()), pacer.clone()).unwrap();
+    for key in ["a", "b", "c", "d", "e"] {
+        assert!(store.get(key).await.unwrap_err().is_transient());
+    }
+    assert!(!pacer.pace().is_lowered);
+}
