@@ -14,7 +14,7 @@ pub struct Timing {
     pub period: Duration,
     /// Interval between the probes of a process whose calls give no reason for one: 15 s.
     pub idle_period: Duration,
-    /// A slower probe has failed: 3 s.
+    /// A probe counts as failed from this time until it gets an answer: 3 s.
     pub probe_timeout: Duration,
     /// Time for which all probes must fail: 7.5 s.
     pub failure: Duration,
@@ -48,5 +48,10 @@ impl Timing {
             silence_max: timeout * 5 / 6,
             isolation: timeout / 2,
         }
+    }
+
+    /// Time after which a probe is given up: 11.5 s. One that takes this long makes its dependency fail on its own.
+    pub fn probe_time_max(&self) -> Duration {
+        self.probe_timeout + self.failure + self.tick
     }
 }

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use futures::future::join_all;
+use futures::{StreamExt, stream::FuturesUnordered};
 use skald_gossip::Gossip;
 use skald_health::{Dependency, Replicas, Report};
 use skald_ring::{
@@ -89,16 +89,19 @@ impl Membership {
         let timing = self.monitor.timing();
         while self.monitor.uses(Dependency::Ingesters) {
             let is_doubted = timeout(timing.idle_period, self.monitor.probe_due(Dependency::Ingesters)).await.is_ok();
-            let replicas = self.replicas();
             // Routine probes are empty, because bytes between zones cost money.
-            let errors = self.probe(&replicas, if is_doubted { &PADDING } else { &[] }).await;
-            let result =
-                match replicas.fail_without(&errors.keys().copied().collect(), &replicas.silent(timing.silence)) {
-                    true => Err(list(errors.iter().map(|(id, error)| format!("{id} ({error})")))),
-                    false => Ok(()),
-                };
-            self.monitor.record(Dependency::Ingesters, result);
+            let padding: &[u8] = if is_doubted { &PADDING } else { &[] };
+            self.monitor.judge(Dependency::Ingesters, self.check_calls(padding)).await;
         }
+    }
+
+    async fn check_calls(&self, padding: &'static [u8]) -> Result<(), String> {
+        let (replicas, timing) = (self.replicas(), self.monitor.timing());
+        let silent = replicas.silent(timing.silence);
+        let result = self
+            .probe(&replicas, padding, timing.probe_time_max(), |missing| replicas.fail_without(missing, &silent))
+            .await;
+        result.map_err(|errors| list(errors.iter().map(|(id, error)| format!("{id} ({error})"))))
     }
 
     async fn watch_gossip(&self) {
@@ -124,34 +127,50 @@ impl Membership {
             return Ok(());
         }
         // Gossip that is merely slow, as it is without UDP, must not make all processes unready.
-        let unreachable: BTreeSet<&str> = self.probe(&replicas, &PADDING).await.into_keys().collect();
-        let missing = &(&silent & &unreachable) | &replicas.silent(timing.silence_max);
-        match replicas.lack_quorum_without(&missing) {
-            true => {
-                Err(format!("no heartbeat of the ingesters {} arrives", list(missing.into_iter().map(str::to_owned))))
-            }
-            false => Ok(()),
-        }
+        let expiring = replicas.silent(timing.silence_max);
+        let fails = |missing: &BTreeSet<&str>| replicas.lack_quorum_without(&(&(&silent & missing) | &expiring));
+        let result = self.probe(&replicas, &PADDING, timing.probe_timeout, fails).await;
+        result.map_err(|_| {
+            format!("no heartbeat of the ingesters {} arrives", list(silent.iter().map(ToString::to_string)))
+        })
     }
 
     fn replicas(&self) -> Replicas {
         Replicas::new(&self.gossip.snapshot(), self.gossip.now_ms(), self.ring)
     }
 
-    /// Probes all ingesters, and returns the errors by id.
-    async fn probe<'a>(&self, replicas: &'a Replicas, padding: &'static [u8]) -> BTreeMap<&'a str, String> {
-        let probes: Vec<_> = replicas.instances().map(|instance| self.probe_one(instance, padding)).collect();
-        let results = join_all(probes).await;
-        replicas.instances().zip(results).filter_map(|(it, result)| Some((it.id.as_str(), result.err()?))).collect()
+    /// Probes all ingesters, and waits while the dependency `fails` without those that have not answered.
+    ///
+    /// # Errors
+    /// The errors by id, if it still fails in the end.
+    async fn probe(
+        &self,
+        replicas: &Replicas,
+        padding: &'static [u8],
+        limit: Duration,
+        fails: impl Fn(&BTreeSet<&str>) -> bool,
+    ) -> Result<(), BTreeMap<String, String>> {
+        let (mut missing, mut errors, mut probes) = (BTreeSet::new(), BTreeMap::new(), FuturesUnordered::new());
+        for instance in replicas.instances() {
+            missing.insert(instance.id.as_str());
+            probes.push(async move { (instance.id.as_str(), self.probe_one(instance, padding, limit).await) });
+        }
+        while fails(&missing) {
+            match probes.next().await {
+                Some((id, Ok(()))) => _ = missing.remove(id),
+                Some((id, Err(error))) => _ = errors.insert(id.to_owned(), error),
+                None => return Err(errors),
+            }
+        }
+        Ok(())
     }
 
-    async fn probe_one(&self, instance: &Instance, padding: &'static [u8]) -> Result<(), String> {
-        let limit = self.monitor.timing().probe_timeout;
+    async fn probe_one(&self, instance: &Instance, padding: &'static [u8], limit: Duration) -> Result<(), String> {
         match timeout(limit, (self.ingesters)(instance).probe(pb::Padding { bytes: padding.into() })).await {
             // An older or an overloaded ingester has answered too.
             Ok(Ok(_) | Err(RpcError::Invalid(_) | RpcError::Exhausted(_))) => Ok(()),
             Ok(Err(error)) => Err(error.to_string()),
-            Err(_) => Err(format!("no answer within {limit:?}")),
+            Err(_) => Err(format!("no answer within {limit:.1?}")),
         }
     }
 }

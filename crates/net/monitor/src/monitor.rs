@@ -1,6 +1,6 @@
 //! The shared handle of the state machine.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{fmt, pin::pin, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use prometheus_client::{
@@ -12,7 +12,7 @@ use skald_health::{Dependency, ProcessHealth, Report, Timing, Work};
 use skald_ring::HealthCheck;
 use tokio::{
     sync::Notify,
-    time::{Instant, sleep},
+    time::{Instant, sleep, timeout},
 };
 
 /// Size of a probe. It exceeds a jumbo frame, because a link that drops large packets lets a small probe pass.
@@ -97,6 +97,19 @@ impl Monitor {
         if pause.is_none() {
             self.0.doubts[dependency as usize].notified().await;
         }
+    }
+
+    /// Runs a probe that ends within [`Timing::probe_time_max`], and records its result. Its wait counts towards a failure,
+    /// but a late answer cancels that: it comes from a process that is only overloaded.
+    pub async fn judge(&self, dependency: Dependency, probe: impl Future<Output = Result<(), String>>) {
+        let mut probe = pin!(probe);
+        if let Ok(result) = timeout(self.0.timing.probe_timeout, &mut probe).await {
+            return self.record(dependency, result);
+        }
+        if !self.is_failing(dependency) {
+            self.record(dependency, Err("a probe gets no answer".to_owned()));
+        }
+        self.record(dependency, probe.await);
     }
 
     /// Records the result of a probe.

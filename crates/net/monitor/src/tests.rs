@@ -34,6 +34,10 @@ impl IngesterApi for Link {
             Self::Down => pending().await,
             Self::DropsLargePackets if request.bytes.len() > 9000 => pending().await,
             Self::OlderVersion => Err(RpcError::Invalid(String::new())),
+            Self::Overloaded => {
+                sleep(Duration::from_secs(10)).await;
+                Ok(request)
+            }
             _ => Ok(request),
         }
     }
@@ -116,7 +120,7 @@ async fn a_distributor_turns_unready_in_time_and_recovers_without_traffic() {
     use Link::*;
     // Its link, that of an idle peer, the ingesters that are heard, whether it pushes, and when and why it is unready.
     for case @ (link, peers_link, heard, pushes, expect) in [
-        (Down, Up, "a b c", true, Some((10..25, "calls to the ingesters fail: b (no answer within 3s), c"))),
+        (Down, Up, "a b c", true, Some((10..25, "calls to the ingesters fail: b (no answer within 11.5s), c"))),
         (Down, Up, "a b c", false, Some((10..35, "calls to the ingesters fail"))),
         (DropsLargePackets, Up, "a b c", true, Some((10..25, "calls to the ingesters fail"))),
         (DropsLargePackets, DropsLargePackets, "a b c", true, None),
@@ -150,7 +154,7 @@ async fn a_distributor_turns_unready_in_time_and_recovers_without_traffic() {
         assert!(own.monitor.ready().unwrap_err().starts_with(text), "{:?}", own.monitor.ready());
 
         (*own.link.lock(), *peer.link.lock()) = (Up, Up);
-        for _ in 0..20 {
+        for _ in 0..30 {
             pass_second(&gossip, "a b c").await;
         }
         assert_eq!(own.monitor.ready(), Ok(()), "{case:?}");

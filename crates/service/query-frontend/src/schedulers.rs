@@ -97,6 +97,9 @@ impl Balancer {
             Err(RpcError::Unavailable(cause)) => self.outliers.eject(name, cause),
             // It may have no querier that works.
             Ok(outcome) if probe::check(outcome).is_err() => self.outliers.suspect(name),
+            Ok(pb::TaskOutcome { stats: Some(stats), .. }) => {
+                self.outliers.note_work(Duration::from_nanos(stats.exec_ns))
+            }
             _ => {}
         }
         response
@@ -183,6 +186,20 @@ mod tests {
             sleep(Duration::from_secs(1)).await;
         }
         failures
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn probes_that_time_out_beside_completed_work_are_overload() {
+        let only: Named =
+            ("only".into(), Arc::new(Fake { fault: Mutex::new(Some(Fault::NoQuerier)), ..Fake::default() }));
+        let outliers =
+            Balancer::new(Arc::new(move || vec![only.clone()]), Arc::new(Vec::new), Gauge::default()).outliers;
+        outliers.eject("only", "no answer");
+        for (work_ms, have_all_failed) in [(10, true), (2000, false), (10, true)] {
+            sleep(Duration::from_secs(20)).await;
+            outliers.note_work(Duration::from_millis(work_ms));
+            assert_eq!(outliers.have_all_failed(), have_all_failed, "{work_ms}");
+        }
     }
 
     #[tokio::test(start_paused = true)]

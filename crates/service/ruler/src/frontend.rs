@@ -112,13 +112,13 @@ impl Frontend {
         let url = format!("{}{}", self.url, if is_in_process { "/loki/api/v1/status/buildinfo" } else { "/ready" });
         loop {
             self.monitor.probe_due(Dependency::Frontends).await;
-            self.monitor.record(Dependency::Frontends, self.probe(&url).await);
+            self.monitor.judge(Dependency::Frontends, self.probe(&url)).await;
         }
     }
 
     /// Any status will do, except those of a frontend that is not ready, and of a proxy that has none.
     async fn probe(&self, url: &str) -> Result<(), String> {
-        let request = padded(self.connections.fresh.get(url)).timeout(self.monitor.timing().probe_timeout);
+        let request = padded(self.connections.fresh.get(url)).timeout(self.monitor.timing().probe_time_max());
         let status = request.send().await.map_err(|error| error_chain(&error))?.status();
         if matches!(status.as_u16(), 502..=504) { Err(format!("a probe gets {status}")) } else { Ok(()) }
     }

@@ -12,6 +12,9 @@ use crate::{BlobError, BlobStore, check_key};
 /// rounds.
 const RACERS: usize = 8;
 
+/// Size of a read or write that tests the connection. A link that drops large packets lets a small one pass.
+const TRANSFER_BYTES: usize = 16 << 10;
+
 /// Result of [`probe_create_only`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProbeResult {
@@ -87,7 +90,7 @@ pub async fn probe_create_only(store: &dyn BlobStore) -> ProbeResult {
 /// Checks that an object can be created now. Use it after [`probe_create_only`] has passed.
 pub async fn probe_write(store: &dyn BlobStore) -> Result<(), BlobError> {
     let key = format!("{}-again", random_key());
-    let result = create_own(store, &key).await;
+    let result = create_own(store, &key, vec![0; TRANSFER_BYTES].into()).await;
     let _ = store.delete(&[key]).await;
     result
 }
@@ -97,7 +100,7 @@ pub async fn probe_write(store: &dyn BlobStore) -> Result<(), BlobError> {
 pub async fn probe_read(store: &dyn BlobStore, prefix: &str) -> Result<(), BlobError> {
     let found = store.list(prefix, None, 1).await?;
     let Some(object) = found.first().filter(|o| o.size > 0 && check_key(&o.key).is_ok()) else { return Ok(()) };
-    match store.get_suffix(&object.key, 1).await {
+    match store.get_suffix(&object.key, object.size.min(TRANSFER_BYTES as u64)).await {
         Ok(_) | Err(BlobError::NotFound { .. } | BlobError::NotServed { .. }) => Ok(()),
         Err(e) => Err(e),
     }
@@ -117,8 +120,8 @@ fn random_key() -> String {
 const FIRST: Bytes = Bytes::from_static(b"first");
 
 /// Creates an object under a key private to this probe, so that an existing object counts as success.
-async fn create_own(store: &dyn BlobStore, key: &str) -> Result<(), BlobError> {
-    match store.create(key, FIRST).await {
+async fn create_own(store: &dyn BlobStore, key: &str, body: Bytes) -> Result<(), BlobError> {
+    match store.create(key, body).await {
         Ok(()) | Err(BlobError::AlreadyExists { .. }) => Ok(()),
         Err(unknown @ BlobError::Ambiguous { .. }) => match store.get(key).await {
             Ok(_) => Ok(()),
@@ -130,7 +133,7 @@ async fn create_own(store: &dyn BlobStore, key: &str) -> Result<(), BlobError> {
 }
 
 async fn probe(store: &dyn BlobStore, [twice, race]: &[String; 2]) -> Result<ProbeResult, BlobError> {
-    match create_own(store, twice).await {
+    match create_own(store, twice, FIRST).await {
         Ok(()) => {}
         Err(e) if e.is_transient() || matches!(e, BlobError::Ambiguous { .. }) => return Err(e),
         // A plain put shows whether the server rejects the condition or all writes.

@@ -48,6 +48,14 @@ groups:
           summary: 'No querier is connected to {{ $labels.job }}'
           description: 'No query can be answered. Are the queriers ready, and do they see the scheduler ring?'
           runbook: docs/runbooks.md#skaldnoqueriers
+      - alert: SkaldDependencyFails
+        expr: count by (namespace, job, dependency) (skald_dependency_up == 0) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The dependency {{ $labels.dependency }} fails for {{ $value }} processes of {{ $labels.job }}'
+          description: 'Their page /status gives the cause. Peers that are better off do their work meanwhile.'
+          runbook: docs/runbooks.md#skalddependencyfails
   - name: skald-write
     rules:
       - alert: SkaldIngesterUnhealthy

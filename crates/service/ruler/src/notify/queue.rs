@@ -136,6 +136,7 @@ struct Route {
     direct: Connection,
     /// The ruler that relays the alerts, and since when.
     detour: Option<(Arc<Instance>, Instant)>,
+    failed_detours: usize,
 }
 
 /// Handle of the queue. Dropping it stops the task.
@@ -217,7 +218,8 @@ impl Drop for InFlight<'_> {
 impl Shared {
     async fn run(&self) {
         let AlertQueueParts { labels, metrics, drain, auth, receiver, .. } = &self.parts;
-        let mut route = Route { direct: Connection::new(auth.clone(), RESPONSE_TIMEOUT), detour: None };
+        let mut route =
+            Route { direct: Connection::new(auth.clone(), RESPONSE_TIMEOUT), detour: None, failed_detours: 0 };
         let mut delivered = receiver.is_webhook().then(Delivered::default);
         loop {
             let mut batch: Vec<Arc<WireAlert>> = {
@@ -308,11 +310,15 @@ impl Shared {
     /// Alternates between the direct way and other rulers. Returns whether the route has changed.
     async fn reroute(&self, route: &mut Route) -> bool {
         if route.detour.take().is_some() {
+            route.failed_detours += 1;
             return true;
         }
         self.parts.doubt();
         let Some(relay) = &self.parts.relay else { return false };
-        route.detour = relay.find(&self.parts.tenant, self.parts.key()).await.map(|ruler| (ruler, Instant::now()));
+        route.detour = relay
+            .find(&self.parts.tenant, self.parts.key(), route.failed_detours)
+            .await
+            .map(|ruler| (ruler, Instant::now()));
         route.detour.is_some()
     }
 }

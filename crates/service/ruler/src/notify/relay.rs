@@ -3,12 +3,7 @@
 //! The alerts stay in their own queue, so they keep their order and their retries, and a webhook still gets each change
 //! once. The other ruler posts them with its own settings, and never passes them on.
 
-use std::{
-    collections::{HashMap, VecDeque},
-    io,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::HashMap, io, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use parking_lot::Mutex;
@@ -65,7 +60,7 @@ impl From<ClientError> for Refusal {
 }
 
 /// The other rulers that reach one receiver.
-type Reaching = Arc<OnceCell<Mutex<VecDeque<Arc<Instance>>>>>;
+type Reaching = Arc<OnceCell<Vec<Arc<Instance>>>>;
 
 /// Client of the other rulers.
 pub(crate) struct Relay {
@@ -80,8 +75,8 @@ impl Relay {
         Self { monitor, rulers, searches: Mutex::default() }
     }
 
-    /// Returns a ruler whose probe of `receiver` passes. They take turns, since a probe cannot show every refusal.
-    pub(super) async fn find(&self, tenant: &TenantId, receiver: u64) -> Option<Arc<Instance>> {
+    /// Returns a ruler whose probe of `receiver` passes. Each `turn` gives the next, since a probe cannot show every refusal.
+    pub(super) async fn find(&self, tenant: &TenantId, receiver: u64, turn: usize) -> Option<Arc<Instance>> {
         let search = {
             let mut searches = self.searches.lock();
             searches.retain(|_, (began, _)| began.elapsed() < self.monitor.timing().idle_period);
@@ -89,12 +84,10 @@ impl Relay {
         };
         let probes = async || {
             let answers = self.ask_all(Some(tenant), receiver).await.into_iter();
-            Mutex::new(answers.filter_map(|(ruler, answer)| matches!(answer, Ok(None)).then_some(ruler)).collect())
+            answers.filter_map(|(ruler, answer)| matches!(answer, Ok(None)).then_some(ruler)).collect()
         };
-        let mut reaching = search.get_or_init(probes).await.lock();
-        let ruler = reaching.pop_front()?;
-        reaching.push_back(Arc::clone(&ruler));
-        Some(ruler)
+        let reaching = search.get_or_init(probes).await;
+        reaching.get(turn.checked_rem(reaching.len())?).cloned()
     }
 
     /// Checks that another ruler would try the cluster's `receiver`, if there is another.
