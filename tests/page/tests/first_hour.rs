@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde_json::json;
 use skald_page_tests::{Browser, Key, Skald};
-use tokio::{net::TcpListener, time::timeout};
+use tokio::{net::TcpListener, process::Command, time::timeout};
 
 use crate::rules::next_message;
 
@@ -68,7 +68,7 @@ async fn one_click_pushes_the_example_as_the_tenant_and_within_its_limits() -> R
     browser.open(&server.url()).await?;
     open_as("shop", server.url()).await?;
     browser.click("#start button", "Load an example").await?;
-    browser.shows("#start .problem", "The example was refused").await?;
+    browser.shows("#start .problem", "limits_config.max_line_size").await?;
 
     server.kill().await?;
     server.set("-limits_config.max_line_size=1000");
@@ -76,7 +76,20 @@ async fn one_click_pushes_the_example_as_the_tenant_and_within_its_limits() -> R
     browser.click("#start button", "Load an example").await?;
     browser.has_query("payment failed").await?;
     browser.shows("#summary", "300 lines").await?;
-    open_as("other", server.url()).await
+
+    // The suggested first line leaves the offer in place, and the example ends it.
+    open_as("other", server.url()).await?;
+    let curl = browser.value("document.querySelector('#start pre').textContent").await?;
+    let pushed = Command::new("sh").args(["-c", curl.as_str().unwrap_or_default()]).output().await?;
+    ensure!(pushed.status.success(), "{pushed:?}");
+    browser.shows("#start .volumes", "hello").await?;
+    browser.click("#start button", "Load an example").await?;
+    browser.shows("#summary", "300 lines").await?;
+    browser.open(&server.url()).await?;
+    browser.shows("#start .volumes", "checkout").await?;
+    let is_offered = browser.value("document.body.innerText.includes('Load an example')").await?;
+    ensure!(is_offered == false, "the example is offered again");
+    Ok(())
 }
 
 async fn save_as(browser: &Browser, name: &str) -> Result<()> {

@@ -87,9 +87,12 @@ export async function start(root, span, actions, signal) {
         `${several(found.length, 'value')} of ${name}, by the size of their lines in this time range`,
       ),
     );
+    return found;
   }
 
-  await choose(names[0]);
+  const services = await choose(names[0]);
+  // The line that the banner and this page suggest must not take the example away.
+  const isNew = services.length === 1 && services[0].value === 'hello';
   const all = el(
     'button',
     { class: 'main', onclick: () => actions.run(`{${names[0]}=~".+"}`) },
@@ -102,6 +105,7 @@ export async function start(root, span, actions, signal) {
     el('div', { class: 'choice tabs', role: 'group', 'aria-label': 'By label' }, ...tabs),
     list,
     all,
+    isNew && exampleOffer(actions.go, signal).element,
     el('p', null, rulesLink()),
     el('p', null, usageLink()),
     ...findings,
@@ -121,27 +125,12 @@ async function nothing(root, span, findings, actions, signal) {
   const line = `curl ${address}/loki/api/v1/push -H 'Content-Type: application/json'${tenant} \\\n  -d '{"streams":[{"stream":{"app":"hello"},"values":[["'$(date +%s%N)'","level=info msg=\\"hello, skald\\""]]}]}'`;
   const file = `${await skaldctl(signal)} push /var/log`;
   if (signal.aborted) return;
-  const problem = el('p', { class: 'problem', role: 'alert' });
-  const example = el('button', { class: 'main', onclick: loadExample }, 'Load an example incident');
-
-  async function loadExample() {
-    example.disabled = true;
-    try {
-      await pushExample(signal);
-      if (!signal.aborted) actions.go({ query: 'payment failed', from: 'now-1h', to: 'now' });
-    } catch (error) {
-      show(problem, `The example was refused: ${error instanceof Error ? error.message : error}`);
-      example.disabled = false;
-    }
-  }
-
+  const example = exampleOffer(actions.go, signal);
   show(
     root,
     el('h2', null, 'No lines yet'),
     ...findings,
-    el('p', null, 'The example has about 7000 generated lines of a shop whose payments fail. They stay stored.'),
-    example,
-    problem,
+    example.element,
     el('p', null, 'Or push your own. They appear here by themselves.'),
     command('One line', line),
     command('A folder or a file', file),
@@ -159,9 +148,31 @@ async function nothing(root, span, findings, actions, signal) {
       labelNames(recent, undefined, signal).catch(() => []),
       lineOutside(recent, signal),
     ]);
-    // The example's lines open their own search.
-    if ((labels.length || other) && !signal.aborted && !example.disabled) return actions.again();
+    // The example's lines open their own search. If only some were accepted, the reason must stay in view.
+    if ((labels.length || other) && !signal.aborted && !example.wasClicked()) return actions.again();
   }
+}
+
+/** A button that pushes the example and opens its search. @param {Parameters<typeof start>[2]['go']} go @param {AbortSignal} signal */
+function exampleOffer(go, signal) {
+  const text = 'The example has about 7000 generated lines of a shop whose payments fail. They stay stored.';
+  const problem = el('p', { class: 'problem', role: 'alert' });
+  const button = el('button', { class: 'main', onclick: load }, 'Load an example incident');
+  let wasClicked = false;
+
+  async function load() {
+    wasClicked = true;
+    button.disabled = true;
+    try {
+      await pushExample(signal);
+      if (!signal.aborted) go({ query: 'payment failed', from: 'now-1h', to: 'now' });
+    } catch (error) {
+      show(problem, `The example was not fully stored: ${error instanceof Error ? error.message : error}`);
+      button.disabled = false;
+    }
+  }
+
+  return { element: el('div', null, el('p', null, text), button, problem), wasClicked: () => wasClicked };
 }
 
 /** Returns the time of a line outside an empty range. @param {Span} span @param {AbortSignal} signal @returns {Promise<string | undefined>} */
