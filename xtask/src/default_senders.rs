@@ -26,7 +26,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     ensure_npm_packages(&root.join(SOURCE), &folder.join("node"), "winston and pino")?;
     unpack(&folder.join("debian"))?;
     succeed(&mut cargo(&["build", "--release"]))?;
-    let mut check = Command::new(senders::python(root).join("bin/python"));
+    let mut check = Command::new(senders::ensure_python(root)?.join("bin/python"));
     succeed(check.arg(root.join(SOURCE).join("check.py")).arg(binaries("release")?.join("skald")).arg(folder))
 }
 

@@ -12,11 +12,13 @@ const SOURCE: &str = "tests/cluster/senders";
 
 /// Installs the packages if they are missing or outdated.
 pub(crate) fn ensure(root: &Path) -> Result<()> {
-    ensure_python_packages(root, &format!("{SOURCE}/requirements.txt"), &python(root), "senders for Python")?;
+    ensure_python(root)?;
     ensure_npm_packages(&root.join(SOURCE), &target(root).join("senders/node"), "senders for Node")
 }
 
-/// The virtual environment of the Python libraries and linters.
-pub(crate) fn python(root: &Path) -> PathBuf {
-    target(root).join("senders/python")
+/// Installs only the Python libraries and linters, and returns their virtual environment.
+pub(crate) fn ensure_python(root: &Path) -> Result<PathBuf> {
+    let folder = target(root).join("senders/python");
+    ensure_python_packages(root, &format!("{SOURCE}/requirements.txt"), &folder, "senders for Python")?;
+    Ok(folder)
 }

@@ -104,8 +104,7 @@ pub(crate) fn install(packages: &[&str]) -> Result<()> {
         return Ok(());
     }
     let names = packages.join(" ");
-    let is_root = Command::new("id").arg("-u").output().is_ok_and(|id| id.stdout == b"0\n");
-    ensure!(is_root && is_found("apt-get"), "{}", how_to_install(packages));
+    ensure!(can_install(), "{}", how_to_install(packages));
     run("apt-get", &["-qq", "update"])?;
     // Without `--no-remove`, rsyslog would replace the machine's own syslog daemon.
     let install = [&["-qq", "install", "-y", "--no-install-recommends", "--no-remove"], packages].concat();
@@ -118,6 +117,12 @@ pub(crate) fn install(packages: &[&str]) -> Result<()> {
         }
     }
     installed
+}
+
+/// Returns whether [`install`] has the rights and the package manager that it needs.
+pub(crate) fn can_install() -> bool {
+    let is_root = Command::new("id").arg("-u").output().is_ok_and(|id| id.stdout == b"0\n");
+    is_root && is_found("apt-get")
 }
 
 /// Tells a user to install `packages`.

@@ -32,7 +32,9 @@ pub(crate) fn run(root: &Path, long: bool) -> Result<()> {
     let passed = is_built && phases.run("stage 1: tests", || first_stage::test(root, effort));
     println!("\n=== STAGE 1 {}", if passed { "PASSED" } else { "FAILED" });
     if is_built {
-        if !missing.is_empty() {
+        // The user may have installed some meanwhile.
+        missing = system::missing_for_tests();
+        if !missing.is_empty() && system::can_install() {
             phases.run("system packages", || system::install(&missing));
             missing = system::missing_for_tests();
         }
@@ -55,7 +57,8 @@ fn announce(missing: &[&str], target: &Path, long: bool) {
     let time = if long { "some hours" } else { "20 minutes for each stage, after `cargo xtask run`" };
     let packages = match missing {
         [] => "nothing, so root is not needed".to_owned(),
-        _ => format!("{} (needs root; their services are stopped and disabled)", missing.join(", ")),
+        _ if system::can_install() => format!("{} (their services are stopped and disabled)", missing.join(", ")),
+        _ => format!("nothing, as that needs root on Debian. Install these during stage 1: {}", missing.join(" ")),
     };
     println!("Every check and test of Skald.");
     println!("  time      {time}, on two cores");

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The only programs on the tests' `PATH`. A test that needs another one thus fails on every machine, until it is in a suite.
-const PROGRAMS: [&str; 4] = ["cargo", "rustc", "sh", "uname"];
+const PROGRAMS: [&str; 6] = ["cargo", "rustc", "sh", "uname", "true", "false"];
 
 /// Packages that are tested at the same time, so that the last test of one leaves no core idle.
 const PACKAGES_AT_ONCE: usize = 2;
@@ -38,9 +38,11 @@ pub(super) fn build() -> Result<()> {
 /// Runs the tests, and prints a line for each package. `effort` is the variable that lengthens random tests.
 pub(super) fn test(root: &Path, effort: Option<(&str, &str)>) -> Result<()> {
     let path = format!("PATH={}", bare_path(root)?.display());
-    let timeout = if effort.is_some() { "8h" } else { "30m" };
-    let runner = ["timeout", "--foreground", timeout, "env", &path];
+    let mut runner = time_limit(if effort.is_some() { "8h" } else { "30m" });
+    // Some tests run `cargo tree`, which would not find a wrapper such as sccache.
+    runner.extend(["env", &path, "RUSTC_WRAPPER="]);
     let (packages, next) = (packages()?, AtomicUsize::new(0));
+    println!("Testing {} packages. The first ones take some minutes: {}", packages.len(), SLOWEST.join(", "));
     let work = || {
         let own = std::iter::from_fn(|| packages.get(next.fetch_add(1, Relaxed)));
         own.map(|package| (package, test_package(package, command(package, &runner).envs(effort)))).collect::<Vec<_>>()
@@ -54,6 +56,14 @@ pub(super) fn test(root: &Path, effort: Option<(&str, &str)>) -> Result<()> {
     ensure!(failed.is_empty(), "tests have failed in {}", failed.join(", "));
     println!("{} tests have passed", outcomes.iter().filter_map(|(_, passed)| *passed).sum::<usize>());
     Ok(())
+}
+
+/// The command that ends a hanging test program. It is empty on a machine without GNU's `timeout`.
+fn time_limit(duration: &str) -> Vec<&str> {
+    // Without `--foreground`, Ctrl-C would not reach the tests.
+    let words = vec!["timeout", "--foreground", "--verbose", duration];
+    let works = system::lines(Command::new(words[0]).args(&words[1..]).arg("env")).is_ok();
+    if works { words } else { Vec::new() }
 }
 
 /// The packages that have tests in this stage.

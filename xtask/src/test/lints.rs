@@ -52,7 +52,7 @@ fn check_documentation(root: &Path) -> Result<()> {
 
 /// Lints and type-checks all Python, in the environment that has the libraries that it imports.
 fn check_python(root: &Path) -> Result<()> {
-    let programs = senders::python(root).join("bin");
+    let programs = senders::ensure_python(root)?.join("bin");
     for (program, arguments) in [
         ("ruff", &["check", "--no-cache"][..]),
         ("ruff", &["format", "--no-cache", "--diff"]),

@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Result, anyhow, ensure};
 
-use super::suites::{LIBRDKAFKA, SUITES, Suite, lacking};
+use super::suites::{LIBRDKAFKA, NPM, PYPI, SUITES, Suite, lacking};
 use crate::{
     cargo::{BINARIES, TESTED, binaries, cargo},
     emulators, nextest, page_tools,
@@ -28,9 +28,12 @@ pub(super) fn run(phases: &mut Phases, root: &Path, missing: &[&str], effort: Op
             None => suites.push(suite),
         }
     }
+    if suites.is_empty() {
+        return;
+    }
     // Installing mostly waits for the network.
     let is_built = thread::scope(|scope| {
-        let installing = scope.spawn(|| install_tools(root));
+        let installing = scope.spawn(|| install_tools(root, missing));
         let is_built = phases.run("stage 2: build", || build(&suites, missing));
         phases.run("stage 2: tools", || installing.join().map_err(|_| anyhow!("installing has panicked"))?);
         is_built
@@ -40,7 +43,7 @@ pub(super) fn run(phases: &mut Phases, root: &Path, missing: &[&str], effort: Op
         phases.skip(TESTS, "the build has failed");
     } else if let Err(error) = ensure_free_ports() {
         phases.skip(TESTS, error.to_string());
-    } else if !suites.is_empty() {
+    } else {
         phases.run(TESTS, || test(root, &suites, effort));
     }
 }
@@ -79,12 +82,20 @@ fn selection(suites: &[&Suite]) -> impl Iterator<Item = String> {
     suites.iter().map(|suite| format!("--package={}", suite.package))
 }
 
-/// Goes on after a failure, since most tests need only some of the tools.
-fn install_tools(root: &Path) -> Result<()> {
-    let installers =
-        [nextest::ensure, tools::ensure_deploy_tools, page_tools::ensure, emulators::ensure, senders::ensure];
-    let errors: Vec<_> =
-        installers.iter().filter_map(|install| install(root).err()).map(|e| format!("{e:#}")).collect();
+/// Leaves out the tools that need a `missing` package, as their suites do too. Goes on after a failure, since most tests need
+/// only some of the tools.
+fn install_tools(root: &Path, missing: &[&str]) -> Result<()> {
+    let mut errors = Vec::new();
+    let mut install = |needs: &[&[&str]], ensure: fn(&Path) -> Result<()>| {
+        if lacking(needs, missing).is_none() {
+            errors.extend(ensure(root).err().map(|error| format!("{error:#}")));
+        }
+    };
+    install(&[], nextest::ensure);
+    install(&[PYPI], tools::ensure_deploy_tools);
+    install(&[NPM, &["chromium-driver"]], page_tools::ensure);
+    install(&[PYPI, NPM], emulators::ensure);
+    install(&[PYPI, NPM], senders::ensure);
     ensure!(errors.is_empty(), "{}", errors.join("\n"));
     Ok(())
 }

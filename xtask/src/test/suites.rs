@@ -10,7 +10,8 @@ pub(super) const LIBRDKAFKA: &[&str] = &["make", "g++", "pkg-config", "libssl-de
 /// The Debian packages that install tools from PyPI.
 pub(super) const PYPI: &[&str] = &["python3-venv"];
 
-const NPM: &[&str] = &["nodejs", "npm"];
+/// The Debian packages that install tools from npm.
+pub(super) const NPM: &[&str] = &["nodejs", "npm"];
 
 /// What tests need to start servers: Redis, certificates and `kill`.
 const SERVERS: &[&str] = &["redis-server", "openssl", "procps"];
@@ -111,10 +112,10 @@ pub(super) fn lacking(needs: &[&[&str]], missing: &[&str]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
+    use std::{collections::BTreeSet, fs};
 
     use super::*;
-    use crate::{members, system::PROGRAMS};
+    use crate::{cargo::workspace, members, system::PROGRAMS};
 
     /// The first stage would run a second suite of a package too.
     #[test]
@@ -123,6 +124,14 @@ mod tests {
         for package in SUITES.iter().map(|suite| suite.package).chain(UNTESTED) {
             assert!(members.remove(package), "{package}");
         }
+    }
+
+    /// The first stage tests `skald` without its feature `kafka`, and the second stage only builds it.
+    #[test]
+    fn code_that_neither_stage_tests_has_no_test() {
+        let programs = workspace().join("crates/bin");
+        assert!(!programs.join("roles/tests").exists());
+        assert!(!fs::read_to_string(programs.join("skald/src/assemble/kafka.rs")).unwrap().contains("cfg(test)"));
     }
 
     #[test]
