@@ -74,23 +74,29 @@ fn brief_logcat(line: &[u8]) -> Option<&'static str> {
     skip(pid.trim_ascii_start(), |byte| byte.is_ascii_digit()).starts_with(b"):").then(|| of_letter(*letter))?
 }
 
-/// A single letter behind a numeric time. What follows must show that it does not begin a sentence.
+/// A single letter behind a numeric time. Both sides must show that it is neither a word nor a unit, as in `72 F`.
 fn letter_after_time(line: &[u8]) -> Option<&'static str> {
     let rest = skip(line, |byte| byte <= b':' || matches!(byte, b'T' | b'Z' | b'[' | b']'));
-    let time = &line[..line.len() - rest.len()];
-    let (letter, after) = rest.split_first()?;
-    let is_level = match (time.last()?, after) {
-        // Gitea: `[E]`. Telegraf: `E!`. Rook: `E |`.
-        (b'[', [b']', ..]) | (b' ', [b'!', b' ', ..] | [b' ', b'|', ..]) => true,
-        (b' ', [b'/', ..]) => brief_logcat(rest).is_some(),
-        // logcat: `E Tag:`. MongoDB before 4.4: `E STORAGE [thread]`.
-        (b' ', [b' ', name @ ..]) => {
-            let after_name = skip(name.trim_ascii_start(), |byte| !matches!(byte, b' ' | b':'));
-            matches!(after_name.trim_ascii_start(), [b':' | b'[', ..])
-        }
+    let [letter, after @ ..] = rest else { return None };
+    let level = of_letter(*letter).filter(|_| matches!(after, [b']' | b'!' | b'/' | b' ', ..]))?;
+    let (opening, before) = line[..line.len() - rest.len()].split_last()?;
+    let after_seconds = (0..before.len()).find_map(|at| after_shape(&before[at..], b"##:##:##"))?;
+    let has_fraction = after_seconds.starts_with(b".");
+    let numbers = after_seconds.split(|byte| *byte == b' ').skip(1).filter(|number| !number.is_empty()).count();
+    let after_name = skip(after.trim_ascii_start(), |byte| !matches!(byte, b' ' | b':')).trim_ascii_start();
+    let is_level = match (numbers, opening, after) {
+        // Gitea: `[E]`. Telegraf: `E!`.
+        (_, b'[', [b']', ..]) | (0, b' ', [b'!', b' ', ..]) => true,
+        (_, b' ', [b'/', ..]) => brief_logcat(rest).is_some(),
+        // Santa: `[time] E santad:`.
+        (0, b' ', [b' ', ..]) if before.ends_with(b"Z]") => after_name.starts_with(b":"),
+        // Rook: `E |`. MongoDB before 4.4: `E STORAGE [thread]`.
+        (0, b' ', [b' ', next, ..]) => has_fraction && (*next == b'|' || after_name.starts_with(b"[")),
+        // logcat, behind the process and the thread: `E Tag:`.
+        (2 | 3, b' ', [b' ', ..]) => has_fraction && after_name.starts_with(b":"),
         _ => false,
     };
-    (is_level && time.contains(&b':')).then(|| of_letter(*letter))?
+    is_level.then_some(level)
 }
 
 /// `%LINK-3-UPDOWN: text`, with syslog's severity. Unlike the other headers, it can follow any text.

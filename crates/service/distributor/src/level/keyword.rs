@@ -5,7 +5,7 @@
 //!
 //! A word may follow a terminal colour code: `ESC[31m`, or the same with the escape character encoded by an agent.
 
-use super::{delimited, normalise};
+use super::{HEADER_BYTES_MAX, delimited, normalise};
 
 /// Number of offsets checked in one step.
 const LANES: usize = 32;
@@ -41,11 +41,12 @@ const MARKED_WORDS: [&[u8]; 21] = [
 ];
 
 /// Words that are a level only in this spelling: Java's, PostgreSQL's, and in brackets those of MySQL and Serilog.
-fn is_exact_word(before: u8, word: &[u8], after: u8) -> bool {
-    matches!(
-        (before, word, after),
-        (_, b"FINE" | b"FINER" | b"FINEST" | b"PANIC", _) | (b'[', b"Note" | b"Information", b']')
-    )
+fn is_exact_word(before: &[u8], word: &[u8], after: &[u8]) -> bool {
+    match word {
+        b"FINE" | b"FINER" | b"FINEST" | b"PANIC" => delimited::is_between_fields(before, after),
+        b"Note" | b"Information" => before.ends_with(b"[") && after.starts_with(b"]"),
+        _ => false,
+    }
 }
 
 /// Length of the start of a line, where loggers write the level. [`MARKED_WORDS`] and colours are recognised only
@@ -54,6 +55,9 @@ const START_BYTES: usize = 2 * LANES;
 
 /// [`pair_hash`] of the first two letters of each of [`WORDS`].
 const PLAIN: [u8; 7] = prefixes(&[&WORDS]);
+
+/// The same with the other names of errors, which a header may have behind that of syslog or CRI.
+const OF_HEADERS: [u8; 10] = prefixes(&[&WORDS, &[b"severe", b"alert", b"emerg"]]);
 
 /// [`pair_hash`] of the first two letters of each of [`WORDS`], [`MARKED_WORDS`] and those of [`is_exact_word`].
 const ALL: [u8; 17] = prefixes(&[&WORDS, &MARKED_WORDS, &[b"fine", b"note", b"panic"]]);
@@ -124,18 +128,23 @@ fn scan_with_avx2(line: &[u8]) -> Option<&'static str> {
 /// The body of [`find`]. Inlined, so that it is compiled with the caller's target features.
 #[inline(always)]
 fn scan(line: &[u8]) -> Option<&'static str> {
-    let Some(last) = line.last_chunk() else { return (0..line.len()).find_map(|at| word_at::<true>(line, at)) };
     if let Some(level) = word_at::<true>(line, 0) {
         return Some(level);
     }
+    let Some(last) = line.last_chunk() else {
+        let mut window = [b' '; LANES + 2];
+        window[..line.len()].copy_from_slice(line);
+        return in_window::<true>(line, 1, word_begins(&window, ALL, b'm'));
+    };
     let mut at = 1;
     loop {
         // The last window overlaps the previous one. No word can start at the last byte.
         let next = line[at - 1..].first_chunk();
         let (from, window) = next.map_or((line.len() - 1 - LANES, last), |window| (at, window));
-        let found = match at < START_BYTES {
-            true => in_window::<true>(line, from, word_begins(window, ALL, b'm')),
-            false => in_window::<false>(line, from, word_begins(window, PLAIN, 0)),
+        let found = match at {
+            0..START_BYTES => in_window::<true>(line, from, word_begins(window, ALL, b'm')),
+            START_BYTES..HEADER_BYTES_MAX => in_window::<false>(line, from, word_begins(window, OF_HEADERS, 0)),
+            _ => in_window::<false>(line, from, word_begins(window, PLAIN, 0)),
         };
         if found.is_some() || next.is_none() {
             return found;
@@ -209,9 +218,11 @@ fn word_at<const NEAR_START: bool>(line: &[u8], at: usize) -> Option<&'static st
     let is_marked_word = || {
         let marked =
             coloured || after == b':' || (before, after) == (b'[', b']') || word.iter().all(u8::is_ascii_uppercase);
-        (marked && MARKED_WORDS.iter().any(is)) || is_exact_word(before, word, after)
+        (marked && MARKED_WORDS.iter().any(is)) || is_exact_word(&line[..at], word, &rest[len..])
     };
-    if WORDS.iter().any(is) || (NEAR_START && is_marked_word()) { normalise(word) } else { None }
+    let is_severe =
+        || word == b"SEVERE" && at < HEADER_BYTES_MAX && delimited::is_between_fields(&line[..at], &rest[len..]);
+    if WORDS.iter().any(is) || (NEAR_START && is_marked_word()) || is_severe() { normalise(word) } else { None }
 }
 
 #[cfg(test)]

@@ -177,6 +177,12 @@ fn headers_of_servers() {
         critical [2026-03-01T12:00:00.123456+00:00] app.EMERGENCY: x [] []
         error    01-Mar-2026 12:00:00.123 SEVERE [main] org.example.Pool.start x
         error    SEVERE: x
+        error    2026-03-01T12:00:00.123456+00:00 web-1 tomcat9[812]: 01-Mar-2026 12:00:00.123 SEVERE [main] x
+        critical 2026-03-01T12:00:00.123456789Z stdout F [2026-03-01 12:00:00] production.ALERT: x
+        critical Mar  1 12:00:00 web-1 httpd[812]: [Sun Mar 01 12:00:00.123456 2026] [ssl:emerg] [pid 7] x
+        warn     2026-03-01 12:00:00.123456 W | op-mon: x
+        error    [2026-03-01T12:00:00.123Z] E santad: x
+        error    2026-03-01 12:00:00.123456 10123  1702  8671 E Zygote  : a longer line
         debug    01-Mar-2026 12:00:00.123 FINE [main] no error
         warn     7:M 01 Mar 2026 12:00:00.123 # Connection with replica lost, see INFO
         error    7:M 01 Mar 2026 12:00:00.123 # Background saving error
@@ -221,6 +227,19 @@ fn texts_that_resemble_headers() {
         unknown  2026-03-01 12:00:00 I am here: x
         unknown  2026-03-01 12:00:00 I/O wait (5): x
         unknown  12 E Street: x
+        unknown  2026-03-01 12:00:00.123 72 F outside: sunny
+        unknown  2026-03-01 12:00:00 F | 34 | ok
+        unknown  10.0.0.1:443 - - [D] x
+        unknown  2026-03-01 12:00:00 user pressed PANIC button
+        unknown  2026-03-01 12:00:00 called user.info in 3ms
+        unknown  if level == logging.ERROR:
+        unknown  usage: shop <info> <file>
+        error    2026-03-01 12:00:00.123 12.5 V battery: ERROR low
+        error    2026-03-01 12:00:00.123 I got: ERROR 500
+        error    customer FINE FOODS: ERROR no address
+        error    2026-03-01 12:00:00 - auth.debug - ERROR: login failed
+        error    12:00:00 SELECT ID,NOTE,X FROM T: ERROR 1054
+        info     2026-03-01 12:00:00 [api:alert] INFO sent
         ",
     );
 }
