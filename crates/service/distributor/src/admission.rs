@@ -22,6 +22,7 @@ use crate::{
     rates::{StreamRates, StreamVerdict},
     rejection::{Reason, Rejection, Rejections},
     sharding::{self, PlacedBatch},
+    stream_totals::{StreamTotals, bytes_and_newest},
     timestamps::Timestamps,
 };
 
@@ -81,14 +82,16 @@ pub(crate) fn admit(streams: &[PushStream<'_>], rejections: Rejections, context:
     let out = Admitted { accepted: BatchEncoder::with_capacity(bytes), rejections, ..Admitted::default() };
     let limits = context.limits;
     let levels = LevelDetector::of_tenant(limits, context.origin);
-    let mut admission = Admission { context, levels: levels.as_ref(), out };
     let mut buffers = Buffers::default();
     let mut label_pairs = LabelsBuilder::new();
     let labels = streams
         .iter()
         .map(|stream| (!stream.entries.is_empty()).then(|| labels::admit(&stream.labels, limits, &mut label_pairs)));
     let labels: Vec<_> = labels.collect();
-    let timestamps = Timestamps::of(streams, labels.iter().map(|labels| labels.as_ref()?.as_ref().ok()), limits);
+    let valid_labels = labels.iter().map(|labels| labels.as_ref()?.as_ref().ok());
+    let timestamps = Timestamps::of(streams, valid_labels.clone(), limits);
+    let totals = StreamTotals::of(streams, valid_labels);
+    let mut admission = Admission { context, levels: levels.as_ref(), totals, out };
     for (position, (stream, labels)) in streams.iter().zip(labels).enumerate() {
         match labels {
             None => {}
@@ -106,6 +109,7 @@ pub(crate) fn admit(streams: &[PushStream<'_>], rejections: Rejections, context:
 struct Admission<'p> {
     context: Context<'p>,
     levels: Option<&'p LevelDetector<'p>>,
+    totals: StreamTotals,
     out: Admitted,
 }
 
@@ -128,17 +132,18 @@ impl Admission<'_> {
     ) {
         let Context { tenant, limits, rates, now, accepted, .. } = self.context;
         let rules = EntryRules::new(limits, self.levels, labels, accepted);
-        let (line_bytes, newest) = (stream.entries.iter())
-            .fold((0, Timestamp::MIN), |(bytes, at), entry| (bytes + entry.line.len() as u64, entry.timestamp.max(at)));
+        let (line_bytes, newest) = bytes_and_newest(stream);
         let stored = self.demote(labels, newest);
         let demoted = stored.as_ref().map_or_else(Vec::new, |stored| demoted_pairs(labels, stored));
+        let total = self.totals.get_mut(labels);
         let labels = stored.as_ref().unwrap_or(labels);
-        let (shards, is_backlog) = match rates.admit(tenant, labels, line_bytes, newest, limits, now) {
+        let charge = || rates.admit(tenant, labels, total.line_bytes, total.newest, limits, now);
+        let (shards, is_backlog) = match *total.verdict.get_or_insert_with(charge) {
             StreamVerdict::Shards(shards) => (shards as usize, false),
             StreamVerdict::Backlog(shards) => (shards as usize, true),
             StreamVerdict::Limited => {
                 let reason = Reason::PerStreamRateLimit;
-                let text = || stream_limit_text(labels, line_bytes, limits);
+                let text = || stream_limit_text(labels, total.line_bytes, limits);
                 return self.out.rejections.add_entries(position, reason, 0..stream.entries.len(), line_bytes, text);
             }
         };

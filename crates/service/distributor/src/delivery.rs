@@ -56,15 +56,15 @@ impl Delivery {
         if let Some(permit) = permit {
             permit.finish(matches!(stored, Err(ReplicateError::Quorum(_) | ReplicateError::Busy)));
         }
-        if let Some(RejectedStreams { first, hashes, lines, bytes }) = stored? {
+        if let Some(RejectedStreams { first, hashes, lines, bytes, has_failure }) = stored? {
             let text = shorten(first.message);
             self.reporter.discard(sender, &first.reason, lines, bytes, &text);
             match (prepared.at_stream_limit, first.status) {
-                (AtStreamLimit::Discard, _) => {
+                (AtStreamLimit::Discard, _) if !has_failure => {
                     prepared.stream_bytes.retain(|(labels, _)| !hashes.contains(&labels.hash64()))
                 }
-                (AtStreamLimit::Fail, 429) => return Err(PushError::Limited(text)),
-                (AtStreamLimit::Fail, _) => {
+                (_, 429) => return Err(PushError::Limited(text)),
+                _ => {
                     return Err(PushError::Rejected(RejectedLines { partial: false, lines, text }));
                 }
             }

@@ -30,11 +30,10 @@ pub(crate) enum Progress<'a> {
 }
 
 /// Stores the records of `range` in order, with any number of retries, and in several parts if they are too large.
-///
-/// Lines beyond the stream limit are discarded: waiting need not free a stream, and would hold up all later records.
 pub(crate) async fn ingest_all(
     pipeline: &Arc<Pipeline>,
     sender: &Arc<Sender>,
+    at_stream_limit: AtStreamLimit,
     range: Range<usize>,
     records_of: impl Fn(Range<usize>) -> Arc<dyn Records>,
     mut report: impl FnMut(Progress<'_>),
@@ -42,7 +41,7 @@ pub(crate) async fn ingest_all(
     let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX).with_jitter(rand::random());
     let mut parts = vec![range];
     while let Some(part) = parts.pop() {
-        match ingest(pipeline, Arc::clone(sender), records_of(part.clone()), AtStreamLimit::Discard).await {
+        match ingest(pipeline, Arc::clone(sender), records_of(part.clone()), at_stream_limit).await {
             Ok(()) => {
                 report(Progress::Done(part.len()));
                 backoff.reset();

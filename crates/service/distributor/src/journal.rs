@@ -27,6 +27,7 @@ use crate::{
     error::PushError,
     ingest::{Progress, ingest_all},
     pipeline::Pipeline,
+    prepare::AtStreamLimit,
     receive::{reserve, text},
     report::Reporter,
     sender::Sender,
@@ -128,7 +129,9 @@ impl Upload {
         self.entries += entries.len();
         let mut cause = String::new();
         let part = |range| Arc::new(Batch { entries: Arc::clone(&entries), range }) as _;
-        let storing = ingest_all(&self.pipeline, &self.sender, 0..entries.len(), part, |progress| {
+        // Waiting need not free a stream, and would hold up all later entries.
+        let at_stream_limit = AtStreamLimit::Discard;
+        let storing = ingest_all(&self.pipeline, &self.sender, at_stream_limit, 0..entries.len(), part, |progress| {
             if let Progress::Retry(error) = progress {
                 error.clone_into(&mut cause);
             }

@@ -9,7 +9,7 @@
 //! - `pipeline`: the steps of a push. `decode`: parses Loki's formats and OTLP. `documents`: parses JSON documents.
 //! - `prepare`: the steps between parsing and delivery, which are the next three.
 //! - `tenant_rules`, `rules`: the tenant's ingestion rules, which `trial` runs on samples. `truncation`: large records.
-//! - `admission`: validation and encoding, with `labels`, `timestamps`, `rates`, `entries`, `level` and `numbering`.
+//! - `admission`: validation and encoding, with `labels`, `timestamps`, `stream_totals`, `rates`, `entries`, `level` and `numbering`.
 //! - `quota`: the limits on a push as a whole.
 //! - `delivery`: lets old lines wait (`catch_up`), then sends the rows to ingesters and counts quorums (`replicate`).
 //!
@@ -61,6 +61,7 @@ mod rules;
 mod sender;
 mod service;
 mod sharding;
+mod stream_totals;
 pub mod syslog;
 mod tenant_rules;
 mod tenants;

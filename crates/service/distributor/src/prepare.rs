@@ -44,7 +44,7 @@ pub(crate) enum AtStreamLimit {
     /// The push fails, and may be retried.
     #[default]
     Fail,
-    /// The push succeeds without their lines.
+    /// The push succeeds without their lines, unless a failed ingester might have taken them.
     Discard,
 }
 

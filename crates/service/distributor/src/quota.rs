@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use skald_ingestion::Deferral;
 use skald_limits::{IngestionRateStrategy, Limits};
+use skald_runtime::Clock;
 
 use crate::{
     admission::Admitted,
@@ -22,6 +23,7 @@ const CATCH_UP_SETTINGS: &str = "limits_config.ingestion_rate_mb and limits_conf
 /// This distributor's share of each tenant's rates.
 pub(crate) struct Quota {
     rates: TenantRates,
+    clock: Clock,
     catch_up: Arc<CatchUp>,
     healthy_distributors: Arc<dyn Fn() -> usize + Send + Sync>,
     reporter: Reporter,
@@ -29,11 +31,12 @@ pub(crate) struct Quota {
 
 impl Quota {
     pub(crate) fn new(
+        clock: Clock,
         catch_up: Arc<CatchUp>,
         healthy_distributors: Arc<dyn Fn() -> usize + Send + Sync>,
         reporter: Reporter,
     ) -> Self {
-        Self { rates: TenantRates::default(), catch_up, healthy_distributors, reporter }
+        Self { rates: TenantRates::default(), clock, catch_up, healthy_distributors, reporter }
     }
 
     /// Number of distributors that share a tenant's global limits.
@@ -50,7 +53,7 @@ impl Quota {
         // Backlog comes first: dropping its ticket undoes the charge, but tokens for fresh lines cannot be returned.
         let ticket = self.queue_backlog(push, admitted, rate * push.limits.catch_up.rate_factor, burst)?;
         let fresh_bytes = admitted.bytes - admitted.backlog().map_or(0, |backlog| backlog.bytes);
-        if !self.rates.allow(&push.sender.tenant, rate, burst, push.now, fresh_bytes) {
+        if !self.rates.allow(&push.sender.tenant, rate, burst, &self.clock, fresh_bytes) {
             return Err(self.over_rate(push, admitted, rate, "limits_config.ingestion_rate_mb"));
         }
         Ok(ticket)

@@ -9,6 +9,7 @@ use std::{
 use parking_lot::Mutex;
 use skald_limits::{Limits, RateLimiter};
 use skald_model::{Labels, TenantId, Timestamp};
+use skald_runtime::Clock;
 
 /// Maximum number of tracked streams. When the table is full, idle streams are evicted. If none is idle, a new stream
 /// is treated as slow and is not sharded.
@@ -41,8 +42,10 @@ pub(crate) struct TenantRates(Mutex<HashMap<TenantId, RateLimiter>>);
 impl TenantRates {
     /// Takes `bytes` from the tenant's token bucket, all or nothing. `rate` (bytes per second) and `burst` (bytes) may
     /// change between calls.
-    pub(crate) fn allow(&self, tenant: &TenantId, rate: f64, burst: f64, now: Timestamp, bytes: u64) -> bool {
+    pub(crate) fn allow(&self, tenant: &TenantId, rate: f64, burst: f64, clock: &Clock, bytes: u64) -> bool {
         let mut tenants = self.0.lock();
+        // Not the push's arrival: a large push is overtaken while it is decoded, and would never find the bucket refilled.
+        let now = Timestamp(clock.now_ns());
         let limiter = tenants.entry(tenant.clone()).or_insert_with(|| RateLimiter::new(rate, burst, now));
         if limiter.rate() != rate || limiter.burst() != burst {
             limiter.set(rate, burst, now);
@@ -204,7 +207,7 @@ mod tests {
         let cases = [(0, 80, true), (0, 30, false), (0, 20, true), (1, 11, false), (1, 10, true)];
         for (second, bytes, expect) in cases {
             assert_eq!(
-                rates.allow(&tenant, 10.0, 100.0, Timestamp(second * SECOND), bytes),
+                rates.allow(&tenant, 10.0, 100.0, &Clock::fixed(second * SECOND), bytes),
                 expect,
                 "{second} {bytes}"
             );

@@ -53,6 +53,8 @@ pub(crate) struct RejectedStreams {
     pub(crate) hashes: HashSet<u64>,
     pub(crate) lines: u64,
     pub(crate) bytes: u64,
+    /// Whether one of them also had a failed request, without which it might have reached its quorum.
+    pub(crate) has_failure: bool,
 }
 
 /// Reason why the outcome of a push is unknown.
@@ -236,6 +238,7 @@ struct Stream {
     lines: u64,
     bytes: u64,
     hash: u64,
+    has_failure: bool,
     rejection: Option<pb::RejectedStream>,
 }
 
@@ -246,14 +249,22 @@ impl Stream {
             lines: batch.len() as u64,
             bytes: batch.raw_bytes() as u64,
             hash: batch.labels().hash64(),
+            has_failure: false,
             rejection: None,
         }
     }
 
     fn add_if_rejected(self, rejected: &mut Option<RejectedStreams>) {
         let (Progress::Lost, Some(first)) = (self.tracker.progress(), self.rejection) else { return };
-        let all = rejected.get_or_insert_with(|| RejectedStreams { first, hashes: HashSet::new(), lines: 0, bytes: 0 });
+        let all = rejected.get_or_insert_with(|| RejectedStreams {
+            first,
+            hashes: HashSet::new(),
+            lines: 0,
+            bytes: 0,
+            has_failure: false,
+        });
         all.hashes.insert(self.hash);
+        all.has_failure |= self.has_failure;
         all.lines += self.lines;
         all.bytes += self.bytes;
     }
@@ -287,6 +298,7 @@ fn count_response(plan: &Plan, response: Response, streams: &mut [Stream]) -> Re
                 progress => progress,
             },
         };
+        stream.has_failure |= was_pending && outcome.is_err();
         decided += usize::from(was_pending && progress != Progress::Pending);
     }
     Ok(decided)

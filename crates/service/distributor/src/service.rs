@@ -87,7 +87,8 @@ impl Distributor {
         // A replaced line is reserved only once it is written.
         let growth_bytes_max = parts.body_bytes_max.min((parts.memory.limit() / 16) as usize);
         let rules = TenantRules::new(growth_bytes_max, reporter.clone());
-        let quota = Quota::new(Arc::clone(&catch_up), parts.healthy_distributors, reporter.clone());
+        let quota =
+            Quota::new(parts.clock.clone(), Arc::clone(&catch_up), parts.healthy_distributors, reporter.clone());
         let preparer = Preparer::new(rules, quota, Arc::clone(&metrics), reporter.clone());
 
         // Ingesters skip a push whose id they have seen. Push numbers follow the clock, so only this random suffix

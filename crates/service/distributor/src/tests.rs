@@ -42,6 +42,8 @@ const NOW: i64 = 1_700_000_000_000_000_000;
 struct World {
     limits: Limits,
     ingesters: Behaviour,
+    /// The behaviour of each ingester, if they differ.
+    each_ingester: Option<[Behaviour; 3]>,
     /// Number of pushes already in flight.
     busy: usize,
     /// The clock, if it does not stand still at [`NOW`].
@@ -56,7 +58,7 @@ impl World {
     }
 
     fn distributor_in(&self, registry: &mut Registry) -> (Arc<Distributor>, Stored) {
-        let (clients, stored) = ingesters([self.ingesters; 3]);
+        let (clients, stored) = ingesters(self.each_ingester.unwrap_or([self.ingesters; 3]));
         let view = Arc::new(ring(3));
         let distributor = Distributor::new(DistributorParts {
             workers: skald_server::Workers::new(1),
@@ -131,8 +133,7 @@ async fn responses_and_stored_lines() {
         (World::default(), body(&[("", "2")]), 400, "at least one label pair is required", 0),
         (with(burst), body(&[("a", "123456")]), 204, "", 1),
         (with(streams.clone()), body(&[("a", "123456"), ("b", "2")]), 204, "", 2),
-        (with(streams.clone()), body(&[("a", "1234"), ("a", "12")]), 429, "(limit: 1B/sec, see limits_config.per_", 1),
-        (with(streams), body(&[("a", "1234"), ("a", "12"), ("", "3")]), 429, "at least one label pair is required", 1),
+        (with(streams), body(&[("a", "1234"), ("b", "2"), ("a", "12")]), 204, "", 3),
         (with(blocked), two(), 260, "ingestion blocked for user 't'", 0),
         (behaving(Behaviour::Reject), two(), 429, "too many", 0),
         (behaving(Behaviour::Fail), two(), 500, "gone", 0),

@@ -8,13 +8,13 @@ use std::{
 };
 
 use jiff::tz::TimeZone;
-use skald_config::SyslogListener;
+use skald_config::{SyslogListener, SyslogProtocol};
 use skald_model::{TenantId, Timestamp};
 use skald_server::NO_AUTH_TENANT;
 use skald_syslog::RawMessage;
 
 use super::metrics::{Dropped, Families, Metrics};
-use crate::{Distributor, pipeline::Pipeline, report::Reporter, sender::Sender};
+use crate::{Distributor, pipeline::Pipeline, prepare::AtStreamLimit, report::Reporter, sender::Sender};
 
 /// One listener.
 pub(super) struct Listener {
@@ -29,6 +29,7 @@ pub(super) struct Listener {
     pub(super) strip_header: bool,
     pub(super) proxy_protocol: bool,
     pub(super) message_bytes_max: usize,
+    pub(super) at_stream_limit: AtStreamLimit,
 }
 
 /// The address from which a message came.
@@ -83,6 +84,11 @@ impl Listener {
             use_incoming_timestamp: config.use_incoming_timestamp,
             strip_header: config.strip_header,
             proxy_protocol: config.proxy_protocol,
+            // TCP senders wait and lose nothing. Over UDP, a wait fills the queue and then loses the messages of all streams.
+            at_stream_limit: match config.listen_protocol {
+                SyslogProtocol::Tcp => AtStreamLimit::Fail,
+                SyslogProtocol::Udp => AtStreamLimit::Discard,
+            },
             message_bytes_max: config.max_message_length.as_usize(),
         })
     }

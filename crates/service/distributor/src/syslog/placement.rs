@@ -96,7 +96,7 @@ fn sent_at(
 
 /// The active streams of a listener.
 ///
-/// Senders choose the values of labels. A batch with a stream beyond the tenant's limit is retried, which would stop
+/// Senders choose the values of labels. A stream beyond the tenant's limit is dropped over UDP, and over TCP stops
 /// all senders of the listener. So a listener uses only three quarters of that limit, and then one overflow stream.
 #[derive(Default)]
 struct Streams {

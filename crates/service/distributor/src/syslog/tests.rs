@@ -55,8 +55,13 @@ struct World {
 
 impl World {
     fn new(limits: Limits) -> Self {
+        Self::with_fault(limits, Behaviour::Fail)
+    }
+
+    /// `fault` is the behaviour of the two other ingesters while the quorum is lacking.
+    fn with_fault(limits: Limits, fault: Behaviour) -> Self {
         let (healthy, by_all) = ingesters([Behaviour::Store; 3]);
-        let (broken, by_one) = ingesters([Behaviour::Store, Behaviour::Fail, Behaviour::Fail]);
+        let (broken, by_one) = ingesters([Behaviour::Store, fault, fault]);
         let (lacks_quorum, view, started) = (Arc::new(AtomicBool::new(false)), Arc::new(ring(3)), Instant::now());
         let (is_broken, mut registry) = (Arc::clone(&lacks_quorum), Registry::default());
         let distributor = Distributor::new(DistributorParts {

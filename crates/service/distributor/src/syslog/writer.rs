@@ -40,5 +40,5 @@ async fn store(batch: Batch) {
         }
     };
     let part = |range| Arc::new(Batch { range, ..batch.clone() }) as _;
-    ingest_all(&listener.pipeline, &listener.sender, batch.range.clone(), part, report).await;
+    ingest_all(&listener.pipeline, &listener.sender, listener.at_stream_limit, batch.range.clone(), part, report).await;
 }

@@ -51,6 +51,13 @@ async fn a_program_beyond_the_stream_limit_holds_up_no_other() {
     assert_metrics(&registry, &[r#"loki_discarded_samples_total{reason="stream_limit",tenant="t"} 1"#]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_failed_ingester_does_not_count_as_a_rejection() {
+    let each_ingester = Some([Behaviour::Reject, Behaviour::Fail, Behaviour::Store]);
+    let (distributor, _) = World { each_ingester, ..World::default() }.distributor();
+    assert_eq!(push_to(&distributor, PATH, entry(1, NOW)).await.0, 503);
+}
+
 /// Uploads an entry with `fields`, which commas separate. Returns its row.
 async fn row_of(fields: &str) -> String {
     let (distributor, stored) = World::default().distributor();

@@ -1,13 +1,23 @@
 //! Pushes above the burst size.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
+    },
+    time::Duration,
+};
 
 use serde_json::json;
-use skald_model::StreamBatch;
+use skald_http_formats::push::{Allowance, PushBody, PushEntry, PushStream, Records};
+use skald_limits::Limits;
+use skald_model::{StreamBatch, TenantId, Timestamp};
 use skald_runtime::{Clock, InlineBlocking};
 use tokio::time::{Instant, sleep};
 
-use super::{NOW, World, limits, push, push_to, stream_body};
+use super::{NOW, World, body, limits, push, push_to, stored_rows, stream_body};
+use crate::{Sender, fakes::Behaviour};
 
 #[tokio::test(start_paused = true)]
 async fn batches_above_the_burst_pass_at_the_rate() {
@@ -16,22 +26,70 @@ async fn batches_above_the_burst_pass_at_the_rate() {
         "ingestion_rate_strategy: local, ingestion_rate_mb: 0.0009765625, ingestion_burst_size_mb: 0.001953125";
     let stream = "per_stream_rate_limit: 1KB, per_stream_rate_limit_burst: 2KB, shard_streams: {enabled: false}";
     // Each allows 1 KiB a second and 2 KiB at once.
-    for (settings, age_seconds) in [(tenant, 0), (tenant, 3600), (stream, 0)] {
+    let cases = [(tenant, 0), (tenant, 3600), (stream, 0)];
+    // The debt of a failed attempt delays its retry no longer than that of a stored batch.
+    let outcomes = |case| [(case, Behaviour::Store, 204), (case, Behaviour::Fail, 500)];
+    for ((settings, age_seconds), ingesters, outcome) in cases.into_iter().flat_map(outcomes) {
         let start = Instant::now();
         let clock = Some(Clock::new(move || NOW + start.elapsed().as_nanos() as i64));
         let (distributor, _) =
-            World { limits: limits(settings), clock, body_bytes_max: Some(1 << 20), ..World::default() }.distributor();
+            World { limits: limits(settings), ingesters, clock, body_bytes_max: Some(1 << 20), ..World::default() }
+                .distributor();
         let body = stream_body("a=1", NOW - age_seconds * 1_000_000_000, &[&"x".repeat(10 << 10)]);
-        let mut stored_at = Vec::new();
+        let mut sent_at = Vec::new();
         while start.elapsed().as_secs() < 25 {
             match push(&distributor, body.clone()).await {
-                (204, ..) => stored_at.push(start.elapsed().as_secs()),
+                (status, ..) if status == outcome => sent_at.push(start.elapsed().as_secs()),
                 (status, text, _) => assert_eq!(status, 429, "{text}"),
             }
             sleep(Duration::from_secs(1)).await;
         }
-        assert_eq!(stored_at, [0, 10, 20], "{settings} {age_seconds}");
+        assert_eq!(sent_at, [0, 10, 20], "{settings} {age_seconds}");
     }
+}
+
+#[tokio::test]
+async fn a_stream_that_a_push_repeats_is_limited_as_a_whole() {
+    let limits = limits("per_stream_rate_limit: 1B, per_stream_rate_limit_burst: 5B, shard_streams: {enabled: false}");
+    let (distributor, stored) = World { limits, ..World::default() }.distributor();
+    for (body, status, part) in [
+        (body(&[("a", "1")]), 204, ""),
+        (body(&[("a", "22"), ("b", "3"), ("a", "444")]), 429, "(limit: 1B/sec, see limits_config.per_"),
+        (body(&[("a", "55555"), ("", "6")]), 429, "at least one label pair is required"),
+        (body(&[("a", "77"), ("a", "88")]), 204, ""),
+    ] {
+        let got = push(&distributor, body).await;
+        assert!(got.0 == status && got.1.contains(part), "{got:?}");
+    }
+    assert_eq!(stored_rows(&distributor, &stored).await.len(), 4);
+}
+
+/// A line of 10 KiB, whose decoding advances this clock by a second.
+struct SlowLine(Arc<AtomicI64>);
+
+impl Records for SlowLine {
+    fn bytes(&self) -> usize {
+        10 << 10
+    }
+
+    fn decode(&self, _: &Limits, timestamp: Timestamp, _: &Allowance, consume: &mut dyn FnMut(&PushBody<'_>)) {
+        self.0.fetch_add(1_000_000_000, Ordering::Relaxed);
+        let entry = PushEntry { timestamp, line: vec![b'x'; self.bytes()].into(), metadata: 0..0, shared: 0..0 };
+        let stream = PushStream { labels: vec![("a".into(), "1".into())], entries: vec![entry], metadata: Vec::new() };
+        consume(&PushBody { streams: vec![stream], ..PushBody::default() });
+    }
+}
+
+#[tokio::test]
+async fn the_bucket_refills_while_a_batch_is_decoded() {
+    let now = Arc::new(AtomicI64::new(NOW));
+    let large = Arc::new(SlowLine(Arc::clone(&now)));
+    let clock = Some(Clock::new(move || now.load(Ordering::Relaxed)));
+    let (distributor, _) =
+        World { limits: limits("ingestion_burst_size_mb: 0.001"), clock, ..World::default() }.distributor();
+    assert_eq!(push(&distributor, body(&[("other", "x")])).await.0, 204);
+    let sender = Sender { tenant: TenantId::new("t").unwrap(), client: String::new(), user_agent: String::new() };
+    assert_eq!(distributor.ingest(Arc::new(sender), large).await, Ok(()));
 }
 
 /// Builds an export of one stream, in which each of `records` has 50 kB of shared metadata.

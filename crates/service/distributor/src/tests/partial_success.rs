@@ -51,6 +51,8 @@ async fn retryable_failures_stay_errors() {
     {
         let limits = limits(&format!("max_line_size: 5B, {settings}"));
         let (distributor, _) = World { limits, ingesters, ..World::default() }.distributor();
+        // This uses up the stream's burst.
+        status(&distributor, PUSH, "true", body(&[("a", "w")])).await;
         assert_eq!(
             status(&distributor, PUSH, "true", body(&[("a", "x"), ("a", "y"), ("b", "too long")])).await,
             expect

@@ -11,7 +11,10 @@ use tokio::{
 };
 
 use super::{START, World, send};
-use crate::syslog::{tcp, udp};
+use crate::{
+    fakes::Behaviour,
+    syslog::{tcp, udp},
+};
 
 /// Limits that allow `burst` bytes at once, and `rate` bytes per second.
 fn limited(rate: f64, burst: f64) -> Limits {
@@ -63,6 +66,22 @@ async fn a_limited_tenant_delays_no_other() {
     send(world.open(quiet), "<13>other").await;
     world.until(|world| world.lines().contains(&"<13>other".to_owned())).await;
     assert!(world.metric("queued") > 80);
+}
+
+#[tokio::test]
+async fn at_the_stream_limit_udp_goes_on_and_tcp_waits() {
+    const MESSAGE: &[u8] = b"<13>Mar  1 12:00:00 web new: x\n";
+    let mut world = World::with_fault(Limits::default(), Behaviour::RejectOnly("new"));
+    world.lacks_quorum.store(true, Ordering::Relaxed);
+    UdpSocket::bind("127.0.0.1:0").await.unwrap().send_to(MESSAGE, world.open(over_udp())).await.unwrap();
+    world.until(|world| world.metric("received") == 1 && world.metric("queued") == 0).await;
+    assert_eq!(world.metric("retries"), 0);
+
+    send(world.open(SyslogListener::default()), MESSAGE).await;
+    world.until(|world| world.metric("retries") > 0).await;
+    world.lacks_quorum.store(false, Ordering::Relaxed);
+    world.until(|world| world.metric("queued") == 0).await;
+    assert!(world.stored[0].lock().len() >= 2, "a quorum has the message");
 }
 
 #[tokio::test]
