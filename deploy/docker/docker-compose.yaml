@@ -78,14 +78,14 @@ services:
     depends_on: [skald]
 
   prometheus:
-    image: docker.io/prom/prometheus:v3.17.0
+    image: docker.io/prom/prometheus:v3.16.0
     command: [--config.file=/etc/prometheus/prometheus.yaml, --storage.tsdb.retention.time=1d]
     volumes:
       - ./prometheus.yaml:/etc/prometheus/prometheus.yaml:ro
       - ../helm/skald/files/rules.yaml:/etc/prometheus/rules.yaml:ro
 
   grafana:
-    image: docker.io/grafana/grafana:13.4.0
+    image: docker.io/grafana/grafana:13.2.0
     environment:
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Admin
