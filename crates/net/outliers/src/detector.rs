@@ -21,7 +21,7 @@ use crate::{
     record::{PROBE_PAUSE, Record, Status, worst_used},
 };
 
-/// A call that takes longer raises a suspicion.
+/// A call that takes longer raises a suspicion, unless [`Peers::slow_call`] is shorter.
 pub const SLOW_CALL: Duration = Duration::from_millis(750);
 
 /// A probe that takes longer degrades its peer. It takes milliseconds as a rule.
@@ -37,7 +37,15 @@ pub trait Peers: Send + Sync + 'static {
     fn role(&self) -> &'static str;
     /// The names of those that exist now.
     fn names(&self) -> BTreeSet<String>;
-    /// Sends a [probe](crate::probe). The caller sets the timeout.
+    /// The time after which a call raises a suspicion.
+    fn slow_call(&self) -> Duration {
+        SLOW_CALL
+    }
+    /// The requests that a probe sends one after the other. A single one often gets through a lossy link in time.
+    fn requests_per_probe(&self) -> u32 {
+        1
+    }
+    /// Sends one request of a [probe](crate::probe). The caller sets the timeout.
     async fn probe(&self, name: &str) -> Result<(), RpcError>;
     /// Called after the preference among them may have changed.
     fn changed(&self) {}
@@ -50,12 +58,13 @@ pub struct Outliers {
     /// Only peers that were suspected or probed within the last minute have one.
     records: Arc<Mutex<BTreeMap<String, Record>>>,
     ejected: Gauge,
+    busy_at: Arc<Mutex<Option<Instant>>>,
 }
 
 impl Outliers {
     /// Creates a detector that trusts all `peers`. `ejected` counts those that it stops trusting.
     pub fn new(peers: impl Peers, ejected: Gauge) -> Self {
-        Self { peers: Arc::new(peers), records: Arc::default(), ejected }
+        Self { peers: Arc::new(peers), records: Arc::default(), ejected, busy_at: Arc::default() }
     }
 
     /// Removes the ejected `candidates`, and returns them. It never removes all.
@@ -71,10 +80,19 @@ impl Outliers {
         self.status(name) == Status::Failed
     }
 
-    /// Returns whether there are peers, and all of them have failed.
+    /// Notes that a peer has completed a call after working on it for `duration`. A quick one proves nothing, because small
+    /// calls pass a link that drops large packets.
+    pub fn note_work(&self, duration: Duration) {
+        if duration >= SLOW_CALL {
+            *self.busy_at.lock() = Some(Instant::now());
+        }
+    }
+
+    /// Returns whether there are peers, and all of them have failed. Those that still complete slow work are only overloaded.
     pub fn have_all_failed(&self) -> bool {
         let names = self.peers.names();
-        !names.is_empty() && names.iter().all(|name| self.has_failed(name))
+        let is_busy = self.busy_at.lock().is_some_and(|at| at.elapsed() < probe::TIMEOUT);
+        !is_busy && !names.is_empty() && names.iter().all(|name| self.has_failed(name))
     }
 
     /// Has the peer probed. It keeps getting calls meanwhile.
@@ -94,7 +112,7 @@ impl Outliers {
     pub async fn watch<T>(&self, name: &str, call: impl Future<Output = Result<T, RpcError>>) -> Result<T, RpcError> {
         let mut call = pin!(call);
         let response = loop {
-            match timeout(SLOW_CALL, &mut call).await {
+            match timeout(self.peers.slow_call(), &mut call).await {
                 Ok(response) => break response,
                 Err(_) => self.suspect(name),
             }
@@ -167,7 +185,18 @@ impl Prober {
     async fn probe(&mut self) {
         const LATE: &str = "no timely answer to a probe";
         let (peers, name) = (Arc::clone(&self.outliers.peers), self.name.clone());
-        let mut response = pin!(timeout(probe::TIMEOUT, peers.probe(&name)));
+        let began = Instant::now();
+        let requests = async {
+            for _ in 0..peers.requests_per_probe() {
+                peers.probe(&name).await?;
+                // More requests would make a slow peer look failed.
+                if began.elapsed() > SLOW_PROBE {
+                    break;
+                }
+            }
+            Ok(())
+        };
+        let mut response = pin!(timeout(probe::TIMEOUT, requests));
         let (response, if_answered) = match timeout(SLOW_PROBE, &mut response).await {
             Ok(response) => (response, Status::Good),
             Err(_) => {

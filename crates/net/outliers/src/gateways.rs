@@ -1,6 +1,6 @@
 //! Index gateways as peers. All roles of a process that call them share one detector.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use skald_ring::RingView;
@@ -14,6 +14,12 @@ use crate::{
     detector::{Outliers, Peers},
     probe,
 };
+
+/// TCP's shortest retransmission timeout. Most views take far less.
+const SLOW_CALL: Duration = Duration::from_millis(200);
+
+/// Each takes little more than a round trip.
+const REQUESTS_PER_PROBE: u32 = 16;
 
 /// The live index gateways, named by their instance IDs.
 pub struct Gateways {
@@ -32,6 +38,14 @@ impl Peers for Gateways {
     fn names(&self) -> BTreeSet<String> {
         let ring = (self.ring)();
         ring.members().iter().filter(|member| member.takes_writes()).map(|member| member.instance.id.clone()).collect()
+    }
+
+    fn slow_call(&self) -> Duration {
+        SLOW_CALL
+    }
+
+    fn requests_per_probe(&self) -> u32 {
+        REQUESTS_PER_PROBE
     }
 
     async fn probe(&self, name: &str) -> Result<(), RpcError> {

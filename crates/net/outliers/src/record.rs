@@ -8,6 +8,9 @@ use tokio::time::Instant;
 pub(crate) const PROBE_PAUSE: Duration = Duration::from_secs(1);
 const FAILED_PAUSE: Duration = Duration::from_secs(2);
 
+/// The pause grows to this while probes stay late, so that they do not add to an overload.
+const LATE_PAUSE_MAX: Duration = Duration::from_secs(10);
+
 /// Pause between the probes of a good peer. Large queries keep it under suspicion all the time.
 const SUSPECTED_PAUSE: Duration = Duration::from_secs(5);
 
@@ -48,6 +51,8 @@ pub(crate) struct Record {
     passes: u32,
     passes_needed: u32,
     judged_at: Option<Instant>,
+    /// Time since which it has passed no probe.
+    bad_since: Option<Instant>,
     restored_at: Option<Instant>,
     changed_at: Instant,
 }
@@ -61,6 +66,7 @@ impl Record {
             passes: 0,
             passes_needed: PASSES_MIN,
             judged_at: None,
+            bad_since: None,
             restored_at: None,
             changed_at: now,
         }
@@ -99,6 +105,7 @@ impl Record {
     }
 
     fn pass(&mut self, now: Instant) {
+        self.bad_since = None;
         self.passes += 1;
         self.status = Status::Degraded;
         if self.passes >= self.passes_needed {
@@ -116,6 +123,7 @@ impl Record {
             _ if self.passes > 0 => doubled,
             _ => self.passes_needed,
         };
+        self.bad_since.get_or_insert(now);
         self.passes = 0;
         self.status = status;
     }
@@ -124,7 +132,9 @@ impl Record {
         let pause = match self.status {
             Status::Good if !self.is_suspected => return false,
             Status::Good => SUSPECTED_PAUSE,
-            Status::Degraded => PROBE_PAUSE,
+            Status::Degraded => {
+                self.bad_since.map_or(PROBE_PAUSE, |since| ((now - since) / 2).clamp(PROBE_PAUSE, LATE_PAUSE_MAX))
+            }
             Status::Failed => FAILED_PAUSE,
         };
         self.judged_at.is_none_or(|at| now - at >= pause)

@@ -17,6 +17,9 @@ use skald_wire::{RpcError, api::SchedulerApi, pb};
 /// Interval at which a running task looks whether its scheduler has failed.
 const FAILURE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Fewer than a scheduler sends to a querier, so that it ejects a slow querier before it is ejected itself.
+const REQUESTS_PER_PROBE: u32 = 2;
+
 /// Returns the live schedulers with their addresses. It is called for every task, so it must be cheap.
 pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Send + Sync>;
 
@@ -126,6 +129,10 @@ impl Peers for Discovery {
 
     fn names(&self) -> BTreeSet<String> {
         self.all().map(|(name, _)| name).collect()
+    }
+
+    fn requests_per_probe(&self) -> u32 {
+        REQUESTS_PER_PROBE
     }
 
     async fn probe(&self, name: &str) -> Result<(), RpcError> {

@@ -13,6 +13,9 @@ use tokio::{
 
 use crate::state::State;
 
+/// As many tasks as a small query runs one after the other.
+const REQUESTS_PER_PROBE: u32 = 3;
+
 /// The connected queriers. The reference is weak, because the state owns their detector.
 pub(crate) struct Queriers(pub(crate) Weak<Mutex<State>>);
 
@@ -24,6 +27,10 @@ impl Peers for Queriers {
 
     fn names(&self) -> BTreeSet<String> {
         self.0.upgrade().map(|state| state.lock().querier_names()).unwrap_or_default()
+    }
+
+    fn requests_per_probe(&self) -> u32 {
+        REQUESTS_PER_PROBE
     }
 
     async fn probe(&self, name: &str) -> Result<(), RpcError> {

@@ -13,10 +13,14 @@ enum Behaviour {
     Works,
     Busy,
     Slow,
+    /// Each request alone is in time.
+    Lossy,
     Fails,
     Hangs,
 }
-use Behaviour::{Busy, Fails, Hangs, Slow, Works};
+use Behaviour::{Busy, Fails, Hangs, Lossy, Slow, Works};
+
+const REQUESTS: u32 = 4;
 
 /// Peers with the names a, b and so on.
 #[derive(Clone, Default)]
@@ -41,6 +45,10 @@ impl Peers for Fakes {
         self.behaviours.lock().keys().cloned().collect()
     }
 
+    fn requests_per_probe(&self) -> u32 {
+        REQUESTS
+    }
+
     async fn probe(&self, name: &str) -> Result<(), RpcError> {
         self.probes.fetch_add(1, Relaxed);
         let behaviour = self.behaviours.lock()[name];
@@ -48,6 +56,7 @@ impl Peers for Fakes {
             Works => {}
             Busy => return Err(RpcError::Exhausted("busy".into())),
             Slow => sleep(2 * SLOW_PROBE).await,
+            Lossy => sleep(SLOW_PROBE * 2 / 5).await,
             Fails => return Err(RpcError::Unavailable("down".into())),
             Hangs => pending().await,
         }
@@ -76,6 +85,7 @@ async fn one_suspicion_finds_all_bad_peers_and_they_return_without_calls() {
         ([Fails, Works, Works], "bc"),
         ([Hangs, Fails, Works], "c"),
         ([Slow, Works, Works], "bc"),
+        ([Lossy, Works, Works], "bc"),
         ([Slow, Slow, Works], "abc"),
         ([Hangs, Slow, Fails], "b"),
         ([Fails, Hangs, Fails], "abc"),
@@ -87,13 +97,21 @@ async fn one_suspicion_finds_all_bad_peers_and_they_return_without_calls() {
             assert_eq!(used_after(&outliers, 1).await, used, "{behaviours:?}");
         }
         fakes.set(&[Works; 3]);
-        assert_eq!(used_after(&outliers, 10).await, "abc", "{behaviours:?}");
+        assert_eq!(used_after(&outliers, 15).await, "abc", "{behaviours:?}");
         assert_eq!(outliers.ejected.get(), 0);
         let probes = fakes.probes.load(Relaxed);
         sleep(2 * MEMORY).await;
         assert_eq!(fakes.probes.load(Relaxed), probes);
         assert!(outliers.records.lock().is_empty());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn overloaded_peers_get_few_probes() {
+    let (fakes, outliers) = start(&[Slow, Slow]);
+    outliers.suspect("a");
+    assert_eq!(used_after(&outliers, 120).await, "ab");
+    assert!((20..30).contains(&fakes.probes.load(Relaxed)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -111,7 +129,7 @@ async fn the_errors_of_one_tenant_eject_nobody_and_cost_few_probes() {
         fail_call(&outliers).await;
         assert_eq!(used_after(&outliers, 1).await, "ab");
     }
-    assert_eq!(fakes.probes.load(Relaxed), 6);
+    assert_eq!(fakes.probes.load(Relaxed), 6 * REQUESTS);
 }
 
 async fn fail_call(outliers: &Outliers) {
