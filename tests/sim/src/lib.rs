@@ -30,6 +30,7 @@ mod peers;
 mod reader;
 mod removal;
 mod rows;
+mod seeds;
 mod services;
 mod settings;
 mod startup;
@@ -39,4 +40,5 @@ mod world;
 
 pub use checkers::Violations;
 pub use history::{Summary, run};
+pub use seeds::is_caught;
 pub use variant::Variant;

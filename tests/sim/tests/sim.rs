@@ -4,7 +4,7 @@
 
 use std::{ops::Range, thread};
 
-use skald_sim::{Summary, Variant, Violations, run};
+use skald_sim::{Summary, Variant, Violations, is_caught, run};
 
 /// The program's allocator for small blocks. The C library's would take a tenth of these tests' time.
 #[global_allocator]
@@ -80,7 +80,7 @@ fn broken_variants_are_caught() {
     assert_caught(Variant::BROKEN.into_iter().filter(|variant| *variant != Variant::ShowDeleted));
 }
 
-/// It takes about as long as all others together.
+/// Its search takes about as long as all others together.
 #[test]
 fn the_rarest_broken_variant_is_caught() {
     assert_caught([Variant::ShowDeleted].into_iter());
@@ -97,12 +97,29 @@ fn assert_caught(variants: impl Iterator<Item = Variant>) {
             Variant::ShowDeleted => 6,
             _ => 1,
         };
-        let failing = (0..BROKEN_HISTORIES * rarity).filter(|seed| !run(*seed, variant, false).1.is_empty());
-        let seeds: Vec<u64> = failing.take(CAUGHT_MIN).collect();
-        println!("{variant:?} is caught with the seeds {seeds:?}");
-        if seeds.len() < CAUGHT_MIN {
+        let fails = |seed| !run(seed, variant, false).1.is_empty();
+        if !is_caught(variant, &recorded_seeds(variant), BROKEN_HISTORIES * rarity, fails) {
             unnoticed.push(variant);
         }
     }
     assert!(unnoticed.is_empty(), "{unnoticed:?} pass unnoticed");
+}
+
+/// Seeds whose histories have caught `variant`.
+fn recorded_seeds(variant: Variant) -> [u64; CAUGHT_MIN] {
+    match variant {
+        Variant::Protocol => unreachable!("it is not broken"),
+        Variant::CatalogFirst => [0, 1],
+        Variant::NoCommitVector => [0, 1],
+        Variant::CollectSeals => [0, 1],
+        Variant::DeleteBeforeCommit => [0, 1],
+        Variant::CollectYoungOrphans => [3, 4],
+        Variant::StepFromOldView => [29, 43],
+        Variant::TwoRootsPerGeneration => [0, 1],
+        Variant::AskReplicaSetOnly => [0, 2],
+        Variant::DropLeaversWatermark => [1, 20],
+        Variant::ExpireEarly => [0, 1],
+        Variant::ShowExpired => [0, 1],
+        Variant::ShowDeleted => [29, 32],
+    }
 }

@@ -15,6 +15,7 @@ mod ingester;
 mod reader;
 mod variant;
 
+use skald_sim::is_caught;
 use variant::Variant;
 
 const HISTORIES: u64 = 150;
@@ -37,8 +38,24 @@ fn every_answer_has_each_acknowledged_line_once() {
 #[test]
 fn broken_variants_are_caught() {
     let unnoticed = Variant::BROKEN.into_iter().filter(|variant| {
-        let failing = (0..BROKEN_HISTORIES).filter(|seed| history::run(*seed, *variant).is_err());
-        failing.take(CAUGHT_MIN).count() < CAUGHT_MIN
+        !is_caught(variant, &recorded_seeds(*variant), BROKEN_HISTORIES, |seed| history::run(seed, *variant).is_err())
     });
     assert_eq!(Vec::from_iter(unnoticed), []);
+}
+
+/// Seeds whose histories have caught `variant`.
+fn recorded_seeds(variant: Variant) -> [u64; CAUGHT_MIN] {
+    match variant {
+        Variant::Protocol => unreachable!("it is not broken"),
+        Variant::Watermark => [14, 30, 39],
+        Variant::ReceiptForRefused => [0, 1, 2],
+        Variant::CoveredByFirstPart => [0, 2, 3],
+        Variant::NoNeedForCovered => [0, 5, 6],
+        Variant::ReplicasByRing => [25, 32, 34],
+        Variant::IgnoreProgress => [5, 9, 16],
+        Variant::TrustAcrossRestarts => [6, 12, 19],
+        Variant::RefreezeAtReplay => [0, 6, 8],
+        Variant::DeduplicateByFrame => [0, 1, 2],
+        Variant::AddViewToMemory => [0, 1, 2],
+    }
 }
