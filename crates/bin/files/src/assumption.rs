@@ -25,4 +25,6 @@ pub enum Assumption {
     IgnoredTimes,
     /// The file has the name of a rotated file, but was written at the same time as another of that name.
     SideBySide,
+    /// Only its name makes it a rotated file, since it comes through a pipe.
+    Rotation,
 }

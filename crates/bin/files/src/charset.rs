@@ -2,15 +2,21 @@
 //! other byte, however late that comes.
 
 use std::{
+    borrow::Cow,
     cell::Cell,
     collections::BTreeSet,
-    io::{self, Cursor, Read},
+    io::{self, BufRead, BufReader, Cursor, Read},
 };
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{UTF_8, WINDOWS_1252};
 
-use crate::{decode::Decoded, encoding::CodePage, records::Lookahead};
+use crate::{
+    decode::Decoded,
+    encoding::CodePage,
+    lines::{LINE_BYTES_MAX, READ_BYTES},
+    records::Lookahead,
+};
 
 /// Length of the sample, and of the part of its lines beyond ASCII that the detector gets.
 const SAMPLE_BYTES: u64 = 1 << 20;
@@ -70,8 +76,46 @@ impl Read for Detecting<'_> {
         text.replay().take(SAMPLE_BYTES).read_to_end(&mut sample)?;
         let charset = decide(&sample, self.given);
         self.charset.set(Some(charset));
-        self.input = Decoded::boxed(text.into_reader(), charset.encoding());
+        let (input, encoding) = (text.into_reader(), charset.encoding());
+        self.input = if encoding.is_single_byte() {
+            let input = BufReader::with_capacity(READ_BYTES, input);
+            Box::new(SingleBytes { input, encoding, text: Cursor::default() })
+        } else {
+            Decoded::boxed(input, encoding)
+        };
         self.input.read(out)
+    }
+}
+
+/// A reader that converts a code page of single bytes, except in lines of UTF-8. Such a code page decodes anything, so
+/// one name in it would garble the rest of a file without an error.
+struct SingleBytes<R> {
+    input: R,
+    encoding: CodePage,
+    text: Cursor<Vec<u8>>,
+}
+
+impl<R: BufRead> Read for SingleBytes<R> {
+    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
+        if self.text.fill_buf()?.is_empty() {
+            // Only whole lines are taken from the buffer, so that an error after them does not lose them.
+            let mut bytes = Vec::new();
+            match memchr::memrchr(b'\n', self.input.fill_buf()?) {
+                Some(last) => (&mut self.input).take(last as u64 + 1).read_to_end(&mut bytes)?,
+                None => (&mut self.input).take(LINE_BYTES_MAX as u64).read_until(b'\n', &mut bytes)?,
+            };
+            // A short word in another script may be valid UTF-8 by chance.
+            let encoding = self.encoding;
+            let is_certain = |line: &str| {
+                encoding == WINDOWS_1252 || line.chars().filter(|c| !c.is_ascii()).count() >= CHARACTERS_MIN
+            };
+            let lines = bytes.split_inclusive(|byte| *byte == b'\n').map(|line| match str::from_utf8(line) {
+                Ok(text) if text.is_ascii() || is_certain(text) => Cow::Borrowed(text),
+                _ => encoding.decode_without_bom_handling(line).0,
+            });
+            self.text = Cursor::new(lines.collect::<String>().into_bytes());
+        }
+        self.text.read(out)
     }
 }
 

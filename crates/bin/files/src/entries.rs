@@ -66,7 +66,7 @@ pub struct Entries {
     /// True if invalid bytes have become U+FFFD already.
     is_converted: bool,
     charset: Option<Charset>,
-    is_side_by_side: bool,
+    rotation: Option<Assumption>,
     /// The entries that are not handed out yet, with the times of their first lines.
     held: Vec<Entry>,
     /// The latest stated time.
@@ -105,7 +105,7 @@ impl Entries {
         };
         // The cells of a table were decoded when they became JSON.
         let is_converted = matches!(file.format, Format::Csv { .. } | Format::Extended);
-        Self { fallback, is_side_by_side: file.is_side_by_side, ..Self::new(times, joining, is_converted) }
+        Self { fallback, rotation: file.rotation.clone(), ..Self::new(times, joining, is_converted) }
     }
 
     /// Goes on with another verbatim file, whose entries must stay distinct from those so far.
@@ -139,7 +139,7 @@ impl Entries {
         if matches!(self.fallback, Fallback::Modified(_)) && self.undated > self.dated {
             all.push(if self.is_dated() { Assumption::FewTimes } else { Assumption::NoTimes });
         }
-        all.extend(self.is_side_by_side.then_some(Assumption::SideBySide));
+        all.extend(self.rotation.clone());
         all
     }
 
@@ -165,7 +165,7 @@ impl Entries {
             joining,
             is_converted,
             charset: None,
-            is_side_by_side: false,
+            rotation: None,
             dated: 0,
             held: Vec::new(),
             stated: None,

@@ -5,7 +5,7 @@ use std::{fmt, path::PathBuf};
 use anyhow::Result;
 use skald_model::Timestamp;
 
-use crate::{charset::Charset, lines::Chunk, names, records::Format, times::Times};
+use crate::{assumption::Assumption, charset::Charset, lines::Chunk, names, records::Format, times::Times};
 
 /// A file, a pipe, or a member of an archive.
 #[derive(Clone, Debug)]
@@ -25,7 +25,8 @@ pub struct LogFile {
     pub(crate) times: Option<Box<Times>>,
     /// The path that it had before its rotation, if it had one.
     pub(crate) origin: Option<PathBuf>,
-    pub(crate) is_side_by_side: bool,
+    /// What was assumed about a file with the name of a rotated one.
+    pub(crate) rotation: Option<Assumption>,
     /// True if it is an argument.
     pub is_named: bool,
     /// The length of a regular file when it was opened.
@@ -45,7 +46,7 @@ impl LogFile {
             format: Format::Lines,
             times: None,
             origin: None,
-            is_side_by_side: false,
+            rotation: None,
             is_named: false,
             length: None,
             depth: 0,

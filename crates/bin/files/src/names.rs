@@ -133,15 +133,17 @@ fn rotation(name: &str) -> (String, Age) {
     let mut separators = name.match_indices(['.', '-', '_']).map(|(at, _)| at);
     if let Some(start) = separators.find(|&at| at > 0 && begins_with_date(&name[at + 1..])) {
         let tail = &name[start..];
-        let length = tail.find(|c: char| !c.is_ascii_digit() && !"._-T".contains(c)).unwrap_or(tail.len());
+        let length = tail.find(|c: char| !c.is_ascii_digit() && !"._-T:+".contains(c)).unwrap_or(tail.len());
         let stamp = tail[..length].trim_end_matches(|c: char| !c.is_ascii_digit());
         let numbers = stamp.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok());
-        // A dated file may be rotated once more, as `app-2026-01-31.log.1`.
         let end = &tail[stamp.len()..];
+        let end = end.strip_prefix('Z').filter(|rest| !rest.starts_with(char::is_alphabetic)).unwrap_or(end);
+        // A dated file may be rotated once more, as `app-2026-01-31.log.1`.
         let end = end.rsplit_once('.').filter(|(_, number)| number.parse::<u8>().is_ok()).map_or(end, |(end, _)| end);
         return (format!("{}{end}", &name[..start]), Age::Dated(numbers.collect()));
     }
-    match name.rsplit_once('.').map(|(stem, number)| (stem, number.parse())) {
+    // Java 8 writes to `gc.log.0.current`, and drops the suffix when it rotates.
+    match without_suffix(name, &[".current"]).rsplit_once('.').map(|(stem, number)| (stem, number.parse())) {
         Some((stem, Ok(number))) if stem.contains(char::is_alphabetic) => {
             (stem.to_owned(), Age::Numbered(Reverse(number)))
         }
@@ -165,7 +167,8 @@ mod tests {
 
     #[test]
     fn rotated_files_share_a_name_and_sort_oldest_first() {
-        let rotations: [&[&str]; 5] = [
+        let rotations: [&[&str]; 6] = [
+            &["gc.log.1", "gc.log.0.current", "gc.log"],
             &["syslog.10.gz", "syslog.2.gz", "syslog.1", "syslog"],
             &["error.log-20251231.gz", "error.log-20260101", "error.log"],
             &["app.2026-01-31.2.log.gz", "app.2026-01-31.10.log", "app.2026-02-01.0.log", "app.log"],

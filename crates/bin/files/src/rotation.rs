@@ -16,6 +16,7 @@ use std::{
 use anyhow::ensure;
 
 use crate::{
+    assumption::Assumption,
     content::Content,
     entries::Entries,
     events::{Event, LogFile},
@@ -26,6 +27,9 @@ use outline::Outline;
 
 /// Limit on the cached outlines of files on the disk, of up to 256 kB each.
 const OUTLINES_MAX: usize = 128;
+
+/// If more files than this begin within the times of one, they ran side by side. Comparing all would take quadratic time.
+const OVERLAPPING_MAX: usize = 32;
 
 /// The files that may be rotations of one origin, each with [`Origin::is_usual`].
 type Candidates = Vec<(PathBuf, bool)>;
@@ -53,7 +57,9 @@ impl<'a> Rotations<'a> {
     pub(crate) fn identify(&mut self, source: &Path, file: &mut LogFile) {
         if !source.is_file() {
             // A pipe cannot be read twice.
-            file.origin = Some(names::surely_unrotated(&file.path));
+            let origin = names::surely_unrotated(&file.path);
+            file.rotation = (origin != names::uncompressed(&file.path)).then_some(Assumption::Rotation);
+            file.origin = Some(origin);
         } else if file.path.is_file() {
             self.disk.identify(file);
         } else if names::unrotated(&file.path).0 != file.path {
@@ -89,9 +95,19 @@ impl<'a> Files<'a> {
         if self.is_rotation(&file.path, &origin) {
             file.origin = Some(origin.path);
         } else {
-            file.is_side_by_side = origin.is_usual;
-            file.origin = Some(names::uncompressed(&file.path)).filter(|own| *own != origin.path);
+            file.rotation = origin.is_usual.then_some(Assumption::SideBySide);
+            let plain = names::uncompressed(&file.path);
+            let is_taken = plain == origin.path
+                || plain != file.path && self.exists(&plain) && self.are_side_by_side(&file.path, &plain);
+            file.origin = (!is_taken).then_some(plain);
         }
+    }
+
+    /// A file and its compressed copy are one file.
+    fn are_side_by_side(&mut self, path: &Path, other: &Path) -> bool {
+        let (own, theirs) = (self.outline(path), self.outline(other));
+        let is_copy = own.is_start_of(&theirs) || theirs.is_start_of(&own);
+        !(is_copy && names::uncompressed(other) == names::uncompressed(path)) && own.is_beside(&theirs)
     }
 
     fn exists(&self, path: &Path) -> bool {
@@ -132,17 +148,17 @@ impl<'a> Files<'a> {
         }
         // A usual name does not give way to another. Of the files that begin earlier, only the last can still be in the
         // stream and reach this one.
-        let counts = |other: &&Sibling| other.path != path && (other.is_usual || !origin.is_usual);
+        let counts = |other: &&Sibling| (other.is_usual || !origin.is_usual) && other.path != path;
         let (earlier, later) = siblings.split_at(siblings.partition_point(|other| other.first < start));
         let (during, after) = later.split_at(later.partition_point(|other| other.first <= end));
+        if during.iter().filter(counts).nth(OVERLAPPING_MAX).is_some() {
+            return false;
+        }
         let before = [earlier.iter().rfind(counts), earlier.iter().rfind(|other| other.is_usual)];
         // Files that run backwards begin with their end.
         let next = after.iter().find(counts).filter(|_| own.first() != Some(start));
-        !during.iter().filter(counts).chain(before.into_iter().flatten()).chain(next).any(|other| {
-            let theirs = self.outline(&other.path);
-            let is_copy = own.is_start_of(&theirs) || theirs.is_start_of(&own);
-            !(is_copy && names::uncompressed(&other.path) == names::uncompressed(path)) && own.is_beside(&theirs)
-        })
+        let mut others = during.iter().filter(counts).chain(before.into_iter().flatten()).chain(next);
+        !others.any(|other| self.are_side_by_side(path, &other.path))
     }
 
     fn siblings(&mut self, origin: &Path) -> (Option<i64>, Rc<[Sibling]>) {

@@ -13,7 +13,10 @@ use crate::names;
 pub(super) const FOLDERS_MAX: usize = 3;
 
 /// One of the pieces that a rotation adds to a name.
-const PIECE: &str = r"(?i-u:[-._ ~()]|[0-9]+[TZ]?|old|backup|bak|prev(?:ious)?|rotated|archived?|last|save)";
+const PIECE: &str = concat!(
+    r"(?i-u:[-._ ~()]|[0-9]{4}-?W|[0-9]+(?:[TZ]|[-_]?(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))?",
+    r"|old|backup|bak|prev(?:ious)?|rotated|archived?|last|save)",
+);
 
 /// The current files of programs that name the rotated ones only by their time.
 const CURRENT_NAMES: [&str; 3] = ["current", "current.log", "latest.log"];
@@ -72,6 +75,7 @@ fn earlier_names(name: &str, may_lose_numbers: bool) -> Vec<String> {
             let is_at_edge = before.is_empty() || after.is_empty() || after.starts_with('.');
             if is_at_edge && (may_lose_numbers || !added[start..].contains(|c: char| c.is_ascii_digit())) {
                 all.push(format!("{before}{after}"));
+                all.extend(before.ends_with(after).then(|| before.to_owned()));
                 all.extend(after.is_empty().then(|| format!("{before}.log")));
             }
         }

@@ -21,6 +21,8 @@ pub(super) struct Outline {
     head: Vec<Key>,
     tail: VecDeque<Key>,
     count: usize,
+    /// The timestamp of the first entry, with its shift.
+    first_ns: i64,
     hasher: DefaultHasher,
     /// The hash of all entries so far, after every [`END_ENTRIES`].
     checkpoints: Vec<u64>,
@@ -32,6 +34,9 @@ impl Outline {
         let mut hasher = DefaultHasher::new();
         entry.text.hash(&mut hasher);
         let key = (entry.timestamp / 1_000_000, hasher.finish());
+        if self.head.is_empty() {
+            self.first_ns = entry.timestamp;
+        }
         if self.head.len() < END_ENTRIES {
             self.head.push(key);
         } else {
@@ -65,6 +70,16 @@ impl Outline {
             && other.checkpoints.starts_with(&self.checkpoints)
     }
 
+    /// The entries of a file's first instant are a nanosecond apart, from an offset that the hash of the first sets.
+    /// Returns whether one of them may have the timestamp and the text of one in `other`, whose offset is larger.
+    fn runs_into(&self, other: &Self) -> bool {
+        let Ok(ahead) = usize::try_from(other.first_ns.saturating_sub(self.first_ns)) else { return false };
+        let mut pairs = self.head.iter().skip(ahead).zip(&other.head);
+        self.first() == other.first()
+            && ahead < self.count
+            && (self.count > END_ENTRIES || pairs.any(|(ours, theirs)| ours == theirs))
+    }
+
     /// Returns whether the files were written side by side, so that one stream could take their equal lines for repeats.
     pub(super) fn is_beside(&self, other: &Self) -> bool {
         let (Some(ours), Some(theirs)) = (self.range(), other.range()) else { return false };
@@ -73,8 +88,7 @@ impl Outline {
         }
         let overlap = ours.1.min(theirs.1) - theirs.0;
         if overlap <= 0 {
-            // The entries of a file's first instant are shifted by the hash of the first.
-            return self.head.first() == other.head.first();
+            return self.head.first() == other.head.first() || self.runs_into(other) || other.runs_into(self);
         }
         let tail: HashSet<_> = self.tail.iter().collect();
         let has_equal_lines = other.head.iter().any(|key| key.0 != theirs.0 && tail.contains(key));

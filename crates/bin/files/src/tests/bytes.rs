@@ -72,3 +72,15 @@ fn archives_are_read_and_checked_to_their_end() {
         assert_eq!(Read::of("x", &bytes, false).notes.len(), 1);
     }
 }
+
+#[test]
+fn lines_of_utf8_survive_in_a_code_page() {
+    // The last Ukrainian word is valid UTF-8 by chance.
+    for (encoding, text, later) in
+        [(WINDOWS_1252, "user José\n", "größe"), (WINDOWS_1251, "Не вдалося оплатити замовлення\n", "Заказ оплачен")]
+    {
+        let text = text.repeat(9) + if encoding == WINDOWS_1251 { "Ні\n" } else { "" };
+        let folder = Folder::of(&[("a", [&*encoding.encode(&text).0, later.as_bytes()].concat())]);
+        assert_eq!(folder.read("").texts().join("\n"), text + later);
+    }
+}

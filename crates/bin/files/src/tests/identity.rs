@@ -12,7 +12,8 @@ fn lines(seconds: Range<u32>, text: &str) -> String {
 fn a_rotated_file_is_stored_once() {
     let names = "shop.log.1 shop.log.1.zst shop.log.zst shop.log.1.zip shop.1.log shop-1.log shop_1.log.zst shop1.log shop.log.old \
                  shop.bak shop.log-1769853600 shop20260131.log shop__2026-01-31_00-00-00.log shop-2026-01-31.log.1 old/shop.log.1 \
-                 archive/2026/shop.log 2026-01/shop-01-31-2026-1.log 2026-01-31-shop.log";
+                 archive/2026/shop.log 2026-01/shop-01-31-2026-1.log 2026-01-31-shop.log shop.log.1.log \
+                 shop.log.2026-01-31T10:00:00+01:00 shop-20260131T100000Z.log shop.log.31Jan2026 shop.log.2026-W05";
     for name in names.split(' ') {
         let folder = Folder::of(&[("shop.log", lines(0..10, "up"))]);
         let mut stored = folder.read("").stored;
@@ -37,6 +38,7 @@ fn files_written_side_by_side_lose_no_line() {
         ["app-10.0.0.1", "app-10.0.0.2", "app-10.0.0.3"],
         ["app.log", "app.log.1", "app.log.2"],
         ["app.log", "app-1.log", "old/app.log.1"],
+        ["app.log.1", "app.log.1.gz", "app.log.2"],
         ["app.log.0", "app.log.1", "app.log.2"],
         ["app-20260131-1.log", "app-20260131-2.log", "app-20260131-3.log"],
     ] {
@@ -76,4 +78,26 @@ fn a_half_written_record_waits_for_the_next_push() {
         assert!(early.len() == sent && late.len() == 3 && early.is_subset(&late), "{cut}: {early:?}");
     }
     assert_eq!(Folder::of(&[("a.log", text.trim_end())]).read("").stored.len(), 3);
+}
+
+#[test]
+fn files_of_one_instant_lose_no_line() {
+    let job = |n: usize, lines: usize| (format!("job-20260131-{n}.log"), format!("job {n}\n{}", "ok\n".repeat(lines)));
+    let read = |jobs: Vec<(String, String)>| {
+        Folder::of(&Vec::from_iter(jobs.iter().map(|(name, text)| (name.as_str(), text)))).read("")
+    };
+    // So many are kept apart without a comparison.
+    let many = read((0..100).map(|n| job(n, 0)).collect());
+    assert_eq!(BTreeSet::from_iter(many.stored.iter().map(|(stream, ..)| stream)).len(), 100);
+
+    // The two with the nearest timestamps share a stream only until their equal lines would meet.
+    let mut starts = Vec::from_iter(many.entries.iter().enumerate().map(|(n, (_, entry))| (entry.timestamp, n)));
+    starts.sort_unstable();
+    let pair = starts.windows(2).min_by_key(|pair| pair[1].0 - pair[0].0).unwrap();
+    let distance = usize::try_from(pair[1].0 - pair[0].0).unwrap();
+    for (lines, streams) in [(distance, 1), (distance + 1, 2)] {
+        let stored = read(pair.iter().map(|(_, n)| job(*n, lines)).collect()).stored;
+        assert_eq!(stored.len(), 2 * (lines + 1));
+        assert_eq!(BTreeSet::from_iter(stored.iter().map(|(stream, ..)| stream)).len(), streams);
+    }
 }

@@ -18,8 +18,8 @@ pub(super) const DAY_NS: i64 = 24 * 60 * MINUTE_NS;
 /// Lines may be this far out of order without a change of the clocks.
 const DISORDER_NS_MAX: i64 = 2 * MINUTE_NS;
 
-/// A file begins at most this long after the date in its name.
-const AFTER_NAME_DAYS_MAX: i64 = 32;
+/// A file begins at most this far from the date in its name.
+const FROM_NAME_DAYS_MAX: i64 = 32;
 
 /// The state after the timestamps so far.
 #[derive(Clone, Copy, Debug, Default)]
@@ -191,7 +191,7 @@ impl Calendar {
         self.years_back = if self.is_descending { 0 } else { self.run(sample).1.years.count };
         let first = ordered(sample.first()?, &mut { self.start })?;
         let by_change = self.year(&first, &mut Wraps::default());
-        let by_name = named.map(|date| date.saturating_add(Span::new().days(AFTER_NAME_DAYS_MAX)));
+        let by_name = named.map(|date| date.saturating_add(Span::new().days(FROM_NAME_DAYS_MAX)));
         let by_name = by_name.map(|end| end.year() - i16::from((first.month, first.day) > (end.month(), end.day())));
         let latest = by_name.map_or(by_change, |year| year.min(by_change));
         // The 29th of February needs a leap year.
@@ -208,7 +208,11 @@ impl Calendar {
     fn fit_day(&mut self, sample: &[Written<'_>], named: Option<Date>) {
         let ahead = self.run(sample).1.last.map_or(0, |last| last.saturating_sub(self.modified) - DISORDER_NS_MAX);
         let days = ahead.div_euclid(DAY_NS) + 1;
-        self.first_day = named.unwrap_or(self.first_day.saturating_sub(SignedDuration::from_hours(24 * days)));
+        let by_change = self.first_day.saturating_sub(SignedDuration::from_hours(24 * days));
+        // logrotate names a file after the day of its rotation. A last change at the time of the last line shows that.
+        let ends_at_change = DAY_NS - ahead.rem_euclid(DAY_NS) <= 2 * DISORDER_NS_MAX;
+        let rotation_days = by_change..=by_change.saturating_add(Span::new().days(FROM_NAME_DAYS_MAX));
+        self.first_day = named.filter(|named| !(ends_at_change && rotation_days.contains(named))).unwrap_or(by_change);
     }
 }
 

@@ -249,7 +249,7 @@ fn by_parts(text: &str) -> Option<Written<'_>> {
     const GAP_BYTES_MAX: usize = 4;
     dates(text).find_map(|(mut date, after)| {
         let is_compact = text[..text.len() - after.len()].bytes().all(|byte| byte.is_ascii_digit());
-        let signs = after.trim_start_matches(|c| " \t,;|@\"[]-_:./T".contains(c));
+        let signs = after.trim_start_matches(|c| " \u{a0}\t,;|@\"[]-_:./T".contains(c));
         let gap = &after[..after.len() - signs.len()];
         let mut rest = ["time=\"", "time=", "at "].iter().find_map(|word| signs.strip_prefix(word)).unwrap_or(signs);
         if let Some((is_afternoon, after)) = half_day(rest) {
@@ -327,6 +327,7 @@ fn part(text: &str) -> Option<(Part, &str)> {
             let rest = text.trim_start_matches(char::is_alphabetic);
             let name = Some(&text[..text.len() - rest.len()]).filter(|name| (3..=9).contains(&name.len()))?;
             let month = MONTHS.iter().position(|names| names.iter().any(|known| known.eq_ignore_ascii_case(name)))?;
+            let rest = rest.strip_prefix('.').filter(|rest| rest.starts_with(['/', '-'])).unwrap_or(rest);
             Some((Part::Month(i16::try_from(month).ok()? + 1), rest))
         }
         1 | 2 => Some(match rest.strip_prefix(['월', '月']) {
@@ -356,7 +357,9 @@ fn date(parts: &[Part], signs: [&str; 2]) -> Option<Written<'static>> {
         [Month(month), Small(day)] | [Small(day), Month(month)] => known(Form::NoYear, None, month, day),
         _ if !is_joined => None,
         [Year(year), Small(month), Small(day)] => known(Form::YearFirst, Some(year), month, day),
-        [Small(day), Month(month), Small(year)] => known(Form::YearLast, Some(year), month, day),
+        [Small(day), Month(month), Small(year)] | [Month(month), Small(day), Small(year)] => {
+            known(Form::YearLast, Some(year), month, day)
+        }
         [Small(day), Small(month @ ..=12), Year(year)] if signs[0].starts_with('.') => {
             known(Form::YearLast, Some(year), month, day)
         }

@@ -166,8 +166,9 @@ impl<'a> Push<'a> {
 
     fn leave_out(&mut self, file: &LeftOut) {
         let is_named = || self.args.files.iter().any(|path| *path == Path::new(&file.name) || *path == Path::new("-"));
-        self.lacks_wanted |=
-            file.reason == Reason::HiddenMember || matches!(file.reason, Reason::NoLog(_)) && is_named();
+        self.lacks_wanted = self.lacks_wanted
+            || file.reason == Reason::HiddenMember
+            || matches!(file.reason, Reason::NoLog(_)) && is_named();
         self.summary.leave_out(file);
         if let Some(preview) = &mut self.preview {
             preview.leave_out(file);

@@ -44,6 +44,9 @@ impl Remark {
                 ("most lines have no time, and get that of a neighbour", None, Some("see --firstline"))
             }
             Assumption::IgnoredTimes => ("some timestamps do not fit the others, and are taken for text", None, None),
+            Assumption::Rotation => {
+                ("rotation assumed from the name", None, Some("a pipe cannot be checked, so push a file"))
+            }
             Assumption::SideBySide => ("named as a rotation, but kept apart since the times overlap", None, None),
         };
         Self { is_warning: false, kind, detail, advice }
