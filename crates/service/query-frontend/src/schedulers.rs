@@ -97,7 +97,11 @@ impl Balancer {
     async fn call(&self, (name, client): &Named, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError> {
         let response = self.outliers.watch(name, client.execute(request)).await;
         match &response {
-            Err(RpcError::Unavailable(cause)) => self.outliers.eject(name, cause),
+            Err(RpcError::Unavailable(cause)) => {
+                self.outliers.eject(name, cause);
+                // The error of a connection does not say where it led.
+                return Err(RpcError::Unavailable(format!("{cause}; the call was to query scheduler {name}")));
+            }
             // It may have no querier that works.
             Ok(outcome) if probe::check(outcome).is_err() => self.outliers.suspect(name),
             Ok(pb::TaskOutcome { stats: Some(stats), .. }) => {

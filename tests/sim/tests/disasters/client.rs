@@ -31,7 +31,7 @@ const BURST_QUESTIONS: usize = 10;
 const RETRY_DISTANCE: usize = 40;
 
 /// The error of a query must name one of these.
-const CAUSES: [&str; 6] = ["ingester", "gateway", "querier", "bucket", "store", "skaldctl"];
+const CAUSES: [&str; 7] = ["ingester", "gateway", "querier", "scheduler", "bucket", "store", "skaldctl"];
 
 /// The number of keys of a correct answer, or the reason why the query failed.
 pub(crate) type Answer = Result<usize, String>;

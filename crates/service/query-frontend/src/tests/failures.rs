@@ -25,7 +25,7 @@ async fn errors_as_clients_know_them() {
         ),
         ("/loki/api/v1/query_range?query={app".into(), 400, "parse error at line 1, col"),
         (format!("/loki/api/v1/query_range?{app}&limit=0"), 400, "limit must be a positive value"),
-        (format!("/loki/api/v1/query_range?{app}"), 503, "down"),
+        (format!("/loki/api/v1/query_range?{app}"), 503, "down; the call was to query scheduler s"),
         ("/loki/api/v1/labels".into(), 429, "too many outstanding requests"),
         (
             "/loki/api/v1/query?query=rate({app=%22x%22}[1m])".into(),
