@@ -44,6 +44,13 @@ impl Check {
         matches!(self.state, State::Failing | State::Unproven)
     }
 
+    /// Drops the extra time that relapses have added, once probes have passed for long enough to have heard all peers.
+    pub(crate) fn forget_relapses(&mut self, timing: &Timing, now: Duration) {
+        if !self.has_last_failed && now.saturating_sub(self.since) >= timing.period {
+            self.recovery = timing.recovery;
+        }
+    }
+
     pub(crate) fn record(&mut self, result: Result<(), String>, timing: &Timing, now: Duration) {
         if self.has_last_failed != result.is_err() {
             (self.has_last_failed, self.since) = (result.is_err(), now);

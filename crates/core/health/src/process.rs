@@ -22,6 +22,8 @@ pub struct ProcessHealth {
     works: BTreeMap<Work, Standing>,
     /// The requests from a load balancer, which go to all roles or to none.
     requests: Standing,
+    /// Time at which the quorum was lost or regained, while peers may not have noticed the same yet.
+    gossip_changed_at: Option<Duration>,
 }
 
 /// How a process compares with the peers that could do some of its work.
@@ -57,7 +59,13 @@ impl Standing {
 impl ProcessHealth {
     /// A process without work.
     pub fn new(timing: Timing) -> Self {
-        Self { timing, checks: BTreeMap::new(), works: BTreeMap::new(), requests: Standing::default() }
+        Self {
+            timing,
+            checks: BTreeMap::new(),
+            works: BTreeMap::new(),
+            requests: Standing::default(),
+            gossip_changed_at: None,
+        }
     }
 
     /// Adds a kind of work with the dependencies that it needs.
@@ -79,7 +87,12 @@ impl ProcessHealth {
     pub fn record(&mut self, dependency: Dependency, result: Result<(), String>, now: Duration) {
         // Silence has lasted already when it is noticed.
         let failure = if dependency == Dependency::Gossip { Duration::ZERO } else { self.timing.failure };
-        self.checks.entry(dependency).or_default().record(result, &Timing { failure, ..self.timing }, now);
+        let check = self.checks.entry(dependency).or_default();
+        let was_failing = check.is_failing();
+        check.record(result, &Timing { failure, ..self.timing }, now);
+        if dependency == Dependency::Gossip && check.is_failing() != was_failing {
+            self.gossip_changed_at = Some(now);
+        }
     }
 
     /// The pause before the next probe of `dependency`. `None` while it works, and only a doubt calls for one.
@@ -95,12 +108,19 @@ impl ProcessHealth {
 
     /// Decides on the work of this process, given the current reports of all others.
     pub fn compare(&mut self, peers: &[Report], now: Duration) {
+        self.gossip_changed_at.take_if(|at| now.saturating_sub(*at) >= self.timing.period);
         let own = self.report(true);
         for (work, standing) in &mut self.works {
             standing.compare(own, peers.iter().filter(|peer| peer.works & work.bit() != 0), &self.timing, now);
         }
         let behind_same_balancer = peers.iter().filter(|peer| peer.works == own.works && peer.is_ready);
         self.requests.compare(own, behind_same_balancer, &self.timing, now);
+        // While no peer takes the requests, a longer recovery is only a longer outage.
+        if !self.requests.has_peer
+            && let Some(gossip) = self.checks.get_mut(&Dependency::Gossip)
+        {
+            gossip.forget_relapses(&self.timing, now);
+        }
     }
 
     /// The report for the peers. `is_ready` is the result of all checks of `/ready`.
@@ -117,14 +137,19 @@ impl ProcessHealth {
     pub fn health(&self, work: Work) -> Health {
         let Some(standing) = self.works.get(&work) else { return Health::Unknown };
         let failing = self.those(Check::is_failing) & standing.needs;
+        let unproven = self.those(|check| check.state == State::Unproven) & standing.needs;
+        let must_give_up = standing.has_yielded || !unproven.is_empty();
+        // If ingesters have crashed, groups would visit the last ruler to lose the quorum, and the first to regain it.
+        if work == Work::Rules && standing.has_peer && self.gossip_changed_at.is_some() && !must_give_up {
+            return Health::Unknown;
+        }
         if failing.is_empty() {
             // The bucket's client has retried before a probe fails, and only rules cost anything to move.
             let bucket = Dependencies::of([Dependency::BucketReads, Dependency::BucketWrites]);
             let suspect = self.those(|check| check.state == State::Suspect) & bucket & standing.needs;
             return Health::well_if(suspect.is_empty() || work == Work::Rules);
         }
-        let unproven = self.those(|check| check.state == State::Unproven) & standing.needs;
-        if standing.has_yielded || failing.contains(Dependency::Gossip) || !unproven.is_empty() {
+        if must_give_up || failing.contains(Dependency::Gossip) {
             Health::Sick
         } else if standing.has_worse_peer && standing.better_peer_since.is_none() {
             Health::Well

@@ -32,24 +32,29 @@ impl Replicas {
         self.members.iter().filter(|(_, silence)| *silence > limit).map(|(instance, _)| instance.id.as_str()).collect()
     }
 
-    /// Whether the ingesters other than the `missing` ones are too few for any write, or the smaller side of a partition.
+    /// Whether the ingesters other than the `missing` ones are too few even for reads, or the smaller side of a partition.
     pub fn lack_quorum_without(&self, missing: &BTreeSet<&str>) -> bool {
-        let present = self.domains(|id| !missing.contains(id));
-        // Without replication, each side of a partition serves its own streams.
-        let is_minority = self.config.quorum() > 1 && present * 2 < self.domains(|_| true);
-        !missing.is_empty() && (present < self.config.quorum() || is_minority)
+        let is_present = |it: &Instance| !missing.contains(it.id.as_str());
+        // With an even replication factor, reads need one replica less than writes.
+        let are_too_few = self.domains(is_present) + self.config.tolerated_failures() < self.config.replication_factor;
+        // Without replication, each side of a partition serves its own streams. Pushes miss no read-only ingester.
+        let is_minority = self.config.quorum() > 1
+            && self.domains(|it| it.has_place() && is_present(it)) * 2 < self.domains(Instance::has_place);
+        !missing.is_empty() && (are_too_few || is_minority)
     }
 
     /// Whether the dependency fails if calls to the `unreachable` ingesters do. Those that are also `silent` are dead
     /// for all processes. On their own they do not count, or they would hide that one process reaches no ingester at all.
     pub fn fail_without(&self, unreachable: &BTreeSet<&str>, silent: &BTreeSet<&str>) -> bool {
-        let fails_reads = self.domains(|id| unreachable.contains(id)) > self.config.tolerated_failures();
-        self.lack_quorum_without(unreachable) || (fails_reads && !unreachable.is_subset(silent))
+        let is_unreachable = |it: &Instance| unreachable.contains(it.id.as_str());
+        let fails_reads = self.domains(is_unreachable) > self.config.tolerated_failures();
+        let fails_writes = self.domains(|it| !is_unreachable(it)) < self.config.quorum();
+        self.lack_quorum_without(unreachable) || ((fails_reads || fails_writes) && !unreachable.is_subset(silent))
     }
 
     /// The number of failure domains with an included ingester: zones, or else ingesters.
-    fn domains(&self, is_included: impl Fn(&str) -> bool) -> usize {
-        let included = self.instances().filter(|it| is_included(&it.id));
+    fn domains(&self, is_included: impl Fn(&Instance) -> bool) -> usize {
+        let included = self.instances().filter(|it| is_included(it));
         included.map(|it| if self.config.zone_awareness { &it.zone } else { &it.id }).collect::<BTreeSet<_>>().len()
     }
 }

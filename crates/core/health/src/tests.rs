@@ -115,6 +115,20 @@ fn each_relapse_doubles_the_time_to_recover() {
 }
 
 #[test]
+fn relapses_do_not_lengthen_an_outage_of_all_processes() {
+    for (others, recoveries) in [(&[Gossip][..], [10, 10, 10]), (&[], [10, 20, 40])] {
+        let mut cluster = Cluster::new();
+        for recovery in recoveries {
+            cluster.run(15, [&[Gossip], others, others]);
+            cluster.run(recovery, [&[]; 3]);
+            assert!(!cluster.ready()[0], "{others:?}");
+            cluster.run(1, [&[]; 3]);
+            assert_eq!(cluster.ready(), [true; 3], "{others:?}");
+        }
+    }
+}
+
+#[test]
 fn short_failures_move_nothing_in_either_direction() {
     let mut cluster = Cluster::new();
     cluster.run(15, [&[Ingesters], &[], &[]]);
@@ -144,6 +158,17 @@ proptest! {
         cluster.run(130, last.each_ref().map(Vec::as_slice));
         // The lists begin with their worst fault.
         prop_assert_eq!(cluster.ready(), last.each_ref().map(|own| Some(own) == last.iter().min()));
+    }
+
+    #[test]
+    fn a_common_outage_of_the_quorum_moves_no_rules(noticed in proptest::array::uniform3((0..4u64, 40..44u64))) {
+        let mut cluster = Cluster::new();
+        let health = |cluster: &Cluster| cluster.processes.each_ref().map(|process| process.health(Work::Rules));
+        for second in 0..70 {
+            cluster.run(1, noticed.map(|(from, to)| if (from..to).contains(&second) { &[Gossip][..] } else { &[] }));
+            prop_assert!(!(health(&cluster).contains(&Sick) && health(&cluster).contains(&Well)), "{}", second);
+        }
+        prop_assert_eq!(health(&cluster), [Well; 3]);
     }
 
     #[test]
@@ -180,7 +205,7 @@ fn reports_pass_through_the_ring_and_expire() {
 
 #[test]
 fn one_failed_replica_or_zone_is_no_failure() {
-    // Ingesters are fine (+), unreachable (u) or also silent (s). Their zones alternate between three.
+    // Ingesters are fine (+), unreachable (u), also silent (s), or also read-only (r). They take turns in three zones.
     for case @ (replication_factor, zone_awareness, ingesters, is_cut_off, fails) in [
         (3, false, "+", false, false),
         (3, false, "++s", false, false),
@@ -191,7 +216,11 @@ fn one_failed_replica_or_zone_is_no_failure() {
         (3, false, "+ss+ss+ss", true, true),
         (3, true, "++u++u++s", false, false),
         (3, true, "+ss+ss", true, true),
-        (2, false, "+s", true, true),
+        (3, false, "+++rrrr", false, false),
+        (2, false, "+s", false, false),
+        (2, false, "+u", false, true),
+        (2, false, "ss", true, true),
+        (2, true, "+ss", true, true),
         (1, false, "+ss", false, false),
         (1, false, "++u", false, true),
         (1, false, "s", true, true),
@@ -200,8 +229,10 @@ fn one_failed_replica_or_zone_is_no_failure() {
         let mut unreachable = BTreeSet::new();
         for (index, kind) in ingesters.chars().enumerate() {
             let instance = Instance::new(INGESTER_RING, ids[index], "");
-            let instance = Instance { zone: ids[index % 3].to_owned(), registered_ms: 1, ..instance };
-            rings.update(INGESTER_RING, instance, if kind == 's' { 1 } else { 30_000 }).unwrap();
+            let read_only_since_ms = (kind == 'r').then_some(1);
+            let instance =
+                Instance { zone: ids[index % 3].to_owned(), registered_ms: 1, read_only_since_ms, ..instance };
+            rings.update(INGESTER_RING, instance, if matches!(kind, 's' | 'r') { 1 } else { 30_000 }).unwrap();
             unreachable.extend((kind != '+').then_some(ids[index]));
         }
         let replicas =

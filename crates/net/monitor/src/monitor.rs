@@ -2,6 +2,7 @@
 
 use std::{fmt, pin::pin, sync::Arc, time::Duration};
 
+use futures::FutureExt;
 use parking_lot::Mutex;
 use prometheus_client::{
     collector::Collector,
@@ -110,6 +111,17 @@ impl Monitor {
             self.record(dependency, Err("a probe gets no answer".to_owned()));
         }
         self.record(dependency, probe.await);
+    }
+
+    /// Judges a dependency whose processes another mechanism probes, and passes doubts on to it. Runs until it is dropped.
+    pub async fn follow(&self, dependency: Dependency, probe_all: impl Fn(), have_all_failed: impl Fn() -> bool) {
+        loop {
+            if self.0.doubts[dependency as usize].notified().now_or_never().is_some() {
+                probe_all();
+            }
+            self.record(dependency, if have_all_failed() { Err("none passes a probe".to_owned()) } else { Ok(()) });
+            sleep(self.0.timing.tick).await;
+        }
     }
 
     /// Records the result of a probe.

@@ -1,6 +1,6 @@
 //! Two distributors and three ingesters, with the default timeouts and a paused clock.
 
-use std::{future::pending, sync::Arc, time::Duration};
+use std::{cell::Cell, future::pending, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -158,6 +158,31 @@ async fn a_distributor_turns_unready_in_time_and_recovers_without_traffic() {
             pass_second(&gossip, "a b c").await;
         }
         assert_eq!(own.monitor.ready(), Ok(()), "{case:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_frontend_is_better_off_only_if_its_probes_pass() {
+    for is_outage_common in [true, false] {
+        let [busy, idle] = [(); 2].map(|()| Monitor::new(Duration::from_secs(60)));
+        for monitor in [&busy, &idle] {
+            monitor.add_work(Work::Queries, &[Dependency::Schedulers]);
+        }
+        let exchange = async {
+            for _ in 0..30 {
+                busy.compare(&[idle.report(true)]);
+                idle.compare(&[busy.report(true)]);
+                assert!(busy.ready().is_ok() || !is_outage_common);
+                sleep(Duration::from_secs(1)).await;
+            }
+        };
+        let has_failed = Cell::new(false);
+        tokio::select! {
+            () = busy.follow(Dependency::Schedulers, || (), || true) => {}
+            () = idle.follow(Dependency::Schedulers, || has_failed.set(is_outage_common), || has_failed.get()) => {}
+            () = exchange => {}
+        }
+        assert_eq!([busy.ready().is_ok(), idle.ready().is_ok()], [is_outage_common, true]);
     }
 }
 

@@ -29,8 +29,8 @@ const SLOW_PROBE: Duration = Duration::from_secs(1);
 
 /// Peers that can take each other's calls.
 ///
-/// Only background tasks and [`Outliers::have_all_failed`] call `names`, `probe` and `changed`. So these may take a lock
-/// under which the other methods of [`Outliers`] are used.
+/// Only background tasks, [`Outliers::have_all_failed`] and [`Outliers::probe_all`] call `names`, `probe` and `changed`.
+/// So these may take a lock under which the other methods of [`Outliers`] are used.
 #[async_trait]
 pub trait Peers: Send + Sync + 'static {
     /// Their role, for logs.
@@ -98,6 +98,13 @@ impl Outliers {
     /// Has the peer probed. It keeps getting calls meanwhile.
     pub fn suspect(&self, name: &str) {
         self.update(name, Record::suspect);
+    }
+
+    /// Has all peers probed, even an only one, because they have failed another caller.
+    pub fn probe_all(&self) {
+        for name in self.peers.names() {
+            self.update(&name, Record::note_failed_call);
+        }
     }
 
     /// Ejects the peer at once, for a failure such as a broken connection.

@@ -34,10 +34,13 @@ impl Shared {
 
     /// Counts `dependency` as failed while all its processes fail their probes.
     pub(crate) fn follow_outliers(&self, dependency: Dependency, outliers: Outliers, lifecycle: &Lifecycle) {
-        self.each_tick(lifecycle, move |monitor| {
-            let result = if outliers.have_all_failed() { Err("none passes a probe".to_owned()) } else { Ok(()) };
-            monitor.record(dependency, result);
+        if self.config.is_standalone() {
+            return;
+        }
+        let following = restarting("health of peers", (self.monitor.clone(), outliers), move |(monitor, outliers)| {
+            Box::pin(monitor.follow(dependency, || outliers.probe_all(), || outliers.have_all_failed()))
         });
+        tokio::spawn(lifecycle.shutdown_token().run_until_cancelled_owned(following));
     }
 
     /// Calls `step` as often as the monitor decides, unless the process has no peers.

@@ -161,3 +161,13 @@ async fn a_peer_that_has_gone_is_remembered_for_a_while() {
         assert_eq!(outliers.ejected.get(), ejected);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_caller_finds_out_whether_all_peers_fail() {
+    for (behaviours, expect) in [(&[Hangs][..], true), (&[Hangs, Fails], true), (&[Fails, Works], false)] {
+        let (_, outliers) = start(behaviours);
+        outliers.probe_all();
+        sleep(probe::TIMEOUT + PROBE_PAUSE).await;
+        assert_eq!(outliers.have_all_failed(), expect, "{behaviours:?}");
+    }
+}

@@ -41,14 +41,18 @@ impl Notifier {
             let error = Err("the name server knows no Alertmanager, or does not answer".to_owned());
             return (error.clone(), error);
         }
+        let (mut direct, mut relayed) = (Ok(()), Ok(()));
         for replicas in [alertmanagers, Vec::from_iter(self.webhook_parts(&tenant, &self.defaults))] {
             let probes: Vec<_> = replicas.iter().map(|it| probe(it, relay.monitor.timing().probe_timeout)).collect();
             if let Some(Err(error)) = join_all(probes).await.into_iter().reduce(Result::or) {
                 let setting = if replicas[0].receiver.is_webhook() { "webhook_url" } else { "alertmanager_url" };
-                return (Err(format!("ruler.{setting}: {error}")), relay.check(replicas[0].key()).await);
+                direct = direct.and(Err(format!("ruler.{setting}: {error}")));
+                if relayed.is_ok() {
+                    relayed = relay.check(replicas[0].key()).await;
+                }
             }
         }
-        (Ok(()), Ok(()))
+        (direct, relayed)
     }
 
     /// Makes one attempt for another ruler. Returns `None` if this ruler has no such receiver.
@@ -93,8 +97,9 @@ fn nobody() -> TenantId {
 /// Calls a receiver without paging anyone.
 async fn probe(parts: &AlertQueueParts, timeout: Duration) -> Result<(), ClientError> {
     let result = if parts.receiver.is_webhook() {
-        // Any request for a webhook's own path may trigger it.
-        let server = Url::parse(&parts.url).map(|url| url.origin().ascii_serialization()).unwrap_or_default();
+        // Any request for a webhook's own path may trigger it. One at the root may own all paths, so it is not probed.
+        let Some(url) = Url::parse(&parts.url).ok().filter(|url| url.path() != "/") else { return Ok(()) };
+        let server = url.origin().ascii_serialization();
         let mut connection = Connection::new(ClientAuth::default(), timeout);
         connection.send(|client| padded(client.request(Method::OPTIONS, &server))).await
     } else {

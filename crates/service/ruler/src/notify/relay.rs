@@ -59,15 +59,15 @@ impl From<ClientError> for Refusal {
     }
 }
 
-/// The other rulers that reach one receiver.
-type Reaching = Arc<OnceCell<Vec<Arc<Instance>>>>;
+/// The other rulers that may reach one receiver.
+type Candidates = Arc<OnceCell<Vec<Arc<Instance>>>>;
 
 /// Client of the other rulers.
 pub(crate) struct Relay {
     pub(super) monitor: Monitor,
     rulers: Rulers,
     /// Recent searches by receiver, which the queues of all tenants share. Each expires within seconds.
-    searches: Mutex<HashMap<u64, (Instant, Reaching)>>,
+    searches: Mutex<HashMap<u64, (Instant, Candidates)>>,
 }
 
 impl Relay {
@@ -75,27 +75,34 @@ impl Relay {
         Self { monitor, rulers, searches: Mutex::default() }
     }
 
-    /// Returns a ruler whose probe of `receiver` passes. Each `turn` gives the next, since a probe cannot show every refusal.
+    /// Returns a ruler whose probe of `receiver` passes, or else any that answers. Each `turn` gives the next, since a
+    /// receiver may treat probes and alerts differently.
     pub(super) async fn find(&self, tenant: &TenantId, receiver: u64, turn: usize) -> Option<Arc<Instance>> {
         let search = {
             let mut searches = self.searches.lock();
             searches.retain(|_, (began, _)| began.elapsed() < self.monitor.timing().idle_period);
-            Arc::clone(&searches.entry(receiver).or_insert_with(|| (Instant::now(), Reaching::default())).1)
+            Arc::clone(&searches.entry(receiver).or_insert_with(|| (Instant::now(), Candidates::default())).1)
         };
         let probes = async || {
-            let answers = self.ask_all(Some(tenant), receiver).await.into_iter();
-            answers.filter_map(|(ruler, answer)| matches!(answer, Ok(None)).then_some(ruler)).collect()
+            let answers = self.ask_all(Some(tenant), receiver).await;
+            let has_any_passed = answers.iter().any(|(_, answer)| matches!(answer, Ok(None)));
+            let is_candidate = |refusal: Option<Refusal>| refusal.is_none() || !has_any_passed;
+            answers.into_iter().filter_map(|(ruler, answer)| answer.is_ok_and(is_candidate).then_some(ruler)).collect()
         };
-        let reaching = search.get_or_init(probes).await;
-        reaching.get(turn.checked_rem(reaching.len())?).cloned()
+        let candidates = search.get_or_init(probes).await;
+        candidates.get(turn.checked_rem(candidates.len())?).cloned()
     }
 
-    /// Checks that another ruler would try the cluster's `receiver`, if there is another.
+    /// Checks that another ruler reaches the cluster's `receiver`, or that all have said that they do not. One that cannot
+    /// be asked may be the only one that does.
     pub(super) async fn check(&self, receiver: u64) -> Result<(), String> {
         let mut result = Ok(());
         for (ruler, answer) in self.ask_all(None, receiver).await {
-            let Err(error) = answer else { return Ok(()) };
-            result = Err(format!("no other ruler takes them; {}: {error}", ruler.id));
+            match answer {
+                Ok(None) => return Ok(()),
+                Ok(Some(_)) => {}
+                Err(error) => result = Err(format!("ruler {} cannot be asked to relay alerts: {error}", ruler.id)),
+            }
         }
         result
     }

@@ -15,6 +15,8 @@ use crate::notify::WireAlert;
 #[derive(Default)]
 struct Receivers {
     is_healed: AtomicBool,
+    /// The proxy refuses requests without a tenant, such as probes.
+    needs_tenant: AtomicBool,
     /// The alerts that have arrived, with their paths.
     alerts: Mutex<Vec<(String, Value)>>,
 }
@@ -25,10 +27,13 @@ impl Receivers {
             if headers.get("authorization").is_some_and(|it| it == "Bearer blocked") && !state.is_healed.load(Relaxed) {
                 return StatusCode::BAD_GATEWAY;
             }
+            if state.needs_tenant.load(Relaxed) && !headers.contains_key(skald_server::ORG_ID) {
+                return StatusCode::FORBIDDEN;
+            }
             let body: Value = serde_json::from_slice(&body).unwrap_or_default();
             let alerts = match uri.path() {
                 // Any request counts as a page.
-                "/hook" => vec![body],
+                "/hook" | "/" => vec![body],
                 _ => body.as_array().cloned().unwrap_or_default(),
             };
             state.alerts.lock().extend(alerts.into_iter().map(|alert| (uri.path().to_owned(), alert)));
@@ -127,7 +132,41 @@ async fn a_ruler_relays_only_for_rulers_and_only_to_its_own_receivers() {
     let other = Running::start(&gossip, "b", receivers(&format!("{url}/other"), "free"), Limits::default()).await;
     blocked.send(i64::MAX);
     blocked.until_failing([true, true]).await;
-    assert!(arrived.alerts.lock().is_empty());
+    assert!(arrived.alerts.lock().iter().all(|(path, body)| path == "/" && body.is_null()), "only probes arrive");
     let anonymous = Request::post("/ruler/relay").body(Body::empty()).unwrap();
     assert_eq!(other.ruler.peer_router().oneshot(anonymous).await.unwrap().status(), 403);
+}
+
+#[tokio::test]
+async fn rulers_that_can_ask_only_each_other_have_no_relay() {
+    let ((_, url), gossip) = (Receivers::start().await, ring());
+    let blocked = Running::start(&gossip, "a", receivers(&url, "blocked"), Limits::default()).await;
+    let _neighbour = Running::start(&gossip, "b", receivers(&url, "blocked"), Limits::default()).await;
+    blocked.send(i64::MAX);
+    blocked.until_failing([true, false]).await;
+    // It answers 404, as a ruler of an older version does.
+    let _third = Running::start(&gossip, "c", AlertmanagerConfig::default(), Limits::default()).await;
+    blocked.until_failing([true, true]).await;
+}
+
+#[tokio::test]
+async fn alerts_are_relayed_to_a_receiver_that_refuses_probes() {
+    let ((arrived, url), gossip) = (Receivers::start().await, ring());
+    arrived.needs_tenant.store(true, Relaxed);
+    let blocked = Running::start(&gossip, "a", receivers(&url, "blocked"), Limits::default()).await;
+    let _other = Running::start(&gossip, "b", receivers(&url, "free"), Limits::default()).await;
+    blocked.send(i64::MAX);
+    assert_eq!(arrived.wait("/api/v2/alerts", 1).await[0]["labels"]["alertname"], "A");
+}
+
+#[tokio::test]
+async fn a_webhook_at_the_root_of_its_server_gets_only_alerts() {
+    let ((arrived, url), gossip) = (Receivers::start().await, ring());
+    let at_root =
+        |credential| AlertmanagerConfig { webhook_url: Secret::new(url.clone()), ..receivers(&url, credential) };
+    let blocked = Running::start(&gossip, "a", at_root("blocked"), Limits::default()).await;
+    let _other = Running::start(&gossip, "b", at_root("free"), Limits::default()).await;
+    blocked.send(i64::MAX);
+    blocked.until_failing([true, false]).await;
+    assert_eq!(Vec::from_iter(arrived.wait("/", 1).await.iter().map(|message| &message["status"])), ["firing"]);
 }

@@ -52,11 +52,7 @@ impl Start {
 /// Counts `dependency` as failed while all its processes fail their probes.
 pub(super) fn follow(monitor: Option<Monitor>, dependency: Dependency, outliers: Outliers) {
     let Some(monitor) = monitor else { return };
-    tokio::spawn(async move {
-        loop {
-            let result = if outliers.have_all_failed() { Err("none passes a probe".to_owned()) } else { Ok(()) };
-            monitor.record(dependency, result);
-            tokio::time::sleep(monitor.timing().tick).await;
-        }
-    });
+    tokio::spawn(
+        async move { monitor.follow(dependency, || outliers.probe_all(), || outliers.have_all_failed()).await },
+    );
 }
