@@ -45,6 +45,8 @@ pub enum Outcome {
     Throttled,
     /// The store has failed the request with another error that may pass. A write may have succeeded.
     Failed,
+    /// A read has failed, and its object is known to be at fault.
+    Unreadable,
     /// The request was given up for lack of progress.
     Stalled,
     /// The request has failed otherwise, or was cancelled.
@@ -78,6 +80,8 @@ pub struct Governor<T> {
     answered_at: Option<Duration>,
     is_failing: bool,
     failures: Failures,
+    /// The object whose failures alone have lowered the rate.
+    sole_cause: Option<Target>,
     rate: Rate,
     concurrency: Concurrency,
     hedges: Hedges,
@@ -125,6 +129,7 @@ impl<T> Governor<T> {
             answered_at: None,
             is_failing: false,
             failures: Failures::default(),
+            sole_cause: None,
             rate: Rate::new(rate_max),
             concurrency: Concurrency::new(),
             hedges: Hedges::new(),
@@ -209,12 +214,15 @@ impl<T> Governor<T> {
                 let failures = self.failures.failed(failure, self.rate.is_lowered(now));
                 self.slow_down(failures, now);
             }
-            Outcome::Written | Outcome::Abandoned => {}
+            Outcome::Unreadable if self.sole_cause.is_some_and(|cause| cause.has_key_of(target)) => self.rate.restore(),
+            Outcome::Written | Outcome::Unreadable | Outcome::Abandoned => {}
         }
     }
 
     fn slow_down(&mut self, failures: Vec<Failure>, now: Duration) {
-        for Failure { is_throttled, started_at, .. } in failures {
+        for Failure { target, is_throttled, started_at, .. } in failures {
+            let is_sole = !self.rate.is_lowered(now) || self.sole_cause.is_some_and(|cause| cause.has_key_of(target));
+            self.sole_cause = is_sole.then_some(target);
             if is_throttled {
                 self.rate.refused(started_at, now);
             } else {

@@ -208,8 +208,8 @@ impl Place {
         };
     }
 
-    fn give_up(mut self) {
-        self.outcome = Outcome::Stalled;
+    fn end_with(mut self, outcome: Outcome) {
+        self.outcome = outcome;
     }
 }
 

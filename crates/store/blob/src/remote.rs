@@ -236,8 +236,6 @@ pub(crate) fn map_error(key: &str, error: &object_store::Error) -> BlobError {
             // The client recognises these statuses for reads and writes, but not for listings.
             Some(401 | 403) => BlobError::Denied { key, reason },
             Some(408) => BlobError::Unavailable { key, reason },
-            // MinIO lacks intact parts of the object, whatever the load.
-            Some(503) if reason.contains("SlowDownRead") => BlobError::Unavailable { key, reason },
             Some(429) => BlobError::Throttled { key, reason },
             Some(503) if THROTTLED_CODES.iter().any(|code| reason.contains(code)) => {
                 BlobError::Throttled { key, reason }

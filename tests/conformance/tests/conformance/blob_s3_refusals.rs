@@ -244,12 +244,20 @@ async fn only_large_long_lived_objects_get_the_storage_class() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reads_are_repeated_after_every_status_that_may_pass() {
-    for any in [(408, "RequestTimeout"), (500, "InternalError"), (503, "SlowDownRead")] {
+    for any in [(408, "RequestTimeout"), (500, "InternalError"), (502, "BadGateway")] {
         let (config, seen) = serve(Service { any: Some(any), ..GOOD });
         let error = S3Store::new(&config).unwrap().get("k").await.unwrap_err();
         assert!(matches!(error, BlobError::Unavailable { .. }), "{error}");
         assert_eq!(seen.lock().unwrap().len(), 4, "{any:?}");
     }
+}
+
+/// Queries wait such an error out, and so survive the restart of a node.
+#[tokio::test(flavor = "multi_thread")]
+async fn minio_without_a_read_quorum_counts_as_throttling() {
+    let (config, _) = serve(Service { any: Some((503, "SlowDownRead")), ..GOOD });
+    let error = S3Store::new(&config).unwrap().get("k").await.unwrap_err();
+    assert!(matches!(error, BlobError::Throttled { .. }), "{error}");
 }
 
 /// This depends on the words of the HTTP library.

@@ -29,6 +29,10 @@ impl Target {
     pub fn new(key: &str, is_retry: bool) -> Self {
         Self { key: xxh3_64(key.as_bytes()), is_retry }
     }
+
+    pub(super) fn has_key_of(self, other: Self) -> bool {
+        self.key == other.key
+    }
 }
 
 /// A request that has failed, and can be repeated.

@@ -123,6 +123,11 @@ impl Rate {
         }
     }
 
+    /// Takes back the cut, whose cause was not the load.
+    pub(super) fn restore(&mut self) {
+        (self.cut, self.refusals, self.failures) = (None, 0.0, 0.0);
+    }
+
     /// A request from before the last cut says nothing about the new rate.
     fn precedes_cut(&self, started_at: Duration) -> bool {
         self.cut.is_some_and(|cut| started_at <= cut.at)

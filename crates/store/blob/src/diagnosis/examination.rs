@@ -3,12 +3,15 @@
 //! The object's neighbours show whether a part of the store is down. One of them then serves as a *control*, and is
 //! read right after each repetition of the failing read. A rate limit would favour the earlier request.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use skald_pace::Class;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use crate::pacer::Retries;
 use crate::{BlobError, BlobMeta, BlobStore, check_key, on_behalf_of};
@@ -18,8 +21,10 @@ const ROUNDS: usize = 8;
 const ROUND_PAUSE: Duration = Duration::from_millis(250);
 /// A store that asks for patience gets more of it.
 const THROTTLED_ROUND_PAUSE: Duration = Duration::from_millis(750);
-/// Reads that hang get fewer rounds.
-const ROUNDS_TIMEOUT: Duration = Duration::from_secs(10);
+/// MinIO's code for too few intact parts of an object, which has nothing to do with the load.
+const NO_READ_QUORUM: &str = "SlowDownRead";
+/// Time after which the next round begins beside a read that hangs.
+const OVERLAP_AFTER: Duration = Duration::from_millis(500);
 
 const NEIGHBOURS_MAX: usize = 8;
 /// The store is at fault if this many neighbours fail, and no more are served.
@@ -70,27 +75,67 @@ impl Examination {
     }
 
     async fn compare(&self) -> Verdict {
-        let Some(control) = self.find_control().await else { return Verdict::StoreFails };
-        let began_at = Instant::now();
-        let mut rounds = 0;
-        loop {
-            let result = self.read(&self.key, &self.part).await;
-            let Some(reason) = failure_of(&result) else { return Verdict::Readable };
-            if !self.serves(&control).await {
-                return Verdict::StoreFails;
-            }
-            rounds += 1;
-            if rounds == ROUNDS || began_at.elapsed() >= ROUNDS_TIMEOUT {
-                tracing::warn!(object = self.key, reason, "reads of an object keep failing while others are served");
-                return Verdict::Unreadable;
-            }
-            let is_throttled = matches!(result, Err(BlobError::Throttled { .. }));
-            sleep(if is_throttled { THROTTLED_ROUND_PAUSE } else { ROUND_PAUSE }).await;
+        let Some(controls) = self.find_controls().await else { return Verdict::StoreFails };
+        let reason = match self.rounds(&controls[0].key).await {
+            Ok(reason) => reason,
+            Err(verdict) => return verdict,
+        };
+        if self.fails_by_size(&controls).await {
+            return Verdict::StoreFails;
         }
+        tracing::warn!(object = self.key, reason, "reads of an object keep failing while others are served");
+        Verdict::Unreadable
     }
 
-    /// Returns the largest neighbour that is served. Returns `None` if many fail.
-    async fn find_control(&self) -> Option<String> {
+    /// Returns the store's last message, or the verdict of a round that speaks for the object.
+    async fn rounds(&self, control: &str) -> Result<String, Verdict> {
+        // Several copies of a whole object could take too much memory.
+        let patience = if self.part == Part::Whole { Duration::MAX } else { OVERLAP_AFTER };
+        let mut running = FuturesUnordered::new();
+        for _ in 1..ROUNDS {
+            running.push(self.round(control));
+            if let Ok(Some(ended)) = timeout(patience, running.next()).await {
+                let (_, pause) = ended?;
+                sleep(pause).await;
+            }
+        }
+        running.push(self.round(control));
+        let mut reason = String::new();
+        while let Some(ended) = running.next().await {
+            (reason, _) = ended?;
+        }
+        Ok(reason)
+    }
+
+    /// If the object fails and `control` is served, returns the store's message and the pause that it calls for.
+    async fn round(&self, control: &str) -> Result<(String, Duration), Verdict> {
+        let result = self.read(&self.key, &self.part).await;
+        let reason = failure_of(&result).ok_or(Verdict::Readable)?;
+        if !self.serves(control).await {
+            return Err(Verdict::StoreFails);
+        }
+        let is_throttled = matches!(result, Err(BlobError::Throttled { .. })) && !reason.contains(NO_READ_QUORUM);
+        Ok((reason.to_owned(), if is_throttled { THROTTLED_ROUND_PAUSE } else { ROUND_PAUSE }))
+    }
+
+    /// Whether the largest `controls` all fail a read as large as the failing one, as behind a proxy that cuts long
+    /// responses off.
+    async fn fails_by_size(&self, controls: &[BlobMeta]) -> bool {
+        let Some(largest) = controls.get(..MANY_NEIGHBOURS) else { return false };
+        let part = match &self.part {
+            Part::Range(range) => Part::Suffix(range.end.saturating_sub(range.start)),
+            part => part.clone(),
+        };
+        for meta in largest {
+            if self.read(&meta.key, &part).await.is_ok() {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Returns the neighbours that are served, largest first. Returns `None` if there are none, or many fail.
+    async fn find_controls(&self) -> Option<Vec<BlobMeta>> {
         let folder = self.key.find('/').map_or("", |slash| &self.key[..=slash]);
         for prefix in [folder, self.control_prefix] {
             let neighbours = self.neighbours(prefix).await?;
@@ -106,8 +151,9 @@ impl Examination {
                     return None;
                 }
             }
-            if let Some(largest) = served.into_iter().max_by_key(|meta| meta.size) {
-                return Some(largest.key);
+            if !served.is_empty() {
+                served.sort_by_key(|meta| Reverse(meta.size));
+                return Some(served);
             }
         }
         None

@@ -7,8 +7,11 @@ use tokio::time::sleep;
 use super::*;
 use crate::{MemoryStore, Pacer, on_behalf_of};
 
-/// The status of a request for a key, given the offset of its range. With 0 it hangs.
+/// The status of a request for a key, given the offset of its range. With 0 it hangs, and 504 takes long.
 type Server = Arc<dyn Fn(&str, u64) -> u16 + Send + Sync>;
+
+/// The offset that stands for a read of a whole object.
+const WHOLE: u64 = u64::MAX;
 
 /// A bucket behind a pacer, like the cloud backends.
 struct Paced {
@@ -30,7 +33,12 @@ impl Paced {
 }
 
 async fn respond(key: String, status: u16) -> Result<(), BlobError> {
-    sleep(Duration::from_millis(if status == 200 { 30 } else { 5 })).await;
+    sleep(Duration::from_millis(match status {
+        200 => 30,
+        504 => 10_000,
+        _ => 5,
+    }))
+    .await;
     let reason = status.to_string();
     match status {
         0 => std::future::pending().await,
@@ -56,7 +64,7 @@ impl BlobStore for Paced {
     }
 
     async fn get(&self, key: &str) -> Result<Bytes, BlobError> {
-        self.request(key, 0).await?;
+        self.request(key, WHOLE).await?;
         self.objects.get(key).await
     }
 
@@ -116,7 +124,7 @@ async fn query(store: &DiagnosingStore, keys: u64, reads: u64) -> (usize, usize,
 
 #[tokio::test(start_paused = true)]
 async fn one_failing_key_is_named_soon_and_slows_nothing() {
-    for (status, seconds_max) in [(500, 3), (403, 3), (429, 6), (0, 60)] {
+    for (status, seconds_max) in [(500, 3), (403, 3), (429, 6), (0, 80)] {
         for objects in [1, 20] {
             let (store, paced) = bucket(objects, move |key, _| if key == "seg/00" { status } else { 200 }).await;
             let found = query(&store, 1, 30).await;
@@ -196,12 +204,34 @@ async fn a_rate_limit_is_waited_out_whatever_its_status() {
 #[tokio::test(start_paused = true)]
 async fn random_failures_blame_no_object() {
     use rand::{RngExt, SeedableRng, rngs::SmallRng};
-    for percent in [10, 30, 50, 70, 90] {
+    for (percent, status) in
+        [10, 30, 50, 70, 90].into_iter().flat_map(|percent| [(percent, 500), (percent, 504), (percent, 0)])
+    {
         let dice = Mutex::new(SmallRng::seed_from_u64(percent));
         let (store, _) =
-            bucket(4, move |_, _| if dice.lock().random_range(0..100) < percent { 500 } else { 200 }).await;
+            bucket(4, move |_, _| if dice.lock().random_range(0..100) < percent { status } else { 200 }).await;
         for _ in 0..100 {
-            assert_eq!(query(&store, 2, 2).await.1, 0, "{percent} %");
+            assert_eq!(query(&store, 2, 2).await.1, 0, "{percent} % of {status}");
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_store_that_fails_all_large_reads_blames_no_object() {
+    for (last_failing, expect) in [("seg/02", true), ("seg/19", false)] {
+        let (store, _) =
+            bucket(20, move |key, offset| if offset == WHOLE && key <= last_failing { 500 } else { 200 }).await;
+        assert_eq!(matches!(store.get("seg/00").await, Err(BlobError::NotServed { .. })), expect, "{last_failing}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_half_broken_object_leaves_no_lowered_rate_behind() {
+    for status in [429, 500] {
+        let (store, paced) =
+            bucket(20, move |key, offset| if key == "seg/00" && offset < 15 { status } else { 200 }).await;
+        let found = query(&store, 1, 30).await;
+        assert!(matches!(found, (15, 15, ..20)), "{status}: {found:?}");
+        assert!(paced.pacer.pace().rate.is_infinite(), "{status}: {found:?}");
     }
 }

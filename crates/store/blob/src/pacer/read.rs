@@ -203,6 +203,8 @@ impl<T> Read<T> {
             result = (self.request)(attempt, progress.clone()) => {
                 if result.is_ok() || !self.expects_failure() {
                     place.finish(&result, Outcome::Read(progress.bytes()));
+                } else {
+                    place.end_with(Outcome::Unreadable);
                 }
                 return result;
             }
@@ -211,7 +213,7 @@ impl<T> Read<T> {
                 format!("the read timed out, it is slower than {BYTES_PER_SECOND_MIN} bytes a second")
             }
         };
-        place.give_up();
+        place.end_with(Outcome::Stalled);
         Err(BlobError::Unavailable { key: self.key.clone(), reason })
     }
 }
