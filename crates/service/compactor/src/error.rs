@@ -70,11 +70,19 @@ impl CompactError {
     /// Whether the bucket as a whole has failed, and may recover.
     pub(crate) fn is_transient(&self) -> bool {
         match self {
-            Self::Catalog(error) => error.is_transient() && !error.is_not_served(),
-            Self::Blob(BlobError::NotServed { .. }) => false,
+            _ if self.is_not_served() => false,
+            Self::Catalog(error) => error.is_transient(),
             Self::Blob(error) => error.is_transient(),
             _ => false,
         }
+    }
+
+    /// Whether the bucket works, but does not serve an object.
+    pub(crate) fn is_not_served(&self) -> bool {
+        matches!(
+            self,
+            Self::Blob(BlobError::NotServed { .. }) | Self::Catalog(CatalogError::Blob(BlobError::NotServed { .. }))
+        )
     }
 
     /// Whether the bucket has no space left.

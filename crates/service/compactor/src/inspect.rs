@@ -11,6 +11,9 @@ use skald_segment::{Columns, Directory, SectionEntry, SectionIndex, SegmentError
 
 use crate::error::CompactError;
 
+/// Ends the cause of an open loss whose source objects may still heal it.
+pub(crate) const COPY_NOT_SERVED: &str = "; its copy is not served at the moment";
+
 /// The damage to one object.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Damage {

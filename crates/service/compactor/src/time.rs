@@ -130,10 +130,14 @@ impl TrustedClock {
         if self.state.lock().is_some() {
             return Ok(());
         }
-        let record = self.catalog.time_record().await?;
-        let time = match &record {
-            Some(record) => time_of(record),
-            None => TrustedTime::new(self.first_time().await?),
+        let (time, record) = match self.catalog.time_record().await {
+            Ok(Some(record)) => (time_of(&record), Some(record)),
+            Ok(None) => (TrustedTime::new(self.first_time().await?), None),
+            // The record may say that the last reading is in doubt.
+            Err(error) if error.is_not_served() => {
+                (TrustedTime::new(self.first_time().await?.min(self.earlier_trusted_time().await?)), None)
+            }
+            Err(error) => return Err(error.into()),
         };
         let now = self.clock.now();
         *self.state.lock() = Some(State {
@@ -145,6 +149,15 @@ impl TrustedClock {
             saved_at: None,
         });
         Ok(())
+    }
+
+    /// The trusted time of the last garbage collection, or else the time of the oldest root.
+    async fn earlier_trusted_time(&self) -> Result<Timestamp, CompactError> {
+        if let Some(root) = self.catalog.newest_root().await?.filter(|root| root.orphan_floor > Timestamp(0)) {
+            return Ok(root.orphan_floor);
+        }
+        let oldest_ms = self.catalog.roots().await?.iter().map(|root| root.modified_ms).min();
+        Ok(oldest_ms.map_or(Timestamp::MAX, Timestamp::from_millis))
     }
 
     /// The time to begin with in a bucket that has no record.
@@ -208,7 +221,10 @@ impl TrustedClock {
         if self.update(|state| state.saved_at = Some(started)).is_none() {
             return Ok(());
         }
-        let found = self.catalog.time_record().await?;
+        let found = match self.catalog.time_record().await {
+            Err(error) if error.is_not_served() => None,
+            found => found?,
+        };
         let Some(record) = self.update(|state| state.merge(found, started)) else { return Ok(()) };
         self.catalog.store_time_record(&record).await?;
         self.update(|state| state.stored.0 = TimeRecord::decode(&record.encode()).ok());

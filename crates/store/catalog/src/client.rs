@@ -154,7 +154,10 @@ impl Catalog {
     }
 
     /// Finds `key` in the listing of its folder.
-    pub(crate) async fn listed(&self, key: &str) -> Result<Option<BlobMeta>, CatalogError> {
+    ///
+    /// # Errors
+    /// If the bucket fails.
+    pub async fn listed(&self, key: &str) -> Result<Option<BlobMeta>, CatalogError> {
         let folder = key.rfind('/').map_or("", |slash| &key[..=slash]);
         Ok(self.list_all(folder).await?.into_iter().find(|meta| meta.key == key))
     }

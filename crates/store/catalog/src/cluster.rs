@@ -72,6 +72,8 @@ impl Catalog {
         let bytes = match self.store().get(CLUSTER_KEY).await {
             Ok(bytes) => bytes,
             Err(BlobError::NotFound { .. }) => return Ok(None),
+            // It may be intact, so it must not count as damaged and be written again.
+            Err(error @ BlobError::NotServed { .. }) => return Ok(Some(self.cluster_copy().await?.ok_or(error)?)),
             Err(error) => return Err(error.into()),
         };
         match ClusterId::decode(&bytes) {

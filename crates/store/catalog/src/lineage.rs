@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_blob::BlobError;
+use skald_blob::{BlobError, NOT_SERVED};
 use skald_model::{CommitVector, TenantId, Timestamp, imported};
 
 use crate::{
@@ -30,10 +30,20 @@ impl Catalog {
     /// # Errors
     /// If the bucket fails.
     pub async fn copies(&self, root: &Root, entries: &[Entry]) -> Result<Option<Vec<Entry>>, CatalogError> {
+        match self.try_copies(root, entries).await {
+            Err(error) if error.is_not_served() => Ok(None),
+            found => found,
+        }
+    }
+
+    /// Like [`Self::copies`], for a caller that must know whether they are gone for good.
+    ///
+    /// # Errors
+    /// If the bucket fails, or does not serve an object that leads to the copies.
+    pub async fn try_copies(&self, root: &Root, entries: &[Entry]) -> Result<Option<Vec<Entry>>, CatalogError> {
         let inputs = match self.inputs_of_commit(root, entries).await {
             Ok(inputs) => inputs,
             Err(CatalogError::Blob(BlobError::NotFound { .. }) | CatalogError::Format { .. }) => None,
-            Err(error) if error.is_not_served() => None,
             Err(error) => return Err(error),
         };
         Ok(inputs.and_then(|inputs| select_copies(entries, &inputs)))
@@ -101,6 +111,10 @@ impl Catalog {
                     sections.extend(directory.sections.iter().map(|section| Entry::flushed(&key, section)));
                 }
                 LogRead::Found(LogObject::Seal) => {}
+                LogRead::Damaged(cause) if cause == NOT_SERVED => {
+                    let reason = "it is the source of a damaged object".to_owned();
+                    return Err(BlobError::NotServed { key: key.to_string(), reason }.into());
+                }
                 LogRead::Absent | LogRead::Damaged(_) => return Ok(None),
             }
         }

@@ -14,6 +14,7 @@ mod inventory;
 
 use std::time::Duration;
 
+use skald_blob::BlobError;
 use skald_model::{LogPosition, SegmentFormat, Writer};
 use skald_runtime::MonotonicClock;
 use skald_segment::Directory;
@@ -131,7 +132,11 @@ impl LogWriter {
         let inventory = Inventory::take(&self.catalog, &volume.logs()).await?;
         // The registration of a retired log is deleted on purpose.
         self.lacked_registration &= !inventory.root.is_retired(&volume.writer);
-        let id_modified_ms = self.catalog.store().head(keys::CLUSTER_KEY).await?.modified_ms;
+        let id_modified_ms = match self.catalog.store().head(keys::CLUSTER_KEY).await {
+            // A listing may have a more precise time, which would look like a restore.
+            Err(BlobError::NotServed { .. }) => volume.bucket.map_or(0, |known| known.placed_ms),
+            meta => meta?.modified_ms,
+        };
         let bucket = Bucket { cluster, placed_ms: id_modified_ms.max(self.directory_created_ms) };
         self.lacks_objects = inventory.shortened().next().is_some();
         let was_restored = self.lacks_objects && self.was_restored(volume, bucket, &inventory);

@@ -77,12 +77,12 @@ fn read_reading(reader: &mut Reader<'_>) -> Option<(Timestamp, Duration)> {
 }
 
 impl Catalog {
-    /// Reads the time record. Returns `None` if it is missing or unreadable.
+    /// Reads the time record. Returns `None` if it is missing or damaged.
     ///
     /// # Errors
-    /// If the bucket fails.
+    /// If the bucket fails, or does not serve it.
     pub async fn time_record(&self) -> Result<Option<TimeRecord>, CatalogError> {
-        let stored = self.bytes_or_empty(keys::TIME_KEY).await?;
+        let stored = self.bytes_of(keys::TIME_KEY).await?;
         Ok(stored.and_then(|bytes| TimeRecord::decode(&bytes).ok()))
     }
 

@@ -111,6 +111,15 @@ impl Catalog {
         Ok(watermarks)
     }
 
+    /// The cluster id and the default format, according to the newest watermark record.
+    pub(crate) async fn cluster_copy(&self) -> Result<Option<(ClusterId, SegmentFormat)>, CatalogError> {
+        let listed = self.list_all(keys::WATERMARKS_PREFIX).await?;
+        let newest =
+            listed.iter().filter_map(|meta| Some((meta.modified_ms, keys::parse_watermark_key(&meta.key)?))).max();
+        let Some((_, writer)) = newest else { return Ok(None) };
+        Ok(self.watermark_record(&writer).await?.map(|record| (record.cluster, record.default_format)))
+    }
+
     /// Returns `None` if the record is missing or unreadable.
     pub(crate) async fn watermark_record(&self, writer: &Writer) -> Result<Option<WatermarkRecord>, CatalogError> {
         let stored = self.bytes_or_empty(&keys::watermark_key(writer)).await?;

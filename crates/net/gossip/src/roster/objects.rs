@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::BlobError;
-use skald_catalog::{Catalog, CatalogError, is_seal, keys};
+use skald_catalog::{Catalog, CatalogError, LogObject, LogRead, is_seal, keys};
 use skald_model::Writer;
 use skald_ring::{INGESTER_RING, Instance};
 
@@ -60,7 +60,8 @@ impl BucketObjects {
 
     async fn read(&self, writer: Writer, stamp: u64) -> Result<Entry, CatalogError> {
         let key = keys::roster_key(&writer, stamp);
-        if let Some(entry) = self.loaded.lock().iter().find(|entry| entry.key == key) {
+        // An entry without an address stands for a record that could not be read, and may be served by now.
+        if let Some(entry) = self.loaded.lock().iter().find(|entry| entry.key == key && !entry.record.addr.is_empty()) {
             return Ok(entry.clone());
         }
         let bytes = self.catalog.bytes_or_empty(&key).await?.ok_or_else(|| BlobError::NotFound { key: key.clone() })?;
@@ -108,8 +109,9 @@ impl Objects for BucketObjects {
         let log = self.catalog.list_all(&format!("{}{writer}/", keys::LOGS_PREFIX)).await?;
         let Some(last) = log.last().filter(|last| last.size <= SEAL_BYTES_MAX) else { return Ok(false) };
         match self.catalog.store().get(&last.key).await {
-            // A log that counts as open only makes readers more careful.
-            Err(BlobError::NotServed { .. }) => Ok(false),
+            Err(BlobError::NotServed { .. }) => {
+                Ok(matches!(self.catalog.read_footer(&last.key).await?, LogRead::Found(LogObject::Seal)))
+            }
             bytes => Ok(is_seal(&bytes?)),
         }
     }

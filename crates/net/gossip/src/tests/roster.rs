@@ -1,8 +1,11 @@
 //! Cold starts, and two processes under one id.
 
 use crate::{Gossip, Lifecycler, LifecyclerConfig, Roster};
-use skald_blob::{BlobStore, FaultStore, MemoryStore};
-use skald_catalog::{Catalog, SHARD_ZERO, keys::ROSTER_PREFIX};
+use skald_blob::{BlobError, BlobStore, FaultStore, MemoryStore};
+use skald_catalog::{
+    Catalog, SHARD_ZERO,
+    keys::{ROSTER_PREFIX, log_key},
+};
 use skald_model::{LogPosition, Writer};
 use skald_ring::{ClusterTag, INGESTER_RING, Incarnation, RingConfig, RingView, State};
 use skald_runtime::Clock;
@@ -65,6 +68,10 @@ impl Cluster {
 
     fn missing(&self) -> Vec<String> {
         self.view().unhealthy().map(|member| member.instance.id.clone()).collect()
+    }
+
+    fn refuse(&self, key: &str) {
+        self.store.set_read_error(key, Some(BlobError::NotServed { key: key.to_owned(), reason: "500".to_owned() }));
     }
 
     async fn keys(&self) -> Vec<String> {
@@ -185,4 +192,31 @@ async fn only_the_bucket_of_the_running_members_gets_their_id() {
         roster.restore().await.unwrap();
         assert_eq!(roster.running_cluster(), expect);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_record_that_is_not_served_counts_and_is_read_once_it_is_back() {
+    let cluster = Cluster::new(3).await;
+    cluster.start("a", "a1").await;
+    let key = cluster.keys().await.remove(0);
+    cluster.refuse(&key);
+    let cluster = cluster.cold_start().await;
+    let _other = cluster.start("b", "b1").await;
+    sleep(HEARTBEATS).await;
+    assert_eq!(cluster.missing(), ["a1"]);
+    assert!(cluster.keys().await.contains(&key));
+    cluster.store.set_read_error(&key, None);
+    let _replaced = cluster.start("a", "a2").await;
+    sleep(HEARTBEATS).await;
+    assert!(cluster.view().has_lost_rows("a"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_seal_that_is_not_served_brings_no_member_back() {
+    let cluster = Cluster::new(3).await;
+    cluster.start("a", "a1").await;
+    let seal = LogPosition { writer: Writer::new("a1").unwrap(), seq: 1 };
+    Catalog::new(cluster.store.clone(), SHARD_ZERO).seal_log(&seal).await.unwrap();
+    cluster.refuse(&log_key(&seal.writer, 1));
+    assert_eq!(cluster.cold_start().await.missing(), [""; 0]);
 }

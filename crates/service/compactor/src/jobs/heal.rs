@@ -17,7 +17,7 @@ use skald_model::{LogPosition, Timestamp};
 
 pub(crate) use self::recent::find_incomplete;
 use super::context::Context;
-use crate::{error::CompactError, rewrite::Group, round::Lane, summary::FoldSummary};
+use crate::{error::CompactError, inspect::COPY_NOT_SERVED, rewrite::Group, round::Lane, summary::FoldSummary};
 
 /// An object that the store did not serve comes back without a new size or age, so it is read again after this time.
 const NOT_SERVED_RETRY: Duration = Duration::from_secs(20);
@@ -71,7 +71,8 @@ impl HealJob {
         };
         let loss = recorded(context, &object).filter(|loss| loss.state.lacks_rows());
         let is_unchanged = loss.zip(self.versions.get(&object)).is_some_and(|(loss, (known, read_at))| {
-            *known == version && (loss.cause != NOT_SERVED || context.clock.now() < *read_at + NOT_SERVED_RETRY)
+            let may_return = loss.cause == NOT_SERVED || loss.cause.ends_with(COPY_NOT_SERVED);
+            *known == version && (!may_return || context.clock.now() < *read_at + NOT_SERVED_RETRY)
         });
         if is_unchanged && !context.state.has_damaged_unfolded_object() {
             return Ok(None);

@@ -88,6 +88,7 @@ impl UsageJob {
             days.get(day) == Some(&seen.objects) && seen.tenants.iter().all(is_current)
         });
         let mut outcome = Ok(());
+        let mut postponed = Vec::new();
         for (day, objects) in days {
             let is_single = objects.counted().count() + objects.replaced.len() == 1;
             if self.seen.contains_key(&day) || (is_single && !context.config.retention_enabled) {
@@ -97,11 +98,15 @@ impl UsageJob {
             // A day that always fails must not hold up the later ones.
             match update(context, &rules, day, objects).await {
                 Ok(seen) => _ = self.seen.insert(day, seen),
+                Err(error) if error.is_not_served() => {
+                    tracing::warn!(%error, "a day of usage stays as it is until its table is served");
+                    postponed.push(day);
+                }
                 Err(error) if error.is_transient() => return Err(error),
                 Err(error) => outcome = Err(error),
             }
         }
-        Box::pin(self.eraser.run(context, &rules)).await?;
+        Box::pin(self.eraser.run(context, &rules, &postponed)).await?;
         outcome
     }
 }

@@ -287,3 +287,16 @@ async fn garbage_that_is_dated_in_the_future_goes_after_the_grace_period() {
     run(&site, &compactor, 10).await;
     assert_eq!(site.keys("log/").await, [""; 0]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_doubt_outlasts_a_record_that_is_not_served() {
+    let site = month().await;
+    set_error(&site, YEAR_S);
+    site.round().await;
+    site.refuse(keys::TIME_KEY);
+    let compactor = site.cluster.compactor();
+    run(&site, &compactor, 60).await;
+    assert_eq!(site.rows().await, site.written);
+    run(&site, &compactor, 70).await;
+    assert_eq!(site.rows().await, [""; 0]);
+}

@@ -162,3 +162,20 @@ async fn the_pages_of_the_catalog_lose_an_erased_stream() {
         assert!(!key.starts_with(PAGES) && !String::from_utf8_lossy(&body).contains("ann-"), "{key}");
     }
 }
+
+#[tokio::test]
+async fn a_table_that_is_not_served_holds_up_only_its_own_day() {
+    for number in [0, 1] {
+        let site = three_apps().await;
+        let compactor = site.round().await;
+        record(&site, 5, number, &["ann"], &[]).await;
+        let key = keys::usage_key((TODAY - 5) as u32, INCREMENT_ID_MIN + number);
+        site.refuse(&key);
+        delete(&compactor, "{app=`ann`}", [30, 0]).await;
+        process(&compactor).await;
+        assert_eq!(apps(&site, "t", 3).await, "- bob");
+        site.store.set_read_error(&key, None);
+        process(&compactor).await;
+        assert_eq!(apps(&site, "t", 5).await, ["-", "- - bob late"][number as usize]);
+    }
+}

@@ -1,10 +1,9 @@
 //! Objects that the store does not serve, though it serves others.
 
-use skald_blob::BlobError;
 use skald_catalog::{GRACE, Loss, LossState, keys};
 use skald_model::{LogPosition, Writer};
 
-use super::site::{ROOT_COPY, ROOTS, Site};
+use super::site::{Harm, ROOT_COPY, ROOTS, Site};
 
 fn log(seq: u64) -> String {
     keys::log_key(&Writer::new("a").unwrap(), seq)
@@ -18,10 +17,6 @@ impl Site {
         site.write([1]).await;
         site.write([2]).await;
         site
-    }
-
-    fn refuse(&self, key: &str) {
-        self.store.set_read_error(key, Some(BlobError::NotServed { key: key.to_owned(), reason: "500".to_owned() }));
     }
 }
 
@@ -116,4 +111,48 @@ async fn the_newest_root_is_never_skipped() {
     assert!(site.cluster.catalog.newest_root().await.unwrap_err().is_not_served());
     assert!(site.cluster.compactor().run_now().await.unwrap_err().to_string().contains(&roots[0]));
     assert_eq!(site.keys(ROOTS).await, roots);
+}
+
+#[tokio::test]
+async fn the_only_copy_of_a_damaged_object_is_kept_until_it_is_served() {
+    let site = Site::with_two_flushes().await;
+    site.round().await;
+    site.harm(&site.cluster.objects().await.pop_first().unwrap(), Harm::Flip).await;
+    site.refuse(&log(1));
+    let compactor = site.cluster.compactor();
+    // More rounds than scrubbing otherwise waits.
+    for _ in 0..25 {
+        site.pass(GRACE);
+        compactor.run_now().await.unwrap();
+    }
+    assert_eq!(site.states().await, [LossState::Open]);
+    site.store.set_read_error(&log(1), None);
+    site.settle().await;
+    assert_eq!(site.states().await, [LossState::Healed]);
+    assert_eq!(site.rows().await, site.written);
+    assert_eq!(site.keys("log/a/").await, [""; 0]);
+}
+
+#[tokio::test]
+async fn the_objects_of_a_superseded_root_stay_for_its_readers() {
+    let mut site = Site::with_two_flushes().await;
+    site.round().await;
+    site.pass(GRACE);
+    site.write([1]).await;
+    site.round().await;
+    let (root, objects) = (site.keys(ROOTS).await.remove(0), site.cluster.objects().await);
+    site.pass(GRACE / 2);
+    site.write([2]).await;
+    site.round().await;
+    site.refuse(&root);
+    site.pass(GRACE * 3 / 4);
+    site.round().await;
+    let left = site.keys("").await;
+    assert!(
+        left.contains(&root) && left.contains(&log(4)) && objects.iter().all(|key| left.contains(&key.to_string())),
+        "{left:?}"
+    );
+    site.settle().await;
+    assert!(!site.keys(ROOTS).await.contains(&root));
+    assert_eq!(site.rows().await, site.written);
 }

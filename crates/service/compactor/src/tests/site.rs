@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use skald_blob::{BlobStore, FaultStore, MemoryStore};
+use skald_blob::{BlobError, BlobStore, FaultStore, MemoryStore};
 use skald_catalog::{Audit, GRACE, Loss, LossState, Repair, Step, check_object};
 use skald_runtime::Clock;
 
@@ -109,6 +109,11 @@ impl Site {
             Harm::Flip => body[14] ^= 0x20,
         }
         self.store.put(key, body.into()).await.unwrap();
+    }
+
+    /// Makes the store stop serving `key`.
+    pub(super) fn refuse(&self, key: &str) {
+        self.store.set_read_error(key, Some(BlobError::NotServed { key: key.to_owned(), reason: "500".to_owned() }));
     }
 
     /// The states of all loss records.

@@ -311,3 +311,16 @@ async fn the_root_fences_a_writer_whose_log_is_retired() {
         assert_eq!(show(&older), "Overtaken", "{log}");
     }
 }
+
+#[tokio::test]
+async fn a_cluster_id_that_is_not_served_comes_from_a_watermark_record() {
+    let rig = Rig::with("o").await;
+    let store = Arc::new(FaultStore::new(rig.store.clone(), 0));
+    store.set_error(keys::CLUSTER_KEY, BlobError::NotServed { key: keys::CLUSTER_KEY.into(), reason: "500".into() });
+    let mut log = rig.log_writer_over(store);
+    assert!(log.check(&volume(1)).await.unwrap_err().is_not_served());
+    assert_eq!(commit(&mut rig.log_writer(), 2).await, "committed");
+    assert_eq!(commit(&mut log, 3).await, "committed");
+    let foreign = Volume { bucket: Some(Bucket { cluster: ClusterId(2), ..BUCKET }), writer: writer("b"), ..volume(0) };
+    assert!(matches!(log.check(&foreign).await, Err(CatalogError::ForeignVolume { .. })));
+}

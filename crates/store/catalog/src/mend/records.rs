@@ -18,14 +18,7 @@ impl Catalog {
     pub(crate) async fn record_flaws(&self, root: &Root) -> Result<Vec<Flaw>, CatalogError> {
         let mut listed = self.list_all(keys::WATERMARKS_PREFIX).await?;
         listed.retain(|meta| keys::parse_watermark_key(&meta.key).is_some());
-        let newest_watermark = listed.iter().max_by_key(|meta| meta.modified_ms);
-        let id_copy = match newest_watermark.and_then(|meta| keys::parse_watermark_key(&meta.key)) {
-            Some(writer) => self
-                .watermark_record(&writer)
-                .await?
-                .map(|watermark| watermark.cluster.encode(watermark.default_format)),
-            None => None,
-        };
+        let id_copy = self.cluster_copy().await?.map(|(id, default_format)| id.encode(default_format));
         let mut records = vec![(keys::CLUSTER_KEY.to_owned(), id_copy)];
         records.extend(listed.into_iter().map(|meta| (meta.key, None)));
         for meta in self.list_all(keys::LOSSES_PREFIX).await? {

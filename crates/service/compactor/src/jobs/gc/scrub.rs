@@ -6,11 +6,11 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use futures::{StreamExt, stream};
 use skald_blob::BlobError;
-use skald_catalog::{LossState, LossSubject, matches_checksums};
+use skald_catalog::{LossRecord, LossState, LossSubject, matches_checksums};
 use skald_segment::SectionEntry;
 
 use super::roots::Roots;
-use crate::{background, error::CompactError, jobs::context::Context};
+use crate::{background, error::CompactError, inspect::COPY_NOT_SERVED, jobs::context::Context};
 
 /// Rounds that a collection waits for objects to be read or healed. One bad object must not fill the bucket.
 const WAITS_MAX: u32 = 20;
@@ -27,13 +27,21 @@ impl Scrub {
     /// Returns whether the garbage of `roots` may be deleted. Otherwise the next round heals, and calls this again.
     pub(super) async fn run(&mut self, context: &mut Context, roots: &Roots) -> bool {
         let objects = roots.losing_their_inputs();
+        // This wait has no limit: the lines would be lost, and the open loss has called for a person.
+        if objects
+            .keys()
+            .filter_map(|object| open_loss(context, object))
+            .any(|loss| loss.cause.ends_with(COPY_NOT_SERVED))
+        {
+            return false;
+        }
         self.read.retain(|object| objects.contains_key(object));
         let damaged = context.state.damaged_objects();
         let mut must_wait = false;
         let mut checks = Vec::new();
         for (object, sections) in objects {
             if damaged.contains(&*object) {
-                must_wait |= !has_no_copy(context, &object);
+                must_wait |= open_loss(context, &object).is_none();
             } else if !self.read.contains(&object) {
                 checks.push(check(context, object, sections));
             }
@@ -68,10 +76,10 @@ impl Scrub {
     }
 }
 
-/// Whether healing has already tried the inputs of `object`.
-fn has_no_copy(context: &Context, object: &str) -> bool {
+/// The record of `object`, if healing has already tried its inputs.
+fn open_loss<'a>(context: &'a Context, object: &str) -> Option<&'a LossRecord> {
     let loss = context.state.view().root().loss(&LossSubject::Object(object.to_owned()));
-    loss.is_some_and(|loss| loss.state == LossState::Open)
+    loss.filter(|loss| loss.state == LossState::Open)
 }
 
 async fn check(

@@ -12,6 +12,7 @@ use skald_segment::SectionKey;
 use super::{close, commit, recorded};
 use crate::{
     error::CompactError,
+    inspect::COPY_NOT_SERVED,
     jobs::context::Context,
     rewrite::{Group, Input},
     summary::FoldSummary,
@@ -21,10 +22,10 @@ use crate::{
 pub(super) async fn heal(context: &mut Context, object: &str) -> Result<Option<FoldSummary>, CompactError> {
     let content = context.state.content();
     let entries: Vec<Entry> = content.entries().filter(|entry| *entry.object == *object).cloned().collect();
-    let is_open = recorded(context, object).is_some_and(|loss| loss.state == LossState::Open);
+    let open = recorded(context, object).filter(|loss| loss.state == LossState::Open);
     if entries.is_empty() {
         // The review settles an open loss whose sections have expired.
-        return if is_open { Ok(None) } else { close(context, object).await };
+        return if open.is_some() { Ok(None) } else { close(context, object).await };
     }
     let Some(damage) = context.inspect(object, &entries).await? else { return close(context, object).await };
     let (damaged, intact): (Vec<Entry>, Vec<Entry>) =
@@ -32,17 +33,25 @@ pub(super) async fn heal(context: &mut Context, object: &str) -> Result<Option<F
     let subject = LossSubject::Object(object.to_owned());
     let healed = LossRecord::new(subject, damage.cause, LossState::Healed, damage.extents, Timestamp::default());
     let moves: Vec<Group> = intact.iter().map(Group::single).collect();
-    if let Some(mut groups) = from_copies(context, &damaged).await? {
-        groups.extend(moves.iter().cloned());
-        match commit(context, groups, removal(&entries), healed.clone()).await {
-            Err(error) if error.unreadable_object().is_some() => tracing::warn!(%error, "the copy is unreadable too"),
-            outcome => return outcome,
+    let rebuilt = match from_copies(context, &damaged).await {
+        Ok(Some(mut groups)) => {
+            groups.extend(moves.iter().cloned());
+            commit(context, groups, removal(&entries), healed.clone()).await
         }
+        other => other.map(|_| None),
+    };
+    let mut loss = LossRecord { state: LossState::Open, ..healed };
+    match rebuilt {
+        Ok(None) => {}
+        Err(error) if error.is_not_served() => loss.cause.push_str(COPY_NOT_SERVED),
+        Err(error) if error.unreadable_object().is_some() => tracing::warn!(%error, "the copy is unreadable too"),
+        outcome => return outcome,
     }
-    if is_open && intact.is_empty() {
+    // The cause decides whether the object is read again, and whether its inputs stay.
+    if open.is_some_and(|open| open.cause == loss.cause) && intact.is_empty() {
         return Ok(None);
     }
-    commit(context, moves, removal(&intact), LossRecord { state: LossState::Open, ..healed }).await
+    commit(context, moves, removal(&intact), loss).await
 }
 
 /// Groups that yield all rows of the `damaged` sections, or `None` if these have no copy. Each is a new run, because it
@@ -52,7 +61,7 @@ async fn from_copies(context: &Context, damaged: &[Entry]) -> Result<Option<Vec<
         return Ok(Some(Vec::new()));
     }
     let content = context.state.content();
-    let Some(copies) = context.state.catalog().copies(content.root(), damaged).await? else { return Ok(None) };
+    let Some(copies) = context.state.catalog().try_copies(content.root(), damaged).await? else { return Ok(None) };
     let windows: BTreeSet<&SectionKey> = damaged.iter().map(|entry| &entry.section.key).collect();
     let groups = windows.into_iter().map(|window| {
         let inputs = copies.iter().filter(|copy| copy.fits(window)).cloned().map(Input::from).collect();

@@ -115,13 +115,18 @@ impl Eraser {
         !self.requests.is_empty() && last_run < settled && settled <= now
     }
 
-    /// Applies the requests to the days that lack them.
-    pub(super) async fn run(&mut self, context: &mut Context, rules: &Rules) -> Result<(), CompactError> {
+    /// Applies the requests to the days that lack them, except the `postponed` ones, which may not be merged.
+    pub(super) async fn run(
+        &mut self,
+        context: &mut Context,
+        rules: &Rules,
+        postponed: &[u32],
+    ) -> Result<(), CompactError> {
         if self.requests.is_empty() {
             return Ok(());
         }
         let mut days = list(&**context.state.catalog().store(), keys::USAGE_PREFIX).await?;
-        days.retain(|day, _| self.settles_at(*day) <= rules.now());
+        days.retain(|day, _| self.settles_at(*day) <= rules.now() && !postponed.contains(day));
         let ids: BTreeSet<DeleteId> = self.requests.iter().map(DeleteRequest::id).collect();
         if ids == *self.checked_requests && days == self.checked_days {
             return Ok(());
@@ -130,11 +135,19 @@ impl Eraser {
         let bytes_max = Table::bytes_max(context.rewriter.memory_limit());
         let mut batch = Vec::new();
         let mut bytes = 0;
+        let mut unchecked = Vec::new();
         for (&day, objects) in &days {
             let is_unchanged = self.checked_days.get(&day) == Some(objects);
             let checked = if is_unchanged { self.checked_requests.clone() } else { Arc::default() };
             let review = Review { day, rules: rules.clone(), requests: requests.clone(), checked };
-            let Some(affected) = review.run(context, objects).await? else { continue };
+            let affected = match review.run(context, objects).await {
+                Err(error) if error.is_not_served() => {
+                    unchecked.push(day);
+                    None
+                }
+                affected => affected?,
+            };
+            let Some(affected) = affected else { continue };
             bytes += affected.memory_bytes();
             batch.push(affected);
             if bytes > bytes_max {
@@ -144,6 +157,7 @@ impl Eraser {
         }
         erase(context, batch).await?;
         self.checked_requests = Arc::new(ids);
+        days.retain(|day, _| !unchecked.contains(day));
         self.checked_days = days;
         Ok(())
     }
