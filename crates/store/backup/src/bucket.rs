@@ -37,11 +37,6 @@ impl Bucket {
         .await
     }
 
-    /// Like [`Self::get`], for a flushed or folded object. One that the store does not serve is empty, and so damaged.
-    pub(crate) async fn get_rows(&self, key: &str) -> Result<Option<Bytes>> {
-        self.call(async || self.catalog.bytes_or_empty(key).await).await
-    }
-
     pub(crate) async fn put(&self, key: &str, body: Bytes) -> Result<()> {
         self.call(async || Ok(self.catalog.store().put(key, body.clone()).await?)).await
     }

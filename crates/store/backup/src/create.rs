@@ -9,7 +9,8 @@ mod plan;
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{StreamExt, stream};
-use skald_catalog::{Catalog, GRACE, Root, RootCursor, keys};
+use skald_blob::NOT_SERVED;
+use skald_catalog::{Catalog, GRACE, LossState, Root, RootCursor, keys};
 use skald_model::Timestamp;
 use skald_runtime::{Clock, MonotonicClock};
 
@@ -120,8 +121,12 @@ impl Creation<'_> {
         let (root, items) = plan::plan(&self.cluster, &mut cursor).await?;
         repository.progress.begin("copying", items.iter().map(|item| copier.work(item)).sum());
 
-        let mut manifest =
-            Manifest { taken_at, generation: root.generation, faults: Vec::new(), objects: BTreeMap::new() };
+        let mut manifest = Manifest {
+            taken_at,
+            generation: root.generation,
+            faults: skipped_flushes(&root),
+            objects: BTreeMap::new(),
+        };
         let copies = stream::iter(&items).map(async |item| (item, copier.copy(item).await));
         let mut copies = copies.buffer_unordered(repository.concurrency);
         while let Some((item, outcome)) = copies.next().await {
@@ -171,6 +176,14 @@ impl Creation<'_> {
         }
         Ok(())
     }
+}
+
+/// The flushed objects that a fold has passed because they were not served. If a backup without their rows counted as
+/// complete, a prune could remove the last one with them.
+fn skipped_flushes(root: &Root) -> Vec<Fault> {
+    let open = root.losses.iter().filter(|loss| loss.state == LossState::Open && loss.cause == NOT_SERVED);
+    let flushed = open.filter_map(|loss| loss.subject.object()).filter(|key| keys::parse_log_key(key).is_some());
+    flushed.map(|key| Fault { key: key.to_owned(), reason: NOT_SERVED.to_owned() }).collect()
 }
 
 /// An id that sorts by time, such as `20270131T020000.123Z-9f2c`.

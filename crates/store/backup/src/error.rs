@@ -32,4 +32,11 @@ pub enum BackupError {
     Blocking(#[from] BlockingError),
 }
 
+impl BackupError {
+    /// Whether a bucket works, but has not served an object in all retries.
+    pub(crate) fn is_not_served(&self) -> bool {
+        matches!(self, Self::Cluster(error) | Self::Repository(error) if error.is_not_served())
+    }
+}
+
 pub(crate) type Result<T, E = BackupError> = std::result::Result<T, E>;

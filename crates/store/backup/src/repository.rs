@@ -165,12 +165,12 @@ impl Repository {
 
     /// Reads the copy of the cluster's object `key`, for a caller that goes on after damage.
     pub(crate) async fn read_object(&self, key: &str, copy: &ObjectCopy) -> Result<Result<Bytes, Fault>> {
-        match self.read(copy).await {
-            Err(BackupError::Damaged { problem, .. }) => {
-                Ok(Err(Fault { key: key.to_owned(), reason: format!("its copy in the repository {problem}") }))
-            }
-            outcome => outcome.map(Ok),
-        }
+        let problem = match self.read(copy).await {
+            Err(BackupError::Damaged { problem, .. }) => problem,
+            Err(error) if error.is_not_served() => "is not served, and may come back",
+            outcome => return outcome.map(Ok),
+        };
+        Ok(Err(Fault { key: key.to_owned(), reason: format!("its copy in the repository {problem}") }))
     }
 
     /// Writes a copy and reads it back.

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
-use skald_blob::BlobError;
+use skald_blob::{BlobError, NOT_SERVED};
 use skald_catalog::{CatalogError, CommitId, Root};
 
 use super::plan::{Item, Kind};
@@ -51,15 +51,20 @@ impl Copier<'_> {
         {
             return Ok(earlier);
         }
-        match (&item.kind, self.fetch(item).await?) {
+        let body = match self.fetch(item).await {
+            Err(error) if error.is_not_served() => return self.earlier_copy_or(&item.key, NOT_SERVED).await,
+            body => body?,
+        };
+        match (&item.kind, body) {
             (Kind::Folded | Kind::Flushed, Some(body)) => self.copy_rows(&item.key, body).await,
             (_, Some(body)) => self.store(ObjectCopy::UNNAMED, body).await,
             (Kind::Side, None) => Ok(Outcome::default()),
-            (_, None) => {
-                let missing = Outcome { fault: Some("it was missing in the bucket".to_owned()), ..Outcome::default() };
-                Ok(self.earlier_copy(&item.key).await?.unwrap_or(missing))
-            }
+            (_, None) => self.earlier_copy_or(&item.key, "it was missing in the bucket").await,
         }
+    }
+
+    async fn earlier_copy_or(&self, key: &str, fault: &str) -> Result<Outcome> {
+        Ok(self.earlier_copy(key).await?.unwrap_or(Outcome { fault: Some(fault.to_owned()), ..Outcome::default() }))
     }
 
     async fn fetch(&self, item: &Item) -> Result<Option<Bytes>> {
@@ -76,8 +81,7 @@ impl Copier<'_> {
                 });
                 read.await
             }
-            Kind::Folded | Kind::Flushed => self.cluster.get_rows(&item.key).await,
-            Kind::Side => self.cluster.get(&item.key).await,
+            Kind::Folded | Kind::Flushed | Kind::Side => self.cluster.get(&item.key).await,
         }
     }
 

@@ -72,8 +72,18 @@ fn is_needed_flush(key: &str, root: &Root, writers: &[Writer]) -> bool {
 async fn check(repository: &Repository, source: &Source, cluster: &Bucket, key: &str) -> Result<Health> {
     // Only the copies of intact objects have their names.
     let copy = source.manifest.objects.get(key).filter(|copy| copy.name == key);
-    let current = cluster.get_rows(key).await?;
-    let exists = current.is_some();
+    let (exists, current) = match cluster.get(key).await {
+        // A log position may hold other rows since the bucket was put back, or a SEAL.
+        Err(error) if error.is_not_served() && keys::parse_log_key(key).is_some() => {
+            let listed = cluster.call(async || cluster.catalog.listed(key).await).await?;
+            if listed.map(|meta| meta.size) != copy.map(|copy| copy.size) {
+                return Ok(Health::Unreadable);
+            }
+            (true, None)
+        }
+        Err(error) if error.is_not_served() => (true, None),
+        read => read.map(|body| (body.is_some(), body))?,
+    };
     if let Some(body) = current
         && (copy == Some(&identify(key, &body).await?) || find_damage(key, body).await?.is_none())
     {

@@ -90,9 +90,11 @@ async fn read_sections(
         Err(CatalogError::Segment { .. } | CatalogError::Format { .. }) => Ok(None),
         outcome => outcome,
     });
-    match read.await? {
-        Some(directory) => Ok(Ok(directory.sections.clone())),
+    match read.await {
+        Ok(Some(directory)) => Ok(Ok(directory.sections.clone())),
+        Err(error) if error.is_not_served() => Ok(Err(Fault { key: key.to_owned(), reason: error.to_string() })),
+        Err(error) => Err(error),
         // An intact copy is then a SEAL, or among the manifest's faults.
-        None => Ok(repository.read_object(key, copy).await?.map(|_| Vec::new())),
+        Ok(None) => Ok(repository.read_object(key, copy).await?.map(|_| Vec::new())),
     }
 }

@@ -1,9 +1,11 @@
 use std::collections::HashSet;
 
-use skald_blob::{BlobStore, FaultPlan};
+use skald_blob::{BlobStore, FaultPlan, NOT_SERVED};
+use skald_catalog::{Change, Extent, LossRecord, LossState, LossSubject};
+use skald_model::{Timestamp, Writer};
 
 use super::site::{Damage, Site, before_request, clear_events, is_killed_at};
-use crate::Reuse;
+use crate::{Policy, Reuse, prune};
 
 /// A site with the rows `a1 a2 a3 b1`, and the keys of its folded and its first flushed object.
 async fn site() -> (Site, [String; 2]) {
@@ -99,7 +101,8 @@ async fn damage_in_the_bucket_is_reported_unless_an_earlier_copy_exists() {
 
 #[tokio::test(start_paused = true)]
 async fn damage_in_the_repository_is_found_and_replaced() {
-    for (damage, reuse) in Damage::ALL.into_iter().zip([Reuse::Listed, Reuse::Listed, Reuse::Verified]) {
+    for (damage, reuse) in Damage::ALL.into_iter().zip([Reuse::Listed, Reuse::Listed, Reuse::Verified, Reuse::Verified])
+    {
         let (site, [key, _]) = site().await;
         let manifest = site.create().await.manifest;
         damage.apply(&site.store, &manifest.objects[&key].key()).await;
@@ -120,4 +123,32 @@ async fn wrong_buckets_are_refused() {
         let error = site.try_create(Reuse::Listed).await.unwrap_err().to_string();
         assert!(error.contains(expect), "{error}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rule_group_that_is_not_served_keeps_no_row_from_a_backup() {
+    let (site, _) = site().await;
+    site.cluster.store.put("rules/a/n/g", "group".into()).await.unwrap();
+    Damage::NotServed.apply(&site.cluster.store, "rules/a/n/g").await;
+    let backup = site.create().await;
+    assert_eq!(backup.manifest.faults[0].key, "rules/a/n/g");
+    assert_eq!(site.restored(&backup.id).await.rows().await, "a1 a2 a3 b1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_backup_of_an_object_that_a_fold_has_passed_is_not_pruned() {
+    let (site, [_, key]) = site().await;
+    let complete = site.create().await;
+    let loss = LossRecord::new(
+        LossSubject::Object(key.clone()),
+        NOT_SERVED,
+        LossState::Open,
+        vec![Extent::UNKNOWN],
+        Timestamp(0),
+    );
+    let consumed = [(Writer::new("x").unwrap(), 1)].into_iter().collect();
+    site.cluster.commit(Change { consumed, losses: vec![loss], ..Change::default() }).await;
+    assert_eq!(site.create().await.manifest.faults[0].key, key);
+    prune(&site.repository, &Policy::Keep { last: 1, since: Timestamp::MAX }, false, 1).await.unwrap();
+    assert_eq!(site.restored(&complete.id).await.rows().await, "a1 a2 a3 b1");
 }

@@ -213,3 +213,15 @@ async fn a_retry_under_other_labels_returns_once() {
     site.merge(&Selection::default()).await;
     assert_eq!(site.cluster.rows().await, "a1 a2 a3");
 }
+
+#[tokio::test(start_paused = true)]
+async fn other_rows_under_the_key_of_a_copy_are_not_overwritten_while_they_are_not_served() {
+    let site = Site::new();
+    site.cluster.flush("x", 1, "a1").await;
+    site.create().await;
+    let key = site.cluster.flush("x", 1, "a2 b3").await;
+    Damage::NotServed.apply(&site.cluster.store, &key).await;
+    site.merge(&Selection::default()).await;
+    site.cluster.store.set_read_error(&key, None);
+    assert_eq!(site.cluster.rows().await, "a1 a2 b3");
+}

@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures::FutureExt;
-use skald_blob::{BlobStore, FaultStore, MemoryStore, Operation};
+use skald_blob::{BlobError, BlobStore, FaultStore, MemoryStore, Operation};
 use skald_runtime::Clock;
 use tokio::time::{Instant, advance, timeout};
 
@@ -69,10 +69,11 @@ pub(super) enum Damage {
     Missing,
     Cut,
     Flipped,
+    NotServed,
 }
 
 impl Damage {
-    pub(super) const ALL: [Self; 3] = [Self::Missing, Self::Cut, Self::Flipped];
+    pub(super) const ALL: [Self; 4] = [Self::Missing, Self::Cut, Self::Flipped, Self::NotServed];
 
     pub(super) async fn apply(self, store: &FaultStore, key: &str) {
         let mut body = store.get(key).await.unwrap().to_vec();
@@ -80,6 +81,10 @@ impl Damage {
             Self::Missing => return store.delete(&[key.to_owned()]).await.unwrap(),
             Self::Cut => body.truncate(body.len() / 2),
             Self::Flipped => body[20] ^= 1,
+            Self::NotServed => {
+                let error = BlobError::NotServed { key: key.to_owned(), reason: "500".to_owned() };
+                return store.set_read_error(key, Some(error));
+            }
         }
         store.put(key, body.into()).await.unwrap();
     }
