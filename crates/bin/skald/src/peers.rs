@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use prometheus_client::metrics::{counter::Counter, family::Family};
+use prometheus_client::metrics::{counter::Counter, family::Family, gauge::Gauge};
 use skald_gossip::Gossip;
 use skald_outliers::{Gateways, Outliers};
 use skald_ring::{INDEX_GATEWAY_RING, Instance, RingConfig};
@@ -66,7 +66,7 @@ impl Peers {
     /// Creates the detector of failed index gateways.
     pub(crate) fn gateway_outliers(self: &Arc<Self>, gossip: Gossip, ring: RingConfig, metrics: &Metrics) -> Outliers {
         let help = "Index gateways that are avoided until they pass probes";
-        let ejected = metrics.register(|registry| registry.metric("skald_ejected_index_gateways", help));
+        let ejected: Gauge = metrics.register(|registry| registry.metric("skald_ejected_index_gateways", help));
         let ring = Box::new(move || gossip.view(INDEX_GATEWAY_RING, &ring));
         Outliers::new(Gateways { ring, clients: self.gateways() }, ejected)
     }

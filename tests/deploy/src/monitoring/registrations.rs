@@ -39,6 +39,7 @@ pub fn find(source: &str) -> Vec<Metric> {
         _ => None,
     });
     let prefix = prefix.unwrap_or_default();
+    let is_full = |name: &str| PREFIXES.iter().any(|prefix| name.starts_with(prefix));
     let mut bound = HashMap::new();
     let mut metrics = Vec::new();
     for at in 0..tokens.len() {
@@ -51,8 +52,8 @@ pub fn find(source: &str) -> Vec<Metric> {
             [Word("let"), Word(variable), Mark('='), Text(text), ..] => _ = bound.insert(variable, text.to_owned()),
             [Mark('('), name, Mark(','), help, ..] => {
                 let Some((name, help)) = text(name).zip(text(help)) else { continue };
-                let name = format!("{prefix}{name}");
-                if PREFIXES.iter().any(|prefix| name.starts_with(prefix)) && is_sentence(&help) {
+                let name = if is_full(&name) { name } else { format!("{prefix}{name}") };
+                if is_full(&name) && is_sentence(&help) {
                     metrics.push(Metric { name, kind: kind_at(&tokens, at), help });
                 }
             }
@@ -157,6 +158,7 @@ mod tests {
             (r#"let help = "1 if b"; counter("loki_b", help, &m.b);"#, "loki_b counter 1 if b"),
             (r#"let c = ConstGauge::new(1); let name = "process_c"; e(name, "C", c.kind());"#, "process_c gauge C"),
             (r#"const COUNTERS: T = [("d", "D", f)]; r.sub_registry_with_prefix("skald_x");"#, "skald_x_d counter D"),
+            (r#"gauge("skald_g", "G"); r.sub_registry_with_prefix("loki_x");"#, "skald_g gauge G"),
             (r#"f("skald_e_total", "tenant"); // g("skald_f", "F")"#, ""),
         ] {
             let shown = |metric: &Metric| format!("{} {} {}", metric.name, metric.kind.unwrap_or("?"), metric.help);
