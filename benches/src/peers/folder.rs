@@ -189,7 +189,7 @@ mod tests {
         std::os::unix::fs::symlink(root.path().join("web/access.log"), root.path().join("web/again.log")).unwrap();
         std::os::unix::fs::symlink("nowhere", root.path().join("dangling")).unwrap();
         let folder = Folder::read(root.path(), u64::MAX, 60).unwrap();
-        assert_eq!(contents(&folder), ["latin__1_.log: gr\u{fffd}n", "torn: kept", "web/access.log: a b c d e f"]);
+        assert_eq!(contents(&folder), ["latin__1_.log: grün", "torn: kept", "web/access.log: a b c d e f"]);
         for name in ["dangling", "old.log.xz", "wtmp", "torn.gz"] {
             assert_eq!(folder.notes.iter().filter(|note| note.contains(name)).count(), 1, "{:?}", folder.notes);
         }
