@@ -318,7 +318,10 @@ impl Catalog {
     }
 
     /// Whether `key` is listed with the size of its position's SEAL. Every flushed object is larger.
-    async fn has_size_of_seal(&self, key: &str) -> Result<bool, CatalogError> {
+    ///
+    /// # Errors
+    /// If the bucket fails.
+    pub async fn has_size_of_seal(&self, key: &str) -> Result<bool, CatalogError> {
         let Some((writer, seq)) = keys::parse_log_key(key) else { return Ok(false) };
         let size = seal::encode_seal(&LogPosition { writer, seq }).len() as u64;
         Ok(self.listed(key).await?.is_some_and(|meta| meta.size == size))

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::BlobError;
-use skald_catalog::{Catalog, CatalogError, LogObject, LogRead, is_seal, keys};
+use skald_catalog::{Catalog, CatalogError, is_seal, keys};
 use skald_model::Writer;
 use skald_ring::{INGESTER_RING, Instance};
 
@@ -109,9 +109,7 @@ impl Objects for BucketObjects {
         let log = self.catalog.list_all(&format!("{}{writer}/", keys::LOGS_PREFIX)).await?;
         let Some(last) = log.last().filter(|last| last.size <= SEAL_BYTES_MAX) else { return Ok(false) };
         match self.catalog.store().get(&last.key).await {
-            Err(BlobError::NotServed { .. }) => {
-                Ok(matches!(self.catalog.read_footer(&last.key).await?, LogRead::Found(LogObject::Seal)))
-            }
+            Err(BlobError::NotServed { .. }) => self.catalog.has_size_of_seal(&last.key).await,
             bytes => Ok(is_seal(&bytes?)),
         }
     }
