@@ -1097,7 +1097,8 @@ paths:
     get:
       tags: [Process status]
       summary: Get the example logs
-      description: Query frontends generate the incident of Getting started, which ends now. Nothing is stored.
+      x-roles: [query-frontend]
+      description: Generates the incident of Getting started, which ends now. Nothing is stored.
       responses: {"200": {description: "A body for `POST /loki/api/v1/push`. Its streams have the label `env` with the value `example`.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
   /loki/api/v1/whoami:
