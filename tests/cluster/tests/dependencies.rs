@@ -8,7 +8,7 @@ use skald_testkit::{Cluster, Line, Load, Service, Topology, load::now, until};
 use crate::{TIMEOUT, cluster, cluster_of};
 
 /// The object store's outage lasts until an ingester has failed this many flushes. With their backoff, that spans many flush periods.
-const FAILED_FLUSHES: u64 = 8;
+const FAILED_FLUSHES: u64 = 5;
 
 /// Disk size: small enough to fill quickly, but many times the data written during an outage.
 const VOLUME_BYTES: u64 = 64 << 20;

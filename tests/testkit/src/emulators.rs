@@ -44,10 +44,13 @@ pub struct Emulator {
 impl Emulator {
     /// Azure Blob Storage: npm's `azurite`, with a container.
     pub async fn azure() -> Result<Self> {
-        let program = installed("emulators", "azurite/node_modules/azurite/dist/src/blob/main.js")?;
+        let program = installed("emulators", "azurite/node_modules/azurite/dist/src/azurite.js")?;
         let address = SocketAddr::from((own_address(), 10000));
         let mut command = Command::new("node");
         command.arg(program).args(["--inMemoryPersistence", "--silent", "--disableTelemetry"]);
+        // By default it closes idle connections before the client does, and so resets a write now and then. Only the
+        // program with all three services heeds this option.
+        command.args(["--blobKeepAliveTimeout", "600", "--queuePort", "0", "--tablePort", "0"]);
         command.args(["--blobHost", &address.ip().to_string(), "--blobPort", &address.port().to_string()]);
         let emulator = Self::start(command, address).await?;
         emulator.create_container().await?;
