@@ -6,6 +6,7 @@
 //! - `reading_path`: the files and functions that `ARCHITECTURE.md` names.
 //! - `pages`: commands and links in the documents.
 //! - `features`: selections of packages share their dependencies.
+//! - `protobuf`: the committed code is that which `proto/` generates.
 //! - `machine_paths`: no file contains a path of a developer's machine.
 
 mod cycles;
@@ -15,6 +16,7 @@ mod features;
 mod imports;
 mod machine_paths;
 mod pages;
+mod protobuf;
 mod reading_path;
 
 use std::{

@@ -14,7 +14,7 @@ pub mod push;
 /// Loki's push request, generated from `proto/push.proto`.
 #[allow(missing_docs, unreachable_pub, clippy::all, reason = "generated; the documentation is in proto/")]
 pub mod logproto {
-    include!(concat!(env!("OUT_DIR"), "/logproto.rs"));
+    include!("../generated/logproto.rs");
 }
 
 /// With the value `true`, this request header runs a query without optimisations. The response repeats it.

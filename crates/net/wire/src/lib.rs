@@ -26,5 +26,5 @@ pub use slots::slots_of;
 /// Messages generated from `proto/`.
 #[allow(missing_docs, unreachable_pub, clippy::all, reason = "generated; the documentation is in proto/")]
 pub mod pb {
-    tonic::include_proto!("skald.v1");
+    include!("../generated/skald.v1.rs");
 }
