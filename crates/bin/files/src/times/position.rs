@@ -127,6 +127,8 @@ pub(super) fn find<'a>(
             let written = match format {
                 _ if start < end => None,
                 Some(format) => Written::in_format(format, text),
+                // Only TAI64N begins with a sign, so the other signs need not be tried in every format.
+                None if text.starts_with(|c: char| c.is_ascii_punctuation() && c != '@') => None,
                 None if is_within_number || is_within_name(before) => Written::standard(text),
                 None => Written::parse(text),
             }?;
