@@ -55,7 +55,7 @@ struct Arguments {
 enum Command {
     /// Build skald and skaldctl, and start the server. The build is not fully optimised, and the tests reuse it.
     Run {
-        /// Build with all optimisations, which takes twice as long. It must precede the flags of the server.
+        /// Build with all optimisations, which takes more than twice as long. It must precede the flags of the server.
         #[arg(long)]
         release: bool,
         /// Flags of the server, such as -config.file=config/single.yaml.
