@@ -1,4 +1,4 @@
-//! What a reader reports about files.
+//! The events that a reader reports about files.
 
 use std::{fmt, path::PathBuf};
 
@@ -25,7 +25,7 @@ pub struct LogFile {
     pub(crate) times: Option<Box<Times>>,
     /// The path that it had before its rotation, if it had one.
     pub(crate) origin: Option<PathBuf>,
-    /// What was assumed about a file with the name of a rotated one.
+    /// The assumption about a file with the name of a rotated one.
     pub(crate) rotation: Option<Assumption>,
     /// True if it is an argument.
     pub is_named: bool,

@@ -221,7 +221,7 @@ fn files_below(folder: &Path, depth: usize) -> Vec<PathBuf> {
     fs::read_dir(folder).into_iter().flatten().flatten().flat_map(below).collect()
 }
 
-/// How much of a path is read.
+/// The extent to which a path is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Extent {
     Start,

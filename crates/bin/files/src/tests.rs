@@ -50,7 +50,7 @@ impl Folder {
 struct Read {
     options: EntryOptions,
     current: Option<(LogFile, Entries)>,
-    /// What a server keeps: the distinct entries of each stream.
+    /// The distinct entries of each stream, as a server keeps them.
     stored: BTreeSet<(PathBuf, i64, String)>,
     assumptions: Vec<Assumption>,
     entries: Vec<(String, Entry)>,

@@ -1,4 +1,4 @@
-//! How this program was built, and how its user starts `skaldctl`.
+//! The build profile of this program, and the command that starts `skaldctl`.
 
 use std::{
     env,

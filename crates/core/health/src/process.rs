@@ -26,7 +26,7 @@ pub struct ProcessHealth {
     gossip_changed_at: Option<Duration>,
 }
 
-/// How a process compares with the peers that could do some of its work.
+/// The standing of a process among the peers that could do some of its work.
 #[derive(Debug, Default)]
 struct Standing {
     needs: Dependencies,
