@@ -34,6 +34,16 @@ const PLAIN_KEYS: usize = 9;
 const PLAIN_OBJECT_KEYS: usize = 3;
 
 const VALUE_TYPES: u64 = 10;
+/// Values of `logfmt` in which the reader of fields might see colours, JSON or an access log.
+const ODD_PAIR_VALUES: [&str; 7] = [
+    "\"\x1b[33mwarn\x1b[0m\"",
+    "\"\x1b[0m\"",
+    "\"C:\\\x1b[0m\"",
+    "\"C:\\\\\x1b[0m\"",
+    "{",
+    "\"{ \"",
+    r#""a - ann [now] \"GET / HTTP/1.1\" 404 7 [then] ""#,
+];
 
 /// The choices that hold for all rows of one seed.
 struct Style {
@@ -121,7 +131,11 @@ impl Style {
     fn logfmt(&self, members: &[Member], random: &mut Random) -> String {
         let pair = |Member { key, value, .. }: &Member| {
             let Value::Of(value_type) = value else { return None };
-            Some(format!("{}={}", key.trim(), self.value(*value_type, random)))
+            let value = match random.below(4 * self.odd) {
+                0 => (*random.pick(&ODD_PAIR_VALUES)).to_owned(),
+                _ => self.value(*value_type, random),
+            };
+            Some(format!("{}={value}", key.trim()))
         };
         members.iter().filter_map(pair).collect::<Vec<_>>().join(" ")
     }

@@ -91,7 +91,12 @@ impl Stored {
         self.grouped(page, &self.condition(&need.selector), reader).map(|mut found| found.groups.remove(0))
     }
 
-    fn grouped(&self, page: &PageRead, condition: &LineCondition, reader: &mut FieldQuery) -> Option<PageGroups> {
+    pub(crate) fn grouped(
+        &self,
+        page: &PageRead,
+        condition: &LineCondition,
+        reader: &mut FieldQuery,
+    ) -> Option<PageGroups> {
         match self.ask(page, Groups { condition, readers: std::slice::from_mut(reader), precision: Precision::Exact }) {
             Grouped::Groups(groups) => Some(groups),
             Grouped::Rows(_) => None,

@@ -166,6 +166,21 @@ fn count_by(labels: &str, stages: &str) -> String {
     format!("sum by ({labels}) (count_over_time({{app=`a`}} {stages} | drop __error__, __error_details__ [2m]))")
 }
 
+/// Checks the answer of `query`, and that it comes from the stored directory and a small part of the page.
+#[track_caller]
+fn assert_reads_little(query: &str, rows: &Rows, stored: &Stored) {
+    assert!(agreed(query, rows, stored, "").contains("labels"), "{query}");
+    let need = evaluator(query).needs()[0].clone();
+    let mut reader = FieldQuery::new(need.fields.clone().unwrap()).unwrap();
+    let page = &stored.pages_of(&need)[0];
+    stored.fetched_bytes.set(0);
+    let found = stored.grouped(page, &stored.condition(&need.selector), &mut reader).unwrap();
+    let (groups, bytes) = (&found.groups[0], stored.fetched_bytes.get());
+    assert!(found.has_used_directory, "{query}");
+    assert!(bytes * 10 < page.bytes(), "{query}: {bytes} of {} bytes", page.bytes());
+    assert!(groups.examples.len() <= 5 && groups.whole_rows == 0, "{query}: {} examples", groups.examples.len());
+}
+
 #[test]
 fn a_key_at_any_depth_takes_few_bytes_and_few_examples() {
     let rows = orders();
@@ -183,15 +198,7 @@ fn a_key_at_any_depth_takes_few_bytes_and_few_examples() {
         count_by("state", &format!("| json | {nested}=`team`")),
         r#"max_over_time({app=`a`} | json n=`order.doc.account["결과"]` | n!=`` | unwrap n [2m]) by (app)"#.to_owned(),
     ] {
-        assert!(agreed(&query, &rows, &stored, "").contains("labels"), "{query}");
-        let need = evaluator(&query).needs()[0].clone();
-        let mut reader = FieldQuery::new(need.fields.clone().unwrap()).unwrap();
-        let page = &stored.pages_of(&need)[0];
-        stored.fetched_bytes.set(0);
-        let groups = stored.groups(page, &need, &mut reader).unwrap();
-        let bytes = stored.fetched_bytes.get();
-        assert!(bytes * 10 < page.bytes(), "{query}: {bytes} of {} bytes", page.bytes());
-        assert!(groups.examples.len() <= 5 && groups.whole_rows == 0, "{query}: {} examples", groups.examples.len());
+        assert_reads_little(&query, &rows, &stored);
     }
     // This pair is in a string, which no path shows.
     assert!(agreed(&count_by("user", "| json | logfmt"), &rows, &stored, "").contains("user"));
@@ -201,11 +208,23 @@ fn a_key_at_any_depth_takes_few_bytes_and_few_examples() {
 fn the_pairs_of_logfmt_in_many_shapes_have_paths_too() {
     let rows = rows_of(1500, |random| {
         let others = members(random.below(60), 16, random).join(" ").replace("\":", "=").replace("\"attr", "attr");
-        format!("{others} state=s{}", random.below(3))
+        // The colour code must not make the backslash escape the quote, which would hide the pairs after it.
+        let note = *random.pick(&["\x1b[1mC:\\\x1b[0m", "state=s9", r#"{\"state\":9}"#, "a - b [c] "]);
+        format!("{others} note=\"{note}\" state=s{} 결과={} status=200", random.below(3), random.below(2))
     });
-    let (stored, query) = (store(&rows), count_by("state", "| json | logfmt"));
-    agreed(&query, &rows, &stored, "");
-    assert!(stored.place_of(Column::PATHS).is_some());
+    let stored = store(&rows);
+    for query in [
+        count_by("state", "| logfmt"),
+        count_by("state", "| json | logfmt"),
+        count_by("state", "| fields"),
+        count_by("status", "| fields | state=`s1`"),
+        count_by("result", "| fields result=`결과`"),
+        count_by("app", "| search `state:s1`"),
+        count_by("app", "| search `결과:1 -status:>=500`"),
+    ] {
+        assert_reads_little(&query, &rows, &stored);
+    }
+    agreed(&count_by("note, state", "| fields"), &rows, &stored, "");
 }
 
 #[test]

@@ -50,9 +50,9 @@ impl Syntax {
     fn form(self, wanted: &WantedPaths) -> Form {
         match self {
             Self::Json => Form::Json,
-            // The reader of fields also looks for access logs, colours and JSON in such lines.
-            Self::Logfmt | Self::Text if wanted.has_fields() => Form::Unchanged,
-            Self::Text if wanted.has_pairs() => Form::Unchanged,
+            Self::Text if wanted.has_pairs() || wanted.has_fields() => Form::Unchanged,
+            // The reader of fields finds only the pairs of `logfmt` too. Access logs and JSON need a quote that neither
+            // follows `=` nor ends a pair, and a colour code changes only the quoted value that has it.
             Self::Logfmt | Self::Text => Form::Pairs,
             Self::Unknown => Form::Unchanged,
         }

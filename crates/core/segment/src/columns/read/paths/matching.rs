@@ -29,10 +29,10 @@ pub(super) struct Matching<'w> {
 impl<'w> Matching<'w> {
     pub(super) fn new(wanted: &'w WantedPaths) -> Self {
         let wanted = wanted.all();
-        let is_pair = |candidate: &Candidate| matches!(wanted[candidate.wanted].0, Wanted::Pair(_));
-        let mut candidates: Vec<Candidate> = (0..wanted.len()).map(|wanted| Candidate { wanted, done: 0 }).collect();
-        candidates.sort_by_key(is_pair);
-        let pairs = candidates.partition_point(|candidate| !is_pair(candidate));
+        let all = || (0..wanted.len()).map(|wanted| Candidate { wanted, done: 0 });
+        let mut candidates: Vec<_> = all().filter(|it| !matches!(wanted[it.wanted].0, Wanted::Pair(_))).collect();
+        let pairs = candidates.len();
+        candidates.extend(all().filter(|it| matches!(wanted[it.wanted].0, Wanted::Pair(_) | Wanted::Field(_))));
         Self { wanted, of_json: 0..pairs, of_pairs: pairs..candidates.len(), candidates, unescaped: Vec::new() }
     }
 

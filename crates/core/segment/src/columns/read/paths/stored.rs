@@ -145,7 +145,12 @@ impl StoredDirectory {
         let mut lookup = self.without_members(wanted);
         let mut matching = Matching::new(wanted);
         let mut is_listed = vec![false; wanted.all().len()];
-        let mut may_be_omitted = vec![self.flags & HAS_OMITTED != 0; wanted.all().len()];
+        let mut may_be_omitted = vec![false; wanted.all().len()];
+        for (syntax, root) in [(Syntax::Json, &matching.of_json), (Syntax::Logfmt, &matching.of_pairs)] {
+            if self.flags & HAS_OMITTED != 0 && self.syntaxes.contains(&syntax) {
+                matching.within(root).for_each(|number| may_be_omitted[number] = true);
+            }
+        }
         let mut labels_of_codes = vec![0; self.syntaxes.len()];
         // The keys and the candidates of the current path and its parents, as far as they have any.
         let (mut keys, mut open): (Vec<&[u8]>, Vec<Candidates>) = Default::default();
