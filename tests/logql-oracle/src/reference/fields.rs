@@ -73,8 +73,8 @@ fn pairs(line: &str) -> Fields {
     let spaced = within_word.replace_all(line, "$1 $3");
     let spaced = within_word.replace_all(&spaced, "$1 $3");
     // Each backslash takes the next one with it, so only an unpaired one reaches the colour codes.
-    let escape = regex(r#"\\\\|\\(\x1b\[[0-9;]*[a-zA-Z])+""#);
-    let kept_apart = |found: &regex::Captures<'_>| if found.get(1).is_some() { r#"\ ""# } else { r"\\" };
+    let escape = regex(r#"\\\\|\\(?:\x1b\[[0-9;]*[a-zA-Z])+"( |$)"#);
+    let kept_apart = |found: &regex::Captures<'_>| if found.get(1).is_some() { r#"\ " "# } else { r"\\" };
     let line = text::decolorize(&escape.replace_all(&spaced, kept_apart));
     let is_field = |(key, value): &(String, String)| {
         !value.is_empty() && !sanitize(key).is_empty() && !regex(r"(?s)^/|://|\?.").is_match(key)

@@ -133,17 +133,19 @@ pub(crate) fn name_of_key(key: &[u8]) -> Option<Cow<'_, str>> {
 }
 
 /// Removes the colour codes of `line`. A space replaces those within a word or an escape, because text filters know only
-/// the words of the stored line. So no code changes where a quoted value ends, and storage can read each pair alone.
+/// the words of the stored line. It also keeps a backslash from escaping the quote that ends a pair, so that storage can read
+/// each pair alone.
 fn without_colors(line: &[u8]) -> Cow<'_, [u8]> {
     if memchr(decolorize::ESCAPE, line).is_none() {
         return Cow::Borrowed(line);
     }
     let joins = |byte: Option<&u8>| byte.is_some_and(|&byte| is_never_colored(byte) || byte == b'\\');
     let mut out: Vec<u8> = Vec::with_capacity(line.len());
-    for piece in decolorize::pieces(line) {
-        let escapes_quote =
-            piece.starts_with(b"\"") && out.iter().rev().take_while(|&&it| it == b'\\').count() % 2 == 1;
-        if escapes_quote || joins(out.last()) && joins(piece.first()) {
+    let mut pieces = decolorize::pieces(line).peekable();
+    while let Some(piece) = pieces.next() {
+        let ends_pair = piece.starts_with(b"\" ") || piece == b"\"" && pieces.peek().is_none();
+        let is_in_escape = || out.iter().rev().take_while(|&&byte| byte == b'\\').count() % 2 == 1;
+        if ends_pair && is_in_escape() || joins(out.last()) && joins(piece.first()) {
             out.push(b' ');
         }
         out.extend_from_slice(piece);

@@ -25,6 +25,8 @@ fn cases() -> Vec<(String, String)> {
         ("\x1b[32mINFO\x1b[0m \x1b[3mqueue\x1b[0m\x1b[2m=\x1b[0mmail\x1b[0mx", "queue=mail"),
         ("dir=\"\x1b[1mC:\\\x1b[0m\" n=1 msg=\"a b=2\"", "n=1 msg=a b=2"),
         ("dir=\"\x1b[1mC:\\\\\x1b[0m\" n=1", r"dir=C:\ n=1"),
+        ("msg=\"say \\\x1b[01;31m\x1b[K\"hi\x1b[m\x1b[K\\\" ok\" n=3", r#"msg=say "hi " ok n=3"#),
+        ("msg=\"5\\\x1b[31m\"\x1b[m x=9\" n=3", r#"msg=5" x=9 n=3"#),
         (r#"12:00 INFO id=7 {"status":502} done"#, "id=7 status=502"),
         (r#"got="{" { "a": 1 }"#, "got={ a=1"),
         ("GET /a?b=1 http://h/p=2 /q=3 ok?=4 a/b=5", "ok_=4 a_b=5"),

@@ -51,8 +51,8 @@ impl Syntax {
         match self {
             Self::Json => Form::Json,
             Self::Text if wanted.has_pairs() || wanted.has_fields() => Form::Unchanged,
-            // The reader of fields finds only the pairs of `logfmt` too. Access logs and JSON need a quote that neither
-            // follows `=` nor ends a pair, and a colour code changes only the quoted value that has it.
+            // In a line of `logfmt`, the reader of fields finds nothing but its pairs. Access logs and JSON need a quote
+            // that neither follows `=` nor ends a pair, and a colour code changes only the quoted value that has it.
             Self::Logfmt | Self::Text => Form::Pairs,
             Self::Unknown => Form::Unchanged,
         }

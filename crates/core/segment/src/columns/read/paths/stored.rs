@@ -146,6 +146,7 @@ impl StoredDirectory {
         let mut matching = Matching::new(wanted);
         let mut is_listed = vec![false; wanted.all().len()];
         let mut may_be_omitted = vec![false; wanted.all().len()];
+        // A page without lines of a syntax has omitted none of its paths.
         for (syntax, root) in [(Syntax::Json, &matching.of_json), (Syntax::Logfmt, &matching.of_pairs)] {
             if self.flags & HAS_OMITTED != 0 && self.syntaxes.contains(&syntax) {
                 matching.within(root).for_each(|number| may_be_omitted[number] = true);
