@@ -165,9 +165,10 @@ fn command(all: &[Object], folder: &Path) -> Result<Command> {
         // As in the pod, all processes run as one user, which can read the users file.
         .replace("daemon off;", "daemon off; user root;");
     let mut command = Command::new("/bin/sh");
-    // No DNS server knows the Services, so a file has their addresses. The first lookup finds none.
+    // No DNS server knows the Services, so a file has their addresses. The first lookup finds none, and
+    // neither does any while the file `unknown` exists.
     let getent = format!(
-        r#"getent() {{ echo "$@" >> {here}/lookups; [ -e {here}/asked ] || {{ : > {here}/asked; return 2; }}; cat {here}/addresses; }}"#
+        r#"getent() {{ echo "$@" >> {here}/lookups; [ -e {here}/asked ] && [ ! -e {here}/unknown ] || {{ : > {here}/asked; return 2; }}; cat {here}/addresses; }}"#
     );
     command.args(["-c", &format!("{getent}\n{script}")]);
     Ok(command)
@@ -187,6 +188,18 @@ fn nginx_listens_where_its_pod_is() -> Result<()> {
         ensure!(written == expected, "{ip}: {written:?}");
     }
     Ok(())
+}
+
+#[tokio::test]
+async fn a_gateway_that_waits_for_dns_can_be_stopped() -> Result<()> {
+    let folder = tempfile::tempdir().context("a folder")?;
+    File::create(folder.path().join("unknown"))?;
+    let mut shell = command(&render(&[])?, folder.path())?.stderr(Stdio::null()).spawn()?;
+    let asked = until("the gateway asks DNS", async || Ok(folder.path().join("asked").exists())).await;
+    Command::new("kill").arg(shell.id().to_string()).status()?;
+    let status = shell.wait()?;
+    ensure!(status.success(), "the shell has not handled the signal: {status}");
+    asked
 }
 
 /// After a reinstallation, DNS may give a starting gateway the address of a Service that no longer exists.

@@ -83,6 +83,8 @@ spec:
                 {{- if or $c.paths $c.pages }} {{ $c.name }}.{{ $root.Release.Namespace }}.svc{{ end }}
                 {{- end }}
               }
+              # Process 1 ignores a signal that it has no handler for. Images of nginx are stopped with SIGQUIT.
+              trap 'exit 0' TERM QUIT
               # DNS may also remember that it had none, and nginx would exit. Status 2 means that a name is unknown.
               while addresses > /dev/null; [ $? = 2 ]; do
                 echo 'waiting until DNS knows all Services' >&2
