@@ -197,5 +197,6 @@ fn any_thresholds(rng: &mut SmallRng) -> FetchThresholds {
             round_trip_bytes: any([shipped.store.round_trip_bytes, 1 << 10, 0]),
             batch_bytes: any([shipped.store.batch_bytes, 16 << 10, 1 << 10]),
         },
+        full_text_gain_min: any([shipped.full_text_gain_min, 0, 0]),
     }
 }

@@ -136,9 +136,13 @@ impl FullTextIndex {
         self.parts().map(|part| part.range.clone())
     }
 
-    /// Returns whether a lookup pays off for pages with this many stored bytes.
+    /// Returns whether any lookup can pay off for pages with this many stored bytes.
     pub fn is_worth_reading(&self, page_bytes: u64) -> bool {
-        (self.text.stored_len() + self.table.stored_len()) * GAIN_FACTOR_MIN <= page_bytes
+        self.vocabulary_bytes() * GAIN_FACTOR_MIN <= page_bytes
+    }
+
+    pub(super) fn vocabulary_bytes(&self) -> u64 {
+        self.text.stored_len() + self.table.stored_len()
     }
 
     pub(crate) fn heap_bytes(&self) -> usize {

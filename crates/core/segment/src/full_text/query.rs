@@ -45,6 +45,16 @@ impl WordQuery {
         (!query.lists.is_empty()).then_some(query)
     }
 
+    /// Returns the search of columns that a lookup replaces, or `None` if a filter would also have lines restored.
+    pub(super) fn column_search(&self) -> Option<LineCondition> {
+        let mut tests = self.profiles.iter().flat_map(|lists| lists.profile.line_tests.iter().zip(&lists.tests));
+        let literal =
+            |word: &Word| LineCondition::Literal { bytes: word.text.clone(), case_insensitive: word.is_in_any_case };
+        let any_word = LineCondition::any(self.lists.iter().flat_map(|list| &list.words).map(literal));
+        (tests.all(|(test, list)| test.is_exact || list.is_none()) && any_word != LineCondition::Always)
+            .then_some(any_word)
+    }
+
     /// Returns the number of the list of `words`, unless the index lacks one of them or there are too many lists.
     fn add(&mut self, words: Vec<Word>, resolves_escapes: bool) -> Option<usize> {
         let list = WordList { words, resolves_escapes };

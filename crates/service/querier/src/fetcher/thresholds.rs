@@ -27,6 +27,8 @@ pub struct FetchThresholds {
     pub read_ahead_bytes: u64,
     /// Time that a task decodes pages on one worker before it takes others that are free.
     pub alone_for: Duration,
+    /// The full-text index is used where a search would read this many times its bytes.
+    pub full_text_gain_min: u64,
     /// The costs of the store.
     pub store: StoreCost,
 }
@@ -43,6 +45,7 @@ impl FetchThresholds {
             first_read_bytes: 256 << 10,
             read_ahead_bytes: (memory / MEMORY_PART).min(READ_AHEAD_BYTES_MAX),
             alone_for: Duration::from_millis(20),
+            full_text_gain_min: 1,
             store,
         }
     }

@@ -176,6 +176,8 @@ impl World {
         if FORMAT.get() == SegmentFormat::V2 {
             // The sections of tests are too small to be read in stages otherwise.
             world.fetcher_mut().thresholds.store.round_trip_bytes = 0;
+            // Their lines have so few shapes that a search would often be cheaper than the index.
+            world.fetcher_mut().thresholds.full_text_gain_min = 0;
         }
         world
     }

@@ -141,6 +141,37 @@ async fn a_word_is_counted_without_lines_and_a_phrase_is_not_looked_up() {
 }
 
 #[tokio::test]
+async fn the_index_is_used_only_where_it_is_smaller_than_the_searched_columns() {
+    // Whether the messages have random numbers, the filter, and whether the index is used.
+    let cases = [
+        (false, "|= `timeout`", false),
+        (false, "!= `timeout` | logfmt | level = `info`", false),
+        (false, "| search `timeout`", false),
+        (false, r"|~ `\btimeout\b`", true),
+        (true, "|= `timeout`", true),
+        (true, "| search `timeout`", true),
+    ];
+    for (has_numbers, filter, uses_index) in cases {
+        PAGE_BYTES.set(64 << 10);
+        let random = &mut Random::new(1);
+        let placed = |i: usize| {
+            let (level, zone) = (random.pick(&["info", "warn"]), random.pick(&["north", "south", "east", "west"]));
+            let mut message = random.pick(&["upstream timeout", "all is well"]).to_string();
+            for _ in 0..u64::from(has_numbers) * random.below(12) {
+                message += &format!("{}{}", random.pick(&[" ", "/", ", ", "#"]), random.below(100_000));
+            }
+            let line = format!(r#"level={level} zone={zone} msg="{message}" id={:016x}"#, random.below(u64::MAX));
+            (row("a", WINDOW + (1 + i as i64) * SECOND, i as u64, &line), vec![Location::Folded])
+        };
+        let mut world = World::new(&Vec::from_iter((0..ROWS).map(placed))).await;
+        let query = ERRORS.replace("|= `error`", filter);
+        assert!(checked(&world, &query).await.pages_selected_by_index > 0, "the index can decide {filter}");
+        world.restart_querier();
+        assert_eq!(checked(&world, &query).await.pages_selected_by_index > 0, uses_index, "{has_numbers} {filter}");
+    }
+}
+
+#[tokio::test]
 async fn deleted_rows_are_not_counted() {
     let world = world(2).await;
     let before = world.run(task(ERRORS)).await;

@@ -39,6 +39,7 @@ pub(super) async fn of(data: &Data, random: &mut Random) -> Vec<(&'static str, W
 
     let mut large = world(&rows, SegmentFormat::V2, 6 << 10, |at| vec![Run(0, quarter(at) as u8 / 2)]).await;
     if random.below(2) == 0 {
+        large.fetcher_mut().thresholds.full_text_gain_min = 1;
         large.fetcher_mut().window_filters.may_exist = true;
         large.write_window_filters(NO_RUN).await;
     }

@@ -7,7 +7,7 @@ use std::{ops::Range, sync::Arc};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_model::{FieldReader, coverage::Mark};
-use skald_segment::{PageHits, PageRead, SegmentError, VocabularyLookup, WordQuery};
+use skald_segment::{FullTextIndex, PageHits, PageRead, SegmentError, VocabularyLookup, WordQuery};
 
 use super::request::ScanRequest;
 use crate::{
@@ -27,38 +27,43 @@ pub(super) async fn select_rows(
     sections: Vec<SectionPages>,
 ) -> Result<Vec<SectionPages>, Failure> {
     let has_filters = context.scope.pushed_down().is_some() && request.reads_fields();
-    if !has_filters || request.words.get().is_some_and(Option::is_none) || !sections.iter().any(is_worth_a_lookup) {
+    let has_index = || sections.iter().any(|section| usable_index(section).is_some());
+    if !has_filters || request.words.get().is_some_and(Option::is_none) || !has_index() {
         return Ok(sections);
     }
     let _timer = Timer::start(&context.attempt.cost.times.filters);
     let compiled = request.clone();
-    let job = context.compute(move |_, _| {
+    let job = context.compute(move |context, time_slice| {
         let of_readers =
             compiled.with_readers(|readers| Ok(WordQuery::of(readers.iter().map(FieldReader::profile))))?;
-        Ok(compiled.words.get_or_init(|| of_readers.map(Arc::new)).clone())
+        let query = compiled.words.get_or_init(|| of_readers.map(Arc::new));
+        let gain = context.attempt.storage.fetcher.thresholds.full_text_gain_min;
+        let mut planned = Vec::with_capacity(sections.len());
+        for section in sections {
+            time_slice.check()?;
+            let lookup = usable_index(&section).cloned().zip(query.clone());
+            planned.push((lookup.filter(|(index, query)| index.has_gain(gain, query, &section.pages)), section));
+        }
+        Ok(planned)
     });
-    let Some(query) = job.await? else { return Ok(sections) };
-    let lookups = sections.into_iter().map(|section| look_up(context, request, &query, section));
+    let lookups = job.await?.into_iter().map(|(lookup, section)| look_up(context, request, lookup, section));
     stream::iter(lookups).buffered(LOOKUPS_AT_ONCE).try_collect().await
 }
 
 /// Pages whose rows may be hidden are restored whatever the index says.
-fn is_worth_a_lookup(SectionPages { section, pages, asks_rows, .. }: &SectionPages) -> bool {
+fn usable_index(SectionPages { section, pages, asks_rows, .. }: &SectionPages) -> Option<&Arc<FullTextIndex>> {
     let page_bytes = || pages.iter().map(PageRead::bytes).sum();
-    !asks_rows && section.index.full_text().is_some_and(|index| index.is_worth_reading(page_bytes()))
+    section.index.full_text().filter(|index| !asks_rows && index.is_worth_reading(page_bytes()))
 }
 
 async fn look_up(
     context: &Arc<ReadContext>,
     request: &Arc<ScanRequest>,
-    query: &Arc<WordQuery>,
+    lookup: Option<(Arc<FullTextIndex>, Arc<WordQuery>)>,
     mut pruned: SectionPages,
 ) -> Result<SectionPages, Failure> {
-    let Some(index) = pruned.section.index.full_text().filter(|_| is_worth_a_lookup(&pruned)) else {
-        return Ok(pruned);
-    };
-    let lookup =
-        VocabularyLookup::new(index.clone(), query.clone(), pruned.pages.iter().map(|read| read.page).collect());
+    let Some((index, query)) = lookup else { return Ok(pruned) };
+    let lookup = VocabularyLookup::new(index, query.clone(), pruned.pages.iter().map(|read| read.page).collect());
     let hits = match find(context, &pruned.section.object, lookup).await? {
         Ok(hits) => hits,
         Err(fault) => {
@@ -67,7 +72,7 @@ async fn look_up(
         }
     };
     pruned.section.reserve(hits.iter().map(PageHits::heap_bytes).sum::<usize>() as u64)?;
-    let (request, query) = (request.clone(), query.clone());
+    let request = request.clone();
     let job = context.compute(move |context, time_slice| {
         let cost = &context.attempt.cost;
         for (mut page, hits) in std::mem::take(&mut pruned.pages).into_iter().zip(hits) {
