@@ -40,7 +40,7 @@ Usage: skald [flags]
   -<block>.<key>=<value>    any setting of the file, such as -server.http_listen_port=3200
 
 Flags take one dash or two; '-' and '_' in setting names are the same.
-Without -config.file: everything in one process, data below ./data, no tenants.
+Without -config.file: everything in one process, data below ./data, a single tenant.
 ";
 
 /// The parsed command line.

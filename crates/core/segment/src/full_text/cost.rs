@@ -8,7 +8,7 @@ use skald_model::LineCondition;
 use super::{FullTextIndex, WordQuery};
 use crate::read::{Matches, PageRead, PageReader, Precision};
 
-/// Number of a section's pages on which the search runs dry.
+/// Maximum number of a section's pages that are sampled with a dry run.
 const SAMPLED_PAGES_MAX: usize = 8;
 
 impl FullTextIndex {

@@ -27,7 +27,7 @@ pub struct FetchThresholds {
     pub read_ahead_bytes: u64,
     /// Time that a task decodes pages on one worker before it takes others that are free.
     pub alone_for: Duration,
-    /// The full-text index is used where a search would read this many times its bytes.
+    /// The full-text index is used where a search would read at least this many times its bytes. 0 turns that estimate off.
     pub full_text_gain_min: u64,
     /// The costs of the store.
     pub store: StoreCost,
