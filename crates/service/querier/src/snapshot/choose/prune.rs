@@ -98,6 +98,8 @@ pub(crate) async fn passing(
         if let (Some(search), MetadataSelection::All) = (&context.scope.page_filter.search, &columns.metadata) {
             sections = search::prune(context, search, sections).await?;
         }
+        // A search of many sections would otherwise hold the memory of all the pages that it has excluded.
+        sections.iter_mut().for_each(|section| section.pages.shrink_to_fit());
         pruned.extend(sections);
     }
     Ok(pruned)
