@@ -33,7 +33,8 @@ impl Process {
     /// executable. The settings in `more` come last and take precedence.
     pub(crate) fn new(program: Option<PathBuf>, endpoint: &str, more: &[(&str, String)]) -> Result<Self> {
         let beside = || std::env::current_exe().map(|own| own.with_file_name("skald"));
-        let program = program.map_or_else(beside, Ok).context("where this program is")?;
+        // The server runs in another folder.
+        let program = program.map_or_else(beside, std::path::absolute).context("where this program is")?;
         ensure!(program.exists(), "no {}: cargo build --release -p skald", program.display());
         let folder = tempfile::tempdir().context("a temporary folder")?;
         let [http, grpc, gossip] = free_ports()?;
