@@ -7,11 +7,9 @@
 //! - `mask`: the words of a line. `grams`: the Bloom filter of those within random tokens, which masked lines leave out.
 //! - `vocabulary`, `codes`: the stored parts. `directory`: the block of the section's index that locates them.
 //! - `writer` builds the index, `query` names the words to look up, `lookup` finds their rows, and `check` verifies all.
-//! - `cost` tells whether a lookup is cheaper than a search.
 
 mod check;
 mod codes;
-mod cost;
 mod directory;
 mod grams;
 mod lookup;

@@ -7,7 +7,7 @@
 //! - `fetched`: the bytes of one run. `times`, `demoted`, `streams`: select the rows.
 //! - `columns`, `views`: open a columnar page, or only the paths of it that a query wants.
 //! - `grouping`, `search`, `groups`, `parsed`: search and group its rows. `decode`, `text`, `assemble`: restore rows.
-//! - `indexed`: selects rows by the hits of the full-text index.
+//! - `indexed`: selects rows by the hits of the full-text index. `lookup_cost` tells whether that is cheaper than a search.
 //! - `summary`, `beside_lines`: all that surveys and searches learn about a page from its head.
 
 mod assemble;
@@ -19,6 +19,7 @@ mod fetched;
 mod grouping;
 mod groups;
 mod indexed;
+mod lookup_cost;
 mod operations;
 mod parsed;
 mod reader;

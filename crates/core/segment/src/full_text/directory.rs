@@ -141,7 +141,12 @@ impl FullTextIndex {
         self.vocabulary_bytes() * GAIN_FACTOR_MIN <= page_bytes
     }
 
-    pub(super) fn vocabulary_bytes(&self) -> u64 {
+    /// Returns the stored size of a page's codes, or `None` if the index does not cover it.
+    pub(crate) fn codes_bytes(&self, page: u32) -> Option<u64> {
+        Some(self.page(page)?.codes.stored_len())
+    }
+
+    pub(crate) fn vocabulary_bytes(&self) -> u64 {
         self.text.stored_len() + self.table.stored_len()
     }
 

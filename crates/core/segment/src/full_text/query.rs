@@ -46,7 +46,7 @@ impl WordQuery {
     }
 
     /// Returns the search of columns that a lookup replaces, or `None` if a filter would also have lines restored.
-    pub(super) fn column_search(&self) -> Option<LineCondition> {
+    pub(crate) fn column_search(&self) -> Option<LineCondition> {
         let mut tests = self.profiles.iter().flat_map(|lists| lists.profile.line_tests.iter().zip(&lists.tests));
         let literal =
             |word: &Word| LineCondition::Literal { bytes: word.text.clone(), case_insensitive: word.is_in_any_case };

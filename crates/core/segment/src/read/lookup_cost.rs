@@ -1,12 +1,12 @@
-//! Compares a lookup with the search of the lines that it would replace, by the stored bytes of both.
+//! Compares a lookup in the full-text index with the search that it would replace, by the stored bytes of both.
 //!
 //! In logs with few shapes, a word is within a shape or a small dictionary column. The codes of masked lines tell apart the
 //! values of all such columns at once, and so are larger.
 
 use skald_model::LineCondition;
 
-use super::{FullTextIndex, WordQuery};
-use crate::read::{Matches, PageRead, PageReader, Precision};
+use super::{Matches, PageRead, PageReader, Precision};
+use crate::full_text::{FullTextIndex, WordQuery};
 
 /// Maximum number of a section's pages that are sampled with a dry run.
 const SAMPLED_PAGES_MAX: usize = 8;
@@ -19,8 +19,8 @@ impl FullTextIndex {
         let mut lookup_bytes = self.vocabulary_bytes();
         let mut search_bytes = 0;
         let mut described = Vec::new();
-        for (page, indexed) in pages.iter().filter_map(|page| Some((page, self.page(page.page)?))) {
-            lookup_bytes += indexed.codes.stored_len();
+        for (page, codes_bytes) in pages.iter().filter_map(|page| Some((page, self.codes_bytes(page.page)?))) {
+            lookup_bytes += codes_bytes;
             if page.has_columns() && !page.has_description_apart() {
                 described.push(page);
             } else {
