@@ -142,7 +142,7 @@ async fn a_word_is_counted_without_lines_and_a_phrase_is_not_looked_up() {
 
 #[tokio::test]
 async fn the_index_is_used_only_where_it_is_smaller_than_the_searched_columns() {
-    // Whether the messages have random numbers, the filter, and whether the index is used.
+    // Cases: random numbers in the messages, line filter, expected use of the index.
     let cases = [
         (false, "|= `timeout`", false),
         (false, "!= `timeout` | logfmt | level = `info`", false),
