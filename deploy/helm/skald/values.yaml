@@ -6,6 +6,10 @@ mode: microservices
 nameOverride: ""
 # -- Replaces `<release>-skald` in object names.
 fullnameOverride: ""
+# -- Labels of every object and pod, except the claims of StatefulSets. They do not replace the chart's own.
+commonLabels: {}
+# -- Additional objects, as a list or a map. Each is an object or its YAML text, and is rendered as a Helm template.
+extraObjects: []
 
 image:
   # -- Image registry, such as `registry.example.com/observability`. If empty, the node's default is used.
@@ -19,12 +23,24 @@ image:
   pullPolicy: IfNotPresent
   # -- Names of image pull Secrets.
   pullSecrets: []
+  # -- Runs each microservice as its own program, such as `skald-ingester`, instead of `skald -target=ingester`. Images
+  # up to 1.2.0 lack those programs.
+  rolePrograms: false
 
 # -- Configuration of every process, with the keys of `config/cluster.yaml`. Merged over the chart's own
 # settings (ports, ring, object store, caches).
 config: {}
 # -- Runtime configuration: per-tenant limits, as under `overrides` in `config/overrides.yaml`. Changes need no restart.
 overrides: {}
+# -- Alerting and recording rules, as `{TENANT: {FILE: content}}`. The content is a rule file, as text or as YAML.
+rules: {}
+# -- Your own ConfigMaps of rule files, as `{TENANT: [NAME]}`. Whoever can write one can read that tenant's lines.
+ruleConfigMaps: {}
+# -- CronJobs that run `skaldctl` on the bucket, as `{NAME: {args, schedule}}`. Without a schedule, one is suspended. A
+# job has the compactors' settings, without their `extraArgs` and additional containers. It can add `extraEnv`,
+# `extraEnvFrom`, `extraVolumes`, `extraVolumeMounts` and `initContainers`, and override `resources`, `podLabels`,
+# `podAnnotations`, `nodeSelector` and `tolerations`. See `docs/backup-and-repair.md`.
+jobs: {}
 # -- Number of ingesters that receive each line: 1, 3 or 5. Always 1 in mode `single`.
 replicationFactor: 3
 # -- Topology-aware routing for all Services, from Kubernetes 1.31 on. `PreferClose` keeps connections within their
@@ -120,14 +136,19 @@ openshift:
   # `null`, the chart detects OpenShift from the cluster, which `helm template` cannot do.
   enabled: null
 
-# -- Defaults for every component, which its own block below can override. Node placement also applies to nginx,
-# MinIO, Redis and `helm test`.
+# -- Defaults for every component, which its own block below can override. Lists are replaced, not merged. Only node
+# placement also applies to nginx, MinIO, Redis and `helm test`.
 defaults:
   replicas: 2
   # -- Flags appended to the chart's own, such as `-server.log_level=debug`.
   extraArgs: []
   # -- Additional environment variables. `config` can refer to one as `${NAME}`.
   extraEnv: []
+  # -- Secrets and ConfigMaps whose keys become environment variables, as under `envFrom` in a container.
+  extraEnvFrom: []
+  # -- Sidecar containers.
+  extraContainers: []
+  initContainers: []
   extraVolumes: []
   extraVolumeMounts: []
   podAnnotations: {}
@@ -147,9 +168,20 @@ defaults:
   # -- Number of a component's pods that may be down at once during rollouts and, through a PodDisruptionBudget, during
   # node drains.
   maxUnavailable: 1
-  # -- HorizontalPodAutoscaler (HPA), only for components without a volume. `targetCPU` is a percentage of the CPU
-  # request. To scale the other components, see `docs/upgrade-and-scale-down.md`.
-  autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, targetCPU: 70}
+  # -- Only for components without a volume. To scale the others, see `docs/upgrade-and-scale-down.md`.
+  autoscaling:
+    # -- Creates a HorizontalPodAutoscaler (HPA), one for each zone.
+    enabled: false
+    minReplicas: 2
+    maxReplicas: 10
+    # -- Percentage of the CPU request, or `0` to scale only by `customMetrics`.
+    targetCPU: 70
+    # -- Additional entries of the HPA's `metrics`.
+    customMetrics: []
+    # -- The HPA's `behavior`, with `scaleUp` and `scaleDown`.
+    behavior: {}
+    # -- Leaves `replicas` to another autoscaler, such as KEDA, and creates no HPA.
+    external: false
   # -- Persistent storage. If it has a size, the component is a StatefulSet with one persistent volume claim (PVC) per
   # pod. Otherwise the component is a Deployment.
   volume: {size: "", storageClass: "", accessModes: [ReadWriteOnce]}
@@ -257,6 +289,8 @@ dataSource:
   # loads.
   enabled: false
   labels: {grafana_datasource: "1"}
+  # -- UID of the Tempo data source to which trace IDs link. If empty, there are no such links.
+  tempoUid: tempo
   # -- Settings that are merged over the data source, for example to add credentials.
   config: {}
 
@@ -274,14 +308,27 @@ gateway:
   otlpPort: 4317
   # -- Type of the gateway's Service.
   serviceType: ClusterIP
+  # -- Annotations and labels of that Service, for example to keep its load balancer internal.
+  service: {annotations: {}, labels: {}}
   # -- Enables basic auth, with the key `.htpasswd` of this Secret. The user name is then the tenant, regardless of
   # `X-Scope-OrgID`.
   basicAuthSecret: ""
   # -- Maximum size of a request body. Larger ones are rejected with 413. Keep it at or above
   # `distributor.max_recv_msg_size`.
   maxBodySize: 100m
+  # -- Takes the keys of `defaults.autoscaling`.
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 5, targetCPU: 70}
   resources: {requests: {cpu: 50m, memory: 32Mi}, limits: {memory: 128Mi}}
+  # -- This key and the following ones work as in `defaults`. They do not inherit from there, because those values often
+  # grant access to the bucket or name Skald's ports.
+  podAnnotations: {}
+  podLabels: {}
+  extraEnv: []
+  extraEnvFrom: []
+  extraContainers: []
+  initContainers: []
+  extraVolumes: []
+  extraVolumeMounts: []
 
 ingress:
   # -- Creates an Ingress that routes each path directly to its component's Service. With `gateway.basicAuthSecret`, it

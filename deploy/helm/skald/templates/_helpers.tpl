@@ -27,12 +27,20 @@ app.kubernetes.io/component: {{ . }}
 {{- end }}
 {{- end -}}
 
-{{/* All labels. Takes {root, component}. */}}
+{{/*
+Labels that do not change with the chart's version, which would restart pods. Takes {root, component, extra}; extra is
+optional. `commonLabels` have the lowest precedence, so that they cannot break a selector.
+*/}}
+{{- define "skald.stableLabels" -}}
+{{- $common := deepCopy (.root.Values.commonLabels | default dict) -}}
+{{- mergeOverwrite $common (include "skald.selector" . | fromYaml) (.extra | default dict) | toYaml -}}
+{{- end -}}
+
+{{/* All labels. Takes the same. */}}
 {{- define "skald.labels" -}}
-{{ include "skald.selector" . }}
-app.kubernetes.io/version: {{ .root.Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .root.Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version | replace "+" "_" }}
+{{- $chart := printf "%s-%s" .root.Chart.Name .root.Chart.Version | replace "+" "_" -}}
+{{- $own := dict "app.kubernetes.io/version" .root.Chart.AppVersion "app.kubernetes.io/managed-by" .root.Release.Service "helm.sh/chart" $chart -}}
+{{- include "skald.stableLabels" (dict "root" .root "component" .component "extra" (mergeOverwrite $own (.extra | default dict))) -}}
 {{- end -}}
 
 {{- define "skald.image" -}}
@@ -153,11 +161,12 @@ order, and has `role`, the value of -target. The other templates iterate over th
 {{- end }}
 {{- $_ := set $component "name" (ternary (include "skald.fullname" $root) (printf "%s-%s" (include "skald.fullname" $root) $component.role) (eq $key "single")) }}
 {{- $_ := set $component "stateful" (ne (toString $component.volume.size) "") }}
+{{- $_ := set $component "asksKubernetes" (and $component.holdsCopies $component.stateful (include "skald.asksKubernetes" $root)) }}
 {{- $_ := set $component "sharedClaim" (include "skald.sharedClaim" $root) }}
 {{- if and $component.zones $component.sharedClaim }}
 {{- fail (printf "%s: zones need an object store, because a shared volume keeps all pods on one node" $path) }}
 {{- end }}
-{{- if and $component.autoscaling.enabled $component.stateful }}
+{{- if and (include "skald.autoscaled" $component) $component.stateful }}
 {{- fail (printf "%s: a component with a volume is scaled by hand, see docs/upgrade-and-scale-down.md" $path) }}
 {{- end }}
 {{- if $component.holdsCopies }}
@@ -191,10 +200,15 @@ order, and has `role`, the value of -target. The other templates iterate over th
 {{- $found | compact | uniq | toYaml -}}
 {{- end -}}
 
-{{/* The name of the Service that takes the requests for a role. Takes {root, role}. */}}
-{{- define "skald.serviceFor" -}}
+{{/* The component that takes the requests for a role, as YAML. Takes {root, role}. */}}
+{{- define "skald.componentFor" -}}
 {{- $all := include "skald.components" .root | fromYaml -}}
-{{- (coalesce $all.single $all.replicated (index $all .role)).name -}}
+{{- coalesce $all.single $all.replicated (index $all .role) | toYaml -}}
+{{- end -}}
+
+{{/* The name of its Service. Takes {root, role}. */}}
+{{- define "skald.serviceFor" -}}
+{{- (include "skald.componentFor" . | fromYaml).name -}}
 {{- end -}}
 
 {{/* The URL of that Service. Takes {root, role}. */}}
@@ -208,6 +222,11 @@ order, and has `role`, the value of -target. The other templates iterate over th
 {{- toYaml (mergeOverwrite (deepCopy .Values.gateway) (deepCopy $sized)) -}}
 {{- end -}}
 
+{{/* Not empty if an autoscaler, the chart's or another, owns the replicas of a component or of the gateway. */}}
+{{- define "skald.autoscaled" -}}
+{{- if or .autoscaling.enabled .autoscaling.external }}true{{ end -}}
+{{- end -}}
+
 {{/*
 The `replicas` line of a Deployment. Takes {root, name, component}.
 
@@ -216,7 +235,7 @@ existing Deployment scales it to one pod. The current value is therefore repeate
 either, or Helm applies on the server and the autoscaler has taken the field over.
 */}}
 {{- define "skald.replicas" -}}
-{{- if not .component.autoscaling.enabled -}}
+{{- if not (include "skald.autoscaled" .component) -}}
 replicas: {{ div (int .component.replicas) (max 1 (len (.component.zones | default list))) }}
 {{- else -}}
 {{- with lookup "apps/v1" "Deployment" .root.Release.Namespace .name -}}
@@ -274,4 +293,19 @@ the Deployments had been updated.
 {{- $isRenamed := and (eq .Values.trafficDistribution "PreferClose") (semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version) -}}
 trafficDistribution: {{ ternary "PreferSameZone" .Values.trafficDistribution $isRenamed }}
 {{- end -}}
+{{- end -}}
+
+{{/* The type of a path in an Ingress. Some versions of ingress-nginx reject dots and other punctuation in the portable types. */}}
+{{- define "skald.pathType" -}}
+{{- if regexMatch "[^[:word:]/-]" . }}ImplementationSpecific{{ else if and (hasSuffix "/" .) (ne . "/") }}Prefix{{ else }}Exact{{ end -}}
+{{- end -}}
+
+{{/*
+The annotation that lets the cluster autoscaler remove a pod's node in spite of its `emptyDir` volumes, as YAML. Takes
+{names, component}, with the names of the chart's own such volumes.
+*/}}
+{{- define "skald.evictable" -}}
+{{- $names := .names -}}
+{{- range .component.extraVolumes }}{{ if hasKey . "emptyDir" }}{{ $names = append $names .name }}{{ end }}{{ end -}}
+cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: {{ join "," $names }}
 {{- end -}}

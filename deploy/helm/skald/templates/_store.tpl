@@ -31,9 +31,15 @@ provisioner of host paths accepts any, and gives each node a directory of its ow
 {{- $preferred := list (dict "weight" 100 "podAffinityTerm" $term) -}}
 {{- $_ := set $affinity "podAntiAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" $preferred) -}}
 {{- end -}}
-{{- if $c.sharedClaim -}}
-{{- $members := set (omit $peers "app.kubernetes.io/component") "app.kubernetes.io/part-of" "memberlist" -}}
-{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $members) -}}
+{{- if or $c.sharedClaim $c.dataClaim -}}
+{{- $release := omit $peers "app.kubernetes.io/component" -}}
+{{- $sharers := dict "matchLabels" (merge (dict "app.kubernetes.io/part-of" "memberlist") $release) -}}
+{{- if eq $c.role "job" -}}
+{{- /* A pod that matches its own term can also start while no server runs, as a restore must. */ -}}
+{{- $roles := dict "key" "app.kubernetes.io/component" "operator" "In" "values" (list "ingester" "all" "job") -}}
+{{- $sharers = dict "matchLabels" $release "matchExpressions" (list $roles) -}}
+{{- end -}}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $sharers -}}
 {{- $together := default dict $affinity.podAffinity -}}
 {{- $required := "requiredDuringSchedulingIgnoredDuringExecution" -}}
 {{- $_ := set $together $required (append (dig $required list $together) $term) -}}

@@ -6,7 +6,7 @@
 {{- $_ := set $all "gateway" (merge $gateway (pick (include "skald.gateway" . | fromYaml) "replicas" "autoscaling")) }}
 {{- end }}
 {{- range $key, $c := $all }}
-{{- if gt (int (ternary $c.autoscaling.minReplicas $c.replicas $c.autoscaling.enabled)) 1 }}
+{{- if gt (int (ternary $c.autoscaling.minReplicas $c.replicas (ne (include "skald.autoscaled" $c) ""))) 1 }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -23,7 +23,10 @@ spec:
     matchLabels:
       {{- include "skald.selector" (dict "root" $root "component" $c.role) | nindent 6 }}
 {{- end }}
-{{- if $c.autoscaling.enabled }}
+{{- if and $c.autoscaling.enabled (not $c.autoscaling.external) }}
+{{- if not (or $c.autoscaling.targetCPU $c.autoscaling.customMetrics) }}
+{{- fail (printf "%s: autoscaling needs targetCPU or customMetrics" $c.name) }}
+{{- end }}
 {{- $zones := default (list nil) $c.zones }}
 {{- range $zone := $zones }}
 {{- $name := $c.name }}
@@ -40,8 +43,19 @@ spec:
   minReplicas: {{ div (add (int $c.autoscaling.minReplicas) (len $zones) -1) (len $zones) }}
   maxReplicas: {{ div (add (int $c.autoscaling.maxReplicas) (len $zones) -1) (len $zones) }}
   metrics:
+    {{- with $c.autoscaling.targetCPU }}
     - type: Resource
-      resource: {name: cpu, target: {type: Utilization, averageUtilization: {{ $c.autoscaling.targetCPU }}}}
+      resource: {name: cpu, target: {type: Utilization, averageUtilization: {{ . }}}}
+    {{- end }}
+    {{- with $c.autoscaling.customMetrics }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  {{- /* `enabled` is a key of Loki's chart, not of Kubernetes. */}}
+  {{- $behavior := $c.autoscaling.behavior | default dict }}
+  {{- with and (dig "enabled" true $behavior) (omit $behavior "enabled") }}
+  behavior:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -38,7 +38,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "skald.selector" $component | nindent 8 }}
+        {{- include "skald.stableLabels" $component | nindent 8 }}
       annotations:
         checksum/config: {{ sha256sum $config }}
     spec:

@@ -13,16 +13,20 @@
 {{- $_ := set $source "jsonData" (dict "httpHeaderName1" "X-Scope-OrgID") }}
 {{- $_ := set $source "secureJsonData" (dict "httpHeaderValue1" .Values.collector.tenant) }}
 {{- end }}
+{{- with dig "tempoUid" "tempo" $values }}
+{{- /* Provisioning expands variables, and turns two dollar signs into one. Fields of one name would share one matcher. */}}
+{{- $link := dict "datasourceUid" . "url" "$${__value.raw}" }}
+{{- $inMetadata := dict "name" "TraceID" "matcherType" "label" "matcherRegex" "trace_id" }}
+{{- $inLine := dict "name" "TraceID in line" "matcherType" "regex" "matcherRegex" `[tT]race[_.-]?[iI][dD]\W{1,4}([0-9a-fA-F]{16,32})\b` }}
+{{- $_ := merge $source (dict "jsonData" (dict "derivedFields" (list (merge $inMetadata $link) (merge $inLine $link)))) }}
+{{- end }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $full }}-data-source
   labels:
-    {{- include "skald.labels" (dict "root" . "component" "") | nindent 4 }}
-    {{- with $values.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "skald.labels" (dict "root" . "component" "" "extra" $values.labels) | nindent 4 }}
 data:
   {{ $full }}.yaml: |
     apiVersion: 1

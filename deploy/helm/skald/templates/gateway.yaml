@@ -40,12 +40,18 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "skald.labels" (dict "root" . "component" "gateway") | nindent 8 }}
+        {{- include "skald.labels" (dict "root" . "component" "gateway" "extra" $gateway.podLabels) | nindent 8 }}
       annotations:
         checksum/config: {{ $config | sha256sum }}
+        {{- $evictable := include "skald.evictable" (dict "names" (list "tmp") "component" $gateway) | fromYaml }}
+        {{- mergeOverwrite $evictable ($gateway.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       serviceAccountName: {{ include "skald.serviceAccountName" . }}
       {{- include "skald.everyPod" (dict "root" . "component" (dict "role" "gateway")) | nindent 6 }}
+      {{- with $gateway.initContainers }}
+      initContainers:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
       containers:
         - name: nginx
           image: {{ .Values.gateway.image }}
@@ -99,6 +105,13 @@ spec:
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            {{- with $gateway.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- with $gateway.extraEnvFrom }}
+          envFrom:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
           ports:
             {{- if not $closed.strict }}
             - {name: http, containerPort: 8080}
@@ -135,6 +148,12 @@ spec:
             {{- if $closed.enabled }}
             - {name: tls, mountPath: /etc/skald-tls, readOnly: true}
             {{- end }}
+            {{- with $gateway.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+        {{- with $gateway.extraContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       volumes:
         {{- if $closed.enabled }}
         - {name: tls, secret: {secretName: {{ $closed.tlsSecret }}}}
@@ -144,14 +163,22 @@ spec:
         {{- with .Values.gateway.basicAuthSecret }}
         - {name: users, secret: {secretName: {{ . }}}}
         {{- end }}
+        {{- with $gateway.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+{{- $service := $gateway.service | default dict }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
   labels:
-    {{- include "skald.labels" (dict "root" . "component" "gateway") | nindent 4 }}
-    prometheus.io/service-monitor: "false"
+    {{- $labels := mergeOverwrite (dict "prometheus.io/service-monitor" "false") ($service.labels | default dict) }}
+    {{- include "skald.labels" (dict "root" . "component" "gateway" "extra" $labels) | nindent 4 }}
+  {{- with $service.annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   type: {{ .Values.gateway.serviceType }}
   {{- include "skald.trafficDistribution" . | nindent 2 }}

@@ -36,7 +36,7 @@ spec:
           {{- $home := ternary (list "/") list (has "/" $c.pages) }}
           {{- range concat $home $c.paths }}
           - path: {{ . }}
-            pathType: {{ ternary "Prefix" "Exact" (and (hasSuffix "/" .) (ne . "/")) }}
+            pathType: {{ include "skald.pathType" . }}
             {{- if $guarded }}
             backend: {service: {name: {{ include "skald.fullname" $root }}-gateway, port: {name: http}}}
             {{- else }}
@@ -84,8 +84,7 @@ spec:
       http:
         paths:
           - path: {{ include "skald.otlpMethod" $root }}
-            {{- /* Some versions of ingress-nginx reject dots in an exact path. */}}
-            pathType: ImplementationSpecific
+            pathType: {{ include "skald.pathType" (include "skald.otlpMethod" $root) }}
             backend: {service: {name: {{ $backend }}, port: {name: grpc-otlp}}}
     {{- end }}
 {{- end }}

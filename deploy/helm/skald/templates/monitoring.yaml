@@ -6,10 +6,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ include "skald.fullname" $ }}
   labels:
-    {{- include "skald.labels" (dict "root" $ "component" "") | nindent 4 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "skald.labels" (dict "root" $ "component" "" "extra" .labels) | nindent 4 }}
 spec:
   selector:
     matchLabels:
@@ -43,10 +40,7 @@ kind: PrometheusRule
 metadata:
   name: {{ include "skald.fullname" $ }}
   labels:
-    {{- include "skald.labels" (dict "root" $ "component" "") | nindent 4 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "skald.labels" (dict "root" $ "component" "" "extra" .labels) | nindent 4 }}
 spec:
   {{- $.Files.Get "files/rules.yaml" | nindent 2 }}
 {{- if $.Values.monitoring.serviceMonitor.enabled }}
@@ -57,16 +51,13 @@ kind: PrometheusRule
 metadata:
   name: {{ include "skald.fullname" $ }}-components
   labels:
-    {{- include "skald.labels" (dict "root" $ "component" "") | nindent 4 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "skald.labels" (dict "root" $ "component" "" "extra" .labels) | nindent 4 }}
 spec:
   groups:
     - name: skald-components
       rules:
         {{- range $c := include "skald.components" $ | fromYaml }}
-        {{- if or $c.autoscaling.enabled (gt (int $c.replicas) 0) }}
+        {{- if or (include "skald.autoscaled" $c) (gt (int $c.replicas) 0) }}
         - alert: SkaldComponentDown
           expr: absent(up{job="{{ $.Release.Namespace }}/{{ $c.name }}"} == 1)
           for: 5m
@@ -88,10 +79,7 @@ kind: ConfigMap
 metadata:
   name: {{ include "skald.fullname" $ }}-dashboard
   labels:
-    {{- include "skald.labels" (dict "root" $ "component" "") | nindent 4 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "skald.labels" (dict "root" $ "component" "" "extra" .labels) | nindent 4 }}
 data:
   skald-overview.json: |
     {{- $.Files.Get "files/dashboard.json" | nindent 4 }}

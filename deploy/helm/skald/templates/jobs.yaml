@@ -1,0 +1,72 @@
+{{- /* A CronJob for each entry of `jobs`. It runs skaldctl with the settings of the compactors, which do similar work. */}}
+{{- $root := . }}
+{{- range $name, $job := .Values.jobs }}
+{{- $server := include "skald.componentFor" (dict "root" $root "role" "compactor") | fromYaml }}
+{{- if not $server }}{{ fail "jobs need components.compactor" }}{{ end }}
+{{- /* Not their containers: a sidecar would keep the Job from completing. */}}
+{{- $c := pick $server "podLabels" "podAnnotations" "nodeSelector" "tolerations" "affinity" "priorityClassName" "resources" "sharedClaim" }}
+{{- $c = mergeOverwrite $c (deepCopy $job) (dict "role" "job") }}
+{{- range list "extraEnv" "extraEnvFrom" "extraVolumes" "extraVolumeMounts" }}
+{{- $_ := set $c . (concat (get $server . | default list) (get $job . | default list)) }}
+{{- end }}
+{{- if and (eq $root.Values.mode "single") (eq $root.Values.storage.backend "filesystem") }}
+{{- if not $server.stateful }}{{ fail "jobs cannot reach a store in the pod's emptyDir: set single.volume.size" }}{{ end }}
+{{- $_ := set $c "dataClaim" (printf "data-%s-0" $server.name) }}
+{{- end }}
+{{- $pod := dict "root" $root "component" $c }}
+{{- $labels := dict "root" $root "component" "job" }}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ include "skald.fullname" $root }}-{{ $name }}
+  labels:
+    {{- include "skald.labels" $labels | nindent 4 }}
+spec:
+  {{- /* Kubernetes requires a schedule even of a CronJob that only serves as a template. */}}
+  schedule: {{ $job.schedule | default "@yearly" | quote }}
+  suspend: {{ not $job.schedule }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    metadata:
+      labels:
+        {{- include "skald.labels" $labels | nindent 8 }}
+    spec:
+      # Exit status 1 may be a finding, such as a corrupt object, which a retry would only repeat.
+      backoffLimit: 0
+      template:
+        metadata:
+          labels:
+            {{- include "skald.labels" (set $labels "extra" $c.podLabels) | nindent 12 }}
+          {{- with $c.podAnnotations }}
+          annotations:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
+        spec:
+          restartPolicy: Never
+          serviceAccountName: {{ include "skald.serviceAccountName" $root }}
+          {{- include "skald.everyPod" $pod | nindent 10 }}
+          {{- with $c.initContainers }}
+          initContainers:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
+          containers:
+            - name: skaldctl
+              image: {{ include "skald.image" $root }}
+              imagePullPolicy: {{ $root.Values.image.pullPolicy }}
+              command: [/usr/bin/skaldctl]
+              args:
+                {{- toYaml $job.args | nindent 16 }}
+                {{- /* These two read only the repository, and reject the flags. */}}
+                {{- if not (regexMatch "(^| )backup (list|prune)( |$)" (join " " $job.args)) }}
+                - --config.file=/etc/skald/config.yaml
+                - --config.expand-env
+                {{- end }}
+              {{- include "skald.env" $pod | nindent 14 }}
+              securityContext:
+                {{- include "skald.containerSecurity" $root | nindent 16 }}
+              resources:
+                {{- toYaml $c.resources | nindent 16 }}
+              {{- include "skald.volumeMounts" $pod | nindent 14 }}
+          {{- include "skald.volumes" $pod | nindent 10 }}
+{{- end }}
