@@ -4,16 +4,20 @@
 //! consecutive failures or one broken connection. Requests then return `None` at once, and a background task reconnects
 //! until a PING succeeds. Only that task connects. A server that rejects requests, for example because it is full,
 //! counts as up, since its values can still be read.
+//!
+//! After a failover, the old primary keeps its connections and rejects writes with `READONLY`. The task then replaces
+//! the connections, so that they reach the new primary. The link stays up meanwhile, because the address may name a
+//! replica for good.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
-use skald_runtime::restarting;
+use skald_runtime::{Backoff, restarting};
 
-use redis::{Cmd, ErrorKind, FromRedisValue, Pipeline, RedisError, RedisResult, RetryMethod};
-use tokio::sync::watch;
+use redis::{Cmd, ErrorKind, FromRedisValue, Pipeline, RedisError, RedisResult, RetryMethod, ServerErrorKind};
+use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
 use super::RedisConfig;
@@ -22,6 +26,10 @@ use super::connector::Connector;
 use super::dialer::CONNECT_TIMEOUT;
 use crate::counters::Counters;
 use crate::health::{FAILURES_MAX, Health, Purpose, reconnect_backoff};
+
+/// Delays between the connections to a replica. The address of a managed service moves within seconds or minutes.
+const REPLICA_BACKOFF_MIN: Duration = Duration::from_millis(50);
+const REPLICA_BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 pub(super) struct Link {
     /// The connections, or `None` while down. Only the reconnect task sets them.
@@ -34,6 +42,9 @@ struct Connections {
     pool: Vec<Connection>,
     next: AtomicUsize,
     failures: AtomicU32,
+    has_written: AtomicBool,
+    /// Notified by each `READONLY`.
+    read_only: Notify,
 }
 
 impl Link {
@@ -49,14 +60,18 @@ impl Link {
         let reconnect_task =
             tokio::spawn(restarting("redis link", parts, |(connector, counters, health, weak, watched)| {
                 Box::pin(async move {
+                    let mut backoff = Backoff::new(REPLICA_BACKOFF_MIN, REPLICA_BACKOFF_MAX);
                     loop {
-                        let connections = connect_with_retries(connector, counters, health).await;
-                        let Some(link) = weak.upgrade() else { return };
+                        let mut next = Some(connect_with_retries(connector, counters, health).await);
                         health.connected();
-                        link.state.send_replace(Some(Arc::new(connections)));
-                        drop(link);
-                        if watched.wait_for(Option::is_none).await.is_err() {
-                            return;
+                        while let Some(connections) = next.map(Arc::new) {
+                            let Some(link) = weak.upgrade() else { return };
+                            link.state.send_replace(Some(Arc::clone(&connections)));
+                            drop(link);
+                            next = tokio::select! {
+                                _ = watched.wait_for(Option::is_none) => None,
+                                new = connections.replace_when_read_only(connector, &mut backoff) => Some(new),
+                            };
                         }
                         health.lost();
                     }
@@ -117,11 +132,15 @@ impl Link {
         match &result {
             Ok(_) => {
                 connections.failures.store(0, Ordering::Relaxed);
+                connections.has_written.fetch_or(purpose == Purpose::Write, Ordering::Relaxed);
                 self.health.accepted(purpose);
             }
-            Err(e) if is_rejection(e) => {
+            Err(e) if is_rejection(e) || is_read_only(e) => {
                 connections.failures.store(0, Ordering::Relaxed);
                 self.health.rejected(purpose, e);
+                if is_read_only(e) {
+                    connections.read_only.notify_one();
+                }
             }
             Err(e) => {
                 let failures = connections.failures.fetch_add(1, Ordering::Relaxed) + 1;
@@ -142,10 +161,14 @@ impl Link {
 }
 
 /// Whether a healthy server rejected only this request, as a full one rejects writes. Other server errors (loading,
-/// demoted, slots moved) may be fixed by reconnecting.
+/// slots moved) may be fixed by reconnecting.
 fn is_rejection(error: &RedisError) -> bool {
     matches!(error.kind(), ErrorKind::Server(_) | ErrorKind::Extension)
         && matches!(error.retry_method(), RetryMethod::NoRetry)
+}
+
+fn is_read_only(error: &RedisError) -> bool {
+    error.kind() == ErrorKind::Server(ServerErrorKind::ReadOnly)
 }
 
 /// Returns whether the server or the client library reports a wrong or missing login.
@@ -162,6 +185,26 @@ impl Drop for Link {
 }
 
 impl Connections {
+    async fn open(connector: &Connector) -> RedisResult<Self> {
+        // This timeout also covers name resolution and requests to sentinels.
+        let pool = with_timeout(CONNECT_TIMEOUT * 2, connector.connect()).await?;
+        Ok(Self { pool, next: 0.into(), failures: 0.into(), has_written: false.into(), read_only: Notify::new() })
+    }
+
+    /// Waits until the server turns out to be a replica, and returns new connections.
+    async fn replace_when_read_only(&self, connector: &Connector, backoff: &mut Backoff) -> Self {
+        self.read_only.notified().await;
+        if self.has_written.load(Ordering::Relaxed) {
+            backoff.reset();
+        }
+        loop {
+            backoff.sleep().await;
+            if let Ok(connections) = Self::open(connector).await {
+                return connections;
+            }
+        }
+    }
+
     fn pick(&self) -> Connection {
         self.pool[self.next.fetch_add(1, Ordering::Relaxed) % self.pool.len()].clone()
     }
@@ -175,9 +218,8 @@ async fn with_timeout<T>(timeout: Duration, request: impl Future<Output = RedisR
 async fn connect_with_retries(connector: &Connector, counters: &Counters, health: &Health) -> Connections {
     let mut backoff = reconnect_backoff();
     loop {
-        // This timeout also covers name resolution and requests to sentinels.
-        match with_timeout(CONNECT_TIMEOUT * 2, connector.connect()).await {
-            Ok(pool) => return Connections { pool, next: AtomicUsize::new(0), failures: AtomicU32::new(0) },
+        match Connections::open(connector).await {
+            Ok(connections) => return connections,
             Err(e) => {
                 counters.connect_failed();
                 health.connect_failed(&e, is_login(&e));

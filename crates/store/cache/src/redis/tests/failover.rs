@@ -1,5 +1,12 @@
 //! Failover of a master behind Sentinel and of a cluster node. Until it completes, every call is an immediate miss.
-//! Afterwards the cache is used again.
+//! Afterwards the cache is used again. So it is after a failover that moves an address, and closes no connection.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicU16, Ordering::Relaxed},
+};
+
+use tokio::net::{TcpListener, TcpStream};
 
 use super::{
     servers::{Server, free_port, text, until},
@@ -38,6 +45,54 @@ async fn read_until_down(cache: &RedisCache) {
     }
     assert!(last.iter().all(Option::is_none));
     assert!(requests <= FAILURES_MAX, "{requests} requests waited for servers that are gone");
+}
+
+/// Forwards each new connection to the current `port`, as a managed service does. Returns its own port.
+async fn proxy(port: Arc<AtomicU16>) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let own = listener.local_addr().unwrap().port();
+    tokio::spawn(async move {
+        loop {
+            let (mut client, _) = listener.accept().await.unwrap();
+            let mut server = TcpStream::connect(("127.0.0.1", port.load(Relaxed))).await.unwrap();
+            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut server).await });
+        }
+    });
+    own
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_demoted_primary_serves_reads_until_its_address_moves() {
+    let (old, new) = (Server::start(None), Server::start(None));
+    for server in [&old, &new] {
+        server.wait_for_response(&["PING"], &["PONG"]).await;
+    }
+    let target = Arc::new(AtomicU16::new(old.port));
+    let cache = super::start(proxy(Arc::clone(&target)).await).await;
+    assert!(works(&cache).await);
+
+    // Nothing listens on that port, so the replica keeps its values.
+    old.command(&["REPLICAOF", "127.0.0.1", &free_port().to_string()]).await.unwrap();
+    // Every query reads before it writes.
+    let query = async || {
+        let found = cache.get("key/0").await;
+        cache.put("new", Bytes::from_static(b"v")).await;
+        cache.drain(DRAIN_TIMEOUT).await;
+        found
+    };
+    for _ in 0..FAILURES_MAX * 10 {
+        assert!(query().await.is_some());
+    }
+    let problem = cache.problem().unwrap();
+    assert!(problem.starts_with("it refuses new values") && problem.contains("read only replica"), "{problem}");
+
+    target.store(new.port, Relaxed);
+    until("the new primary gets values", async || {
+        query().await;
+        new.command(&["EXISTS", "skald/new"]).await == Some(redis::Value::Int(1))
+    })
+    .await;
+    assert_eq!(cache.problem(), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
