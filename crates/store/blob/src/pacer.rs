@@ -25,6 +25,7 @@ pub use read::Attempt;
 pub(crate) use read::Retries;
 
 use crate::BlobError;
+use crate::remote::NO_WRITE_QUORUM;
 use crate::transport::is_unconnected;
 
 /// A store that serves no request for this long is not limiting them: it is down.
@@ -199,7 +200,7 @@ impl Permit {
                 Outcome::Throttled
             }
             Err(BlobError::Unavailable { reason, .. } | BlobError::Ambiguous { reason, .. })
-                if !is_unconnected(reason) =>
+                if !is_unconnected(reason) && !reason.contains(NO_WRITE_QUORUM) =>
             {
                 self.pacer.0.state.lock().last_failure.clone_from(reason);
                 Outcome::Failed

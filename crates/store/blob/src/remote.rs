@@ -28,6 +28,10 @@ const DELETE_TIMEOUT: Duration = Duration::from_secs(90);
 /// The codes with which S3 and Azure mark a 503 as throttling.
 const THROTTLED_CODES: [&str; 2] = ["SlowDown", "ServerBusy"];
 
+/// MinIO's code for a write while too many of its drives are offline. Despite its name and its message, it has nothing to
+/// do with the load.
+pub(crate) const NO_WRITE_QUORUM: &str = "SlowDownWrite";
+
 /// Keys per page of a listing and per batch of deletes, which is S3's maximum.
 pub(crate) const LIST_PAGE_KEYS_MAX: usize = 1000;
 
@@ -237,6 +241,7 @@ pub(crate) fn map_error(key: &str, error: &object_store::Error) -> BlobError {
             Some(401 | 403) => BlobError::Denied { key, reason },
             Some(408) => BlobError::Unavailable { key, reason },
             Some(429) => BlobError::Throttled { key, reason },
+            Some(503) if reason.contains(NO_WRITE_QUORUM) => BlobError::Unavailable { key, reason: no_write_quorum() },
             Some(503) if THROTTLED_CODES.iter().any(|code| reason.contains(code)) => {
                 BlobError::Throttled { key, reason }
             }
@@ -248,6 +253,11 @@ pub(crate) fn map_error(key: &str, error: &object_store::Error) -> BlobError {
         },
         _ => BlobError::Other { key, reason },
     }
+}
+
+/// The reason for [`NO_WRITE_QUORUM`], in place of MinIO's message.
+pub(crate) fn no_write_quorum() -> String {
+    format!("MinIO has no write quorum, because too many of its drives or servers are offline (503 {NO_WRITE_QUORUM})")
 }
 
 /// The HTTP status of an error, parsed from its text because the client's type is private. The conformance suite would

@@ -260,6 +260,19 @@ async fn minio_without_a_read_quorum_counts_as_throttling() {
     assert!(matches!(error, BlobError::Throttled { .. }), "{error}");
 }
 
+/// Fewer requests would not help, and a lowered rate would excuse the failing probes of writes.
+#[tokio::test(flavor = "multi_thread")]
+async fn minio_without_a_write_quorum_is_an_outage_that_does_not_lower_the_rate() {
+    let (config, _) = serve(Service { any: Some((503, "SlowDownWrite")), ..GOOD });
+    let pacer = skald_blob::Pacer::default();
+    let store = skald_blob::open_paced(&skald_blob::StoreConfig::S3(config.into()), pacer.clone()).unwrap();
+    for key in ["a", "b", "c", "d", "e"] {
+        let error = store.create(key, Bytes::from_static(b"v")).await.unwrap_err();
+        assert!(matches!(&error, BlobError::Ambiguous { reason, .. } if reason.contains("no write quorum")), "{error}");
+    }
+    assert!(!pacer.status().is_lowered);
+}
+
 /// This depends on the words of the HTTP library.
 #[tokio::test(flavor = "multi_thread")]
 async fn refused_connections_do_not_lower_the_rate() {

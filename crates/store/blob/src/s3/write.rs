@@ -86,7 +86,7 @@ async fn response_error(key: &str, response: Response) -> BlobError {
     write_error(key, status, &text)
 }
 
-/// Maps the response to a PUT. After 429, 503 and 507 nothing has happened, since they precede the work. A 409
+/// Maps the response to a PUT. After 429, 507 and most 503s nothing has happened, since they precede the work. A 409
 /// means a concurrent request for the same key. Any other 5xx may come from a proxy whose backend finished the write.
 fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
     let reason = format!("{status}: {}", error_text(text));
@@ -94,6 +94,10 @@ fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
     match status.as_u16() {
         412 => BlobError::AlreadyExists { key },
         429 => BlobError::Throttled { key, reason },
+        // The write may have reached some of the drives.
+        503 if text.contains(remote::NO_WRITE_QUORUM) => {
+            BlobError::Ambiguous { key, reason: remote::no_write_quorum() }
+        }
         503 if text.contains("SlowDown") => BlobError::Throttled { key, reason },
         503 => BlobError::Unavailable { key, reason },
         507 => BlobError::Full { key, reason },
@@ -152,6 +156,7 @@ mod tests {
             (409, "<Code>ConditionalRequestConflict</Code>", "ambiguous"),
             (429, "", "throttled"),
             (503, "<Code>SlowDown</Code>", "throttled"),
+            (503, "<Code>SlowDownWrite</Code>", "ambiguous"),
             (503, "", "unavailable"),
             (507, "<Code>XMinioStorageFull</Code>", "full"),
             (400, "<Code>XMinioAdminBucketQuotaExceeded</Code>", "full"),
