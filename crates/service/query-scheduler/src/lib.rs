@@ -10,6 +10,7 @@
 //! - `choice`: the queriers that may run a task (pure).
 //! - `state`: queued and running tasks, and connected queriers. It never waits.
 //! - `queriers`: the background work that finds failed queriers.
+//! - `metrics`, `inflight`: the metrics, and the one by which queriers scale.
 //! - `service`: the implementation of [`skald_wire::api::SchedulerApi`].
 //!
 //! # Reading path
@@ -27,6 +28,7 @@
 //! 6. `crates/store/blob/src/diagnosis/examination.rs`: `compare()` tells an unreadable object from a store that fails.
 mod capacity;
 mod choice;
+mod inflight;
 mod metrics;
 mod queriers;
 mod query;

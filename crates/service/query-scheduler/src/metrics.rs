@@ -11,6 +11,8 @@ use prometheus_client::{
 };
 use skald_server::{ExpiringFamily, MetricRegistry};
 
+use crate::inflight::InflightGauge;
+
 type PerUser<M> = Family<[(&'static str, String); 1], M>;
 
 /// The scheduler's metrics.
@@ -18,7 +20,7 @@ type PerUser<M> = Family<[(&'static str, String); 1], M>;
 pub(crate) struct Metrics {
     pub(crate) queue_length: PerUser<Gauge>,
     pub(crate) discarded: ExpiringFamily<[(&'static str, String); 1], Counter>,
-    pub(crate) inflight: Gauge,
+    pub(crate) inflight: InflightGauge,
     pub(crate) queue_seconds: Histogram,
     pub(crate) queriers: Gauge,
     pub(crate) ejected: Gauge,
@@ -38,7 +40,10 @@ impl Metrics {
             queue_length: registry.metric("queue_length", "Tasks waiting"),
             discarded: registry.metric("discarded_requests", "Tasks refused because a tenant's queue was full"),
             preempted: registry.metric("displaced_tasks", "Long tasks queued again to make room for a new query"),
-            inflight: registry.metric("inflight_requests", "Tasks waiting or at a querier"),
+            inflight: registry.metric(
+                "inflight_requests",
+                "Tasks waiting or at a querier. A second series has the 0.75 quantile of the last minute",
+            ),
             queue_seconds: registry.add("queue_duration_seconds", "How long tasks waited for a querier", queue_seconds),
             queriers: registry.metric("connected_querier_clients", "Queriers connected"),
             requeued: registry.metric("requeued_requests", "Tasks given to another querier"),
