@@ -14,10 +14,10 @@ use skald_testkit::Binaries;
 use crate::closed;
 
 /// The pods' environment, with values that expose quoting mistakes.
-const ENVIRONMENT: [(&str, &str); 5] = [
+pub(crate) const ENVIRONMENT: [(&str, &str); 5] = [
     ("POD_IP", "10.1.2.3"),
     ("S3_ACCESS_KEY", "0123"),
-    ("S3_SECRET_KEY", "a#b: \"c"),
+    ("S3_SECRET_KEY", "a#b: \"c'd"),
     ("REDIS_PASSWORD", "true"),
     ("KAFKA_PASSWORD", "1e3"),
 ];

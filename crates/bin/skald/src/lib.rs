@@ -10,8 +10,9 @@
 //!
 //! Dependencies are passed as values. There are no globals and no algorithms here.
 //!
-//! The program `skald` runs every role, or those of `-target`. The crate `skald-roles` has one program per role. Each
-//! refers only to its own function in [`assemble`], so the linker drops the other roles.
+//! The program `skald` runs every role, or those of `-target`. Under the name `skald-ROLE` it runs that role, and the
+//! image and the packages have such links. The crate `skald-roles` has the same programs, linked separately. Each refers
+//! only to its own function in [`assemble`], so the linker drops the other roles.
 
 mod api;
 pub mod assemble;
@@ -37,9 +38,11 @@ mod stateful_set;
 mod store_check;
 mod usage;
 
-use std::{future::Future, pin::Pin, process::ExitCode};
+use std::{future::Future, path::PathBuf, pin::Pin, process::ExitCode};
 
-use skald_config::{Command, Config, ConfigError, HELP, Loaded, Problem, Role, Target, as_yaml, mask_urls, overrides};
+use skald_config::{
+    Command, Config, ConfigError, HELP, Loaded, Problem, Program, Role, Target, as_yaml, mask_urls, overrides,
+};
 
 use crate::process::Process;
 
@@ -64,14 +67,21 @@ impl RoleSpec {
     }
 }
 
-/// Runs those of `specs` that `-target` names. A single role runs regardless of the target.
+/// Runs those of `specs` that `-target` or the program's name selects. A single role runs under any name.
 pub fn run(specs: &[RoleSpec]) -> ExitCode {
     skald_runtime::count_panics();
     memory::share_arenas();
     memory::reuse_buffers();
     // This fails only if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let mut loaded = match Config::load(std::env::args().skip(1)) {
+    let program = match specs {
+        [only] => Program::Role(only.role),
+        _ => {
+            let path = PathBuf::from(std::env::args_os().next().unwrap_or_default());
+            Program::named(&path.file_name().unwrap_or_default().to_string_lossy())
+        }
+    };
+    let mut loaded = match Config::load(program, std::env::args().skip(1)) {
         Ok(loaded) => loaded,
         Err(error) => {
             warn(&error.warnings);
@@ -80,14 +90,12 @@ pub fn run(specs: &[RoleSpec]) -> ExitCode {
         }
     };
     loaded.warnings.extend(notices::tenants_warning(&loaded));
+    loaded.warnings.extend(notices::unread_file_warning(&loaded));
     if loaded.print_config {
         eprint!("{}", as_yaml(&loaded.config));
     }
     let roles = loaded.config.roles();
-    let selected: Vec<RoleSpec> = match specs {
-        [one] => vec![*one],
-        several => several.iter().copied().filter(|spec| roles.contains(&spec.role)).collect(),
-    };
+    let selected: Vec<RoleSpec> = specs.iter().copied().filter(|spec| roles.contains(&spec.role)).collect();
     if matches!(loaded.command, Command::Run | Command::VerifyConfig)
         && let Err(error) = selected.iter().try_for_each(|spec| (spec.verify)(&loaded.config))
     {

@@ -4,6 +4,7 @@ mod loki;
 mod notice;
 mod retention;
 mod tenants;
+mod unread_file;
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,6 +18,7 @@ use crate::{installation::Skaldctl, process::Process};
 use loki::LokiData;
 use notice::Notice;
 pub(crate) use tenants::warning as tenants_warning;
+pub(crate) use unread_file::warning as unread_file_warning;
 
 /// Longest wait for the bucket, in the start and in a request. A search that takes longer goes on in the background.
 const STORE_WAIT: Duration = Duration::from_secs(2);

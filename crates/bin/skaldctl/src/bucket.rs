@@ -7,7 +7,7 @@ use std::{fs, sync::Arc};
 use anyhow::{Context, anyhow, ensure};
 use skald_blob::BlobStore;
 use skald_catalog::{Catalog, GRACE, RootCursor, SHARD_ZERO};
-use skald_config::{Backend, Config, StorageConfig, overrides};
+use skald_config::{Backend, Config, Program, StorageConfig, overrides};
 use skald_import::Destination;
 use skald_limits::LimitsTable;
 use skald_model::SegmentFormat;
@@ -63,7 +63,7 @@ pub(crate) fn config(args: &BucketArgs) -> anyhow::Result<Config> {
     if args.expand_env {
         flags.push("-config.expand-env".to_owned());
     }
-    let mut config = Config::load(flags).context("the configuration")?.config;
+    let mut config = Config::load(Program::Tool, flags).context("the configuration")?.config;
     if let Some(folder) = &args.folder {
         config.storage_config.backend = Backend::Filesystem;
         config.storage_config.filesystem.directory.clone_from(folder);

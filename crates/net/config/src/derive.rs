@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::{Backend, Config, Problem, Role, short_period_warning};
+use crate::{Backend, Config, Problem, short_period_warning};
 
 /// Fills in the derived settings that were not set explicitly.
 pub(crate) fn derive(config: &mut Config, replicas_are_set: bool) {
@@ -42,7 +42,7 @@ pub(crate) fn hints(config: &Config) -> Vec<Problem> {
                     pushes fail; leave it out, or set it to 1";
         hints.push(Problem::new("", text));
     }
-    if config.is_standalone() && !Role::ALL.iter().all(|role| config.roles().contains(role)) {
+    if config.is_standalone() && config.needs_other_roles() {
         let text = "memberlist.join_members names nobody: without the roles of others this process serves little";
         hints.push(Problem::new("", text));
     }

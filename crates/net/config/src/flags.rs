@@ -39,6 +39,7 @@ Usage: skald [flags]
   -help                     print this text
   -<block>.<key>=<value>    any setting of the file, such as -server.http_listen_port=3200
 
+The programs skald-distributor, skald-ingester and so on behave like skald -target=<role>.
 Flags take one dash or two; '-' and '_' in setting names are the same.
 Without -config.file: everything in one process, data below ./data, a single tenant.
 ";

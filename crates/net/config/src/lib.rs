@@ -2,6 +2,7 @@
 //!
 //! - `blocks/`: one module per block of the file. Each field documents its default and effect.
 //! - [`Config::load`]: turns arguments into a configuration, or reports all problems at once with their lines.
+//! - [`Program`]: the roles for which a configuration is checked.
 //! - `keys/`: classifies keys as Skald's, Loki's without effect (counted, warned about, or rejected if ignoring them
 //!   is dangerous), or unknown (rejected, with the nearest known name).
 //! - `validate`, `derive`, `ruler`: checks across settings, and derived defaults.
@@ -30,6 +31,7 @@ mod load_tests;
 mod loki_tests;
 mod one_or_many;
 pub mod overrides;
+mod program;
 mod ruler;
 mod short_period;
 mod steps;
@@ -52,5 +54,6 @@ pub use keys::{
 };
 pub use load::{FileTraits, Loaded};
 pub use one_or_many::OneOrMany;
+pub use program::Program;
 pub use short_period::short_period_warning;
 pub use skald_limits::{Secret, mask_urls};

@@ -8,7 +8,7 @@ use std::{
 use yaml_serde::Value;
 
 use crate::{
-    Backend, Command, Config, ConfigError, Problem, Role,
+    Backend, Command, Config, ConfigError, Problem, Program,
     derive::{bucket, derive, hints},
     env, flag_names, flags,
     keys::{
@@ -75,8 +75,8 @@ impl Config {
     ///
     /// # Errors
     /// All problems in the flags, the file and their combination.
-    pub fn load(args: impl IntoIterator<Item = String>) -> Result<Loaded, ConfigError> {
-        Self::load_with(args, |name| std::env::var(name).ok(), read_file)
+    pub fn load(program: Program, args: impl IntoIterator<Item = String>) -> Result<Loaded, ConfigError> {
+        Self::load_with(program, args, |name| std::env::var(name).ok(), read_file)
     }
 
     /// Like [`Config::load`], with the environment and the file system passed in.
@@ -84,11 +84,12 @@ impl Config {
     /// # Errors
     /// The same as for [`Config::load`].
     pub fn load_with(
+        program: Program,
         args: impl IntoIterator<Item = String>,
         lookup: impl Fn(&str) -> Option<String>,
         read: impl Fn(&Path) -> io::Result<String>,
     ) -> Result<Loaded, ConfigError> {
-        let flags = flags::parse(args)?;
+        let mut flags = flags::parse(args)?;
         let (command, print_config) = (flags.command, flags.print_config);
         let file = first_existing(&flags.files, &read)?;
         let mut base = if file.is_some() { Self::default() } else { Self::unconfigured() };
@@ -107,27 +108,23 @@ impl Config {
             });
         }
 
+        program.add_target(&mut flags)?;
         // Flags alone may name a bucket.
         base.storage_config.backend = Backend::Auto;
         let mut tree = schema::of(&base);
         let mut inputs = Inputs::default();
         if let Some((path, text)) = &file {
             let name = path.display().to_string();
-            let expanded;
-            let text = if flags.expand_env {
-                expanded = env::expand(text, &lookup)
-                    .map_err(|line| ConfigError::one(format!("{name} line {line}"), "'${' is never closed"))?;
-                &expanded
-            } else {
-                text
+            let (text, value) = match flags.expand_env {
+                true => env::expand_and_parse(&name, text, &lookup)?,
+                false => (text.clone(), parse_yaml(&name, text)?),
             };
-            let value = parse_yaml(&name, text)?;
             inputs.store = StoreChoice::of(&value);
             if let Some(backend) = inputs.store.backend() {
                 base.storage_config.backend = backend;
                 tree = schema::of(&base);
             }
-            inputs.read_file(&tree, &name, text, value);
+            inputs.read_file(&tree, &name, &text, value);
         }
         inputs.read_flags(&tree, &flags.settings);
         let file_traits = FileTraits {
@@ -141,7 +138,7 @@ impl Config {
         if inputs.sets("limits_config.reject_old_samples_max_age") {
             schema::set(&mut tree, &["limits_config", "reject_old_samples"].map(str::to_owned), true.into());
         }
-        let (config, Findings { problems, warnings, harmless }) = inputs.resolve(&tree);
+        let (config, Findings { problems, warnings, harmless }) = inputs.resolve(&tree, program);
         match config {
             Some(mut config) if problems.is_empty() => {
                 if binds_instants {
@@ -209,7 +206,7 @@ impl Inputs {
     }
 
     /// Merges and validates the settings. Returns the configuration with its errors and warnings.
-    fn resolve(mut self, tree: &Value) -> (Option<Config>, Findings) {
+    fn resolve(mut self, tree: &Value, program: Program) -> (Option<Config>, Findings) {
         client_tls::merge(&mut self.leaves, &mut self.problems);
         let (replicas_are_set, backend_is_set) =
             (self.sets("common.replication_factor"), self.sets("storage_config.backend"));
@@ -221,6 +218,11 @@ impl Inputs {
         let Some(mut config) = with_leaves::<Config>(tree, self.leaves, &mut self.problems) else {
             return (None, Findings { problems: self.problems, ..Findings::default() });
         };
+        if program == Program::Tool {
+            config.target.clear();
+        } else if config.target.is_empty() {
+            self.problems.push(Problem::new("", "target names no role"));
+        }
         let has_store = match &self.store {
             _ if backend_is_set => true,
             StoreChoice::Kind(_) | StoreChoice::Named(_) => true,
@@ -246,7 +248,7 @@ impl Inputs {
             has_store,
             is_standalone: config.is_standalone(),
             has_gossip_keys: !config.memberlist.keys_file.as_os_str().is_empty(),
-            has_all_roles: Role::ALL.iter().all(|role| config.roles().contains(role)),
+            needs_other_roles: config.needs_other_roles(),
         };
         let mut findings = classify(&self.ineffective, context);
         findings.problems.splice(0..0, self.problems);

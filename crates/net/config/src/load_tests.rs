@@ -16,7 +16,8 @@ pub(crate) fn load(args: &str, file: &str) -> Result<Loaded, String> {
         _ => Err(io::ErrorKind::NotFound.into()),
     };
     let args = args.split_whitespace().map(str::to_owned);
-    Config::load_with(args, |name| env.get(name).map(|v| (*v).to_owned()), read).map_err(|error| error.to_string())
+    Config::load_with(crate::Program::Server, args, |name| env.get(name).map(|v| (*v).to_owned()), read)
+        .map_err(|error| error.to_string())
 }
 
 #[test]
@@ -191,7 +192,7 @@ fn targets_and_the_roles_behind_them() {
 fn errors_keep_their_warnings() {
     let args = ["-config.file=c.yaml".to_owned()];
     let text = "ruler: {sharding_algo: by-rule}\nserver: {http_listen_prot: 1}";
-    let error = Config::load_with(args, |_| None, |_| Ok(text.to_owned())).unwrap_err();
+    let error = Config::load_with(crate::Program::Server, args, |_| None, |_| Ok(text.to_owned())).unwrap_err();
     assert_eq!((error.problems.len(), error.warnings[0].location.as_str()), (1, "c.yaml line 1"), "{error:?}");
 
     let text = "configs: {}\noverrides: {t: {ingestion_rate: 4}}";
@@ -390,7 +391,9 @@ fn shipped_files_are_valid_without_warnings() {
     let no_env = |_: &str| None;
     let read = |path: &Path| std::fs::read_to_string(path);
 
-    let single = Config::load_with([format!("-config.file={}", file("single.yaml"))], no_env, read).unwrap();
+    let single =
+        Config::load_with(crate::Program::Server, [format!("-config.file={}", file("single.yaml"))], no_env, read)
+            .unwrap();
     assert_eq!(single.warnings, []);
     assert_eq!(single.config.roles(), Role::ALL);
     assert_eq!(single.config.limits_config, skald_limits::Limits::unconfigured());
@@ -401,7 +404,7 @@ fn shipped_files_are_valid_without_warnings() {
             "-config.expand-env".to_owned(),
             format!("-target={role}"),
         ];
-        let cluster = Config::load_with(args, no_env, read).unwrap();
+        let cluster = Config::load_with(crate::Program::Server, args, no_env, read).unwrap();
         assert_eq!(cluster.warnings, []);
         assert_eq!(cluster.config.roles(), [role]);
         assert_eq!(cluster.config.storage_config.backend, Backend::S3);
@@ -442,7 +445,9 @@ fn common_mistakes_are_explained() {
         ("-config.file=f", "retention_period: 30d", "it belongs in 'limits_config'"),
         ("--config=f", "", "did you mean -config.file?"),
     ] {
-        let error = Config::load_with([flag.to_owned()], |_| None, |_| Ok(text.to_owned())).unwrap_err().to_string();
+        let error = Config::load_with(crate::Program::Server, [flag.to_owned()], |_| None, |_| Ok(text.to_owned()))
+            .unwrap_err()
+            .to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
@@ -451,8 +456,13 @@ fn common_mistakes_are_explained() {
 fn without_a_file_only_flags_limit_the_age_of_lines() {
     let (age, reject) = ("-limits_config.reject_old_samples_max_age=1d", "-limits_config.reject_old_samples");
     for (flags, rejects) in [("", false), (age, true), (reject, true), (&format!("{age} {reject}=false"), false)] {
-        let loaded =
-            Config::load_with(flags.split_whitespace().map(str::to_owned), |_| None, |_| unreachable!()).unwrap();
+        let loaded = Config::load_with(
+            crate::Program::Server,
+            flags.split_whitespace().map(str::to_owned),
+            |_| None,
+            |_| unreachable!(),
+        )
+        .unwrap();
         assert_eq!(loaded.config.limits_config.reject_old_samples, rejects, "{flags}");
     }
 }

@@ -315,3 +315,25 @@ fn aliases_and_named_stores_take_effect() {
     let file = "schema_config: {configs: [{object_store: new}]}\nstorage_config: {named_stores: {gcs: {new: {bucket_name: bucket}}}}";
     assert_eq!(load("-config.file=c.yaml", file).unwrap().config.storage_config.backend, Backend::Gcs);
 }
+
+#[test]
+fn a_bucket_that_the_object_store_block_addresses_differently_gets_a_warning() {
+    for (block, settings, warns) in [
+        ("storage_config.object_store", "endpoint: 'minio.storage.svc:9000'", true),
+        ("common.storage.object_store", "endpoint: 'https://ceph.example.com/'", true),
+        ("storage_config.object_store", "endpoint: 'minio.storage.svc:9000', bucket_lookup_type: path", false),
+        ("storage_config.object_store", "endpoint: s3.example.com, bucket_lookup_type: virtual-hosted", false),
+        ("storage_config.object_store", "endpoint: s3.example.com, s3forcepathstyle: true", false),
+        ("storage_config.object_store", "endpoint: 'minio:9000'", false),
+        ("storage_config.object_store", "endpoint: 'http://10.0.0.7:9000'", false),
+        ("storage_config.object_store", "endpoint: s3.eu-west-1.amazonaws.com", false),
+        ("storage_config.object_store", "endpoint: 'https://storage.googleapis.com'", false),
+        ("storage_config.object_store", "region: eu-west-1", false),
+        ("storage_config", "endpoint: 'minio.storage.svc:9000'", false),
+    ] {
+        let s3 = format!("{{s3: {{bucket_name: logs, {settings}}}}}");
+        let file = block.rsplit('.').fold(s3, |inner, key| format!("{{{key}: {inner}}}"));
+        let warnings = load("-config.file=c.yaml", &file).unwrap().warnings;
+        assert_eq!(warnings.iter().any(|it| it.text.contains("bucket_lookup_type")), warns, "{file}: {warnings:?}");
+    }
+}

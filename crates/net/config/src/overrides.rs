@@ -123,7 +123,7 @@ pub fn parse(file: &str, text: &str, config: &Config) -> Result<(LimitsTable, Ve
         }
     }
     // Limits do not depend on the process's store or roles.
-    let findings = classify(&walk.ineffective, Context { has_store: true, has_all_roles: true, ..Context::default() });
+    let findings = classify(&walk.ineffective, Context { has_store: true, ..Context::default() });
     warnings.splice(0..0, findings.warnings);
     walk.problems.extend(findings.problems);
     if walk.problems.is_empty() {
@@ -177,7 +177,13 @@ mod tests {
             [(&[][..], [500, 0, 10_000, 10_000]), (&["-querier.max-query-series=500"], [500, 0, 500, 500])]
         {
             let flags = flags.iter().map(|flag| (*flag).to_owned());
-            let loaded = Config::load_with(flags, |_| None, |_| Err(std::io::ErrorKind::NotFound.into())).unwrap();
+            let loaded = Config::load_with(
+                crate::Program::Server,
+                flags,
+                |_| None,
+                |_| Err(std::io::ErrorKind::NotFound.into()),
+            )
+            .unwrap();
             let (table, _) = parse("o.yaml", text, &loaded.config).unwrap();
             let of = |tenant| table.for_tenant(&TenantId::new(tenant).unwrap()).max_instant_query_series;
             assert_eq!(["a", "b", "c", "d"].map(of), expect);

@@ -32,8 +32,6 @@ impl Config {
                 problems.push(Problem::new("", text));
             }
         };
-        check(!self.target.is_empty(), "target names no role");
-
         let prefix = &self.server.http_path_prefix;
         check(
             prefix.is_empty() || (prefix.starts_with('/') && !prefix.ends_with('/')),

@@ -162,7 +162,12 @@ mod tests {
     use super::*;
 
     fn load(flags: &[&str], file: &str) -> Result<Loaded> {
-        Ok(Config::load_with(flags.iter().map(ToString::to_string), |_| None, |_| Ok(file.to_owned()))?)
+        Ok(Config::load_with(
+            skald_config::Program::Server,
+            flags.iter().map(ToString::to_string),
+            |_| None,
+            |_| Ok(file.to_owned()),
+        )?)
     }
 
     #[test]

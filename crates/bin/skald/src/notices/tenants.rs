@@ -60,7 +60,12 @@ mod tests {
     use super::*;
 
     fn warned(file: &str) -> Option<String> {
-        let loaded = Config::load_with(["-config.file=c.yaml".to_owned()], |_| None, |_| Ok(file.to_owned()));
+        let loaded = Config::load_with(
+            skald_config::Program::Server,
+            ["-config.file=c.yaml".to_owned()],
+            |_| None,
+            |_| Ok(file.to_owned()),
+        );
         warning(&loaded.expect("a valid file")).map(|warning| warning.to_string())
     }
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs, io::Write};
 
 use anyhow::{Context, anyhow, ensure};
 use serde_json::json;
-use skald_config::{Config, overrides};
+use skald_config::{Config, Program, overrides};
 use skald_distributor::{Trial, TrialOutcome};
 use skald_files::{Chunk, read_lines, without_ending};
 use skald_http_formats::push::DocumentMapping;
@@ -22,7 +22,8 @@ const DEFAULT_TENANT: &str = "fake";
 /// If the configuration is invalid or has no rules, or a sample cannot be read.
 pub(crate) fn run(session: &Session, tenant: Option<&str>, args: &TryRulesArgs) -> anyhow::Result<()> {
     let file = args.config_file.as_ref().map(|file| format!("-config.file={file}"));
-    let loaded = Config::load(file.into_iter().chain(args.expand_env.then(|| "-config.expand-env".to_owned())))?;
+    let flags = file.into_iter().chain(args.expand_env.then(|| "-config.expand-env".to_owned()));
+    let loaded = Config::load(Program::Tool, flags)?;
     loaded.warnings.iter().for_each(|warning| notes::print(&format!("warning: {warning}")));
     let tenant = tenant.unwrap_or(DEFAULT_TENANT);
     let limits = tenant_limits(&loaded.config, tenant, args)?;

@@ -26,6 +26,8 @@ pub struct StoreSettings {
     pub directory: Option<PathBuf>,
     /// For an object store, a configuration file that has only its `storage_config`, with Loki's keys.
     pub storage_yaml: String,
+    /// The keys are from Loki's `object_store` block, whose client has other defaults than the older ones.
+    pub is_object_store_block: bool,
 }
 
 pub(super) fn settings(file: &Value, name: &str) -> Result<StoreSettings, ConfigError> {
@@ -50,14 +52,19 @@ pub(super) fn settings(file: &Value, name: &str) -> Result<StoreSettings, Config
             ConfigError("the filesystem store has no directory: set storage_config.filesystem.directory".to_owned())
         })?;
         let naming = Naming { prefix, style: NameStyle::Base64 };
-        return Ok(StoreSettings { naming, directory: Some(directory), storage_yaml: String::new() });
+        return Ok(StoreSettings {
+            naming,
+            directory: Some(directory),
+            storage_yaml: String::new(),
+            is_object_store_block: use_thanos,
+        });
     }
     let delimiter = text(&block, &["chunk_delimiter"]).unwrap_or(if kind == "azure" { "-" } else { ":" });
     let naming = Naming { prefix, style: NameStyle::Delimited(delimiter.to_owned()) };
     let storage = Mapping::from_iter([("backend".into(), kind.into()), (kind.into(), block)]);
     let reduced = Mapping::from_iter([("storage_config".into(), Value::Mapping(storage))]);
     let storage_yaml = yaml_serde::to_string(&reduced).map_err(|error| ConfigError(format!("{name}: {error}")))?;
-    Ok(StoreSettings { naming, directory: None, storage_yaml })
+    Ok(StoreSettings { naming, directory: None, storage_yaml, is_object_store_block: use_thanos })
 }
 
 /// Returns the canonical kind and the merged keys of the store `name`, which is a named store or a kind.

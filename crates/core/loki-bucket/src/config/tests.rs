@@ -101,6 +101,7 @@ fn object_stores_are_found() {
         let store = config(text).store(name).unwrap();
         assert_eq!((&*store.naming.prefix, store.naming.style), (prefix, NameStyle::Delimited(delimiter.to_owned())));
         assert!(store.storage_yaml.contains(key), "{}", store.storage_yaml);
+        assert_eq!(store.is_object_store_block, text.contains("object_store"), "{text}");
     }
 }
 

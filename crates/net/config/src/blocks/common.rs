@@ -22,8 +22,8 @@ pub struct CommonConfig {
     /// container or machine. When memory runs short, pushes wait and the largest query is cancelled, to avoid an OOM
     /// kill.
     pub memory_limit: ByteSize,
-    /// Default empty. Other processes reach this one at this address, for gRPC and gossip. If empty, it is detected
-    /// from the network interfaces.
+    /// Default empty. Other processes reach this one at this IP address, for gRPC and gossip. If empty, it is detected
+    /// from the network interfaces. A process without peers ignores a host name, and a member of a cluster refuses it.
     pub instance_addr: String,
     /// Default none. If `instance_addr` is empty, it is taken from the first of these network interfaces that has an
     /// address. If none is listed, the interface with the route to `memberlist.join_members` is used, or the one with

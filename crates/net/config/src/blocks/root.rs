@@ -125,6 +125,12 @@ impl Config {
         Role::ALL.into_iter().filter(named).chain(kafka.then_some(Role::Kafka)).collect()
     }
 
+    /// Returns whether this process has some roles, but not all that an installation needs.
+    pub(crate) fn needs_other_roles(&self) -> bool {
+        let roles = self.roles();
+        !roles.is_empty() && !Role::ALL.iter().all(|role| roles.contains(role))
+    }
+
     /// Returns the directory of the disk cache, if the process has one.
     pub fn disk_cache_directory(&self) -> Option<PathBuf> {
         let disk = &self.cache.disk;

@@ -1,6 +1,6 @@
-//! Loki's keys for ring stores and Memcached, which Loki repeats for each ring and each cache.
+//! Loki's keys for ring stores, Memcached and S3, which Loki has in several blocks.
 
-use crate::{Config, KvStoreConfig, MemcachedConfig, Problem, keys::leaf::Leaf};
+use crate::{Backend, Config, KvStoreConfig, MemcachedConfig, Problem, keys::leaf::Leaf};
 
 /// The facts about the keys as written that merging loses.
 pub(crate) struct Backends {
@@ -8,6 +8,8 @@ pub(crate) struct Backends {
     local_ring: Option<(String, String)>,
     /// The blocks of `cache` that are set under their own names.
     own_caches: Vec<String>,
+    /// Location of the S3 endpoint, if it is in Loki's `object_store` block.
+    object_store_endpoint: Option<String>,
 }
 
 impl Backends {
@@ -17,15 +19,29 @@ impl Backends {
                 && leaf.value.as_str().is_some_and(|store| KvStoreConfig::NO_STORE.contains(&store))
         };
         let own = leaves.iter().filter(|leaf| leaf.written.starts_with("cache."));
+        let endpoint = leaves.iter().rfind(|leaf| leaf.path == ["storage_config", "s3", "endpoint"]);
         Self {
+            object_store_endpoint: endpoint
+                .filter(|leaf| leaf.written.contains("object_store."))
+                .map(|leaf| leaf.location.clone()),
             local_ring: leaves.iter().find(is_local).map(|leaf| (leaf.location.clone(), leaf.written.clone())),
             own_caches: own.map(|leaf| leaf.path[..2].join(".")).collect(),
         }
     }
 
-    /// Disables the backends that the file does not mean to use or that cannot work, and returns a warning for each.
+    /// Disables the backends that the file does not mean to use or that cannot work. Returns a warning for each, and
+    /// for a bucket that Loki addresses differently.
     pub(crate) fn apply(self, config: &mut Config) -> Vec<Problem> {
         let mut warnings = Vec::new();
+        // Following Loki would break the stores that accept the bucket only in the host name.
+        if let Some(location) = self.object_store_endpoint
+            && matches!(config.storage_config.backend, Backend::S3 | Backend::Auto)
+            && config.storage_config.s3.differs_from_object_store_block()
+        {
+            let text = "unlike Loki, Skald puts the bucket's name before the host name of this endpoint: set \
+                        bucket_lookup_type to path for a server such as MinIO, or to virtual-hosted to end this warning";
+            warnings.push(Problem::new(location, text));
+        }
         // A file with one in-memory ring is meant for a single process, regardless of its other rings.
         if let Some((location, written)) = self.local_ring
             && !config.gossips()

@@ -32,8 +32,8 @@ pub(crate) struct Context {
     pub(crate) is_standalone: bool,
     /// Gossip is encrypted.
     pub(crate) has_gossip_keys: bool,
-    /// The process has all roles.
-    pub(crate) has_all_roles: bool,
+    /// The process has some roles, but not all.
+    pub(crate) needs_other_roles: bool,
 }
 
 /// Keys without effect, grouped by outcome.
@@ -77,7 +77,7 @@ impl Condition {
             Self::Always => true,
             Self::ClearGossip => !context.has_gossip_keys,
             Self::NoStore => !context.has_store,
-            Self::Incomplete => context.is_standalone && !context.has_all_roles,
+            Self::Incomplete => context.is_standalone && context.needs_other_roles,
         }
     }
 

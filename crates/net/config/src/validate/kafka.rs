@@ -84,7 +84,8 @@ mod tests {
     /// Loads `kafka` as the block of that name, with `flags`.
     fn load(kafka: &str, flags: &[&str]) -> Result<Config, String> {
         let arguments = ["-config.file=c.yaml"].iter().chain(flags).map(|flag| (*flag).to_owned());
-        let loaded = Config::load_with(arguments, |_| None, |_| Ok(format!("kafka: {{{kafka}}}")));
+        let loaded =
+            Config::load_with(crate::Program::Server, arguments, |_| None, |_| Ok(format!("kafka: {{{kafka}}}")));
         loaded.map(|loaded| loaded.config).map_err(|error| error.to_string())
     }
 

@@ -28,7 +28,8 @@ impl Addresses {
     /// Returns the addresses to listen on, and a warning for each configured address that is ignored.
     ///
     /// # Errors
-    /// If `server.http_listen_address` or `common.instance_addr` is not an IP address. The message names the key.
+    /// If `server.http_listen_address`, or `common.instance_addr` in a cluster, is not an IP address. The message names
+    /// the key.
     pub fn listening(config: &Config) -> Result<(Self, Vec<String>), String> {
         listen::choose(config, &Machine::inspect(), |ip| UdpSocket::bind((ip, 0)).is_ok())
     }
@@ -37,7 +38,7 @@ impl Addresses {
     /// to a peer.
     ///
     /// # Errors
-    /// If `common.instance_addr` is not an IP address. The message names the key.
+    /// If `common.instance_addr` is not an IP address in a cluster. The message names the key.
     pub fn advertised(self, config: &Config, toward_peers: Option<IpAddr>) -> Result<Self, String> {
         let machine = Machine::inspect();
         let advertise = |listen: IpAddr| {
@@ -119,8 +120,8 @@ fn advertised(
     machine: &Machine,
 ) -> Result<IpAddr, String> {
     let common = &config.common;
-    if !common.instance_addr.is_empty() {
-        return parse("common.instance_addr", &common.instance_addr);
+    if let Some(ip) = instance_addr(config)? {
+        return Ok(ip);
     }
     if !listen.is_unspecified() {
         return Ok(listen);
@@ -137,6 +138,16 @@ fn advertised(
         .or_else(|| best(&mut machine.routes.iter().copied()))
         .or_else(|| best(&mut machine.addresses()));
     Ok(found.unwrap_or(if listen.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() }))
+}
+
+/// Returns `common.instance_addr`, if it is set. Loki also accepts a host name. Nobody calls a standalone process by this
+/// address, so there a name is ignored.
+fn instance_addr(config: &Config) -> Result<Option<IpAddr>, String> {
+    let text = &config.common.instance_addr;
+    match parse("common.instance_addr", text) {
+        Err(_) if text.is_empty() || config.is_standalone() => Ok(None),
+        parsed => parsed.map(Some).map_err(|error| format!("{error}: set one, or leave it out to have it detected")),
+    }
 }
 
 /// Whether another machine can reach the address. A link-local IPv6 address would also need the interface's name.
@@ -241,7 +252,7 @@ mod tests {
             ("[::1]", "", Ok("::1")),
             ("127.0.0.7", "10.1.2.3", Ok("10.1.2.3")),
             ("everywhere", "", Err("server.http_listen_address 'everywhere' is not an IP address")),
-            ("", "nowhere", Err("common.instance_addr 'nowhere' is not an IP address")),
+            ("127.0.0.7", "loki", Ok("127.0.0.7")),
         ] {
             let mut config = Config::default();
             config.server.http_listen_address = listen.to_owned();
@@ -251,6 +262,15 @@ mod tests {
             let got = addresses.map(|addresses| addresses.grpc.to_string());
             assert_eq!(got.as_deref().map_err(String::as_str), expect);
         }
+    }
+
+    #[test]
+    fn a_member_of_a_cluster_needs_an_ip_address() {
+        let mut config = Config::default();
+        config.common.instance_addr = "loki".to_owned();
+        config.memberlist.join_members = vec!["peer".to_owned()];
+        let error = Addresses::listening(&config).unwrap_err();
+        assert!(error.starts_with("common.instance_addr 'loki' is not an IP address"), "{error}");
     }
 
     /// Every machine has a loopback interface, so a missing one means that the inspection failed.

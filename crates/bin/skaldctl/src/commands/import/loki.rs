@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context, anyhow, ensure};
-use skald_config::{Config, expand_env};
+use skald_config::{Config, Program, S3BucketLookup, expand_env};
 use skald_import::{Bucket, Location, Source};
 use skald_limits::LimitsTable;
 use skald_loki_bucket::{IndexKind, LokiConfig, StoreSettings};
@@ -46,15 +46,20 @@ pub(super) fn source(args: &ImportLokiArgs) -> anyhow::Result<Source> {
 }
 
 fn open_store(settings: StoreSettings, args: &ImportLokiArgs) -> anyhow::Result<Location> {
-    let StoreSettings { naming, directory, storage_yaml } = settings;
+    let StoreSettings { naming, directory, storage_yaml, is_object_store_block } = settings;
     if let Some(folder) = args.loki_folder.clone().or(directory) {
         let hint = if folder.to_string_lossy().contains("${") { "--expand-env" } else { "--loki-folder" };
         ensure!(folder.is_dir(), "there is no folder {} (see {hint})", folder.display());
         return Ok(Location { bucket: Bucket::Directory(folder), naming });
     }
     // The servers' loader understands all of Loki's spellings of a store's settings.
-    let loaded = Config::load_with(["-config.file=storage_config".to_owned()], |_| None, |_| Ok(storage_yaml.clone()))?;
-    let storage = loaded.config.storage_config;
+    let flags = ["-config.file=storage_config".to_owned()];
+    let loaded = Config::load_with(Program::Tool, flags, |_| None, |_| Ok(storage_yaml.clone()))?;
+    let mut storage = loaded.config.storage_config;
+    // Loki has written this bucket, so its form of URL is known to work.
+    if is_object_store_block && storage.s3.differs_from_object_store_block() {
+        storage.s3.bucket_lookup_type = S3BucketLookup::Path;
+    }
     ensure!(
         storage.s3.bucketnames.len() <= 1,
         "bucketnames names several buckets, which is not supported: copy their objects to one bucket or folder"

@@ -1,5 +1,7 @@
 //! `storage_config.s3`.
 
+use std::net::Ipv4Addr;
+
 use serde::{Deserialize, Serialize};
 
 use crate::Secret;
@@ -70,7 +72,20 @@ pub enum S3BucketLookup {
 /// Storage classes whose objects must be restored before they can be read.
 const ARCHIVES: [&str; 2] = ["GLACIER", "DEEP_ARCHIVE"];
 
+/// The providers for which Loki's `object_store` block puts the bucket in the host name.
+const VIRTUAL_HOSTED_DOMAINS: [&str; 4] = [".amazonaws.com", ".amazonaws.com.cn", ".googleapis.com", ".aliyuncs.com"];
+
 impl S3Config {
+    /// Returns whether Skald would put the bucket in the host name, and Loki's `object_store` block in the path.
+    pub fn differs_from_object_store_block(&self) -> bool {
+        let rest = self.endpoint.split_once("://").map_or(self.endpoint.as_str(), |(_, rest)| rest);
+        let host = rest.split([':', '/']).next().unwrap_or_default();
+        let has_subdomains = host.contains('.') && host.parse::<Ipv4Addr>().is_err();
+        let is_chosen = self.s3forcepathstyle || self.bucket_lookup_type != S3BucketLookup::Auto;
+        let is_in_host = has_subdomains && self.bucketnames.first().is_some_and(|bucket| !bucket.contains('.'));
+        is_in_host && !is_chosen && !VIRTUAL_HOSTED_DOMAINS.iter().any(|domain| host.ends_with(domain))
+    }
+
     /// The endpoint as a URL, or `None` for Amazon's.
     ///
     /// # Errors

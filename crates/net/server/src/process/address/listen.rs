@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use skald_config::Config;
 
-use super::{Addresses, Machine, parse, wildcard};
+use super::{Addresses, Machine, instance_addr, parse, wildcard};
 
 /// Returns the listen addresses and warnings. `is_own` tests whether this machine can listen on an address.
 pub(super) fn choose(
@@ -16,10 +16,12 @@ pub(super) fn choose(
     machine: &Machine,
     is_own: impl Fn(IpAddr) -> bool,
 ) -> Result<(Addresses, Vec<String>), String> {
-    let optional = |key, text: &str| (!text.is_empty()).then(|| parse(key, text)).transpose();
     let all = wildcard(config, machine);
-    let http = optional("server.http_listen_address", &config.server.http_listen_address)?.unwrap_or(all);
-    let advertised = optional("common.instance_addr", &config.common.instance_addr)?;
+    let http = match config.server.http_listen_address.as_str() {
+        "" => all,
+        text => parse("server.http_listen_address", text)?,
+    };
+    let advertised = instance_addr(config)?;
     let is_local = match advertised {
         Some(advertised) => advertised.is_loopback(),
         None => config.memberlist.join_members.iter().all(|member| is_loopback(member)),

@@ -1,0 +1,117 @@
+//! Every command of `skaldctl` that takes a configuration works with every configuration that is shipped.
+
+use std::{fs, net::SocketAddr, path::Path};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use skald_deploy_tests::{
+    chart::{CHART, Object, cases, find, render},
+    read, root,
+};
+use skald_testkit::{
+    Binaries,
+    s3::{ACCESS_KEY_ID, S3Server, SECRET_ACCESS_KEY},
+};
+use tokio::process::Command;
+
+/// The configurations outside the chart.
+const FILES: [&str; 5] = [
+    "config/cluster.yaml",
+    "config/single.yaml",
+    "deploy/docker/cluster/skald.yaml",
+    "deploy/docker/skald.yaml",
+    "deploy/release/skald.yaml",
+];
+
+/// The cases of the chart that add settings which no values file has.
+const CASES: [&str; 3] = ["every switch on", "closed, by cert-manager", "every source"];
+
+/// The sample of Loki's volume has lines of a fixed date. The tenant keeps them, whatever the shipped retention.
+const OVERRIDES: &str = "overrides: {shop: {retention_period: 0s}}";
+
+/// The configurations of all values files of the chart, of [`CASES`] and of [`FILES`], each after its name.
+fn configurations() -> Result<Vec<(String, String)>> {
+    let config = |all: &[Object]| anyhow::Ok(find(all, "ConfigMap", "skald")?.text("/data/config.yaml").to_owned());
+    let mut found = Vec::new();
+    for entry in fs::read_dir(root().join(CHART))? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        if name.starts_with("values") && name.ends_with(".yaml") {
+            found.push((name.clone(), config(&render(&["-f", &format!("{CHART}/{name}")])?)?));
+        }
+    }
+    ensure!(found.iter().any(|(_, text)| text.contains("zone_awareness_enabled: true")), "no values file has zones");
+    for name in CASES {
+        let (_, all) = cases()?.iter().find(|(case, _)| *case == name).context(name)?;
+        found.push((name.to_owned(), config(all)?));
+    }
+    for path in FILES {
+        found.push((path.to_owned(), read(path)?));
+    }
+    Ok(found)
+}
+
+/// Changes only the places that this machine lacks: the bucket, and the file of overrides.
+fn localised(text: &str, s3: &S3Server, objects: &Path) -> Result<String> {
+    let mut config: Value = yaml_serde::from_str(text)?;
+    let store = &mut config["storage_config"];
+    if store["backend"] == "filesystem" || store["backend"].is_null() {
+        fs::create_dir(objects)?;
+        store["filesystem"]["directory"] = json!(objects);
+    } else {
+        store["s3"]["endpoint"] = json!(s3.endpoint);
+        store["s3"]["access_key_id"] = json!(ACCESS_KEY_ID);
+        store["s3"]["secret_access_key"] = json!(SECRET_ACCESS_KEY);
+    }
+    config["runtime_config"]["file"] = json!("overrides.yaml");
+    Ok(config.to_string())
+}
+
+/// Runs `skaldctl` in `folder`, with the variables of a pod. Returns all that it prints.
+async fn skaldctl(folder: &Path, arguments: &str) -> Result<String> {
+    let mut command = Command::new(Binaries::locate()?.all_in_one().with_file_name("skaldctl"));
+    command.args(arguments.split(' ')).arg("--config.expand-env").current_dir(folder);
+    let output = command.envs(crate::programs::ENVIRONMENT).env("STORE", "s3").output().await?;
+    let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{arguments}: {text}");
+    Ok(text.into_owned())
+}
+
+async fn run_commands(text: &str) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let folder = folder.path();
+    let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
+    let servers = [S3Server::start(loopback).await?, S3Server::start(loopback).await?];
+    for (name, s3) in ["first", "second"].into_iter().zip(&servers) {
+        fs::write(folder.join(name).with_extension("yaml"), localised(text, s3, &folder.join(name))?)?;
+    }
+    fs::write(folder.join("overrides.yaml"), OVERRIDES)?;
+    fs::write(
+        folder.join("rules.yaml"),
+        "overrides: {fake: {ingestion_rules: [{name: quiet, action: drop, selector: '{app=\"a\"}'}]}}",
+    )?;
+    fs::write(folder.join("lines.txt"), "a\nb\n")?;
+    std::os::unix::fs::symlink(root().join("docs/example-loki"), folder.join("loki"))?;
+
+    for (command, expect) in [
+        ("import loki --config loki/loki.yaml --no-wait --config.file=first.yaml", "Lines imported: 48."),
+        ("bucket verify --config.file=first.yaml", "48 rows"),
+        ("bucket repair --apply --config.file=first.yaml", "there is nothing to repair"),
+        ("catalog inspect --config.file=first.yaml", "generation"),
+        ("backup create --repo backups --config.file=first.yaml", "copied and verified"),
+        ("backup restore --repo backups --config.file=second.yaml", "restored "),
+        ("bucket verify --config.file=second.yaml", "48 rows"),
+        ("try-rules lines.txt --labels app=a --overrides rules.yaml --config.file=first.yaml", "quiet"),
+    ] {
+        let output = skaldctl(folder, command).await?;
+        ensure!(output.contains(expect), "{command}: {output}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_shipped_configuration_serves_import_repair_and_backup() -> Result<()> {
+    for (name, text) in configurations()? {
+        run_commands(&text).await.context(name)?;
+    }
+    Ok(())
+}
