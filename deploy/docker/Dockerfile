@@ -1,6 +1,8 @@
-# Skald's image. `skald` runs any role (-target=…), and `skaldctl` serves as client and health check.
+# Skald's image. `skald` runs any roles (-target=…), `skald-ingester` and the like run one each, and `skaldctl` serves as
+# client and health check.
 # It has no shell or package manager, runs as user 10001, and writes only to /var/lib/skald and /tmp.
-# A new volume takes its owner from the image, so /var/lib/skald-store exists for a store that containers share.
+# A new volume takes its owner from the image, so /var/lib/skald-store exists for a store that containers share,
+# and /loki for Compose files that were written for Loki.
 #
 #   docker build -f deploy/docker/Dockerfile -t skald:1.2.0 .
 #
@@ -26,10 +28,11 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     && RUSTFLAGS="--remap-path-prefix=/src=skald --remap-path-prefix=/usr/local/cargo=cargo" \
     OPENSSL_STATIC=1 OPENSSL_LIB_DIR=/usr/lib/$(cc -print-multiarch) OPENSSL_INCLUDE_DIR=/usr/include \
     cargo build --locked --release -p skald -p skaldctl --features skald/kafka --bin skald --bin skaldctl \
-    && mkdir -p /out/usr/bin /out/usr/share/doc/skald /out/var/lib/skald /out/var/lib/skald-store \
+    && mkdir -p /out/usr/bin /out/usr/share/doc/skald /out/var/lib/skald /out/var/lib/skald-store /out/loki \
     && cp LICENSE /out/usr/share/doc/skald && deploy/release/notices.sh > /out/usr/share/doc/skald/NOTICES \
     && for program in skald skaldctl; do strip -o /out/usr/bin/$program target/release/$program; done \
-    && chown -R 10001:10001 /out/var/lib/skald /out/var/lib/skald-store \
+    && deploy/release/link-roles.sh /out/usr/bin \
+    && chown -R 10001:10001 /out/var/lib/skald /out/var/lib/skald-store /out/loki \
     && find /out -exec touch --no-dereference --date=@${SOURCE_DATE_EPOCH} {} +
 
 FROM ${RUNTIME}

@@ -13,8 +13,9 @@ buildah=(buildah --root "$scratch/store" --runroot "$scratch/run" --storage-driv
 
 # Supplies the output of the Dockerfile's first stage, so that the stage is skipped.
 mkdir -p "$scratch/build/out/"{usr/bin,usr/share/doc/skald,var/lib}
-install -d -o 10001 -g 10001 "$scratch/build/out/var/lib/"{skald,skald-store} "$scratch/volume"
+install -d -o 10001 -g 10001 "$scratch/build/out/var/lib/"{skald,skald-store} "$scratch/build/out/loki" "$scratch/volume"
 tar -C "$scratch/build/out/usr/bin" -xzf "$archive" --strip-components=1 --wildcards '*/skald' '*/skaldctl'
+"$docker/../release/link-roles.sh" "$scratch/build/out/usr/bin"
 tar -C "$scratch/build/out/usr/share/doc/skald" -xzf "$archive" --strip-components=1 --wildcards '*/LICENSE' '*/NOTICES'
 version=$("$scratch/build/out/usr/bin/skald" -version)
 tag=skald:${version##* }
@@ -47,7 +48,8 @@ export SKALD_ADDR=http://127.0.0.1:3100
 for lines in 1 2; do
   container=$("${buildah[@]}" from --quiet "docker-archive:$image")
   root=$("${buildah[@]}" mount "$container")
-  [ "$(stat -c %u "$root/var/lib/skald")" = 10001 ]
+  [ "$(stat -c %u "$root"/{var/lib/skald,loki} | sort -u)" = 10001 ]
+  [ -x "$root/usr/bin/skald-ingester" ]
   [ -s "$root/usr/share/doc/skald/NOTICES" ]
   mkdir -p "$root/proc"
   unshare --net --mount --pid --fork bash -ec 'life "$@"' bash "$root" "$scratch/volume" "$lines" > "$scratch/life.txt" 2>&1 ||

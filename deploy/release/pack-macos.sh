@@ -16,6 +16,7 @@ trap '[ -z "$server" ] || kill "$server"; rm -rf "$scratch"' EXIT
 
 mkdir "$scratch/$name" "$scratch/trial"
 install "$programs"/{skald,skaldctl} "$scratch/$name"
+deploy/release/link-roles.sh "$scratch/$name"
 install -m 644 "$programs/NOTICES" LICENSE docs/{install,configuration}.md "$scratch/$name"
 # Without the variable, Apple's tar adds a hidden file for each file's attributes.
 COPYFILE_DISABLE=1 tar -C "$scratch" -czf "$scratch/$name.tar.gz" "$name"

@@ -34,6 +34,7 @@ archives() {
     objcopy --only-keep-debug "$programs/$program" "$symbols"
     objcopy --strip-all --add-gnu-debuglink="$symbols" "$programs/$program" "$scratch/archive/$name/$program"
   done
+  ./link-roles.sh "$scratch/archive/$name"
   if [ -f "$programs/NOTICES" ]; then cat "$programs/NOTICES"; else ./notices.sh; fi > "$scratch/archive/$name/NOTICES"
   install -m 644 skald.{service,yaml} ../../LICENSE ../../docs/{install,configuration}.md "$scratch/archive/$name"
   tar -C "$scratch/archive" --owner=0 --group=0 -czf "$made/$name.tar.gz" "$name"
@@ -42,6 +43,7 @@ archives() {
 
 lay_out() {
   install -D -t "$tree/usr/bin" "$scratch/archive/$name"/{skald,skaldctl}
+  ./link-roles.sh "$tree/usr/bin"
   install -D -m 644 -t "$tree/usr/lib/systemd/system" skald.service
   install -D -m 644 -t "$tree/etc/skald" skald.yaml
   install -D -m 644 -t "$tree/usr/share/doc/skald" "$scratch/archive/$name"/{LICENSE,NOTICES} ../../docs/*.md
@@ -56,7 +58,7 @@ pack_rpm() {
 pack_deb() {
   local glibc
   # The newest glibc version that the programs require. Weak references are optional.
-  glibc=$(LC_ALL=C readelf --version-info "$tree"/usr/bin/* |
+  glibc=$(LC_ALL=C readelf --version-info "$tree"/usr/bin/{skald,skaldctl} |
     sed -n 's/.*Name: GLIBC_\([0-9.]*\) *Flags: none.*/\1/p' | sort -V | tail -n 1)
   install -D after-install.sh "$tree/DEBIAN/postinst"
   install before-removal.sh "$tree/DEBIAN/prerm"

@@ -23,6 +23,7 @@ cp -a "%{skald_tree}/." "%{buildroot}"
 
 %files
 /usr/bin/skald
+/usr/bin/skald-*
 /usr/bin/skaldctl
 /usr/lib/systemd/system/skald.service
 /usr/share/doc/skald

@@ -1,7 +1,7 @@
 //! `cargo xtask release-check`: the checks that take too long for every change, and that every version must pass.
 //!
-//! CI runs one version and the same seeds each time. This rolls a cluster from the last release to this tree and back,
-//! shows that release a newer segment format, and runs the simulations with seeds that no run has had.
+//! CI runs one version and the same seeds each time. This rolls a cluster from the last release to this tree's separately
+//! linked roles and back, shows that release a newer segment format, and runs the simulations with seeds that no run has had.
 
 use std::{
     fs,
@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The commit of the last release.
-const LAST_RELEASE: &str = "a4be62c4";
+const LAST_RELEASE: &str = "e9d7cd8d";
 
 /// The segment format that the last release does not know, if there is one.
 const NEWER_FORMAT: Option<&str> = None;
@@ -124,9 +124,10 @@ fn show_newer_format(options: &Options, last_release: &Path, format: &str) -> Re
 /// Builds this tree, and returns the command that replaces the last release with it.
 fn rollout(options: &Options, last_release: &Path) -> Result<Command> {
     if options.debug {
-        succeed(cargo(&["build", "--bins"]).args(TESTED))?;
+        succeed(cargo(&["build", "--bins"]).args(TESTED.iter().filter(|flag| **flag != "--exclude=skald-roles")))?;
     } else {
-        succeed(&mut cargo(&["build", "--release", "-p", "skald", "-p", "skaldctl", "-p", "skald-testkit"]))?;
+        let packages = ["skald", "skaldctl", "skald-roles", "skald-testkit"].map(|name| format!("--package={name}"));
+        succeed(cargo(&["build", "--release"]).args(packages))?;
     }
     let folder = binaries(options.profile())?;
     let mut rollout = Command::new(folder.join("skald-rollout"));

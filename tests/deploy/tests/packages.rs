@@ -3,6 +3,7 @@
 use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
 
 use anyhow::{Context, Result, ensure};
+use skald_config::Role;
 use skald_deploy_tests::{read, root, tools};
 use skald_testkit::Binaries;
 
@@ -43,6 +44,9 @@ fn packages_hold_stripped_programs_a_unit_and_a_configuration() -> Result<()> {
         ("dpkg-deb --field *.deb Depends", &["libc6 (>= 2."]),
         ("sha256sum --check SHA256SUMS", &[".deb: OK", ".rpm: OK", "symbols.tar.gz: OK"]),
         ("cat *.tar.gz | tar -xzi --strip-components=1; ./skald; readelf -p .gnu_debuglink skald", &["skald.debug"]),
+        ("readlink skald-querier", &["skald\n"]),
+        ("dpkg-deb --contents *.deb", &["/usr/bin/skald-ingester -> skald\n"]),
+        ("rpm -qplv *.rpm", &["/usr/bin/skald-ingester -> skald\n"]),
         ("nm skald skald.debug 2>&1", &["skald: no symbols", " main\n"]),
         (
             "grep -i '^memberlist \\|^====\\|^mozilla' NOTICES",
@@ -51,6 +55,34 @@ fn packages_hold_stripped_programs_a_unit_and_a_configuration() -> Result<()> {
     ] {
         let output_text = shell(&format!(r#"cd "$1/out"; {script}"#), folder)?;
         ensure!(expect.iter().all(|text| output_text.contains(text)), "{script}: {output_text}");
+    }
+    Ok(())
+}
+
+/// With zones, only the ingester needs one. So the same flags show which role a program has chosen.
+#[test]
+fn every_role_has_a_link_that_behaves_like_its_target() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let folder = folder.path();
+    std::os::unix::fs::symlink(Binaries::locate()?.all_in_one(), folder.join("skald"))?;
+    shell(r#"deploy/release/link-roles.sh "$1""#, folder)?;
+    let run = |program: &str, target: &[String]| {
+        let mut command = Command::new(folder.join(program));
+        command.args([
+            "-config.file=config/cluster.yaml",
+            "-config.expand-env",
+            "-verify-config",
+            "-print-config-stderr",
+        ]);
+        command.arg("-common.ring.zone_awareness_enabled").args(target).current_dir(root()).output()
+    };
+    let roles = Vec::from_iter(Role::ALL.into_iter().chain([Role::Kafka]));
+    ensure!(fs::read_dir(folder)?.count() == roles.len() + 1);
+    for role in roles {
+        let output = run(&format!("skald-{role}"), &[])?;
+        ensure!(output == run("skald", &[format!("-target={role}")])?, "{role}: {output:?}");
+        ensure!(output.status.success() != matches!(role, Role::Ingester | Role::Kafka), "{role}: {output:?}");
+        ensure!(root().join(format!("crates/bin/roles/src/bin/skald-{role}.rs")).exists(), "{role}");
     }
     Ok(())
 }

@@ -125,6 +125,9 @@ impl Process {
             Some(volume) => volume.program(&self.program),
             None => Command::new(&self.program),
         };
+        if !self.program.ends_with(self.service.program()) {
+            command.arg(format!("-target={}", self.service.name()));
+        }
         if self.own_group {
             command.process_group(0);
         }

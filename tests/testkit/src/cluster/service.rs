@@ -68,6 +68,11 @@ impl Service {
         }
     }
 
+    /// The file name of the program that runs only this role.
+    pub fn program(self) -> String {
+        format!("skald-{}", self.name())
+    }
+
     /// Returns whether a process of this service does the work of `role`.
     pub fn runs(self, role: Self) -> bool {
         self == role || (self == Self::AllInOne && Self::ALL.contains(&role))

@@ -151,7 +151,6 @@ impl Topology {
             settings.push((path.clone(), value.clone()));
         }
         let mut arguments = vec![format!("-config.file={}", config.display()), "-config.expand-env".to_owned()];
-        arguments.push(format!("-target={}", service.name()));
         arguments.extend(settings.into_iter().map(|(path, value)| format!("-{path}={value}")));
         arguments
     }

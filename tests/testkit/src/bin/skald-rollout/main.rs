@@ -35,7 +35,7 @@ struct Arguments {
     /// The program that starts the cluster.
     #[arg(long)]
     from: PathBuf,
-    /// The program that replaces it, with `skaldctl` beside it.
+    /// The newer `skald`. `skaldctl` and the programs of single roles, which replace the processes, are beside it.
     #[arg(long)]
     to: PathBuf,
     /// Roll back afterwards.
@@ -100,13 +100,13 @@ async fn start(program: &Path) -> Result<Cluster> {
 }
 
 /// A fault of the last release cannot be fixed, so its exit status and its log do not count.
-async fn upgrade(process: &mut Process, program: &Path) -> Result<()> {
+async fn upgrade(process: &mut Process, newest: &Path) -> Result<()> {
     if let Err(error) = process.stop().await {
         ensure!(!process.is_running(), error);
         println!("  {} of the last release has not ended cleanly", process.name());
     }
     std::fs::remove_file(process.log())?;
-    start_as(process, program).await
+    start_as(process, &newest.with_file_name(process.service().program())).await
 }
 
 async fn roll_back(process: &mut Process, program: &Path) -> Result<()> {
@@ -116,7 +116,7 @@ async fn roll_back(process: &mut Process, program: &Path) -> Result<()> {
 }
 
 async fn start_as(process: &mut Process, program: &Path) -> Result<()> {
-    println!("  {}", process.name());
+    println!("  {} as {}", process.name(), program.file_name().unwrap_or_default().display());
     process.set_program(program.to_owned());
     process.start()?;
     process.wait_ready(TIMEOUT).await
