@@ -145,8 +145,8 @@ impl Cluster {
     /// Applies the current settings to the process `name`, effective at its next start.
     pub fn reconfigure(&mut self, name: &str) -> Result<&mut Process> {
         let process = self.process(name)?;
-        let (service, address, folder) = (process.service(), process.address(), process.folder().to_owned());
-        let (arguments, access) = (self.topology.arguments(self, service, name, address, &folder), self.access());
+        let (address, folder) = (process.address(), process.folder().to_owned());
+        let (arguments, access) = (self.topology.arguments(self, name, address, &folder), self.access());
         let process = self.process(name)?;
         process.configure(arguments, access);
         Ok(process)
@@ -158,7 +158,7 @@ impl Cluster {
         let name = format!("{}-{number}", service.name());
         let address = self.network.take();
         let folder = self.folder.path().join(&name);
-        let arguments = self.topology.arguments(self, service, &name, address, &folder);
+        let arguments = self.topology.arguments(self, &name, address, &folder);
         let program = self.binaries.program(service, self.folder.path())?;
         let http = SocketAddrV4::new(address, self.ports.http);
         let mut process = Process::new(name.clone(), service, http, program, folder);

@@ -106,14 +106,7 @@ impl Topology {
     }
 
     /// Returns the arguments of one process: `config/cluster.yaml` and the per-process settings.
-    pub(super) fn arguments(
-        &self,
-        cluster: &Cluster,
-        service: Service,
-        name: &str,
-        address: Ipv4Addr,
-        folder: &Path,
-    ) -> Vec<String> {
+    pub(super) fn arguments(&self, cluster: &Cluster, name: &str, address: Ipv4Addr, folder: &Path) -> Vec<String> {
         let config = workspace_root().join("config/cluster.yaml");
         let Ports { http, grpc, gossip, .. } = cluster.ports;
         let scheme = cluster.access().scheme();
