@@ -56,7 +56,9 @@ spec:
               imagePullPolicy: {{ $root.Values.image.pullPolicy }}
               command: [/usr/bin/skaldctl]
               args:
-                {{- toYaml $job.args | nindent 16 }}
+                {{- range $job.args }}
+                - {{ ternary . (int64 .) (kindIs "string" .) | quote }}
+                {{- end }}
                 {{- /* These two read only the repository, and reject the flags. */}}
                 {{- if not (regexMatch "(^| )backup (list|prune)( |$)" (join " " $job.args)) }}
                 - --config.file=/etc/skald/config.yaml
