@@ -70,6 +70,10 @@ pub const CASES: [Case; 22] = [
             "--set-json",
             r#"overrides={"team-a":{"ingestion_rate_mb":20}}"#,
             "--set-json",
+            r#"rules={"Team_A":{"a.yaml":"groups: []"}},jobs.verify.args=["bucket","verify"],commonLabels={"team":"a"}"#,
+            "--set-json",
+            r#"components.querier.autoscaling.behavior={"enabled":true,"scaleDown":{"stabilizationWindowSeconds":600}}"#,
+            "--set-json",
             r#"config={"limits_config":{"max_query_series":1000},"querier":{"max_concurrent":8}}"#,
         ],
     ),
@@ -161,12 +165,18 @@ impl Object {
         self.labels("/spec/template/metadata/labels")
     }
 
-    /// The containers of a workload, or of a pod.
-    pub fn containers(&self) -> &[Value] {
+    /// The `metadata` and `spec` of the pods that the object describes, if any.
+    pub fn pod(&self) -> Option<&Value> {
         match self.kind() {
-            "Pod" => self.list("/spec/containers"),
-            _ => self.list("/spec/template/spec/containers"),
+            "Pod" => Some(&self.0),
+            "CronJob" => self.0.pointer("/spec/jobTemplate/spec/template"),
+            _ => self.0.pointer("/spec/template"),
         }
+    }
+
+    /// The containers of those pods.
+    pub fn containers(&self) -> &[Value] {
+        self.pod().and_then(|pod| pod["spec"]["containers"].as_array()).map_or(&[], Vec::as_slice)
     }
 }
 

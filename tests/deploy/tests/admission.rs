@@ -15,12 +15,9 @@ const SHARED: [&str; 3] = ["hostNetwork", "hostPID", "hostIPC"];
 /// Security context settings that `restricted` constrains and the chart does not need.
 const UNUSED: [&str; 6] = ["privileged", "procMount", "seLinuxOptions", "sysctls", "windowsOptions", "appArmorProfile"];
 
-/// Returns the pod spec of a workload or a pod.
+/// Returns the pod spec of a workload, a job or a pod.
 fn pod(object: &Object) -> Option<&Value> {
-    match object.kind() {
-        "Pod" => object.0.pointer("/spec"),
-        _ => object.0.pointer("/spec/template/spec"),
-    }
+    object.pod()?.get("spec")
 }
 
 /// Checks a pod against the standard: <https://kubernetes.io/docs/concepts/security/pod-security-standards/>.
@@ -113,8 +110,17 @@ fn the_context_of_pods_is_a_value() -> Result<()> {
 /// `helm upgrade --reuse-values` renders with the previous chart's values, which lack these keys.
 #[test]
 fn values_of_an_older_chart_make_the_same_pods() -> Result<()> {
-    let now = render_text(&[])?;
-    let older = render_text(&["--set", "openshift=null", "--set", "podSecurityContext=null,closed=null"])?;
+    let absent = [
+        "openshift podSecurityContext closed commonLabels extraObjects rules ruleConfigMaps jobs image.rolePrograms",
+        "defaults.extraEnvFrom defaults.extraContainers defaults.initContainers dataSource.tempoUid gateway.service",
+        "defaults.autoscaling.customMetrics defaults.autoscaling.behavior defaults.autoscaling.external",
+        "gateway.podAnnotations gateway.podLabels gateway.extraEnv gateway.extraEnvFrom gateway.extraContainers",
+        "gateway.initContainers gateway.extraVolumes gateway.extraVolumeMounts",
+    ];
+    let absent = absent.join(" ").replace(' ', "=null,") + "=null";
+    let on = "dataSource.enabled=true,components.querier.autoscaling.enabled=true";
+    let now = render_text(&["--set", on])?;
+    let older = render_text(&["--set", on, "--set", &absent])?;
     ensure!(now == older, "other objects");
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use skald_deploy_tests::chart::{Object, render};
+use skald_deploy_tests::chart::{Object, find, render};
 
 /// The name and port of a Service, by path.
 type Backends = BTreeMap<String, Value>;
@@ -66,6 +66,24 @@ fn alerts_link_to_the_public_host() -> Result<()> {
         let arguments = all.iter().flat_map(|object| object.list("/spec/template/spec/containers/0/args"));
         let urls: Vec<_> = arguments.filter_map(|it| it.as_str()?.strip_prefix("-ruler.search_page_url=")).collect();
         ensure!(urls == expect.as_slice(), "{values}: {urls:?}");
+    }
+    Ok(())
+}
+
+/// Some versions of ingress-nginx refuse an Ingress with a dot in an `Exact` or `Prefix` path.
+#[test]
+fn paths_with_a_dot_are_left_to_the_controller() -> Result<()> {
+    let all = render(&["--set", "ingress.enabled=true,components.compactor.paths={/v1.0/}"])?;
+    let paths = find(&all, "Ingress", "skald")?.list("/spec/rules/0/http/paths");
+    for (path, expected) in [
+        ("/", "Exact"),
+        ("/loki/api/v1/push", "Exact"),
+        ("/loki/api/v1/", "Prefix"),
+        ("/.well-known/oauth-protected-resource", "ImplementationSpecific"),
+        ("/v1.0/", "ImplementationSpecific"),
+    ] {
+        let entry = paths.iter().find(|entry| entry["path"] == path).context(path)?;
+        ensure!(entry["pathType"] == expected, "{entry}");
     }
     Ok(())
 }
