@@ -4,6 +4,7 @@
 //! - `consistency`: selectors, ports, probes, volumes and names match across objects.
 //! - `admission`: namespace policies and OpenShift admit every pod.
 //! - `programs`: the rendered arguments and files are accepted by the programs.
+//! - `commands`: `skaldctl` imports, repairs and backs up with every shipped configuration.
 //! - `monitoring`: rules and dashboard are well-formed.
 //! - `images`: Dockerfile and Compose file.
 //! - `packages`: the release job's files, and all shell scripts.
@@ -18,12 +19,14 @@
 
 mod admission;
 mod closed;
+mod commands;
 mod consistency;
 mod documents;
 mod gateway;
 mod images;
 mod monitoring;
 mod packages;
+mod platform;
 mod programs;
 mod references;
 mod render;
