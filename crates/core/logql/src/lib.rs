@@ -86,7 +86,8 @@ pub use parse::{
 pub use pipeline::{Pipeline, Screen};
 pub use plain::PlainSearch;
 pub use stage::{
-    Escapes, Field, FieldParser, PatternFilter, SearchCondition, SearchHits, Step, StepKind, TermLookup, line_fields,
+    Escapes, Field, FieldParser, PatternFilter, SearchCondition, SearchHits, Step, StepKind, TermLookup,
+    decolorize::decolorized, line_fields,
 };
 pub use syntax::{
     ParseError,

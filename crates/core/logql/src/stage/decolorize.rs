@@ -27,6 +27,11 @@ pub(crate) fn stripped(lines: &LineColumn) -> Cow<'_, LineColumn> {
     Cow::Owned(lines.iter().map(|line| pieces(line).collect::<Vec<_>>().concat()).collect())
 }
 
+/// Returns `text` without control sequences, such as colour codes.
+pub fn decolorized(text: &str) -> String {
+    pieces(text.as_bytes()).map(String::from_utf8_lossy).collect()
+}
+
 /// Appends `line` without control sequences.
 fn strip(line: &[u8], out: &mut Vec<u8>) {
     pieces(line).for_each(|piece| out.extend_from_slice(piece));

@@ -165,6 +165,33 @@ async fn tasks_follow_the_amount_of_data() {
 }
 
 #[tokio::test]
+async fn a_negative_line_filter_after_fields_gets_a_warning() {
+    for (stages, advice) in [
+        ("|fields!=%22a%22", Some(r#"write `!=\"a\" | fields`"#)),
+        ("|fields!~%22a%22!=%22b%22", Some(r#"write `!~\"a\" | fields`"#)),
+        ("!=%22a%22|fields", None),
+        ("|fields=%22a%22", None),
+        ("|json|field!=%22a%22", None),
+    ] {
+        let log = format!("{{app=%22x%22}}{stages}");
+        for query in [format!("sum(rate({log}[1m]))"), log] {
+            let others = clockwork(Arc::default(), Arc::default(), i64::MIN);
+            let world = World::new(Limits::default(), move |task| match task {
+                Task::Log(_) => {
+                    let entries = skald_logql::LogEntries::default().encode().into();
+                    Ok(Outcome::Log(pb::LogOutcome { entries, next_hash: None }))
+                }
+                task => others(task),
+            });
+            let (status, body) =
+                world.whole(&format!("/loki/api/v1/query_range?query={query}&step=600&since=1h"), &[]).await;
+            assert!(status == 200 && body.contains("warnings") == advice.is_some(), "{query}: {body}");
+            assert!(body.contains(advice.unwrap_or_default()), "{query}: {body}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_group_after_a_backslash_gets_a_warning() {
     for (replacement, is_warned) in [("%5C1", true), ("$1", false)] {
         let world = World::new(Limits::default(), clockwork(Arc::default(), Arc::default(), i64::MIN));

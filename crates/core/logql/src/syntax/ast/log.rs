@@ -8,7 +8,7 @@ use skald_model::Ranking;
 pub use label_filter::{CompareOp, Comparison, InnerQuery, LabelFilter};
 pub use search::{FieldTest, Search, SearchTerm, SearchText, Unit};
 
-use crate::matcher::Matcher;
+use crate::matcher::{MatchOp, Matcher};
 
 /// A stream selector and its pipeline.
 #[derive(Clone, Debug, PartialEq)]
@@ -20,6 +20,25 @@ pub struct LogExpr {
 }
 
 impl LogExpr {
+    /// Describes the first stage that is valid, but probably not meant.
+    pub fn warning(&self) -> Option<String> {
+        self.stages.iter().find_map(|stage| {
+            let Stage::LabelFilter(filter) = stage else { return None };
+            // `| json != "x"` parses lines and filters them, but `fields` is also a valid name of a label.
+            let is_line_filter = match filter {
+                LabelFilter::Matcher(it) => it.name() == "fields" && matches!(it.op(), MatchOp::Ne | MatchOp::NotRe),
+                LabelFilter::Ip { name, negative, .. } => name == "fields" && *negative,
+                _ => false,
+            };
+            let text = is_line_filter.then(|| filter.to_string())?;
+            let line_filter = text["fields".len()..].trim_start();
+            Some(format!(
+                "`| {text}` tests a label named fields, and neither parses nor filters lines. For that, write \
+                 `{line_filter} | fields`"
+            ))
+        })
+    }
+
     /// Returns the query up to its last filter. Later stages change rows but never drop them.
     #[must_use]
     pub fn filtering(&self) -> Self {

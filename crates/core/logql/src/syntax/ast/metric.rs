@@ -169,7 +169,8 @@ impl MetricExpr {
                 Some(mistake) => Some(format!("label_replace: {mistake}")),
                 None => replace.inner.warning(),
             },
-            Self::Range(_) | Self::Literal(_) | Self::VectorLiteral(_) => None,
+            Self::Range(range) => range.range.selector.warning(),
+            Self::Literal(_) | Self::VectorLiteral(_) => None,
         }
     }
 

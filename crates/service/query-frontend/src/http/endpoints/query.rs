@@ -103,7 +103,9 @@ async fn page(engine: &Engine, call: &Call, mut query: LinesQuery, values: Optio
     if query.is_ranked() && call.params.get("limit").is_empty() {
         query.range.limit = u64::MAX;
     }
-    read_lines(&engine.dispatcher, &call.request, &query, &query.range, cursor).await.map(|(page, _)| page)
+    let (mut page, _) = read_lines(&engine.dispatcher, &call.request, &query, &query.range, cursor).await?;
+    page.stats.warnings.extend(query.expr.warning());
+    Ok(page)
 }
 
 pub(super) async fn export(engine: &Engine, call: Call) -> Result<ResponseBody, QueryError> {
