@@ -47,10 +47,15 @@ impl<'a> Record<'a> {
     pub(crate) fn shown(self, name: &str) -> Cow<'_, str> {
         match self {
             Self::Entry(entry) => entry.shown_name(name),
-            Self::Stored(labels, rows, row) => {
-                renamed_if(labels.get(name).is_some() || !rows.metadata.value(name, row).is_empty(), name)
-            }
+            Self::Stored(..) => renamed_if(self.is_taken(name), name),
         }
+    }
+
+    /// Returns whether a stored row shows a label or metadata as `name`.
+    pub(crate) fn is_taken(self, name: &str) -> bool {
+        let Self::Stored(labels, rows, row) = self else { return false };
+        let has_key = |key| !rows.metadata.value(key, row).is_empty() && shown_metadata(labels, key) == name;
+        labels.get(name).is_some() || label_names::origins(name).any(has_key)
     }
 }
 
@@ -111,13 +116,14 @@ impl ShapeNames {
         }
         for field in located.fields.iter().filter(|field| !field.is_container) {
             let name = self.naming.of(&field.name);
-            let is_label = labels.get(&name).is_some();
+            let is_renamed = labels.get(&name).is_some() || label_names::is_reserved(&name);
+            let name = if is_renamed { label_names::renamed(&name).into() } else { name };
             // Only some rows may have the metadata.
-            if !is_label && self.metadata_keys.iter().any(|key| *key == name) {
+            let is_metadata = self.metadata_keys.iter().any(|key| shown_metadata(labels, key) == name);
+            if is_metadata || is_renamed && labels.get(&name).is_some() {
                 named.is_partial = true;
             } else {
-                let is_renamed = is_label || label_names::is_reserved(&name);
-                named.fields.push((if is_renamed { label_names::renamed(&name).into() } else { name }, field));
+                named.fields.push((name, field));
             }
         }
         visit(named)

@@ -116,9 +116,11 @@ impl ValueCounter {
 
     fn add_line(&mut self, record: Record<'_>, left_out: &BTreeSet<String>) {
         line_fields(record.line(), &mut |field| {
-            let name = self.shapes.naming.of(field.name);
-            let name = record.shown(&name);
-            if !left_out.contains(&*name) {
+            let own = self.shapes.naming.of(field.name);
+            let name = record.shown(&own);
+            // Only the first value of a name counts, and that of a label or of metadata is counted already.
+            let is_counted = name != own && record.is_taken(&name);
+            if !is_counted && !left_out.contains(&*name) {
                 self.counts.add(&name, &text(field.value), self.weight, bit_of(field.exact_parser()), self.line);
             }
         });

@@ -173,6 +173,25 @@ async fn lines_of_any_format_have_the_fields_of_the_reader_wherever_rows_are() {
     }
 }
 
+in_both_formats!(a_name_in_a_label_in_metadata_and_in_the_line_counts_once_wherever_rows_are);
+async fn a_name_in_a_label_in_metadata_and_in_the_line_counts_once_wherever_rows_are() {
+    // The keys of the metadata that every second row has, and of the line. The stream has the label `app`.
+    for (metadata_key, line_key) in [("app", "app"), ("app_extracted", "app"), ("app", "app_extracted")] {
+        let one = |i: usize| Row {
+            metadata: Some(Vec::from_iter(i.is_multiple_of(2).then(|| (metadata_key.to_owned(), b"m".to_vec())))),
+            ..row("a", time(i), i as u64, &format!(r#"{{"{line_key}":"f","n":{i}}}"#))
+        };
+        for location in [Location::Memory(0), Location::Flushed(0), Location::Folded] {
+            let world = World::new(&Vec::from_iter((0..600).map(|i| (one(i), vec![location])))).await;
+            let values = Question::Values(pb::ValuesRequest { only: Vec::new(), own_names: true });
+            let mut fields = run_query(&world, task(ALL, values)).await.values.into_iter().flat_map(|it| it.fields);
+            let field = fields.find(|field| field.present.as_ref().unwrap().text == "app_extracted").unwrap();
+            let counts = BTreeMap::from_iter(field.values.iter().map(|value| (&*value.text, value.lines)));
+            assert_eq!(counts, [("f", 300), ("m", 300)].into(), "{metadata_key} and {line_key}");
+        }
+    }
+}
+
 in_both_formats!(fields_have_their_own_names_only_on_request_wherever_rows_are);
 async fn fields_have_their_own_names_only_on_request_wherever_rows_are() {
     let line = |i: usize| match (i % 3, ["성공", "실패"][i % 2]) {
