@@ -8,7 +8,11 @@
 //!   into its WAL. The process runs, and probes until the store responds. It is unready until the first probe passes,
 //!   and without peers also during later outages.
 //! - A store that throttles or queues is well as long as it serves other requests. Peers would find it no better.
+//! - A store that is slow, or fails at random, lets some processes pass their probes by luck. So a probe that is slow or
+//!   needs retries passes, but keeps peers from handing their work to this process.
 
+#[cfg(test)]
+mod cluster_tests;
 mod watched;
 
 use std::{
@@ -37,7 +41,7 @@ use self::watched::WatchedStore;
 
 /// Timeout of the probe at startup.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
-/// A probe that takes longer counts as failed. It needs two requests.
+/// A probe that takes longer counts as failed until it ends. It needs two requests.
 const PROBE_TIME_MAX: Duration = Duration::from_secs(5);
 /// A process without peers stays ready during an outage shorter than this.
 const OUTAGE_GRACE: Duration = Duration::from_secs(10);
@@ -237,7 +241,7 @@ impl Watch {
         Ok(self.judge(dependency, probe, |result| result.as_ref().err()).await?)
     }
 
-    /// Runs `probe` to its end, and records whether it passes in time. A full store passes: it is equally full for all
+    /// Runs `probe` to its end, and records whether it passes. A full store passes: it is equally full for all
     /// processes, and they must go on to free it. The probe gets more time while the process is held back.
     async fn judge<T>(
         &self,
@@ -245,20 +249,26 @@ impl Watch {
         probe: impl Future<Output = T>,
         error_of: fn(&T) -> Option<&BlobError>,
     ) -> T {
-        let (mut probe, mut is_late) = (pin!(probe), false);
+        let (mut probe, began, failures) = (pin!(probe), Instant::now(), self.pacer.failures());
+        let mut due = began + PROBE_TIME_MAX;
         let result = loop {
-            if let Ok(result) = timeout(PROBE_TIME_MAX, &mut probe).await {
+            let ended = timeout(self.monitor.timing().tick, &mut probe).await;
+            if began.elapsed() >= watched::SLOW || self.pacer.failures() > failures {
+                self.monitor.record_trouble(dependency);
+            }
+            if let Ok(result) = ended {
                 break result;
             }
-            if !self.pacer.is_held_back() {
-                is_late = true;
-                self.monitor
-                    .record(dependency, Err(format!("it does not answer within {} s", PROBE_TIME_MAX.as_secs())));
+            if Instant::now() >= due {
+                due += PROBE_TIME_MAX;
+                if !self.pacer.is_held_back() {
+                    let cause = format!("it does not answer within {} s", PROBE_TIME_MAX.as_secs());
+                    self.monitor.record(dependency, Err(cause));
+                }
             }
         };
         match error_of(&result).filter(|error| !matches!(error, BlobError::Full { .. })) {
             Some(error) => self.monitor.record(dependency, Err(Fault::from(error.clone()).into_text())),
-            None if is_late => {}
             None => self.monitor.record(dependency, Ok(())),
         }
         result

@@ -25,6 +25,8 @@ pub(crate) enum State {
 pub(crate) struct Check {
     pub(crate) state: State,
     pub(crate) has_last_failed: bool,
+    /// Whether the last probes have all failed, for as long as it takes to make a dependency fail.
+    pub(crate) keeps_failing: bool,
     /// The error of the last probe that failed.
     pub(crate) cause: String,
     /// Time since which all probes have had the result of the last one.
@@ -37,7 +39,7 @@ pub(crate) struct Check {
 impl Check {
     pub(crate) fn unproven() -> Self {
         let cause = "it has not answered yet".to_owned();
-        Self { state: State::Unproven, has_last_failed: true, cause, ..Self::default() }
+        Self { state: State::Unproven, has_last_failed: true, keeps_failing: true, cause, ..Self::default() }
     }
 
     pub(crate) fn is_failing(&self) -> bool {
@@ -56,6 +58,7 @@ impl Check {
             (self.has_last_failed, self.since) = (result.is_err(), now);
         }
         let lasted = now.saturating_sub(self.since);
+        self.keeps_failing = result.is_err() && (lasted >= timing.failure || self.state == State::Unproven);
         self.state = match (self.state, &result) {
             (State::Working | State::Suspect, Err(_)) if lasted >= timing.failure => {
                 let is_relapse = self.recovered_at.is_some_and(|at| now.saturating_sub(at) < timing.relapse);

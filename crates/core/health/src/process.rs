@@ -14,11 +14,16 @@ use crate::{
 /// Only the evaluation of rules needs these, and no request.
 const NOT_FOR_REQUESTS: [Dependency; 3] = [Dependency::Receivers, Dependency::Relay, Dependency::Frontends];
 
+/// A bucket that is slow, or fails at random, lets some processes pass their probes by luck.
+const BUCKET: [Dependency; 2] = [Dependency::BucketReads, Dependency::BucketWrites];
+
 /// The health of one process. The caller records the results of probes, and calls [`ProcessHealth::compare`] every tick.
 #[derive(Debug)]
 pub struct ProcessHealth {
     timing: Timing,
     checks: BTreeMap<Dependency, Check>,
+    /// The time of the last trouble with each part of the [`BUCKET`], until that is [`Timing::doubt`] ago.
+    troubles: BTreeMap<Dependency, Duration>,
     works: BTreeMap<Work, Standing>,
     /// The requests from a load balancer, which go to all roles or to none.
     requests: Standing,
@@ -62,6 +67,7 @@ impl ProcessHealth {
         Self {
             timing,
             checks: BTreeMap::new(),
+            troubles: BTreeMap::new(),
             works: BTreeMap::new(),
             requests: Standing::default(),
             gossip_changed_at: None,
@@ -83,8 +89,19 @@ impl ProcessHealth {
         self.checks.insert(dependency, Check::unproven());
     }
 
+    /// Records that a probe of the bucket has failed, is slow or has needed retries. For a while, peers then do not take
+    /// this process to be better off.
+    pub fn record_trouble(&mut self, dependency: Dependency, now: Duration) {
+        if BUCKET.contains(&dependency) {
+            self.troubles.insert(dependency, now);
+        }
+    }
+
     /// Records the result of a probe.
     pub fn record(&mut self, dependency: Dependency, result: Result<(), String>, now: Duration) {
+        if result.is_err() {
+            self.record_trouble(dependency, now);
+        }
         // Silence has lasted already when it is noticed.
         let failure = if dependency == Dependency::Gossip { Duration::ZERO } else { self.timing.failure };
         let check = self.checks.entry(dependency).or_default();
@@ -109,7 +126,12 @@ impl ProcessHealth {
     /// Decides on the work of this process, given the current reports of all others.
     pub fn compare(&mut self, peers: &[Report], now: Duration) {
         self.gossip_changed_at.take_if(|at| now.saturating_sub(*at) >= self.timing.period);
-        let own = self.report(true);
+        self.troubles.retain(|_, at| now.saturating_sub(*at) < self.timing.doubt);
+        // A process gives work up only while its own probes fail. Those of the bucket may be failing by chance.
+        let checks = self.checks.iter();
+        let doubted =
+            checks.filter(|(it, check)| if BUCKET.contains(it) { check.keeps_failing } else { check.has_last_failed });
+        let own = Report { doubted: Dependencies::of(doubted.map(|(it, _)| *it)), ..self.report(true) };
         for (work, standing) in &mut self.works {
             standing.compare(own, peers.iter().filter(|peer| peer.works & work.bit() != 0), &self.timing, now);
         }
@@ -129,7 +151,7 @@ impl ProcessHealth {
             works: self.works.keys().fold(0, |bits, work| bits | work.bit()),
             is_ready,
             failing: self.those(Check::is_failing),
-            doubted: self.those(|check| check.has_last_failed),
+            doubted: self.those(|check| check.has_last_failed) | Dependencies::of(self.troubles.keys().copied()),
         }
     }
 
@@ -145,8 +167,7 @@ impl ProcessHealth {
         }
         if failing.is_empty() {
             // The bucket's client has retried before a probe fails, and only rules cost anything to move.
-            let bucket = Dependencies::of([Dependency::BucketReads, Dependency::BucketWrites]);
-            let suspect = self.those(|check| check.state == State::Suspect) & bucket & standing.needs;
+            let suspect = self.those(|check| check.state == State::Suspect) & Dependencies::of(BUCKET) & standing.needs;
             return Health::well_if(suspect.is_empty() || work == Work::Rules);
         }
         if must_give_up || failing.contains(Dependency::Gossip) {

@@ -52,6 +52,15 @@ impl Replicas {
         self.lack_quorum_without(unreachable) || ((fails_reads || fails_writes) && !unreachable.is_subset(silent))
     }
 
+    /// The number of zones that the replication factor needs beyond those with ingesters. Without any ingester it is 0,
+    /// because zones are not the cause then.
+    pub fn missing_zones(&self) -> usize {
+        match self.domains(Instance::has_place) {
+            zones @ 1.. if self.config.zone_awareness => self.config.replication_factor.saturating_sub(zones),
+            _ => 0,
+        }
+    }
+
     /// The number of failure domains with an included ingester: zones, or else ingesters.
     fn domains(&self, is_included: impl Fn(&Instance) -> bool) -> usize {
         let included = self.instances().filter(|it| is_included(it));

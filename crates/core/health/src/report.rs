@@ -22,12 +22,12 @@ pub struct Report {
     pub(crate) works: u8,
     pub(crate) is_ready: bool,
     pub(crate) failing: Dependencies,
-    /// Those whose last probe has failed.
+    /// Those whose last probe has failed, and the bucket for a while after any trouble with it.
     pub(crate) doubted: Dependencies,
 }
 
 impl Report {
-    /// Whether its last probe of `dependency` has failed. Its peers then probe too, so that none looks better off only
+    /// Whether it is in doubt of `dependency`. Its peers then probe too, so that none looks better off only
     /// because it is idle.
     pub const fn doubts(&self, dependency: Dependency) -> bool {
         self.doubted.contains(dependency)

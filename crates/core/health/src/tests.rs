@@ -139,6 +139,21 @@ fn short_failures_move_nothing_in_either_direction() {
     }
 }
 
+#[test]
+fn only_a_peer_without_recent_trouble_takes_the_work_of_the_bucket() {
+    let mut cluster = Cluster::new();
+    cluster.run(1, [&[BucketReads]; 3]);
+    for second in 0..200 {
+        // One peer passes its probes with retries, and the other fails one now and then.
+        cluster.processes[1].record_trouble(BucketReads, cluster.now);
+        cluster.run(1, [&[BucketReads], &[], if second % 50 == 49 { &[BucketReads] } else { &[] }]);
+        assert_eq!(cluster.ready(), [true; 3]);
+        assert_ne!(cluster.processes[0].health(Work::Rules), Sick);
+    }
+    cluster.run(70, [&[BucketReads], &[], &[]]);
+    assert_eq!(cluster.ready(), [false, true, true]);
+}
+
 fn faults() -> impl Strategy<Value = [Vec<Dependency>; 3]> {
     proptest::array::uniform3(proptest::sample::subsequence(vec![Ingesters, BucketReads, BucketWrites], 0..=3))
 }
@@ -189,7 +204,7 @@ fn reports_pass_through_the_ring_and_expire() {
     cluster.run(1, [&[Ingesters]; 3]);
     let report = cluster.processes[0].report(true);
     let [author, reader] = [1, 2].map(|random| Incarnation { started_ms: 1, random });
-    assert_eq!(report.to_record(author).token, 0x0801_04ca, "other versions read these bits");
+    assert_eq!(report.to_record(author).token, 0x0841_04ca, "other versions read these bits");
     for (state, own, age_ms, expect) in [
         (State::Active, reader, 30_000, vec![report]),
         (State::Active, reader, 30_001, vec![]),

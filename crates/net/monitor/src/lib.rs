@@ -4,7 +4,7 @@
 //! overload, limits and bad queries make no process unhealthy. Probes go on until the dependency has recovered.
 //!
 //! - [`Monitor`]: the health of this process, which its roles share.
-//! - [`Membership`]: the reports to and from peers, and the probes of gossip and of the ingesters.
+//! - [`Membership`]: the reports to and from peers, the probes of gossip and of the ingesters, and the count of zones.
 //! - [`watched_ingesters`]: clients whose calls raise doubts.
 //!
 //! Not here: any particular service, and the bucket.

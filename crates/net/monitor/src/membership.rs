@@ -46,7 +46,7 @@ pub struct Membership {
 impl Membership {
     /// Runs until it is dropped. Call it once all work has been added to the monitor.
     pub async fn run(self) {
-        tokio::join!(self.exchange_reports(), self.watch_ingesters(), self.watch_gossip());
+        tokio::join!(self.exchange_reports(), self.watch_ingesters(), self.watch_gossip(), self.watch_zones());
     }
 
     /// Withdraws the report of a process that stops.
@@ -133,6 +133,23 @@ impl Membership {
         result.map_err(|_| {
             format!("no heartbeat of the ingesters {} arrives", list(silent.iter().map(ToString::to_string)))
         })
+    }
+
+    /// Reports too few zones once that has lasted, because the zones of a new cluster join one by one.
+    async fn watch_zones(&self) {
+        let mut enough_at = Instant::now();
+        while self.ring.zone_awareness {
+            let missing = self.replicas().missing_zones();
+            if missing == 0 {
+                enough_at = Instant::now();
+            }
+            self.monitor.set_missing_zones(if enough_at.elapsed() >= self.ring.heartbeat_timeout {
+                missing
+            } else {
+                0
+            });
+            sleep(self.monitor.timing().period).await;
+        }
     }
 
     fn replicas(&self) -> Replicas {

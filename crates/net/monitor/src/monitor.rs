@@ -1,13 +1,24 @@
 //! The shared handle of the state machine.
 
-use std::{fmt, pin::pin, sync::Arc, time::Duration};
+use std::{
+    fmt,
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 
 use futures::FutureExt;
 use parking_lot::Mutex;
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeMetric},
-    metrics::{family::Family, gauge::Gauge},
+    metrics::{
+        family::Family,
+        gauge::{ConstGauge, Gauge},
+    },
 };
 use skald_health::{Dependency, ProcessHealth, Report, Timing, Work};
 use skald_ring::HealthCheck;
@@ -29,6 +40,8 @@ struct Shared {
     started: Instant,
     state: Mutex<ProcessHealth>,
     doubts: [Notify; Dependency::ALL.len()],
+    /// The number of zones that the replication factor needs beyond those with ingesters.
+    missing_zones: AtomicUsize,
 }
 
 impl Monitor {
@@ -36,7 +49,8 @@ impl Monitor {
     pub fn new(heartbeat_timeout: Duration) -> Self {
         let timing = Timing::new(heartbeat_timeout);
         let state = Mutex::new(ProcessHealth::new(timing));
-        Self(Arc::new(Shared { timing, started: Instant::now(), state, doubts: Default::default() }))
+        let (doubts, missing_zones) = Default::default();
+        Self(Arc::new(Shared { timing, started: Instant::now(), state, doubts, missing_zones }))
     }
 
     /// The delays.
@@ -141,6 +155,31 @@ impl Monitor {
         }
     }
 
+    /// See [`ProcessHealth::record_trouble`].
+    pub fn record_trouble(&self, dependency: Dependency) {
+        self.0.state.lock().record_trouble(dependency, self.0.started.elapsed());
+    }
+
+    /// Describes the lack of zones, if there is one.
+    pub fn zone_problem(&self) -> Option<String> {
+        let missing = self.0.missing_zones.load(Relaxed);
+        (missing > 0).then(|| {
+            format!(
+                "The ingesters are in too few zones: common.replication_factor needs {missing} more. Lines get fewer \
+                 replicas, and pushes can fail whenever an ingester restarts."
+            )
+        })
+    }
+
+    pub(crate) fn set_missing_zones(&self, missing: usize) {
+        if self.0.missing_zones.swap(missing, Relaxed) != missing {
+            match self.zone_problem() {
+                Some(problem) => tracing::warn!("{problem}"),
+                None => tracing::info!("the ingesters are in enough zones again"),
+            }
+        }
+    }
+
     pub(crate) fn uses(&self, dependency: Dependency) -> bool {
         self.0.state.lock().dependencies().any(|used| used == dependency)
     }
@@ -166,6 +205,9 @@ impl Collector for Monitor {
             up.get_or_create(&[("dependency", dependency.name())]).set(i64::from(failure.is_none()));
         }
         let help = "0 while the calls of this process to a dependency keep failing, otherwise 1";
-        up.encode(encoder.encode_descriptor("skald_dependency_up", help, None, up.metric_type())?)
+        up.encode(encoder.encode_descriptor("skald_dependency_up", help, None, up.metric_type())?)?;
+        let zones = ConstGauge::new(self.0.missing_zones.load(Relaxed) as i64);
+        let help = "Zones that the replication factor needs beyond those with ingesters";
+        zones.encode(encoder.encode_descriptor("skald_ring_missing_zones", help, None, zones.metric_type())?)
     }
 }

@@ -197,3 +197,32 @@ fn the_metric_names_the_failing_dependency() {
         assert!(text.contains(series), "{text}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn too_few_zones_are_reported_once_that_has_lasted() {
+    let gossip = Gossip::in_process(Clock::fixed(1_000_000_000));
+    let ring = RingConfig { zone_awareness: true, ..RingConfig::default() };
+    let monitor = Monitor::new(ring.heartbeat_timeout);
+    let membership = Membership {
+        monitor: monitor.clone(),
+        gossip: gossip.clone(),
+        ring,
+        incarnation: Incarnation { started_ms: 1, random: 1 },
+        ingesters: Arc::new(|_| Arc::new(Link::Up)),
+        is_ready: Arc::new(|| true),
+    };
+    tokio::spawn(membership.run());
+    let mut registry = Registry::default();
+    registry.register_collector(Box::new(monitor.clone()));
+    sleep(Duration::from_secs(600)).await;
+    // The ingester that joins, its zone, the seconds after that, and the missing zones then.
+    for (id, zone, seconds, missing) in [("a1", "a", 50, 0), ("a2", "a", 20, 2), ("b1", "b", 10, 1), ("c1", "c", 10, 0)]
+    {
+        gossip.update(INGESTER_RING, Instance { zone: zone.to_owned(), ..ingester(id) }).unwrap();
+        sleep(Duration::from_secs(seconds)).await;
+        let mut text = String::new();
+        encode(&mut text, &registry).unwrap();
+        assert!(text.contains(&format!("skald_ring_missing_zones {missing}\n")), "{id}: {text}");
+        assert_eq!((monitor.zone_problem().is_some(), monitor.ready()), (missing > 0, Ok(())), "{id}");
+    }
+}

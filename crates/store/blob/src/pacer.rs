@@ -77,6 +77,8 @@ struct State {
     timer_at: Duration,
     /// The reason of the last [`Outcome::Failed`].
     last_failure: String,
+    /// See [`Pacer::failures`].
+    failures: u64,
 }
 
 impl fmt::Debug for Pacer {
@@ -98,6 +100,7 @@ impl Pacer {
             governor: Governor::new(rate_max),
             timer_at: Duration::ZERO,
             last_failure: String::new(),
+            failures: 0,
         });
         Self(Arc::new(Shared { state, origin: Instant::now(), received: Arc::default(), observer: Box::new(observer) }))
     }
@@ -116,6 +119,11 @@ impl Pacer {
     /// Whether the store works, but throttles or queues this process's requests.
     pub fn is_held_back(&self) -> bool {
         self.is_served() && self.status().is_lowered
+    }
+
+    /// The number of attempts that the store has failed or throttled, including those that a retry has made up for.
+    pub fn failures(&self) -> u64 {
+        self.0.state.lock().failures
     }
 
     /// The last error of a store that fails all requests, if it does.
@@ -193,6 +201,9 @@ pub(crate) struct Permit {
 impl Permit {
     /// Frees the permit of a request with this `result`. If the store has served it, its outcome is `served`.
     pub(crate) fn finish<T>(mut self, result: &Result<T, BlobError>, served: Outcome) {
+        if let Err(BlobError::Throttled { .. } | BlobError::Unavailable { .. } | BlobError::Ambiguous { .. }) = result {
+            self.pacer.0.state.lock().failures += 1;
+        }
         self.outcome = match result {
             Ok(_) | Err(BlobError::NotFound { .. } | BlobError::AlreadyExists { .. }) => served,
             Err(BlobError::Throttled { .. }) => {

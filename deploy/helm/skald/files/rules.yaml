@@ -66,6 +66,14 @@ groups:
           summary: '{{ $value }} ingesters are in the ring but silent'
           description: 'With one more gone, pushes and queries fail. Bring it back with its volume; if that is lost for good, forget it at /ring.'
           runbook: docs/runbooks.md#skaldingesterunhealthy
+      - alert: SkaldTooFewZones
+        expr: max by (namespace) (skald_ring_missing_zones) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The replication factor needs ingesters in {{ $value }} more zones'
+          description: 'Lines get fewer replicas, and pushes can fail whenever an ingester restarts.'
+          runbook: docs/runbooks.md#skaldtoofewzones
       - alert: SkaldMisdirectedCalls
         expr: sum by (namespace, job, instance) (rate(skald_misdirected_calls_total[5m])) > 0
         for: 20m
