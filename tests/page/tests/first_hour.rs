@@ -50,6 +50,7 @@ async fn from_a_folder_to_a_delivered_alert() -> Result<()> {
     ensure!(timeout(TIMEOUT, next_message(&webhook)).await??["commonLabels"] == json!({"alertname": NAME}));
     browser.click("dialog button", "test message").await?;
     ensure!(timeout(TIMEOUT, next_message(&webhook)).await??["commonLabels"]["alertname"] == "SkaldTestMessage");
+    browser.shows(".tester", "Delivered as the alert SkaldTestMessage. webhook: accepted.").await?;
 
     totals(&browser, &server).await?;
     browser.has_no_problems().await?;

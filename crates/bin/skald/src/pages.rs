@@ -54,8 +54,9 @@ pub(crate) fn add(process: &mut Process) {
     process.route(members(process.shared.gossip.clone(), Arc::clone(&process.shared.ring_stores)));
     process.mount.links.push(("/ring", "the ring of ingesters"));
     process.mount.links.push(("/memberlist", "members of the cluster"));
-    let (metrics, shared) = (process.metrics.clone(), Arc::clone(&process.shared));
-    process.mount.overview = Some(Arc::new(move || Box::pin(overview::render(metrics.clone(), Arc::clone(&shared)))));
+    let (metrics, shared, rows) = (process.metrics.clone(), Arc::clone(&process.shared), process.status_rows.clone());
+    process.mount.overview =
+        Some(Arc::new(move || Box::pin(overview::render(metrics.clone(), Arc::clone(&shared), rows.clone()))));
     process.route(tenants::router(process.metrics.clone(), process.shared.clone()));
     process.mount.links.push(("/tenants", "tenants, and what each sends, stores and asks"));
 }

@@ -17,6 +17,9 @@ use crate::{shared::Shared, store_check::Operations};
 
 type AsyncStep = Box<dyn FnOnce() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
+/// A heading, and the function that gives its current text.
+pub(crate) type StatusRow = (&'static str, Arc<dyn Fn() -> String + Send + Sync>);
+
 /// A process under construction: the shared resources, and the routes added by roles.
 pub struct Process {
     /// Resources shared by the roles.
@@ -36,6 +39,8 @@ pub struct Process {
     pub(crate) before_closing: Vec<AsyncStep>,
     /// The compactor's trusted time, for the distributor.
     pub(crate) trusted_time: Arc<OnceLock<Arc<dyn Fn() -> Option<Timestamp> + Send + Sync>>>,
+    /// The rows that roles add to `/status`.
+    pub(crate) status_rows: Vec<StatusRow>,
     roles: Vec<Role>,
 }
 
@@ -51,6 +56,7 @@ impl Process {
             when_serving: Vec::new(),
             before_closing: Vec::new(),
             trusted_time: Arc::default(),
+            status_rows: Vec::new(),
             roles,
         }
     }

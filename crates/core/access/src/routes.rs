@@ -89,6 +89,7 @@ pub const ROUTES: &[(&str, Requirement)] = &[
     ("/prometheus/api/v1/rules", RULES),
     ("/prometheus/api/v1/alerts", RULES),
     ("/ruler/groups", Requirement::Ruler),
+    ("/ruler/deliveries", Requirement::Ruler),
     ("/ruler/relay", Requirement::Ruler),
     ("/ruler/checkpoint", Requirement::Ruler),
     ("/loki/api/v1/delete", Requirement::Right(Right::Delete)),

@@ -242,6 +242,7 @@ impl Inputs {
         let mut disabled = backends.apply(&mut config);
         disabled.extend(ruler::choose_rules_directory(&mut config.ruler, &self.ineffective));
         disabled.extend(ruler::webhook_hint(&config.ruler));
+        disabled.extend(ruler::link_hint(&config.ruler));
         derive(&mut config, replicas_are_set);
         disabled.extend(switched_off::in_config(&config, &locations).into_iter().map(|text| Problem::new("", text)));
         let context = Context {

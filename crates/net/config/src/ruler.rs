@@ -1,4 +1,4 @@
-//! The choice between the ruler's stores, and the warning about the format of its webhook.
+//! The choice between the ruler's stores, and the warnings about its webhook and its links.
 
 use std::path::PathBuf;
 
@@ -40,6 +40,29 @@ pub(crate) fn webhook_hint(ruler: &RulerConfig) -> Option<Problem> {
     (receivers.webhook_format == WebhookFormat::Alertmanager).then(|| Problem::new("", text))
 }
 
+/// The warning about an `external_url` that is not used. An error would stop all roles, since they share the file.
+pub(crate) fn link_hint(ruler: &RulerConfig) -> Option<Problem> {
+    let text = "ruler.external_url is no URL such as https://grafana.example.com, so alerts link to the search page";
+    (!ruler.external_url.is_empty() && ruler.grafana_url().is_none()).then(|| Problem::new("", text))
+}
+
+impl RulerConfig {
+    /// Returns `external_url` if it is a URL or an absolute path. Alertmanager refuses all alerts of a request if a link
+    /// is neither.
+    pub fn grafana_url(&self) -> Option<&str> {
+        let url = self.external_url.trim();
+        let has_host = url.split_once("://").is_some_and(|(scheme, rest)| {
+            let authority = rest.split('/').next().and_then(|it| it.rsplit('@').next()).unwrap_or_default();
+            let port = authority.rsplit(']').next().and_then(|it| it.rsplit_once(':')).map_or("", |(_, port)| port);
+            let is_http = scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https");
+            is_http && !authority.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit())
+        });
+        let is_escape = |rest: &str| rest.get(..2).is_some_and(|hex| hex.bytes().all(|byte| byte.is_ascii_hexdigit()));
+        let is_clean = !url.contains(|c: char| c.is_whitespace() || c.is_control() || "{}\\^`".contains(c));
+        ((has_host || url.starts_with('/')) && is_clean && url.split('%').skip(1).all(is_escape)).then_some(url)
+    }
+}
+
 /// The format that the service at `url` needs, if its domain is known.
 fn format_of(url: &str) -> Option<&'static str> {
     let authority = url.split(['/', '?']).nth(2)?;
@@ -58,6 +81,18 @@ mod tests {
         let warnings: Vec<String> = loaded.warnings.iter().map(ToString::to_string).collect();
         assert_eq!(warnings.len(), expect.len(), "{warnings:?}");
         assert!(warnings.iter().zip(expect).all(|(warning, part)| warning.contains(part)), "{warnings:?}");
+    }
+
+    #[test]
+    fn an_external_url_that_is_no_url_gets_a_warning() {
+        let good = ["https://grafana.example.com/", "http://u:p@grafana:3000/a%20b", "HTTP://[::1]:3000", "/grafana"];
+        let bad =
+            ["grafana.example.com", "grafana:3000", "https://", "http://a:port", "http://{{ host }}", "http://a/%zz"];
+        for url in good.into_iter().chain(bad) {
+            let loaded = load("-config.file=c.yaml", &format!("ruler: {{external_url: '{url}'}}")).unwrap();
+            assert_eq!(loaded.config.ruler.grafana_url(), good.contains(&url).then_some(url));
+            assert_warnings(&loaded, if good.contains(&url) { &[] } else { &["line 1: ruler.external_url is no URL"] });
+        }
     }
 
     #[test]

@@ -135,16 +135,26 @@ function outcome(points, { isSilence, threshold, minutes }) {
 
 function tester() {
   const status = el('span', { role: 'status' });
-  const sent = 'Sent as the alert SkaldTestMessage. If it does not arrive, the server’s log says why.';
-  const send = () =>
-    report(
-      status,
-      change('POST', ['alerts', 'test']).then(() => sent),
-    );
+  const send = () => {
+    show(status, 'Waiting for the receivers …');
+    report(status, sendTest());
+  };
   const hint = 'Alerts are only listed on this page, until the server has ruler.webhook_url or ruler.alertmanager_url.';
   report(
     status,
     ask('loki/api/v1/alerts/test', {}).then((answer) => (answer.has_receivers ? '' : hint)),
   );
   return el('p', { class: 'tester' }, el('button', { onclick: send }, 'Send a test message'), status);
+}
+
+/** Returns the results of a test message, and throws them unless all receivers have accepted it. */
+async function sendTest() {
+  const body = await (await change('POST', ['alerts', 'test'])).text();
+  // A ruler of 1.2.0 does not wait.
+  if (!body) return 'Queued as the alert SkaldTestMessage. If it does not arrive, the server’s log says why.';
+  /** @type {import('./rules.js').Delivery[]} */
+  const deliveries = JSON.parse(body).deliveries;
+  const text = deliveries.map(({ receiver, result }) => `${receiver}: ${result}`).join('; ');
+  if (deliveries.some(({ accepted }) => !accepted)) throw new Error(`Not delivered to all. ${text}.`);
+  return `Delivered as the alert SkaldTestMessage. ${text}.`;
 }

@@ -23,6 +23,7 @@ import { duration, writeTime } from './time.js';
  * @property {string} lastEvaluation
  */
 /** @typedef {{ name: string, file: string, interval: number, rules: Rule[] }} Group */
+/** @typedef {{ receiver: string, accepted: boolean, result: string, time: string }} Delivery */
 
 /** Alerts that are listed for one rule. A storm can have thousands. */
 const ALERTS_MAX = 50;
@@ -52,14 +53,15 @@ export async function rules(root, again, signal) {
   show(root);
   reveal('rules');
   const title = el('h2', null, 'Rules and alerts');
-  /** @type {Group[]} */
-  let groups;
+  /** @type {{ groups: Group[], deliveries?: Delivery[] }} */
+  let data;
   try {
-    groups = (await ask('prometheus/api/v1/rules', {}, signal)).data.groups;
+    data = (await ask('prometheus/api/v1/rules', {}, signal)).data;
   } catch (error) {
     if (!(error instanceof ApiError) || !(error.status in REFUSALS) || isAboutTenant(error)) throw error;
     return show(root, title, el('p', { class: 'problem' }, REFUSALS[error.status]));
   }
+  const { groups, deliveries = [] } = data;
   const all = groups.flatMap((group) => group.rules.map((rule) => ({ group, rule, state: stateOf(rule) })));
   all.sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
   const counts = STATES.map((state) => ({ state, n: all.filter((one) => one.state === state).length }));
@@ -75,6 +77,13 @@ export async function rules(root, again, signal) {
         : 'No rules yet. Choose Alert above the lines of a search, or use ',
       !all.length && el('code', null, `${await skaldctl(signal)} rules push FILE`),
       el('button', { onclick: again }, 'Refresh'),
+    ),
+    ...deliveries.map(({ receiver, accepted, result, time }) =>
+      el(
+        'p',
+        { class: accepted ? 'quiet' : 'problem' },
+        `Last delivery to ${receiver}, at ${toSecond(Date.parse(time))}: ${result}.`,
+      ),
     ),
     ...all.map(({ group, rule, state }) => card(group, rule, state)),
   );

@@ -38,7 +38,9 @@ pub(crate) fn peer_router(shared: &Arc<Shared>) -> Router {
 
 /// Routes of the API.
 pub(crate) fn router(shared: &Arc<Shared>) -> Router {
-    let own = Router::new().route(peers::PATH, get(peers::own_groups));
+    let own = Router::new()
+        .route(peers::PATH, get(peers::own_groups))
+        .route(peers::DELIVERIES_PATH, get(peers::own_deliveries));
     own.merge(store::routes())
         .merge(prometheus::routes())
         .merge(searches::routes())

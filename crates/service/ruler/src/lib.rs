@@ -67,4 +67,5 @@ mod shared;
 mod tests;
 mod worker;
 
+pub use notify::Delivery;
 pub use service::{Ruler, RulerError, RulerParts};

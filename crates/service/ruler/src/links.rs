@@ -34,8 +34,8 @@ impl Links {
     /// `frontend_url` also serves the search page.
     pub(crate) fn new(config: &RulerConfig, frontend_url: &str, has_tenants: bool) -> Self {
         let trimmed = |url: &str| url.trim_end_matches('/').to_owned();
-        if !config.external_url.is_empty() {
-            return Self::Grafana { url: trimmed(&config.external_url), datasource_uid: config.datasource_uid.clone() };
+        if let Some(url) = config.grafana_url() {
+            return Self::Grafana { url: trimmed(url), datasource_uid: config.datasource_uid.clone() };
         }
         let url = match config.search_page_url.as_str() {
             "" => trimmed(&without_login(frontend_url)),
@@ -188,8 +188,10 @@ mod tests {
             ("https://logs.example/", true, 60_000, "https://logs.example/", "from=1799996340000&tenant=shop"),
             ("https://logs.example", false, 99 * RANGE_MAX_MS, "https://logs.example/", "from=1799913600000"),
         ] {
-            let config = RulerConfig { search_page_url: page.to_owned(), ..RulerConfig::default() };
-            assert_eq!(link(&config, has_tenants, age_ms), format!("{root}?{QUERY}&{rest}"));
+            for external_url in ["", "grafana.example.com"].map(str::to_owned) {
+                let config = RulerConfig { search_page_url: page.to_owned(), external_url, ..RulerConfig::default() };
+                assert_eq!(link(&config, has_tenants, age_ms), format!("{root}?{QUERY}&{rest}"));
+            }
         }
     }
 }

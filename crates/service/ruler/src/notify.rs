@@ -6,11 +6,14 @@
 //!
 //! A `webhook` gets each change once: as Alertmanager would post it, or as a `digest` in the format of a `chat` service.
 //!
+//! Each queue keeps the result of its last `delivery`.
+//!
 //! A queue that cannot reach its receiver uses another ruler as a `relay`. `reach` has that ruler's side, and the probes.
 
 mod chat;
 #[cfg(test)]
 mod chat_tests;
+mod delivery;
 mod digest;
 mod discovery;
 mod queue;
@@ -28,9 +31,11 @@ use std::{
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use skald_config::LimitsHandle;
-use skald_limits::AlertmanagerConfig;
+use skald_limits::{AlertmanagerConfig, Limits};
+use skald_logql::decolorized;
 use skald_model::TenantId;
 use skald_rules::Notification;
+use tokio::time::timeout;
 
 use crate::{
     client::ClientAuth,
@@ -38,6 +43,8 @@ use crate::{
     senders::Senders,
 };
 use chat::Chat;
+pub use delivery::Delivery;
+use delivery::{Attempt, Reporter};
 use discovery::Discovery;
 use queue::{AlertQueue, AlertQueueParts, Receiver};
 pub(crate) use relay::{PATH as RELAY_PATH, Refusal, Relay, Relayed};
@@ -67,6 +74,9 @@ pub(crate) struct WireAlert {
     created: Instant,
     #[serde(skip)]
     is_resolved: bool,
+    /// Set for a test message, whose sender waits for the results.
+    #[serde(skip)]
+    reporter: Option<Reporter>,
 }
 
 impl WireAlert {
@@ -83,6 +93,7 @@ impl WireAlert {
             created: Instant::now(),
             // Alertmanager judges by its clock too.
             is_resolved: i128::from(notice.ends_at) <= jiff::Timestamp::now().as_nanosecond(),
+            reporter: None,
         }
     }
 
@@ -91,9 +102,14 @@ impl WireAlert {
     }
 
     /// Returns the annotations for a text that may be cut. The summary comes first, so that long lines do not displace it.
-    fn annotations_for_text(&self) -> impl Iterator<Item = (&String, &String)> {
+    fn annotations_for_text(&self) -> impl Iterator<Item = (&String, String)> {
         let others = self.annotations.iter().filter(|(name, _)| *name != "summary");
-        self.annotations.get_key_value("summary").into_iter().chain(others)
+        let all = self.annotations.get_key_value("summary").into_iter().chain(others);
+        all.map(|(name, value)| (name, decolorized(value)))
+    }
+
+    fn labels_for_text(&self) -> impl Iterator<Item = (&String, String)> {
+        self.labels.iter().map(|(name, value)| (name, decolorized(value)))
     }
 
     /// Applies the relabelling rules, which can read the tenant. Returns `None` if they drop the alert.
@@ -132,6 +148,18 @@ struct Tenant {
     webhook: Option<AlertQueue>,
 }
 
+impl Tenant {
+    /// The name and the key of each receiver, with its last attempt.
+    fn receivers(&self) -> Vec<(String, u64, Option<Attempt>)> {
+        let alertmanagers: Vec<_> = self.targets.iter().flat_map(Target::last_attempts).collect();
+        let is_alone = alertmanagers.len() == 1;
+        let name = |number| if is_alone { "Alertmanager".to_owned() } else { format!("Alertmanager {number}") };
+        let named = (1..).zip(alertmanagers).map(|(number, (key, last))| (name(number), key, last));
+        let webhook = self.webhook.as_ref().map(AlertQueue::last_attempt);
+        named.chain(webhook.map(|(key, last)| ("webhook".to_owned(), key, last))).collect()
+    }
+}
+
 impl Notifier {
     /// Creates a notifier. `defaults` applies to tenants without their own Alertmanagers.
     pub(crate) fn new(defaults: AlertmanagerConfig, limits: LimitsHandle, resend: Duration, metrics: Metrics) -> Self {
@@ -153,10 +181,15 @@ impl Notifier {
         Self { relay: Some(Arc::new(relay)), ..self }
     }
 
+    /// The receivers of a tenant with these `limits`.
+    fn config<'a>(&'a self, limits: &'a Limits) -> &'a AlertmanagerConfig {
+        limits.ruler_alertmanager_config.as_ref().unwrap_or(&self.defaults)
+    }
+
     /// Relabels alerts and queues them for every Alertmanager of `tenant`.
     pub(crate) fn send(&self, tenant: &TenantId, alerts: Vec<WireAlert>) {
         let limits = self.limits.for_tenant(tenant);
-        let config = limits.ruler_alertmanager_config.as_ref().unwrap_or(&self.defaults);
+        let config = self.config(&limits);
         let alerts: Vec<Arc<WireAlert>> =
             alerts.into_iter().filter_map(|alert| alert.relabeled(tenant, config)).map(Arc::new).collect();
         let mut tenants = self.tenants.lock();
@@ -177,9 +210,44 @@ impl Notifier {
         }
     }
 
+    /// Sends `alert`, and returns its result at each receiver after at most `wait`.
+    pub(crate) async fn send_and_wait(&self, tenant: &TenantId, alert: WireAlert, wait: Duration) -> Vec<Delivery> {
+        let reporter = Reporter::default();
+        let mut attempts = reporter.subscribe();
+        self.send(tenant, vec![WireAlert { reporter: Some(reporter), ..alert }]);
+        let ending = async { while attempts.changed().await.is_ok() {} };
+        let unsent = match timeout(wait, ending).await {
+            Ok(()) => "dropped before it was sent, for example by alert_relabel_configs",
+            Err(_) => "still queued",
+        };
+        let attempts = attempts.borrow().clone();
+        let result = |key| attempts.get(&key).cloned().unwrap_or_else(|| Attempt::failed(unsent));
+        self.receivers(tenant).into_iter().map(|(name, key, _)| result(key).shown_as(name)).collect()
+    }
+
+    /// This ruler's last delivery to each receiver of `tenant` that has had one.
+    pub(crate) fn deliveries(&self, tenant: &TenantId) -> Vec<Delivery> {
+        self.receivers(tenant).into_iter().filter_map(|(name, _, last)| Some(last?.shown_as(name))).collect()
+    }
+
+    /// The same for all tenants.
+    pub(crate) fn all_deliveries(&self) -> Vec<(TenantId, Delivery)> {
+        let tenants: Vec<TenantId> = self.tenants.lock().keys().cloned().collect();
+        let own = |tenant: TenantId| self.deliveries(&tenant).into_iter().map(move |it| (tenant.clone(), it));
+        tenants.into_iter().flat_map(own).collect()
+    }
+
+    /// See [`Tenant::receivers`]. Queues outlast their configuration until the next alert, and are left out meanwhile.
+    fn receivers(&self, tenant: &TenantId) -> Vec<(String, u64, Option<Attempt>)> {
+        let limits = self.limits.for_tenant(tenant);
+        let tenants = self.tenants.lock();
+        let state = tenants.get(tenant).filter(|state| state.config.as_ref() == Some(self.config(&limits)));
+        state.map(Tenant::receivers).unwrap_or_default()
+    }
+
     pub(crate) fn has_receivers(&self, tenant: &TenantId) -> bool {
         let limits = self.limits.for_tenant(tenant);
-        let config = limits.ruler_alertmanager_config.as_ref().unwrap_or(&self.defaults);
+        let config = self.config(&limits);
         !config.alertmanager_url.trim().is_empty() || !config.webhook_url.reveal().is_empty()
     }
 
@@ -249,7 +317,7 @@ impl Notifier {
 #[cfg(test)]
 mod tests {
     use prometheus_client::registry::Registry;
-    use skald_limits::{Limits, LimitsTable};
+    use skald_limits::LimitsTable;
     use skald_model::Labels;
 
     use super::*;

@@ -8,6 +8,7 @@ use skald_blob::BlobStore;
 use skald_config::{LimitsHandle, RulerConfig};
 use skald_limits::Period;
 use skald_memory::Memory;
+use skald_model::TenantId;
 use skald_monitor::Monitor;
 use skald_ring::RingView;
 use skald_rules::Timing;
@@ -23,7 +24,7 @@ use crate::{
     links::Links,
     manager::Manager,
     metrics::Metrics,
-    notify::{Notifier, Relay},
+    notify::{Delivery, Notifier, Relay},
     quota::Quota,
     remote::{RemoteWriter, Targets},
     render::Renderer,
@@ -179,6 +180,11 @@ impl Ruler {
     /// Routes that the other rulers need even if the API is off.
     pub fn peer_router(&self) -> axum::Router {
         api::peer_router(&self.shared)
+    }
+
+    /// This ruler's last delivery to each receiver of each tenant.
+    pub fn deliveries(&self) -> Vec<(TenantId, Delivery)> {
+        self.shared.notifier.all_deliveries()
     }
 
     /// Saves a checkpoint, with a timeout. Call it before leaving the ring, so that the next owners find it.

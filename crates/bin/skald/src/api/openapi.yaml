@@ -747,7 +747,7 @@ paths:
         - {name: exclude_alerts, in: query, schema: {type: boolean, default: false}, description: "Omits alerts."}
         - {name: group_limit, in: query, schema: {type: integer}, description: "Maximum number of groups per response. `groupNextToken` identifies the next page."}
         - {name: group_next_token, in: query, schema: {type: string}, description: "`groupNextToken` of the previous response."}
-      responses: {"200": {description: "`groups`.", content: {application/json: {}}}, "400": {description: "Invalid parameter.", content: {application/json: {}}}}
+      responses: {"200": {description: "`groups`. `deliveries` has the last delivery to each receiver of alerts: its `receiver`, `accepted`, `result` and `time`.", content: {application/json: {}}}, "400": {description: "Invalid parameter.", content: {application/json: {}}}}
       x-examples: [{params: {type: alert}, status: 200}]
   /prometheus/api/v1/alerts:
     x-needs: rules
@@ -770,7 +770,7 @@ paths:
       summary: Send the alert `SkaldTestMessage` to the tenant's receivers
       x-roles: [ruler]
       responses:
-        "202": {description: "It is queued. The ruler logs a failure."}
+        "202": {description: "`deliveries` has its result at each receiver, after a wait of at most 12 seconds.", content: {application/json: {}}}
         "400": {description: "The tenant has no receiver."}
         "429": {description: "The last one is less than 30 seconds old."}
   /loki/api/v1/searches:
@@ -829,6 +829,13 @@ paths:
       summary: List the groups that this ruler evaluates, for other rulers
       x-roles: [ruler]
       responses: {"200": {description: "Groups.", content: {application/json: {}}}}
+  /ruler/deliveries:
+    x-needs: ruler
+    get:
+      tags: [Rules and alerts]
+      summary: List this ruler's last delivery to each of the tenant's receivers, for other rulers
+      x-roles: [ruler]
+      responses: {"200": {description: "Deliveries.", content: {application/json: {}}}}
 
   /loki/api/v1/delete:
     x-needs: delete

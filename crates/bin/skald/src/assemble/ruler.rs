@@ -5,15 +5,19 @@ use std::{sync::Arc, time::Duration};
 use anyhow::Result;
 use prometheus_client::registry::Registry;
 use skald_gossip::LifecyclerConfig;
+use skald_model::TenantId;
 use skald_monitor::{Dependency, Work};
 use skald_ring::{RULER_RING, RingConfig};
-use skald_ruler::{Ruler, RulerParts};
+use skald_ruler::{Delivery, Ruler, RulerParts};
 use skald_server::RulerToken;
 
 use crate::{process::Process, shared::Shared};
 
 /// Maximum interval between reloads of rules, and between resends of alerts.
 const RENEWAL_MAX: Duration = Duration::from_secs(60);
+
+/// Deliveries that `/status` lists.
+const DELIVERIES_MAX: usize = 20;
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let shared = Arc::clone(&process.shared);
@@ -47,7 +51,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     }
     process.route(ruler.peer_router());
     let ruler = Arc::new(ruler);
-    let leaving = Arc::clone(&ruler);
+    let (leaving, shown) = (Arc::clone(&ruler), Arc::clone(&ruler));
+    process.status_rows.push(("Last alerts", Arc::new(move || describe(shown.deliveries()))));
     let mut needs = vec![Dependency::Gossip, Dependency::BucketReads, Dependency::Frontends, Dependency::Relay];
     if shared.config.ruler.evaluation.query_frontend.address.is_empty() {
         needs.extend(process.needs_of_queries());
@@ -59,6 +64,19 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     shared.join_as(member, &process.lifecycle).await?;
     process.lifecycle.add_drain_step("checkpoint of rules", move || async move { leaving.prepare_hand_over().await });
     Ok(())
+}
+
+/// Lists the failed `deliveries` first.
+fn describe(mut deliveries: Vec<(TenantId, Delivery)>) -> String {
+    if deliveries.is_empty() {
+        return "This ruler has sent none. Each ruler shows its own.".to_owned();
+    }
+    deliveries.sort_by_key(|(tenant, delivery)| (delivery.accepted, tenant.clone()));
+    let sentence =
+        |(tenant, it): &(TenantId, Delivery)| format!("{} of {tenant}, at {}: {}.", it.receiver, it.time, it.result);
+    let more = deliveries.len().saturating_sub(DELIVERIES_MAX);
+    let shown = deliveries.iter().take(DELIVERIES_MAX).map(sentence);
+    shown.chain((more > 0).then(|| format!("There are {more} more."))).collect::<Vec<_>>().join(" ")
 }
 
 /// URL for the ruler's queries: the configured frontend, or else this process.

@@ -1,4 +1,4 @@
-//! The top of `/status`: health, disk, retention, the oldest line and refused pushes.
+//! The top of `/status`: health, disk, retention, the oldest line, refused pushes, and the rows of roles.
 
 use std::{path::Path, sync::Arc};
 
@@ -7,13 +7,16 @@ use skald_server::{Markup, Metrics};
 use skald_wire::pb::TenantStored;
 
 use super::figures::{size, stored, sums_by};
-use crate::{installation::SLOW_BUILD, shared::Shared};
+use crate::{installation::SLOW_BUILD, process::StatusRow, shared::Shared};
 
-pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>) -> Markup {
+pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<StatusRow>) -> Markup {
     let stored = stored(&shared).await;
     let rows = skald_runtime::blocking(move || {
         let config = &shared.config;
-        let mut rows = vec![("Health", health(&shared)), ("Disk", disk(&config.common.path_prefix))];
+        let mut rows = vec![("Health", health(&shared))];
+        rows.extend(shared.monitor.zone_problem().map(|problem| ("Zones", problem)));
+        rows.extend(of_roles.iter().map(|(heading, text)| (*heading, text())));
+        rows.push(("Disk", disk(&config.common.path_prefix)));
         let directory = &config.storage_config.filesystem.directory;
         if config.storage_config.backend == Backend::Filesystem && !directory.starts_with(&config.common.path_prefix) {
             rows.push(("Disk of the store", disk(directory)));

@@ -23,7 +23,8 @@ pub struct RulerConfig {
     pub enabled_tenants: Vec<String>,
     /// Default none. The rules of these tenants are not evaluated, even if the tenants are in `enabled_tenants`.
     pub disabled_tenants: Vec<String>,
-    /// Default empty. Each alert links to its query in the Grafana at this URL. If empty, it links to the search page.
+    /// Default empty. Each alert links to its query in the Grafana at this URL. If it is empty or no URL, the
+    /// alert links to the search page.
     pub external_url: String,
     /// Default empty. The links in alerts open the search page at this URL. If empty, they use the address at which the
     /// ruler reaches the query frontends.

@@ -1,10 +1,11 @@
-//! Collects the state of groups from all rulers. Each ruler has only the state of its own groups, so the one that
-//! receives a request queries the others.
+//! Collects the state of groups and deliveries from all rulers. Each ruler has only its own, so the one that receives a
+//! request queries the others.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
 use axum::{Json, extract::State};
 use futures::future::join_all;
+use serde::de::DeserializeOwned;
 use skald_access::Bound;
 use skald_model::TenantId;
 use skald_ring::Instance;
@@ -13,6 +14,7 @@ use skald_server::Tenant;
 use super::{bound, form::GroupForm};
 use crate::{
     group::interval_ns,
+    notify::Delivery,
     response::error_chain,
     rules::{RuleSet, RuleStoreError},
     shared::Shared,
@@ -20,6 +22,9 @@ use crate::{
 
 /// Path at which a ruler lists the groups that it evaluates.
 pub(super) const PATH: &str = "/ruler/groups";
+
+/// Path at which a ruler lists its last deliveries.
+pub(super) const DELIVERIES_PATH: &str = "/ruler/deliveries";
 
 /// Longest wait for the rule store, if the tenant's groups are known without it.
 const STORE_WAIT: Duration = Duration::from_secs(2);
@@ -44,9 +49,7 @@ pub(super) async fn all_groups(
     tenant: &TenantId,
     bound: &Bound,
 ) -> Result<Vec<GroupForm>, RuleStoreError> {
-    let view = (shared.rulers.ring)();
-    let others = view.members().iter().filter(|member| member.healthy && member.instance.id != shared.rulers.id);
-    let requests = others.map(|member| fetch_groups(shared, tenant, &member.instance));
+    let requests = others(shared).into_iter().map(|ruler| fetch_groups(shared, tenant, ruler));
     let (loaded, responses) = tokio::join!(definitions(shared, tenant), join_all(requests));
     let mut latest: BTreeMap<(String, String), GroupForm> = BTreeMap::new();
     for group in responses.into_iter().flatten().chain(own(shared, tenant)) {
@@ -80,13 +83,39 @@ async fn definitions(shared: &Shared, tenant: &TenantId) -> Result<RuleSet, Rule
 }
 
 /// Fetches the groups of another ruler. Returns none if the request fails.
-async fn fetch_groups(shared: &Shared, tenant: &TenantId, ruler: &Instance) -> Vec<GroupForm> {
-    let response = async {
-        let response = shared.rulers.get(ruler, PATH, Some(tenant)).await?;
-        response.json::<Vec<GroupForm>>().await.map_err(std::io::Error::other)
-    };
-    response.await.unwrap_or_else(|error| {
+async fn fetch_groups(shared: &Shared, tenant: &TenantId, ruler: Arc<Instance>) -> Vec<GroupForm> {
+    fetch(shared, tenant, Arc::clone(&ruler), PATH).await.unwrap_or_else(|error| {
         tracing::warn!(ruler = ruler.id, error = error_chain(&error), "another ruler does not say how its groups are");
         Vec::new()
     })
+}
+
+pub(super) async fn own_deliveries(State(shared): State<Arc<Shared>>, Tenant(tenant): Tenant) -> Json<Vec<Delivery>> {
+    Json(shared.notifier.deliveries(&tenant))
+}
+
+/// The last delivery of any ruler to each receiver of `tenant`.
+pub(super) async fn all_deliveries(shared: &Shared, tenant: &TenantId) -> Vec<Delivery> {
+    let requests = others(shared).into_iter().map(|ruler| fetch::<Delivery>(shared, tenant, ruler, DELIVERIES_PATH));
+    // Rulers of 1.2.0 lack the route, and the request for groups logs any other failure.
+    let mut all: Vec<Delivery> = join_all(requests).await.into_iter().flatten().flatten().collect();
+    all.extend(shared.notifier.deliveries(tenant));
+    all.sort_by(|a, b| a.receiver.cmp(&b.receiver).then(b.time.cmp(&a.time)));
+    all.dedup_by(|a, b| a.receiver == b.receiver);
+    all
+}
+
+fn others(shared: &Shared) -> Vec<Arc<Instance>> {
+    let view = (shared.rulers.ring)();
+    let others = view.members().iter().filter(|member| member.healthy && member.instance.id != shared.rulers.id);
+    others.map(|member| Arc::clone(&member.instance)).collect()
+}
+
+async fn fetch<T: DeserializeOwned>(
+    shared: &Shared,
+    tenant: &TenantId,
+    ruler: Arc<Instance>,
+    path: &str,
+) -> io::Result<Vec<T>> {
+    shared.rulers.get(&ruler, path, Some(tenant)).await?.json().await.map_err(io::Error::other)
 }

@@ -9,13 +9,18 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
+use futures::future::OptionFuture;
 use serde::Serialize;
 use serde_json::{Value, json};
 use skald_limits::mask_urls;
 use skald_memory::{Part, Share};
 use skald_server::{ApiError, Bounded};
 
-use super::{filter::Filter, form::GroupForm, peers::all_groups};
+use super::{
+    filter::Filter,
+    form::GroupForm,
+    peers::{all_deliveries, all_groups},
+};
 use crate::shared::Shared;
 
 /// Copies of a tenant's rules and alerts in a response: as forms, as values, and as text with room to grow.
@@ -59,16 +64,23 @@ async fn rules(
         Ok(filter) => filter,
         Err(error) => return Envelope::error(StatusCode::BAD_REQUEST, error),
     };
-    match groups(&shared, tenant).await {
-        Ok((mut groups, _memory)) => {
+    let deliveries = OptionFuture::from(tenant.as_ref().ok().map(|Bounded(tenant, _)| {
+        let (shared, tenant) = (&shared, tenant.clone());
+        async move { all_deliveries(shared, &tenant).await }
+    }));
+    match tokio::join!(groups(&shared, tenant), deliveries) {
+        (Ok((mut groups, _memory)), deliveries) => {
             let next = filter.apply(&mut groups);
             let mut data = json!({ "groups": groups });
+            if let Some(deliveries) = deliveries.filter(|all| !all.is_empty()) {
+                data["deliveries"] = json!(deliveries);
+            }
             if let Some(token) = next {
                 data["groupNextToken"] = token.into();
             }
             Json(Envelope::success(data)).into_response()
         }
-        Err(response) => response,
+        (Err(response), _) => response,
     }
 }
 

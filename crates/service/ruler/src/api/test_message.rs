@@ -1,4 +1,4 @@
-//! An alert that tries the receivers of a tenant. The caller chooses none of its text, and learns nothing of the receivers.
+//! An alert that tries the receivers of a tenant. The caller chooses none of its text, and learns only the results.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -14,6 +14,9 @@ use crate::{notify::WireAlert, shared::Shared};
 /// Least time between two test messages of a tenant at one ruler.
 const INTERVAL: Duration = Duration::from_secs(30);
 
+/// Longest wait for the results. A receiver that hangs has timed out once by then.
+const WAIT: Duration = Duration::from_secs(12);
+
 /// The alert outlasts the wait of Alertmanager's groups.
 const FIRING_NS: i64 = 120_000_000_000;
 
@@ -25,7 +28,10 @@ async fn describe(State(shared): State<Arc<Shared>>, Bounded(tenant, _): Bounded
     Json(json!({"has_receivers": shared.notifier.has_receivers(&tenant)}))
 }
 
-async fn send(State(shared): State<Arc<Shared>>, Bounded(tenant, _): Bounded) -> Result<StatusCode, ApiError> {
+async fn send(
+    State(shared): State<Arc<Shared>>,
+    Bounded(tenant, _): Bounded,
+) -> Result<(StatusCode, Json<Value>), ApiError> {
     if !shared.notifier.has_receivers(&tenant) {
         return Err(api_error(
             StatusCode::BAD_REQUEST,
@@ -43,6 +49,7 @@ async fn send(State(shared): State<Arc<Shared>>, Bounded(tenant, _): Bounded) ->
         ends_at: now + FIRING_NS,
     };
     let link = shared.links.of(&tenant, "", shared.clock.now_ms(), shared.clock.now_ms());
-    shared.notifier.send(&tenant, vec![WireAlert::new(test, &shared.config.external_labels, link)]);
-    Ok(StatusCode::ACCEPTED)
+    let alert = WireAlert::new(test, &shared.config.external_labels, link);
+    let deliveries = shared.notifier.send_and_wait(&tenant, alert, WAIT).await;
+    Ok((StatusCode::ACCEPTED, Json(json!({"deliveries": deliveries}))))
 }

@@ -96,7 +96,7 @@ impl Service {
         let (title, text, is_valid) = match self.format {
             Slack | Alertmanager => {
                 let all = json["text"].as_str()?;
-                let (title, text) = all.split_once('\n')?;
+                let (title, text) = if self.format == Slack { all.split_once('\n')? } else { ("", all) };
                 let has_only_links = all.matches('<').count() == all.matches("<http://skald").count();
                 (title, text, units(all) <= 4000 && has_only_links && is_one_code_block(all))
             }
@@ -200,27 +200,33 @@ async fn a_few_alerts_are_described_in_full() {
 }
 
 #[tokio::test]
-async fn every_format_has_the_link_and_the_headers() {
+async fn every_format_has_a_link_the_headers_and_lines_without_colour_codes() {
+    let line = format!("\u{1b}[31mERROR\u{1b}[0;39m payment {}", "<a>&".repeat(2000));
+    let [long, too_long] = [300, 1000].map(|characters| format!("{LINK}{}", "%EA%B2%B0".repeat(characters)));
     for format in [Alertmanager, Slack, Discord, Teams, Ntfy] {
-        let server = MockServer::start(&[]).await;
-        let notifier = notifier(AlertmanagerConfig {
-            webhook_url: Secret::new(server.url.clone()),
-            webhook_format: format,
-            webhook_headers: BTreeMap::from([("Authorization".to_owned(), Secret::new("Bearer t"))]),
-            ..AlertmanagerConfig::default()
-        });
-        notifier.send(&TenantId::new("t").unwrap(), vec![alert("A", 1, "", LINK)]);
-        let request = wait_for("message", || server.requests().pop()).await;
-        notifier.shutdown().await;
-        assert_eq!(request.headers[header::AUTHORIZATION], "Bearer t");
-        let json: Value = serde_json::from_slice(&request.body).unwrap_or_default();
-        let place = match format {
-            Alertmanager | Slack => json["text"].as_str(),
-            Discord => json["embeds"][0]["description"].as_str(),
-            Teams => json["attachments"][0]["content"]["actions"][0]["url"].as_str(),
-            Ntfy => request.headers["click"].to_str().ok(),
-        };
-        assert!(place.unwrap().contains(LINK), "{format:?}: {place:?}");
+        for (link, expect) in [(LINK, LINK), (&long, &long), (&too_long, "http://skald:3100/")] {
+            let server = MockServer::start(&[]).await;
+            let notifier = notifier(AlertmanagerConfig {
+                webhook_url: Secret::new(server.url.clone()),
+                webhook_format: format,
+                webhook_headers: BTreeMap::from([("Authorization".to_owned(), Secret::new("Bearer t"))]),
+                ..AlertmanagerConfig::default()
+            });
+            notifier.send(&TenantId::new("t").unwrap(), vec![alert("A", 1, &line, link)]);
+            let request = wait_for("message", || server.requests().pop()).await;
+            notifier.shutdown().await;
+            assert_eq!(request.headers[header::AUTHORIZATION], "Bearer t");
+            let body = str::from_utf8(&request.body).unwrap();
+            let (_, text) = Service::start(format).await.0.read(&request.headers, body).expect("a valid message");
+            assert!(text.contains("line: ERROR payment "), "{format:?}: {text}");
+            let json: Value = serde_json::from_str(body).unwrap_or_default();
+            let place = match format {
+                Alertmanager | Slack | Discord => text.rsplit("```").next(),
+                Teams => json["attachments"][0]["content"]["actions"][0]["url"].as_str(),
+                Ntfy => request.headers["click"].to_str().ok(),
+            };
+            assert!(place.unwrap().contains(expect), "{format:?}: {place:?}");
+        }
     }
 }
 

@@ -18,6 +18,9 @@ const NAME_BYTES_MAX: usize = 60;
 /// Least room for a rule. After the links have taken a third, the rest holds its name and counts.
 const RULE_BYTES_MIN: usize = 180;
 
+/// Links may take all room beyond this much for each rule, and always a third.
+const RULE_BYTES_FAIR: usize = 400;
+
 /// An alert is cut no shorter than this to make room for others.
 const ALERT_BYTES_FAIR: usize = 240;
 
@@ -61,7 +64,7 @@ impl Digest {
         escape: fn(&str) -> String,
     ) -> Self {
         let rules = by_rule(alerts);
-        let links = links(alerts, bytes_max / 3);
+        let links = links(alerts, bytes_max);
         let share = (bytes_max - links.iter().map(Link::bytes).sum::<usize>()) / rules.len().max(1);
         let text = rules.iter().map(|rule| rule.describe(share, escape)).collect();
         let owner =
@@ -84,12 +87,18 @@ pub(super) fn split_off_surplus(alerts: &mut Vec<Arc<WireAlert>>, bytes_max: usi
     alerts.extract_if(.., is_surplus).collect()
 }
 
-/// The first link of each rule, as far as they fit in `bytes_max`.
+/// The first link of each rule, as far as they fit in a message of `bytes_max`. One that is too long even alone loses its
+/// query, and so opens only the page.
 pub(super) fn links(alerts: &[Arc<WireAlert>], bytes_max: usize) -> Vec<Link> {
-    let mut room = bytes_max;
+    let rules = by_rule(alerts);
+    let whole_room = bytes_max.saturating_sub(rules.len() * RULE_BYTES_FAIR).max(bytes_max / 3);
+    let mut room = whole_room;
     let mut links = Vec::new();
-    for rule in by_rule(alerts) {
-        let link = Link { name: plain(rule.name), url: rule.alerts[0].generator_url.clone() };
+    for rule in rules {
+        let mut link = Link { name: plain(rule.name), url: rule.alerts[0].generator_url.clone() };
+        if link.bytes() > whole_room {
+            link.url.truncate(link.url.find('?').unwrap_or(link.url.len()));
+        }
         if link.is_safe() && link.bytes() <= room {
             room -= link.bytes();
             links.push(link);
@@ -103,7 +112,7 @@ impl Link {
         self.name.len() + self.url.len() + LINK_MARKUP_BYTES
     }
 
-    /// `ruler.external_url` can be any text, and services refuse a whole message over one bad link.
+    /// `ruler.external_url` can be a bare path or have these signs, and services refuse a whole message over one bad link.
     fn is_safe(&self) -> bool {
         let is_http = self.url.starts_with("http://") || self.url.starts_with("https://");
         is_http && self.url.bytes().all(|byte| byte.is_ascii_graphic() && !b"<>|()".contains(&byte))
@@ -157,7 +166,7 @@ fn counts<'a>(alerts: impl Iterator<Item = &'a WireAlert> + Clone) -> String {
 
 /// The lines of annotations are indented, so that none passes for another alert.
 fn describe(alert: &WireAlert) -> String {
-    let labels = Labels::from_pairs(alert.labels.iter().filter(|(name, _)| *name != "alertname"));
+    let labels = Labels::from_pairs(alert.labels_for_text().filter(|(name, _)| *name != "alertname"));
     let status = alert.status();
     let mut text = if labels.is_empty() { status.to_owned() } else { one_line(&format!("{status} {labels}")) };
     for (name, value) in alert.annotations_for_text() {
@@ -179,7 +188,7 @@ fn plain(name: &str) -> String {
     if name.is_empty() { "alert".to_owned() } else { cut(name, NAME_BYTES_MAX) }
 }
 
-fn cut(mut text: String, bytes_max: usize) -> String {
+pub(super) fn cut(mut text: String, bytes_max: usize) -> String {
     if text.len() > bytes_max {
         text.truncate(text.floor_char_boundary(bytes_max - '…'.len_utf8()));
         text.push('…');

@@ -19,6 +19,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{
     WireAlert,
     chat::Chat,
+    delivery::Attempt,
     relay::{Relay, Relayed},
     webhook::{self, Delivered},
 };
@@ -149,6 +150,7 @@ struct Shared {
     parts: AlertQueueParts,
     queue: Mutex<VecDeque<Arc<WireAlert>>>,
     filled: Notify,
+    last_attempt: Mutex<Option<Attempt>>,
 }
 
 impl AlertQueue {
@@ -162,8 +164,19 @@ impl AlertQueue {
 
     /// A queue that only holds alerts, for [`AlertQueue::take_all`].
     pub(super) fn without_sender(parts: AlertQueueParts) -> Self {
-        let shared = Arc::new(Shared { parts, queue: Mutex::default(), filled: Notify::new() });
+        let shared =
+            Arc::new(Shared { parts, queue: Mutex::default(), filled: Notify::new(), last_attempt: Mutex::default() });
         Self { shared, stop: CancellationToken::new() }
+    }
+
+    /// The key of its receiver, and the last attempt to post to that.
+    pub(super) fn last_attempt(&self) -> (u64, Option<Attempt>) {
+        (self.shared.parts.key(), self.shared.last_attempt.lock().clone())
+    }
+
+    /// Records that the `alerts` cannot be sent yet.
+    pub(super) fn record_failure(&self, alerts: &[Arc<WireAlert>], result: &str) {
+        self.shared.record(alerts, Attempt::failed(result));
     }
 
     pub(super) fn take_all(&self) -> Vec<Arc<WireAlert>> {
@@ -259,7 +272,8 @@ impl Shared {
                     tracing::warn!(alertmanager = self.parts.name(), %error, count, "alerts could not be sent")
                 }
             }
-            drop(in_flight);
+            // The sender of a test message waits until no queue has it.
+            drop((in_flight, batch));
             let pause = receiver.pause_after(outcome.as_ref().err());
             if !pause.is_zero() {
                 // A shutdown has no time for the pause, and services tolerate a short burst.
@@ -287,7 +301,9 @@ impl Shared {
             if batch.is_empty() {
                 return Ok(());
             }
-            let Err(error) = self.attempt(route, batch).await else { return Ok(()) };
+            let outcome = self.attempt(route, batch).await;
+            self.record(batch, Attempt::of(&outcome));
+            let Err(error) = outcome else { return Ok(()) };
             self.parts.metrics.errors.get_or_create(&self.parts.labels).inc();
             let is_rerouted = error.may_be_local() && self.reroute(route).await;
             if !(is_retryable(&error) || is_rerouted) || attempt == ATTEMPTS {
@@ -295,6 +311,17 @@ impl Shared {
             }
             sleep(backoff.next_delay().max(self.parts.receiver.pause_after(Some(&error)))).await;
             attempt += 1;
+        }
+    }
+
+    fn record(&self, alerts: &[Arc<WireAlert>], attempt: Attempt) {
+        for reporter in alerts.iter().filter_map(|alert| alert.reporter.as_ref()) {
+            reporter.send_modify(|attempts| _ = attempts.insert(self.parts.key(), attempt.clone()));
+        }
+        let is_refusal = attempt.is_recent_refusal();
+        *self.last_attempt.lock() = Some(attempt);
+        if is_refusal {
+            self.parts.doubt();
         }
     }
 

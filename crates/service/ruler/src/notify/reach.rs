@@ -9,7 +9,8 @@ use skald_model::{NO_AUTH_TENANT, TenantId};
 use skald_monitor::{Dependency, PROBE_BYTES};
 
 use super::{
-    Notifier, WireAlert,
+    Notifier, Tenant, WireAlert,
+    delivery::Attempt,
     discovery::{Endpoint, service_url},
     queue::{AlertQueueParts, RESPONSE_TIMEOUT},
     relay::{Refusal, Relay, Relayed},
@@ -33,6 +34,7 @@ impl Notifier {
     }
 
     /// Checks that one Alertmanager and the webhook answer, and otherwise that another ruler would relay their alerts.
+    /// A receiver that refuses alerts fails too, but no relay would help.
     async fn check(&self, relay: &Relay) -> (Result<(), String>, Result<(), String>) {
         let tenant = nobody();
         let alertmanagers = self.discover(&tenant, &self.defaults).await;
@@ -43,23 +45,36 @@ impl Notifier {
         }
         let (mut direct, mut relayed) = (Ok(()), Ok(()));
         for replicas in [alertmanagers, Vec::from_iter(self.webhook_parts(&tenant, &self.defaults))] {
+            let Some(first) = replicas.first() else { continue };
+            let setting = if first.receiver.is_webhook() { "webhook_url" } else { "alertmanager_url" };
+            if let Some(refusals) = replicas.iter().map(|it| self.refusal(it.key())).collect::<Option<Vec<_>>>() {
+                direct = direct.and(Err(format!("ruler.{setting}: the last alerts were {}", refusals[0])));
+                continue;
+            }
             let probes: Vec<_> = replicas.iter().map(|it| probe(it, relay.monitor.timing().probe_timeout)).collect();
             if let Some(Err(error)) = join_all(probes).await.into_iter().reduce(Result::or) {
-                let setting = if replicas[0].receiver.is_webhook() { "webhook_url" } else { "alertmanager_url" };
                 direct = direct.and(Err(format!("ruler.{setting}: {error}")));
                 if relayed.is_ok() {
-                    relayed = relay.check(replicas[0].key()).await;
+                    relayed = relay.check(first.key()).await;
                 }
             }
         }
         (direct, relayed)
     }
 
+    /// The result of the last delivery of any tenant to the cluster's receiver with this `key`, if that was a refusal.
+    fn refusal(&self, key: u64) -> Option<String> {
+        let tenants = self.tenants.lock();
+        let sharing = tenants.values().filter(|state| state.config.as_ref() == Some(&self.defaults));
+        let attempts = sharing.flat_map(Tenant::receivers).filter_map(|(_, own, last)| last.filter(|_| own == key));
+        attempts.max_by_key(|attempt| attempt.time).filter(Attempt::is_recent_refusal).map(|attempt| attempt.result)
+    }
+
     /// Makes one attempt for another ruler. Returns `None` if this ruler has no such receiver.
     pub(crate) async fn serve(&self, request: Relayed) -> Option<Result<(), Refusal>> {
         let tenant = request.tenant.as_deref().map(TenantId::new).transpose().ok()?;
         let limits = tenant.as_ref().map(|tenant| self.limits.for_tenant(tenant));
-        let config = limits.as_ref().and_then(|it| it.ruler_alertmanager_config.as_ref()).unwrap_or(&self.defaults);
+        let config = limits.as_ref().map_or(&self.defaults, |limits| self.config(limits));
         let tenant = tenant.unwrap_or_else(nobody);
         let parts = match self.webhook_parts(&tenant, config).filter(|parts| parts.key() == request.receiver) {
             Some(webhook) => webhook,

@@ -15,6 +15,7 @@ use tokio_util::sync::DropGuard;
 
 use super::{
     WireAlert,
+    delivery::Attempt,
     discovery::{Discovery, Endpoint, service_url},
     queue::{AlertQueue, AlertQueueParts},
 };
@@ -58,11 +59,19 @@ impl Target {
         let queues = self.shared.queues.lock();
         if queues.is_empty() {
             self.shared.waiting.push(alerts);
+            self.shared.waiting.record_failure(alerts, "not sent, because the name server knows no address");
             self.shared.parts.doubt();
         }
         for queue in queues.values() {
             queue.push(alerts);
         }
+    }
+
+    /// See [`AlertQueue::last_attempt`]. Until an Alertmanager is found, the URL itself counts as one.
+    pub(super) fn last_attempts(&self) -> Vec<(u64, Option<Attempt>)> {
+        let queues = self.shared.queues.lock();
+        let waiting = queues.is_empty().then_some(&self.shared.waiting);
+        queues.values().chain(waiting).map(AlertQueue::last_attempt).collect()
     }
 }
 

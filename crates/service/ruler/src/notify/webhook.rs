@@ -14,7 +14,7 @@ use skald_model::{Labels, TenantId};
 use super::{
     WireAlert,
     chat::{for_slack, slack_links},
-    digest::links,
+    digest::{cut, links},
 };
 
 /// Time after which an alert that still fires is posted again. It is Alertmanager's default.
@@ -99,24 +99,21 @@ fn common<'a>(mut maps: impl Iterator<Item = &'a BTreeMap<String, String>>) -> B
 /// Describes the alerts in a block of code, in which a log line can neither mention anyone nor disguise a link. The
 /// links of their rules follow.
 fn text(alerts: &[Arc<WireAlert>]) -> String {
-    let links = slack_links(&links(alerts, TEXT_BYTES_MAX / 3));
+    let links = slack_links(&links(alerts, TEXT_BYTES_MAX));
     let shown = &alerts[..alerts.len().min(TEXT_ALERTS_MAX)];
     let share = (TEXT_BYTES_MAX - links.len()) / shown.len().max(1);
     let mut text: String = shown.iter().map(|alert| describe(alert, share)).collect();
     if shown.len() < alerts.len() {
         let _ = writeln!(text, "and {} more", alerts.len() - shown.len());
     }
-    format!("```\n{}```{links}", for_slack(&text))
+    format!("```\n{text}```{links}")
 }
 
 fn describe(alert: &WireAlert, bytes_max: usize) -> String {
-    let mut text = format!("{}: {}\n", alert.status(), Labels::from_pairs(&alert.labels));
+    let mut text = format!("{}: {}\n", alert.status(), Labels::from_pairs(alert.labels_for_text()));
     for (name, value) in alert.annotations_for_text() {
         let _ = writeln!(text, "{name}: {value}");
     }
-    if text.len() > bytes_max {
-        text.truncate(text.floor_char_boundary(bytes_max));
-        text.push_str("…\n");
-    }
-    text
+    // Escaping can make a text five times as long.
+    cut(for_slack(text.trim_end()), bytes_max - 1) + "\n"
 }

@@ -17,6 +17,8 @@ struct Receivers {
     is_healed: AtomicBool,
     /// The proxy refuses requests without a tenant, such as probes.
     needs_tenant: AtomicBool,
+    /// All rulers get 404, as with a wrong path.
+    refuses: AtomicBool,
     /// The alerts that have arrived, with their paths.
     alerts: Mutex<Vec<(String, Value)>>,
 }
@@ -29,6 +31,9 @@ impl Receivers {
             }
             if state.needs_tenant.load(Relaxed) && !headers.contains_key(skald_server::ORG_ID) {
                 return StatusCode::FORBIDDEN;
+            }
+            if state.refuses.load(Relaxed) {
+                return StatusCode::NOT_FOUND;
             }
             let body: Value = serde_json::from_slice(&body).unwrap_or_default();
             let alerts = match uri.path() {
@@ -77,7 +82,7 @@ impl Running {
         // Alerts expire after two renewals.
         member.renewal = TIMEOUT;
         let ruler = member.start(&url, config, &disk, Arc::new(MemoryStore::new()), limits).await;
-        tokio::spawn(axum::serve(listener, ruler.peer_router()).into_future());
+        tokio::spawn(axum::serve(listener, ruler.peer_router().merge(ruler.router())).into_future());
         Self { ruler, monitor, _disk: disk }
     }
 
@@ -169,4 +174,60 @@ async fn a_webhook_at_the_root_of_its_server_gets_only_alerts() {
     blocked.send(i64::MAX);
     blocked.until_failing([true, false]).await;
     assert_eq!(Vec::from_iter(arrived.wait("/", 1).await.iter().map(|message| &message["status"])), ["firing"]);
+}
+
+/// The receivers and results in the `deliveries` of a response.
+async fn results(ruler: &Running, method: Method, path: &str) -> Vec<String> {
+    let (status, body) = call(&ruler.ruler, method, path, "").await;
+    assert!(matches!(status, 200 | 202) && !body.contains("127.0.0.1"), "{status} {body}");
+    let body: Value = serde_json::from_str(&body).unwrap();
+    let deliveries = body.get("data").unwrap_or(&body)["deliveries"].as_array().cloned().unwrap_or_default();
+    let shown = |it: &Value| format!("{} {} {}", it["receiver"], it["accepted"], it["result"]).replace('"', "");
+    deliveries.iter().map(shown).collect()
+}
+
+const TEST: &str = "/loki/api/v1/alerts/test";
+const RULES: &str = "/prometheus/api/v1/rules";
+
+#[tokio::test]
+async fn every_ruler_shows_the_last_delivery_and_a_refusal_starts_no_relay() {
+    let ((arrived, url), gossip, mut rulers) = (Receivers::start().await, ring(), Vec::new());
+    for (id, credential) in [("a", "free"), ("b", "blocked")] {
+        rulers.push(Running::start(&gossip, id, receivers(&url, credential), Limits::default()).await);
+    }
+    assert!(results(&rulers[1], Method::GET, RULES).await.is_empty());
+
+    arrived.refuses.store(true, Relaxed);
+    let refused = ["Alertmanager false refused with 404 Not Found", "webhook false refused with 404 Not Found"];
+    assert_eq!(results(&rulers[0], Method::POST, TEST).await, refused);
+    assert_eq!(results(&rulers[1], Method::GET, RULES).await, refused);
+    rulers[0].until_failing([true, false]).await;
+
+    // The second ruler sends through the first.
+    arrived.refuses.store(false, Relaxed);
+    let accepted = ["Alertmanager true accepted", "webhook true accepted"];
+    assert_eq!(results(&rulers[1], Method::POST, TEST).await, accepted);
+    assert_eq!(results(&rulers[0], Method::GET, RULES).await, accepted);
+    rulers[0].send(i64::MAX);
+    rulers[0].until_failing([false, false]).await;
+}
+
+#[tokio::test]
+async fn a_test_message_tells_why_it_has_not_arrived() {
+    let ((_, url), (_socket, closed)) = (Receivers::start().await, closed_port());
+    let dropping = AlertmanagerConfig {
+        alertmanager_url: url.clone(),
+        alert_relabel_configs: relabeling(json!([{"action": "drop", "source_labels": ["alertname"], "regex": ".*"}])),
+        ..AlertmanagerConfig::default()
+    };
+    let two =
+        AlertmanagerConfig { alertmanager_url: format!("{url},http://{closed}"), ..AlertmanagerConfig::default() };
+    for (config, expect) in [
+        (dropping, &["Alertmanager false dropped before"][..]),
+        (two, &["true accepted", "false the connection failed", "Alertmanager 1", "Alertmanager 2"]),
+    ] {
+        let ruler = Running::start(&ring(), "a", config, Limits::default()).await;
+        let found = results(&ruler, Method::POST, TEST).await.join("\n");
+        assert!(expect.iter().all(|part| found.contains(part)), "{found}");
+    }
 }

@@ -26,7 +26,7 @@ async fn statuses_and_bodies() {
         (Method::DELETE, "searches/Z%C3%BC%2F1", "", 204, ""),
         (Method::DELETE, "searches/Z%C3%BC%2F1", "", 404, "no search"),
         (Method::GET, "alerts/test", "", 200, "true"),
-        (Method::POST, "alerts/test", "", 202, ""),
+        (Method::POST, "alerts/test", "", 202, r#""result":"accepted""#),
         (Method::POST, "alerts/test", "", 429, "every 30s"),
     ] {
         let (got, text) = call(&ruler, method, &format!("/loki/api/v1/{path}"), body).await;

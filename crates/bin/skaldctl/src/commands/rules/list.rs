@@ -1,4 +1,4 @@
-//! `rules list`: shows a ruler's rules and their state.
+//! `rules list`: shows a ruler's rules, their state, and whether their alerts arrive.
 
 use std::io::Write;
 
@@ -18,6 +18,16 @@ use crate::{
 #[derive(Debug, Default, Deserialize)]
 struct Groups {
     groups: Vec<Group>,
+    #[serde(default)]
+    deliveries: Vec<Delivery>,
+}
+
+/// The last delivery of alerts to a receiver.
+#[derive(Debug, Deserialize)]
+struct Delivery {
+    receiver: String,
+    result: String,
+    time: String,
 }
 
 #[derive(Debug, Deserialize)]
@@ -45,6 +55,9 @@ pub(super) async fn run(session: &Session, args: &RulesListArgs) -> anyhow::Resu
         .write_all(text(&response.data.groups, session.palette).as_bytes())
         .map_err(mark_closed_output)?;
     session.notes.print(&table::counted(response.data.groups.len(), "group"));
+    for Delivery { receiver, result, time } in &response.data.deliveries {
+        session.notes.print(&format!("last delivery to {receiver}, at {time}: {result}"));
+    }
     Ok(())
 }
 
