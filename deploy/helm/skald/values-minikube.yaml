@@ -1,12 +1,16 @@
 # A single node without high availability: three ingesters, one of every other component, MinIO and Redis.
-# Keep passing this file to an installation that was made with it. For a new one, use values-trial.yaml, which needs no MinIO.
+# A new installation needs an image of MinIO, which docs/minikube.md builds.
 authEnabled: false
 minio: {enabled: true, volume: {size: 5Gi}}
 redis: {enabled: true}
 gateway: {replicas: 1}
 cache: {memorySize: 64MB}
 config:
-  limits_config: {ingestion_rate_mb: 32, ingestion_burst_size_mb: 64}
+  limits_config:
+    ingestion_rate_mb: 32
+    ingestion_burst_size_mb: 64
+    # An agent that sends all labels of a pod can exceed the limit of 15, and drops the lines that are rejected.
+    demote_labels: {over_limit: true}
 defaults:
   replicas: 1
   resources: {requests: {cpu: 20m, memory: 64Mi}, limits: {memory: 512Mi}}

@@ -1,5 +1,5 @@
-# SeaweedFS as the in-cluster object store of a new installation, on top of values-trial.yaml. For another S3 server,
-# copy this file and change the image and the command. See docs/minikube.md.
+# SeaweedFS as the in-cluster object store of a new installation, on top of values-trial.yaml or values-minikube.yaml.
+# For another S3 server, copy this file and change the image and the command. See docs/minikube.md.
 minio:
   enabled: true
   image: docker.io/chrislusf/seaweedfs:4.18
