@@ -85,7 +85,7 @@ services:
       - ../helm/skald/files/rules.yaml:/etc/prometheus/rules.yaml:ro
 
   grafana:
-    image: docker.io/grafana/grafana:13.2.0
+    image: docker.io/grafana/grafana:13.3.1
     environment:
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Admin

@@ -9,7 +9,10 @@ use skald_deploy_tests::{
 };
 
 /// Third-party chart repositories, for agents and Grafana.
-const EXTERNAL: [&str; 3] = ["grafana/", "grafana-community/", "fluent/"];
+const EXTERNAL: [&str; 2] = ["grafana-community/", "fluent/"];
+
+/// The Deployments of the minikube guide that are not the chart's.
+const OTHER_DEPLOYMENTS: [&str; 2] = ["grafana", "checkout"];
 
 /// Every `sh` block of every page, and the page's name.
 fn blocks() -> Result<Vec<(String, pages::Block)>> {
@@ -40,6 +43,7 @@ fn examples_print_what_their_pages_show() -> Result<()> {
         "metrics",
         "backup-and-repair",
         "minikube",
+        "tempo-and-mimir",
         "production-s3",
         "migrating-from-loki",
         "in-lokis-place",
@@ -105,7 +109,7 @@ fn objects_in_commands_exist() -> Result<()> {
     for (page, block) in blocks()? {
         for command in pages::commands(&block.text).into_iter().filter(|command| command.contains("kubectl ")) {
             for (kind, name) in command.split([' ', '"', '\'']).filter_map(|word| word.split_once('/')) {
-                if kinds.contains(kind) && !name.contains('$') && name != "grafana" {
+                if kinds.contains(kind) && !name.contains('$') && !OTHER_DEPLOYMENTS.contains(&name) {
                     let is_there = rendered.contains(&(kind.to_owned(), name.to_owned()));
                     ensure!(is_there, "{page}: no {kind} {name}: {command}");
                     found += 1;

@@ -156,6 +156,17 @@ fn clients_use_the_address_of_skald() -> Result<()> {
     Ok(())
 }
 
+/// The page on Tempo describes one of these files, and says that the others have the same links.
+#[test]
+fn data_sources_have_the_same_links_to_traces() -> Result<()> {
+    let fields = |file: &Value| file["datasources"][0]["jsonData"]["derivedFields"].clone();
+    let described = fields(&yaml("grafana/datasources.yaml")?);
+    ensure!(described.as_array().is_some_and(|all| all.len() == 2), "{described}");
+    ensure!(fields(&yaml("closed/datasources.yaml")?) == described, "with TLS");
+    ensure!(fields(&yaml("../minikube/grafana.yaml")?["datasources"]["skald.yaml"]) == described, "on minikube");
+    Ok(())
+}
+
 /// Instructions with continued lines joined, without comments.
 fn instructions(dockerfile: &str) -> Vec<String> {
     let lines = dockerfile.lines().filter(|line| !line.starts_with('#'));
