@@ -16,9 +16,12 @@ use crate::{
 };
 
 /// The programs from conda-forge besides Kubernetes, by folder.
-const PACKAGES: [(&str, &str); 4] = [
+const PACKAGES: [(&str, &str); 6] = [
     ("compose", "docker-compose=2.40.1"),
     ("coredns", "coredns=1.8.4"),
+    // The versions of `deploy/minikube/minio/Dockerfile`.
+    ("minio", "minio-server=2025.01.20.14.49.07"),
+    ("mc", "minio-client=2025.08.13.08.35.41"),
     // Debian's is too old for the gateway of the Compose file.
     ("nginx", "nginx=1.29.7"),
     ("seaweedfs", "seaweedfs=4.18"),
@@ -32,6 +35,10 @@ pub(crate) struct Options {
     /// A folder with the programs to upgrade from. By default, the same programs in another image.
     #[arg(long)]
     previous: Option<PathBuf>,
+    /// A folder with the program `fluent-bit` and the charts `fluent-bit-collector` and `grafana`. Without it, the
+    /// scenario `stack` does not install them.
+    #[arg(long)]
+    third_party: Option<PathBuf>,
     /// The scenarios to run, such as `compose` or `chart`. By default, all.
     scenarios: Vec<String>,
 }
@@ -48,6 +55,9 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<()> {
     };
     let previous = path::absolute(options.previous.as_ref().unwrap_or(&programs))?;
     let mut script = Command::new(root.join("tests/servers/guides/run.sh"));
+    if let Some(folder) = &options.third_party {
+        script.env("THIRD_PARTY", path::absolute(folder)?);
+    }
     succeed(script.args([tools, programs, previous]).args(&options.scenarios).current_dir(root))
 }
 

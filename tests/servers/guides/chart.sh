@@ -1,8 +1,9 @@
 # shellcheck shell=bash
-# The scenarios of docs/minikube.md.
+# The scenarios of the other stores in docs/minikube.md: the shared volume and SeaweedFS.
 
 CHART=(skald deploy/helm/skald -f deploy/helm/skald/values-trial.yaml)
 INGESTERS=app.kubernetes.io/component=ingester
+VERIFY='jobs.verify.args={bucket,verify}'
 
 gateway_url() {
   kubectl get service skald-gateway -o 'jsonpath=http://{.spec.clusterIP}'
@@ -25,14 +26,26 @@ settles() {
   expect "$1 pods are ready, and none has crashed" "$(pods '{.status.containerStatuses[0].restartCount}' | sort -u)" 0
 }
 
-verify_in_pod() {
-  kubectl exec deployment/skald-compactor -- \
-    skaldctl bucket verify --config.file=/etc/skald/config.yaml --config.expand-env
-  say "ok: the store verifies"
+job_has_ended() {
+  kubectl get job verify -o 'jsonpath={.status.conditions[*].type}' | grep -qwE 'Complete|Failed'
+}
+
+# Needs the values in $VERIFY.
+verify_in_job() {
+  kubectl create job verify --from=cronjob/skald-verify
+  within 300 job_has_ended
+  kubectl logs job/verify
+  expect "the chart's job verifies the store" "$(kubectl get job verify -o 'jsonpath={.status.succeeded}')" 1
+  kubectl delete job verify --cascade=foreground
+}
+
+# Usage: runs_image NAME
+runs_image() {
+  expect "all pods have the new image" "$(pods '{.spec.containers[0].image}' | grep -cxF "$1")" 10
 }
 
 uninstall() {
-  follow minikube 'helm uninstall'
+  follow minikube 'helm uninstall skald'
   within 600 prints "" kubectl get all,persistentvolumeclaims,configmaps,secrets -l app.kubernetes.io/instance=skald -o name
   say "ok: nothing is left"
 }
@@ -41,18 +54,19 @@ scenario_chart() {
   minikube start
   offer_volumes 5
   follow minikube 'minikube start'
+  follow minikube 'values-trial.yaml'
+  helm test skald --logs
   start_load "$(gateway_url)"
   settles 11
-  follow minikube 'hello, minikube' > "$SCRATCH/answers"
-  kill $!
-  expect "the guide's query returns its line" "$(grep -c '"values":.*hello, minikube' "$SCRATCH/answers")" 1
   save_rule
   survived "installation"
 
   select_release next
-  follow minikube 'image.tag'
+  docker build -f deploy/docker/Dockerfile -t skald:next .
+  minikube image load skald:next
+  helm upgrade "${CHART[@]}" --set "image.tag=next,$VERIFY" --wait --timeout 10m
   settles 11
-  expect "all pods have the new image" "$(pods '{.spec.containers[0].image}' | grep -c '^skald:next$')" 10
+  runs_image skald:next
   survived "upgrade"
 
   replace_distributor
@@ -60,7 +74,7 @@ scenario_chart() {
   drain_node
   rule_fires
   stop_load
-  verify_in_pod
+  verify_in_job
 
   # Without the ingesters' volumes, only the shared one can have the lines.
   helm uninstall skald --wait
@@ -112,9 +126,8 @@ drain_node() {
 scenario_chart_s3() {
   minikube start
   offer_volumes 5
-  docker build -f deploy/docker/Dockerfile -t "$(image_name)" .
-  minikube image load "$(image_name)"
-  local values=("${CHART[@]}" -f deploy/helm/skald/values-seaweedfs.yaml)
+  follow minikube 'minikube start'
+  local values=("${CHART[@]}" -f deploy/helm/skald/values-seaweedfs.yaml --set "$VERIFY")
   helm install "${values[@]}" --wait
   helm test skald --logs
   start_load "$(gateway_url)"
@@ -128,6 +141,6 @@ scenario_chart_s3() {
   kubectl rollout status statefulset/skald-ingester --timeout 10m
   survived "restart of the ingesters"
   stop_load
-  verify_in_pod
+  verify_in_job
   uninstall
 }

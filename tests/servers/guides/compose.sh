@@ -2,6 +2,7 @@
 # The scenarios of docs/docker-compose.md.
 
 LOCAL=http://localhost:3100
+ROLES=(compactor distributor index-gateway ingester querier query-frontend query-scheduler ruler)
 
 # Usage: address_of SERVICE
 address_of() {
@@ -36,11 +37,20 @@ scenario_image() {
     echo "line $lines" | skaldctl push --labels app=alone
     expect "start $lines of the image has all lines" "$(skaldctl query -o raw '{app="alone"}' | wc -l)" "$lines"
     docker cp "$(docker ps --quiet):/usr/share/doc/skald/NOTICES" - | tar -xO | grep -c '^==== tokio '
+    has_files_of_image "$(docker ps --quiet)"
     docker stop "$(docker ps --quiet)"
     wait $!
   done
   docker volume rm skald-data
   nothing_is_left
+}
+
+# Usage: has_files_of_image CONTAINER
+has_files_of_image() {
+  local role
+  for role in "${ROLES[@]}" kafka; do docker exec "$1" "/usr/bin/skald-$role" -version; done
+  say "ok: the programs of the roles run"
+  expect "Skald's user owns /loki" "$(docker cp "$1:/loki" - | tar -tv --numeric-owner | awk '{ print $2 }')" 10001/10001
 }
 
 health_of_only_container() {

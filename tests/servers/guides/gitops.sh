@@ -4,7 +4,7 @@
 # Usage: sync_chart VALUES
 sync_chart() {
   helm template "${CHART[@]}" -f deploy/helm/skald/values-seaweedfs.yaml --no-hooks --kube-version 1.34.0 \
-    --set "image.tag=gitops,$1" | kubectl apply -f - --prune -l app.kubernetes.io/instance=skald \
+    --set "image.tag=gitops,$VERIFY,$1" | kubectl apply -f - --prune -l app.kubernetes.io/instance=skald \
     --prune-allowlist={apps/v1/StatefulSet,core/v1/Service,policy/v1/PodDisruptionBudget}
 }
 
@@ -50,7 +50,7 @@ scenario_chart_gitops() {
 
   rule_fires
   stop_load
-  verify_in_pod
+  verify_in_job
   kubectl delete all,persistentvolumeclaims,configmaps,secrets,serviceaccounts,roles,rolebindings,poddisruptionbudgets \
     -l app.kubernetes.io/instance=skald
 }

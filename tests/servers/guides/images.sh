@@ -42,7 +42,7 @@ describe_containers() {
 
 # Prints the full name of the image that the deployment files use. Usage: named PART_OF_NAME
 named() {
-  grep -rhoE "[a-z.]+\.io/[a-z/]*$1[a-z0-9-]*:[A-Za-z0-9.-]+" deploy/docker deploy/helm/skald/values*.yaml | sort -u
+  grep -rhoE "[a-z.]+\.io/[a-z/]*$1[a-z0-9-]*:[A-Za-z0-9.-]+" deploy/docker deploy/minikube deploy/helm/skald/values*.yaml | sort -u
 }
 
 # Starts the files of an image in $ROOT.
@@ -108,7 +108,7 @@ record_crates() {
 # The Dockerfile's two bases. Its `cargo build` takes the programs in FOLDER. Usage: build_bases RELEASE FOLDER
 build_bases() {
   new_root
-  add_programs bash cat chown cp dash dirname find mkdir sed sha256sum sort strip touch env
+  add_programs bash cat chown cp dash dirname find ln mkdir sed sha256sum sort strip touch env
   ln -s dash "$ROOT/usr/bin/sh"
   cp --parents /usr/share/common-licenses/{Apache-2.0,MPL-2.0} /usr/share/doc/libssl-dev/copyright "$ROOT"
   tar -xf "$SCRATCH/licences.tar" --one-top-level="$ROOT/cargo"
@@ -150,6 +150,7 @@ build_stand_ins() {
   for name in flog alloy fluent-bit promtail grafana/grafana; do
     docker tag "$PAUSE" "$(named "$name")"
   done
+  import "$(named busybox)"
 
   new_root
   add_shell
@@ -163,6 +164,11 @@ build_stand_ins() {
 
   new_root
   add_programs redis-server redis-cli
+  add_shell
+  # Unlike Debian's build, the image's accepts clients from other addresses without a password.
+  mv "$ROOT/usr/bin/redis-server" "$ROOT/usr/lib"
+  printf '#!/bin/sh\nexec /usr/lib/redis-server "$@" --protected-mode no\n' > "$ROOT/usr/bin/redis-server"
+  chmod +x "$ROOT/usr/bin/redis-server"
   import "$(named redis)"
 
   new_root
@@ -177,6 +183,47 @@ build_stand_ins() {
   add_shell
   mkdir "$ROOT/data"
   import "$(named seaweedfs)" 'WORKDIR /data'
+}
+
+# The base of MinIO's Dockerfile. Its `micromamba install` has only the packages that were installed outside.
+build_micromamba() {
+  local tool package
+  new_root
+  for tool in minio mc; do
+    package=$ROOT/packages/$(cat "$TOOLS/$tool/installed")
+    install -D -t "$package" "$TOOLS/$tool/bin/$tool"
+  done
+  add_libraries_of /usr/bin/true
+  add_shell
+  cat > "$ROOT/usr/bin/micromamba" << 'END'
+#!/bin/sh -e
+mkdir -p /opt/conda/bin
+for word; do
+  case $word in *=*) mv "/packages/$word"/* /opt/conda/bin ;; esac
+done
+END
+  chmod +x "$ROOT/usr/bin/micromamba"
+  import "$(named micromamba)"
+}
+
+# Usage: image_of_chart FOLDER
+image_of_chart() {
+  helm template "$1" --no-hooks | sed -n 's/^ *image: //p' | tr -d '"'
+}
+
+# The images of the charts in $THIRD_PARTY. Grafana's only answers the probes.
+build_third_party() {
+  new_root
+  install -D -t "$ROOT/fluent-bit/bin" "$THIRD_PARTY/fluent-bit"
+  add_libraries_of "$THIRD_PARTY/fluent-bit"
+  # The chart names this file, but uses none of its parsers.
+  install -D <(printf '[PARSER]\n  Name json\n  Format json\n') "$ROOT/fluent-bit/etc/parsers.conf"
+  import "$(image_of_chart "$THIRD_PARTY/fluent-bit-collector")"
+
+  new_root
+  add_shell
+  install -D /dev/null "$ROOT/www/api/health"
+  import "$(image_of_chart "$THIRD_PARTY/grafana")" 'ENTRYPOINT ["sh", "-c", "trap exit TERM; httpd -f -p 3000 -h /www & wait"]'
 }
 
 image_name() {

@@ -2,6 +2,7 @@
 # A writer that pushes as an agent does, and a reader that compares every answer with what was acknowledged.
 
 SELECTOR='{job="guides"}'
+RULE_GROUP="{name: lines, interval: 5s, rules: [{alert: LinesArrive, expr: 'sum(count_over_time(${SELECTOR}[1h])) > 0'}]}"
 
 use_gateway() {
   GATEWAY=$1
@@ -124,9 +125,7 @@ every_line_is_there() {
 
 # The ruler needs the store for the rule, and the query frontend's name to evaluate it.
 save_rule() {
-  curl -sS --fail-with-body "$GATEWAY/loki/api/v1/rules/guides" --data-binary @- << END
-{name: lines, interval: 5s, rules: [{alert: LinesArrive, expr: 'sum(count_over_time(${SELECTOR}[1h])) > 0'}]}
-END
+  curl -sS --fail-with-body "$GATEWAY/loki/api/v1/rules/guides" --data-binary "$RULE_GROUP"
 }
 
 alert_state() {
@@ -135,5 +134,5 @@ alert_state() {
 
 rule_fires() {
   within 180 prints firing alert_state
-  say "ok: the saved rule fires"
+  say "ok: the rule fires"
 }

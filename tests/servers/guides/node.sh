@@ -14,6 +14,11 @@ minikube() {
   esac
 }
 
+# The guide's repositories cannot be reached.
+helm() {
+  [ "$1" = repo ] || command helm "$@"
+}
+
 load_images() {
   docker save "$@" | ctr --namespace k8s.io images import -
 }

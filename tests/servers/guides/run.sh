@@ -5,6 +5,7 @@
 # Usage, from the workspace root: run.sh TOOLS PROGRAMS PREVIOUS [SCENARIO...]
 #
 # PROGRAMS and PREVIOUS are folders with `skald` and `skaldctl`. A scenario installs PREVIOUS and upgrades to PROGRAMS.
+# THIRD_PARTY may name a folder with the program `fluent-bit` and the charts `fluent-bit-collector` and `grafana`.
 # The logs of the last run stay in TOOLS/logs.
 set -euo pipefail
 shopt -s inherit_errexit
@@ -23,10 +24,12 @@ here=$(dirname "$0")
 . "$here/compose.sh"
 # shellcheck source=tests/servers/guides/chart.sh
 . "$here/chart.sh"
+# shellcheck source=tests/servers/guides/stack.sh
+. "$here/stack.sh"
 # shellcheck source=tests/servers/guides/gitops.sh
 . "$here/gitops.sh"
 
-ALL=(image compose compose-s3 compose-single compose-closed chart chart-s3 chart-gitops)
+ALL=(image compose compose-s3 compose-single compose-closed stack chart chart-s3 chart-gitops)
 
 prepare() {
   [ $# -ge 3 ] || fail "usage: run.sh TOOLS PROGRAMS PREVIOUS [SCENARIO...]"
@@ -35,6 +38,9 @@ prepare() {
   shift 3
   for program in {"$PROGRAMS","$PREVIOUS"}/{skald,skaldctl}; do
     [ -x "$program" ] || fail "$program does not exist"
+  done
+  for file in ${THIRD_PARTY:+fluent-bit fluent-bit-collector/Chart.yaml grafana/Chart.yaml}; do
+    [ -f "$THIRD_PARTY/$file" ] || fail "$THIRD_PARTY/$file does not exist"
   done
   for scenario in "$@"; do
     [[ " ${ALL[*]} " == *" $scenario "* ]] || fail "no scenario $scenario; there are: ${ALL[*]}"

@@ -46,7 +46,8 @@ run_in_sandbox() {
   (
     for cgroup in "${CGROUPS[@]}"; do echo "$BASHPID" > "$cgroup/cgroup.procs"; done
     exec unshare --net --mount --uts --ipc --cgroup --pid --mount-proc --kill-child \
-      env -i SANDBOXED=1 SCRATCH="$SCRATCH" TOOLS="$TOOLS" PROGRAMS="$PROGRAMS" PREVIOUS="$PREVIOUS" LOGS="$LOGS" "$@"
+      env -i SANDBOXED=1 SCRATCH="$SCRATCH" TOOLS="$TOOLS" PROGRAMS="$PROGRAMS" PREVIOUS="$PREVIOUS" LOGS="$LOGS" \
+      THIRD_PARTY="${THIRD_PARTY:-}" "$@"
   ) &
   SANDBOX=$!
   local status=0
@@ -82,7 +83,7 @@ furnish_sandbox() {
 # Gives the caller's folders new paths below $SCRATCH, because they may be in a folder that the sandbox covers, such as /var/lib.
 mount_inputs() {
   local name
-  for name in TOOLS PROGRAMS PREVIOUS LOGS; do
+  for name in TOOLS PROGRAMS PREVIOUS LOGS ${THIRD_PARTY:+THIRD_PARTY}; do
     mkdir -p "$SCRATCH/inputs/${name,,}"
     mount --bind "${!name}" "$SCRATCH/inputs/${name,,}"
     export "$name=$SCRATCH/inputs/${name,,}"

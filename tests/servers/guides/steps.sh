@@ -32,14 +32,18 @@ prints() {
   [ "$("${@:2}")" = "$1" ]
 }
 
-# Runs the first block of commands in a guide that contains some text. Usage: follow PAGE TEXT
+# Prints the first block in a guide that contains some text. Usage: block LANGUAGE PAGE TEXT
+block() {
+  awk -v fence="\`\`\`$1" -v text="$3" '
+    $0 == fence { inside = 1; block = ""; next }
+    /^```/ { if (inside && index(block, text)) { printf "%s", block; exit }; inside = 0 }
+    inside { block = block $0 "\n" }' "docs/$2.md" | grep '' || fail "docs/$2.md has no $1 block with '$3'"
+}
+
+# Runs such a block of commands. Usage: follow PAGE TEXT
 follow() {
   local commands
-  commands=$(awk -v text="$2" '
-    /^```sh/ { inside = 1; block = ""; next }
-    /^```/ { if (inside && index(block, text)) { printf "%s", block; exit }; inside = 0 }
-    inside { block = block $0 "\n" }' "docs/$1.md")
-  [ -n "$commands" ] || fail "docs/$1.md has no commands with '$2'"
+  commands=$(block sh "$@")
   echo "$commands" >&2
   eval "$commands"
 }
