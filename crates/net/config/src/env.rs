@@ -3,7 +3,7 @@
 //! The text is expanded before parsing, so a variable may hold a number or a list. An unset variable expands to
 //! nothing, as in Loki.
 
-use std::{borrow::Cow, cell::RefCell, collections::BTreeSet};
+use std::{cell::RefCell, collections::BTreeSet};
 
 use yaml_serde::Value;
 
@@ -28,7 +28,9 @@ pub(crate) fn expand_and_parse(
         Err(error) => error,
     };
     if let Some(name) = breaking_variable(text, lookup) {
-        let text = format!("the value of ${{{name}}} is not valid YAML in its place: put the whole setting in quotes");
+        let text = format!(
+            "the value of ${{{name}}} is not valid YAML in its place: make it a whole string, as in '${{{name}}}'"
+        );
         error.problems = vec![Problem::new(error.problems.swap_remove(0).location, text)];
     }
     Err(error)
@@ -60,9 +62,27 @@ fn breaking_variable(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Opt
 /// `${name}` may refer to a group too. It is kept if two of these hold: a regex in the text has such a group, it stands
 /// in a `replacement`, and the variable is unset. A misspelt group thus reaches the check of its rule.
 ///
+/// A variable that is a whole quoted string, as in `password: '${NAME}'`, may hold that quote.
+///
 /// # Errors
 /// The line number of a `${` that is never closed.
 pub fn expand(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Result<String, usize> {
+    // Only the parser can tell such quotes from those within a longer string, as in `'{app="${NAME}"}'`.
+    let mark = |before: &str| format!("variable at {}", before.len());
+    let marked = replace(text, &lookup, |value, before, after| escaped(value, before, after).map(|_| mark(before)))?;
+    let (tree, mut strings) = (yaml_serde::from_str(&marked).unwrap_or(Value::Null), BTreeSet::new());
+    collect_strings(&tree, &mut strings);
+    replace(text, &lookup, |value, before, after| {
+        escaped(value, before, after).filter(|_| strings.contains(&*mark(before)))
+    })
+}
+
+/// Replaces the variables. `rewrite` gets each value with the text before and after its variable, and may return another.
+fn replace(
+    text: &str,
+    lookup: impl Fn(&str) -> Option<String>,
+    rewrite: impl Fn(&str, &str, &str) -> Option<String>,
+) -> Result<String, usize> {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(start) = rest.find("${") {
@@ -81,7 +101,10 @@ pub fn expand(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Result<Str
         let is_group = name.len() == end && signs.into_iter().filter(|&holds| holds).count() >= 2;
         match value.filter(|value| !value.is_empty()) {
             _ if is_group || name.parse::<u32>().is_ok() => out.push_str(&rest[start..start + "${}".len() + end]),
-            Some(value) => out.push_str(&escaped(&value, &before[..before.len() - "${".len()], &body[end + 1..])),
+            Some(value) => {
+                let rewritten = rewrite(&value, &before[..before.len() - "${".len()], &body[end + 1..]);
+                out.push_str(&rewritten.unwrap_or(value));
+            }
             None => out.push_str(default),
         }
         rest = &body[end + 1..];
@@ -90,20 +113,25 @@ pub fn expand(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Result<Str
     Ok(out)
 }
 
-/// Escapes `value` if its variable is a whole quoted string, as in `password: '${NAME}'`, and the value would break that
-/// string. Any other value stays as it is, because it may be escaped already, like the `\n` of a certificate.
-fn escaped<'a>(value: &'a str, before: &str, after: &str) -> Cow<'a, str> {
-    let Some(quote) = ['\'', '"'].into_iter().find(|&quote| before.ends_with(quote) && after.starts_with(quote)) else {
-        return value.into();
-    };
-    // Other quotes are part of a longer string, as in `'{app="${NAME}"}'`.
-    let begins_string = before[..before.len() - 1].trim_end().ends_with([':', '-', '[', ',']);
-    if !begins_string || yaml_serde::from_str::<Vec<String>>(&format!("[{quote}{value}{quote}]")).is_ok() {
-        return value.into();
+/// Returns `value` with escapes, if its variable stands between quotes and the value would break such a string. Any other
+/// value may be escaped already, like the `\n` of a certificate.
+fn escaped(value: &str, before: &str, after: &str) -> Option<String> {
+    let quote = ['\'', '"'].into_iter().find(|&quote| before.ends_with(quote) && after.starts_with(quote))?;
+    // In `["${NAME}"]`, a value may hold several items.
+    let is_item = before[..before.len() - 1].trim_end().ends_with(['[', ',']);
+    match yaml_serde::from_str::<Vec<String>>(&format!("[{quote}{value}{quote}]")) {
+        Ok(items) if is_item || items.len() == 1 => None,
+        _ if quote == '"' => Some(value.replace('\\', r"\\").replace('"', r#"\""#)),
+        _ => Some(value.replace('\'', "''")),
     }
-    match quote {
-        '"' => value.replace('\\', r"\\").replace('"', r#"\""#).into(),
-        _ => value.replace('\'', "''").into(),
+}
+
+fn collect_strings<'a>(value: &'a Value, found: &mut BTreeSet<&'a str>) {
+    match value {
+        Value::String(text) => _ = found.insert(text),
+        Value::Sequence(items) => items.iter().for_each(|item| collect_strings(item, found)),
+        Value::Mapping(entries) => entries.values().for_each(|entry| collect_strings(entry, found)),
+        _ => {}
     }
 }
 
@@ -131,7 +159,9 @@ mod tests {
 
     #[test]
     fn a_quoted_variable_may_hold_any_sign() {
-        for value in ["k7'Qp2", "'", "a' #b", "'''", "a\"b", "\"", "a\" #b", r"a\", r"C:\skald", "a'\"\\: [", "0123"] {
+        for value in
+            ["k7'Qp2", "k7'#2", "'", "a' #b", "'''", "a\"b", "\"", "a\" #b", r"a\", r"C:\skald", "a'\"\\: [", "0123"]
+        {
             for (text, path) in [
                 ("a: '${V}'", None),
                 ("a: \"${V}\" # comment", None),
@@ -147,10 +177,17 @@ mod tests {
     }
 
     #[test]
+    fn a_password_that_looks_like_two_items_is_one_string() {
+        assert_eq!(parsed("a: '${V}'", "x','y").unwrap()["a"], "x','y");
+    }
+
+    #[test]
     fn values_that_are_valid_in_their_place_are_not_escaped() {
         for (text, value, expect) in [
             ("a: ${V}", "7", "a: 7"),
             ("a: ${LIST}", "", "a: [1, 2]"),
+            (r#"a: '{"path": "${V}"}'"#, r"C:\skald", r#"a: '{"path": "C:\skald"}'"#),
+            ("a: |-\n  b: '${V}'", "it's", r#"a: "b: 'it's'""#),
             ("a: '${V}'", "it''s", "a: it's"),
             ("a: \"${V}\"", r"b\nc", r#"a: "b\nc""#),
             ("a: ['${V}']", "b', 'c", "a: [b, c]"),
