@@ -1,6 +1,6 @@
 //! The choice between the ruler's stores, and the warnings about its webhook and its links.
 
-use std::path::PathBuf;
+use std::{net::Ipv6Addr, path::PathBuf};
 
 use skald_limits::WebhookFormat;
 
@@ -52,15 +52,23 @@ impl RulerConfig {
     pub fn grafana_url(&self) -> Option<&str> {
         let url = self.external_url.trim();
         let has_host = url.split_once("://").is_some_and(|(scheme, rest)| {
-            let authority = rest.split('/').next().and_then(|it| it.rsplit('@').next()).unwrap_or_default();
-            let port = authority.rsplit(']').next().and_then(|it| it.rsplit_once(':')).map_or("", |(_, port)| port);
+            let authority = rest.split(['/', '?', '#']).next().and_then(|it| it.rsplit('@').next());
             let is_http = scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https");
-            is_http && !authority.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit())
+            is_http && authority.is_some_and(is_host_and_port)
         });
         let is_escape = |rest: &str| rest.get(..2).is_some_and(|hex| hex.bytes().all(|byte| byte.is_ascii_hexdigit()));
         let is_clean = !url.contains(|c: char| c.is_whitespace() || c.is_control() || "{}\\^`".contains(c));
         ((has_host || url.starts_with('/')) && is_clean && url.split('%').skip(1).all(is_escape)).then_some(url)
     }
+}
+
+fn is_host_and_port(authority: &str) -> bool {
+    let (host, port) = authority.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')).unwrap_or((authority, ""));
+    let is_host = match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(address) => address.parse::<Ipv6Addr>().is_ok(),
+        None => !host.is_empty() && host.chars().all(|c| c.is_alphanumeric() || "-._".contains(c)),
+    };
+    is_host && port.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 /// The format that the service at `url` needs, if its domain is known.
@@ -85,9 +93,24 @@ mod tests {
 
     #[test]
     fn an_external_url_that_is_no_url_gets_a_warning() {
-        let good = ["https://grafana.example.com/", "http://u:p@grafana:3000/a%20b", "HTTP://[::1]:3000", "/grafana"];
-        let bad =
-            ["grafana.example.com", "grafana:3000", "https://", "http://a:port", "http://{{ host }}", "http://a/%zz"];
+        let good = [
+            "https://grafana.example.com/",
+            "http://u:p@grafana:3000/a%20b",
+            "HTTP://[::1]:3000",
+            "http://[::1]",
+            "/grafana",
+        ];
+        let bad = [
+            "grafana.example.com",
+            "grafana:3000",
+            "https://",
+            "http://a:port",
+            "http://[::1:3000",
+            "http://u:p#ss@grafana",
+            "http://a|b",
+            "http://{{ host }}",
+            "http://a/%zz",
+        ];
         for url in good.into_iter().chain(bad) {
             let loaded = load("-config.file=c.yaml", &format!("ruler: {{external_url: '{url}'}}")).unwrap();
             assert_eq!(loaded.config.ruler.grafana_url(), good.contains(&url).then_some(url));

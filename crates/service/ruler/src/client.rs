@@ -36,6 +36,9 @@ pub(crate) enum ClientError {
     /// The deadline has passed.
     #[error("no response within {0:?}")]
     Timeout(Duration),
+    /// Another ruler has not reached the server either, or could not be asked.
+    #[error("{0}")]
+    Unrelayed(String),
     /// A response without a success status.
     #[error("{0}")]
     Rejected(Rejection),

@@ -105,11 +105,11 @@ impl WireAlert {
     fn annotations_for_text(&self) -> impl Iterator<Item = (&String, String)> {
         let others = self.annotations.iter().filter(|(name, _)| *name != "summary");
         let all = self.annotations.get_key_value("summary").into_iter().chain(others);
-        all.map(|(name, value)| (name, decolorized(value)))
+        all.map(|(name, value)| (name, without_colours(value)))
     }
 
     fn labels_for_text(&self) -> impl Iterator<Item = (&String, String)> {
-        self.labels.iter().map(|(name, value)| (name, decolorized(value)))
+        self.labels.iter().map(|(name, value)| (name, without_colours(value)))
     }
 
     /// Applies the relabelling rules, which can read the tenant. Returns `None` if they drop the alert.
@@ -119,6 +119,11 @@ impl WireAlert {
         self.labels.remove(TENANT_LABEL);
         (is_kept && !self.labels.is_empty()).then_some(self)
     }
+}
+
+/// `tput sgr0` resets the character set along with the colour.
+fn without_colours(text: &str) -> String {
+    decolorized(&text.replace("\u{1b}(B", ""))
 }
 
 /// Formats nanoseconds since the epoch as RFC 3339.

@@ -201,7 +201,7 @@ async fn a_few_alerts_are_described_in_full() {
 
 #[tokio::test]
 async fn every_format_has_a_link_the_headers_and_lines_without_colour_codes() {
-    let line = format!("\u{1b}[31mERROR\u{1b}[0;39m payment {}", "<a>&".repeat(2000));
+    let line = format!("\u{1b}[31mERROR\u{1b}(B\u{1b}[0;39m payment {}", "<a>&".repeat(2000));
     let [long, too_long] = [300, 1000].map(|characters| format!("{LINK}{}", "%EA%B2%B0".repeat(characters)));
     for format in [Alertmanager, Slack, Discord, Teams, Ntfy] {
         for (link, expect) in [(LINK, LINK), (&long, &long), (&too_long, "http://skald:3100/")] {
@@ -228,6 +228,16 @@ async fn every_format_has_a_link_the_headers_and_lines_without_colour_codes() {
             assert!(place.unwrap().contains(expect), "{format:?}: {place:?}");
         }
     }
+}
+
+#[test]
+fn a_long_link_leaves_fewer_alerts_in_the_default_text_but_whole_ones() {
+    let link = format!("{LINK}{}", "x".repeat(2800));
+    let alerts = Vec::from_iter((0..20).map(|host| Arc::new(alert("A", host, "payment failed", &link))));
+    let message = super::webhook::message(&TenantId::new("t").unwrap(), &alerts);
+    let text = message["text"].as_str().unwrap();
+    assert_eq!(text.matches("line: payment failed\n").count(), 4, "{text}");
+    assert!(text.contains("and 16 more") && text.contains(&link), "{text}");
 }
 
 #[tokio::test]

@@ -11,8 +11,8 @@ use tokio::sync::watch;
 
 use crate::client::ClientError;
 
-/// Firing alerts are sent again each minute, so an older refusal keeps no alert from arriving.
-const REFUSAL_AGE_MAX: Duration = Duration::from_secs(600);
+/// Firing alerts are sent again each minute, so an older attempt says nothing about them.
+const RECENT: Duration = Duration::from_secs(600);
 
 /// The last delivery to one of a tenant's receivers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,22 +33,22 @@ pub(super) type Reporter = watch::Sender<HashMap<u64, Attempt>>;
 /// One attempt to post alerts.
 #[derive(Clone, Debug)]
 pub(super) struct Attempt {
-    pub(super) time: Timestamp,
+    time: Timestamp,
     pub(super) result: String,
     is_accepted: bool,
-    /// The receiver was reached, and would refuse the alerts from any ruler.
-    is_refusal: bool,
+    /// The receiver, or a proxy in front of it, has answered with an error.
+    pub(super) is_refusal: bool,
 }
 
 impl Attempt {
     pub(super) fn of(outcome: &Result<(), ClientError>) -> Self {
         let Err(error) = outcome else { return Self { is_accepted: true, ..Self::failed("accepted") } };
         match error {
-            ClientError::Rejected(rejection) => Self {
-                is_refusal: !error.may_be_local() && rejection.retry_after.is_none(),
-                ..Self::failed(&format!("refused with {}", rejection.status))
-            },
+            ClientError::Rejected(rejection) => {
+                Self { is_refusal: true, ..Self::failed(&format!("refused with {}", rejection.status)) }
+            }
             ClientError::File { .. } => Self::failed("not sent, because a credential or certificate is unreadable"),
+            ClientError::Unrelayed(_) => Self::failed("not reached, also through another ruler"),
             ClientError::Timeout(_) => Self::failed("no answer in time"),
             ClientError::Http(_) | ClientError::Interrupted(_) => Self::failed("the connection failed"),
         }
@@ -58,8 +58,8 @@ impl Attempt {
         Self { time: Timestamp::now(), result: result.to_owned(), is_accepted: false, is_refusal: false }
     }
 
-    pub(super) fn is_recent_refusal(&self) -> bool {
-        self.is_refusal && Timestamp::now().duration_since(self.time).unsigned_abs() < REFUSAL_AGE_MAX
+    pub(super) fn is_recent(&self) -> bool {
+        Timestamp::now().duration_since(self.time).unsigned_abs() < RECENT
     }
 
     pub(super) fn shown_as(self, receiver: String) -> Delivery {

@@ -318,7 +318,7 @@ impl Shared {
         for reporter in alerts.iter().filter_map(|alert| alert.reporter.as_ref()) {
             reporter.send_modify(|attempts| _ = attempts.insert(self.parts.key(), attempt.clone()));
         }
-        let is_refusal = attempt.is_recent_refusal();
+        let is_refusal = attempt.is_refusal;
         *self.last_attempt.lock() = Some(attempt);
         if is_refusal {
             self.parts.doubt();
@@ -355,7 +355,11 @@ impl Shared {
 fn is_retryable(error: &ClientError) -> bool {
     match error {
         ClientError::Rejected(rejection) => is_transient(rejection.status),
-        ClientError::File { .. } | ClientError::Http(_) | ClientError::Timeout(_) | ClientError::Interrupted(_) => true,
+        ClientError::File { .. }
+        | ClientError::Http(_)
+        | ClientError::Timeout(_)
+        | ClientError::Interrupted(_)
+        | ClientError::Unrelayed(_) => true,
     }
 }
 

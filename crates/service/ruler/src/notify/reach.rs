@@ -34,7 +34,7 @@ impl Notifier {
     }
 
     /// Checks that one Alertmanager and the webhook answer, and otherwise that another ruler would relay their alerts.
-    /// A receiver that refuses alerts fails too, but no relay would help.
+    /// A receiver that passes its probe but refuses alerts fails too, and needs no relay.
     async fn check(&self, relay: &Relay) -> (Result<(), String>, Result<(), String>) {
         let tenant = nobody();
         let alertmanagers = self.discover(&tenant, &self.defaults).await;
@@ -49,7 +49,6 @@ impl Notifier {
             let setting = if first.receiver.is_webhook() { "webhook_url" } else { "alertmanager_url" };
             if let Some(refusals) = replicas.iter().map(|it| self.refusal(it.key())).collect::<Option<Vec<_>>>() {
                 direct = direct.and(Err(format!("ruler.{setting}: the last alerts were {}", refusals[0])));
-                continue;
             }
             let probes: Vec<_> = replicas.iter().map(|it| probe(it, relay.monitor.timing().probe_timeout)).collect();
             if let Some(Err(error)) = join_all(probes).await.into_iter().reduce(Result::or) {
@@ -62,12 +61,14 @@ impl Notifier {
         (direct, relayed)
     }
 
-    /// The result of the last delivery of any tenant to the cluster's receiver with this `key`, if that was a refusal.
+    /// The refusal, if the cluster's receiver with this `key` has refused the last alerts of all tenants that have
+    /// recently sent some. One tenant's alerts may be to blame otherwise.
     fn refusal(&self, key: u64) -> Option<String> {
         let tenants = self.tenants.lock();
         let sharing = tenants.values().filter(|state| state.config.as_ref() == Some(&self.defaults));
         let attempts = sharing.flat_map(Tenant::receivers).filter_map(|(_, own, last)| last.filter(|_| own == key));
-        attempts.max_by_key(|attempt| attempt.time).filter(Attempt::is_recent_refusal).map(|attempt| attempt.result)
+        let refusals = attempts.filter(Attempt::is_recent).map(|attempt| attempt.is_refusal.then_some(attempt.result));
+        refusals.collect::<Option<Vec<_>>>()?.pop()
     }
 
     /// Makes one attempt for another ruler. Returns `None` if this ruler has no such receiver.

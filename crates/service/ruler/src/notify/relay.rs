@@ -40,11 +40,19 @@ pub(crate) struct Refusal {
     status: u16,
     retry_after: Option<Duration>,
     text: String,
+    /// No receiver has sent the status, which is only for rulers of 1.2.0.
+    #[serde(default)]
+    is_unreachable: bool,
 }
 
 impl Refusal {
     fn unreachable(error: &impl ToString) -> Self {
-        Self { status: StatusCode::BAD_GATEWAY.as_u16(), retry_after: None, text: error.to_string() }
+        Self {
+            status: StatusCode::BAD_GATEWAY.as_u16(),
+            retry_after: None,
+            text: error.to_string(),
+            is_unreachable: true,
+        }
     }
 }
 
@@ -52,7 +60,7 @@ impl From<ClientError> for Refusal {
     fn from(error: ClientError) -> Self {
         match error {
             ClientError::Rejected(Rejection { status, retry_after, text }) => {
-                Self { status: status.as_u16(), retry_after, text }
+                Self { status: status.as_u16(), retry_after, text, is_unreachable: false }
             }
             error => Self::unreachable(&error),
         }
@@ -110,13 +118,13 @@ impl Relay {
     /// Has `ruler` post the alerts, for which it may take `timeout`.
     pub(super) async fn send(&self, ruler: &Instance, request: &Relayed, timeout: Duration) -> Result<(), ClientError> {
         let answer = self.ask(ruler, request, timeout).await.unwrap_or_else(|error| Some(Refusal::unreachable(&error)));
-        let Some(Refusal { status, retry_after, text }) = answer else { return Ok(()) };
+        let Some(Refusal { status, retry_after, text, is_unreachable }) = answer else { return Ok(()) };
+        let text = format!("through ruler {}: {text}", ruler.id);
+        if is_unreachable {
+            return Err(ClientError::Unrelayed(text));
+        }
         let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
-        Err(ClientError::Rejected(Rejection {
-            status,
-            retry_after,
-            text: format!("through ruler {}: {text}", ruler.id),
-        }))
+        Err(ClientError::Rejected(Rejection { status, retry_after, text }))
     }
 
     async fn ask_all(

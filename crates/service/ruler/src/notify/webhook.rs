@@ -29,6 +29,9 @@ const TEXT_BYTES_MAX: usize = 3500;
 /// Number of alerts that share the `text`.
 const TEXT_ALERTS_MAX: usize = 20;
 
+/// Fewer alerts share it if long links leave each less room than this.
+const ALERT_BYTES_MIN: usize = 150;
+
 /// The `endsAt` of a firing alert.
 const NEVER: &str = "0001-01-01T00:00:00Z";
 
@@ -100,8 +103,9 @@ fn common<'a>(mut maps: impl Iterator<Item = &'a BTreeMap<String, String>>) -> B
 /// links of their rules follow.
 fn text(alerts: &[Arc<WireAlert>]) -> String {
     let links = slack_links(&links(alerts, TEXT_BYTES_MAX));
-    let shown = &alerts[..alerts.len().min(TEXT_ALERTS_MAX)];
-    let share = (TEXT_BYTES_MAX - links.len()) / shown.len().max(1);
+    let room = TEXT_BYTES_MAX - links.len();
+    let shown = &alerts[..alerts.len().min(room / ALERT_BYTES_MIN).min(TEXT_ALERTS_MAX)];
+    let share = room / shown.len().max(1);
     let mut text: String = shown.iter().map(|alert| describe(alert, share)).collect();
     if shown.len() < alerts.len() {
         let _ = writeln!(text, "and {} more", alerts.len() - shown.len());

@@ -87,10 +87,14 @@ impl Running {
     }
 
     fn send(&self, ends_at: i64) {
+        self.send_as("t", ends_at);
+    }
+
+    fn send_as(&self, tenant: &str, ends_at: i64) {
         let labels = Labels::from_pairs([("alertname", "A")]);
         let notice = Notification { labels, annotations: BTreeMap::new(), starts_at: 1, ends_at };
         let alert = WireAlert::new(notice, &BTreeMap::new(), String::new());
-        self.ruler.shared.notifier.send(&TenantId::new("t").unwrap(), vec![alert]);
+        self.ruler.shared.notifier.send(&TenantId::new(tenant).unwrap(), vec![alert]);
     }
 
     /// Waits for these failures of the receivers and the relay.
@@ -229,5 +233,24 @@ async fn a_test_message_tells_why_it_has_not_arrived() {
         let ruler = Running::start(&ring(), "a", config, Limits::default()).await;
         let found = results(&ruler, Method::POST, TEST).await.join("\n");
         assert!(expect.iter().all(|part| found.contains(part)), "{found}");
+    }
+}
+
+#[tokio::test]
+async fn the_receivers_fail_once_they_refuse_all_tenants_with_any_status() {
+    for status in [403, 404, 503] {
+        let handler = async move |method: Method, headers: HeaderMap| match headers.get(skald_server::ORG_ID) {
+            Some(tenant) if tenant == "t" && method == Method::POST => StatusCode::from_u16(status).unwrap(),
+            _ => StatusCode::OK,
+        };
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let webhook_url = Secret::new(format!("http://{}/hook", listener.local_addr().unwrap()));
+        tokio::spawn(axum::serve(listener, Router::new().fallback(handler)).into_future());
+        let config = AlertmanagerConfig { webhook_url, ..AlertmanagerConfig::default() };
+        let ruler = Running::start(&ring(), "a", config, Limits::default()).await;
+        ruler.send(i64::MAX);
+        ruler.until_failing([true, false]).await;
+        ruler.send_as("other", i64::MAX);
+        ruler.until_failing([false, false]).await;
     }
 }
