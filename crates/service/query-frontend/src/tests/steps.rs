@@ -171,6 +171,7 @@ async fn a_negative_line_filter_after_fields_gets_a_warning() {
         ("|fields!~%22a%22!=%22b%22", Some(r#"write `!~\"a\" | fields`"#)),
         ("!=%22a%22|fields", None),
         ("|fields=%22a%22", None),
+        ("|json|fields!=%22%22", None),
         ("|json|field!=%22a%22", None),
     ] {
         let log = format!("{{app=%22x%22}}{stages}");

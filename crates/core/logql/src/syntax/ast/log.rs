@@ -26,7 +26,9 @@ impl LogExpr {
             let Stage::LabelFilter(filter) = stage else { return None };
             // `| json != "x"` parses lines and filters them, but `fields` is also a valid name of a label.
             let is_line_filter = match filter {
-                LabelFilter::Matcher(it) => it.name() == "fields" && matches!(it.op(), MatchOp::Ne | MatchOp::NotRe),
+                LabelFilter::Matcher(it) => {
+                    it.name() == "fields" && matches!(it.op(), MatchOp::Ne | MatchOp::NotRe) && !it.value().is_empty()
+                }
                 LabelFilter::Ip { name, negative, .. } => name == "fields" && *negative,
                 _ => false,
             };
