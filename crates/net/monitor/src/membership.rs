@@ -137,8 +137,11 @@ impl Membership {
 
     /// Reports too few zones once that has lasted, because the zones of a new cluster join one by one.
     async fn watch_zones(&self) {
+        if !self.ring.zone_awareness {
+            return;
+        }
         let mut enough_at = Instant::now();
-        while self.ring.zone_awareness {
+        loop {
             let missing = self.replicas().missing_zones();
             if missing == 0 {
                 enough_at = Instant::now();
