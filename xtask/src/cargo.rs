@@ -6,10 +6,9 @@ use std::{
     process::Command,
 };
 
-/// The packages and features that the tests are built from. The fuzz targets and the separately linked roles are left
-/// out, because each would link a program that no test runs.
-pub(crate) const TESTED: [&str; 4] =
-    ["--workspace", "--exclude=skald-fuzz", "--exclude=skald-roles", "--features=skald/kafka"];
+/// The packages and features that the tests are built from. The fuzz targets are left out, because each would link a
+/// program that no test runs.
+pub(crate) const TESTED: [&str; 3] = ["--workspace", "--exclude=skald-fuzz", "--features=skald/kafka"];
 
 /// The packages of the quick build. `skald-features` is not compiled: it only gives the dependencies the features that they
 /// have in tests, so that the tests reuse this build. One of them is `tokio/test-util`, which no release may have.

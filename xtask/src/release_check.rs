@@ -124,7 +124,7 @@ fn show_newer_format(options: &Options, last_release: &Path, format: &str) -> Re
 /// Builds this tree, and returns the command that replaces the last release with it.
 fn rollout(options: &Options, last_release: &Path) -> Result<Command> {
     if options.debug {
-        succeed(cargo(&["build", "--bins"]).args(TESTED.iter().filter(|flag| **flag != "--exclude=skald-roles")))?;
+        succeed(cargo(&["build", "--bins"]).args(TESTED))?;
     } else {
         let packages = ["skald", "skaldctl", "skald-roles", "skald-testkit"].map(|name| format!("--package={name}"));
         succeed(cargo(&["build", "--release"]).args(packages))?;

@@ -61,13 +61,13 @@ fn packages_hold_stripped_programs_a_unit_and_a_configuration() -> Result<()> {
 
 /// With zones, only the ingester needs one. So the same flags show which role a program has chosen.
 #[test]
-fn every_role_has_a_link_that_behaves_like_its_target() -> Result<()> {
-    let folder = tempfile::tempdir()?;
+fn the_link_and_the_separate_program_of_every_role_behave_like_its_target() -> Result<()> {
+    let (folder, skald) = (tempfile::tempdir()?, Binaries::locate()?.all_in_one());
     let folder = folder.path();
-    std::os::unix::fs::symlink(Binaries::locate()?.all_in_one(), folder.join("skald"))?;
+    std::os::unix::fs::symlink(&skald, folder.join("skald"))?;
     shell(r#"deploy/release/link-roles.sh "$1""#, folder)?;
-    let run = |program: &str, target: &[String]| {
-        let mut command = Command::new(folder.join(program));
+    let run = |program: &Path, target: Option<String>| {
+        let mut command = Command::new(program);
         command.args([
             "-config.file=config/cluster.yaml",
             "-config.expand-env",
@@ -79,10 +79,13 @@ fn every_role_has_a_link_that_behaves_like_its_target() -> Result<()> {
     let roles = Vec::from_iter(Role::ALL.into_iter().chain([Role::Kafka]));
     ensure!(fs::read_dir(folder)?.count() == roles.len() + 1);
     for role in roles {
-        let output = run(&format!("skald-{role}"), &[])?;
-        ensure!(output == run("skald", &[format!("-target={role}")])?, "{role}: {output:?}");
-        ensure!(output.status.success() != matches!(role, Role::Ingester | Role::Kafka), "{role}: {output:?}");
-        ensure!(root().join(format!("crates/bin/roles/src/bin/skald-{role}.rs")).exists(), "{role}");
+        let expect = run(&skald, Some(format!("-target={role}")))?;
+        ensure!(expect.status.success() != matches!(role, Role::Ingester | Role::Kafka), "{role}: {expect:?}");
+        let name = format!("skald-{role}");
+        for program in [folder.join(&name), skald.with_file_name(&name)] {
+            let output = run(&program, None)?;
+            ensure!(output == expect, "{}: {output:?}", program.display());
+        }
     }
     Ok(())
 }

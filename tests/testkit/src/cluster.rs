@@ -159,7 +159,7 @@ impl Cluster {
         let address = self.network.take();
         let folder = self.folder.path().join(&name);
         let arguments = self.topology.arguments(self, &name, address, &folder);
-        let program = self.binaries.program(service, self.folder.path())?;
+        let program = self.binaries.path(service);
         let http = SocketAddrV4::new(address, self.ports.http);
         let mut process = Process::new(name.clone(), service, http, program, folder);
         process.configure(arguments, self.access());

@@ -2,8 +2,7 @@
 
 use std::{
     env,
-    os::unix::fs::symlink,
-    path::{self, Path, PathBuf},
+    path::{Path, PathBuf},
     process::Command,
     sync::OnceLock,
 };
@@ -38,21 +37,23 @@ impl Binaries {
         Ok(Self { folder, single_program: None })
     }
 
+    /// Runs every service with the program `skald`, so that the programs of single roles need not be built.
+    #[must_use]
+    pub fn single_program(self) -> Self {
+        Self::of_program(self.all_in_one())
+    }
+
     /// Runs every service with `program`, the absolute path of any build of `skald`.
     pub fn of_program(program: PathBuf) -> Self {
         Self { folder: program.with_file_name(""), single_program: Some(program) }
     }
 
-    /// The program of `service`. As in the image, that of a single role is a link to `skald`, which is made in `links`.
-    pub(super) fn program(&self, service: Service, links: &Path) -> Result<PathBuf> {
+    /// The program of `service`.
+    pub fn path(&self, service: Service) -> PathBuf {
         if service == Service::AllInOne || self.single_program.is_some() {
-            return Ok(self.all_in_one());
+            return self.all_in_one();
         }
-        let link = links.join(service.program());
-        if !link.exists() {
-            symlink(path::absolute(self.all_in_one())?, &link).with_context(|| link.display().to_string())?;
-        }
-        Ok(link)
+        self.folder.join(service.program())
     }
 
     /// Path of the all-in-one binary.
@@ -64,8 +65,7 @@ impl Binaries {
 /// Builds the binaries from the same selection as `cargo xtask test`, so that nothing is compiled twice.
 fn build() -> Result<PathBuf> {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    command.args(["build", "--quiet", "--workspace", "--exclude=skald-fuzz", "--exclude=skald-roles"]);
-    command.args(["--bins", "--features=skald/kafka"]);
+    command.args(["build", "--quiet", "--workspace", "--exclude=skald-fuzz", "--bins", "--features=skald/kafka"]);
     command.current_dir(workspace_root());
     // `cargo test` sets these. The build script of `ring` watches them, so passing them on would compile it again.
     for (name, _) in env::vars_os() {

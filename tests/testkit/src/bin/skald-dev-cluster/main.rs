@@ -13,7 +13,7 @@ use std::{io::IsTerminal, time::Duration};
 
 use anyhow::{Context, Result};
 use clap::Parser;
-use skald_testkit::{Cluster, Redis, Service, Topology};
+use skald_testkit::{Binaries, Cluster, Redis, Service, Topology};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::{processes::Meter, ring::Ring, screen::Screen};
@@ -42,7 +42,7 @@ async fn main() -> Result<()> {
     let topology = Topology { own_groups: true, closed: arguments.closed, ..Topology::laptop() };
     println!("starting {} processes", topology.processes());
     let mut cluster = tokio::select! {
-        cluster = Cluster::start(topology) => cluster?,
+        cluster = Cluster::start_with(topology, Binaries::locate()?.single_program()) => cluster?,
         () = stop.requested() => return Ok(()),
     };
     println!("{}", guide(&cluster, &arguments.tenant)?);
