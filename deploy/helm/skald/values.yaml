@@ -401,8 +401,8 @@ test:
 minio:
   # -- Deploys the S3 server, and uses it instead of `storage.sharedVolume`.
   enabled: false
-  # -- Image of any S3 server that has a shell. Quay refuses anonymous pulls of this default, so `values-seaweedfs.yaml`
-  # uses SeaweedFS instead.
+  # -- Image of any S3 server that has a shell. Quay refuses anonymous pulls of this default, so build
+  # `deploy/minikube/minio`, or use `values-seaweedfs.yaml`.
   image: quay.io/minio/minio:RELEASE.2025-04-22T22-12-26Z
   # -- Shell command that serves `$BUCKET` from `/data` on port 9000, for the keys `$AWS_ACCESS_KEY_ID` and
   # `$AWS_SECRET_ACCESS_KEY`. If empty, the chart starts MinIO.

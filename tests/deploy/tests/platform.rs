@@ -337,7 +337,7 @@ fn lines_link_to_their_traces() -> Result<()> {
         ensure!(links == vec![json!([uid, "$${__value.raw}"]); 2], "{values}: {links:?}");
     }
     let fields = fields("")?;
-    ensure!(fields[0]["matcherType"] == "label" && fields[0]["matcherRegex"] == "trace_id", "{fields:?}");
+    ensure!(fields[0]["matcherType"] == "label" && fields[0]["matcherRegex"] == "^trace_id$$", "{fields:?}");
     let pattern = regex::Regex::new(fields[1]["matcherRegex"].as_str().context("no pattern")?)?;
     let id = "4bf92f3577b34da6a3ce929d0e0e4736";
     for (line, is_linked) in

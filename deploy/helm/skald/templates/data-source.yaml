@@ -16,7 +16,8 @@
 {{- with dig "tempoUid" "tempo" $values }}
 {{- /* Provisioning expands variables, and turns two dollar signs into one. Fields of one name would share one matcher. */}}
 {{- $link := dict "datasourceUid" . "url" "$${__value.raw}" }}
-{{- $inMetadata := dict "name" "TraceID" "matcherType" "label" "matcherRegex" "trace_id" }}
+{{- /* Without anchors it would also match `log_line_contains_trace_id`, which the link from a trace adds. */}}
+{{- $inMetadata := dict "name" "TraceID" "matcherType" "label" "matcherRegex" "^trace_id$$" }}
 {{- $inLine := dict "name" "TraceID in line" "matcherType" "regex" "matcherRegex" `[tT]race[_.-]?[iI][dD]\W{1,4}([0-9a-fA-F]{16,32})\b` }}
 {{- $_ := merge $source (dict "jsonData" (dict "derivedFields" (list (merge $inMetadata $link) (merge $inLine $link)))) }}
 {{- end }}

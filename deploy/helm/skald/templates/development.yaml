@@ -88,6 +88,8 @@ spec:
     metadata:
       labels:
         {{- include "skald.labels" (dict "root" . "component" "redis") | nindent 8 }}
+      annotations:
+        {{- include "skald.evictable" (dict "names" (list "data") "component" dict) | nindent 8 }}
     spec:
       {{- include "skald.everyPod" (dict "root" . "component" (dict "role" "redis")) | nindent 6 }}
       containers:
