@@ -9,7 +9,7 @@ fullnameOverride: ""
 # -- Labels of every object and pod, except the claims of StatefulSets. They do not replace the chart's own.
 commonLabels: {}
 # -- Additional objects, as a list or a map. Each is an object or its YAML text, and is rendered as a Helm template.
-extraObjects: []
+extraObjects: null
 
 image:
   # -- Image registry, such as `registry.example.com/observability`. If empty, the node's default is used.

@@ -108,9 +108,13 @@ fn common_labels_are_everywhere_but_in_selectors_and_claims() -> Result<()> {
 fn extra_objects_are_templates_in_any_form() -> Result<()> {
     let object = json!({"kind": "Own", "metadata": {"name": "{{ .Release.Name }}-a"}});
     let text = "{{- range list 1 2 }}\n---\nkind: Own\nmetadata: {name: n{{ . }}}\n{{- end }}";
-    for (objects, expected) in
-        [(json!([object]), &["skald-a"][..]), (json!({"key": object}), &["skald-a"]), (json!([text]), &["n1", "n2"])]
-    {
+    for (objects, expected) in [
+        (json!([object]), &["skald-a"][..]),
+        (json!({"key": object}), &["skald-a"]),
+        (json!([text]), &["n1", "n2"]),
+        (json!([text.replace("---", "--- # next")]), &["n1", "n2"]),
+        (json!([text.replace('\n', "\r\n")]), &["n1", "n2"]),
+    ] {
         let all = render_with(&json!({"extraObjects": objects}).to_string(), &[])?;
         let found = Vec::from_iter(all.iter().filter(|object| object.kind() == "Own").map(Object::name));
         ensure!(found == expected, "{objects}: {found:?}");
@@ -216,16 +220,16 @@ fn autoscalers_take_metrics_and_behavior() -> Result<()> {
 #[test]
 fn keda_alone_owns_the_replicas() -> Result<()> {
     let values = example("docs/production-s3.md", "Scale queriers by the queue")?;
-    for own in ["components.querier.autoscaling.enabled=false", "components.querier.autoscaling.enabled=true"] {
-        let all = render_with(&values, &["--set", own])?;
-        let scaler = find(&all, "ScaledObject", "skald-querier")?;
+    for (size, zone) in [("size=small", "a"), ("size=medium", "b"), ("size=xlarge", "c")] {
+        let all = render_with(&values, &["-f", "deploy/helm/skald/values-production-s3.yaml", "--set", size])?;
+        let scaler = find(&all, "ScaledObject", &format!("skald-querier-zone-{zone}"))?;
         let query =
             r#"sum(max_over_time(loki_query_scheduler_inflight_requests{namespace="logs", quantile="0.75"}[2m]))"#;
         ensure!(scaler.text("/spec/triggers/0/metadata/query") == query, "{scaler:?}");
         let target = find(&all, "Deployment", scaler.text("/spec/scaleTargetRef/name"))?;
-        ensure!(target.0.pointer("/spec/replicas").is_none(), "{own}: an upgrade resets the replicas");
-        ensure!(all.iter().all(|object| object.kind() != "HorizontalPodAutoscaler"), "{own}: two autoscalers");
-        find(&all, "PodDisruptionBudget", target.name())?;
+        ensure!(target.0.pointer("/spec/replicas").is_none(), "{size}: an upgrade resets the replicas");
+        ensure!(find(&all, "HorizontalPodAutoscaler", target.name()).is_err(), "{size}: two autoscalers");
+        find(&all, "PodDisruptionBudget", "skald-querier")?;
     }
     Ok(())
 }
@@ -269,12 +273,21 @@ fn roles_can_run_their_own_programs() -> Result<()> {
 #[test]
 fn jobs_have_their_arguments_and_schedule() -> Result<()> {
     let values = example("docs/backup-and-repair.md", "On Kubernetes")?;
-    let all = render_with(&values, &["--set", "jobs.prune.args={backup,prune,--keep-last,7}"])?;
+    let all = render_with(
+        &values,
+        &["--set", "jobs.prune.args={backup,prune,--keep-last,7},jobs.compact.args={bucket,compact}"],
+    )?;
     let config = "--config.file=/etc/skald/config.yaml --config.expand-env";
     for (name, arguments, schedule) in [
         ("skald-verify", format!("bucket verify {config}"), None),
         ("skald-backup", format!("backup create --repo-config /etc/backup/repo.yaml {config}"), Some("0 3 * * *")),
+        (
+            "skald-import",
+            format!("import loki --config /etc/loki/config.yaml --addr http://skald-gateway {config}"),
+            None,
+        ),
         ("skald-prune", "backup prune --keep-last 7".to_owned(), None),
+        ("skald-compact", "bucket compact".to_owned(), None),
     ] {
         let job = find(&all, "CronJob", name)?;
         let container = &job.containers()[0];

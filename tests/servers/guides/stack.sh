@@ -128,15 +128,16 @@ ships_every_line() {
   expect "Fluent Bit ships all $(wc -l < "$SCRATCH/written") lines of $pod, none twice" "$(uniq -d "$SCRATCH/stored")" ""
 }
 
-# Fluent Bit cannot load the metadata of a pod above 32 KB, and the runtime splits the long line into several records.
+# Fluent Bit's defaults fail on a dot in a pod's name, and on metadata above 32 KB. The runtime splits the long line into several records.
 ships_pod_with_many_labels() {
   kubectl create namespace storage
   within 60 kubectl get serviceaccount default --namespace storage
   # shellcheck disable=SC2016 # The pod's shell expands it.
-  kubectl run disk --namespace storage --image "$(named busybox)" --labels "$(seq -s , -f 'label-%g=x' 20)" \
-    --annotations "filler=$(seq -s - 10000)" --restart Never -- \
+  kubectl run disk.node-1 --namespace storage --image "$(named busybox)" --labels "$(seq -s , -f 'label-%g=x' 20)" \
+    --annotations "filler=$(seq -s - 10000)" --restart Never \
+    --override-type json --overrides '[{"op": "replace", "path": "/spec/containers/0/name", "value": "disk"}]' -- \
     sh -c 'seq 5000 | sed "s/^/line /"; echo "{\"text\": \"größer\"}" >&2; echo $(seq 10000)'
-  kubectl wait --namespace storage pod/disk '--for=jsonpath={.status.phase}=Succeeded' --timeout 2m
+  kubectl wait --namespace storage pod/disk.node-1 '--for=jsonpath={.status.phase}=Succeeded' --timeout 2m
   ships_every_line storage
   kubectl delete namespace storage
 }

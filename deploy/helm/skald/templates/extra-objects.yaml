@@ -1,6 +1,6 @@
 {{- /* The user's own objects. As in Loki's chart, each is a template, and may be text with several documents. */}}
 {{- range .Values.extraObjects }}
-{{- range regexSplit "(?m)^---[ ]*$" (tpl (ternary . (toYaml .) (kindIs "string" .)) $) -1 }}
+{{- range regexSplit "(?m)^---([ \t].*)?\r?$" (tpl (ternary . (toYaml .) (kindIs "string" .)) $) -1 }}
 {{- with fromYaml . }}
 {{- if hasKey . "Error" }}{{ fail (printf "extraObjects: %s" .Error) }}{{ end }}
 {{- $object := . }}

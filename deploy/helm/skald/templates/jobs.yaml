@@ -59,8 +59,9 @@ spec:
                 {{- range $job.args }}
                 - {{ ternary . (int64 .) (kindIs "string" .) | quote }}
                 {{- end }}
-                {{- /* These two read only the repository, and reject the flags. */}}
-                {{- if not (regexMatch "(^| )backup (list|prune)( |$)" (join " " $job.args)) }}
+                {{- /* Only commands that open the bucket accept the flags. */}}
+                {{- $opensBucket := "backup (create|restore)|bucket (verify|repair)|import loki|(catalog|segment) inspect" }}
+                {{- if regexMatch (printf "(^| )(%s)( |$)" $opensBucket) (join " " $job.args) }}
                 - --config.file=/etc/skald/config.yaml
                 - --config.expand-env
                 {{- end }}
