@@ -96,7 +96,7 @@ async fn run_commands(text: &str) -> Result<()> {
         ("import loki --config loki/loki.yaml --no-wait --config.file=first.yaml", "Lines imported: 48."),
         ("bucket verify --config.file=first.yaml", "48 rows"),
         ("bucket repair --apply --config.file=first.yaml", "there is nothing to repair"),
-        ("catalog inspect --config.file=first.yaml", "generation"),
+        ("catalog inspect --config.file=first.yaml", "2 sections in the root"),
         ("backup create --repo backups --config.file=first.yaml", "copied and verified"),
         ("backup restore --repo backups --config.file=second.yaml", "restored "),
         ("bucket verify --config.file=second.yaml", "48 rows"),
