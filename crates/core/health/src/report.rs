@@ -27,8 +27,8 @@ pub struct Report {
 }
 
 impl Report {
-    /// Whether it is in doubt of `dependency`. Its peers then probe too, so that none looks better off only
-    /// because it is idle.
+    /// Whether the process doubts `dependency`. Its peers then probe too, so that none looks healthier only because
+    /// it is idle.
     pub const fn doubts(&self, dependency: Dependency) -> bool {
         self.doubted.contains(dependency)
     }

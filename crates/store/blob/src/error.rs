@@ -3,6 +3,15 @@
 /// [`BlobError::NotServed`] in words for tenants, who must not see the store's own message.
 pub const NOT_SERVED: &str = "the store does not serve it, though it serves others";
 
+/// MinIO's code for a write while too many of its drives are offline. Despite its name and its message, it has nothing to
+/// do with the load.
+pub(crate) const NO_WRITE_QUORUM: &str = "SlowDownWrite";
+
+/// The reason for [`NO_WRITE_QUORUM`], in place of MinIO's message.
+pub(crate) fn no_write_quorum() -> String {
+    format!("MinIO has no write quorum, because too many of its drives or servers are offline (503 {NO_WRITE_QUORUM})")
+}
+
 /// The outcome of a failed operation.
 #[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
 pub enum BlobError {

@@ -25,7 +25,7 @@ pub use read::Attempt;
 pub(crate) use read::Retries;
 
 use crate::BlobError;
-use crate::remote::NO_WRITE_QUORUM;
+use crate::error::NO_WRITE_QUORUM;
 use crate::transport::is_unconnected;
 
 /// A store that serves no request for this long is not limiting them: it is down.

@@ -14,6 +14,7 @@ use object_store::{
     BackoffConfig, ClientOptions, GetOptions, GetRange, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig,
 };
 
+use crate::error::{NO_WRITE_QUORUM, no_write_quorum};
 use crate::transport::{CONNECT_TIMEOUT, chain_text, connection_error};
 use crate::upload::{self, Mode};
 use crate::{Attempt, BlobError, BlobMeta, Pacer, Progress, check_key};
@@ -27,10 +28,6 @@ const DELETE_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The codes with which S3 and Azure mark a 503 as throttling.
 const THROTTLED_CODES: [&str; 2] = ["SlowDown", "ServerBusy"];
-
-/// MinIO's code for a write while too many of its drives are offline. Despite its name and its message, it has nothing to
-/// do with the load.
-pub(crate) const NO_WRITE_QUORUM: &str = "SlowDownWrite";
 
 /// Keys per page of a listing and per batch of deletes, which is S3's maximum.
 pub(crate) const LIST_PAGE_KEYS_MAX: usize = 1000;
@@ -253,11 +250,6 @@ pub(crate) fn map_error(key: &str, error: &object_store::Error) -> BlobError {
         },
         _ => BlobError::Other { key, reason },
     }
-}
-
-/// The reason for [`NO_WRITE_QUORUM`], in place of MinIO's message.
-pub(crate) fn no_write_quorum() -> String {
-    format!("MinIO has no write quorum, because too many of its drives or servers are offline (503 {NO_WRITE_QUORUM})")
 }
 
 /// The HTTP status of an error, parsed from its text because the client's type is private. The conformance suite would

@@ -8,6 +8,7 @@ use reqwest::{RequestBuilder, Response, StatusCode};
 
 use super::S3Checksum;
 use super::options::STORAGE_CLASS;
+use crate::error::{NO_WRITE_QUORUM, no_write_quorum};
 use crate::store::check_size;
 use crate::upload::{self, Body, ERROR_TEXT_BYTES_MAX, Mode};
 use crate::{BlobError, Pacer, check_key, remote};
@@ -95,9 +96,7 @@ fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
         412 => BlobError::AlreadyExists { key },
         429 => BlobError::Throttled { key, reason },
         // The write may have reached some of the drives.
-        503 if text.contains(remote::NO_WRITE_QUORUM) => {
-            BlobError::Ambiguous { key, reason: remote::no_write_quorum() }
-        }
+        503 if text.contains(NO_WRITE_QUORUM) => BlobError::Ambiguous { key, reason: no_write_quorum() },
         503 if text.contains("SlowDown") => BlobError::Throttled { key, reason },
         503 => BlobError::Unavailable { key, reason },
         507 => BlobError::Full { key, reason },
