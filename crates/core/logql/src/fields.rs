@@ -290,6 +290,7 @@ fn profile_of(plan: &FieldPlan, exception: Option<LineCondition>) -> QueryProfil
         search: plan.search.as_deref().map(ColumnSearch::profile),
         drops_by_value: plan.label_tests.iter().any(|test| test.required != 0),
         keyed_labels: plan.keyed_labels().len(),
+        separates_streams: plan.separates_streams,
         reads_lengths: plan.sample == Sample::Length,
         samples_numbers: plan.sample == Sample::Value(Conversion::Number),
         exception,

@@ -96,4 +96,4 @@ pub use syntax::{
 };
 
 /// Version of the meaning of queries. Raise it when a query gets another result, so that no cache mixes the two.
-pub const SEMANTICS_VERSION: u32 = 6;
+pub const SEMANTICS_VERSION: u32 = 7;

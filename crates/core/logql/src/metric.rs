@@ -31,7 +31,7 @@ pub(crate) use identity::with_identity;
 pub(crate) use label_replace::label_replace;
 pub(crate) use label_sets::{LabelEncoder, LabelSets, encoded_pairs, spread};
 pub(crate) use matching::vector_with_vector;
-pub(crate) use range::{RangeStore, RunSeries, RunValues, new_store};
+pub(crate) use range::{Position, RangeStore, RunSeries, RunValues, new_store};
 pub(crate) use series::{ABSENT, StepSeries, TrimmedValues, is_absent};
 pub(crate) use series_set::{Members, SeriesSet, SeriesValues};
 pub(crate) use sum::Sum;

@@ -214,6 +214,8 @@ pub struct QueryProfile {
     pub drops_by_value: bool,
     /// The number of labels whose values only name the series of a row.
     pub keyed_labels: usize,
+    /// True if a group must not span streams, even if they agree in all labels that the query reads.
+    pub separates_streams: bool,
     /// True when the sample of a row is the length of its line.
     pub reads_lengths: bool,
     /// True if the sample of a plain decimal number is that number.

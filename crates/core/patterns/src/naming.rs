@@ -1,13 +1,13 @@
 //! The names under which queries show the fields of a line. A label or metadata takes a name first, and the field then
 //! gets [another](label_names::renamed).
 
-use std::borrow::Cow;
+use std::{borrow::Cow, collections::BTreeSet};
 
 use indexmap::{IndexMap, IndexSet};
 use skald_logql::{
     FieldLocator, FieldParser, LocatedField, LogEntry,
-    field_names::Naming,
-    label_names::{self, renamed_if},
+    field_names::{self, Naming},
+    label_names::{self, renamed_if, stem},
     line_fields,
 };
 use skald_model::{DEMOTED_VALUE, FIRST_CONTAINER, Labels, LineShape, Rows, ShapeFields, escapes};
@@ -62,6 +62,19 @@ impl<'a> Record<'a> {
 /// Returns the name under which streams with these `labels` show a metadata key. A demoted label keeps its own.
 pub(crate) fn shown_metadata<'k>(labels: &Labels, key: &'k str) -> Cow<'k, str> {
     renamed_if(labels.get(key).is_some_and(|value| value != DEMOTED_VALUE), key)
+}
+
+/// Returns the stems of the labels that parsers make of the fields of `line` whose names go beyond ASCII.
+pub(crate) fn labels_beyond_ascii(line: &[u8]) -> BTreeSet<String> {
+    let mut labels = BTreeSet::new();
+    if !line.is_ascii() || line.windows(2).any(|pair| pair == br"\u") {
+        line_fields(line, &mut |field| {
+            if !field.name.is_ascii() {
+                labels.insert(stem(&field_names::label(field.name)).to_owned());
+            }
+        });
+    }
+    labels
 }
 
 /// Names the fields of the shapes of one page after another.

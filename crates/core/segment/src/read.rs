@@ -192,7 +192,7 @@ impl PageRead {
     }
 
     /// Returns the names of the selected streams' labels and of the planned metadata, sorted and distinct.
-    fn names(&self) -> Vec<&str> {
+    pub fn names(&self) -> Vec<&str> {
         let mut names: Vec<&str> = self.metadata_keys().collect();
         names.extend(self.selection.names());
         names.sort_unstable();

@@ -3,7 +3,8 @@
 use super::regex;
 
 pub(crate) fn number(text: &str) -> Option<f64> {
-    text.parse().ok()
+    // As in Go, a number that overflows is an error. Only a word is infinite.
+    text.parse::<f64>().ok().filter(|number| !number.is_infinite() || !text.contains(|c: char| c.is_ascii_digit()))
 }
 
 /// Parses a Go duration to nanoseconds.

@@ -6,6 +6,7 @@ use skald_logql::{
     MatchOp,
     syntax::ast::{Conversion, Grouping, RangeAggregation, RangeOp},
 };
+use skald_model::Labels;
 
 use super::{Map, Row, Vector, arrays, filter::label_filter, log::selected, pipeline, quantity, record::Record};
 use crate::raw_bytes;
@@ -20,13 +21,16 @@ pub(super) struct Sample {
     pub(super) error: Option<&'static str>,
 }
 
-/// Returns the samples of the rows in any step's window, in row order.
+/// Returns the samples of the rows in any step's window, in the order of a forward log query.
 pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], lenient: bool) -> Vec<Sample> {
     let log = &range.range.selector;
     let mut out = Vec::new();
     let mut records = Vec::new();
     let mut numbers = BTreeMap::new();
-    for row in selected(log, rows).filter(|row| times.iter().any(|time| inside(range, row.time, *time))) {
+    let mut rows =
+        Vec::from_iter(selected(log, rows).filter(|row| times.iter().any(|time| inside(range, row.time, *time))));
+    rows.sort_by_cached_key(|row| (row.time, Labels::from_pairs(row.stream.iter()).hash64(), row.arrival));
+    for row in rows {
         let mut record = Record::new(row);
         if pipeline::run(&log.stages, &mut record, lenient) {
             records.extend(arrays::spread(record, range));

@@ -74,6 +74,8 @@ pub(super) struct RangeState {
     kind: SampleKind,
     /// Whether rows with errors produce samples instead of failing the query.
     keeps_errors: bool,
+    /// Whether each sample needs the hash of all labels of its stream. See [`Position`](crate::metric::Position).
+    orders_samples: bool,
     grid: Grid,
     identities: Identities,
     account: Account,
@@ -154,6 +156,7 @@ impl RangeState {
         let program = compile(&selector, names, needed, optimizations)?;
         Ok(Self {
             keeps_errors: matches!(&keying, Keying::By(labels) if labels.contains(&ERROR)),
+            orders_samples: aggregation.op.orders_samples(),
             program,
             lenient,
             keying,
@@ -208,8 +211,6 @@ impl RangeState {
                 | RangeOp::AbsentOverTime
         );
         let plain = self.is_plain();
-        let orders_samples =
-            matches!(aggregation.op, RangeOp::FirstOverTime | RangeOp::LastOverTime | RangeOp::RateCounter);
         RangeNeed {
             index,
             text: aggregation.range.selector.to_string(),
@@ -219,13 +220,13 @@ impl RangeState {
             needs_lines: reads_lines || matches!(self.kind, SampleKind::LineBytes),
             only_lengths: !reads_lines,
             needs_metadata: !(by_nothing && plain),
-            labels: self.program.used_labels(),
+            labels: if self.orders_samples { None } else { self.program.used_labels() },
             takes_counts: counts
                 && self.is_optimized()
                 && self.program.reads_only_labels()
                 && !matches!(self.kind, SampleKind::Unwrapped(_)),
             // A query whose templates read the time has no plan of fields.
-            takes_minutes: grid.has_whole_minutes() && !orders_samples && self.fields.is_some(),
+            takes_minutes: grid.has_whole_minutes() && !self.orders_samples && self.fields.is_some(),
             fields: self.fields.clone(),
             grid,
         }

@@ -102,6 +102,8 @@ pub struct FieldPlan {
     /// In the order of the pipeline.
     pub(super) label_tests: Vec<LabelTest>,
     pub(super) sample: Sample,
+    /// See [`QueryProfile::separates_streams`].
+    pub(super) separates_streams: bool,
     /// All readers of the plan share it, and so the analysis of each page.
     pub(super) profile: OnceLock<Arc<QueryProfile>>,
 }

@@ -13,6 +13,8 @@ mod store;
 pub(crate) use run::{RunSeries, RunValues};
 pub(crate) use store::RangeStore;
 
+use skald_model::GroupedRows;
+
 use super::Grid;
 use crate::syntax::ast::{RangeAggregation, RangeOp};
 use counting::Counting;
@@ -39,6 +41,25 @@ impl Finish {
     }
 }
 
+/// The place of a sample in the order of its series.
+///
+/// Streams are read in an order that changes with a fold. So samples with equal timestamps are ordered by the hash of
+/// their stream's labels, as the lines of a log query are. Within one stream, they stay in the order of their pushes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Position {
+    pub(crate) timestamp: i64,
+    /// 0 unless the aggregation [orders its samples](RangeOp::orders_samples).
+    pub(crate) stream: u64,
+}
+
+impl Position {
+    /// The position of a `row`. `streams` has the stream of each group, or is empty.
+    #[inline]
+    pub(crate) fn of_grouped(rows: &GroupedRows, row: usize, streams: &[u64]) -> Self {
+        Self { timestamp: rows.timestamps[row], stream: streams.get(rows.groups[row] as usize).copied().unwrap_or(0) }
+    }
+}
+
 /// The samples of one time interval, either aggregated or stored individually.
 pub(super) trait Bucket: Default + Clone + Send + std::fmt::Debug + 'static {
     /// Whether the cost of a merge is independent of the number of samples.
@@ -55,7 +76,7 @@ pub(super) trait Bucket: Default + Clone + Send + std::fmt::Debug + 'static {
         0
     }
 
-    fn add(&mut self, timestamp: i64, value: f64);
+    fn add(&mut self, position: Position, value: f64);
 
     /// Adds `samples` samples whose sum is `sum`. Requires [`Bucket::COUNTS`].
     fn add_sum(&mut self, _samples: u64, _sum: u64) {}

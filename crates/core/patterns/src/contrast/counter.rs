@@ -3,19 +3,14 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use skald_logql::{
-    FieldParser, LogEntries, LogExpr,
-    field_names::{self, Naming},
-    label_names::stem,
-    line_fields,
-};
+use skald_logql::{FieldParser, LogEntries, LogExpr, field_names::Naming, label_names::stem, line_fields};
 use skald_model::{
     DEMOTED_VALUE, FIRST_CONTAINER, GroupedRows, Labels, LineShape, Rows, ShapeFields, StreamRun, ValueSink,
     is_label_name,
 };
 
 use super::{ValueCounts, counts::is_time};
-use crate::naming::{Numbered, Record, ShapeNames, add_to, shown_metadata, text};
+use crate::naming::{Numbered, Record, ShapeNames, add_to, labels_beyond_ascii, shown_metadata, text};
 
 /// A collector of [`ValueCounts`].
 #[derive(Debug)]
@@ -215,19 +210,6 @@ impl ValueSink for ValueCounter {
         let Some((name, &parsers)) = self.numbered.get_index(field as usize) else { return };
         self.counts.add(name, &text(value), rows, parsers, 0);
     }
-}
-
-/// Returns the stems of the labels that parsers make of the fields of `line` whose names go beyond ASCII.
-fn labels_beyond_ascii(line: &[u8]) -> BTreeSet<String> {
-    let mut labels = BTreeSet::new();
-    if !line.is_ascii() || line.windows(2).any(|pair| pair == br"\u") {
-        line_fields(line, &mut |field| {
-            if !field.name.is_ascii() {
-                labels.insert(stem(&field_names::label(field.name)).to_owned());
-            }
-        });
-    }
-    labels
 }
 
 /// Returns whether `name` may be a key within `container`, and is the same as a label of `| fields`.

@@ -1,12 +1,19 @@
 //! Finds fields in entries, in stored lines, and in the shapes of those.
 
-use std::{cell::LazyCell, collections::HashMap};
+use std::{
+    cell::LazyCell,
+    collections::{BTreeSet, HashMap},
+};
 
-use skald_logql::{FieldParser, LogEntries, field_names, label_names, line_fields};
+use skald_logql::{
+    FieldParser, LogEntries,
+    field_names::{self, Naming},
+    label_names, line_fields,
+};
 use skald_model::{DEMOTED_VALUE, Distinct, FIRST_CONTAINER, Labels, LineShape, Rows, ShapeFields, ValueSink};
 
 use super::{Fields, json_paths::JsonPaths, thinning::Thinning};
-use crate::naming::{Record, ShapeNames, add_to, shown_metadata};
+use crate::naming::{Record, ShapeNames, add_to, labels_beyond_ascii, shown_metadata};
 
 /// The part of the budget after which lines are thinned. A list of values needs more, since any line may add one.
 const UNTHINNED_DIVISOR: u64 = 64;
@@ -55,7 +62,13 @@ impl FieldDetector {
             let is_json = entry.line().trim_ascii_start().starts_with(b"{");
             let parser = if is_json { FieldParser::Json } else { FieldParser::Logfmt };
             let mut paths = JsonPaths::of(entry.line());
-            for (name, value) in entry.parsed().filter(|(name, _)| !label_names::is_reserved(name)) {
+            // Those fields are found under their own names, as they are in columns.
+            let may_repeat = self.fields.naming == Naming::Own && entry.parsed().next().is_some();
+            let repeated = if may_repeat { labels_beyond_ascii(entry.line()) } else { BTreeSet::new() };
+            for (name, value) in entry.parsed() {
+                if label_names::is_reserved(name) || repeated.contains(label_names::stem(name)) {
+                    continue;
+                }
                 let field = self.fields.found(name, Some(parser), || paths.get(name));
                 self.fields.add(field, value.as_bytes());
             }

@@ -40,16 +40,20 @@ impl<'a> LabelColumns<'a> {
     pub(super) fn begin(read: &'a PageRead, fetched: Fetched<'a>, reader: &mut dyn FieldReader) -> Self {
         let mut names = read.names();
         reader.begin_page(&names);
-        names.retain(|name| reader.label_use(name).is_some());
         let of_streams = read.selection.names();
+        let use_of = |name: &str| {
+            let used = reader.label_use(name);
+            // Beside a stream label of its name, metadata is renamed, or stands for that label if it is demoted.
+            let is_label = of_streams.binary_search(&name).is_ok();
+            if is_label && (used.is_some() || reader.profile().separates_streams) {
+                return Some(MetadataUse::COMPARED);
+            }
+            used
+        };
+        names.retain(|name| use_of(name).is_some());
         let mut pending = Vec::new();
         for planned in &read.chunks {
-            let Some((key, used)) = planned.key.as_deref().and_then(|key| Some((key, reader.label_use(key)?))) else {
-                continue;
-            };
-            // Beside a stream label of its name, metadata is renamed, or stands for that label if it is demoted.
-            let is_label = of_streams.binary_search(&key).is_ok();
-            pending.push((planned, if is_label { MetadataUse::COMPARED } else { used }));
+            pending.extend(planned.key.as_deref().and_then(use_of).map(|used| (planned, used)));
         }
         if fetched.is_dry_run() {
             fetched.note(pending.drain(..).map(|(planned, _)| planned.range()));

@@ -6,10 +6,12 @@
 //! - `data`: the rows of a seed.
 //! - `layouts`: the same rows in memory, flushed and merged.
 //! - `query`: a query as a task, and the comparison of its answers.
+//! - `surveys`: the detected fields and the contrast of a log query.
 
 mod data;
 mod layouts;
 mod query;
+mod surveys;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,6 +32,8 @@ const DATA_SETS: u64 = 60;
 /// Only one query in several hundred reaches the rarest marks, so a run may go on with this many data sets.
 const EXTRA_DATA_SETS_MAX: u64 = 90;
 const QUERIES_EACH: usize = 30;
+/// Number of the log queries of each data set that are surveyed too.
+const SURVEYS_EACH: usize = 2;
 /// A run ends after this many differences.
 const FAILURES_MAX: usize = 12;
 
@@ -41,6 +45,8 @@ struct Tally {
     confirmed: usize,
     /// The queries whose answer LogQL leaves open, so that the layouts were only compared with each other.
     unspecified: usize,
+    /// The surveys of queries that have lines.
+    surveys: usize,
     missing_pairs: BTreeSet<[Kind; 2]>,
     marks: BTreeMap<Mark, usize>,
     failures: Vec<String>,
@@ -64,6 +70,20 @@ impl Tally {
             let plain = query.run(&random.pick(&layouts).1, Optimizations::Off).await;
             assert_eq!(Mark::take().find(|mark| !mark.is_encoding()), None, "without optimisations: {query}");
             queries.push((query, plain));
+        }
+        let logs = queries.iter().filter_map(|(query, _)| match query {
+            Query::Log(request, log) => Some((request, log.clone())),
+            Query::Metric(..) => None,
+        });
+        for (number, (request, mut log)) in logs.take(SURVEYS_EACH).enumerate() {
+            // Only a query whose stages leave the labels alone is surveyed in columns.
+            while number == 0 && !log.only_selects() {
+                log.stages.pop();
+            }
+            match surveys::check((request, &log), &data.visible, &layouts, &mut Random::new(seed)).await {
+                Ok(has_lines) => self.surveys += usize::from(has_lines),
+                Err(failure) => self.failures.push(format!("seed {seed}: survey of {log}\n{request:?}\n{failure}")),
+            }
         }
         for (query, plain) in queries {
             if let Err(failure) = self.check(&query, plain, &data, &layouts).await {
@@ -107,12 +127,13 @@ impl Tally {
     }
 
     fn assert_complete(&self) {
-        let Self { queries, confirmed, unspecified, missing_pairs, marks, failures } = self;
+        let Self { queries, confirmed, unspecified, surveys, missing_pairs, marks, failures } = self;
         println!("{queries} queries, {confirmed} with results, {unspecified} unspecified\n{marks:?}");
         assert!(failures.is_empty(), "{} queries differ\n\n{}", failures.len(), failures.join("\n\n"));
         let unreached = Vec::from_iter(Mark::ALL.iter().filter(|mark| !marks.contains_key(mark)));
         assert!(unreached.is_empty() && missing_pairs.is_empty(), "never reached: {unreached:?} {missing_pairs:?}");
         assert!(confirmed * 2 > *queries, "only {confirmed} of {queries} queries have results");
+        assert!(*surveys as u64 * 2 > DATA_SETS, "only {surveys} surveys have lines");
         assert!(unspecified * 20 < *queries, "the reference cannot judge {unspecified} of {queries} queries");
     }
 }

@@ -192,6 +192,17 @@ async fn a_name_in_a_label_in_metadata_and_in_the_line_counts_once_wherever_rows
     }
 }
 
+#[tokio::test]
+async fn renamed_metadata_and_metadata_of_that_name_count_once() {
+    let metadata = Some(["app", "app_extracted"].map(|key| (key.to_owned(), b"m".to_vec())).to_vec());
+    let one = |i: usize| Row { metadata: metadata.clone(), ..row("a", time(i), i as u64, &format!(r#"{{"n":{i}}}"#)) };
+    let world = World::new(&Vec::from_iter((0..600).map(|i| (one(i), vec![Location::Folded])))).await;
+    let values = Question::Values(pb::ValuesRequest { only: Vec::new(), own_names: true });
+    let fields = run_query(&world, task(ALL, values)).await.values.into_iter().flat_map(|it| it.fields);
+    let renamed = fields.filter_map(|field| field.present).find(|present| present.text == "app_extracted");
+    assert_eq!(renamed.unwrap().lines, 600);
+}
+
 in_both_formats!(fields_have_their_own_names_only_on_request_wherever_rows_are);
 async fn fields_have_their_own_names_only_on_request_wherever_rows_are() {
     let line = |i: usize| match (i % 3, ["성공", "실패"][i % 2]) {

@@ -13,6 +13,7 @@ use crate::{
         hashed_series::HashedLabels,
         series::{Keying, SeriesTable},
     },
+    metric::Position,
     pipeline::runs,
 };
 
@@ -70,7 +71,11 @@ impl RangeState {
         let mut weights = vec![0; examples.len()];
         (0..).zip(&rows.sizes).for_each(|(group, size)| weights[rows.example_of(group)] += size);
         self.program.begin_examples(&weights, &selection);
+        let mut streams = vec![0; if self.orders_samples { examples.len() } else { 0 }];
         for run in runs(examples, &selection) {
+            if self.orders_samples {
+                run.selected.iter().for_each(|&example| streams[example as usize] = run.labels.hash64());
+            }
             self.push_rows(examples, &run, Samples::Kept(&mut kept))?;
         }
         self.program.end_examples();
@@ -78,15 +83,18 @@ impl RangeState {
         if kept.iter().all(Option::is_none) {
             return Ok(());
         }
+        if self.orders_samples {
+            streams = (0..rows.sizes.len() as u32).map(|group| streams[rows.example_of(group)]).collect();
+        }
         if !rows.digests.is_empty() || rows.keyed.is_some() && matches!(self.series, SeriesTable::Hashed(_)) {
-            return self.add_by_digest(rows, &kept);
+            return self.add_by_digest(rows, &kept, &streams);
         }
         if let Some(keyed) = &rows.keyed {
             kept = self.series_of_groups(keyed, &kept)?;
         }
         let grown = match self.kind {
             SampleKind::Line => self.store.count_groups(rows, &kept),
-            SampleKind::LineBytes | SampleKind::Unwrapped(_) => self.store.add_groups(rows, &kept),
+            SampleKind::LineBytes | SampleKind::Unwrapped(_) => self.store.add_groups(rows, &kept, &streams),
         };
         self.account.add(grown)
     }
@@ -100,7 +108,7 @@ impl RangeState {
     }
 
     /// Adds the rows of the groups that have a series and a value in `kept`. A row's digest completes that series.
-    fn add_by_digest(&mut self, rows: &GroupedRows, kept: &Kept<u32>) -> Result<(), QueryError> {
+    fn add_by_digest(&mut self, rows: &GroupedRows, kept: &Kept<u32>, streams: &[u64]) -> Result<(), QueryError> {
         let (SeriesTable::Hashed(series), Some(plan)) = (&mut self.series, &self.fields) else {
             return Err(QueryError::Internal("only hashed series take digests".to_owned()));
         };
@@ -112,11 +120,15 @@ impl RangeState {
             bases = of_groups;
         }
         skald_job::spend(rows.timestamps.len());
-        for (row, (&group, &timestamp)) in rows.groups.iter().zip(&rows.timestamps).enumerate() {
+        for (row, &group) in rows.groups.iter().enumerate() {
             let Some((HashedLabels { hash, set }, value)) = bases[group as usize] else { continue };
             let hash = hash.wrapping_add(rows.digests.get(row).copied().unwrap_or(0));
             let number = series.number(HashedLabels { hash, set }, &mut self.account)?;
-            self.account.add(self.store.add(number, timestamp, rows.sample(row).unwrap_or(value)))?;
+            self.account.add(self.store.add(
+                number,
+                Position::of_grouped(rows, row, streams),
+                rows.sample(row).unwrap_or(value),
+            ))?;
         }
         Ok(())
     }

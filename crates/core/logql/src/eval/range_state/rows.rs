@@ -13,6 +13,7 @@ use crate::{
         hashed_series::HashedSeries,
         series::{Keying, SeriesTable},
     },
+    metric::Position,
     pipeline::{Passed, SelectedRun},
 };
 
@@ -59,6 +60,7 @@ impl RangeState {
         run: &SelectedRun<'_>,
         mut samples: Samples<'_>,
     ) -> Result<(), QueryError> {
+        let stream = if self.orders_samples { run.labels.hash64() } else { 0 };
         let Self {
             program,
             keying,
@@ -90,7 +92,7 @@ impl RangeState {
             };
             let timestamp = rows.timestamps[row];
             let mut add = |series: u32| match &mut samples {
-                Samples::Each => store.add(series, timestamp, value),
+                Samples::Each => store.add(series, Position { timestamp, stream }, value),
                 Samples::Kept(kept) => {
                     kept[row] = Some((series, value));
                     0

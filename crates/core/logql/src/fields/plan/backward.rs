@@ -50,6 +50,7 @@ impl Pass {
     /// Begins at a range aggregation, see [`FieldPlan::of_aggregation`].
     pub(super) fn at(aggregation: &RangeAggregation, grouping: Option<&Grouping>, kept: Option<&[String]>) -> Self {
         let mut pass = Self::default();
+        pass.plan.separates_streams = aggregation.op.orders_samples();
         let unwrap = aggregation.range.unwrap.as_ref();
         let listed = grouping.iter().flat_map(|grouping| &grouping.labels);
         if grouping.is_some_and(|grouping| !grouping.without) {

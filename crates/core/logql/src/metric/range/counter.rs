@@ -1,20 +1,20 @@
 //! `rate_counter`: the per-second increase of a counter. Like Prometheus, it handles resets and extrapolates to the
 //! ends of the window. A single sample gives 0.
 
-use super::{Bucket, Finish};
+use super::{Bucket, Finish, Position};
 use crate::metric::ABSENT;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Points {
-    samples: Vec<(i64, f64)>,
+    samples: Vec<(Position, f64)>,
 }
 
 impl Bucket for Points {
     const MERGES_IN_CONSTANT_TIME: bool = false;
-    const BYTES_PER_SAMPLE: usize = 2 * size_of::<(i64, f64)>();
+    const BYTES_PER_SAMPLE: usize = 2 * size_of::<(Position, f64)>();
 
-    fn add(&mut self, timestamp: i64, value: f64) {
-        self.samples.push((timestamp, value));
+    fn add(&mut self, position: Position, value: f64) {
+        self.samples.push((position, value));
     }
 
     fn merge(&mut self, later: &Self) {
@@ -25,13 +25,14 @@ impl Bucket for Points {
         if self.samples.is_empty() {
             return ABSENT;
         }
-        self.samples.sort_by_key(|(timestamp, _)| *timestamp);
+        self.samples.sort_by_key(|(position, _)| *position);
         rate(&self.samples, finish)
     }
 }
 
-fn rate(samples: &[(i64, f64)], finish: &Finish) -> f64 {
+fn rate(samples: &[(Position, f64)], finish: &Finish) -> f64 {
     let [(first_at, first), .., (last_at, last)] = samples else { return 0.0 };
+    let (first_at, last_at) = (first_at.timestamp, last_at.timestamp);
     if first_at == last_at {
         return 0.0;
     }
@@ -70,7 +71,9 @@ mod tests {
             (&[(50 * S, 1.0), (58 * S, 9.0)], 8.0 * (8.0 + 1.0 + 2.0) / 8.0 / 60.0),
         ];
         for (samples, expect) in cases {
-            assert!((rate(samples, &finish) - expect).abs() < 1e-9, "{samples:?}: {}", rate(samples, &finish));
+            let samples =
+                Vec::from_iter(samples.iter().map(|&(timestamp, value)| (Position { timestamp, stream: 0 }, value)));
+            assert!((rate(&samples, &finish) - expect).abs() < 1e-9, "{samples:?}: {}", rate(&samples, &finish));
         }
     }
 }

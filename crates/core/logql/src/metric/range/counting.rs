@@ -1,7 +1,7 @@
 //! `count_over_time`, `rate`, `bytes_over_time`, `bytes_rate`. Lines and bytes are counted in integers, so the result
 //! is independent of the merge order.
 
-use super::{Bucket, Finish};
+use super::{Bucket, Finish, Position};
 use crate::{metric::ABSENT, syntax::ast::RangeOp};
 
 #[derive(Clone, Debug, Default)]
@@ -14,7 +14,7 @@ impl Bucket for Counting {
     const COUNTS: bool = true;
 
     #[inline]
-    fn add(&mut self, _timestamp: i64, value: f64) {
+    fn add(&mut self, _: Position, value: f64) {
         self.lines += 1;
         // Saturate, because `absent_over_time` accepts arbitrary unwrapped values.
         self.sum = self.sum.saturating_add(value as u64);

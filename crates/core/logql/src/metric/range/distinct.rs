@@ -2,7 +2,7 @@
 
 use skald_model::SizedHyperLogLog;
 
-use super::{Bucket, Finish};
+use super::{Bucket, Finish, Position};
 use crate::metric::ABSENT;
 
 /// Size of a sketch, which gives it a standard error of 0.8 %.
@@ -38,7 +38,7 @@ impl Bucket for Distinct {
         if self.sketch.is_some() { REGISTERS } else { 2 * size_of_val(&*self.exact) }
     }
 
-    fn add(&mut self, _timestamp: i64, value: f64) {
+    fn add(&mut self, _: Position, value: f64) {
         // A sample has 53 bits of a hash. An odd factor spreads them over all 64.
         self.insert((value as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15));
     }
@@ -70,7 +70,9 @@ mod tests {
 
     fn of(users: std::ops::Range<u32>) -> Distinct {
         let mut bucket = Distinct::default();
-        users.for_each(|user| bucket.add(0, convert(Conversion::Hash, &format!("user-{user}")).unwrap()));
+        users.for_each(|user| {
+            bucket.add(Position::default(), convert(Conversion::Hash, &format!("user-{user}")).unwrap())
+        });
         bucket
     }
 

@@ -1,6 +1,6 @@
 //! `min_over_time`, `max_over_time`. The result is NaN only if all samples are NaN.
 
-use super::{Bucket, Finish};
+use super::{Bucket, Finish, Position};
 use crate::metric::ABSENT;
 
 #[derive(Clone, Debug, Default)]
@@ -10,7 +10,7 @@ pub(super) struct Smallest(Option<f64>);
 pub(super) struct Largest(Option<f64>);
 
 impl Bucket for Smallest {
-    fn add(&mut self, _timestamp: i64, value: f64) {
+    fn add(&mut self, _: Position, value: f64) {
         if self.0.is_none_or(|least| value < least || least.is_nan()) {
             self.0 = Some(value);
         }
@@ -18,7 +18,7 @@ impl Bucket for Smallest {
 
     fn merge(&mut self, later: &Self) {
         if let Some(value) = later.0 {
-            self.add(0, value);
+            self.add(Position::default(), value);
         }
     }
 
@@ -28,7 +28,7 @@ impl Bucket for Smallest {
 }
 
 impl Bucket for Largest {
-    fn add(&mut self, _timestamp: i64, value: f64) {
+    fn add(&mut self, _: Position, value: f64) {
         if self.0.is_none_or(|most| value > most || most.is_nan()) {
             self.0 = Some(value);
         }
@@ -36,7 +36,7 @@ impl Bucket for Largest {
 
     fn merge(&mut self, later: &Self) {
         if let Some(value) = later.0 {
-            self.add(0, value);
+            self.add(Position::default(), value);
         }
     }
 

@@ -1,6 +1,6 @@
 //! `sum_over_time`, `avg_over_time`, unwrapped `rate`, `stddev_over_time`, `stdvar_over_time`.
 
-use super::{Bucket, Finish};
+use super::{Bucket, Finish, Position};
 use crate::{
     metric::{ABSENT, sum::Sum},
     syntax::ast::RangeOp,
@@ -13,7 +13,7 @@ pub(super) struct Sums {
 }
 
 impl Bucket for Sums {
-    fn add(&mut self, _timestamp: i64, value: f64) {
+    fn add(&mut self, _: Position, value: f64) {
         self.count += 1;
         self.sum.add(value);
     }
@@ -42,7 +42,7 @@ pub(super) struct Spread {
 }
 
 impl Bucket for Spread {
-    fn add(&mut self, _timestamp: i64, value: f64) {
+    fn add(&mut self, _: Position, value: f64) {
         self.count += 1;
         let delta = value - self.mean;
         self.mean += delta / self.count as f64;

@@ -1,24 +1,24 @@
-//! `first_over_time`, `last_over_time`. Samples with equal timestamps are ordered as they were pushed.
+//! `first_over_time`, `last_over_time`.
 
-use super::{Bucket, Finish};
+use super::{Bucket, Finish, Position};
 use crate::metric::ABSENT;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct First(Option<(i64, f64)>);
+pub(super) struct First(Option<(Position, f64)>);
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Last(Option<(i64, f64)>);
+pub(super) struct Last(Option<(Position, f64)>);
 
 impl Bucket for First {
-    fn add(&mut self, timestamp: i64, value: f64) {
-        if self.0.is_none_or(|(first, _)| timestamp < first) {
-            self.0 = Some((timestamp, value));
+    fn add(&mut self, position: Position, value: f64) {
+        if self.0.is_none_or(|(first, _)| position < first) {
+            self.0 = Some((position, value));
         }
     }
 
     fn merge(&mut self, later: &Self) {
-        if let Some((timestamp, value)) = later.0 {
-            self.add(timestamp, value);
+        if let Some((position, value)) = later.0 {
+            self.add(position, value);
         }
     }
 
@@ -28,15 +28,15 @@ impl Bucket for First {
 }
 
 impl Bucket for Last {
-    fn add(&mut self, timestamp: i64, value: f64) {
-        if self.0.is_none_or(|(last, _)| timestamp >= last) {
-            self.0 = Some((timestamp, value));
+    fn add(&mut self, position: Position, value: f64) {
+        if self.0.is_none_or(|(last, _)| position >= last) {
+            self.0 = Some((position, value));
         }
     }
 
     fn merge(&mut self, later: &Self) {
-        if let Some((timestamp, value)) = later.0 {
-            self.add(timestamp, value);
+        if let Some((position, value)) = later.0 {
+            self.add(position, value);
         }
     }
 

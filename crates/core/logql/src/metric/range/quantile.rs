@@ -1,6 +1,6 @@
 //! `quantile_over_time`: linear interpolation between the two nearest values.
 
-use super::{Bucket, Finish};
+use super::{Bucket, Finish, Position};
 use crate::metric::ABSENT;
 
 /// Sample values, encoded by [`rank_of`].
@@ -11,7 +11,7 @@ impl Bucket for Values {
     const MERGES_IN_CONSTANT_TIME: bool = false;
     const BYTES_PER_SAMPLE: usize = 2 * size_of::<i64>();
 
-    fn add(&mut self, _timestamp: i64, value: f64) {
+    fn add(&mut self, _: Position, value: f64) {
         self.0.push(rank_of(value));
     }
 

@@ -9,7 +9,7 @@ use skald_job::Reservation;
 use skald_model::GroupedRows;
 
 use self::buckets::Buckets;
-use super::{Bucket, Finish, RunSeries, RunValues};
+use super::{Bucket, Finish, Position, RunSeries, RunValues};
 use crate::metric::{ABSENT, Grid, SeriesValues, TrimmedValues, grid::Bucket as Bounds};
 
 /// Collects the samples of many series, which are numbered from 0.
@@ -18,7 +18,7 @@ use crate::metric::{ABSENT, Grid, SeriesValues, TrimmedValues, grid::Bucket as B
 /// growth is too small to report.
 pub(crate) trait RangeStore: SeriesValues {
     /// Adds one sample.
-    fn add(&mut self, series: u32, timestamp: i64, value: f64) -> usize;
+    fn add(&mut self, series: u32, position: Position, value: f64) -> usize;
 
     /// Adds `samples` samples whose sum is `sum`, in the windows of `timestamp`. Only for counting aggregations.
     fn add_sum(&mut self, series: u32, timestamp: i64, samples: u64, sum: u64) -> usize;
@@ -26,8 +26,9 @@ pub(crate) trait RangeStore: SeriesValues {
     /// Adds the selected rows. Only for counting aggregations.
     fn add_run(&mut self, series: RunSeries<'_>, timestamps: &[i64], selected: &[u32], values: RunValues<'_>) -> usize;
 
-    /// Adds the rows of the groups that have a series and a value in `kept`.
-    fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize;
+    /// Adds the rows of the groups that have a series and a value in `kept`. `streams` has [`Position::stream`] for
+    /// each group, or is empty.
+    fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>], streams: &[u64]) -> usize;
 
     /// Like [`RangeStore::add_groups`], with the value 1 for each row. Only for counting aggregations.
     fn count_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize;
@@ -182,13 +183,13 @@ fn kept_rows<'a>(rows: &'a GroupedRows, kept: &[Option<(u32, f64)>]) -> (Cow<'a,
 
 impl<B: Bucket> RangeStore for Store<B> {
     #[inline]
-    fn add(&mut self, series: u32, timestamp: i64, value: f64) -> usize {
-        let Some(Bounds { id, .. }) = self.locate(timestamp) else { return 0 };
+    fn add(&mut self, series: u32, position: Position, value: f64) -> usize {
+        let Some(Bounds { id, .. }) = self.locate(position.timestamp) else { return 0 };
         let buckets = self.series(series);
         let before = buckets.bytes();
         let bucket = buckets.at(id);
         let sketch_before = bucket.sketch_bytes();
-        bucket.add(timestamp, value);
+        bucket.add(position, value);
         let grown = bucket.sketch_bytes() - sketch_before + buckets.bytes() - before + B::BYTES_PER_SAMPLE;
         self.grow(grown)
     }
@@ -241,8 +242,8 @@ impl<B: Bucket> RangeStore for Store<B> {
         self.grow(0)
     }
 
-    fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {
-        self.add_samples(rows, kept)
+    fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>], streams: &[u64]) -> usize {
+        self.add_samples(rows, kept, streams)
     }
 
     fn count_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {

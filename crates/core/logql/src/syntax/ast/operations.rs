@@ -183,6 +183,13 @@ impl BinaryOp {
     }
 }
 
+impl RangeOp {
+    /// Returns whether the result depends on the order of the samples.
+    pub const fn orders_samples(self) -> bool {
+        matches!(self, Self::FirstOverTime | Self::LastOverTime | Self::RateCounter)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

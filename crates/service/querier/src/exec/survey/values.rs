@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use skald_logql::{Budget, FieldPlan, FieldQuery, LogEntries, LogExpr, field_names::Naming};
+use skald_logql::{Budget, FieldPlan, FieldQuery, LogEntries, LogExpr, field_names::Naming, label_names};
 use skald_model::LineCondition;
 use skald_patterns::contrast::{self, Count, ValueCounter};
-use skald_segment::ColumnPage;
+use skald_segment::{ColumnPage, PageRead};
 use skald_wire::pb;
 
 use crate::{error::Failure, snapshot::Survey};
@@ -51,6 +51,13 @@ impl Survey for ValueSurvey {
     fn entries(&mut self, entries: &LogEntries, weight: f64) {
         self.counter.weight = weight.round() as u64;
         self.counter.add_entries(entries);
+    }
+
+    /// Columns are counted one by one. So a row would count twice if renamed metadata met another value of its new name.
+    fn takes_columns(page: &PageRead) -> bool {
+        let names = page.names();
+        let may_collide = |name: &&str| label_names::original(name).is_some_and(|original| names.contains(&original));
+        page.has_columns() && !names.iter().any(may_collide)
     }
 
     fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(), Failure> {

@@ -224,7 +224,7 @@ impl<S: Survey> Answering<f64, Surveyed<S>> for Sampled {
     type Answer = Option<Matching>;
 
     fn answer(&self, _: &ReadContext, page: &mut Page<f64>) -> Result<Self::Answer, Failure> {
-        let as_columns = self.filter.is_some() && !page.source.asks_rows && page.plan().has_columns();
+        let as_columns = self.filter.is_some() && !page.source.asks_rows && S::takes_columns(page.plan());
         (!as_columns).then(|| page.lines()).transpose()
     }
 

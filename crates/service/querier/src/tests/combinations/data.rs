@@ -42,16 +42,18 @@ impl Data {
         stored.sort_by_key(|row| row.time);
         let has_levels = random.below(3) > 0;
         let has_positions = random.below(4) == 0;
-        let mut previous = i64::MIN;
+        // Many programs write timestamps of whole seconds, which their pods then share.
+        let precision = if seed % 3 == 1 { unit * 4 } else { 1 };
         for (arrival, row) in (1..).zip(&mut stored) {
-            // LogQL leaves open which of two streams is first at one time.
-            previous = row.time.max(previous + 1);
-            (row.time, row.arrival) = (previous, arrival);
+            (row.time, row.arrival) = (row.time - (row.time - WINDOW) % precision, arrival);
             // Each page has another range of these values.
             row.metadata.extend(has_positions.then(|| ("position".to_owned(), (arrival * 3).to_string())));
             let level = || (*random.pick(&["info", "info", "warn", "error"])).to_owned();
             row.metadata.extend(has_levels.then(level).map(|level| (DETECTED_LEVEL.to_owned(), level)));
         }
+        // Equal lines of one stream and time are duplicates, which a query returns once.
+        let mut seen = BTreeSet::new();
+        stored.retain(|row| seen.insert((row.stream.clone(), row.time, row.line.clone())));
         let deletion = (random.below(6) == 0)
             .then(|| (format!("{{app=~`.+`}} |= `{DELETED_TEXT}`"), place(20 * SECOND), place(35 * SECOND)));
         let is_deleted = |row: &Row| {

@@ -135,7 +135,7 @@ fn points(series: &pb::MetricSeries) -> impl Iterator<Item = Point> {
 
 impl Answer {
     fn lines(mut lines: Vec<Line>) -> Self {
-        lines.sort_by_key(|line| line.time);
+        lines.sort_by_cached_key(|line| (line.time, format!("{line:?}")));
         Self::Lines(lines)
     }
 

@@ -7,7 +7,7 @@ use std::{mem::take, ops::Range};
 
 use skald_model::GroupedRows;
 
-use super::{Bucket, RangeStore, Store};
+use super::{Bucket, Position, RangeStore, Store};
 
 /// With fewer rows for each group, a run does not pay for taking out its buckets.
 const ROWS_PER_GROUP_MIN: usize = 8;
@@ -38,7 +38,7 @@ impl<B: Bucket> Taken<B> {
 
 impl<B: Bucket> Store<B> {
     /// See [`RangeStore::add_groups`].
-    pub(super) fn add_samples(&mut self, rows: &GroupedRows, kept: &Kept) -> usize {
+    pub(super) fn add_samples(&mut self, rows: &GroupedRows, kept: &Kept, streams: &[u64]) -> usize {
         let run_min = kept.len().max(1) * ROWS_PER_GROUP_MIN;
         let mut taken = None;
         let mut grown = 0;
@@ -47,8 +47,10 @@ impl<B: Bucket> Store<B> {
             let run = self.first_run(rest).filter(|&(_, len)| len >= run_min);
             let end = start + run.map_or(run_min.min(rest.len()), |(_, len)| len);
             grown += match run {
-                Some((id, _)) => self.add_together(id, rows, start..end, taken.get_or_insert_with(|| Taken::new(kept))),
-                None => self.add_singly(rows, start..end, kept),
+                Some((id, _)) => {
+                    self.add_together(id, rows, streams, start..end, taken.get_or_insert_with(|| Taken::new(kept)))
+                }
+                None => self.add_singly(rows, streams, start..end, kept),
             };
             start = end;
         }
@@ -62,24 +64,31 @@ impl<B: Bucket> Store<B> {
         Some((bucket.id, inside.count()))
     }
 
-    fn add_singly(&mut self, rows: &GroupedRows, run: Range<usize>, kept: &Kept) -> usize {
+    fn add_singly(&mut self, rows: &GroupedRows, streams: &[u64], run: Range<usize>, kept: &Kept) -> usize {
         let mut grown = 0;
         for row in run {
             if let Some((series, value)) = kept[rows.groups[row] as usize] {
-                grown += self.add(series, rows.timestamps[row], rows.sample(row).unwrap_or(value));
+                grown += self.add(series, Position::of_grouped(rows, row, streams), rows.sample(row).unwrap_or(value));
             }
         }
         grown
     }
 
     /// Adds a `run` of rows that all lie in the bucket `id`.
-    fn add_together(&mut self, id: usize, rows: &GroupedRows, run: Range<usize>, taken: &mut Taken<B>) -> usize {
+    fn add_together(
+        &mut self,
+        id: usize,
+        rows: &GroupedRows,
+        streams: &[u64],
+        run: Range<usize>,
+        taken: &mut Taken<B>,
+    ) -> usize {
         let mut grown = 0;
         for row in run {
             let Some((at, value)) = taken.groups[rows.groups[row] as usize] else { continue };
             let bucket = taken.buckets[at].get_or_insert_with(|| self.take_bucket(taken.series[at], id));
             let before = bucket.sketch_bytes();
-            bucket.add(rows.timestamps[row], rows.sample(row).unwrap_or(value));
+            bucket.add(Position::of_grouped(rows, row, streams), rows.sample(row).unwrap_or(value));
             grown += bucket.sketch_bytes() - before + B::BYTES_PER_SAMPLE;
         }
         for (&series, bucket) in taken.series.iter().zip(&mut taken.buckets) {

@@ -31,8 +31,8 @@ fn windows_agree_with_the_definition() {
                     Finish { op: RangeOp::QuantileOverTime, param: 1.0, ..finish },
                 ));
                 for timestamp in &samples {
-                    counts.add(0, *timestamp, 1.0);
-                    values.add(0, *timestamp, *timestamp as f64);
+                    counts.add(0, Position { timestamp: *timestamp, stream: 0 }, 1.0);
+                    values.add(0, Position { timestamp: *timestamp, stream: 0 }, *timestamp as f64);
                 }
                 let counts = padded(&mut *counts, count);
                 let values = padded(&mut *values, count);
@@ -69,11 +69,12 @@ fn grouped_samples_are_stored_and_accounted_as_single_ones() {
         let mut reported = 0;
         for (row, &group) in rows.groups.iter().enumerate() {
             if let Some((series, value)) = kept[group as usize] {
-                reported += singly.add(series, rows.timestamps[row], rows.sample(row).unwrap_or(value));
+                reported +=
+                    singly.add(series, Position::of_grouped(&rows, row, &[]), rows.sample(row).unwrap_or(value));
             }
         }
         let mut grouped = Store::<Values>::new(grid, finish);
-        assert_eq!(grouped.add_groups(&rows, &kept) + grouped.grown, reported + singly.grown, "{step} {range}");
+        assert_eq!(grouped.add_groups(&rows, &kept, &[]) + grouped.grown, reported + singly.grown, "{step} {range}");
         assert_eq!(format!("{:?}", grouped.series), format!("{:?}", singly.series), "{step} {range}");
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use skald_logql::{LogEntries, LogEvaluator, LogParams};
 use skald_model::{Direction, ValueSink};
-use skald_segment::ColumnPage;
+use skald_segment::{ColumnPage, PageRead};
 use skald_server::TimeSlice;
 use skald_wire::pb;
 
@@ -30,6 +30,11 @@ pub(crate) trait Survey: Send + 'static {
 
     /// Consumes lines that have passed the query's stages.
     fn entries(&mut self, entries: &LogEntries, weight: f64);
+
+    /// Returns whether [`Survey::columns`] can take `page`.
+    fn takes_columns(page: &PageRead) -> bool {
+        page.has_columns()
+    }
 
     /// Consumes the selected rows of a page, which have passed the query's filters.
     fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(), Failure>;
