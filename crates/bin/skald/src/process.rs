@@ -13,7 +13,7 @@ use skald_model::Timestamp;
 use skald_monitor::Dependency;
 use skald_server::{Lifecycle, Metrics, Mount};
 
-use crate::{shared::Shared, store_check::Operations};
+use crate::{shared::Shared, store_check::operations_of};
 
 type AsyncStep = Box<dyn FnOnce() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
@@ -69,7 +69,7 @@ impl Process {
     /// The bucket, checked for the needs of this process's roles.
     pub(crate) async fn store(&self) -> Result<Arc<dyn BlobStore>> {
         // A process with peers may share the bucket with other writers.
-        let needs = Operations::of(&self.roles, !self.shared.config.is_standalone());
+        let needs = operations_of(&self.roles, !self.shared.config.is_standalone());
         self.shared.store(needs, &self.lifecycle).await
     }
 

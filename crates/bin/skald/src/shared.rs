@@ -17,7 +17,7 @@ use skald_cache::Cache;
 use skald_config::{Config, LimitsHandle};
 use skald_gossip::{Gossip, GossipConfig, Lifecycler, LifecyclerConfig, Roster, register_metrics};
 use skald_memory::Memory;
-use skald_monitor::Monitor;
+use skald_monitor::{Monitor, Operations};
 use skald_outliers::Outliers;
 use skald_ring::{
     AutoForget, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_AFTER_TIMEOUTS, INDEX_GATEWAY_RING, INGESTER_RING, RULER_RING,
@@ -35,7 +35,7 @@ use crate::{
     pace_metrics,
     peers::Peers,
     secrets,
-    store_check::{self, FatalError, Operations},
+    store_check::{self, FatalError},
 };
 
 /// Names of all rings.

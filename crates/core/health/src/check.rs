@@ -2,28 +2,20 @@
 //!
 //! ```text
 //!          a probe fails           all probes fail for a while
-//! working ──────────────▶ suspect ────────────────────────────▶ failing
+//! working ──────────────▶ degraded ───────────────────────────▶ failing
 //!    ▲                       │                                     │
 //!    └───────────────────────┴─────────────────────────────────────┘ all probes pass for a while
 //! ```
 
 use std::time::Duration;
 
-use crate::timing::Timing;
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum State {
-    #[default]
-    Working,
-    Suspect,
-    Failing,
-    /// Counts as failing until the first probe passes.
-    Unproven,
-}
+use crate::{status::Status, timing::Timing};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Check {
-    pub(crate) state: State,
+    pub(crate) status: Status,
+    /// True until the first probe passes, if it counts as failing until then.
+    pub(crate) is_unproven: bool,
     pub(crate) has_last_failed: bool,
     /// Whether the last probes have all failed, for as long as it takes to make a dependency fail.
     pub(crate) keeps_failing: bool,
@@ -39,11 +31,18 @@ pub(crate) struct Check {
 impl Check {
     pub(crate) fn unproven() -> Self {
         let cause = "it has not answered yet".to_owned();
-        Self { state: State::Unproven, has_last_failed: true, keeps_failing: true, cause, ..Self::default() }
+        Self {
+            status: Status::Failing,
+            is_unproven: true,
+            has_last_failed: true,
+            keeps_failing: true,
+            cause,
+            ..Self::default()
+        }
     }
 
     pub(crate) fn is_failing(&self) -> bool {
-        matches!(self.state, State::Failing | State::Unproven)
+        self.status == Status::Failing
     }
 
     /// Drops the extra time that relapses have added, once probes have passed for long enough to have heard all peers.
@@ -58,22 +57,23 @@ impl Check {
             (self.has_last_failed, self.since) = (result.is_err(), now);
         }
         let lasted = now.saturating_sub(self.since);
-        self.keeps_failing = result.is_err() && (lasted >= timing.failure || self.state == State::Unproven);
-        self.state = match (self.state, &result) {
-            (State::Working | State::Suspect, Err(_)) if lasted >= timing.failure => {
+        self.keeps_failing = result.is_err() && (lasted >= timing.failure || self.is_unproven);
+        self.status = match (self.status, &result) {
+            (Status::Working | Status::Degraded, Err(_)) if lasted >= timing.failure => {
                 let is_relapse = self.recovered_at.is_some_and(|at| now.saturating_sub(at) < timing.relapse);
                 self.recovery = if is_relapse { (self.recovery * 2).min(timing.recovery_max) } else { timing.recovery };
-                State::Failing
+                Status::Failing
             }
-            (State::Working, Err(_)) => State::Suspect,
-            (State::Unproven, Ok(())) => State::Working,
-            (State::Suspect, Ok(())) if lasted >= timing.recovery => State::Working,
-            (State::Failing, Ok(())) if lasted >= self.recovery => {
+            (Status::Working, Err(_)) => Status::Degraded,
+            (Status::Failing, Ok(())) if self.is_unproven => Status::Working,
+            (Status::Degraded, Ok(())) if lasted >= timing.recovery => Status::Working,
+            (Status::Failing, Ok(())) if lasted >= self.recovery => {
                 self.recovered_at = Some(now);
-                State::Working
+                Status::Working
             }
-            (state, _) => state,
+            (status, _) => status,
         };
+        self.is_unproven &= result.is_err();
         if let Err(cause) = result {
             self.cause = cause;
         }

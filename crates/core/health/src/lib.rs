@@ -1,6 +1,7 @@
 //! The health of a process: which of its dependencies fail, and which work it leaves to its peers.
 //!
 //! - [`Dependency`], [`Work`]: what a process needs, and what for.
+//! - [`Status`]: the states of a dependency, which outlier detection uses for peers too.
 //! - `check`: the results of the probes of one dependency, with hysteresis.
 //! - [`Report`]: what a process tells its peers.
 //! - [`ProcessHealth`]: the state machine. It gives work up only to a peer that is better off, or when it is cut off.
@@ -14,6 +15,7 @@ mod dependency;
 mod process;
 mod replicas;
 mod report;
+mod status;
 #[cfg(test)]
 mod tests;
 mod timing;
@@ -22,4 +24,5 @@ pub use dependency::{Dependency, Work};
 pub use process::ProcessHealth;
 pub use replicas::Replicas;
 pub use report::Report;
+pub use status::Status;
 pub use timing::Timing;

@@ -5,9 +5,10 @@ use std::{collections::BTreeMap, time::Duration};
 use skald_ring::Health;
 
 use crate::{
-    check::{Check, State},
+    check::Check,
     dependency::{Dependencies, Dependency, Work},
     report::Report,
+    status::Status,
     timing::Timing,
 };
 
@@ -22,7 +23,7 @@ const BUCKET: [Dependency; 2] = [Dependency::BucketReads, Dependency::BucketWrit
 pub struct ProcessHealth {
     timing: Timing,
     checks: BTreeMap<Dependency, Check>,
-    /// The time of the last trouble with each part of the [`BUCKET`], until that is [`Timing::doubt`] ago.
+    /// The time of the last trouble with each part of the [`BUCKET`], until that is [`Timing::suspicion`] ago.
     troubles: BTreeMap<Dependency, Duration>,
     works: BTreeMap<Work, Standing>,
     /// The requests from a load balancer, which go to all roles or to none.
@@ -52,7 +53,7 @@ impl Standing {
             // agree before work moves, but a single probe does not move it back.
             has_better_peer |= match self.has_yielded {
                 true => (peer.failing & self.needs) < failing,
-                false => ((peer.failing | peer.doubted) & self.needs) < (failing & own.doubted),
+                false => ((peer.failing | peer.suspected) & self.needs) < (failing & own.suspected),
             };
             self.has_worse_peer |= (peer.failing & self.needs) > failing;
         }
@@ -112,12 +113,12 @@ impl ProcessHealth {
         }
     }
 
-    /// The pause before the next probe of `dependency`. `None` while it works, and only a doubt calls for one.
+    /// The pause before the next probe of `dependency`. `None` while it works, and only a suspicion calls for one.
     pub fn next_probe(&self, dependency: Dependency) -> Option<Duration> {
         let check = self.checks.get(&dependency)?;
-        match check.state {
-            State::Working => None,
-            State::Suspect if check.has_last_failed => Some(self.timing.tick),
+        match check.status {
+            Status::Working => None,
+            Status::Degraded if check.has_last_failed => Some(self.timing.tick),
             // Half a period, so that it notices the end of a common outage before a peer has been better off for one.
             _ => Some(self.timing.period / 2),
         }
@@ -126,12 +127,12 @@ impl ProcessHealth {
     /// Decides on the work of this process, given the current reports of all others.
     pub fn compare(&mut self, peers: &[Report], now: Duration) {
         self.gossip_changed_at.take_if(|at| now.saturating_sub(*at) >= self.timing.period);
-        self.troubles.retain(|_, at| now.saturating_sub(*at) < self.timing.doubt);
+        self.troubles.retain(|_, at| now.saturating_sub(*at) < self.timing.suspicion);
         // A process gives work up only while its own probes fail. Those of the bucket may be failing by chance.
         let checks = self.checks.iter();
-        let doubted =
+        let suspected =
             checks.filter(|(it, check)| if BUCKET.contains(it) { check.keeps_failing } else { check.has_last_failed });
-        let own = Report { doubted: Dependencies::of(doubted.map(|(it, _)| *it)), ..self.report(true) };
+        let own = Report { suspected: Dependencies::of(suspected.map(|(it, _)| *it)), ..self.report(true) };
         for (work, standing) in &mut self.works {
             standing.compare(own, peers.iter().filter(|peer| peer.works & work.bit() != 0), &self.timing, now);
         }
@@ -151,7 +152,7 @@ impl ProcessHealth {
             works: self.works.keys().fold(0, |bits, work| bits | work.bit()),
             is_ready,
             failing: self.those(Check::is_failing),
-            doubted: self.those(|check| check.has_last_failed) | Dependencies::of(self.troubles.keys().copied()),
+            suspected: self.those(|check| check.has_last_failed) | Dependencies::of(self.troubles.keys().copied()),
         }
     }
 
@@ -159,7 +160,7 @@ impl ProcessHealth {
     pub fn health(&self, work: Work) -> Health {
         let Some(standing) = self.works.get(&work) else { return Health::Unknown };
         let failing = self.those(Check::is_failing) & standing.needs;
-        let unproven = self.those(|check| check.state == State::Unproven) & standing.needs;
+        let unproven = self.those(|check| check.is_unproven) & standing.needs;
         let must_give_up = standing.has_yielded || !unproven.is_empty();
         // If ingesters have crashed, groups would visit the last ruler to lose the quorum, and the first to regain it.
         if work == Work::Rules && standing.has_peer && self.gossip_changed_at.is_some() && !must_give_up {
@@ -167,8 +168,9 @@ impl ProcessHealth {
         }
         if failing.is_empty() {
             // The bucket's client has retried before a probe fails, and only rules cost anything to move.
-            let suspect = self.those(|check| check.state == State::Suspect) & Dependencies::of(BUCKET) & standing.needs;
-            return Health::well_if(suspect.is_empty() || work == Work::Rules);
+            let degraded =
+                self.those(|check| check.status == Status::Degraded) & Dependencies::of(BUCKET) & standing.needs;
+            return Health::well_if(degraded.is_empty() || work == Work::Rules);
         }
         if must_give_up || failing.contains(Dependency::Gossip) {
             Health::Sick

@@ -13,7 +13,7 @@ const WORKS_MASK: u32 = 0x7f;
 const READY_BIT: u32 = 0x80;
 const DEPENDENCIES_MASK: u32 = 0xfff;
 const FAILING_SHIFT: u32 = 8;
-const DOUBTED_SHIFT: u32 = 20;
+const SUSPECTED_SHIFT: u32 = 20;
 
 /// The health of one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,14 +23,14 @@ pub struct Report {
     pub(crate) is_ready: bool,
     pub(crate) failing: Dependencies,
     /// Those whose last probe has failed, and the bucket for a while after any trouble with it.
-    pub(crate) doubted: Dependencies,
+    pub(crate) suspected: Dependencies,
 }
 
 impl Report {
-    /// Whether the process doubts `dependency`. Its peers then probe too, so that none looks healthier only because
+    /// Whether the process suspects `dependency`. Its peers then probe too, so that none looks healthier only because
     /// it is idle.
-    pub const fn doubts(&self, dependency: Dependency) -> bool {
-        self.doubted.contains(dependency)
+    pub const fn suspects(&self, dependency: Dependency) -> bool {
+        self.suspected.contains(dependency)
     }
 
     /// The record of the process `own`. Its id is the incarnation, because processes of different roles may share a name.
@@ -38,7 +38,7 @@ impl Report {
         let token = u32::from(self.works)
             | if self.is_ready { READY_BIT } else { 0 }
             | u32::from(self.failing.0) << FAILING_SHIFT
-            | u32::from(self.doubted.0) << DOUBTED_SHIFT;
+            | u32::from(self.suspected.0) << SUSPECTED_SHIFT;
         let record = Instance::new(HEALTH_RING, &own.to_string(), "");
         Instance { token, incarnation: Some(own), state: State::Active, protocol: PROTOCOL, ..record }
     }
@@ -57,7 +57,7 @@ impl Report {
             works: (token & WORKS_MASK) as u8,
             is_ready: token & READY_BIT != 0,
             failing: dependencies(FAILING_SHIFT),
-            doubted: dependencies(DOUBTED_SHIFT),
+            suspected: dependencies(SUSPECTED_SHIFT),
         }
     }
 }

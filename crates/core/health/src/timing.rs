@@ -24,8 +24,8 @@ pub struct Timing {
     pub recovery_max: Duration,
     /// A failure within this time after a recovery is a relapse: 5 min.
     pub relapse: Duration,
-    /// Time for which a process stays in doubt of the bucket after a probe has failed, was slow or needed retries: 1 min.
-    pub doubt: Duration,
+    /// Time for which a process keeps suspecting the bucket after a probe has failed, was slow or needed retries: 1 min.
+    pub suspicion: Duration,
     /// An ingester without a heartbeat for this long is not heard: 20 s.
     pub silence: Duration,
     /// Silence after which even ingesters that answer do not count, because the ring is about to drop them: 50 s.
@@ -46,7 +46,7 @@ impl Timing {
             recovery: timeout / 6,
             recovery_max: timeout * 2,
             relapse: timeout * 5,
-            doubt: timeout,
+            suspicion: timeout,
             silence: timeout / 3,
             silence_max: timeout * 5 / 6,
             isolation: timeout / 2,

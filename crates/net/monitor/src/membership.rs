@@ -9,17 +9,17 @@ use std::{
 use futures::{StreamExt, stream::FuturesUnordered};
 use skald_gossip::Gossip;
 use skald_health::{Dependency, Replicas, Report};
+use skald_outliers::probe::{PROBE_BYTES, is_fault};
 use skald_ring::{
     AutoForget, FORGET_AFTER_TIMEOUTS, HEALTH_RING, Incarnation, Instance, RingConfig, State, auto_forget,
 };
 use skald_wire::{
-    RpcError,
     api::{ClientFactory, IngesterApi},
     pb,
 };
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::monitor::{Monitor, PROBE_BYTES};
+use crate::monitor::Monitor;
 
 /// Number of ingesters that a cause names.
 const NAMED_MAX: usize = 8;
@@ -37,7 +37,7 @@ pub struct Membership {
     pub ring: RingConfig,
     /// This run of the process.
     pub incarnation: Incarnation,
-    /// Clients for probes, which raise no doubts.
+    /// Clients for probes, which raise no suspicions.
     pub ingesters: ClientFactory<dyn IngesterApi>,
     /// Whether all checks of `/ready` pass.
     pub is_ready: Arc<dyn Fn() -> bool + Send + Sync>,
@@ -88,9 +88,9 @@ impl Membership {
     async fn watch_ingesters(&self) {
         let timing = self.monitor.timing();
         while self.monitor.uses(Dependency::Ingesters) {
-            let is_doubted = timeout(timing.idle_period, self.monitor.probe_due(Dependency::Ingesters)).await.is_ok();
+            let is_suspected = timeout(timing.idle_period, self.monitor.probe_due(Dependency::Ingesters)).await.is_ok();
             // Routine probes are empty, because bytes between zones cost money.
-            let padding: &[u8] = if is_doubted { &PADDING } else { &[] };
+            let padding: &[u8] = if is_suspected { &PADDING } else { &[] };
             self.monitor.judge(Dependency::Ingesters, self.check_calls(padding)).await;
         }
     }
@@ -187,9 +187,8 @@ impl Membership {
 
     async fn probe_one(&self, instance: &Instance, padding: &'static [u8], limit: Duration) -> Result<(), String> {
         match timeout(limit, (self.ingesters)(instance).probe(pb::Padding { bytes: padding.into() })).await {
-            // An older or an overloaded ingester has answered too.
-            Ok(Ok(_) | Err(RpcError::Invalid(_) | RpcError::Exhausted(_))) => Ok(()),
-            Ok(Err(error)) => Err(error.to_string()),
+            Ok(Err(error)) if is_fault(&error) => Err(error.to_string()),
+            Ok(_) => Ok(()),
             Err(_) => Err(format!("no answer within {limit:.1?}")),
         }
     }

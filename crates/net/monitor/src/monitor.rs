@@ -27,9 +27,6 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-/// Size of a probe. It exceeds a jumbo frame, because a link that drops large packets lets a small probe pass.
-pub const PROBE_BYTES: usize = 16 << 10;
-
 /// The health of this process. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Monitor(Arc<Shared>);
@@ -39,7 +36,7 @@ struct Shared {
     timing: Timing,
     started: Instant,
     state: Mutex<ProcessHealth>,
-    doubts: [Notify; Dependency::ALL.len()],
+    suspicions: [Notify; Dependency::ALL.len()],
     /// The number of zones that the replication factor needs beyond those with ingesters.
     missing_zones: AtomicUsize,
 }
@@ -49,8 +46,8 @@ impl Monitor {
     pub fn new(heartbeat_timeout: Duration) -> Self {
         let timing = Timing::new(heartbeat_timeout);
         let state = Mutex::new(ProcessHealth::new(timing));
-        let (doubts, missing_zones) = Default::default();
-        Self(Arc::new(Shared { timing, started: Instant::now(), state, doubts, missing_zones }))
+        let (suspicions, missing_zones) = Default::default();
+        Self(Arc::new(Shared { timing, started: Instant::now(), state, suspicions, missing_zones }))
     }
 
     /// The delays.
@@ -95,13 +92,13 @@ impl Monitor {
     }
 
     /// Counts `dependency` as failing until a probe passes.
-    pub fn require_proof(&self, dependency: Dependency) {
+    pub(crate) fn require_proof(&self, dependency: Dependency) {
         self.0.state.lock().require_proof(dependency);
     }
 
     /// Asks for a probe, because a call has failed or hangs.
-    pub fn doubt(&self, dependency: Dependency) {
-        self.0.doubts[dependency as usize].notify_one();
+    pub fn suspect(&self, dependency: Dependency) {
+        self.0.suspicions[dependency as usize].notify_one();
     }
 
     /// Waits until the next probe of `dependency` is due. Call it from one task, after each probe.
@@ -110,7 +107,7 @@ impl Monitor {
         // Even if some calls fail all the time, probes add little to the load.
         sleep(pause.unwrap_or(self.0.timing.period)).await;
         if pause.is_none() {
-            self.0.doubts[dependency as usize].notified().await;
+            self.0.suspicions[dependency as usize].notified().await;
         }
     }
 
@@ -127,10 +124,10 @@ impl Monitor {
         self.record(dependency, probe.await);
     }
 
-    /// Judges a dependency whose processes another mechanism probes, and passes doubts on to it. Runs until it is dropped.
+    /// Judges a dependency whose processes another mechanism probes, and passes suspicions on to it. Runs until it is dropped.
     pub async fn follow(&self, dependency: Dependency, probe_all: impl Fn(), have_all_failed: impl Fn() -> bool) {
         loop {
-            if self.0.doubts[dependency as usize].notified().now_or_never().is_some() {
+            if self.0.suspicions[dependency as usize].notified().now_or_never().is_some() {
                 probe_all();
             }
             self.record(dependency, if have_all_failed() { Err("none passes a probe".to_owned()) } else { Ok(()) });
@@ -156,7 +153,7 @@ impl Monitor {
     }
 
     /// See [`ProcessHealth::record_trouble`].
-    pub fn record_trouble(&self, dependency: Dependency) {
+    pub(crate) fn record_trouble(&self, dependency: Dependency) {
         self.0.state.lock().record_trouble(dependency, self.0.started.elapsed());
     }
 
@@ -187,8 +184,8 @@ impl Monitor {
     pub(crate) fn compare(&self, peers: &[Report]) {
         self.0.state.lock().compare(peers, self.0.started.elapsed());
         for dependency in Dependency::ALL {
-            if peers.iter().any(|peer| peer.doubts(dependency)) {
-                self.doubt(dependency);
+            if peers.iter().any(|peer| peer.suspects(dependency)) {
+                self.suspect(dependency);
             }
         }
     }

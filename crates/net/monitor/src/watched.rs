@@ -1,20 +1,17 @@
-//! Clients of ingesters that raise a doubt when a call fails or hangs.
+//! Clients of ingesters that raise a suspicion when a call fails or hangs.
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use skald_health::Dependency;
+use skald_outliers::{SLOW_CALL, probe};
 use skald_wire::{
     RpcError,
     api::{ClientFactory, IngesterApi, RpcStream},
     pb,
 };
-use tokio::time::timeout;
 
 use crate::monitor::Monitor;
-
-/// A call that takes longer may hang. Its caller would cancel it before it fails.
-const SLOW: Duration = Duration::from_millis(750);
 
 /// Returns clients like `clients`, whose calls `monitor` watches.
 pub fn watched_ingesters(monitor: Monitor, clients: ClientFactory<dyn IngesterApi>) -> ClientFactory<dyn IngesterApi> {
@@ -28,13 +25,9 @@ struct Watched {
 
 impl Watched {
     async fn watch<T>(&self, call: impl Future<Output = Result<T, RpcError>>) -> Result<T, RpcError> {
-        let mut call = pin!(call);
-        let Ok(result) = timeout(SLOW, &mut call).await else {
-            self.monitor.doubt(Dependency::Ingesters);
-            return call.await;
-        };
-        if !matches!(result, Ok(_) | Err(RpcError::Invalid(_) | RpcError::Exhausted(_))) {
-            self.monitor.doubt(Dependency::Ingesters);
+        let result = probe::while_slow(call, SLOW_CALL, || self.monitor.suspect(Dependency::Ingesters)).await;
+        if result.as_ref().is_err_and(probe::is_fault) {
+            self.monitor.suspect(Dependency::Ingesters);
         }
         result
     }

@@ -5,7 +5,6 @@ mod tests;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    pin::pin,
     sync::Arc,
     time::Duration,
 };
@@ -13,12 +12,13 @@ use std::{
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
+use skald_health::Status;
 use skald_wire::RpcError;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::{
     probe,
-    record::{PROBE_PAUSE, Record, Status, worst_used},
+    record::{PROBE_PAUSE, Record, worst_used},
 };
 
 /// A call that takes longer raises a suspicion, unless [`Peers::slow_call`] is shorter.
@@ -70,14 +70,14 @@ impl Outliers {
     /// Removes the ejected `candidates`, and returns them. It never removes all.
     pub fn remove_ejected<T>(&self, candidates: &mut Vec<T>, name: impl Fn(&T) -> &str) -> Vec<T> {
         let records = self.records.lock();
-        let status = |candidate: &T| records.get(name(candidate)).map_or(Status::Good, Record::status);
+        let status = |candidate: &T| records.get(name(candidate)).map_or(Status::Working, Record::status);
         let worst = worst_used(candidates.iter().map(status));
         candidates.extract_if(.., |candidate| status(candidate) > worst).collect()
     }
 
     /// Returns whether the peer has failed, and has answered no probe since.
     pub fn has_failed(&self, name: &str) -> bool {
-        self.status(name) == Status::Failed
+        self.status(name) == Status::Failing
     }
 
     /// Notes that a peer has completed a call after working on it for `duration`. A quick one proves nothing, because small
@@ -109,7 +109,7 @@ impl Outliers {
 
     /// Ejects the peer at once, for a failure such as a broken connection.
     pub fn eject(&self, name: &str, cause: &str) {
-        self.judge(name, Status::Failed, cause);
+        self.judge(name, Status::Failing, cause);
     }
 
     /// Runs a `call` to the peer, and suspects the peer if it fails or for as long as it is slow.
@@ -117,13 +117,7 @@ impl Outliers {
     /// # Errors
     /// That of the call.
     pub async fn watch<T>(&self, name: &str, call: impl Future<Output = Result<T, RpcError>>) -> Result<T, RpcError> {
-        let mut call = pin!(call);
-        let response = loop {
-            match timeout(self.peers.slow_call(), &mut call).await {
-                Ok(response) => break response,
-                Err(_) => self.suspect(name),
-            }
-        };
+        let response = probe::while_slow(call, self.peers.slow_call(), || self.suspect(name)).await;
         if response.as_ref().is_err_and(probe::is_fault) {
             self.update(name, Record::note_failed_call);
         }
@@ -131,15 +125,17 @@ impl Outliers {
     }
 
     fn status(&self, name: &str) -> Status {
-        self.records.lock().get(name).map_or(Status::Good, Record::status)
+        self.records.lock().get(name).map_or(Status::Working, Record::status)
     }
 
     fn judge(&self, name: &str, result: Status, cause: &str) {
         let role = self.peers.role();
         match self.update(name, |record, now| record.judge(result, now)) {
             (before, after) if before == after => {}
-            (Status::Good, _) => tracing::warn!(role, peer = name, cause, "a peer is ejected until it passes probes"),
-            (_, Status::Good) => tracing::info!(role, peer = name, "an ejected peer is used again"),
+            (Status::Working, _) => {
+                tracing::warn!(role, peer = name, cause, "a peer is ejected until it passes probes")
+            }
+            (_, Status::Working) => tracing::info!(role, peer = name, "an ejected peer is used again"),
             _ => {}
         }
     }
@@ -154,13 +150,13 @@ impl Outliers {
         });
         let before = record.status();
         change(record, now);
-        self.ejected.inc_by(i64::from(record.status() != Status::Good) - i64::from(before != Status::Good));
+        self.ejected.inc_by(i64::from(record.status() != Status::Working) - i64::from(before != Status::Working));
         (before, record.status())
     }
 
     /// Probes the peer whenever that is due, until its record expires.
     async fn follow(self, name: String) {
-        let mut prober = Prober { outliers: self, name, announced: Status::Good };
+        let mut prober = Prober { outliers: self, name, announced: Status::Working };
         while !prober.holds(Record::is_expired) {
             prober.announce();
             if prober.holds(Record::is_probe_due) && prober.is_worth_probing() {
@@ -203,19 +199,17 @@ impl Prober {
             }
             Ok(())
         };
-        let mut response = pin!(timeout(probe::TIMEOUT, requests));
-        let (response, if_answered) = match timeout(SLOW_PROBE, &mut response).await {
-            Ok(response) => (response, Status::Good),
-            Err(_) => {
-                // Calls must not follow the probe until it times out.
-                self.judge(self.outliers.status(&name).max(Status::Degraded), LATE);
-                (response.await, Status::Degraded)
-            }
+        let mut if_answered = Status::Working;
+        // Calls must not follow the probe until it times out.
+        let degrade = || {
+            if_answered = Status::Degraded;
+            self.judge(self.outliers.status(&name).max(Status::Degraded), LATE);
         };
+        let response = probe::while_slow(timeout(probe::TIMEOUT, requests), SLOW_PROBE, degrade).await;
         match response {
-            Ok(Err(error)) if probe::is_fault(&error) => self.judge(Status::Failed, &error.to_string()),
+            Ok(Err(error)) if probe::is_fault(&error) => self.judge(Status::Failing, &error.to_string()),
             Ok(_) => self.judge(if_answered, LATE),
-            Err(_) => self.judge(Status::Failed, LATE),
+            Err(_) => self.judge(Status::Failing, LATE),
         }
     }
 
@@ -230,7 +224,7 @@ impl Prober {
             return;
         }
         // Others may share the fault. Users must not have to find each, nor all be sent to one that is no better.
-        if before == Status::Good {
+        if before == Status::Working {
             self.outliers.peers.names().iter().for_each(|name| self.outliers.suspect(name));
         }
         self.outliers.peers.changed();
@@ -240,7 +234,7 @@ impl Prober {
 /// Also after a panic, since a peer that nobody probes would stay ejected.
 impl Drop for Prober {
     fn drop(&mut self) {
-        if self.outliers.records.lock().remove(&self.name).is_some_and(|record| record.status() != Status::Good) {
+        if self.outliers.records.lock().remove(&self.name).is_some_and(|record| record.status() != Status::Working) {
             self.outliers.ejected.dec();
         }
     }

@@ -8,7 +8,7 @@
 //!
 //! - `record`: what a caller knows of one peer, and which peers it prefers (pure).
 //! - `detector`: [`Outliers`], which keeps the records and runs the probes.
-//! - [`probe`]: the requests of probes. `gateways`: the peers of those who call index gateways.
+//! - [`probe`]: the watching of calls, and the requests of probes. `gateways`: the peers of those who call index gateways.
 //!
 //! Ingesters are not ejected, because each has rows of its own. A quorum does without the ones that fail.
 //!

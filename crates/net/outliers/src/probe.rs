@@ -1,11 +1,15 @@
-//! The requests of probes, and their verdicts. They are ordinary reads that find nothing, so every release answers them.
+//! Probing, which outlier detection and the health of a process share: watching a call, and the verdict on its response.
+//!
+//! The requests for schedulers, queriers and index gateways are ordinary reads that find nothing, so every release answers
+//! them.
 
-use std::time::Duration;
+use std::{pin::pin, time::Duration};
 
 use skald_wire::{
     RpcError,
     pb::{self, query_task::Task, task_outcome::Outcome},
 };
+use tokio::time::timeout;
 
 /// Time after which a probe has failed.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
@@ -13,11 +17,23 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 /// The tenant and the request ID of probes.
 pub const NAME: &str = "skald-probe";
 
-/// More than a jumbo frame. A small probe would pass a link that drops large packets.
-const PADDING_BYTES: usize = 10_000;
+/// Size of a probe: more than a jumbo frame. A small probe would pass a link that drops large packets.
+pub const PROBE_BYTES: usize = 10_000;
 
 /// The year 2100, which has no rows to read. A querier would answer for an expired time without calling anybody.
 const TIME_NS: i64 = 4_102_444_800_000_000_000;
+
+/// Runs `call`, and calls `is_slow` after each `interval` that it takes. A call that hangs may be cancelled before it
+/// fails, so its result alone would raise no suspicion.
+pub async fn while_slow<T>(call: impl Future<Output = T>, interval: Duration, mut is_slow: impl FnMut()) -> T {
+    let mut call = pin!(call);
+    loop {
+        match timeout(interval, &mut call).await {
+            Ok(result) => return result,
+            Err(_) => is_slow(),
+        }
+    }
+}
 
 /// Returns a task for which a querier calls the ingesters and an index gateway. Its statistics repeat the selector, so
 /// the outcome is large too.
@@ -47,7 +63,7 @@ pub(crate) fn view() -> pb::ViewRequest {
 }
 
 fn padding() -> String {
-    "x".repeat(PADDING_BYTES)
+    "x".repeat(PROBE_BYTES)
 }
 
 /// Checks that a task has not ended with a server error.
@@ -62,6 +78,6 @@ pub fn check(outcome: &pb::TaskOutcome) -> Result<(), RpcError> {
 }
 
 /// Returns whether `error` may be the peer's fault. A peer that refuses a call for a limit works.
-pub(crate) fn is_fault(error: &RpcError) -> bool {
+pub fn is_fault(error: &RpcError) -> bool {
     !matches!(error, RpcError::Invalid(_) | RpcError::Exhausted(_))
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use skald_health::Status;
 use tokio::time::Instant;
 
 /// Pause between the probes of a peer that answers, and of one that does not.
@@ -11,7 +12,7 @@ const FAILED_PAUSE: Duration = Duration::from_secs(2);
 /// The pause grows to this while probes stay late, so that they do not add to an overload.
 const LATE_PAUSE_MAX: Duration = Duration::from_secs(10);
 
-/// Pause between the probes of a good peer. Large queries keep it under suspicion all the time.
+/// Pause between the probes of a working peer. Large queries keep it under suspicion all the time.
 const SUSPECTED_PAUSE: Duration = Duration::from_secs(5);
 
 /// Probes that an ejected peer must pass in a row. Each relapse doubles them, so that a bad link stays out.
@@ -21,24 +22,15 @@ const PASSES_MAX: u32 = 24;
 /// Time within which a failure is a relapse, and for which a peer that has gone may return to its record.
 pub(crate) const MEMORY: Duration = Duration::from_secs(60);
 
-/// The state of a peer, from best to worst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Status {
-    Good,
-    /// It answers late, or has not passed enough probes yet.
-    Degraded,
-    Failed,
-}
-
 /// Returns the worst status at which one of these peers gets calls.
 ///
-/// Overload makes probes late too. So degraded peers are ejected only while they do not outnumber the good ones.
+/// Overload makes probes late too. So degraded peers are ejected only while they do not outnumber the working ones.
 pub(crate) fn worst_used(peers: impl Iterator<Item = Status> + Clone) -> Status {
     let count = |status| peers.clone().filter(|other| *other == status).count();
-    match (count(Status::Good), count(Status::Degraded)) {
-        (0, 0) => Status::Failed,
-        (good, degraded) if degraded > good => Status::Degraded,
-        _ => Status::Good,
+    match (count(Status::Working), count(Status::Degraded)) {
+        (0, 0) => Status::Failing,
+        (working, degraded) if degraded > working => Status::Degraded,
+        _ => Status::Working,
     }
 }
 
@@ -60,7 +52,7 @@ pub(crate) struct Record {
 impl Record {
     pub(crate) fn new(now: Instant) -> Self {
         Self {
-            status: Status::Good,
+            status: Status::Working,
             is_suspected: false,
             has_failed_call: false,
             passes: 0,
@@ -88,7 +80,7 @@ impl Record {
 
     /// Whether more speaks against the peer than a suspicion.
     pub(crate) fn has_evidence(&self) -> bool {
-        self.has_failed_call || self.status != Status::Good
+        self.has_failed_call || self.status != Status::Working
     }
 
     /// Applies the `result` of a probe, or a failure that needs no probe.
@@ -98,8 +90,8 @@ impl Record {
         self.judged_at = Some(now);
         self.changed_at = now;
         match (self.status, result) {
-            (Status::Good, Status::Good) => {}
-            (_, Status::Good) => self.pass(now),
+            (Status::Working, Status::Working) => {}
+            (_, Status::Working) => self.pass(now),
             _ => self.eject(result, now),
         }
     }
@@ -109,7 +101,7 @@ impl Record {
         self.passes += 1;
         self.status = Status::Degraded;
         if self.passes >= self.passes_needed {
-            self.status = Status::Good;
+            self.status = Status::Working;
             self.restored_at = Some(now);
         }
     }
@@ -117,9 +109,9 @@ impl Record {
     fn eject(&mut self, status: Status, now: Instant) {
         let doubled = PASSES_MAX.min(2 * self.passes_needed);
         self.passes_needed = match self.status {
-            Status::Good if self.restored_at.is_none_or(|at| now - at >= MEMORY) => PASSES_MIN,
+            Status::Working if self.restored_at.is_none_or(|at| now - at >= MEMORY) => PASSES_MIN,
             // A peer that is slow only under load is needed back soon.
-            Status::Good if status == Status::Degraded => self.passes_needed,
+            Status::Working if status == Status::Degraded => self.passes_needed,
             _ if self.passes > 0 => doubled,
             _ => self.passes_needed,
         };
@@ -130,12 +122,12 @@ impl Record {
 
     pub(crate) fn is_probe_due(&self, now: Instant) -> bool {
         let pause = match self.status {
-            Status::Good if !self.is_suspected => return false,
-            Status::Good => SUSPECTED_PAUSE,
+            Status::Working if !self.is_suspected => return false,
+            Status::Working => SUSPECTED_PAUSE,
             Status::Degraded => {
                 self.bad_since.map_or(PROBE_PAUSE, |since| ((now - since) / 2).clamp(PROBE_PAUSE, LATE_PAUSE_MAX))
             }
-            Status::Failed => FAILED_PAUSE,
+            Status::Failing => FAILED_PAUSE,
         };
         self.judged_at.is_none_or(|at| now - at >= pause)
     }
@@ -151,9 +143,9 @@ mod tests {
 
     fn statuses(letters: &str) -> impl Iterator<Item = Status> + Clone {
         letters.chars().map(|letter| match letter {
-            'g' => Status::Good,
+            'g' => Status::Working,
             'd' => Status::Degraded,
-            _ => Status::Failed,
+            _ => Status::Failing,
         })
     }
 
@@ -187,8 +179,8 @@ mod tests {
                 record.judge(result, now);
             }
             let mut passes = 0;
-            while record.status() != Status::Good {
-                record.judge(Status::Good, now);
+            while record.status() != Status::Working {
+                record.judge(Status::Working, now);
                 passes += 1;
             }
             assert_eq!(passes, expect, "{results}");

@@ -102,7 +102,7 @@ impl Frontend {
         Ok(Self { connections: Connections::new(dialer)?, permits: Semaphore::new(QUERIES_MAX), monitor, url, token })
     }
 
-    /// Probes the frontends after doubts. Runs until it is dropped.
+    /// Probes the frontends after suspicions. Runs until it is dropped.
     pub(crate) async fn watch(&self, is_in_process: bool) {
         // `/ready` shows a frontend that answers but fails its queries. That of this process also depends on other roles.
         let url = format!("{}{}", self.url, if is_in_process { "/loki/api/v1/status/buildinfo" } else { "/ready" });
@@ -137,7 +137,7 @@ impl Frontend {
             return outcome;
         }
         drop(permit);
-        self.monitor.doubt(Dependency::Frontends);
+        self.monitor.suspect(Dependency::Frontends);
         attempts.await
     }
 
@@ -156,7 +156,7 @@ impl Frontend {
             ControlFlow::Continue(backoff.next_delay())
         };
         let Some((outcome, is_retry)) = hedged(attempts, hedge_delay, may_start, judge).await else {
-            self.monitor.doubt(Dependency::Frontends);
+            self.monitor.suspect(Dependency::Frontends);
             return Err(QueryError::Unavailable(last_error));
         };
         if is_retry {

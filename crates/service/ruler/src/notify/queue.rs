@@ -110,9 +110,9 @@ impl AlertQueueParts {
     }
 
     /// Asks for a probe of the cluster's receivers. Only that decides on health, so a tenant's own receiver cannot.
-    pub(super) fn doubt(&self) {
+    pub(super) fn suspect(&self) {
         if let Some(relay) = &self.relay {
-            relay.monitor.doubt(Dependency::Receivers);
+            relay.monitor.suspect(Dependency::Receivers);
         }
     }
 
@@ -321,7 +321,7 @@ impl Shared {
         let is_refusal = attempt.is_refusal;
         *self.last_attempt.lock() = Some(attempt);
         if is_refusal {
-            self.parts.doubt();
+            self.parts.suspect();
         }
     }
 
@@ -340,7 +340,7 @@ impl Shared {
             route.failed_relays += 1;
             return true;
         }
-        self.parts.doubt();
+        self.parts.suspect();
         let Some(relay) = &self.parts.relay else { return false };
         route.relayed_by = relay
             .find(&self.parts.tenant, self.parts.key(), route.failed_relays)

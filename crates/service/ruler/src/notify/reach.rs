@@ -18,7 +18,7 @@ use super::{
 use crate::client::{ClientAuth, ClientError, Connection, padded};
 
 impl Notifier {
-    /// Probes the cluster's receivers after doubts. Runs until it is dropped.
+    /// Probes the cluster's receivers after suspicions. Runs until it is dropped.
     pub(crate) async fn watch(&self) {
         let Some(relay) = &self.relay else { return };
         relay.monitor.record(Dependency::Receivers, Ok(()));

@@ -60,7 +60,7 @@ impl Target {
         if queues.is_empty() {
             self.shared.waiting.push(alerts);
             self.shared.waiting.record_failure(alerts, "not sent, because the name server knows no address");
-            self.shared.parts.doubt();
+            self.shared.parts.suspect();
         }
         for queue in queues.values() {
             queue.push(alerts);

@@ -4,12 +4,13 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use skald_blob::{FaultPlan, FaultStore, MemoryStore};
 use skald_gossip::Gossip;
-use skald_monitor::{Membership, Work};
+use skald_health::Work;
 use skald_ring::{Health, Incarnation, RingConfig};
 use skald_runtime::Clock;
 use tokio::time::sleep;
 
-use super::*;
+use super::{tests::start, *};
+use crate::Membership;
 
 /// A fault of one process's way to the bucket. It takes the store and a seed.
 type Injection = fn(&FaultStore, u64);
@@ -30,15 +31,15 @@ async fn run(seed: u64, faults: [Injection; 3]) -> [Option<u64>; 3] {
     let (gossip, ring) = (Gossip::in_process(Clock::fixed(1_000_000_000)), RingConfig::default());
     let bucket = Arc::new(MemoryStore::new());
     bucket.put(&format!("{}1", roots_prefix(SHARD_ZERO)), "root".into()).await.unwrap();
-    let (lifecycle, mut tasks, mut monitors) = (Lifecycle::new(), tokio::task::JoinSet::new(), Vec::new());
+    let (mut checks, mut tasks, mut monitors) = (Vec::new(), tokio::task::JoinSet::new(), Vec::new());
     for (random, fault) in (seed * 3..).zip(faults) {
         let (store, monitor) =
             (Arc::new(FaultStore::new(bucket.clone(), random)), Monitor::new(ring.heartbeat_timeout));
         monitor.add_work(Work::Flushes, &[Dependency::BucketWrites]);
         monitor.add_work(Work::Rules, &[Dependency::BucketReads]);
-        let (needs, fatal_error) = (Operations::of(&Role::ALL, true), FatalError::default());
-        let watched =
-            check(store.clone(), Pacer::default(), needs, monitor.clone(), &lifecycle, &fatal_error).await.unwrap();
+        let check = start(store.clone(), Pacer::default(), true, monitor.clone()).await.unwrap();
+        let watched = check.watched.clone();
+        checks.push(check);
         let checked = monitor.clone();
         let membership = Membership {
             monitor: monitor.clone(),
@@ -67,7 +68,6 @@ async fn run(seed: u64, faults: [Injection; 3]) -> [Option<u64>; 3] {
             }
         }
     }
-    lifecycle.shutdown_token().cancel();
     given_up
 }
 

@@ -1,14 +1,16 @@
 //! A store that reports trouble: requests that fail, and requests that hang.
 
-use std::{ops::Range, path::Path, pin::pin, sync::Arc, time::Duration};
+use std::{ops::Range, path::Path, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use axum::body::Bytes;
+use bytes::Bytes;
 use skald_blob::{BlobError, BlobMeta, BlobStore};
-use skald_monitor::{Dependency, Monitor};
-use tokio::time::timeout;
+use skald_health::Dependency;
+use skald_outliers::probe::while_slow;
 
-/// A request that takes longer may hang. It would fail only much later, or be cancelled before.
+use crate::monitor::Monitor;
+
+/// A request that takes longer may hang.
 pub(super) const SLOW: Duration = Duration::from_secs(3);
 
 /// The words with which `skald-tls` begins the reason for refusing a server.
@@ -17,25 +19,18 @@ const REFUSED_CERTIFICATE: &str = "the server's certificate is refused";
 /// Passes all requests on to `inner`.
 pub(super) struct WatchedStore {
     pub(super) inner: Arc<dyn BlobStore>,
-    /// Gets a doubt for each failed or slow request. One probe tests both reads and writes.
+    /// Gets a suspicion for each failed or slow request. One probe tests both reads and writes.
     pub(super) monitor: Monitor,
 }
 
 impl WatchedStore {
     async fn watch<T>(&self, request: impl Future<Output = Result<T, BlobError>>) -> Result<T, BlobError> {
-        let mut request = pin!(request);
-        let result = match timeout(SLOW, &mut request).await {
-            Ok(result) => result,
-            Err(_) => {
-                self.monitor.doubt(Dependency::BucketReads);
-                request.await
-            }
-        };
+        let result = while_slow(request, SLOW, || self.monitor.suspect(Dependency::BucketReads)).await;
         if !matches!(
             result,
             Ok(_) | Err(BlobError::NotFound { .. } | BlobError::AlreadyExists { .. } | BlobError::NotServed { .. })
         ) {
-            self.monitor.doubt(Dependency::BucketReads);
+            self.monitor.suspect(Dependency::BucketReads);
         }
         result.map_err(as_outage)
     }
